@@ -172,6 +172,8 @@ export const rulerModules: readonly Module<Parts>[] = [
         liveRulers: () => (isShared ? ring.live.map(({ instance }) => instance.id) : [options.id]),
         progressOf: async (id, tenant) =>
           (await parts.rulerPeers.live().get(id)?.progress(tenant)) ?? [],
+        outputsOf: async (id, tenant, names) =>
+          (await parts.rulerPeers.live().get(id)?.outputs(tenant, names)) ?? [],
         join: parts.rulerRing.activate,
       });
       rpc.serve(rulerRoutes(part));

@@ -111,13 +111,13 @@ export class Querier implements QueryService, VectorService {
 
   async vector(
     tenant: string,
-    { query, timeMs, lookbackMs }: VectorRequest,
+    { query, timeMs, lookbackMs, replicaLabels }: VectorRequest,
     signal: AbortSignal,
     stats: QueryStats = newQueryStats(),
   ): Promise<VectorResult> {
     const window = { startMs: timeMs, endMs: timeMs, stepMs: 0 };
     const options = { lookbackMs, timeoutMs: undefined, limit: 0, partialResponse: false };
-    const planned = this.#plan(tenant, { query, ...window, ...options });
+    const planned = this.#plan(tenant, { query, replicaLabels, ...window, ...options });
     if (!planned.isWithinLookback) return { samples: [], warnings: [] };
     checkPartialQueryLength(queriedMs(planned), planned.limits);
     const { clock, turns } = this.#deps;

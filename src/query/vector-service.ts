@@ -7,6 +7,8 @@ export interface VectorRequest {
   readonly timeMs: number;
   /** Overrides the configured lookback delta. */
   readonly lookbackMs?: number;
+  /** Overrides the tenant's labels by which series are deduplicated. */
+  readonly replicaLabels?: readonly string[];
 }
 
 export interface VectorResult {

@@ -8,12 +8,25 @@ export interface RulerClient {
   alertmanagers(tenant: string): Promise<Alertmanagers>;
   /** Of the tenant's groups that this ruler evaluates and has restored. */
   progress(tenant: string): Promise<readonly GroupProgress[]>;
+  /** Of the rules with these names in the tenant's groups that this ruler evaluates. */
+  outputs(tenant: string, names: readonly string[]): Promise<readonly GroupOutput[]>;
+}
+
+export interface GroupOutput {
+  readonly id: string;
+  /** A digest of the definition that it runs. */
+  readonly version: string;
+  /** In the group's order. */
+  readonly rules: readonly {
+    /** Of its last evaluation. 0: this ruler has not evaluated it as it is now defined. */
+    readonly lastSampleMs: number;
+    /** Hashes of the series that it has written and not ended. */
+    readonly series: readonly number[];
+  }[];
 }
 
 export interface GroupProgress {
   readonly id: string;
-  /** A digest of the definition that it runs. */
-  readonly version: string;
   readonly rules: readonly RuleProgress[];
 }
 
@@ -21,8 +34,6 @@ export interface RuleProgress {
   readonly name: string;
   /** The first evaluation time that is not done. */
   readonly owedMs: number;
-  /** The sample time of its last evaluation by this ruler and this definition. 0: none. */
-  readonly lastSampleMs: number;
   /** The last time that it gave up, or evaluated without an input. 0: none. */
   readonly missedMs: number;
   /** How much longer it waits for senders' backlogs. */

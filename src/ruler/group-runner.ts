@@ -22,7 +22,6 @@ import type { RuleState } from "./eval/rule-state.ts";
 import { type GroupCounts, newGroupCounts, type TenantMetrics } from "./metrics.ts";
 import type { Notifier } from "./notify/types.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
-import { versionOf } from "./store/source.ts";
 import type { Progress } from "./store/state-format.ts";
 import type { StateStore } from "./store/state-store.ts";
 
@@ -37,7 +36,7 @@ export interface RunnerOptions {
 }
 
 export interface RunnerDependencies
-  extends Required<Pick<EvaluatorDependencies, "inputsOf" | "isElsewhere" | "onRemoved">> {
+  extends Required<Pick<EvaluatorDependencies, "inputsOf" | "exists" | "onRemoved">> {
   readonly io: RuleIo;
   readonly state: StateStore;
   readonly notifier: Pick<Notifier, "send">;
@@ -146,12 +145,10 @@ export class GroupRunner {
     const nextMs = evaluationTimeMs(plan, this.#doneMs) + plan.intervalMs;
     return {
       id: plan.stored.id,
-      version: versionOf(plan.stored),
       rules: rules
         .filter(({ rule }) => names?.has(rule.name) ?? true)
-        .map(({ rule, backlog, gaps, lastSampleMs }) => ({
+        .map(({ rule, backlog, gaps }) => ({
           name: rule.name,
-          lastSampleMs,
           missedMs: Math.max(0, gaps.outputMs),
           ...backlog.progress(nextMs, this.#deps.clock),
         })),

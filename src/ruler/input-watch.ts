@@ -1,13 +1,12 @@
-/** How far the rules that write certain series have come, whichever ruler runs them. */
+/** How far the rules whose series a rule reads have come, whichever ruler runs them. */
 import type { Clock } from "../base/clock.ts";
 import type { GroupProgress, RuleProgress } from "../rpc/ruler.ts";
 import { OTHER_GROUP_POLL_MS } from "./eval/backlog.ts";
 import { BRIDGED_MS, LOOKBACK_MS } from "./eval/gaps.ts";
 import { namesReadBy, namesWrittenBy, readsFrom } from "./eval/rule-inputs.ts";
-import { ruleKey } from "./eval/rule-state.ts";
+import { exactKey } from "./eval/rule-state.ts";
 import type { GroupPlan } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
-import { versionOf } from "./store/source.ts";
 
 /** A tenant's groups. Replaced whenever they, its limits or the ring change. */
 export interface Assignment {
@@ -82,9 +81,9 @@ export class InputWatch {
         // On time, any sample will do that the lookback still finds.
         const spareMs = LOOKBACK_MS - source.intervalMs + Math.min(0, lagMs);
         const slackMs = isLate ? 0 : Math.max(0, Math.min(BRIDGED_MS, spareMs));
-        const unknown = { owedMs: 0, lastSampleMs: 0, missedMs: 0, pauseMs: 0, isStuck: false };
+        const unknown = { owedMs: 0, missedMs: 0, pauseMs: 0, isStuck: false };
         const inputs = (
-          this.#progressOf(source, peer, names)?.rules ??
+          this.#progressOf(source, peer, names) ??
           Array.from(names, (name) => ({ name, ...unknown }))
         ).map((input) => ({
           ...input,
@@ -102,41 +101,12 @@ export class InputWatch {
     );
   }
 
-  /**
-   * The last and the next sample time of the selected rules that write a metric. Never blocks: both
-   * are 0 until the owner reports the definition that this ruler has, as either may poll it later.
-   */
-  writersOf(
-    tenant: string,
-    metric: string,
-    isSelected: (rule: Rule) => boolean,
-  ): { readonly lastMs: number; readonly nextMs: number }[] {
-    return this.#groupsWriting(tenant, metric).flatMap((plan) => {
-      const names = new Set(plan.rules.filter(isSelected).map(({ name }) => name));
-      if (names.size === 0) return [];
-      const owner = this.#deps.assignmentOf(tenant)?.ownerOf(plan.stored.id);
-      const peer = owner === this.#id ? undefined : owner;
-      if (peer !== undefined) this.#renew(peer, tenant, OTHER_GROUP_POLL_MS);
-      const progress = this.#progressOf(plan, peer, names);
-      if (progress?.version !== versionOf(plan.stored)) return { lastMs: 0, nextMs: 0 };
-      return progress.rules.map(({ lastSampleMs, owedMs }) => ({
-        lastMs: lastSampleMs,
-        nextMs: owedMs - plan.offsetMs,
-      }));
-    });
-  }
-
-  /** Whether another group has a rule of the same name and labels. */
-  isElsewhere(rule: Rule, { stored }: GroupPlan): boolean {
-    const isSame = (one: Rule): boolean => one.name === rule.name && ruleKey(one) === ruleKey(rule);
-    return namesWrittenBy(rule)
-      .flatMap((metric) => this.#groupsWriting(stored.tenant, metric))
-      .some((plan) => plan.stored.id !== stored.id && plan.rules.some(isSame));
-  }
-
-  #groupsWriting(tenant: string, metric: string): GroupPlan[] {
-    const assignment = this.#deps.assignmentOf(tenant);
-    return [...((assignment && this.#indexOf(assignment).writers.get(metric)) ?? [])];
+  /** Whether any group of the tenant has the same rule. */
+  exists(rule: Rule, tenant: string): boolean {
+    const isSame = (one: Rule): boolean =>
+      one.expr === rule.expr && exactKey(one) === exactKey(rule);
+    const plans = this.#deps.assignmentOf(tenant)?.plans() ?? [];
+    return plans.some((plan) => plan.rules.some(isSame));
   }
 
   /** Drops the reports that no rule asks for any more. */
@@ -145,16 +115,12 @@ export class InputWatch {
     for (const [key, { atMs }] of this.#reports) if (atMs < beforeMs) this.#reports.delete(key);
   }
 
-  #indexOf(assignment: Assignment): Index {
-    const index = this.#indexes.get(assignment) ?? indexOf(assignment.plans());
-    this.#indexes.set(assignment, index);
-    return index;
-  }
-
   #sourcesOf(reader: Rule, { limits }: GroupPlan, tenant: string): readonly Source[] {
     const assignment = this.#deps.assignmentOf(tenant);
     if (assignment === undefined) return [];
-    const { writers, byReader } = this.#indexOf(assignment);
+    const index = this.#indexes.get(assignment) ?? indexOf(assignment.plans());
+    this.#indexes.set(assignment, index);
+    const { writers, byReader } = index;
     const known = byReader.get(reader);
     if (known !== undefined) return known;
     const plans = namesReadBy(reader, limits)?.flatMap((name) => [...(writers.get(name) ?? [])]);
@@ -173,12 +139,12 @@ export class InputWatch {
     { stored: { tenant, id } }: GroupPlan,
     peer: string | undefined,
     names: ReadonlySet<string>,
-  ): GroupProgress | undefined {
+  ): RuleProgress[] | undefined {
     const progress =
       peer === undefined
         ? this.#deps.ownProgress(tenant, id, names)
         : this.#reportOf(peer, tenant).groups.get(id);
-    return progress && { ...progress, rules: progress.rules.filter(({ name }) => names.has(name)) };
+    return progress?.rules.filter(({ name }) => names.has(name));
   }
 
   /** The last one. An old report only understates progress. */

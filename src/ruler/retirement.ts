@@ -1,39 +1,58 @@
 /**
  * Ends the series of rules that were removed, alone or with their group.
  *
- * The invariant: a series gets a stale marker only once every rule that may write it has passed the
- * marker's time without writing it. So a marker never replaces or precedes a moved rule's sample.
- * In doubt there is none, and the lookback ends the series.
+ * The invariant: a series gets a stale marker only if every rule that may write it has been evaluated
+ * as it is now defined, and none has the series. A rule that has it will end it. So a marker never
+ * replaces or precedes a moved rule's sample. In doubt there is none, and the lookback ends the series.
  */
-import { maxOf } from "../base/arrays.ts";
-import { must } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
-import { type Labels, labelValue, METRIC_NAME } from "../model/labels.ts";
-import { doubtOf, pollDelayMs } from "./eval/backlog.ts";
-import { LOOKBACK_MS } from "./eval/gaps.ts";
-import type { Removed } from "./eval/group-evaluator.ts";
+import { mapConcurrently } from "../base/map-concurrently.ts";
+import { type Labels, labelValue } from "../model/labels.ts";
+import { hashText } from "../ring/hash-text.ts";
+import type { GroupOutput } from "../rpc/ruler.ts";
 import { labelsKey } from "./eval/label-sets.ts";
-import { matcherText } from "./eval/rule-inputs.ts";
+import type { Removed } from "./eval/orphans.ts";
+import { type Pace, pacer } from "./eval/pace.ts";
 import { isTransient, type Point, type RuleIo } from "./eval/rule-io.ts";
-import type { InputWatch } from "./input-watch.ts";
+import type { Assignment } from "./input-watch.ts";
 import type { Rule } from "./rules/types.ts";
+import { versionOf } from "./store/source.ts";
 
 export interface RetirementDependencies {
-  readonly io: RuleIo;
+  readonly io: Pick<RuleIo, "write">;
   readonly clock: Clock;
-  readonly inputs: Pick<InputWatch, "writersOf">;
-  readonly signal: AbortSignal;
-  /** Work that goes on in the background. */
-  readonly track: (tenant: string, work: Promise<void>) => void;
+  readonly assignmentOf: (tenant: string) => Assignment | undefined;
+  /** Asks any ruler, this one included. */
+  readonly outputsOf: (
+    ruler: string,
+    tenant: string,
+    names: readonly string[],
+  ) => Promise<readonly GroupOutput[]>;
+  /** The tenant has no more series to end. */
+  readonly onIdle: (tenant: string) => void;
 }
 
-/** The series of one metric that the removed rules of one name left. */
-interface Batch {
-  readonly removed: Removed;
-  readonly rule: Rule;
-  readonly metric: string;
-  readonly series: readonly Labels[];
-  readonly mayContinue: (rule: Rule) => boolean;
+interface Pending {
+  readonly lastSampleMs: number;
+  readonly markerMs: number;
+  /** On the monotonic clock. */
+  readonly dueMs: number;
+  series: readonly Series[];
+}
+
+interface Series {
+  /** Of its rule. */
+  readonly name: string;
+  readonly labels: Labels;
+  readonly hash: number;
+}
+
+/** What the present rules of certain names write. */
+interface Writers {
+  /** By hash, the latest sample time of the series that they have. A collision only costs a marker. */
+  readonly lastMs: ReadonlyMap<number, number>;
+  /** By name, those of which that is not known yet. */
+  readonly unknown: ReadonlyMap<string, readonly Rule[]>;
 }
 
 /** The markers of a group that has ended wait this long for a renamed one, as in Prometheus. */
@@ -43,126 +62,148 @@ const INTERVAL_MS_MAX = 30 * 60_000;
 /** A rule or storage that stays behind must not keep series in memory. */
 const WAIT_MS_MAX = 60 * 60_000;
 const SERIES_MAX = 1_000_000;
+const PAUSE_MS = 1_000;
+const CALLS_MAX = 8;
 
 export class Retirement {
   readonly #deps: RetirementDependencies;
-  readonly #sleepers = new Set<() => void>();
+  /** By tenant. One loop serves all of a tenant's, so that its cost does not grow with their number. */
+  readonly #pending = new Map<string, Set<Pending>>();
+  readonly #stopped = new AbortController();
+  readonly #rounds = new Set<Promise<void>>();
   #series = 0;
 
   constructor(deps: RetirementDependencies) {
     this.#deps = deps;
-    deps.signal.addEventListener("abort", () => {
-      for (const wake of this.#sleepers) wake();
-    });
   }
 
-  /** Resolves after the first attempt, so that the group's next evaluation sees the markers. */
-  async retireNow(removed: Removed): Promise<void> {
-    const attempts = batchesOf(removed).map(async (batch) => {
-      if (!(await this.#attempt(batch))) this.#keep(batch, pollDelayMs(0));
-    });
-    await Promise.all(attempts);
+  retireNow(removed: Removed): void {
+    this.#add(removed, 0);
   }
 
   /** For a group that this ruler no longer runs. */
   retireLater(removed: Removed): void {
     const { intervalMs } = removed.plan;
-    if (intervalMs > INTERVAL_MS_MAX) return;
-    for (const batch of batchesOf(removed)) this.#keep(batch, WAIT_INTERVALS * intervalMs);
+    if (intervalMs <= INTERVAL_MS_MAX) this.#add(removed, WAIT_INTERVALS * intervalMs);
   }
 
-  #keep(batch: Batch, delayMs: number): void {
-    if (this.#series > SERIES_MAX) return;
-    this.#series += batch.series.length;
-    const work = this.#retry(batch, delayMs).finally(() => (this.#series -= batch.series.length));
-    this.#deps.track(batch.removed.plan.stored.tenant, work);
+  async stop(): Promise<void> {
+    this.#stopped.abort();
+    await Promise.all(this.#rounds);
   }
 
-  async #retry(batch: Batch, delayMs: number): Promise<void> {
-    const { clock } = this.#deps;
-    await this.#sleep(delayMs);
+  #add({ plan, rules, lastSampleMs, markerMs }: Removed, delayMs: number): void {
+    const { tenant } = plan.stored;
+    const series = rules.flatMap(({ name, series: all }) =>
+      all.map((labels) => ({ name, labels, hash: hashText(labelsKey(labels)) })),
+    );
+    if (series.length === 0 || lastSampleMs === -Infinity || this.#series > SERIES_MAX) return;
+    this.#series += series.length;
+    const dueMs = this.#deps.clock.monotonicMs() + delayMs;
+    const pending = this.#pending.get(tenant) ?? new Set<Pending>();
+    pending.add({ lastSampleMs, markerMs, dueMs, series });
+    if (this.#pending.has(tenant)) return;
+    this.#pending.set(tenant, pending);
+    this.#loop(tenant, pending);
+  }
+
+  #loop(tenant: string, pending: Set<Pending>): void {
+    const { clock, onIdle } = this.#deps;
+    const { signal } = this.#stopped;
+    if (signal.aborted) return;
     const startMs = clock.monotonicMs();
-    while (!(await this.#attempt(batch))) {
-      const waitedMs = clock.monotonicMs() - startMs;
-      if (waitedMs > WAIT_MS_MAX) return;
-      await this.#sleep(pollDelayMs(waitedMs));
-    }
+    const round = this.#round(tenant, pending)
+      .catch((error: unknown) => {
+        if (!signal.aborted) throw error;
+      })
+      .finally(() => {
+        this.#rounds.delete(round);
+        const pauseMs = Math.max(PAUSE_MS, clock.monotonicMs() - startMs);
+        if (pending.size > 0) return void clock.after(pauseMs, () => this.#loop(tenant, pending));
+        this.#pending.delete(tenant);
+        onIdle(tenant);
+      });
+    this.#rounds.add(round);
   }
 
-  /** False: try again later. Never rejects. */
-  async #attempt(batch: Batch): Promise<boolean> {
-    const { clock, inputs, signal } = this.#deps;
-    if (signal.aborted) return true;
-    const { plan, lastSampleMs, markerMs } = batch.removed;
-    const writers = inputs.writersOf(plan.stored.tenant, batch.metric, batch.mayContinue);
-    // A first sample after this follows a gap, with or without a marker.
-    const tooLateMs = Math.max(markerMs, lastSampleMs + LOOKBACK_MS);
-    if (writers.some(({ lastMs, nextMs }) => lastMs < markerMs && nextMs <= tooLateMs))
-      return false;
-    // The clocks of their rulers may be ahead.
-    const untilMs = maxOf([clock.nowMs(), markerMs, ...writers.map(({ lastMs }) => lastMs)]);
-    return await this.#mark(batch, untilMs).catch((error: unknown) => !isTransient(error));
-  }
-
-  /** Marks the series that have no later sample. False: storage cannot tell which they are yet. */
-  #mark({ removed, rule, metric, series }: Batch, untilMs: number): Promise<boolean> {
-    const { io, signal } = this.#deps;
-    const { stored } = removed.plan;
-    const own = { ...stored, group: { ...stored.group, sourceTenants: [] } };
-    const ofAlert = rule.kind === "alert" ? `,${matcherText("alertname", rule.name)}` : "";
-    // A range also finds a series that was continued and has ended since.
-    const range = `[${Math.floor(untilMs - removed.lastSampleMs)}ms]`;
-    const query = `last_over_time({${matcherText(METRIC_NAME, metric)}${ofAlert}}${range})`;
-    return io.inTurn(stored.tenant, signal, async () => {
-      const result = await io.query(own, { query, timeMs: untilMs }, signal);
-      if (doubtOf(result) !== undefined) return false;
-      const continued = new Set(result.samples.map(({ labels }) => labelsKey(labels)));
-      const points = series
-        .filter((labels) => !continued.has(labelsKey(labels)))
-        .map((labels): Point => ({ labels, value: "stale" }));
-      await io.write(stored.tenant, points, removed.markerMs);
-      return true;
+  async #round(tenant: string, pending: Set<Pending>): Promise<void> {
+    const { io, clock } = this.#deps;
+    const pace = pacer(clock, this.#stopped.signal);
+    const all = [...pending];
+    const names = new Set(all.values().flatMap(({ series }) => series.map(({ name }) => name)));
+    const writers = await this.#writersOf(tenant, names, pace);
+    let isWritable = true;
+    await mapConcurrently(all, CALLS_MAX, async (one) => {
+      const lateMs = clock.monotonicMs() - one.dueMs;
+      const { ended, open } = await sorted(one, writers, pace);
+      let isMarked = false;
+      if (lateMs >= 0 && isWritable && ended.length > 0) {
+        const points = ended.map(({ labels }): Point => ({ labels, value: "stale" }));
+        isMarked = await io.write(tenant, points, one.markerMs).then(
+          () => true,
+          (error: unknown) => !isTransient(error),
+        );
+        isWritable &&= isMarked;
+      }
+      const left = lateMs > WAIT_MS_MAX ? [] : open.concat(isMarked ? [] : ended);
+      this.#series -= one.series.length - left.length;
+      one.series = left;
+      if (left.length === 0) pending.delete(one);
     });
   }
 
-  /** Ends early when the ruler stops. One listener for all, as a signal is slow with thousands. */
-  #sleep(delayMs: number): Promise<void> {
-    if (this.#deps.signal.aborted) return Promise.resolve();
-    return new Promise((resolve) => {
-      const wake = (): void => {
-        timer.cancel();
-        this.#sleepers.delete(wake);
-        resolve();
-      };
-      const timer = this.#deps.clock.after(delayMs, wake);
-      this.#sleepers.add(wake);
+  async #writersOf(tenant: string, names: ReadonlySet<string>, pace: Pace): Promise<Writers> {
+    const assignment = this.#deps.assignmentOf(tenant);
+    const plans = assignment
+      ?.plans()
+      .filter(({ rules }) => rules.some((one) => names.has(one.name)));
+    const byOwner = Map.groupBy(plans ?? [], ({ stored }) => assignment?.ownerOf(stored.id) ?? "");
+    const lastMs = new Map<number, number>();
+    const unknown: Rule[] = [];
+    await mapConcurrently([...byOwner], CALLS_MAX, async ([owner, own]) => {
+      // The call's metrics count a failure.
+      const outputs = await this.#deps.outputsOf(owner, tenant, [...names]).catch(() => []);
+      const byId = new Map(outputs.map((output) => [output.id, output]));
+      for (const { stored, rules } of own) {
+        await pace();
+        const output = byId.get(stored.id);
+        // Either ruler may poll a change later than the other.
+        const reported = output?.version === versionOf(stored) ? output.rules : [];
+        for (const [at, rule] of rules.filter(({ name }) => names.has(name)).entries()) {
+          const { lastSampleMs = 0, series = [] } = reported[at] ?? {};
+          if (lastSampleMs === 0) unknown.push(rule);
+          for (const hash of series)
+            lastMs.set(hash, Math.max(lastMs.get(hash) ?? 0, lastSampleMs));
+        }
+      }
     });
+    return { lastMs, unknown: Map.groupBy(unknown, ({ name }) => name) };
   }
 }
 
-function batchesOf(removed: Removed): Batch[] {
-  if (removed.lastSampleMs === -Infinity) return [];
-  const namesakes = Map.groupBy(removed.rules, ({ rule }) => `${rule.kind}:${rule.name}`);
-  return [...namesakes.values()].flatMap((rules) => {
-    const { rule } = must(rules[0], "a group is not empty");
-    const all = rules.flatMap(({ series }) => series);
-    const byMetric = Map.groupBy(all, (labels) => labelValue(labels, METRIC_NAME));
-    return Array.from(byMetric, ([metric, series]) => {
-      return { removed, rule, metric, series, mayContinue: continuerOf(rule, series) };
-    });
-  });
+/** Leaves out the series that another rule has continued. */
+async function sorted(
+  { series, lastSampleMs }: Pending,
+  { lastMs, unknown }: Writers,
+  pace: Pace,
+): Promise<{ ended: Series[]; open: Series[] }> {
+  const ended: Series[] = [];
+  const open: Series[] = [];
+  for (const [at, one] of series.entries()) {
+    if (at % 256 === 0) await pace();
+    const writtenMs = lastMs.get(one.hash);
+    // Until its rule has come so far, the marker of that rule would not end the series.
+    if (writtenMs !== undefined && writtenMs >= lastSampleMs) continue;
+    const mayGoOn =
+      writtenMs !== undefined || unknown.get(one.name)?.some((rule) => mayWrite(rule, one.labels));
+    (mayGoOn === true ? open : ended).push(one);
+  }
+  return { ended, open };
 }
 
-/** Whether a rule that writes their metric may write one of the series. It may have to try them all. */
-function continuerOf(removed: Rule, series: readonly Labels[]): (rule: Rule) => boolean {
-  const known = new WeakMap<Rule, boolean>();
-  const hasLabelsOf = ({ labels: own }: Rule): boolean =>
-    series.some((labels) => own.every(({ name, value }) => labelValue(labels, name) === value));
-  return (rule) => {
-    if (rule.kind !== removed.kind || rule.name !== removed.name) return false;
-    // The labels of an alerting rule are templates.
-    const mayWrite = known.get(rule) ?? (rule.kind === "alert" || hasLabelsOf(rule));
-    known.set(rule, mayWrite);
-    return mayWrite;
-  };
+function mayWrite({ kind, labels: own }: Rule, labels: Labels): boolean {
+  return own.every(
+    ({ name, value }) =>
+      labelValue(labels, name) === value || (kind === "alert" && value.includes("{{")),
+  );
 }

@@ -5,7 +5,13 @@ import { errorMessage, OpError } from "../base/errors.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { LimitsSource } from "../model/limits.ts";
 import type { Alertmanagers, GroupStatus } from "../query/rules-service.ts";
-import type { GroupProgress, RulerClient, StatusRequest, StatusResponse } from "../rpc/ruler.ts";
+import type {
+  GroupOutput,
+  GroupProgress,
+  RulerClient,
+  StatusRequest,
+  StatusResponse,
+} from "../rpc/ruler.ts";
 import { Catalog, type CatalogDependencies } from "./catalog.ts";
 import { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { GroupRunner, type RunnerDependencies, type RunnerOptions } from "./group-runner.ts";
@@ -13,10 +19,10 @@ import { type Assignment, InputWatch, type InputWatchDependencies } from "./inpu
 import { registerRulerMetrics } from "./metrics.ts";
 import type { Notifier } from "./notify/types.ts";
 import { type GroupPlan, planGroup } from "./plan.ts";
-import { Retirement } from "./retirement.ts";
+import { Retirement, type RetirementDependencies } from "./retirement.ts";
 import { ownersOf } from "./ruler-ring.ts";
 import { groupStatus, isSelected } from "./status.ts";
-import type { StoredGroup } from "./store/source.ts";
+import { type StoredGroup, versionOf } from "./store/source.ts";
 import type { Progress } from "./store/state-format.ts";
 
 export interface RulerOptions extends RunnerOptions {
@@ -28,8 +34,9 @@ export interface RulerOptions extends RunnerOptions {
 }
 
 export interface RulerDependencies
-  extends Omit<RunnerDependencies, "inputsOf" | "isElsewhere" | "onRemoved">,
+  extends Omit<RunnerDependencies, "inputsOf" | "exists" | "onRemoved">,
     Pick<InputWatchDependencies, "progressOf">,
+    Pick<RetirementDependencies, "outputsOf">,
     Pick<CatalogDependencies, "source" | "deletedTenants"> {
   readonly notifier: Notifier;
   readonly limits: LimitsSource;
@@ -80,9 +87,10 @@ export class Ruler implements RulerClient {
     });
     this.#retirement = new Retirement({
       ...deps,
-      inputs: this.#inputs,
-      signal: this.#stopped.signal,
-      track: (tenant, work) => this.#track(work.then(() => this.#forgetIfIdle(tenant))),
+      assignmentOf: (tenant) => this.#assignments.get(tenant),
+      outputsOf: (ruler, tenant, names) =>
+        ruler === options.id ? this.outputs(tenant, names) : deps.outputsOf(ruler, tenant, names),
+      onIdle: (tenant) => this.#forgetIfIdle(tenant),
     });
     registerRulerMetrics(deps.registry, {
       groups: () => this.groups,
@@ -145,6 +153,7 @@ export class Ruler implements RulerClient {
     for (const timer of this.#timers) timer.cancel();
     await Promise.all([
       this.#joining,
+      this.#retirement.stop(),
       ...this.groups.map((runner) => runner.stop()),
       ...this.#ending,
     ]);
@@ -162,6 +171,17 @@ export class Ruler implements RulerClient {
 
   async progress(tenant: string): Promise<readonly GroupProgress[]> {
     return [...(this.#runners.get(tenant)?.values() ?? [])].flatMap((one) => one.progress() ?? []);
+  }
+
+  async outputs(tenant: string, names: readonly string[]): Promise<readonly GroupOutput[]> {
+    const wanted = new Set(names);
+    const runners = [...(this.#runners.get(tenant)?.values() ?? [])];
+    return runners.flatMap(({ evaluator: { plan, rules } }) => {
+      const named = rules.filter(({ rule }) => wanted.has(rule.name));
+      if (named.length === 0) return [];
+      const outputs = named.map(({ lastSampleMs, hashes }) => ({ lastSampleMs, series: hashes }));
+      return { id: plan.stored.id, version: versionOf(plan.stored), rules: outputs };
+    });
   }
 
   async status(
@@ -279,7 +299,7 @@ export class Ruler implements RulerClient {
           runner = new GroupRunner(this.#planOf(stored), progress, this.#options, {
             ...this.#deps,
             inputsOf: (reader, plan, evaluation) => this.#inputs.inputsOf(reader, plan, evaluation),
-            isElsewhere: (rule, plan) => this.#inputs.isElsewhere(rule, plan),
+            exists: (rule) => this.#inputs.exists(rule, tenant),
             onRemoved: (removed) => this.#retirement.retireNow(removed),
           });
         } else if (runner.plan.stored !== stored || runner.plan.limits !== own) {

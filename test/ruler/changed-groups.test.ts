@@ -46,7 +46,6 @@ test("a group with a long interval that is deleted and created again loses no sa
   world.scripts.set("up", () => ONE);
   await world.start("a");
   const put = () => world.put([{ record: "r", expr: "up" }], { interval: "15m" });
-  world.scripts.set('{__name__="r"}', (at) => (at >= 1500 ? [sample({ __name__: "r" })] : []));
   await put();
   await world.until(700);
   await world.rules.remove("t");
@@ -87,20 +86,12 @@ for (const end of ["lives", "is dead"]) {
   });
 }
 
-/** Lets the ruler read the recorded series `r`. */
-function serveRecorded(world: World): void {
-  world.scripts.set('{__name__="r"}', (at, rangeMs) =>
-    world.has("r", at, rangeMs) ? [sample({ __name__: "r" })] : [],
-  );
-}
-
 for (const owner of ["a", "b"]) {
   for (const name of ["g", "renamed"]) {
     for (const isContinued of [true, false]) {
       const effect = isContinued ? "loses no sample" : "only delays a stale marker";
       test(`a late successor ${name} on ruler ${owner} of a group deleted on a ${effect}`, async () => {
         const world = new World();
-        serveRecorded(world);
         world.scripts.set("up", () => ONE);
         world.scripts.set("new", () => {
           if (secondOf(world.clock.nowMs()) < 150) throw UNAVAILABLE;
@@ -126,7 +117,6 @@ for (const owner of ["a", "b"]) {
 
 test("a group that is deleted in the middle of an evaluation has its series marked stale", async () => {
   const world = new World();
-  serveRecorded(world);
   world.scripts.set("up", () => ONE);
   world.scripts.set("slow", () => new Promise((done) => world.clock.after(4000, () => done(ONE))));
   await world.start("a");
@@ -147,7 +137,6 @@ test("a group that is deleted in the middle of an evaluation has its series mark
 for (const when of ["during a write", "after its offset was raised", "after it was lowered"]) {
   test(`a group that is deleted ${when} has its marker an interval after its last sample`, async () => {
     const world = new World();
-    serveRecorded(world);
     world.scripts.set("up", () => ONE);
     if (when === "during a write") world.writeDelayMs = 3000;
     const rules = [{ record: "r", expr: "up" }];
@@ -169,7 +158,6 @@ for (const when of ["during a write", "after its offset was raised", "after it w
 
 test("a deleted group's rule that is added to a busy group loses no sample", async () => {
   const world = new World();
-  serveRecorded(world);
   world.scripts.set("up", () => ONE);
   world.scripts.set("slow", (at) =>
     at === 100 ? new Promise((done) => world.clock.after(25_000, () => done(ONE))) : ONE,
@@ -193,7 +181,6 @@ test("a deleted group's rule that is added to a busy group loses no sample", asy
 
 test("nor if that group is on another ruler, whose last report lacks the rule", async () => {
   const world = new World();
-  serveRecorded(world);
   world.scripts.set("up", () => ONE);
   world.scripts.set("new", () => {
     if (secondOf(world.clock.nowMs()) < 150) throw UNAVAILABLE;
@@ -233,8 +220,7 @@ test("the queries for a rule's own series parse, whatever its name", async () =>
   await world.all.sync("t");
   await world.until(60);
   const queries = world.queries.map(({ query }) => query).filter((query) => query.includes("\\n"));
-  // The alerts that it adopts, and the markers of its series, ALERTS and ALERTS_FOR_STATE.
-  assert.equal(queries.length, 4);
+  assert.equal(queries.length, 1, "that of the alerts to adopt");
   for (const query of queries)
     assert.doesNotThrow(() => parsedQuery(query, defaultConfig().limits));
 });
@@ -247,7 +233,6 @@ for (const how of [
 ]) {
   test(`a rule moves to another group, which ${how}`, async () => {
     const world = new World();
-    serveRecorded(world);
     world.scripts.set("up", () => ONE);
     world.scripts.set("new", () => {
       if (how.includes("late") && secondOf(world.clock.nowMs()) < 150) throw UNAVAILABLE;
@@ -272,7 +257,6 @@ for (const how of [
 
 test("an alert on a recorded series does not resolve when its rule moves to another group", async () => {
   const world = new World();
-  serveRecorded(world);
   world.scripts.set("up", () => ONE);
   world.scripts.set("r", (at) =>
     world.samples("r").findLast(([second]) => second <= at)?.[1] === 1 ? ONE : [],

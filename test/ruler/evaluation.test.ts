@@ -181,20 +181,26 @@ test("an edit keeps the alerts of unchanged rules, and ends the series of remove
 test("the series of a removed group end, unless another group continues them", async () => {
   const world = await started();
   world.scripts.set("up", () => [sample({})]);
-  world.scripts.set('{__name__="moved"}', () => [sample({ __name__: "moved" })]);
   await world.put([
     { record: "ended", expr: "up" },
     { record: "moved", expr: "up" },
   ]);
   await world.until(15);
+  await world.put([{ record: "moved", expr: "up" }], { name: "h", interval: "40s" });
   await world.rules.remove("t", "ns", "g");
   await world.all.sync("t");
-  await world.until(40);
+  await world.until(45);
   assert.deepEqual(world.samples("ended"), [
     [10, 1],
     [20, "stale"],
   ]);
-  assert.deepEqual(world.samples("moved"), [[10, 1]]);
+  assert.deepEqual(world.samples("moved"), [
+    [10, 1],
+    [40, 1],
+  ]);
+  await world.rules.remove("t", "ns", "h");
+  await world.all.sync("t");
+  await world.until(130);
   assert.doesNotMatch((await world.processes.get("a")?.registry.metrics()) ?? "", /user="t"/);
 });
 

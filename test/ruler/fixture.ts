@@ -32,8 +32,8 @@ export const MERGED_WARNING: string =
   "series that differ only in a label that external labels replace (site) were merged";
 
 type Value = TypedSeries["samples"][number]["value"];
-/** `second`: the query's time, from the start. A selector's script also serves its `last_over_time`. */
-type Script = (second: number, rangeMs?: number) => readonly Sample[] | Promise<readonly Sample[]>;
+/** `second`: the query's time, from the start. */
+type Script = (second: number) => readonly Sample[] | Promise<readonly Sample[]>;
 
 export function sample(labels: Record<string, string>, value = 1): Sample {
   return { labels: labelsOfRecord(labels), value };
@@ -99,6 +99,7 @@ export class World {
       status: () => Promise.reject(UNAVAILABLE),
       sync: () => Promise.reject(UNAVAILABLE),
       progress: () => Promise.reject(UNAVAILABLE),
+      outputs: () => Promise.reject(UNAVAILABLE),
       alertmanagers: () => Promise.reject(UNAVAILABLE),
     };
     const clientOf = (id: string) => {
@@ -122,14 +123,6 @@ export class World {
 
   samples(series: string): [second: number, value: Value][] {
     return [...(this.written.get(series) ?? [])].sort(([a], [b]) => a - b);
-  }
-
-  /** Whether an instant query finds the series, or one over a range, which skips stale markers. */
-  has(series: string, at: number, rangeMs?: number): boolean {
-    const past = this.samples(series).filter(([second]) => second <= at);
-    if (rangeMs === undefined) return (past.at(-1)?.[1] ?? "stale") !== "stale";
-    const isInRange = (second: number): boolean => Math.round((at - second) * 1000) < rangeMs;
-    return past.some(([second, value]) => isInRange(second) && value !== "stale");
   }
 
   /** Its timers never run again, and nothing is flushed. It stays in the ring. */
@@ -172,10 +165,7 @@ export class World {
         queries: {
           vector: async (tenant, { query, timeMs }) => {
             this.queries.push({ tenant, query, second: secondOf(timeMs), by: id });
-            const [, selector, range] = /^last_over_time\((.*)\[(\d+)ms\]\)$/.exec(query) ?? [];
-            const script = this.scripts.get(selector ?? query);
-            const rangeMs = range === undefined ? undefined : Number(range);
-            const samples = (await script?.(secondOf(timeMs), rangeMs)) ?? [];
+            const samples = (await this.scripts.get(query)?.(secondOf(timeMs))) ?? [];
             if (process.isKilled) await new Promise(() => undefined);
             return {
               samples,
@@ -218,6 +208,11 @@ export class World {
           const other = this.processes.get(peer);
           if (other === undefined || other.isKilled) throw UNAVAILABLE;
           return await other.ruler.progress(tenant);
+        },
+        outputsOf: async (peer, tenant, names) => {
+          const other = this.processes.get(peer);
+          if (other === undefined || other.isKilled) throw UNAVAILABLE;
+          return await other.ruler.outputs(tenant, names);
         },
         join: async () => void this.live.add(id),
       },

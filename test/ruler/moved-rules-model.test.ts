@@ -17,13 +17,6 @@ async function run(seed: number): Promise<void> {
   world.dropsOutOfOrder = below(2) === 0;
   const hasRingChanges = below(3) === 0;
   for (const expr of EXPRS) world.scripts.set(expr, () => [sample({ of: expr })]);
-  world.scripts.set('{__name__="r"}', (at, rangeMs) =>
-    EXPRS.filter((of) => world.has(seriesOf(of), at, rangeMs)).map((of) =>
-      sample({ __name__: "r", of }),
-    ),
-  );
-  const secondsOf = (expr: string, wanted: 1 | "stale"): number[] =>
-    world.samples(seriesOf(expr)).flatMap(([second, value]) => (value === wanted ? second : []));
   let started = 0;
   const start = async (): Promise<void> => {
     await world.start(`ruler-${started++}`, { skewMs: pick([0, 0, -3_000, 3_000]) });
@@ -49,11 +42,12 @@ async function run(seed: number): Promise<void> {
     }
     if (how === "api") await world.all.sync("t");
   };
-  /** The stale markers that were there while the rule existed. */
-  const markers = new Map<string, number[]>();
   const pass = async (ms: number): Promise<void> => {
     await world.clock.advance(ms);
-    for (const expr of homes.keys()) markers.set(expr, secondsOf(expr, "stale"));
+    for (const expr of homes.keys()) {
+      const markers = world.samples(seriesOf(expr)).filter(([, value]) => value === "stale");
+      assert.deepEqual(markers, [], `the rule ${expr} exists and has no marker`);
+    }
   };
   for (const name of GROUPS) await store(name, "api");
   await pass(150_000);
@@ -90,16 +84,6 @@ async function run(seed: number): Promise<void> {
   world.writeFault = undefined;
   await pass(12 * 60_000);
 
-  // A rule that moves during an outage may pause for longer than the lookback, which ends it anyway.
-  for (const [expr, seconds] of markers) {
-    const samples = secondsOf(expr, 1);
-    for (const marker of seconds) {
-      const before = samples.findLast((second) => second < marker) ?? 0;
-      const after = samples.find((second) => second > marker) ?? Infinity;
-      assert.ok(after - before > 300, `${expr} has a marker between ${before} s and ${after} s`);
-      assert.ok(after < Infinity || !homes.has(expr), `${expr} goes on after its marker`);
-    }
-  }
   // A ruler that stops takes its pending markers with it.
   for (const expr of hasRingChanges ? [] : EXPRS.filter((one) => !homes.has(one))) {
     assert.equal(world.samples(seriesOf(expr)).at(-1)?.[1], "stale", `${expr} has ended`);

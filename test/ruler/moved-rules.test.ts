@@ -1,11 +1,9 @@
 /** Rules that are moved, reordered or edited while others have the same name. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { must } from "../../src/base/assert.ts";
-import { OpError } from "../../src/base/errors.ts";
 import { ownersOf } from "../../src/ruler/ruler-ring.ts";
 import { storedGroup } from "../../src/ruler/store/source.ts";
-import { everyTen, groupOf, sample, secondOf, World } from "./fixture.ts";
+import { everyTen, groupOf, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
 const KEPT = { record: "k", expr: "a" };
 const [A, B] = [
@@ -14,15 +12,10 @@ const [A, B] = [
 ];
 const ones = (seconds: number[]) => seconds.map((second) => [second, 1]);
 
-/** The expressions `a` and `b` return one series each, and the ruler can read what `r` has of them. */
+/** The expressions `a` and `b` return one series each. */
 async function started(): Promise<World> {
   const world = new World();
   for (const expr of ["a", "b"]) world.scripts.set(expr, () => [sample({ of: expr })]);
-  world.scripts.set('{__name__="r"}', (at, rangeMs) =>
-    ["a", "b"]
-      .filter((of) => world.has(`r{of="${of}"}`, at, rangeMs))
-      .map((of) => sample({ __name__: "r", of })),
-  );
   await world.start("a");
   return world;
 }
@@ -157,34 +150,37 @@ for (const target of ["a new group", "a group with a namesake"]) {
   });
 }
 
-test("a query limit that one name exceeds does not cost a deleted group its other markers", async () => {
-  const world = await started();
-  world.scripts.set('{__name__="k"}', () => {
-    throw new OpError("execution", "the query exceeded the maximum number of series");
+for (const [how, edit, markedAt] of [
+  ["expression", { expr: "c" }, 110],
+  ["labels", { labels: { team: "x" } }, 110],
+  ["expression, which then fails,", { expr: "fails" }, undefined],
+] as const) {
+  test(`an edit of a rule's ${how} does not wait for a namesake with other series`, async () => {
+    const world = await started();
+    world.scripts.set("fails", () => [sample({}), sample({})]);
+    await world.put([A]);
+    await world.put([B], { name: "h", interval: "1m" });
+    await world.until(101);
+    await world.put([{ ...A, ...edit }]);
+    // Until the marker is there, a rule such as `sum(r)` counts the series twice.
+    await world.until(110);
+    assert.deepEqual(world.samples('r{of="a"}').at(-1), markedAt ? [markedAt, "stale"] : [100, 1]);
   });
-  await world.put([KEPT, A]);
+}
+
+test("markers are written when storage recovers, and cost no query", async () => {
+  const world = await started();
+  await world.put([A]);
   await world.until(101);
   await world.rules.remove("t", "ns", "g");
   await world.all.sync("t");
-  await world.until(125);
-  assert.deepEqual(world.samples('k{of="a"}').at(-1), [100, 1]);
+  const queries = world.queries.length;
+  world.writeFault = UNAVAILABLE;
+  await world.until(200);
+  world.writeFault = undefined;
+  await world.until(201);
   assert.deepEqual(world.samples('r{of="a"}').at(-1), [110, "stale"]);
-});
-
-test("the markers wait for a result that lacks no samples", async () => {
-  const world = await started();
-  await world.put([A, B]);
-  await world.until(121);
-  await world.put([A], { name: "h", interval: "1m" });
-  await world.rules.remove("t", "ns", "g");
-  await world.all.sync("t");
-  await world.until(180);
-  const complete = must(world.scripts.get('{__name__="r"}'), "it is scripted");
-  world.scripts.set('{__name__="r"}', (at, rangeMs) => (at < 200 ? [] : complete(at, rangeMs)));
-  world.isIncomplete = () => secondOf(world.clock.nowMs()) < 200;
-  await world.until(245);
-  assert.deepEqual(world.samples('r{of="a"}'), ones([...everyTen(10, 120), 180, 240]));
-  assert.deepEqual(world.samples('r{of="b"}'), [...ones(everyTen(10, 120)), [130, "stale"]]);
+  assert.equal(world.queries.length, queries);
 });
 
 for (const isContinued of [true, false]) {

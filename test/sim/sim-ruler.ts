@@ -78,6 +78,7 @@ export class SimRuler {
       deletedTenants: new DeletedTenants(shared),
       liveRulers: () => this.ring.live.map(({ instance }) => instance.id),
       progressOf: () => Promise.reject(new Error("no group of the model reads another")),
+      outputsOf: () => Promise.reject(new Error("no rule of the model is removed")),
       join: () => this.#member.ready(),
     });
   }

@@ -27,6 +27,7 @@ const ALERTMANAGERS = {
   operation: "/ruler.Ruler/Alertmanagers",
   timeoutMs: 10_000,
 };
+const OUTPUTS = { path: RULER_PATHS.outputs, operation: "/ruler.Ruler/Outputs", timeoutMs: 5_000 };
 const SYNC = { path: RULER_PATHS.sync, operation: "/ruler.Ruler/SyncRules", timeoutMs: 2_000 };
 const PROGRESS = {
   path: RULER_PATHS.progress,
@@ -69,14 +70,19 @@ const alertmanagersResponse = z.object({ urls: texts, warnings: texts });
 const ruleProgress = z.object({
   name: z.string(),
   owedMs: z.number(),
-  lastSampleMs: z.number().default(0),
   missedMs: z.number(),
   pauseMs: z.number(),
   isStuck: z.boolean(),
 });
 
-const progressResponse = z.array(
-  z.object({ id: z.string(), version: z.string().default(""), rules: z.array(ruleProgress) }),
+const progressResponse = z.array(z.object({ id: z.string(), rules: z.array(ruleProgress) }));
+
+const outputsRequest = z.object({ names: texts });
+
+const ruleOutput = z.object({ lastSampleMs: z.number(), series: z.array(z.number()) });
+
+const outputsResponse = z.array(
+  z.object({ id: z.string(), version: z.string(), rules: z.array(ruleOutput) }),
 );
 
 const textSet = texts.transform((items) => new Set(items));
@@ -112,6 +118,10 @@ export function rulerRoutes(ruler: RulerClient): RpcRoute[] {
     }),
     route(PROGRESS, async ({ tenant }) => {
       return { kind: "json", text: JSON.stringify(await ruler.progress(tenant)) };
+    }),
+    route(OUTPUTS, async ({ tenant, body }) => {
+      const { names } = parsed("request", outputsRequest, body);
+      return { kind: "json", text: JSON.stringify(await ruler.outputs(tenant, names)) };
     }),
     route(ALERTMANAGERS, async ({ tenant }) => {
       return { kind: "json", text: JSON.stringify(await ruler.alertmanagers(tenant)) };
@@ -160,6 +170,7 @@ export class RulerPool extends ConnectionPool<RulerClient & RuleConfigService> {
         call(STATUS, { tenant, request, signal }, statusResponse),
       sync: (tenant) => call(SYNC, { tenant, request: {} }),
       progress: (tenant) => call(PROGRESS, { tenant, request: {} }, progressResponse),
+      outputs: (tenant, names) => call(OUTPUTS, { tenant, request: { names } }, outputsResponse),
       alertmanagers: (tenant) =>
         call(ALERTMANAGERS, { tenant, request: {} }, alertmanagersResponse),
       config: (tenant, { body, caller, ...names }) => {

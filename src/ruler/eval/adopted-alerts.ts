@@ -22,6 +22,8 @@ export async function adoptedAlerts(
     query: `ALERTS_FOR_STATE{${matcherText("alertname", name)}}`,
     timeMs: timeMs - offsetMs,
     lookbackMs: Math.max(LOOKBACK_MS, 2 * intervalMs),
+    // A rule may set such a label itself.
+    replicaLabels: [],
   };
   const own = { ...stored, group: { ...stored.group, sourceTenants: [] } };
   const found = await io.query(own, request, signal).catch(() => undefined);

@@ -26,7 +26,7 @@ export const OTHER_GROUP_POLL_MS = 250;
 const OTHER_GROUP_POLL_MS_MAX = 4_000;
 
 /** An eighth of the wait. Doubling would slow down groups that catch up in step, each waiting for the other's poll. */
-export function pollDelayMs(waitedMs: number): number {
+function pollDelayMs(waitedMs: number): number {
   const polls = Math.max(1, Math.floor(waitedMs / 8 / OTHER_GROUP_POLL_MS));
   return Math.min(polls * OTHER_GROUP_POLL_MS, OTHER_GROUP_POLL_MS_MAX);
 }

@@ -13,6 +13,7 @@ import { adoptedAlerts } from "./adopted-alerts.ts";
 import { doubtOf } from "./backlog.ts";
 import { BRIDGED_MS } from "./gaps.ts";
 import { labelsKey } from "./label-sets.ts";
+import { Orphans, type Removed, remainsOf } from "./orphans.ts";
 import { pacer } from "./pace.ts";
 import { readsFrom } from "./rule-inputs.ts";
 import { isTransient, type Point, type RuleIo, type RuleResult, reasonOf } from "./rule-io.ts";
@@ -33,19 +34,10 @@ export interface EvaluatorDependencies {
   /** A rule was evaluated after the next time was due, or has given a time up. */
   readonly onBehind: (timeMs: number, how: "late" | "missed") => void;
   readonly inputsOf?: InputsOf;
-  /** Whether another group has a rule of the same name and labels. */
-  readonly isElsewhere?: (rule: Rule, plan: GroupPlan) => boolean;
+  /** Whether any group of the tenant has the same rule. */
+  readonly exists?: (rule: Rule) => boolean;
   /** After the first evaluation without these rules. */
-  readonly onRemoved?: (removed: Removed) => Promise<void>;
-}
-
-/** The series that rules left when they were removed, alone or with their group. */
-export interface Removed {
-  readonly plan: GroupPlan;
-  readonly rules: readonly { readonly rule: Rule; readonly series: readonly Labels[] }[];
-  readonly lastSampleMs: number;
-  /** The time of their stale markers. */
-  readonly markerMs: number;
+  readonly onRemoved?: (removed: Removed) => void;
 }
 
 /** The rules whose series a rule may read, in any group, with their times as the reader's. */
@@ -85,7 +77,7 @@ export class GroupEvaluator {
   #plan: GroupPlan;
   #rules: readonly RuleState[] = [];
   readonly #deps: EvaluatorDependencies;
-  #orphans: Removed[] = [];
+  readonly #orphans = new Orphans();
   #changes = 0;
   #isRestored = false;
   /** Whether the last write of any of its rules succeeded. */
@@ -122,18 +114,12 @@ export class GroupEvaluator {
 
   /** What the group leaves behind if it is removed now. */
   get remains(): Removed[] {
-    return [this.#remainsOf(this.#rules), ...this.#orphans];
+    return [remainsOf(this.#rules, this.#plan, this.#lastSampleMs), ...this.orphans];
   }
 
   /** Of removed rules, until the next evaluation. */
   get orphans(): readonly Removed[] {
-    return this.#orphans;
-  }
-
-  #remainsOf(states: readonly RuleState[]): Removed {
-    const rules = states.map(({ rule, series }) => ({ rule, series: [...series.values()] }));
-    const [plan, lastSampleMs] = [this.#plan, this.#lastSampleMs];
-    return { plan, rules, lastSampleMs, markerMs: lastSampleMs + plan.intervalMs };
+    return this.#orphans.all;
   }
 
   #reach(timeMs: number): void {
@@ -146,11 +132,7 @@ export class GroupEvaluator {
   update(plan: GroupPlan): void {
     const { states, removed, edited } = carryOver(this.#rules, plan.rules);
     this.#rules = states;
-    // What looks like an edit may be one rule moving out and another moving in.
-    const moved = edited.filter(({ rule }) => this.#deps.isElsewhere?.(rule, plan) === true);
-    if (removed.length + moved.length > 0)
-      this.#orphans.push(this.#remainsOf([...removed, ...moved]));
-    for (const state of moved) state.series = new Map();
+    this.#orphans.add(removed, edited, (some) => remainsOf(some, this.#plan, this.#lastSampleMs));
     this.#plan = plan;
     this.#changes++;
   }
@@ -213,18 +195,15 @@ export class GroupEvaluator {
     await this.makeUp(attempt);
     this.#reach(attempt.timeMs);
     const sampleMs = attempt.timeMs - this.#plan.offsetMs;
-    for (const removed of this.#orphans.splice(0)) {
-      // A longer offset has taken the group back in time.
-      const markerMs = sampleMs > removed.lastSampleMs ? sampleMs : removed.markerMs;
-      await this.#deps.onRemoved?.({ ...removed, markerMs });
-    }
+    for (const removed of this.#orphans.take(sampleMs)) this.#deps.onRemoved?.(removed);
   }
 
   /** Evaluates what rules owe up to the time of the attempt, oldest first, as far as storage allows. */
   async makeUp(attempt: Attempt): Promise<void> {
-    const { clock, options, onBehind } = this.#deps;
-    const { intervalMs } = this.#plan;
+    const { clock, options, onBehind, exists } = this.#deps;
+    const { intervalMs, offsetMs } = this.#plan;
     const reachMs = Math.floor(options.maxCatchUpMs / intervalMs) * intervalMs;
+    this.#orphans.addEdited(offsetMs, (rule) => exists?.(rule) === true);
     const held = new Set<RuleState>();
     let spentMs = 0;
     for (let open = this.behind; open.length > 0; ) {
@@ -244,7 +223,7 @@ export class GroupEvaluator {
           state.gaps.inputMs = inputMs;
           held.add(state);
           continue;
-        } else state.lastSampleMs = timeMs - this.#plan.offsetMs;
+        }
         spentMs += clock.monotonicMs() - startMs;
         state.backlog.owedMs = isLast
           ? undefined
@@ -373,6 +352,7 @@ export class GroupEvaluator {
       const durationMs = clock.monotonicMs() - startMs;
       state.last = { timeMs, durationMs, samples, fetchedSeries, warnings, error };
       state.isNotifying = hasAlerted || isPassing;
+      if (hasAlerted || !isPassing) state.lastSampleMs = timeMs - this.#plan.offsetMs;
       onRule(state, failure && reasonOf(failure.error));
       if (isPassing) return step.isRead ? "unwritable" : "unreadable";
       // A timeout is not made up, and is no verdict of the rule either.

@@ -2,6 +2,7 @@
 import { OpError } from "../../base/errors.ts";
 import { type Label, type Labels, METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
+import { hashText } from "../../ring/hash-text.ts";
 import type { Rule } from "../rules/types.ts";
 import { compileTemplate } from "../template/template.ts";
 import type { AlertTemplate, TemplateContext } from "../template/types.ts";
@@ -24,6 +25,7 @@ export interface Outcome {
 type Templates = readonly (readonly [name: string, template: AlertTemplate])[];
 
 const TEMPLATE_WARNINGS_MAX = 5;
+const HASHES = new WeakMap<RuleState["series"], readonly number[]>();
 
 export class RuleState {
   /** Its labels include the group's. */
@@ -38,7 +40,7 @@ export class RuleState {
   recallMs: number | undefined;
   /** Written by the last successful evaluation, by `labelsKey`. */
   series: ReadonlyMap<string, Labels> = new Map();
-  /** The sample time of its last evaluation since the group was changed. 0: none. */
+  /** The sample time of its last evaluation with its present expression. 0: none. */
   lastSampleMs = 0;
   /** Undefined before the first evaluation. */
   last: Outcome | undefined;
@@ -52,6 +54,14 @@ export class RuleState {
 
   constructor(rule: Rule) {
     this.rule = rule;
+  }
+
+  /** Of `series`. Other rulers may ask for them every second. */
+  get hashes(): readonly number[] {
+    const hashes =
+      HASHES.get(this.series) ?? Array.from(this.series.keys(), (key) => hashText(key));
+    HASHES.set(this.series, hashes);
+    return hashes;
   }
 
   /**
@@ -131,12 +141,15 @@ export function ruleKey({ kind, name, labels }: Pick<Rule, "kind" | "name" | "la
   return `${kind}:${name.length}:${name}:${labelsKey(labels)}`;
 }
 
+export function exactKey(rule: Rule): string {
+  return JSON.stringify([ruleKey(rule), rule.expr]);
+}
+
 /** Of rules with the same key, an unchanged one keeps its state, and the others take the rest in order. */
 export function carryOver(
   before: readonly RuleState[],
   rules: readonly Rule[],
-): { states: RuleState[]; removed: RuleState[]; edited: RuleState[] } {
-  const exactKey = (rule: Rule): string => JSON.stringify([ruleKey(rule), rule.expr]);
+): { states: RuleState[]; removed: RuleState[]; edited: Map<RuleState, Rule> } {
   const exact = Map.groupBy(before, ({ rule }) => exactKey(rule));
   const kept = rules.map((rule) => exact.get(exactKey(rule))?.shift());
   const taken = new Set(kept);
@@ -144,14 +157,14 @@ export function carryOver(
     before.filter((state) => !taken.has(state)),
     ({ rule }) => ruleKey(rule),
   );
+  /** With what they were before. */
+  const edited = new Map<RuleState, Rule>();
   const states = rules.map((rule, at) => {
     const state = kept[at] ?? rest.get(ruleKey(rule))?.shift() ?? new RuleState(rule);
+    if (state.rule.expr !== rule.expr) edited.set(state, state.rule);
     state.rule = rule;
-    state.lastSampleMs = 0;
     return state;
   });
-  const old = new Set(before);
-  const edited = states.filter((state) => old.has(state) && !taken.has(state));
   return { states, removed: [...rest.values()].flat(), edited };
 }
 

@@ -1,0 +1,69 @@
+/** The series that a group's rules leave behind when they are removed, until its next evaluation. */
+import type { Labels } from "../../model/labels.ts";
+import type { GroupPlan } from "../plan.ts";
+import type { Rule } from "../rules/types.ts";
+import type { RuleState } from "./rule-state.ts";
+
+export interface Removed {
+  readonly plan: GroupPlan;
+  readonly rules: readonly { readonly name: string; readonly series: readonly Labels[] }[];
+  readonly lastSampleMs: number;
+  /** The time of their stale markers. */
+  readonly markerMs: number;
+}
+
+export function remainsOf(
+  states: readonly RuleState[],
+  plan: GroupPlan,
+  lastSampleMs: number,
+): Removed {
+  const rules = states.map(({ rule: { name }, series }) => ({
+    name,
+    series: [...series.values()],
+  }));
+  return { plan, rules, lastSampleMs, markerMs: lastSampleMs + plan.intervalMs };
+}
+
+export class Orphans {
+  readonly #removed: Removed[] = [];
+  readonly #edits = new Map<RuleState, { readonly was: Rule; readonly remains: Removed }>();
+
+  get all(): readonly Removed[] {
+    return this.#removed;
+  }
+
+  /** `edited`: with the rule that each was before. */
+  add(
+    removed: readonly RuleState[],
+    edited: ReadonlyMap<RuleState, Rule>,
+    remains: (states: readonly RuleState[]) => Removed,
+  ): void {
+    if (removed.length > 0) this.#removed.push(remains(removed));
+    for (const state of removed) this.#edits.delete(state);
+    for (const [state, was] of edited) {
+      state.lastSampleMs = 0;
+      if (!this.#edits.has(state)) this.#edits.set(state, { was, remains: remains([state]) });
+    }
+  }
+
+  /**
+   * Before an evaluation. An edited rule ends its old series itself, unless it has in fact moved out
+   * and another in, or a longer offset has put its next markers before their last samples.
+   */
+  addEdited(offsetMs: number, exists: (rule: Rule) => boolean): void {
+    for (const [state, { was, remains }] of this.#edits) {
+      const isBack = (state.backlog.owedMs ?? Infinity) - offsetMs <= remains.lastSampleMs;
+      if (!isBack && !exists(was)) continue;
+      this.#removed.push(remains);
+      state.series = new Map();
+    }
+    this.#edits.clear();
+  }
+
+  /** After an evaluation. Its time is that of the markers, unless a longer offset has taken the group back. */
+  take(sampleMs: number): Removed[] {
+    return this.#removed
+      .splice(0)
+      .map((one) => (sampleMs > one.lastSampleMs ? { ...one, markerMs: sampleMs } : one));
+  }
+}
