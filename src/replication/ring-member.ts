@@ -17,7 +17,7 @@ import { unrepairedBeforeMs } from "./losses.ts";
 import { quorumsText, type ReplicaState, stateOf, withState } from "./state.ts";
 import { replacedBy } from "./succession.ts";
 import { isOlderThan, type PersistedTokens, writeTokenFile } from "./token-file.ts";
-import { readWalEnd, readWalId } from "./wal-end.ts";
+import { ANY_SEGMENT, readWalEnd, readWalId } from "./wal-end.ts";
 import { AHEAD_MS, SINGLE_COPY } from "./write-quorums.ts";
 
 /** How long `publishState` waits for the notification. Pushes wait for it. */
@@ -252,6 +252,10 @@ export class RingMember {
 
   /** Resolves when the token file is written. Publishes only what is durable, so that no crash looks like a restore. */
   async #recordProgress(): Promise<void> {
+    const mayBeFirst = this.#hasNewWrites && this.#disk.walEnd === undefined;
+    if (mayBeFirst && (await readWalEnd(this.#deps.files, this.#options.walDirectory))) {
+      this.#disk = { ...this.#disk, walEnd: this.#disk.walEnd ?? ANY_SEGMENT };
+    }
     const { instance } = this;
     this.#hasNewWrites = false;
     const isRecorded = instance !== undefined && this.#options.seeds !== undefined && !this.#isGone;

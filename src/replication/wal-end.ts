@@ -5,6 +5,8 @@ import type { PersistedTokens } from "./token-file.ts";
 
 const SIZE_DIGITS = 12;
 const ID_LENGTH = 16;
+/** The end of a running WAL, as far as a power cut cannot take it back: a segment always stays. */
+export const ANY_SEGMENT = "00000000/000000000000";
 
 /** Whether the WAL is shorter than, or another than, the one that the tokens file names. */
 export async function isWalShort(

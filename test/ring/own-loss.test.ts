@@ -77,6 +77,13 @@ for (const [how, end] of Object.entries(ENDS)) {
   }
 }
 
+test("after a kill, deleted segments are a loss even if the WAL's ID is kept", async () => {
+  const scene = await Scene.start(await withWal(new MemoryFileSystem(), WAL));
+  await scene.push(5);
+  await scene.restart("a", await withWal(scene.node.disk.copy(), { "~wal-id": WAL["~wal-id"] }));
+  assert.deepEqual(scene.gone, ["a"]);
+});
+
 test("after a flush, the samples of a deleted WAL are read from the bucket", async () => {
   const scene = await Scene.start(await withWal(new MemoryFileSystem(), WAL));
   await scene.stop({ drain: async () => true });
