@@ -8,8 +8,8 @@ import { copyOf, EDIT_HINT } from "./copy-of.ts";
 
 export type History = Pick<BlockMeta, "ulid" | "compaction" | "origin">;
 
-/** A record of this length may have lost some cuts. */
-export const CUTS_MAX = 1000;
+/** Of edits, and again of tombstones. */
+const CUTS_MAX = 1000;
 
 /** Tombstones count as an edit, so downsampled copies made without them are made again. `id` is empty for none. */
 export function withTombstonesHint<Block extends History>(block: Block, id: string): Block {
@@ -20,8 +20,25 @@ export function withTombstonesHint<Block extends History>(block: Block, id: stri
 
 /** Only hints tell of a block's present tombstones, and of the last edits of a block without a record. */
 export function cutsOf(block: History): string[] {
-  const hinted = hintedEdits(block).filter((id) => block.origin === undefined || isTombstones(id));
-  return [...hinted.map((id) => `${id} ${block.ulid}`), ...(block.origin?.cuts ?? [])];
+  const { ulid, origin } = block;
+  const hinted = hintedEdits(block).filter((id) => origin === undefined || isTombstones(id));
+  const recorded = origin === undefined ? [] : (origin.cuts ?? [`${unknownBefore(ulid)} ${ulid}`]);
+  return [...hinted.map((id) => `${id} ${ulid}`), ...recorded];
+}
+
+/** Stands for whatever a block had lost when it was made. Like any edit that is not in force, it has older copies compared. */
+function unknownBefore(ulid: string): string {
+  return `before-${ulid}`;
+}
+
+/** Too many edits become one for each input of the job. Later copies share those, so only older ones have to be compared. */
+export function limitCuts(cuts: readonly string[], inputs: readonly string[]): string[] {
+  const unique = [...new Set(cuts)];
+  const edits = unique.filter((cut) => !isTombstones(cut));
+  return [
+    ...unique.filter(isTombstones).slice(0, CUTS_MAX),
+    ...(edits.length <= CUTS_MAX ? edits : inputs.map((ulid) => `many-${ulid} ${ulid}`)),
+  ];
 }
 
 /** IDs of the deletions and expiries that may have taken samples from the block which the copy still has. */
@@ -50,12 +67,30 @@ function idsSince(copy: History, block: History): string[] {
   // Nothing is merged into a copy, so what was cut from it or from its raw block cannot have come back.
   const line = [copy.ulid, ...(copy.origin?.ancestors ?? [])];
   const own = new Set(line.slice(0, line.indexOf(copyOf(copy) ?? "") + 1 || undefined));
-  const through = new Set(hintedEdits(copy));
+  const through = new Set([
+    ...hintedEdits(copy),
+    ...[...own, copyOf(copy) ?? ""].map(unknownBefore),
+  ]);
   for (const [id = "", ulid = ""] of shared.values().map((cut) => cut.split(" "))) {
     if (own.has(ulid)) through.add(id);
   }
-  const ids = cuts.filter((cut) => !shared.has(cut)).map((cut) => cut.split(" ")[0] ?? "");
+  // Only recorded tombstones can be superseded: the file that a block has now is its latest, whatever its time.
+  for (const cut of block.origin?.cuts?.filter(isTombstones) ?? []) {
+    if (shared.values().some((other) => isLaterVersion(other, cut))) through.add(idOf(cut));
+  }
+  const ids = cuts.filter((cut) => !shared.has(cut)).map(idOf);
   return [...new Set(ids).difference(through)];
+}
+
+function idOf(cut: string): string {
+  return cut.split(" ")[0] ?? "";
+}
+
+/** Of the tombstones of one block. Both times are the bucket's, for the same object. */
+function isLaterVersion(cut: string, other: string): boolean {
+  const modifiedMs = (one: string): number => Number(one.split("-")[1]);
+  const isSameFile = isTombstones(cut) && cut.split(" ")[1] === other.split(" ")[1];
+  return isSameFile && modifiedMs(cut) > modifiedMs(other);
 }
 
 function hintedEdits({ compaction: { hints = [] } }: History): string[] {

@@ -3,8 +3,8 @@
  * backfill does not. Only their sources and ancestors tell the two cases apart, and those are too long for the bucket index: the
  * index records the outcome of the comparison instead.
  *
- * A copy is hidden only by its raw block, by a block made from that, or by their copies, and only if that block has lost nothing
- * for good that the copy still has. Sources decide only where a block has no record. In doubt both are read.
+ * A copy is hidden only by its raw block, by a block made from that, or by their copies. Sources decide only where a block has no
+ * record. In doubt both are read.
  */
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
@@ -12,7 +12,7 @@ import type { IndexedBlock } from "./bucket-index.ts";
 import { tombstonesId } from "./bucket-tombstones.ts";
 import { groupOf } from "./choose-blocks.ts";
 import { EDIT_HINT, mayBeCut } from "./copy-of.ts";
-import { editsSince, type History, keepsTombstoned, withTombstonesHint } from "./cuts.ts";
+import { type History, keepsTombstoned, withTombstonesHint } from "./cuts.ts";
 
 /** Each comparison makes one request at a time. */
 const COMPARISONS_MAX = 32;
@@ -34,7 +34,7 @@ interface Outcome {
   readonly keepsDeleted: boolean;
 }
 
-/** ULIDs of the blocks that have to be compared again: new ones, those with other tombstones, and copies that may have lost their parent. */
+/** ULIDs of the blocks that have to be compared again: new ones, and those with other tombstones. */
 export function changedSince(
   before: readonly IndexedBlock[],
   blocks: readonly IndexedBlock[],
@@ -43,16 +43,7 @@ export function changedSince(
   const changed = blocks.filter(
     ({ ulid, tombstones }) => known.get(ulid) !== tombstonesId(tombstones),
   );
-  const present = new Set(blocks.map(({ ulid }) => ulid));
-  const came = blocks.filter(({ ulid }) => !known.has(ulid));
-  const moved = new Set([...came, ...before.filter(({ ulid }) => !present.has(ulid))].map(placeOf));
-  const copies = blocks.filter((block) => block.resolutionMs > 0 && moved.has(placeOf(block)));
-  return new Set([...changed, ...copies].map(({ ulid }) => ulid));
-}
-
-/** The same for a block and its copies. */
-function placeOf(block: IndexedBlock): string {
-  return `${block.minTimeMs} ${block.maxTimeMs} ${groupOf(block)}`;
+  return new Set(changed.map(({ ulid }) => ulid));
 }
 
 /**
@@ -67,7 +58,6 @@ export async function withLineage(
 ): Promise<IndexedBlock[]> {
   const pairs = overlappingPairs(blocks, true);
   const sourcesBeside = finerSources(pairs, descentOf);
-  const stored = new Map(blocks.map((block) => [block.ulid, block]));
   const isKnown = ({ fine, coarse }: Pair): boolean => {
     if (changed.has(fine.ulid) || changed.has(coarse.ulid)) return false;
     const isPlain = fine.tombstones === undefined && fine.compactionLevel <= coarse.compactionLevel;
@@ -90,9 +80,6 @@ export async function withLineage(
     const [block, copy] = [historyOf(fine, fineMeta), historyOf(coarse, coarseMeta)];
     const keepsDeleted = keepsTombstoned(copy, block);
     if (isPeer) return { keepsDeleted };
-    if (mayHaveLost(pair, block, copy) && !hasParent(coarse, block, copy, stored)) {
-      return { relation: "unrelated", keepsDeleted };
-    }
     const relation = await relationOf(pair, fineMeta, coarseMeta, sourcesBeside);
     return { relation: keepsDeleted && relation === "covers" ? "lacks" : relation, keepsDeleted };
   };
@@ -103,9 +90,9 @@ export async function withLineage(
   const byCoarse = Map.groupBy(compared, ({ coarse }) => coarse);
   return blocks.map((block) => {
     const own = byCoarse.get(block);
-    if (own === undefined) return block;
+    if (own === undefined && block.keepsDeleted === undefined) return block;
     const named = (isWanted: (outcome: Outcome) => boolean): string[] =>
-      own.filter(isWanted).map(({ fine }) => fine.ulid);
+      (own ?? []).filter(isWanted).map(({ fine }) => fine.ulid);
     const { lacks: _, keepsDeleted: __, ...rest } = block;
     const lacks = named(({ relation }) => relation === "lacks");
     const keepsDeleted = named((outcome) => outcome.keepsDeleted);
@@ -120,31 +107,6 @@ export async function withLineage(
 
 function historyOf({ ulid, tombstones }: IndexedBlock, descent: Descent): History {
   return withTombstonesHint({ ...descent, ulid }, tombstonesId(tombstones));
-}
-
-function mayHaveLost(pair: Pair, block: History, copy: History): boolean {
-  // Without a record a rewrite forgets earlier edits, but it raises the level.
-  const isRewritten =
-    block.origin === undefined && isCopy(pair) && block.compaction.level > copy.compaction.level;
-  return isRewritten || editsSince(copy, block).length > 0;
-}
-
-/** While the block that a copy was made from is stored, no cut is final: withdrawing it brings that block back. */
-function hasParent(
-  coarse: IndexedBlock,
-  block: History,
-  copy: History,
-  stored: ReadonlyMap<string, IndexedBlock>,
-): boolean {
-  // A copy that names no parent is taken for that of an earlier version with its time range.
-  const named = [...(copy.origin?.ancestors ?? []), ...(block.origin?.ancestors ?? [])];
-  return [coarse.copyOf ?? "", ...named].some((ulid) => {
-    const fine = stored.get(ulid);
-    if (fine === undefined || fine.resolutionMs >= coarse.resolutionMs) return false;
-    if (coarse.copyOf === undefined) return haveSameRange(fine, coarse);
-    const isNamed = copy.origin?.ancestors.includes(ulid) ?? true;
-    return ulid === coarse.copyOf || (isNamed && isCopy({ fine, coarse }));
-  });
 }
 
 async function relationOf(

@@ -85,8 +85,6 @@ test("a copy with a record gives way only to a later version of its raw block", 
     origin: { inputs: [], ancestors, replaces: [], edits: { deletions: [] } },
   });
   const copy = madeOf(expired, source);
-  const cut = { compaction: { ...compaction, hints: [`muninn:without:${source}`] } };
-  const parents = [{ ...DAY, ulid: expired }];
   const cases: [ofRaw: Descent, ofCopy: Descent, read: string][] = [
     [{ compaction }, copy, "M1,R1"],
     [madeOf(block("R7").ulid), copy, "M1,R1"],
@@ -96,15 +94,12 @@ test("a copy with a record gives way only to a later version of its raw block", 
     // So may an input of the copy's raw block: the other inputs can have had the same sources.
     [{ compaction }, madeOf(expired, raw.ulid), "M1,R1"],
     [{ compaction: { ...compaction, parents: [{ ...DAY, ulid: expired }] } }, copy, "R1"],
-    // An earlier release has cut it, and the copy may have the rest.
-    [cut, copy, "M1,R1"],
-    [{ compaction: { ...cut.compaction, parents } }, { ...copy, ...cut }, "R1"],
+    [{ compaction: { ...compaction, hints: [`muninn:without:${source}`] } }, copy, "R1"],
     // Copies of 2eccfe18 name their raw block, but have no other record.
     [{ compaction }, { compaction }, "M1,R1"],
     [madeOf(expired), { compaction }, "R1"],
     [{ compaction: { ...compaction, parents: [{ ...DAY, ulid: expired }] } }, { compaction }, "R1"],
-    [cut, { compaction }, "M1,R1"],
-    [{ compaction: { ...cut.compaction, parents } }, cut, "R1"],
+    [{ compaction: { ...compaction, hints: [`muninn:without:${source}`] } }, { compaction }, "R1"],
   ];
   for (const [ofRaw, ofCopy, read] of cases) {
     const stored = [raw, { ...block("M1"), copyOf: expired }];

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import test from "node:test";
 import { decodeDeletionMark, encodeDeletionMark } from "../../src/blocks/deletion-mark.ts";
+import { expiryId } from "../../src/compactor/plan/expiry.ts";
 import { parseBlockMeta } from "../../src/tsdb/block/block-meta-json.ts";
 import { formatBlockMeta } from "../../src/tsdb/block/format-block-meta.ts";
 import { text } from "../blocks/bucket-fixture.ts";
@@ -18,7 +19,8 @@ const parsed = (bytes: Uint8Array): unknown => JSON.parse(new TextDecoder().deco
 
 test("the origin in meta.json, version 1", () => {
   const meta = parseBlockMeta(text(META), "meta.json");
-  assert.deepEqual(meta.origin, { inputs: [OLD], ancestors: [OLD], replaces: [OLD], edits });
+  const cuts = [`${expiryId(edits.expiry)} ${OLD}`];
+  assert.deepEqual(meta.origin, { inputs: [OLD], ancestors: [OLD], replaces: [OLD], edits, cuts });
   assert.deepEqual(parsed(formatBlockMeta(meta)), JSON.parse(META));
 });
 

@@ -1,6 +1,7 @@
 /** Samples that tombstones deleted from a block must not return from a downsampled copy that was made before. */
 import assert from "node:assert/strict";
 import test from "node:test";
+import { changeDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { openRemoteBlock } from "../../src/cli/tool/bucket/remote-block.ts";
 import type { Limits } from "../../src/model/limits.ts";
 import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
@@ -19,14 +20,14 @@ const rule = (job: string) => ({
 const NO_RULE = { compactorSeriesRetention: [] };
 
 /** Two series of 120 samples, at every resolution. */
-async function downsampledDay() {
+async function downsampledDay(upload: (tenant: TestTenant) => Promise<unknown> = uploadHours) {
   const tenant = new TestTenant();
   tenant.options = { ...tenant.options, retentionChangeDelayMs: tenant.options.deletionDelayMs };
   const set = (limits: Partial<Limits>) => {
     tenant.limits = { ...tenant.limits, ...limits };
   };
   set(ON);
-  await uploadHours(tenant);
+  await upload(tenant);
   await tenant.compactUntil(3);
   return {
     tenant,
@@ -118,11 +119,9 @@ test("a restored copy with samples that no other block has is kept, and queries 
   await settleWith(NO_RULE);
   await expect(60);
   await putAll(tenant, backup);
-  for (const limits of [
-    {},
-    { compactorRetentionRawMs: DAY_MS },
-    { compactorRetention5mMs: DAY_MS },
-  ]) {
+  await settleWith({});
+  await expect(60);
+  for (const limits of [{ compactorRetentionRawMs: DAY_MS }, { compactorRetention5mMs: DAY_MS }]) {
     await settleWith(limits);
     await expect(/block \w+ may have samples that tombstones deleted/);
   }
@@ -139,4 +138,81 @@ test("queries warn of a copy without a record that has samples which tombstones 
   await putTombstones(60);
   await settleWith({ compactorRetentionRawMs: DAY_MS });
   await expect(/tombstones deleted/);
+});
+
+for (const [expiring, limits] of Object.entries({
+  "raw block expires": { compactorRetentionRawMs: DAY_MS },
+  "raw and 5 m blocks expire": { compactorRetentionRawMs: DAY_MS, compactorRetention5mMs: DAY_MS },
+})) {
+  test(`tombstones that change as the ${expiring} leave no old copy and no warning`, async () => {
+    const { tenant, settleWith, set, putTombstones, expect } = await downsampledDay();
+    await putTombstones(30);
+    await settleWith({});
+    await putTombstones(60);
+    set(limits);
+    // One compactor throughout: a new one compares all blocks again.
+    const compactor = tenant.compactor();
+    for (let round = 0; round < 8; round++) {
+      await compactor.clean();
+      await compactor.compact();
+      await compactor.clean();
+      await tenant.clock.advance(6 * HOUR_MS);
+    }
+    await compactor.clean();
+    await expect(180);
+  });
+}
+
+test("tombstones reach the copies of a block that has had more cuts than a record holds", async () => {
+  const { tenant, settleWith, putTombstones, expect } = await downsampledDay(async (tenant) => {
+    for (let i = 0; i < 12; i++) await uploadHours(tenant, i * 2 * HOUR_MS);
+    await changeDeletions(tenant.bucket, TENANT, () =>
+      Array.from({ length: 90 }, (_, i) => ({
+        id: String(i).padStart(26, "0"),
+        requestedAtMs: tenant.clock.nowMs(),
+        selectors: [`{job="x${i}"}`],
+        minTimeMs: START_MS,
+        maxTimeMs: START_MS + DAY_MS,
+      })),
+    );
+  });
+  await settleWith({});
+  await putTombstones(30);
+  await settleWith({});
+  await putTombstones(60);
+  await uploadHours(tenant, 4 * HOUR_MS);
+  await settleWith({});
+  await settleWith({ compactorRetentionRawMs: DAY_MS });
+  await expect(180);
+  for (const { origin } of await tenant.blocks()) assert.ok(Number(origin?.cuts?.length) <= 1000);
+});
+
+async function forgetCuts(tenant: TestTenant): Promise<void> {
+  for (const { ulid, thanos } of await tenant.blocks()) {
+    await editMeta(tenant, thanos?.resolutionMs ? `downsampled/${ulid}` : ulid, (meta) => {
+      Object.assign(meta, { muninn: { ...meta.muninn, cuts: undefined } });
+    });
+  }
+}
+
+test("tombstones reach the copies of a block whose record does not list its cuts", async () => {
+  const { tenant, settleWith, putTombstones, expect } = await downsampledDay();
+  await forgetCuts(tenant);
+  await putTombstones(60);
+  await settleWith({ compactorRetentionRawMs: DAY_MS });
+  await expect(180);
+});
+
+test("a record that does not list its cuts is no proof that a restored copy is redundant", async () => {
+  const { tenant, settleWith, expect } = await downsampledDay();
+  const backup = await saved(tenant, "t/downsampled/");
+  await settleWith(rule("a"));
+  await settleWith(NO_RULE);
+  await expect(120);
+  await forgetCuts(tenant);
+  await putAll(tenant, backup);
+  await uploadHours(tenant, 4 * HOUR_MS);
+  await settleWith({});
+  await settleWith({ compactorRetentionRawMs: DAY_MS });
+  await expect(240);
 });

@@ -295,12 +295,8 @@ export const KNOWN_LIVES: Record<string, Life> = {
     [block({ keys: ["a"] }), block({ keys: ["b"], hours: 30, source: "bucket.rewrite" })],
     { settings: { downsampling: true } },
   ),
-  "restored copies are read beside the raw block that was cut, and after it has expired": life(
+  "restored copies are read once the raw block that was cut has expired": life(
     [block(), BACK_UP, ...CUT_FOR_GOOD, restore("fiveMinutes", "hour"), REST, ...RAW_EXPIRES],
-    { settings: { downsampling: true } },
-  ),
-  "a 1 h copy that is restored alone is read beside the finer blocks that were cut": life(
-    [block(), BACK_UP, ...CUT_FOR_GOOD, restore("hour"), REST],
     { settings: { downsampling: true } },
   ),
   "a 1 h copy from before tombstones is replaced though its 5 m block expires first": life(

@@ -69,6 +69,8 @@ interface Copy extends Slot {
   deleted: "no" | "maybe" | "yes";
   /** Its block was lost, and the sources are yet to be unmarked. */
   isDisplaced: boolean;
+  /** It was restored without these resolutions, and is read only once they have expired. */
+  readonly lacks: readonly Level[];
 }
 
 export type SavedSlot = Slot & Pick<Copy, "blockEndMs">;
@@ -109,7 +111,7 @@ export class Model {
     return [...this.#pending.keys()];
   }
 
-  write(slots: readonly Slot[], { isPushed = false, endMs = 0 }): void {
+  write(slots: readonly Slot[], { isPushed = false, endMs = 0, lacks = [] as Level[] }): void {
     for (const slot of slots) {
       this.#copies.push({
         ...slot,
@@ -120,6 +122,7 @@ export class Model {
         pending: new Set(this.pendingDeletions.filter((deletion) => covers(deletion, slot))),
         deleted: "no",
         isDisplaced: false,
+        lacks,
       });
     }
   }
@@ -129,7 +132,7 @@ export class Model {
     const lacks = LEVELS.slice(0, RESOLUTIONS.indexOf(finest));
     const deleted = new Set(this.#copies.filter((copy) => copy.deleted !== "no").map(slotKey));
     const first = this.#copies.length;
-    this.write(slots, { endMs });
+    this.write(slots, { endMs, lacks });
     for (const copy of this.#copies.slice(first)) {
       if (deleted.has(slotKey(copy))) copy.deleted = "maybe";
       // The block may still be marked in the index, and is marked again at once if a rule expires it.
@@ -327,6 +330,7 @@ export class Model {
     const expiries = [copy.expiry.all, copy.expiry[level]];
     if (copy.pending.size > 0 || copy.deleted === "yes") return "must not";
     if (expiries.some(({ mustBeHidden }) => mustBeHidden)) return "must not";
+    if (copy.lacks.some((finer) => !copy.expiry[finer].mustBeHidden)) return "may";
     const isKnown = copy.isPushed || copy.writtenAtMs < this.#knownUntilMs;
     const mayBeHidden = expiries.some((expiry) => expiry.mayBeHiddenFromMs <= this.#nowMs());
     return !isKnown || mayBeHidden || copy.isDisplaced || copy.deleted === "maybe" ? "may" : "must";

@@ -1,7 +1,7 @@
 import { maxOf } from "../../base/arrays.ts";
 import { compactedSource } from "../../blocks/block-source.ts";
 import { copyOfHint } from "../../blocks/copy-of.ts";
-import { CUTS_MAX, cutsOf, isTombstones, withTombstonesHint } from "../../blocks/cuts.ts";
+import { cutsOf, limitCuts, withTombstonesHint } from "../../blocks/cuts.ts";
 import { commonStamp, withStamp } from "../../blocks/ingested.ts";
 import { SHARD_LABEL } from "../../blocks/own-labels.ts";
 import type { SeriesShard } from "../../storage/series-shard.ts";
@@ -69,7 +69,6 @@ export function originOf(
 ): BlockOrigin {
   const { deletions, expiry } = edits;
   const ulids = job.blocks.map(({ ulid }) => ulid);
-  const cuts = cutsAfter(job, edits, tombstones);
   const ancestors = new Set([
     ...ulids,
     ...job.blocks.flatMap(({ origin }) => origin?.ancestors ?? []),
@@ -83,7 +82,7 @@ export function originOf(
       ...contained,
     ],
     edits: isCopy(job) ? (job.blocks[0]?.origin?.edits ?? applied) : applied,
-    ...(cuts.length > 0 && { cuts }),
+    cuts: cutsAfter(job, edits, tombstones),
   };
 }
 
@@ -106,8 +105,7 @@ function cutsAfter(
       ...cutsOf(withTombstonesHint(block, tombstones.get(block) ?? "")).filter(isLost),
     ];
   });
-  // Tombstones first: nothing else can tell that a copy has their samples.
-  return [...new Set([...cuts.filter(isTombstones), ...cuts])].slice(0, CUTS_MAX);
+  return limitCuts(cuts, [...read]);
 }
 
 function isCopy({ kind }: Job): boolean {

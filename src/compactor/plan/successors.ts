@@ -1,6 +1,6 @@
 /** The coarser copies of blocks: raw samples are downsampled to 5 minutes, those to an hour. */
 import { copyOf, mayBeCut } from "../../blocks/copy-of.ts";
-import { CUTS_MAX, editsSince } from "../../blocks/cuts.ts";
+import { editsSince } from "../../blocks/cuts.ts";
 import { type BlockMeta, RESOLUTIONS_MS } from "../../tsdb/block/block-meta.ts";
 import type { Wishes } from "./edits.ts";
 import { isExpiryInForce } from "./expiry.ts";
@@ -141,11 +141,10 @@ function versionsOf(block: BlockMeta): string[] {
 
 /** Apart from tombstones, only these edits have taken samples of the copy from the block. Undefined: no record leads from one to the other. */
 export function recordedEditsSince(copy: BlockMeta, block: BlockMeta): string[] | undefined {
-  const { ancestors = [], cuts = [] } = block.origin ?? {};
+  const { ancestors = [] } = block.origin ?? {};
   const parents = [parentOf(copy, block), copyOf(copy)];
   const isRecorded = [block.ulid, ...ancestors].some((ulid) => parents.includes(ulid));
-  const isKnown = isRecorded && cuts.length < CUTS_MAX && shareSource(copy, block);
-  return isKnown ? editsSince(copy, block) : undefined;
+  return isRecorded && shareSource(copy, block) ? editsSince(copy, block) : undefined;
 }
 
 /** What the copy says it was made from, at the resolution of `finer`. */

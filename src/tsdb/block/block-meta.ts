@@ -25,7 +25,7 @@ export interface BlockOrigin {
   /** ULIDs of the blocks of the same resolution that this one makes redundant. */
   readonly replaces: readonly string[];
   readonly edits: AppliedEdits;
-  /** The edits and tombstones that this job and those before it applied (blocks/cuts.ts). Absent: none. */
+  /** The edits and tombstones that this job and those before it applied (blocks/cuts.ts). Absent: unknown. */
   readonly cuts?: readonly string[];
 }
 
