@@ -43,7 +43,10 @@ test("an expired series does not return from copies that cannot be written again
     await compactor.clean();
     await assertSum(tenant, 61);
   }
-  assert.deepEqual((await tenant.blocks()).map(({ stats }) => stats.numSeries).sort(), [1, 2, 2]);
+  assert.deepEqual(
+    (await tenant.blocks()).map(({ stats }) => stats.numSeries).sort((a, b) => a - b),
+    [1, 2, 2],
+  );
 });
 
 test("a deletion outside the time of a copy changes no result while downsampling is off", async () => {

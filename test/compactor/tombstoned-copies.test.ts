@@ -190,13 +190,16 @@ test("tombstones reach the copies of a block that has had more cuts than a recor
 async function forgetCuts(tenant: TestTenant): Promise<void> {
   for (const { ulid, thanos } of await tenant.blocks()) {
     await editMeta(tenant, thanos?.resolutionMs ? `downsampled/${ulid}` : ulid, (meta) => {
-      Object.assign(meta, { muninn: { ...meta.muninn, cuts: undefined } });
+      Object.assign(meta.muninn ?? {}, { cuts: undefined });
     });
   }
 }
 
 test("tombstones reach the copies of a block whose record does not list its cuts", async () => {
-  const { tenant, settleWith, putTombstones, expect } = await downsampledDay();
+  const { tenant, settleWith, putTombstones, expect } = await downsampledDay(async (tenant) => {
+    await uploadHours(tenant);
+    await uploadHours(tenant, 2 * HOUR_MS);
+  });
   await forgetCuts(tenant);
   await putTombstones(60);
   await settleWith({ compactorRetentionRawMs: DAY_MS });
