@@ -51,6 +51,10 @@ export function planGroup(
   };
 }
 
+export function hasSameSources(left: GroupPlan, right: GroupPlan): boolean {
+  return left.stored.group.sourceTenants.join("|") === right.stored.group.sourceTenants.join("|");
+}
+
 /** The group's last evaluation time that is not after `timeMs`. It is the same on every ruler. */
 export function evaluationTimeMs({ intervalMs, phaseMs }: GroupPlan, timeMs: number): number {
   return Math.floor((timeMs - phaseMs) / intervalMs) * intervalMs + phaseMs;

@@ -7,7 +7,7 @@
  */
 import type { Clock } from "../base/clock.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
-import { type Labels, labelValue } from "../model/labels.ts";
+import { type Label, type Labels, labelValue } from "../model/labels.ts";
 import { hashText } from "../ring/hash-text.ts";
 import type { GroupOutput } from "../rpc/ruler.ts";
 import { labelsKey } from "./eval/label-sets.ts";
@@ -202,8 +202,7 @@ async function sorted(
 }
 
 function mayWrite({ kind, labels: own }: Rule, labels: Labels): boolean {
-  return own.every(
-    ({ name, value }) =>
-      labelValue(labels, name) === value || (kind === "alert" && value.includes("{{")),
-  );
+  const isOpen = ({ name, value }: Label): boolean =>
+    kind === "alert" && (value.includes("{{") || name === "alertname" || name === "alertstate");
+  return own.every((label) => labelValue(labels, label.name) === label.value || isOpen(label));
 }

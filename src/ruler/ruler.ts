@@ -299,7 +299,7 @@ export class Ruler implements RulerClient {
           runner = new GroupRunner(this.#planOf(stored), progress, this.#options, {
             ...this.#deps,
             inputsOf: (reader, plan, evaluation) => this.#inputs.inputsOf(reader, plan, evaluation),
-            exists: (rule) => this.#inputs.exists(rule, tenant),
+            exists: (rule, plan) => this.#inputs.exists(rule, plan),
             onRemoved: (removed) => this.#retirement.retireNow(removed),
           });
         } else if (runner.plan.stored !== stored || runner.plan.limits !== own) {

@@ -168,6 +168,19 @@ for (const [how, edit, markedAt] of [
   });
 }
 
+test("a marker waits for a namesake whose source tenants have changed", async () => {
+  const world = await started();
+  const slow = { name: "h", interval: "1m" };
+  world.scripts.set("both", (at) => (at > 101 ? [sample({ of: "a" })] : []));
+  await world.put([KEPT, A]);
+  await world.put([{ record: "r", expr: "both" }], { ...slow, source_tenants: ["u"] });
+  await world.until(101);
+  await world.put([{ record: "r", expr: "both" }], { ...slow, source_tenants: ["t", "u"] });
+  await world.put([KEPT]);
+  await world.until(125);
+  assert.deepEqual(world.samples('r{of="a"}'), ones([...everyTen(10, 100), 120]));
+});
+
 test("markers are written when storage recovers, and cost no query", async () => {
   const world = await started();
   await world.put([A]);

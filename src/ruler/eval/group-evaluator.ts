@@ -6,10 +6,11 @@ import type { Labels } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { quoteGo } from "../../promql/syntax/go-text.ts";
 import type { RuleProgress } from "../../rpc/ruler.ts";
-import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
+import { evaluationTimeMs, type GroupPlan, hasSameSources } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import type { AlertState } from "../store/state-format.ts";
 import { adoptedAlerts } from "./adopted-alerts.ts";
+import { matchAlerts } from "./alert-templates.ts";
 import { doubtOf } from "./backlog.ts";
 import { BRIDGED_MS } from "./gaps.ts";
 import { labelsKey } from "./label-sets.ts";
@@ -34,8 +35,8 @@ export interface EvaluatorDependencies {
   /** A rule was evaluated after the next time was due, or has given a time up. */
   readonly onBehind: (timeMs: number, how: "late" | "missed") => void;
   readonly inputsOf?: InputsOf;
-  /** Whether any group of the tenant has the same rule. */
-  readonly exists?: (rule: Rule) => boolean;
+  /** Whether any group of the tenant has the same rule, with the sources of this plan. */
+  readonly exists?: (rule: Rule, plan: GroupPlan) => boolean;
   /** After the first evaluation without these rules. */
   readonly onRemoved?: (removed: Removed) => void;
 }
@@ -133,6 +134,7 @@ export class GroupEvaluator {
     const { states, removed, edited } = carryOver(this.#rules, plan.rules);
     this.#rules = states;
     this.#orphans.add(removed, edited, (some) => remainsOf(some, this.#plan, this.#lastSampleMs));
+    if (!hasSameSources(plan, this.#plan)) for (const state of states) state.lastSampleMs = 0;
     this.#plan = plan;
     this.#changes++;
   }
@@ -203,7 +205,7 @@ export class GroupEvaluator {
     const { clock, options, onBehind, exists } = this.#deps;
     const { intervalMs, offsetMs } = this.#plan;
     const reachMs = Math.floor(options.maxCatchUpMs / intervalMs) * intervalMs;
-    this.#orphans.addEdited(offsetMs, (rule) => exists?.(rule) === true);
+    this.#orphans.addEdited(offsetMs, (rule, plan) => exists?.(rule, plan) === true);
     const held = new Set<RuleState>();
     let spentMs = 0;
     for (let open = this.behind; open.length > 0; ) {
@@ -463,10 +465,11 @@ export class GroupEvaluator {
     const { timeMs, signal } = attempt;
     const query = async (expr: string): Promise<readonly Sample[]> =>
       (await io.query(stored, { query: expr, timeMs }, signal)).samples;
-    const matches = await state.match(
+    const matches = await matchAlerts(
+      state.rule,
       samples,
       { externalLabels, externalUrl, timeMs, query },
-      { pace: pacer(this.#deps.clock, signal), warnings: step.warnings },
+      { clock: this.#deps.clock, signal, warnings: step.warnings },
     );
     const isFirst = !this.#isRestored && state.alertsAtMs === -Infinity;
     if (isFirst && matches.length > 0) {

@@ -50,10 +50,10 @@ export class Orphans {
    * Before an evaluation. An edited rule ends its old series itself, unless it has in fact moved out
    * and another in, or a longer offset has put its next markers before their last samples.
    */
-  addEdited(offsetMs: number, exists: (rule: Rule) => boolean): void {
+  addEdited(offsetMs: number, exists: (rule: Rule, plan: GroupPlan) => boolean): void {
     for (const [state, { was, remains }] of this.#edits) {
       const isBack = (state.backlog.owedMs ?? Infinity) - offsetMs <= remains.lastSampleMs;
-      if (!isBack && !exists(was)) continue;
+      if (!isBack && !exists(was, remains.plan)) continue;
       this.#removed.push(remains);
       state.series = new Map();
     }

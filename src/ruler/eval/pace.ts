@@ -17,3 +17,16 @@ export function pacer(clock: Clock, signal: AbortSignal): Pace {
     });
   };
 }
+
+/** By process, on the monotonic clock. */
+const RESTING_UNTIL_MS = new WeakMap<Clock, number>();
+
+/** After work that could not be sliced. All rules with such work rest together, so that they take half the thread at most. */
+export async function rest(clock: Clock, workedMs: number, signal: AbortSignal): Promise<void> {
+  const leftMs = (): number => (RESTING_UNTIL_MS.get(clock) ?? 0) - clock.monotonicMs();
+  RESTING_UNTIL_MS.set(clock, clock.monotonicMs() + Math.max(0, leftMs()) + workedMs);
+  while (leftMs() > 0) {
+    await new Promise<void>((done) => void clock.after(Math.ceil(leftMs()), done));
+    signal.throwIfAborted();
+  }
+}

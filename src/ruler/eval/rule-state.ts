@@ -1,12 +1,10 @@
 /** One rule of a running group: what it makes of a query's result, and how it last fared. */
 import { OpError } from "../../base/errors.ts";
-import { type Label, type Labels, METRIC_NAME } from "../../model/labels.ts";
+import { type Labels, METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { hashText } from "../../ring/hash-text.ts";
 import type { Rule } from "../rules/types.ts";
-import { compileTemplate } from "../template/template.ts";
-import type { AlertTemplate, TemplateContext } from "../template/types.ts";
-import { Alerts, type Match } from "./alerts.ts";
+import { Alerts } from "./alerts.ts";
 import { Backlog } from "./backlog.ts";
 import { Gaps } from "./gaps.ts";
 import { labelsKey, merged, overlaid } from "./label-sets.ts";
@@ -22,9 +20,6 @@ export interface Outcome {
   readonly error: string | undefined;
 }
 
-type Templates = readonly (readonly [name: string, template: AlertTemplate])[];
-
-const TEMPLATE_WARNINGS_MAX = 5;
 const HASHES = new WeakMap<RuleState["series"], readonly number[]>();
 
 export class RuleState {
@@ -50,7 +45,6 @@ export class RuleState {
   heldSinceMs: number | undefined;
   /** False after a failure that is the rule's own: its alerts then expire, as in Prometheus. */
   isNotifying = true;
-  #templates: { readonly rule: Rule; labels: Templates; annotations: Templates } | undefined;
 
   constructor(rule: Rule) {
     this.rule = rule;
@@ -88,52 +82,6 @@ export class RuleState {
     const text = "vector contains metrics with the same labelset after applying rule labels";
     throw new OpError("execution", text);
   }
-
-  /** The alerts that an alerting rule's result stands for. Failed templates are added to `warnings`. */
-  async match(
-    samples: readonly Sample[],
-    context: Omit<TemplateContext, "sample">,
-    { pace, warnings }: { readonly pace: Pace; readonly warnings: string[] },
-  ): Promise<Match[]> {
-    if (samples.length === 0) return [];
-    const { rule } = this;
-    if (this.#templates?.rule !== rule) {
-      const compile = (labels: Labels): Templates =>
-        labels.map(({ name, value }) => [name, compileTemplate(rule.name, value)]);
-      this.#templates = {
-        rule,
-        labels: compile(rule.labels),
-        annotations: compile(rule.annotations),
-      };
-    }
-    const templates = this.#templates;
-    const errors = new Set<string>();
-    const expand = async (all: Templates, sample: Sample): Promise<Labels> => {
-      const expanded: Label[] = [];
-      for (const [name, template] of all) {
-        const { text, error } =
-          template.constant === undefined
-            ? await template.expand({ ...context, sample })
-            : { text: template.constant, error: undefined };
-        if (error !== undefined && errors.size < TEMPLATE_WARNINGS_MAX) errors.add(error);
-        expanded.push({ name, value: text.toWellFormed() });
-      }
-      return expanded;
-    };
-    const name = [{ name: "alertname", value: rule.name }];
-    const matches: Match[] = [];
-    for (const sample of samples) {
-      await pace();
-      const own = sample.labels.filter((label) => label.name !== METRIC_NAME);
-      matches.push({
-        labels: overlaid(own, merged(await expand(templates.labels, sample), name)),
-        annotations: await expand(templates.annotations, sample),
-        value: valueText(typeof sample.value === "number" ? sample.value : 0),
-      });
-    }
-    for (const error of errors) warnings.push(`error expanding template: ${error}`);
-    return matches;
-  }
 }
 
 /** State carries over between rules with the same key. */
@@ -166,10 +114,4 @@ export function carryOver(
     return state;
   });
   return { states, removed: [...rest.values()].flat(), edited };
-}
-
-/** Go's `%e` with the fewest digits: "1e+00". */
-function valueText(value: number): string {
-  if (Math.abs(value) === Infinity) return value > 0 ? "+Inf" : "-Inf";
-  return value.toExponential().replace(/e([+-])(\d)$/, "e$10$2");
 }

@@ -15,6 +15,10 @@ const CHARACTERS_PER_STEP = 16;
 export class Budget {
   #steps = 0;
 
+  get steps(): number {
+    return Math.min(this.#steps, STEPS_MAX);
+  }
+
   spend(steps: number): void {
     this.#steps += steps;
     if (this.#steps > STEPS_MAX) {

@@ -14,6 +14,8 @@ const VARIABLES =
 const DATA_TYPE =
   "struct { Labels map[string]string; ExternalLabels map[string]string; ExternalURL string; Value interface {} }";
 const ERROR_LENGTH_MAX = 1_000;
+/** So that the limit on steps also bounds the queries of a whole evaluation. */
+const QUERY_STEPS = 1_000;
 
 /** Why the text is not a template, if so. */
 export function templateProblem(alertName: string, text: string): string | undefined {
@@ -29,7 +31,7 @@ export function compileTemplate(alertName: string, text: string): AlertTemplate 
     expand: (context) =>
       typeof parsed === "string"
         ? Promise.resolve(failure(`error parsing template __alert_${alertName}: ${parsed}`))
-        : expand(parsed, context),
+        : counted(parsed, context),
   };
 }
 
@@ -65,12 +67,20 @@ class QueryNeeded extends Error {
   }
 }
 
+async function counted(parsed: ParsedTemplate, template: TemplateContext): Promise<Expansion> {
+  const budget = new Budget();
+  return { ...(await expand(parsed, template, budget)), steps: budget.steps };
+}
+
 /**
  * The executor is synchronous, since few templates query. At a query whose result is not known yet
  * it stops, and starts again once the result is there. All attempts share one budget.
  */
-async function expand(parsed: ParsedTemplate, template: TemplateContext): Promise<Expansion> {
-  const budget = new Budget();
+async function expand(
+  parsed: ParsedTemplate,
+  template: TemplateContext,
+  budget: Budget,
+): Promise<Expansion> {
   const results = new Map<string, readonly Value[] | TemplateError>();
   const query = (expr: string): List => {
     const result = results.get(expr);
@@ -108,7 +118,7 @@ async function resultOf(
 ): Promise<Value[] | TemplateError> {
   try {
     const samples = await template.query(expr);
-    budget.spend(2 * samples.length);
+    budget.spend(QUERY_STEPS + 2 * samples.length);
     return samples.map(sampleStruct);
   } catch (error) {
     return new TemplateError(errorMessage(error));

@@ -22,6 +22,8 @@ export interface Expansion {
   /** After a failure: `<error expanding template: …>`, which Prometheus also uses as the value. */
   readonly text: string;
   readonly error?: string;
+  /** The work that it took, if it ran. */
+  readonly steps?: number;
 }
 
 export interface AlertTemplate {

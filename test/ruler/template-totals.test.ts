@@ -1,0 +1,53 @@
+/** The limits on all templates of one evaluation. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { rest } from "../../src/ruler/eval/pace.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+import { sample, World } from "./fixture.ts";
+
+const LONG = '{{printf "%0200000d" 1}}';
+const SLOW = "{{range 1000000}}{{end}}";
+
+async function evaluated(alerts: number, fields: object) {
+  const world = new World();
+  world.scripts.set("up", () => Array.from({ length: alerts }, (_, i) => sample({ i: `${i}` })));
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "up", ...fields }]);
+  await world.until(19);
+  const [rule] = (await world.status())[0]?.rules ?? [];
+  return { sent: world.sent, rule };
+}
+
+for (const [what, text, expanded] of [
+  ["text", LONG, 7],
+  ["steps", SLOW, 13],
+] as const) {
+  test(`alerts beyond the limit on ${what} fire without their annotations`, async () => {
+    const { sent, rule } = await evaluated(20, { annotations: { a: text } });
+    const names = sent.map(({ annotations }) => annotations.map(({ name }) => name).join());
+    assert.deepEqual(names, [...Array(expanded).fill("a"), ...Array(20 - expanded).fill("error")]);
+    assert.match(rule?.warnings?.join() ?? "", /annotations of 20 alerts take more than/);
+  });
+}
+
+test("labels beyond the limit fail the rule, and fire no alert under other labels", async () => {
+  const { sent, rule } = await evaluated(20, { labels: { a: LONG } });
+  assert.deepEqual(sent, []);
+  assert.match(rule?.lastError ?? "", /of 20 alerts take more than 1212416 characters/);
+});
+
+test("rules with long expansions rest together, and go on one at a time", async () => {
+  const clock = new TestClock();
+  const startMs = clock.monotonicMs();
+  const timesMs: number[] = [];
+  const work = async (): Promise<void> => {
+    for (let turn = 0; turn < 2; turn++) {
+      timesMs.push(clock.monotonicMs() - startMs);
+      await rest(clock, 100, new AbortController().signal);
+    }
+  };
+  void work();
+  void work();
+  await clock.advance(1000);
+  assert.deepEqual(timesMs, [0, 0, 200, 300]);
+});
