@@ -60,6 +60,14 @@ export function keepsTombstoned(copy: History, block: History): boolean {
   return raw === (copyOf(block) ?? block.ulid) || block.origin?.ancestors.includes(raw) === true;
 }
 
+/** The same for tombstones of the block's ancestors alone, without its own file. */
+export function keepsTombstonedOfAncestors(copy: History, block: History): boolean {
+  const hints = (block.compaction.hints ?? []).filter(
+    (hint) => !isTombstones(hint.slice(EDIT_HINT.length)),
+  );
+  return keepsTombstoned(copy, { ...block, compaction: { ...block.compaction, hints } });
+}
+
 function idsSince(copy: History, block: History): string[] {
   const cuts = cutsOf(block);
   if (cuts.length === 0) return [];

@@ -127,6 +127,18 @@ test("a restored copy with samples that no other block has is kept, and queries 
   }
 });
 
+test("a restored 5 m copy does not replace the only block that knows of tombstones", async () => {
+  const { tenant, settleWith, putTombstones, expect } = await downsampledDay();
+  const backup = await saved(tenant, "t/downsampled/");
+  await putTombstones(60);
+  await settleWith({});
+  await settleWith({ compactorRetentionRawMs: DAY_MS, compactorRetention5mMs: DAY_MS });
+  await expect(180);
+  await putAll(tenant, backup);
+  await settleWith({});
+  await expect(/tombstones deleted/);
+});
+
 test("queries warn of a copy without a record that has samples which tombstones deleted", async () => {
   const { tenant, settleWith, putTombstones, expect } = await downsampledDay();
   for (const { ulid, thanos } of await tenant.blocks()) {
@@ -137,6 +149,12 @@ test("queries warn of a copy without a record that has samples which tombstones 
   }
   await putTombstones(60);
   await settleWith({ compactorRetentionRawMs: DAY_MS });
+  await expect(/tombstones deleted/);
+  // This leaves nothing of the 1 h block that knows of them.
+  await settleWith({ compactorRetention5mMs: DAY_MS });
+  await deleteSeries(tenant, '{job="b"}', 0, DAY_MS);
+  await deleteSeries(tenant, '{job="a"}', HOUR_MS, DAY_MS);
+  await settleWith({});
   await expect(/tombstones deleted/);
 });
 

@@ -20,6 +20,7 @@ import { formatBlockMeta } from "../../tsdb/block/format-block-meta.ts";
 import type { MergeOutput } from "../merge/merge-blocks.ts";
 import { type BlockEdits, editsOf, excusedFrom, NO_EDITS, type Wishes } from "../plan/edits.ts";
 import type { Job } from "../plan/job.ts";
+import { resolutionOf } from "../plan/stream.ts";
 import { recordedEditsSince } from "../plan/successors.ts";
 import { blockSizeBytes, downloadBlock, hasChanged } from "./download-block.ts";
 import { describeOutputs, originOf } from "./outputs.ts";
@@ -117,9 +118,10 @@ export class JobRunner {
     if (await this.#haveChanged(tenant, tombstones, signal)) return { kind: "outdated" };
     const contained = new Set([...(answer.contained ?? []), ...containedByRecord(job, inForce)]);
     const origin = originOf(job, inForce, tombstones, [...contained]);
+    // A downsampled block may have older copies of its own resolution.
+    const hasCopies = job.hasCopies === true || job.blocks.some((one) => resolutionOf(one) > 0);
     // An empty copy keeps the job from being done again. Another empty block is the record that its copies have deleted samples.
-    const keepsEmpty =
-      job.kind === "downsample" || (job.hasCopies === true && origin.cuts?.some(isTombstones));
+    const keepsEmpty = job.kind === "downsample" || (hasCopies && origin.cuts?.some(isTombstones));
     const made = answer.blocks
       .filter(({ stats }) => keepsEmpty || stats.numSeries > 0)
       .map((meta) => ({ ...meta, origin }));

@@ -2,7 +2,7 @@
  * Which blocks to downsample: raw ones to 5 minutes, those to an hour. A block's turn comes when its day is over and merged, however long
  * the block is, so that short ones (the beginning of a cluster, an outage) are not forgotten.
  */
-import { keepsTombstoned } from "../../blocks/cuts.ts";
+import { keepsTombstoned, keepsTombstonedOfAncestors } from "../../blocks/cuts.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { isFresh } from "./compactions.ts";
 import type { Retention } from "./expiry.ts";
@@ -72,8 +72,13 @@ export function planDownsampling(
       return owner !== undefined && !staying.has(owner) && keepsTombstoned(copy, block);
     };
     if (copies.some(isHeld)) return [];
+    // A restored block from before tombstones must not replace the copy that knows of them, unless they were removed.
+    const isNewer = (copy: BlockMeta): boolean =>
+      resolutionOf(block) > 0 &&
+      keepsTombstonedOfAncestors(block, copy) &&
+      block.origin?.replaces.includes(parentOf(copy, block) ?? "") !== true;
     const older = copies.filter(
-      (copy) => !untouchable.has(copy.ulid) && ownerOf(copy) === undefined,
+      (copy) => !untouchable.has(copy.ulid) && ownerOf(copy) === undefined && !isNewer(copy),
     );
     const outdated = older.filter((copy) => successors.isOutdatedBy(copy, block, isStored));
     const compared = older.filter((copy) => !outdated.includes(copy));
