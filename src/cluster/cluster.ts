@@ -302,8 +302,13 @@ function snapshotOptions(context: Context): RingSnapshotOptions[] {
   const path = isIngester ? tokensFile(config) : `${config.sidecar.tsdbPath}/muninn`;
   const ageMsMax = config.memberlist.leftIngestersTimeoutMs;
   return [
-    { file: `${path}.ring`, key: RING_KEYS.ingester, ageMsMax, outlastsOutage: isIngester },
-    { file: `${path}.sidecar-ring`, key: RING_KEYS.sidecar, ageMsMax, outlastsOutage: false },
+    {
+      file: `${path}.ring`,
+      key: RING_KEYS.ingester,
+      ageMsMax,
+      tokensFile: isIngester ? path : undefined,
+    },
+    { file: `${path}.sidecar-ring`, key: RING_KEYS.sidecar, ageMsMax },
   ];
 }
 

@@ -236,10 +236,12 @@ export class RingMember {
   /** The disk is about to get samples that an earlier snapshot of it lacks. */
   noteWrite(): void {
     this.#hasNewWrites = true;
-    if (this.#progressTimer !== undefined || this.#options.seeds === undefined) return;
+    // A single process records only that its WAL has a segment.
+    const isAlone = this.#options.seeds === undefined;
+    if (this.#progressTimer !== undefined || (isAlone && this.#disk.walEnd !== undefined)) return;
     const { clock, watch } = this.#deps;
     const periodMs = PROGRESS_PERIODS * this.#options.heartbeatPeriodMs;
-    const leftMs = (this.#progressMs ?? 0) + periodMs - watch.nowMs();
+    const leftMs = isAlone ? periodMs : (this.#progressMs ?? 0) + periodMs - watch.nowMs();
     const delayMs = Math.max(1, Math.min(periodMs, leftMs));
     this.#progressTimer = clock.after(delayMs, () => void this.#onProgressDue());
   }
@@ -252,9 +254,10 @@ export class RingMember {
 
   /** Resolves when the token file is written. Publishes only what is durable, so that no crash looks like a restore. */
   async #recordProgress(): Promise<void> {
-    const mayBeFirst = this.#hasNewWrites && this.#disk.walEnd === undefined;
+    const mayBeFirst = this.#disk.walEnd === undefined;
     if (mayBeFirst && (await readWalEnd(this.#deps.files, this.#options.walDirectory))) {
       this.#disk = { ...this.#disk, walEnd: this.#disk.walEnd ?? ANY_SEGMENT };
+      if (this.instance !== undefined && !this.#isGone) this.#persistTokens(this.instance);
     }
     const { instance } = this;
     this.#hasNewWrites = false;

@@ -14,6 +14,7 @@ import { EMPTY_RING, type RingDescriptor } from "../ring/descriptor.ts";
 import { isSameButHeartbeat } from "../ring/ring.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
 import { VOLATILE_KEY } from "./state.ts";
+import { readTokenFile } from "./token-file.ts";
 
 export interface RingSnapshotOptions {
   readonly file: string;
@@ -21,8 +22,11 @@ export interface RingSnapshotOptions {
   readonly key: string;
   /** An older snapshot could revive instances whose tombstones have expired. */
   readonly ageMsMax: number;
-  /** Use an older one unless the cluster has gone on since. Revived members fail queries, but forgotten ones hide samples. */
-  readonly outlastsOutage: boolean;
+  /**
+   * An ingester uses an older one if it is still that member and the cluster has not gone on since. Revived members fail
+   * queries, but forgotten ones hide samples.
+   */
+  readonly tokensFile?: string | undefined;
 }
 
 export interface RingSnapshotDependencies {
@@ -56,12 +60,21 @@ export class RingSnapshot {
   /** Merges the snapshot into the store, and persists changes from now on. */
   async start(): Promise<void> {
     const { store, clock } = this.#deps;
-    const { key, ageMsMax, outlastsOutage } = this.#options;
+    const { key, ageMsMax } = this.#options;
     const ring = await this.#read();
     if (lastHeartbeatMs(ring) > clock.nowMs() - ageMsMax) store.update(key, RING_VALUE, () => ring);
-    else if (outlastsOutage && ring.size > 0) this.#old = ring;
+    else if (await this.#isOwn(ring)) this.#old = ring;
     this.#written = ring;
     this.#watch = store.watchKey(key, RING_VALUE, () => this.#keep());
+  }
+
+  /** A member that was removed has no tokens file, or a new one, and its snapshot lists those that left after it. */
+  async #isOwn(ring: RingDescriptor): Promise<boolean> {
+    const { tokensFile } = this.#options;
+    if (tokensFile === undefined || ring.size === 0) return false;
+    // The ingester reports a corrupt file.
+    const own = await readTokenFile(this.#deps.files, tokensFile).catch(() => undefined);
+    return ring.values().some(({ registeredAtMs }) => registeredAtMs === own?.registeredAtMs);
   }
 
   /** Call it when the peers that respond have provided their state, and before this member registers. */

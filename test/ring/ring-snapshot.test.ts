@@ -5,6 +5,7 @@ import { KvStore } from "../../src/gossip/kv/kv-store.ts";
 import { newKvMetrics } from "../../src/gossip/kv/metrics.ts";
 import { KV_DEFAULTS } from "../../src/gossip/kv/options.ts";
 import { RingSnapshot } from "../../src/replication/ring-snapshot.ts";
+import { writeTokenFile } from "../../src/replication/token-file.ts";
 import { encodeRing } from "../../src/ring/codec.ts";
 import { ringOf } from "../../src/ring/descriptor.ts";
 import type { Instance } from "../../src/ring/instance.ts";
@@ -34,7 +35,7 @@ class Process {
       types: [RING_VALUE],
     });
     this.store = store;
-    const options = { file: FILE, key: KEY, ageMsMax: DAY_MS, outlastsOutage: true };
+    const options = { file: FILE, key: KEY, ageMsMax: DAY_MS, tokensFile: "/tokens" };
     this.memory = new RingSnapshot(options, { store, files: disk, clock, logger });
   }
 
@@ -96,6 +97,7 @@ for (const [peer, changes, isMerged] of [
       registeredAtMs: 1,
       heartbeatMs: at === 1 ? OLD_MS - DAY_MS : OLD_MS,
     }));
+    await writeTokenFile(disk, "/tokens", { tokens: Uint32Array.of(1), registeredAtMs: 1 });
     const bytes = encodeRing(ringOf(old));
     await disk.writeFileAtomic(FILE, bytes);
     const process = new Process(disk);
@@ -108,6 +110,20 @@ for (const [peer, changes, isMerged] of [
     assert.equal(process.ids.includes("i-002"), isMerged);
   });
 }
+
+test("an old snapshot is ignored on a disk that was removed from the ring", async () => {
+  for (const registeredAtMs of [undefined, NOW_MS]) {
+    const disk = new MemoryFileSystem();
+    const old = [instance("a", { registeredAtMs: 1, heartbeatMs: OLD_MS })];
+    await disk.writeFileAtomic(FILE, encodeRing(ringOf(old)));
+    const tokens = Uint32Array.of(1);
+    if (registeredAtMs) await writeTokenFile(disk, "/tokens", { tokens, registeredAtMs });
+    const process = new Process(disk);
+    await process.memory.start();
+    process.memory.onJoined();
+    assert.deepEqual(process.ids, []);
+  }
+});
 
 test("a damaged file is told, and no reason not to start", async () => {
   const disk = new MemoryFileSystem();
