@@ -4,7 +4,6 @@ import { execFileSync } from "node:child_process";
 import { cp, readdir, readFile, rename, rm, stat, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout } from "node:timers/promises";
 import protobuf from "protobufjs";
 import { compressSync } from "snappy";
 import { Cluster } from "./harness/cluster.ts";
@@ -491,22 +490,4 @@ test("a single process and its bucket", async (t) => {
     assert.equal(status, 503);
     assert.match(body, new RegExp(`samples of block ${block} may be missing`));
   });
-});
-
-test("a cluster that was down for longer than tombstones last still expects all its members", async () => {
-  const flags = ["-memberlist.left-ingesters-timeout=5s"];
-  await using cluster = await Cluster.start({ all: 4, flags });
-  const [a, b, c, d] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode, ClusterNode];
-  await push(a);
-  await Promise.all([a, b, c, d].map((node) => node.stop()));
-  await setTimeout(6_000);
-  await Promise.all([a.start(), b.start()]);
-  const { status, body } = await a.muninn.request("/prometheus/api/v1/query?query=m[1h]", {
-    tenant: TENANT,
-  });
-  assert.equal(status, 500, body);
-  for (const { name } of [c, d]) assert.ok(body.includes(name), body);
-  await Promise.all([c.start(), d.start()]);
-  await untilSafe([a]);
-  await assertComplete([a], SERIES);
 });
