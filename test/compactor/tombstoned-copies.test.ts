@@ -19,6 +19,20 @@ const rule = (job: string) => ({
 });
 const NO_RULE = { compactorSeriesRetention: [] };
 
+/** Deletes the first minutes of each series. Returns the file's key. */
+async function putTombstonesOn(tenant: TestTenant, resolutionMs: number, minutes: number[]) {
+  const block = (await tenant.blocks()).find(({ thanos }) => thanos?.resolutionMs === resolutionMs);
+  const folder = resolutionMs === 0 ? TENANT : `${TENANT}/downsampled`;
+  const refs = await (await openRemoteBlock(tenant.bucket, folder, block?.ulid ?? "")).refs(UP);
+  const ranges = minutes.map(
+    (count, i) =>
+      [refs[i] ?? 0, [{ minTimeMs: 0, maxTimeMs: START_MS + count * 60_000 - 1 }]] as const,
+  );
+  const key = `${folder}/${block?.ulid}/tombstones`;
+  await tenant.bucket.put(key, formatTombstones(new Map(ranges)));
+  return key;
+}
+
 /** Two series of 120 samples, at every resolution. */
 async function downsampledDay(upload: (tenant: TestTenant) => Promise<unknown> = uploadHours) {
   const tenant = new TestTenant();
@@ -36,16 +50,7 @@ async function downsampledDay(upload: (tenant: TestTenant) => Promise<unknown> =
       set(limits);
       return settle(tenant, 2);
     },
-    /** Deletes the first minutes of each series of the raw block. */
-    putTombstones: async (...minutes: number[]) => {
-      const raw = (await tenant.blocks()).find(({ thanos }) => thanos?.resolutionMs === 0);
-      const refs = await (await openRemoteBlock(tenant.bucket, TENANT, raw?.ulid ?? "")).refs(UP);
-      const ranges = minutes.map(
-        (count, i) =>
-          [refs[i] ?? 0, [{ minTimeMs: 0, maxTimeMs: START_MS + count * 60_000 - 1 }]] as const,
-      );
-      await tenant.bucket.put(`t/${raw?.ulid}/tombstones`, formatTombstones(new Map(ranges)));
-    },
+    putTombstones: (...minutes: number[]) => putTombstonesOn(tenant, 0, minutes),
     /** Samples of the first two hours, at every setting. */
     expect: async (wanted: number | RegExp) => {
       await using api = queryFixture([blocksQueryable(tenant)]);
@@ -126,6 +131,22 @@ test("a restored copy with samples that no other block has is kept, and queries 
     await expect(/block \w+ may have samples that tombstones deleted/);
   }
 });
+
+for (const [resolutionMs, before, after] of [
+  [0, { compactorRetention5mMs: DAY_MS }, { compactorRetentionRawMs: DAY_MS }],
+  [300_000, { compactorRetentionRawMs: DAY_MS }, { compactorRetention5mMs: DAY_MS }],
+] as const) {
+  test(`tombstones removed from a block of resolution ${resolutionMs} leave no cut copy`, async () => {
+    const { tenant, settleWith, expect } = await downsampledDay();
+    await settleWith(before);
+    const key = await putTombstonesOn(tenant, resolutionMs, [60]);
+    await settleWith({});
+    await tenant.bucket.delete(key);
+    await settleWith({});
+    await settleWith(after);
+    await expect(240);
+  });
+}
 
 test("a restored 5 m copy does not replace the only block that knows of tombstones", async () => {
   const { tenant, settleWith, putTombstones, expect } = await downsampledDay();

@@ -2,6 +2,7 @@
  * Which blocks to downsample: raw ones to 5 minutes, those to an hour. A block's turn comes when its day is over and merged, however long
  * the block is, so that short ones (the beginning of a cluster, an outage) are not forgotten.
  */
+import { copyOf } from "../../blocks/copy-of.ts";
 import { keepsTombstoned, keepsTombstonedOfAncestors } from "../../blocks/cuts.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { isFresh } from "./compactions.ts";
@@ -75,6 +76,9 @@ export function planDownsampling(
     // A restored block from before tombstones must not replace the copy that knows of them, unless they were removed.
     const isNewer = (copy: BlockMeta): boolean =>
       resolutionOf(block) > 0 &&
+      // A raw block or the copy's own parent shows whether they still exist.
+      !staying.has(copyOf(block) ?? "") &&
+      parentOf(copy, block) !== block.ulid &&
       keepsTombstonedOfAncestors(block, copy) &&
       block.origin?.replaces.includes(parentOf(copy, block) ?? "") !== true;
     const older = copies.filter(
