@@ -5,7 +5,7 @@ import { OTHER_GROUP_POLL_MS } from "./eval/backlog.ts";
 import { BRIDGED_MS, LOOKBACK_MS } from "./eval/gaps.ts";
 import { namesReadBy, namesWrittenBy, readsFrom } from "./eval/rule-inputs.ts";
 import { exactKey } from "./eval/rule-state.ts";
-import { type GroupPlan, hasSameSources } from "./plan.ts";
+import { type GroupPlan, sourcesOf } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
 
 /** A tenant's groups. Replaced whenever they, its limits or the ring change. */
@@ -101,12 +101,14 @@ export class InputWatch {
     );
   }
 
-  /** Whether any group of the tenant has the same rule, with the sources of this plan. */
+  /** Whether any group of the tenant has the same rule, with a source of this plan. */
   exists(rule: Rule, of: GroupPlan): boolean {
     const isSame = (one: Rule): boolean =>
       one.expr === rule.expr && exactKey(one) === exactKey(rule);
     const plans = this.#deps.assignmentOf(of.stored.tenant)?.plans() ?? [];
-    return plans.some((plan) => plan.rules.some(isSame) && hasSameSources(plan, of));
+    return plans.some(
+      (plan) => plan.rules.some(isSame) && !sourcesOf(plan).isDisjointFrom(sourcesOf(of)),
+    );
   }
 
   /** Drops the reports that no rule asks for any more. */

@@ -51,8 +51,9 @@ export function planGroup(
   };
 }
 
-export function hasSameSources(left: GroupPlan, right: GroupPlan): boolean {
-  return left.stored.group.sourceTenants.join("|") === right.stored.group.sourceTenants.join("|");
+/** The tenants that its rules read. "" stands for its own, without federation. */
+export function sourcesOf({ stored: { group } }: GroupPlan): Set<string> {
+  return new Set(group.sourceTenants.length > 0 ? group.sourceTenants : [""]);
 }
 
 /** The group's last evaluation time that is not after `timeMs`. It is the same on every ruler. */

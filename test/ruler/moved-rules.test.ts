@@ -181,6 +181,16 @@ test("a marker waits for a namesake whose source tenants have changed", async ()
   assert.deepEqual(world.samples('r{of="a"}'), ones([...everyTen(10, 100), 120]));
 });
 
+test("a federated rule that moves to a group with more sources has no gap", async () => {
+  const world = await started();
+  await world.put([A], { source_tenants: ["u"] });
+  await world.until(101);
+  await world.put([A], { name: "h", interval: "1m", source_tenants: ["v", "u"] });
+  await world.put([B], { source_tenants: ["u"] });
+  await world.until(125);
+  assert.deepEqual(world.samples('r{of="a"}'), ones([...everyTen(10, 100), 120]));
+});
+
 test("markers are written when storage recovers, and cost no query", async () => {
   const world = await started();
   await world.put([A]);

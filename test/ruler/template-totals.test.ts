@@ -36,18 +36,17 @@ test("labels beyond the limit fail the rule, and fire no alert under other label
   assert.match(rule?.lastError ?? "", /of 20 alerts take more than 1212416 characters/);
 });
 
-test("rules with long expansions rest together, and go on one at a time", async () => {
+test("a tenant's rules with long expansions rest together, and another's do not wait for them", async () => {
   const clock = new TestClock();
   const startMs = clock.monotonicMs();
-  const timesMs: number[] = [];
-  const work = async (): Promise<void> => {
+  const turns: string[] = [];
+  const work = async (tenant: string): Promise<void> => {
     for (let turn = 0; turn < 2; turn++) {
-      timesMs.push(clock.monotonicMs() - startMs);
-      await rest(clock, 100, new AbortController().signal);
+      turns.push(`${tenant}@${clock.monotonicMs() - startMs}`);
+      await rest({ clock, tenant, signal: new AbortController().signal }, 100);
     }
   };
-  void work();
-  void work();
+  for (const tenant of "ttu") void work(tenant);
   await clock.advance(1000);
-  assert.deepEqual(timesMs, [0, 0, 200, 300]);
+  assert.deepEqual(turns, ["t@0", "t@0", "u@0", "u@100", "t@200", "t@300"]);
 });

@@ -14,6 +14,7 @@ type Templates = readonly (readonly [name: string, template: AlertTemplate])[];
 
 export interface MatchDependencies {
   readonly clock: Clock;
+  readonly tenant: string;
   readonly signal: AbortSignal;
   /** Failed templates are added. */
   readonly warnings: string[];
@@ -32,9 +33,10 @@ export async function matchAlerts(
   rule: Rule,
   samples: readonly Sample[],
   context: Omit<TemplateContext, "sample">,
-  { clock, signal, warnings }: MatchDependencies,
+  deps: MatchDependencies,
 ): Promise<Match[]> {
   if (samples.length === 0) return [];
+  const { clock, signal, warnings } = deps;
   const pace = pacer(clock, signal);
   const errors = new Set<string>();
   const charactersMax = CHARACTERS.base + CHARACTERS.perAlert * samples.length;
@@ -52,9 +54,10 @@ export async function matchAlerts(
       if (text === undefined) {
         const { error, steps = 0, ...result } = await template.expand({ ...context, sample });
         if (error !== undefined && errors.size < WARNINGS_MAX) errors.add(error);
-        text = result.text;
+        // A copy, because a substring keeps the whole of its string alive.
+        text = Buffer.from(result.text).toString();
         used.steps += steps;
-        await (steps > STEPS_WITHOUT_REST ? rest(clock, steps / STEPS_PER_MS, signal) : pace());
+        await (steps > STEPS_WITHOUT_REST ? rest(deps, steps / STEPS_PER_MS) : pace());
       }
       used.characters += name.length + text.length;
       expanded.push({ name, value: text.toWellFormed() });

@@ -6,7 +6,7 @@ import type { Labels } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { quoteGo } from "../../promql/syntax/go-text.ts";
 import type { RuleProgress } from "../../rpc/ruler.ts";
-import { evaluationTimeMs, type GroupPlan, hasSameSources } from "../plan.ts";
+import { evaluationTimeMs, type GroupPlan, sourcesOf } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import type { AlertState } from "../store/state-format.ts";
 import { adoptedAlerts } from "./adopted-alerts.ts";
@@ -35,7 +35,7 @@ export interface EvaluatorDependencies {
   /** A rule was evaluated after the next time was due, or has given a time up. */
   readonly onBehind: (timeMs: number, how: "late" | "missed") => void;
   readonly inputsOf?: InputsOf;
-  /** Whether any group of the tenant has the same rule, with the sources of this plan. */
+  /** Whether any group of the tenant has the same rule, with a source of this plan. */
   readonly exists?: (rule: Rule, plan: GroupPlan) => boolean;
   /** After the first evaluation without these rules. */
   readonly onRemoved?: (removed: Removed) => void;
@@ -134,7 +134,8 @@ export class GroupEvaluator {
     const { states, removed, edited } = carryOver(this.#rules, plan.rules);
     this.#rules = states;
     this.#orphans.add(removed, edited, (some) => remainsOf(some, this.#plan, this.#lastSampleMs));
-    if (!hasSameSources(plan, this.#plan)) for (const state of states) state.lastSampleMs = 0;
+    if (!sourcesOf(plan).isSubsetOf(sourcesOf(this.#plan)))
+      for (const state of states) state.lastSampleMs = 0;
     this.#plan = plan;
     this.#changes++;
   }
@@ -469,7 +470,7 @@ export class GroupEvaluator {
       state.rule,
       samples,
       { externalLabels, externalUrl, timeMs, query },
-      { clock: this.#deps.clock, signal, warnings: step.warnings },
+      { clock: this.#deps.clock, tenant: stored.tenant, signal, warnings: step.warnings },
     );
     const isFirst = !this.#isRestored && state.alertsAtMs === -Infinity;
     if (isFirst && matches.length > 0) {

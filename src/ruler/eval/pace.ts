@@ -18,15 +18,21 @@ export function pacer(clock: Clock, signal: AbortSignal): Pace {
   };
 }
 
-/** By process, on the monotonic clock. */
-const RESTING_UNTIL_MS = new WeakMap<Clock, number>();
+/** By process and tenant, on the monotonic clock. */
+const RESTING_UNTIL_MS = new WeakMap<Clock, Map<string, number>>();
 
-/** After work that could not be sliced. All rules with such work rest together, so that they take half the thread at most. */
-export async function rest(clock: Clock, workedMs: number, signal: AbortSignal): Promise<void> {
-  const leftMs = (): number => (RESTING_UNTIL_MS.get(clock) ?? 0) - clock.monotonicMs();
-  RESTING_UNTIL_MS.set(clock, clock.monotonicMs() + Math.max(0, leftMs()) + workedMs);
+/** After work that could not be sliced. A tenant's rules with such work rest together, so that they take half the thread at most. */
+export async function rest(
+  { clock, tenant, signal }: { clock: Clock; tenant: string; signal: AbortSignal },
+  workedMs: number,
+): Promise<void> {
+  const untilMs = RESTING_UNTIL_MS.get(clock) ?? new Map<string, number>();
+  RESTING_UNTIL_MS.set(clock, untilMs);
+  const leftMs = (): number => (untilMs.get(tenant) ?? 0) - clock.monotonicMs();
+  untilMs.set(tenant, clock.monotonicMs() + Math.max(0, leftMs()) + workedMs);
   while (leftMs() > 0) {
     await new Promise<void>((done) => void clock.after(Math.ceil(leftMs()), done));
     signal.throwIfAborted();
   }
+  untilMs.delete(tenant);
 }
