@@ -62,7 +62,8 @@ export class LiveIo implements RuleIo {
     const unbounded = { waitingPerTenantMax: Infinity, waitingMax: Infinity };
     this.#gate = new QueryGate({
       concurrentMax: options.maxConcurrent,
-      guestPlaces: 1,
+      // Several, or one slow guest beside a busy tenant would stop all others.
+      guestPlaces: 4,
       ...unbounded,
     });
   }
