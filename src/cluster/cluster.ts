@@ -306,7 +306,7 @@ function snapshotOptions(context: Context): RingSnapshotOptions[] {
       file: `${path}.ring`,
       key: RING_KEYS.ingester,
       ageMsMax,
-      tokensFile: isIngester ? path : undefined,
+      ownId: ingesterId(context),
     },
     { file: `${path}.sidecar-ring`, key: RING_KEYS.sidecar, ageMsMax },
   ];

@@ -59,9 +59,7 @@ export async function arrive(
   const last = lastEntry();
   const isSameVolume =
     persisted?.volumeId !== undefined && persisted.volumeId === (await deps.volumeId());
-  const hasWal = !(
-    persisted && (await isWalShort(files, options.walDirectory, persisted, seeds === undefined))
-  );
+  const hasWal = !(persisted && (await isWalShort(files, options.walDirectory, persisted)));
   const hasAllWrites = (entry: Instance | undefined): entry is Instance =>
     entry !== undefined && hasWal && (isStopped(entry) || isSameVolume);
   const isIntact =

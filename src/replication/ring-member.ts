@@ -20,6 +20,8 @@ import { isOlderThan, type PersistedTokens, writeTokenFile } from "./token-file.
 import { ANY_SEGMENT, readWalEnd, readWalId } from "./wal-end.ts";
 import { AHEAD_MS, SINGLE_COPY } from "./write-quorums.ts";
 
+/** From a single process's first push until its WAL has a segment. */
+const FIRST_SEGMENT_MS = 100;
 /** How long `publishState` waits for the notification. Pushes wait for it. */
 const NOTIFY_WAIT_MS = 250;
 /** Progress is published a little before a heartbeat is due, and so replaces it. */
@@ -241,7 +243,7 @@ export class RingMember {
     if (this.#progressTimer !== undefined || (isAlone && this.#disk.walEnd !== undefined)) return;
     const { clock, watch } = this.#deps;
     const periodMs = PROGRESS_PERIODS * this.#options.heartbeatPeriodMs;
-    const leftMs = isAlone ? periodMs : (this.#progressMs ?? 0) + periodMs - watch.nowMs();
+    const leftMs = isAlone ? FIRST_SEGMENT_MS : (this.#progressMs ?? 0) + periodMs - watch.nowMs();
     const delayMs = Math.max(1, Math.min(periodMs, leftMs));
     this.#progressTimer = clock.after(delayMs, () => void this.#onProgressDue());
   }

@@ -10,11 +10,11 @@ import type { Logger } from "../base/logger.ts";
 import type { KvStore } from "../gossip/kv/kv-store.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
 import { decodeRing, encodeRing } from "../ring/codec.ts";
-import { EMPTY_RING, type RingDescriptor } from "../ring/descriptor.ts";
+import { EMPTY_RING, type RingDescriptor, ringOf } from "../ring/descriptor.ts";
+import { type Instance, isMember } from "../ring/instance.ts";
 import { isSameButHeartbeat } from "../ring/ring.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
-import { VOLATILE_KEY } from "./state.ts";
-import { readTokenFile } from "./token-file.ts";
+import { stateOf, VOLATILE_KEY } from "./state.ts";
 
 export interface RingSnapshotOptions {
   readonly file: string;
@@ -23,10 +23,10 @@ export interface RingSnapshotOptions {
   /** An older snapshot could revive instances whose tombstones have expired. */
   readonly ageMsMax: number;
   /**
-   * An ingester uses an older one if it is still that member and the cluster has not gone on since. Revived members fail
-   * queries, but forgotten ones hide samples.
+   * Of this process's ingester. It uses an older snapshot unless the cluster has gone on since: revived members fail queries, but
+   * forgotten ones hide samples.
    */
-  readonly tokensFile?: string | undefined;
+  readonly ownId?: string | undefined;
 }
 
 export interface RingSnapshotDependencies {
@@ -40,6 +40,8 @@ export interface RingSnapshotDependencies {
 const HEARTBEATS_KEPT_MS = 3_600_000;
 /** A member whose heartbeat is this close to the newest one was running when the snapshot was written. */
 const RUNNING_MS = 5 * 60_000;
+/** A change is written before the next heartbeats of those who have seen it. */
+const HEARTBEAT_LAG_MS = 10_000;
 
 export class RingSnapshot {
   readonly #options: RingSnapshotOptions;
@@ -60,21 +62,12 @@ export class RingSnapshot {
   /** Merges the snapshot into the store, and persists changes from now on. */
   async start(): Promise<void> {
     const { store, clock } = this.#deps;
-    const { key, ageMsMax } = this.#options;
-    const ring = await this.#read();
+    const { key, ageMsMax, ownId } = this.#options;
+    const ring = stillValid(await this.#read(), ownId);
     if (lastHeartbeatMs(ring) > clock.nowMs() - ageMsMax) store.update(key, RING_VALUE, () => ring);
-    else if (await this.#isOwn(ring)) this.#old = ring;
+    else if (ownId !== undefined && ring.size > 0) this.#old = ring;
     this.#written = ring;
     this.#watch = store.watchKey(key, RING_VALUE, () => this.#keep());
-  }
-
-  /** A member that was removed has no tokens file, or a new one, and its snapshot lists those that left after it. */
-  async #isOwn(ring: RingDescriptor): Promise<boolean> {
-    const { tokensFile } = this.#options;
-    if (tokensFile === undefined || ring.size === 0) return false;
-    // The ingester reports a corrupt file.
-    const own = await readTokenFile(this.#deps.files, tokensFile).catch(() => undefined);
-    return ring.values().some(({ registeredAtMs }) => registeredAtMs === own?.registeredAtMs);
   }
 
   /** Call it when the peers that respond have provided their state, and before this member registers. */
@@ -147,6 +140,13 @@ export class RingSnapshot {
   }
 }
 
+/** An ingester that was removed with a flush does not know which of the others have left after it. */
+function stillValid(ring: RingDescriptor, ownId = ""): RingDescriptor {
+  const own = ring.get(ownId);
+  const isRemoved = own && !isMember(own) && stateOf(own).flushedGoneBeforeMs !== undefined;
+  return isRemoved === true ? ringOf([...ring.values()].filter((one) => !isMember(one))) : ring;
+}
+
 function lastHeartbeatMs(ring: RingDescriptor): number {
   return Math.max(0, maxOf([...ring.values()].map(({ heartbeatMs }) => heartbeatMs)));
 }
@@ -154,11 +154,17 @@ function lastHeartbeatMs(ring: RingDescriptor): number {
 /** Whether a member of `ring` knew all of `old` and has run since, or joined after it and before `establishedMs`. */
 function continues(ring: RingDescriptor, old: RingDescriptor, establishedMs: number): boolean {
   const lastMs = lastHeartbeatMs(old);
+  const changedMs = maxOf(
+    [...old.values()].map((one) => Math.max(one.registeredAtMs, one.lostDataAtMs)),
+  );
+  const knewAll = ({ state, heartbeatMs }: Instance): boolean =>
+    heartbeatMs > lastMs - RUNNING_MS &&
+    heartbeatMs >= changedMs - (state === "ACTIVE" ? HEARTBEAT_LAG_MS : 0);
   return ring.values().some(({ id, state, heartbeatMs, registeredAtMs }) => {
     if (state === "LEFT" || heartbeatMs <= lastMs) return false;
     const then = old.get(id);
     return then?.registeredAtMs === registeredAtMs
-      ? then.heartbeatMs > lastMs - RUNNING_MS
+      ? knewAll(then)
       : registeredAtMs > lastMs && registeredAtMs < establishedMs;
   });
 }

@@ -13,12 +13,9 @@ export async function isWalShort(
   files: FileSystem,
   directory: string | undefined,
   { walEnd = "", walId }: PersistedTokens,
-  isSingleProcess: boolean,
 ): Promise<boolean> {
   if (directory === undefined) return false;
   const [end = "", id] = [await readWalEnd(files, directory), await readWalId(files, directory)];
-  // After a rollback, 0.2.0 may have begun a new WAL. Only as a member does it rewrite the tokens file.
-  if (isSingleProcess && id === undefined && end !== "") return false;
   if (end < walEnd) return true;
   // Segments without an ID were copied without that file.
   return walId !== undefined && (id === undefined ? end === "" : id !== walId);

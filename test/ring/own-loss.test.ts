@@ -84,25 +84,19 @@ test("after a kill, deleted segments are a loss even if the WAL's ID is kept", a
   assert.deepEqual(scene.gone, ["a"]);
 });
 
-test("a single process warns of segments deleted after a kill, not of an older release's new WAL", async () => {
+test("a single process warns of segments that were deleted after a kill", async () => {
   const id = { "~wal-id": WAL["~wal-id"] };
-  for (const [left, isLoss] of [
-    [id, true],
-    [{ "00000000": "1" }, false],
-  ] as const) {
-    const disk = await withWal(new MemoryFileSystem(), id);
-    const member = { walDirectory: "/wal" };
-    const options = { clock: new TestClock(), disk, member, watch: { replicationFactor: 1 } };
-    const first = new RingNode("a", options);
-    await first.join();
-    first.member.noteWrite();
-    await withWal(disk, WAL);
-    await first.clock.advance(MINUTE_MS);
-    if (!isLoss) await during(first.clock, first.member.leave({ unregister: false }));
-    const next = new RingNode("a", { ...options, disk: await withWal(disk.copy(), left) });
-    await next.join();
-    assert.equal(incompleteness(planReads(next.watch.view), []) !== undefined, isLoss);
-  }
+  const disk = await withWal(new MemoryFileSystem(), id);
+  const member = { walDirectory: "/wal" };
+  const options = { clock: new TestClock(), disk, member, watch: { replicationFactor: 1 } };
+  const first = new RingNode("a", options);
+  await first.join();
+  first.member.noteWrite();
+  await withWal(disk, WAL);
+  await first.clock.advance(200);
+  const next = new RingNode("a", { ...options, disk: await withWal(disk.copy(), id) });
+  await next.join();
+  assert.match(incompleteness(planReads(next.watch.view), []) ?? "", /may be missing/);
 });
 
 test("after a flush, the samples of a deleted WAL are read from the bucket", async () => {

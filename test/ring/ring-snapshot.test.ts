@@ -5,7 +5,6 @@ import { KvStore } from "../../src/gossip/kv/kv-store.ts";
 import { newKvMetrics } from "../../src/gossip/kv/metrics.ts";
 import { KV_DEFAULTS } from "../../src/gossip/kv/options.ts";
 import { RingSnapshot } from "../../src/replication/ring-snapshot.ts";
-import { writeTokenFile } from "../../src/replication/token-file.ts";
 import { encodeRing } from "../../src/ring/codec.ts";
 import { ringOf } from "../../src/ring/descriptor.ts";
 import type { Instance } from "../../src/ring/instance.ts";
@@ -35,7 +34,7 @@ class Process {
       types: [RING_VALUE],
     });
     this.store = store;
-    const options = { file: FILE, key: KEY, ageMsMax: DAY_MS, tokensFile: "/tokens" };
+    const options = { file: FILE, key: KEY, ageMsMax: DAY_MS, ownId: "own" };
     this.memory = new RingSnapshot(options, { store, files: disk, clock, logger });
   }
 
@@ -97,7 +96,6 @@ for (const [peer, changes, isMerged] of [
       registeredAtMs: 1,
       heartbeatMs: at === 1 ? OLD_MS - DAY_MS : OLD_MS,
     }));
-    await writeTokenFile(disk, "/tokens", { tokens: Uint32Array.of(1), registeredAtMs: 1 });
     const bytes = encodeRing(ringOf(old));
     await disk.writeFileAtomic(FILE, bytes);
     const process = new Process(disk);
@@ -111,18 +109,28 @@ for (const [peer, changes, isMerged] of [
   });
 }
 
-test("an old snapshot is ignored on a disk that was removed from the ring", async () => {
-  for (const registeredAtMs of [undefined, NOW_MS]) {
+test("the snapshot of an ingester that was removed with a flush revives no member", async () => {
+  for (const heartbeatMs of [OLD_MS, NOW_MS]) {
     const disk = new MemoryFileSystem();
-    const old = [instance("a", { registeredAtMs: 1, heartbeatMs: OLD_MS })];
-    await disk.writeFileAtomic(FILE, encodeRing(ringOf(old)));
-    const tokens = Uint32Array.of(1);
-    if (registeredAtMs) await writeTokenFile(disk, "/tokens", { tokens, registeredAtMs });
+    const own = instance("own", { heartbeatMs, state: "LEFT", metadata: { left_gone_ms: "0" } });
+    await disk.writeFileAtomic(FILE, encodeRing(ringOf([own, instance("b", { heartbeatMs })])));
     const process = new Process(disk);
     await process.memory.start();
     process.memory.onJoined();
-    assert.deepEqual(process.ids, []);
+    assert.ok(!process.ids.includes("b"));
   }
+});
+
+test("a peer that stopped just before another joined is no proof that the cluster went on", async () => {
+  const disk = new MemoryFileSystem();
+  const peer = instance("b", { registeredAtMs: 1, heartbeatMs: OLD_MS - 2_000, state: "LEAVING" });
+  const later = instance("d", { registeredAtMs: OLD_MS - 1_000, heartbeatMs: OLD_MS });
+  await disk.writeFileAtomic(FILE, encodeRing(ringOf([peer, later])));
+  const process = new Process(disk);
+  await process.memory.start();
+  process.say({ ...peer, state: "ACTIVE", heartbeatMs: NOW_MS });
+  process.memory.onJoined();
+  assert.ok(process.ids.includes("d"));
 });
 
 test("a damaged file is told, and no reason not to start", async () => {
