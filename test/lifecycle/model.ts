@@ -191,11 +191,12 @@ export class Model {
     for (const copy of this.#copies) {
       if (!copy.pending.delete(deletion)) continue;
       if (how === "finished") copy.deleted = copy.writtenAtMs >= concurrentMs ? "maybe" : "yes";
-      else if (this.#pending.get(deletion)) {
-        if (copy.deleted === "no") copy.deleted = "maybe";
-        // A block whose coarser copy was emptied has lost the proof for its retention mark.
-        copy.expiry.raw.mustBeHidden = copy.expiry.fiveMinutes.mustBeHidden = false;
-      }
+      else if (this.#pending.get(deletion) && copy.deleted === "no") copy.deleted = "maybe";
+    }
+    // The blocks that it cut come back whole, and expire again when they have an uncut coarser copy.
+    if (how === "abandoned" && this.#pending.get(deletion)) {
+      const { fromMs, untilMs } = deletion;
+      this.lostCopy(Math.floor(fromMs / DAY_MS) * DAY_MS, Math.ceil(untilMs / DAY_MS) * DAY_MS);
     }
     this.#pending.delete(deletion);
   }
