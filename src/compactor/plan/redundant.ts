@@ -46,6 +46,11 @@ export function redundantBlocks(
     blocks.filter((block) => resolutionOf(block) > 0).map((block) => [block.ulid, block]),
   );
   const present = new Set(blocks.map(({ ulid }) => ulid));
+  // Settings or a clock in doubt prove neither that series have expired nor that a copy will be made again.
+  const isTrusted = wishes.isExpiryPaused !== true;
+  const isInForce = (edits: AppliedEdits, block: BlockMeta): boolean =>
+    (isTrusted || edits.expiry === undefined) &&
+    withdrawnEdit(edits, block, wishes, nowMs) === undefined;
   for (const copy of copies.values()) {
     if (copy.origin === undefined) continue;
     const { replaces, ancestors, edits } = copy.origin;
@@ -56,19 +61,18 @@ export function redundantBlocks(
         // Unless it can be made again, it may have the only copy of what the edits cut.
         const parents = [copyOf(older), older.origin?.ancestors[0]];
         const hasParent = ancestors.some((one) => parents.includes(one) && present.has(one));
-        const isRemade = hasParent && wishes.retention.isDownsampled;
+        const isRemade = hasParent && isTrusted && wishes.retention.isDownsampled;
         const excused = isRemade ? NO_EDITS_APPLIED : lostBy(older, edits);
-        if (withdrawnEdit(excused, older, wishes, nowMs) === undefined) {
+        if (isInForce(excused, older)) {
           add(older, copy, `downsampled again into ${copy.ulid}`, excused);
         }
         continue;
       }
       // Downsampled blocks are never merged, so this one is `older` less some edits.
       const lost = lostBy(older, edits);
-      if (replaces.includes(ulid) && withdrawnEdit(lost, older, wishes, nowMs) === undefined) {
+      if (replaces.includes(ulid) && isInForce(lost, older)) {
         add(older, copy, `rewrite into ${copy.ulid}`, lost);
-      } else if (wishes.isExpiryPaused !== true)
-        add(copy, older, `it was cut from ${ulid}, which has been restored`);
+      } else if (isTrusted) add(copy, older, `it was cut from ${ulid}, which has been restored`);
     }
   }
   // A copy that gave way to a replaced twin would be made again, without end.
