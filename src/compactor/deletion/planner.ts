@@ -69,7 +69,10 @@ export function planDeletions(
   const { limitsDoubt, deletionsDoubt, partialDelayMs } = settings;
   const doubts = doubtsOf(inventory, settings, times);
   const mayExpire = (times.doubt ?? limitsDoubt ?? deletionsDoubt) === undefined;
-  const wishes = { ...settings.plan, isExpiryPaused: !mayExpire };
+  // The tenant may have turned it off, and then no period would expire the copies.
+  const isDownsampled = settings.plan.retention.isDownsampled && limitsDoubt === undefined;
+  const retention = { ...settings.plan.retention, isDownsampled };
+  const wishes = { ...settings.plan, retention, isExpiryPaused: !mayExpire };
   const blocks = inventory.metas.filter(({ ulid }) => !inventory.markedForDeletion.has(ulid));
   const compaction = planTenant({ ...inventory, blocks }, wishes, times.nowMs);
   const partial = watchPartial(inventory, times);
