@@ -7,7 +7,7 @@ import { OpError } from "./errors.ts";
 export interface QueryGateOptions {
   /** Queries that may be under way. Each holds its fetched chunks in memory. */
   readonly concurrentMax: number;
-  /** Over these: for a tenant that has none under way while others have them all. Absent: none. */
+  /** Over these: for a tenant that has less than an equal share, and fewer than this, while others have the rest. Absent: none. */
   readonly guestPlaces?: number;
   /** Places that one tenant may have; it has one in any case. Absent: all. */
   readonly placesFor?: (tenant: string) => number;
@@ -73,7 +73,9 @@ export class QueryGate {
   #hasPlace(tenant: string): boolean {
     const { guestPlaces = 0, placesFor } = this.#options;
     const own = this.#running.get(tenant) ?? 0;
-    if (this.#runningCount >= this.#concurrentMax + (own === 0 ? guestPlaces : 0)) return false;
+    const isGuest = own === 0 || own < this.#concurrentMax / this.#running.size;
+    const extra = isGuest ? Math.max(0, guestPlaces - own) : 0;
+    if (this.#runningCount >= this.#concurrentMax + extra) return false;
     return own === 0 || placesFor === undefined || own < placesFor(tenant);
   }
 

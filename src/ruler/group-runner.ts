@@ -382,8 +382,11 @@ export class GroupRunner {
     const { resendDelayMs, forOutageToleranceMs, linkTo } = this.#options;
     const { plan, rules } = this.evaluator;
     const timeMs = evaluationTimeMs(plan, this.#deps.clock.nowMs());
-    const validUntilMs = timeMs + 4 * Math.max(plan.intervalMs, resendDelayMs);
-    for (const { rule, alerts, alertsAtMs, isNotifying } of rules) {
+    const periodMs = Math.max(plan.intervalMs, resendDelayMs);
+    const validUntilMs = timeMs + 4 * periodMs;
+    for (const { rule, alerts, alertsAtMs, isNotifying, failingSinceMs = Infinity } of rules) {
+      // They were last sent up to a period before the failures began, and may have expired by now.
+      if (timeMs - failingSinceMs >= 2 * periodMs) continue;
       const isTooOld = timeMs - alertsAtMs > forOutageToleranceMs + 2 * plan.intervalMs;
       // Until then, an alert that is resolved here may be firing again in Alertmanager.
       const isCaughtUp = alertsAtMs >= Math.min(this.#takenOverMs, timeMs);

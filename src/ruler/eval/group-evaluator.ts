@@ -108,7 +108,7 @@ export class GroupEvaluator {
   /** Differs whenever `alertState` has changed in a way that must be stored. */
   get alertsVersion(): string {
     const rules = this.#rules.map(
-      ({ alerts, gaps, heldSinceMs }) => `${alerts.version}:${gaps.inputMs}:${heldSinceMs}`,
+      (one) => `${one.alerts.version}:${one.gaps.inputMs}:${one.heldSinceMs}:${one.failingSinceMs}`,
     );
     return `${this.#changes}/${JSON.stringify(outageOf(this.#rules))}/${rules.join()}`;
   }
@@ -355,6 +355,8 @@ export class GroupEvaluator {
       const durationMs = clock.monotonicMs() - startMs;
       state.last = { timeMs, durationMs, samples, fetchedSeries, warnings, error };
       state.isNotifying = hasAlerted || isPassing;
+      if (hasAlerted) state.failingSinceMs = undefined;
+      else if (!isPassing && state.rule.kind === "alert") state.failingSinceMs ??= timeMs;
       if (hasAlerted || !isPassing) state.lastSampleMs = timeMs - this.#plan.offsetMs;
       onRule(state, failure && reasonOf(failure.error));
       if (isPassing) return step.isRead ? "unwritable" : "unreadable";

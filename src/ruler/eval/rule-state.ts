@@ -45,6 +45,8 @@ export class RuleState {
   heldSinceMs: number | undefined;
   /** False after a failure that is the rule's own: its alerts then expire, as in Prometheus. */
   isNotifying = true;
+  /** The evaluation time since which it has been failing in that way. */
+  failingSinceMs: number | undefined;
 
   constructor(rule: Rule) {
     this.rule = rule;

@@ -16,13 +16,14 @@ export function outageOf(states: readonly RuleState[]): AlertState["outage"] {
 export function alertStateOf(states: readonly RuleState[], evaluatedAtMs: number): AlertState {
   const rules = states
     .filter(({ rule }) => rule.kind === "alert")
-    .map(({ rule: { name, labels }, alerts, alertsAtMs, gaps, heldSinceMs }) => ({
+    .map(({ rule: { name, labels }, alerts, alertsAtMs, gaps, heldSinceMs, failingSinceMs }) => ({
       name,
       labels,
       alerts: alerts.all,
       ...(alertsAtMs < evaluatedAtMs && { evaluatedAtMs: Math.max(0, alertsAtMs) }),
       ...(gaps.affect(Math.max(0, alertsAtMs)) && { gapMs: gaps.inputMs }),
       heldSinceMs,
+      failingSinceMs,
     }));
   return { evaluatedAtMs, outage: outageOf(states), rules };
 }
@@ -45,11 +46,13 @@ export function restoreAlerts(
       evaluatedAtMs = timeMs,
       gapMs = -Infinity,
       heldSinceMs,
+      failingSinceMs,
     } = stored.get(ruleKey(one.rule))?.shift() ?? {};
     const isTooOld = timeMs - evaluatedAtMs > toleranceMs;
     one.alerts.restore(isTooOld ? [] : alerts);
     one.gaps.lackInput(gapMs);
     one.heldSinceMs = heldSinceMs;
+    one.failingSinceMs = failingSinceMs;
     one.alertsAtMs = Math.min(timeMs, Math.max(evaluatedAtMs, doneMs));
     one.series = new Map(one.alerts.samples().map(({ labels }) => [labelsKey(labels), labels]));
   }

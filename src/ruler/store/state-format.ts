@@ -33,6 +33,8 @@ export interface AlertState {
     readonly gapMs?: number | undefined;
     /** Since when none of its evaluations has been complete. */
     readonly heldSinceMs?: number | undefined;
+    /** Since when it has been failing by itself. */
+    readonly failingSinceMs?: number | undefined;
   }[];
 }
 
@@ -66,6 +68,7 @@ const alertState = z.object({
       evaluatedAtMs: time.optional(),
       gapMs: time.optional(),
       heldSinceMs: time.optional(),
+      failingSinceMs: time.optional(),
     }),
   ),
 });
