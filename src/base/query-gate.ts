@@ -115,7 +115,7 @@ export class QueryGate {
     const others = (this.#running.get(left) ?? 0) - 1;
     if (others > 0) this.#running.set(left, others);
     else this.#running.delete(left);
-    this.#admitNext();
+    while (this.#admitNext());
   }
 
   /** False: nobody waits who may have a place. */

@@ -384,7 +384,8 @@ export class GroupRunner {
     const timeMs = evaluationTimeMs(plan, this.#deps.clock.nowMs());
     const periodMs = Math.max(plan.intervalMs, resendDelayMs);
     const validUntilMs = timeMs + 4 * periodMs;
-    for (const { rule, alerts, alertsAtMs, isNotifying, failingSinceMs = Infinity } of rules) {
+    for (const state of rules) {
+      const { rule, alerts, alertsAtMs, isNotifying, failingSinceMs = Infinity } = state;
       // They were last sent up to a period before the failures began, and may have expired by now.
       if (timeMs - failingSinceMs >= 2 * periodMs) continue;
       const isTooOld = timeMs - alertsAtMs > forOutageToleranceMs + 2 * plan.intervalMs;
@@ -393,6 +394,7 @@ export class GroupRunner {
       const sending = which === "all" && !isCaughtUp ? "firing" : which;
       const due = isNotifying && !isTooOld ? alerts.takeDue(timeMs, resendDelayMs, sending) : [];
       if (due.length === 0) continue;
+      state.failingSinceMs = undefined;
       const generatorUrl = linkTo(plan, rule.expr);
       const notifications = due.map(({ labels, annotations, firedAtMs = 0, resolvedAtMs }) => ({
         labels,

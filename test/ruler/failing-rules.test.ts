@@ -29,6 +29,20 @@ for (const event of ["a restart", "a failure of storage"]) {
   });
 }
 
+test("an alert stays alive through an outage that begins with a timeout", async () => {
+  const world = new World();
+  world.scripts.set("up", (at) => {
+    if (at < 100) return [sample({})];
+    throw world.queries.filter(({ second }) => second >= 100).length === 1
+      ? new OpError("timeout", "query timed out")
+      : UNAVAILABLE;
+  });
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "up" }]);
+  await world.until(600);
+  assert.ok((world.sent.at(-1)?.endsAtMs ?? 0) > world.clock.nowMs());
+});
+
 test("a tenant's slow rule does not hold up its others while another tenant has all places", async () => {
   const world = new World();
   const taking = (ms: number) => () =>

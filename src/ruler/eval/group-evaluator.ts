@@ -356,7 +356,7 @@ export class GroupEvaluator {
       state.last = { timeMs, durationMs, samples, fetchedSeries, warnings, error };
       state.isNotifying = hasAlerted || isPassing;
       if (hasAlerted) state.failingSinceMs = undefined;
-      else if (!isPassing && state.rule.kind === "alert") state.failingSinceMs ??= timeMs;
+      else if (!isPassing && state.rule.kind === "alert") state.failingSinceMs ??= clock.nowMs();
       if (hasAlerted || !isPassing) state.lastSampleMs = timeMs - this.#plan.offsetMs;
       onRule(state, failure && reasonOf(failure.error));
       if (isPassing) return step.isRead ? "unwritable" : "unreadable";

@@ -45,7 +45,7 @@ export class RuleState {
   heldSinceMs: number | undefined;
   /** False after a failure that is the rule's own: its alerts then expire, as in Prometheus. */
   isNotifying = true;
-  /** The evaluation time since which it has been failing in that way. */
+  /** Since when it has been failing in that way without sending its alerts, on the wall clock. */
   failingSinceMs: number | undefined;
 
   constructor(rule: Rule) {
