@@ -18,7 +18,7 @@ import {
   GroupEvaluator,
 } from "./eval/group-evaluator.ts";
 import type { RuleIo } from "./eval/rule-io.ts";
-import type { RuleState } from "./eval/rule-state.ts";
+import { gapsByName, type RuleState } from "./eval/rule-state.ts";
 import { type GroupCounts, newGroupCounts, type TenantMetrics } from "./metrics.ts";
 import type { Notifier } from "./notify/types.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
@@ -85,6 +85,7 @@ export class GroupRunner {
   #retryStoreAtMs = Infinity;
   /** What a next owner is told. */
   #progressMs = -Infinity;
+  #progressLimit = 0;
   /** The last owner may have evaluated, and sent, up to this time without storing it. */
   #takenOverMs = -Infinity;
   #wake: (() => void) | undefined;
@@ -169,7 +170,9 @@ export class GroupRunner {
       if (timeMs <= nowMs) await this.#evaluate(timeMs);
       else if (resumeInMs <= 0) await this.#makeUp();
       else if (storeInMs <= 0)
-        await this.#publish(evaluationTimeMs(this.evaluator.plan, this.#doneMs));
+        await this.#publish(
+          Math.max(evaluationTimeMs(this.evaluator.plan, this.#doneMs), this.#progressMs),
+        );
       else await this.#sleep(Math.min(timeMs - nowMs, resumeInMs, storeInMs, SLEEP_MS_MAX));
     }
   }
@@ -181,7 +184,8 @@ export class GroupRunner {
     const { plan } = this.evaluator;
     const { id } = plan.stored;
     const startMs = clock.monotonicMs();
-    const reachedMs = progress.get(id);
+    const reached = progress.get(id);
+    const reachedMs = reached?.timeMs;
     let progressMs = reachedMs && evaluationTimeMs(plan, reachedMs);
     // Recording rules alone have state only in a write outage, which holds their progress back.
     const isBehind = clock.nowMs() - (progressMs ?? Infinity) > plan.intervalMs + OUTAGE_MS;
@@ -207,8 +211,9 @@ export class GroupRunner {
     // Some rules may be further back than the alerts.
     const doneMs = Math.min(progressMs ?? lastMs, lastMs);
     // Without stored alerts, the series ALERTS_FOR_STATE has the last word: the read may have failed.
-    if (isCurrent) this.evaluator.restore(alerts, lastMs, doneMs);
+    if (isCurrent) this.evaluator.restore(alerts, lastMs);
     this.#isRestored = true;
+    this.#progressLimit = reached?.limit ?? plan.limit;
     this.#takenOverMs = evaluationTimeMs(plan, nowMs);
     this.counts.restoreMs = clock.monotonicMs() - startMs;
     if (lastMs === -Infinity) return this.#setProgress(this.#doneMs);
@@ -218,9 +223,13 @@ export class GroupRunner {
     const isOutage = nowMs - sinceMs > plan.offsetMs + OUTAGE_MS;
     const outage = isCurrent ? alerts?.outage : undefined;
     const dueMs = nowMs + this.#options.forGracePeriodMs;
+    const inherited = { timeMs: evaluationTimeMs(plan, doneMs), limit: this.#progressLimit };
+    // A gap that a wrong clock has put into the future would hold alerts until then.
+    const gaps = reached?.gaps.filter(({ missedMs }) => missedMs <= nowMs + CLOCK_BEHIND_MS_MAX);
+    const gapOf = new Map(gaps?.map(({ name, missedMs }) => [name, missedMs]));
     for (const one of this.evaluator.rules) {
-      one.recallMs = evaluationTimeMs(plan, doneMs);
-      one.gaps.takeOver(one.recallMs + plan.intervalMs);
+      one.inherited = inherited;
+      one.gaps.takeOver(inherited.timeMs + plan.intervalMs, gapOf.get(one.rule.name) ?? -Infinity);
       // If writes have recovered, only the wait for senders is left.
       const kind = outage?.isUnwritable === true ? "unwritable" : "unreadable";
       if (outage !== undefined || isOutage)
@@ -233,8 +242,18 @@ export class GroupRunner {
     const before = this.evaluator.plan;
     if (before === this.#plan) return;
     // The times of a new schedule were not missed.
-    if (before.intervalMs !== this.#plan.intervalMs) this.#doneMs = nowMs;
+    if (before.intervalMs !== this.#plan.intervalMs) {
+      const owedMs = evaluationTimeMs(before, this.#doneMs) + before.intervalMs;
+      this.#doneMs = Math.min(nowMs, owedMs - 1);
+      // A next owner must know which interval the group was idle in.
+      this.#retryStoreAtMs = this.#deps.clock.monotonicMs();
+      for (const state of this.evaluator.rules) {
+        if (state.alertsAtMs < evaluationTimeMs(before, nowMs)) continue;
+        state.alertsAtMs = Math.max(state.alertsAtMs, evaluationTimeMs(this.#plan, nowMs));
+      }
+    }
     this.evaluator.update(this.#plan);
+    if (before.intervalMs < this.#plan.intervalMs) this.#notify("repeats");
   }
 
   /** Gives up the evaluations that are too far behind. */
@@ -297,7 +316,10 @@ export class GroupRunner {
   }
 
   async #makeUp(): Promise<void> {
-    const timeMs = evaluationTimeMs(this.evaluator.plan, this.#doneMs);
+    const { plan, behind } = this.evaluator;
+    // The last time of a new schedule may lie before all that is owed.
+    const owedMs = Math.min(this.#doneMs, maxOf(behind.map(({ backlog }) => backlog.owedMs ?? 0)));
+    const timeMs = Math.max(evaluationTimeMs(plan, this.#doneMs), owedMs);
     const { evaluations } = this.counts;
     await this.#keepingAlertsAlive(this.evaluator.makeUp(this.#attempt(timeMs)));
     // A rule that waits for its input comes here at every poll.
@@ -307,7 +329,7 @@ export class GroupRunner {
   /** Slow queries must not let alerts expire. Changes wait until they are stored. */
   #keepingAlertsAlive(work: Promise<void>): Promise<void> {
     const periodMs = Math.max(this.#plan.intervalMs, this.#options.resendDelayMs);
-    const timer = every(this.#deps.clock, periodMs, () => this.#notify("repeats"));
+    const timer = every(this.#deps.clock, periodMs / 2, () => this.#notify("repeats"));
     return work.finally(() => timer.cancel());
   }
 
@@ -327,8 +349,9 @@ export class GroupRunner {
   async #publish(timeMs: number): Promise<void> {
     const { plan, behind } = this.evaluator;
     const owedMs = minOf(behind.map(({ backlog }) => backlog.owedMs ?? Infinity));
-    const progressMs = Math.min(timeMs, owedMs - plan.intervalMs);
+    const progressMs = owedMs > timeMs ? timeMs : evaluationTimeMs(plan, owedMs - 1);
     const isStored = await this.#storeAlerts(progressMs);
+    if (isStored && progressMs !== this.#progressMs) this.#progressLimit = plan.limit;
     if (isStored) this.#setProgress(progressMs);
     this.#retryStoreAtMs = isStored ? Infinity : this.#deps.clock.monotonicMs() + STORE_RETRY_MS;
     this.#notify();
@@ -336,7 +359,9 @@ export class GroupRunner {
 
   #setProgress(timeMs: number): void {
     this.#progressMs = timeMs;
-    this.#deps.state.setProgress(this.#plan.stored.id, timeMs);
+    const { id } = this.#plan.stored;
+    const gaps = gapsByName(this.evaluator.rules);
+    this.#deps.state.setProgress(id, { timeMs, limit: this.#progressLimit, gaps });
   }
 
   #renewProgress(nowMs: number): void {
@@ -348,10 +373,12 @@ export class GroupRunner {
 
   /** Whether the bucket has the alerts as they are. */
   async #storeAlerts(progressMs: number): Promise<boolean> {
-    const { alertsVersion: version, plan, rules, behind } = this.evaluator;
+    const { alertsVersion, plan, rules, behind } = this.evaluator;
     // The latest, so that a next owner repeats no time with the alerts of a later one, and does
     // not take alerts that are far behind the progress for outdated.
     const timeMs = Math.max(progressMs, maxOf(rules.map(({ alertsAtMs }) => alertsAtMs)));
+    // A rule that has caught up must not stay stored with its old time.
+    const version = `${alertsVersion}/${rules.map(({ alertsAtMs }) => alertsAtMs < timeMs).join()}`;
     const before = this.#stored;
     if (version === before.version && timeMs - before.atMs < REWRITE_MS) return true;
     const { clock } = this.#deps;
@@ -379,22 +406,21 @@ export class GroupRunner {
   /** Firing alerts stay alive in Alertmanager while rules cannot be evaluated, within the outage tolerance. */
   #notify(which: "all" | "repeats" = "all"): void {
     if (this.#stopped.signal.aborted) return;
-    const { resendDelayMs, forOutageToleranceMs, linkTo } = this.#options;
-    const { plan, rules } = this.evaluator;
-    const timeMs = evaluationTimeMs(plan, this.#deps.clock.nowMs());
-    const periodMs = Math.max(plan.intervalMs, resendDelayMs);
-    const validUntilMs = timeMs + 4 * periodMs;
-    for (const state of rules) {
-      const { rule, alerts, alertsAtMs, isNotifying, failingSinceMs = Infinity } = state;
-      // They were last sent up to a period before the failures began, and may have expired by now.
-      if (timeMs - failingSinceMs >= 2 * periodMs) continue;
-      const isTooOld = timeMs - alertsAtMs > forOutageToleranceMs + 2 * plan.intervalMs;
+    const { resendDelayMs, linkTo } = this.#options;
+    const { plan, rules, alertsLastMs } = this.evaluator;
+    const nowMs = this.#deps.clock.nowMs();
+    const timeMs = evaluationTimeMs(plan, nowMs);
+    const validUntilMs = timeMs + 4 * Math.max(plan.intervalMs, resendDelayMs);
+    const delivery = { timeMs, nowMs, validUntilMs };
+    for (const { rule, alerts, alertsAtMs, isNotifying } of rules) {
+      const isTooOld = timeMs - alertsAtMs > alertsLastMs;
+      // Or a longer interval would revive them.
+      if (isTooOld) alerts.letExpire();
       // Until then, an alert that is resolved here may be firing again in Alertmanager.
       const isCaughtUp = alertsAtMs >= Math.min(this.#takenOverMs, timeMs);
       const sending = which === "all" && !isCaughtUp ? "firing" : which;
-      const due = isNotifying && !isTooOld ? alerts.takeDue(timeMs, resendDelayMs, sending) : [];
+      const due = isNotifying && !isTooOld ? alerts.takeDue(delivery, resendDelayMs, sending) : [];
       if (due.length === 0) continue;
-      state.failingSinceMs = undefined;
       const generatorUrl = linkTo(plan, rule.expr);
       const notifications = due.map(({ labels, annotations, firedAtMs = 0, resolvedAtMs }) => ({
         labels,

@@ -32,8 +32,12 @@ export const MERGED_WARNING: string =
   "series that differ only in a label that external labels replace (site) were merged";
 
 type Value = TypedSeries["samples"][number]["value"];
-/** `second`: the query's time, from the start. */
-type Script = (second: number) => readonly Sample[] | Promise<readonly Sample[]>;
+/** `second`: the query's time, from the start. `tenant`: several are joined by `|`. */
+type Script = (
+  second: number,
+  tenant: string,
+  lookbackMs?: number,
+) => readonly Sample[] | Promise<readonly Sample[]>;
 
 export function sample(labels: Record<string, string>, value = 1): Sample {
   return { labels: labelsOfRecord(labels), value };
@@ -163,9 +167,10 @@ export class World {
       { maxConcurrent: options.maxConcurrent ?? 4, federationEnabled: true, writeEnabled: true },
       {
         queries: {
-          vector: async (tenant, { query, timeMs }) => {
+          vector: async (tenant, { query, timeMs, lookbackMs }) => {
             this.queries.push({ tenant, query, second: secondOf(timeMs), by: id });
-            const samples = (await this.scripts.get(query)?.(secondOf(timeMs))) ?? [];
+            const samples =
+              (await this.scripts.get(query)?.(secondOf(timeMs), tenant, lookbackMs)) ?? [];
             if (process.isKilled) await new Promise(() => undefined);
             return {
               samples,

@@ -9,7 +9,7 @@ import { Rig } from "./notify/rig.ts";
 async function received(
   isActive: (second: number) => boolean,
   how: "moves" | "is deleted",
-  { interval = "10s", isBucketDown = false } = {},
+  { interval = "10s", isBucketDown = false, pendingFor = "0s" } = {},
 ) {
   const world = new World();
   const states: string[] = [];
@@ -39,7 +39,7 @@ async function received(
     );
     await world.start(id, { notifier });
   }
-  await world.put([{ alert: "A", expr: "up" }], { interval });
+  await world.put([{ alert: "A", expr: "up", for: pendingFor }], { interval });
   await world.until(55);
   const down = () => Promise.reject(new Error("down"));
   if (isBucketDown) Object.assign(world.bucket, { get: down, put: down });
@@ -78,3 +78,14 @@ test("so is a firing alert, long before the next owner's first evaluation", asyn
   const states = await received(() => true, "moves", { interval: "100s", isBucketDown: true });
   assert.deepEqual(states, ["firing 100"]);
 });
+
+for (const [what, isActive, last] of [
+  ["is pending again", (at) => at < 90 || at >= 100, ["resolved 50", "firing 140"]],
+  ["was pending again", (at) => at < 80 || at === 90, ["resolved 50"]],
+  ["is pending under the next owner", (at) => at < 90 || at === 110, ["resolved 50"]],
+] as [string, (at: number) => boolean, string[]][]) {
+  test(`a queued resolution arrives if its alert ${what}`, async () => {
+    const states = await received(isActive, "moves", { pendingFor: "40s" });
+    assert.deepEqual(states, ["firing 50", ...last]);
+  });
+}

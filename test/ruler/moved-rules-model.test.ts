@@ -6,9 +6,29 @@ import { groupOf, sample, UNAVAILABLE, World } from "./fixture.ts";
 
 const EXPRS = ["a", "b", "c", "d", "e"];
 const GROUPS = ["g", "h", "i", "j"];
-const seriesOf = (expr: string): string => `r{of="${expr}"}`;
+const ACTIONS = [
+  "move",
+  "move",
+  "move",
+  "change sources",
+  "remove",
+  "reschedule",
+  "outage",
+  "ring",
+];
 
-/** Each rule writes one series from the start, is moved about, and may be removed for good. */
+interface Writer {
+  readonly expr: string;
+  /** The source tenant of its group. "t": none. */
+  readonly source: string;
+}
+
+const seriesOf = ({ expr, source }: Writer): string => `r{of="${expr}", source="${source}"}`;
+
+/**
+ * Each rule writes one series, is moved about, and may be removed for good. When its group gets a
+ * new source, it writes another series.
+ */
 async function run(seed: number): Promise<void> {
   const random = new SeededRandom(seed);
   const below = (count: number): number => Math.floor(random.float() * count);
@@ -16,7 +36,10 @@ async function run(seed: number): Promise<void> {
   const world = new World();
   world.dropsOutOfOrder = below(2) === 0;
   const hasRingChanges = below(3) === 0;
-  for (const expr of EXPRS) world.scripts.set(expr, () => [sample({ of: expr })]);
+  for (const expr of EXPRS)
+    world.scripts.set(expr, (_, tenant) => [
+      sample({ of: expr, source: tenant.split("|")[0] ?? "" }),
+    ]);
   let started = 0;
   const start = async (): Promise<void> => {
     await world.start(`ruler-${started++}`, { skewMs: pick([0, 0, -3_000, 3_000]) });
@@ -30,39 +53,53 @@ async function run(seed: number): Promise<void> {
     align_evaluation_time_on_interval: below(2) === 0,
   });
   const schedules = new Map(GROUPS.map((name) => [name, schedule()]));
-  const homes = new Map(EXPRS.map((expr) => [expr, pick(GROUPS)]));
+  const homes = new Map<Writer, string>(EXPRS.map((expr) => [{ expr, source: "t" }, pick(GROUPS)]));
+  const ended: Writer[] = [];
+  const writersOf = (name: string) => [...homes.keys()].filter((one) => homes.get(one) === name);
+  const end = (writer: Writer): void => {
+    homes.delete(writer);
+    ended.push(writer);
+  };
   const store = async (name: string, how: "api" | "bucket" = pick(["api", "bucket"])) => {
-    const rules = [...homes]
-      .filter(([, home]) => home === name)
-      .map(([expr]) => ({ record: "r", expr }));
+    const rules = writersOf(name).map(({ expr }) => ({ record: "r", expr }));
+    const source = writersOf(name)[0]?.source ?? "t";
+    const more = { ...schedules.get(name), source_tenants: source === "t" ? [] : [source] };
     if (rules.length === 0 && below(2) === 0) await world.rules.remove("t", "ns", name);
     else {
       rules.splice(below(rules.length + 1), 0, { record: "other", expr: "none" });
-      await world.rules.put("t", "ns", groupOf({ name, rules, ...schedules.get(name) }));
+      await world.rules.put("t", "ns", groupOf({ name, rules, ...more }));
     }
     if (how === "api") await world.all.sync("t");
   };
   const pass = async (ms: number): Promise<void> => {
     await world.clock.advance(ms);
-    for (const expr of homes.keys()) {
-      const markers = world.samples(seriesOf(expr)).filter(([, value]) => value === "stale");
-      assert.deepEqual(markers, [], `the rule ${expr} exists and has no marker`);
+    for (const series of homes.keys().map(seriesOf)) {
+      const markers = world.samples(series).filter(([, value]) => value === "stale");
+      assert.deepEqual(markers, [], `the rule of ${series} exists and has no marker`);
     }
   };
   for (const name of GROUPS) await store(name, "api");
   await pass(150_000);
 
   for (let step = 0; step < 14; step++) {
-    const [expr, to] = [pick(EXPRS), pick(GROUPS)];
-    const from = homes.get(expr);
-    const action = pick(["move", "move", "move", "remove", "reschedule", "outage", "ring"]);
-    if (action === "move" && from !== undefined) {
-      homes.set(expr, to);
+    const writer = pick([...homes.keys(), ...ended]);
+    const from = homes.get(writer);
+    // A rule keeps its source, which a group without rules adopts.
+    const fits = (name: string) => writersOf(name).every(({ source }) => source === writer.source);
+    const to = pick(from === undefined ? GROUPS : GROUPS.filter(fits));
+    const action = pick(ACTIONS);
+    if ((action === "move" || action === "change sources") && from !== undefined) {
+      const before = writersOf(from);
+      homes.set(writer, to);
       await store(to);
       await pass(pick([0, 0, below(20_000)]));
+      if (action === "change sources") {
+        for (const one of writersOf(from)) end(one);
+        for (const { expr } of before) homes.set({ expr, source: `s${step}` }, from);
+      }
       await store(from);
     } else if (action === "remove" && from !== undefined) {
-      homes.delete(expr);
+      end(writer);
       await store(from);
     } else if (action === "reschedule") {
       schedules.set(to, schedule());
@@ -85,8 +122,10 @@ async function run(seed: number): Promise<void> {
   await pass(12 * 60_000);
 
   // A ruler that stops takes its pending markers with it.
-  for (const expr of hasRingChanges ? [] : EXPRS.filter((one) => !homes.has(one))) {
-    assert.equal(world.samples(seriesOf(expr)).at(-1)?.[1], "stale", `${expr} has ended`);
+  for (const series of hasRingChanges ? [] : ended.map(seriesOf)) {
+    // A rule may be gone before its first evaluation.
+    if (!world.written.has(series)) continue;
+    assert.equal(world.samples(series).at(-1)?.[1], "stale", `${series} has ended`);
   }
 }
 

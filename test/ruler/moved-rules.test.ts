@@ -37,16 +37,19 @@ for (const [how, before, after] of [
   });
 }
 
-test("alerting rules with the same name and labels keep their alerts when reordered", async () => {
-  const world = await started();
-  const rules = ["a", "b"].map((expr) => ({ alert: "A", expr }));
-  await world.put(rules);
-  await world.until(101);
-  await world.put(rules.toReversed());
-  await world.until(205);
-  assert.deepEqual([...new Set(world.sent.map(({ startsAtMs }) => secondOf(startsAtMs)))], [10]);
-  assert.ok(world.sent.every(({ endsAtMs, second }) => secondOf(endsAtMs) > second));
-});
+for (const when of ["reordered", "reordered before a restart"]) {
+  test(`alerting rules with the same name and labels keep their alerts when ${when}`, async () => {
+    const world = await started();
+    const rules = ["a", "b"].map((expr) => ({ alert: "A", expr }));
+    await world.put(rules);
+    await world.until(101);
+    await world.put(rules.toReversed());
+    if (when !== "reordered") await world.stop("a").then(() => world.start("a"));
+    await world.until(205);
+    assert.deepEqual([...new Set(world.sent.map(({ startsAtMs }) => secondOf(startsAtMs)))], [10]);
+    assert.ok(world.sent.every(({ endsAtMs, second }) => secondOf(endsAtMs) > second));
+  });
+}
 
 for (const first of ["stays", "is deleted"]) {
   for (const isContinued of [true, false]) {
@@ -191,6 +194,29 @@ test("a federated rule that moves to a group with more sources has no gap", asyn
   assert.deepEqual(world.samples('r{of="a"}'), ones([...everyTen(10, 100), 120]));
 });
 
+for (const before of [["u"], ["u", "v"]]) {
+  for (const isContinued of [true, false]) {
+    const effect = isContinued
+      ? "leaves its series to a group with that source"
+      : "ends its series";
+    test(`a group that no longer reads one of the sources ${before.join()} ${effect}`, async () => {
+      const world = await started();
+      world.scripts.set("a", (_, tenant) =>
+        [...new Set(tenant.split("|"))].map((of) => sample({ of })),
+      );
+      await world.put([A], { source_tenants: before });
+      await world.until(101);
+      if (isContinued) await world.put([A], { name: "h", interval: "1m", source_tenants: ["u"] });
+      await world.put([A], { source_tenants: ["v"] });
+      await world.until(125);
+      const last = isContinued ? [120, 1] : [110, "stale"];
+      assert.deepEqual(world.samples('r{of="u"}'), [...ones(everyTen(10, 100)), last]);
+      const first = before.includes("v") ? 10 : 110;
+      assert.deepEqual(world.samples('r{of="v"}'), ones(everyTen(first, 120)));
+    });
+  }
+}
+
 test("markers are written when storage recovers, and cost no query", async () => {
   const world = await started();
   await world.put([A]);
@@ -232,9 +258,9 @@ for (const isContinued of [true, false]) {
     await write(to, [KEPT, isContinued ? A : B]);
     await write(from, [KEPT]);
     await world.processes.get("a")?.ruler.sync("t");
-    // The peer polls at 120 s.
+    // The peer polls at 120 s, when an evaluation is due at either interval.
     await world.until(205);
-    const rest = isContinued ? ones([150, 180]) : [[110, "stale"]];
+    const rest = isContinued ? ones([120, 150, 180]) : [[110, "stale"]];
     assert.deepEqual(world.samples('r{of="a"}'), [...ones(everyTen(10, 100)), ...rest]);
   });
 }

@@ -104,8 +104,14 @@ test("the stored formats are those of the fixtures", () => {
   assert.deepEqual(held.outage, { sinceMs: 1_700_000_440_000, isUnwritable: true });
   assert.deepEqual(Buffer.from(encodeAlertState(held)), fixture("alerts-v1-held.txt"));
   const progress = decodeProgress(fixture("progress-v1.txt"));
-  assert.deepEqual([...progress], [[storedGroup("t", "ns", FULL).id, 1_700_000_510_000]]);
+  const { id } = storedGroup("t", "ns", FULL);
+  const timeMs = 1_700_000_510_000;
+  assert.deepEqual([...progress], [[id, { timeMs, limit: 0, gaps: [] }]]);
   assert.deepEqual(Buffer.from(encodeProgress(progress)), fixture("progress-v1.txt"));
+  const full = decodeProgress(fixture("progress-v1-gaps.txt"));
+  const gaps = [{ name: "r", missedMs: 1_700_000_450_000 }];
+  assert.deepEqual([...full], [[id, { timeMs, limit: 100, gaps }]]);
+  assert.deepEqual(Buffer.from(encodeProgress(full)), fixture("progress-v1-gaps.txt"));
 });
 
 test("evaluation times and owners are spread, and a ruler that leaves moves only its own groups", () => {

@@ -12,6 +12,14 @@ export type Match = Pick<StoredAlert, "labels" | "annotations" | "value">;
 /** "firing": no resolved alerts. "repeats": only alerts that have been sent as they are. */
 export type Sending = "all" | "firing" | "repeats";
 
+export interface Delivery {
+  /** The last evaluation time that has come. */
+  readonly timeMs: number;
+  readonly nowMs: number;
+  /** The `endsAt` of firing alerts. */
+  readonly validUntilMs: number;
+}
+
 /** How long a resolved alert is sent again. */
 const RESOLVED_KEPT_MS = 15 * 60_000;
 
@@ -24,8 +32,8 @@ export class Alerts {
   /** Grows with each change that a next owner must know of. Values and annotations are not such. */
   version = 0;
   readonly #alerts = new Map<string, StoredAlert>();
-  readonly #sentAtMs = new WeakMap<StoredAlert, number>();
-  /** Resolved ones that became active again before they were sent, as in a catch-up. */
+  readonly #sent = new WeakMap<StoredAlert, Delivery>();
+  /** Resolved ones that became active again. Until they fire again, the resolution is the last news. */
   readonly #replaced = new Map<string, StoredAlert>();
   /** Those that the last result lacked, until `end` or `hold` says what that means. */
   #absent = new Set<StoredAlert>();
@@ -41,8 +49,13 @@ export class Alerts {
     return this.all.filter(({ resolvedAtMs }) => resolvedAtMs === undefined);
   }
 
+  /** For a next owner, which sends resolutions again: they may have been queued only. */
+  get stored(): readonly StoredAlert[] {
+    return [...this.#replaced.values(), ...this.#alerts.values()];
+  }
+
   restore(alerts: readonly StoredAlert[]): void {
-    for (const alert of alerts) this.#alerts.set(labelsKey(alert.labels), { ...alert });
+    for (const alert of alerts) this.#add(labelsKey(alert.labels), { ...alert });
   }
 
   /** Time that was not evaluated does not count towards `for`. */
@@ -70,9 +83,9 @@ export class Alerts {
         Object.assign(known, match);
         this.#setHeld(known, undefined);
         this.#set(known, "keepFiringSinceMs", undefined);
+        this.#set(known, "expiresAtMs", undefined);
       } else {
-        if (known !== undefined && !this.#sentAtMs.has(known)) this.#replaced.set(key, known);
-        this.#alerts.set(key, { ...match, activeAtMs: timeMs });
+        this.#add(key, { ...match, activeAtMs: timeMs });
         this.version++;
       }
     }
@@ -83,10 +96,10 @@ export class Alerts {
         const isDue = timeMs - alert.activeAtMs >= rule.forMs || rule.forMs === 0;
         this.#set(alert, "firedAtMs", isDue ? (alert.firedAtMs ?? timeMs) : undefined);
       } else if (alert.resolvedAtMs === undefined) this.#absent.add(alert);
-      // A long catch-up sends nothing before its end.
-      else if (timeMs - alert.resolvedAtMs > RESOLVED_KEPT_MS && this.#sentAtMs.has(alert)) {
-        this.#forget(alert);
-      }
+      else if (this.#isOutdated(alert, timeMs)) this.#forget(alert);
+    }
+    for (const [key, alert] of this.#replaced) {
+      if (this.#isOutdated(alert, timeMs)) this.#replaced.delete(key);
     }
   }
 
@@ -106,6 +119,7 @@ export class Alerts {
   end({ keepFiringForMs }: Rule, timeMs: number): void {
     this.#holdingSinceMs = undefined;
     for (const alert of this.#absent) {
+      this.#set(alert, "expiresAtMs", undefined);
       if (alert.firedAtMs === undefined) this.#forget(alert);
       else if (isKeptFiring(alert, keepFiringForMs, timeMs)) {
         this.#set(alert, "keepFiringSinceMs", alert.keepFiringSinceMs ?? timeMs);
@@ -124,6 +138,14 @@ export class Alerts {
       else this.#setHeld(alert, true);
     }
     this.#absent.clear();
+  }
+
+  /** The rule has failed by itself. An outage keeps its alerts alive only until they have expired. */
+  letExpire(): void {
+    for (const alert of this.active) {
+      if (alert.firedAtMs === undefined || alert.expiresAtMs !== undefined) continue;
+      this.#set(alert, "expiresAtMs", this.#sent.get(alert)?.validUntilMs ?? 0);
+    }
   }
 
   /** Those that would start no alert. */
@@ -151,21 +173,44 @@ export class Alerts {
   }
 
   /** Those that have fired, resolved or not been sent for the resend delay. They count as sent. */
-  takeDue(timeMs: number, resendDelayMs: number, which: Sending): StoredAlert[] {
+  takeDue(delivery: Delivery, resendDelayMs: number, which: Sending): StoredAlert[] {
+    const { timeMs, nowMs } = delivery;
     const due = this.all.filter((alert) => {
-      if (which === "repeats" && !this.#sentAtMs.has(alert)) return false;
+      if ((alert.expiresAtMs ?? Infinity) < nowMs) return false;
+      if (which === "repeats" && !this.#sent.has(alert)) return false;
       if (which === "firing" && alert.resolvedAtMs !== undefined) return false;
-      const sentAtMs = this.#sentAtMs.get(alert) ?? -Infinity;
-      const isClockBack = sentAtMs > timeMs;
-      return alert.firedAtMs !== undefined && (sentAtMs + resendDelayMs < timeMs || isClockBack);
+      if (alert.firedAtMs === undefined) return false;
+      const sent = this.#sent.get(alert);
+      if (sent === undefined) return true;
+      // The clock was set back, or the interval has grown.
+      if (sent.timeMs > timeMs) return true;
+      if (sent.validUntilMs - sent.timeMs < delivery.validUntilMs - timeMs) return true;
+      return sent.timeMs + resendDelayMs < timeMs;
     });
-    for (const alert of due) this.#sentAtMs.set(alert, timeMs);
+    for (const alert of due) {
+      this.#sent.set(alert, delivery);
+      this.#set(alert, "expiresAtMs", undefined);
+    }
     if (which !== "all") return due;
     for (const [key, alert] of this.#replaced) {
-      if (this.#alerts.get(key)?.firedAtMs === undefined) due.push(alert);
+      if (this.#alerts.get(key)?.firedAtMs !== undefined) this.#replaced.delete(key);
+      else if (!this.#sent.has(alert)) {
+        this.#sent.set(alert, delivery);
+        due.push(alert);
+      }
     }
-    this.#replaced.clear();
     return due;
+  }
+
+  #add(key: string, alert: StoredAlert): void {
+    const known = this.#alerts.get(key);
+    if (known?.resolvedAtMs !== undefined) this.#replaced.set(key, known);
+    this.#alerts.set(key, alert);
+  }
+
+  /** A long catch-up sends nothing before its end. */
+  #isOutdated(alert: StoredAlert, timeMs: number): boolean {
+    return timeMs - (alert.resolvedAtMs ?? Infinity) > RESOLVED_KEPT_MS && this.#sent.has(alert);
   }
 
   #forget({ labels }: StoredAlert): void {
@@ -181,12 +226,12 @@ export class Alerts {
 
   #set(
     alert: StoredAlert,
-    field: "firedAtMs" | "resolvedAtMs" | "keepFiringSinceMs",
+    field: "firedAtMs" | "resolvedAtMs" | "keepFiringSinceMs" | "expiresAtMs",
     timeMs: number | undefined,
   ): void {
     if (alert[field] === timeMs) return;
     alert[field] = timeMs;
-    if (field !== "keepFiringSinceMs") this.#sentAtMs.delete(alert);
+    if (field === "firedAtMs" || field === "resolvedAtMs") this.#sent.delete(alert);
     this.version++;
   }
 }

@@ -32,8 +32,12 @@ export class Gaps {
     if (lastMs + intervalMs - fromMs > BRIDGED_MS) this.#leftOutMs = lastMs;
   }
 
-  /** A run that begins with the first time of a new owner may have begun long before. */
-  takeOver(firstMs: number): void {
+  /**
+   * A run that begins with the first time of a new owner may have begun long before.
+   * `outputMs`: that of the last owner.
+   */
+  takeOver(firstMs: number, outputMs: number): void {
+    this.#leftOutMs = outputMs;
     this.#leftOut = { fromMs: -Infinity, toMs: firstMs };
   }
 

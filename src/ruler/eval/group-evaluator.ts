@@ -80,7 +80,6 @@ export class GroupEvaluator {
   readonly #deps: EvaluatorDependencies;
   readonly #orphans = new Orphans();
   #changes = 0;
-  #isRestored = false;
   /** Whether the last write of any of its rules succeeded. */
   #isWritable = false;
   /** The sample time of its latest evaluation, or of a write that was stopped before that ended. */
@@ -90,6 +89,7 @@ export class GroupEvaluator {
     this.#plan = plan;
     this.#deps = deps;
     this.update(plan);
+    for (const state of this.#rules) state.adoption = { firstMs: Infinity };
   }
 
   get plan(): GroupPlan {
@@ -108,9 +108,14 @@ export class GroupEvaluator {
   /** Differs whenever `alertState` has changed in a way that must be stored. */
   get alertsVersion(): string {
     const rules = this.#rules.map(
-      (one) => `${one.alerts.version}:${one.gaps.inputMs}:${one.heldSinceMs}:${one.failingSinceMs}`,
+      ({ alerts, gaps, heldSinceMs }) => `${alerts.version}:${gaps.inputMs}:${heldSinceMs}`,
     );
     return `${this.#changes}/${JSON.stringify(outageOf(this.#rules))}/${rules.join()}`;
+  }
+
+  /** How long the alerts of a rule outlast its last evaluation. */
+  get alertsLastMs(): number {
+    return this.#deps.options.forOutageToleranceMs + 2 * this.#plan.intervalMs;
   }
 
   /** What the group leaves behind if it is removed now. */
@@ -131,11 +136,10 @@ export class GroupEvaluator {
 
   /** Not during an evaluation. */
   update(plan: GroupPlan): void {
-    const { states, removed, edited } = carryOver(this.#rules, plan.rules);
+    const hasOtherSources = sourcesOf(plan).symmetricDifference(sourcesOf(this.#plan)).size > 0;
+    const { states, removed, edited } = carryOver(this.#rules, plan.rules, hasOtherSources);
     this.#rules = states;
     this.#orphans.add(removed, edited, (some) => remainsOf(some, this.#plan, this.#lastSampleMs));
-    if (!sourcesOf(plan).isSubsetOf(sourcesOf(this.#plan)))
-      for (const state of states) state.lastSampleMs = 0;
     this.#plan = plan;
     this.#changes++;
   }
@@ -144,9 +148,8 @@ export class GroupEvaluator {
     return { ...alertStateOf(this.#rules, evaluatedAtMs), intervalMs: this.#plan.intervalMs };
   }
 
-  restore(state: AlertState | undefined, timeMs: number, doneMs = timeMs): void {
-    restoreAlerts(this.#rules, state, { timeMs, doneMs }, this.#deps.options.forOutageToleranceMs);
-    this.#isRestored = true;
+  restore(state: AlertState | undefined, timeMs: number): void {
+    restoreAlerts(this.#rules, state, timeMs, this.alertsLastMs);
   }
 
   /** Gives up the times from `firstMs` to `lastMs`: the group is too slow, or they are too old. */
@@ -162,7 +165,7 @@ export class GroupEvaluator {
   async #isReadable(state: RuleState, { latestMs, signal }: Attempt): Promise<boolean> {
     try {
       const query = () => this.#query(state, latestMs, signal);
-      await this.#deps.io.inTurn(this.#plan.stored.tenant, signal, query);
+      await this.#deps.io.inTurn(this.#plan.stored.tenant, signal, query, state.isQuick);
       return true;
     } catch (error) {
       return !isTransient(error);
@@ -172,11 +175,8 @@ export class GroupEvaluator {
   /** Learns which series the last owner wrote, so that they can be marked stale. */
   async #recall(state: RuleState, timeMs: number, signal: AbortSignal): Promise<void> {
     // After a failure they end with the lookback instead.
-    const recorded = await this.#query(state, timeMs, signal)
-      .then(({ samples }) => state.record(samples, pacer(this.#deps.clock, signal)))
-      .catch(() => new Map<string, Sample>());
-    state.series = new Map([...recorded].map(([key, { labels }]) => [key, labels]));
-    state.recallMs = undefined;
+    const result = await this.#query(state, timeMs, signal).catch(() => undefined);
+    await state.recall(result?.samples ?? [], pacer(this.#deps.clock, signal));
   }
 
   async #query(
@@ -194,7 +194,12 @@ export class GroupEvaluator {
 
   /** Rules run in order, and each sees what the earlier ones wrote. Rejects only if the signal aborts. */
   async evaluate(attempt: Attempt): Promise<void> {
-    for (const { backlog } of this.#rules) backlog.owedMs ??= attempt.timeMs;
+    for (const state of this.#rules) {
+      state.backlog.owedMs ??= attempt.timeMs;
+      if (state.adoption) state.adoption.firstMs = Math.min(state.adoption.firstMs, attempt.timeMs);
+      // After one failure only, or a slow group would renew the alerts of a rule that always fails.
+      state.isNotifying ||= attempt.timeMs - state.alertsAtMs <= 2 * this.#plan.intervalMs;
+    }
     await this.makeUp(attempt);
     this.#reach(attempt.timeMs);
     const sampleMs = attempt.timeMs - this.#plan.offsetMs;
@@ -224,6 +229,7 @@ export class GroupEvaluator {
         } else if (!(await this.#settle(state, { ...attempt, timeMs }, held))) {
           // It has not gone on without an input, which may be there at the next attempt.
           state.gaps.inputMs = inputMs;
+          state.isNotifying = true;
           held.add(state);
           continue;
         }
@@ -236,7 +242,6 @@ export class GroupEvaluator {
       // Rules that fail at once do no I/O, so making up would hold the thread.
       if (open.length > 0 && !isTooOld) await pause(clock);
     }
-    if (held.size === 0) this.#isRestored = true;
   }
 
   /** False: the rule still owes this time, and its `resumeAtMs` says when to try again. */
@@ -335,15 +340,14 @@ export class GroupEvaluator {
     for (;;) {
       const step: Step = { isRead: false, samples: 0, warnings: [] };
       let startMs = clock.monotonicMs();
-      const failure = await io
-        .inTurn(this.#plan.stored.tenant, signal, async () => {
-          startMs = clock.monotonicMs();
-          await this.#run(state, attempt, step);
-        })
-        .then(
-          () => undefined,
-          (error: unknown) => ({ error }),
-        );
+      const run = async (): Promise<void> => {
+        startMs = clock.monotonicMs();
+        await this.#run(state, attempt, step);
+      };
+      const failure = await io.inTurn(this.#plan.stored.tenant, signal, run, state.isQuick).then(
+        () => undefined,
+        (error: unknown) => ({ error }),
+      );
       signal.throwIfAborted();
       const isPassing = failure !== undefined && isTransient(failure.error);
       // A notification does not wait for the write of ALERTS.
@@ -354,16 +358,16 @@ export class GroupEvaluator {
       const error = failure && errorMessage(failure.error);
       const durationMs = clock.monotonicMs() - startMs;
       state.last = { timeMs, durationMs, samples, fetchedSeries, warnings, error };
-      state.isNotifying = hasAlerted || isPassing;
-      if (hasAlerted) state.failingSinceMs = undefined;
-      else if (!isPassing && state.rule.kind === "alert") state.failingSinceMs ??= clock.nowMs();
-      if (hasAlerted || !isPassing) state.lastSampleMs = timeMs - this.#plan.offsetMs;
-      onRule(state, failure && reasonOf(failure.error));
+      const reason = failure && reasonOf(failure.error);
+      state.isNotifying = hasAlerted || reason === "operator";
+      if (!state.isNotifying) state.alerts.letExpire();
+      // Only a result shows which series a new or edited rule has.
+      const isKnown = step.isRead || state.lastSampleMs > 0;
+      if (hasAlerted || (!isPassing && isKnown)) state.lastSampleMs = timeMs - this.#plan.offsetMs;
+      onRule(state, reason);
       if (isPassing) return step.isRead ? "unwritable" : "unreadable";
       // A timeout is not made up, and is no verdict of the rule either.
-      if (failure !== undefined && reasonOf(failure.error) === "operator") {
-        state.gaps.leaveOut(timeMs, timeMs, this.#plan.intervalMs);
-      }
+      if (reason === "operator") state.gaps.leaveOut(timeMs, timeMs, this.#plan.intervalMs);
       // Only a write shows that writes succeed again, and so that alerts may resolve.
       const isUntried = !this.#isWritable && (state.rule.kind === "record" || !step.isRead);
       const unwritableMs = timeMs - (state.backlog.unwritableSinceMs ?? -Infinity);
@@ -380,7 +384,7 @@ export class GroupEvaluator {
     step.fetchedSeries = result.fetchedSeries;
     for (const warning of result.warnings) step.warnings.push(warning);
     if (rule.kind === "record") {
-      if (state.recallMs !== undefined) await this.#recall(state, state.recallMs, signal);
+      if (state.inherited !== undefined) await this.#recall(state, state.inherited.timeMs, signal);
       const output = await state.record(result.samples, pacer(this.#deps.clock, signal));
       if (limit > 0 && output.size > limit) throw overLimit(limit, output.size, "series");
       return await this.#write(state, output, attempt, step);
@@ -418,8 +422,9 @@ export class GroupEvaluator {
     if (isOver) throw overLimit(limit, result.samples.length, "alerts");
   }
 
-  #dropAlerts({ alerts }: RuleState, count: number): never {
-    alerts.clear();
+  #dropAlerts(state: RuleState, count: number): never {
+    state.alerts.clear();
+    state.adoption = undefined;
     throw overLimit(this.#plan.limit, count, "alerts");
   }
 
@@ -474,10 +479,8 @@ export class GroupEvaluator {
       { externalLabels, externalUrl, timeMs, query },
       { clock: this.#deps.clock, tenant: stored.tenant, signal, warnings: step.warnings },
     );
-    const isFirst = !this.#isRestored && state.alertsAtMs === -Infinity;
-    if (isFirst && matches.length > 0) {
-      state.alerts.restore(await adoptedAlerts(io, this.#plan, state.rule, matches, attempt));
-    }
+    state.alerts.restore(await adoptedAlerts(this.#deps, this.#plan, state, matches, attempt));
+    state.adoption = undefined;
     signal.throwIfAborted();
     // `absent` would fire on recorded series that are only beginning again.
     const { gaps, hasInputs, alerts } = state;

@@ -27,8 +27,13 @@ export interface RuleIo {
   query(group: StoredGroup, request: VectorRequest, signal: AbortSignal): Promise<RuleResult>;
   /** Returns warnings. Rejects if a point was refused; the others may be stored. */
   write(tenant: string, points: readonly Point[], timeMs: number): Promise<string[]>;
-  /** Runs one rule when it is the tenant's turn. */
-  inTurn<Result>(tenant: string, signal: AbortSignal, run: () => Promise<Result>): Promise<Result>;
+  /** Runs one rule when it is the tenant's turn. `isQuick`: it is expected to end soon. */
+  inTurn<Result>(
+    tenant: string,
+    signal: AbortSignal,
+    run: () => Promise<Result>,
+    isQuick: boolean,
+  ): Promise<Result>;
 }
 
 export interface LiveIoOptions {
@@ -50,31 +55,39 @@ export interface LiveIoDependencies {
 export const FEDERATION_OFF: string =
   "source_tenants needs -ruler.tenant-federation.enabled and -tenant-federation.enabled";
 
+/** Several, or one slow guest beside a busy tenant would stop all others. */
+const GUEST_PLACES = 4;
+
 export class LiveIo implements RuleIo {
   readonly #options: LiveIoOptions;
   readonly #deps: LiveIoDependencies;
   readonly #gate: QueryGate;
+  /** Rules that may be slow pass this first. It has one place less, which is thus left to quick ones. */
+  readonly #slowGate: QueryGate;
 
   constructor(options: LiveIoOptions, deps: LiveIoDependencies) {
     this.#options = options;
     this.#deps = deps;
     // A group waits with one rule at a time, so the number of groups bounds the queue.
     const unbounded = { waitingPerTenantMax: Infinity, waitingMax: Infinity };
-    this.#gate = new QueryGate({
-      concurrentMax: options.maxConcurrent,
-      // Several, or one slow guest beside a busy tenant would stop all others.
-      guestPlaces: 4,
-      ...unbounded,
-    });
+    const places = { concurrentMax: options.maxConcurrent, ...unbounded };
+    this.#slowGate = new QueryGate({ ...places, guestPlaces: GUEST_PLACES });
+    this.#gate = new QueryGate({ ...places, guestPlaces: GUEST_PLACES + 1 });
   }
 
   async inTurn<Result>(
     tenant: string,
     signal: AbortSignal,
     run: () => Promise<Result>,
+    isQuick: boolean,
   ): Promise<Result> {
-    const leave = await this.#gate.enter(tenant, signal);
-    return await run().finally(leave);
+    const leaveSlow = isQuick ? undefined : await this.#slowGate.enter(tenant, signal);
+    try {
+      const leave = await this.#gate.enter(tenant, signal);
+      return await run().finally(leave);
+    } finally {
+      leaveSlow?.();
+    }
   }
 
   async query(

@@ -4,6 +4,7 @@ import { type Labels, METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { hashText } from "../../ring/hash-text.ts";
 import type { Rule } from "../rules/types.ts";
+import type { Reached } from "../store/state-format.ts";
 import { Alerts } from "./alerts.ts";
 import { Backlog } from "./backlog.ts";
 import { Gaps } from "./gaps.ts";
@@ -20,6 +21,15 @@ export interface Outcome {
   readonly error: string | undefined;
 }
 
+/** Lasts from the start of a rule without stored state to its first result. */
+interface Adoption {
+  /** The first evaluation time that it has attempted. */
+  firstMs: number;
+  /** When storage first failed the query for ALERTS_FOR_STATE, on the monotonic clock. */
+  failedAtMs?: number;
+}
+
+const QUICK_MS = 1_000;
 const HASHES = new WeakMap<RuleState["series"], readonly number[]>();
 
 export class RuleState {
@@ -31,25 +41,31 @@ export class RuleState {
   gaps: Gaps = new Gaps();
   /** Whether it reads the series of any rule. */
   hasInputs = false;
-  /** The time that the last owner evaluated last, until `series` has what it wrote. */
-  recallMs: number | undefined;
+  /** The last evaluation of the last owner, until `series` has what it wrote. */
+  inherited: { readonly timeMs: number; readonly limit: number } | undefined;
   /** Written by the last successful evaluation, by `labelsKey`. */
   series: ReadonlyMap<string, Labels> = new Map();
-  /** The sample time of its last evaluation with its present expression. 0: none. */
+  /** The sample time of its last evaluation with its present expression and sources. 0: none. */
   lastSampleMs = 0;
   /** Undefined before the first evaluation. */
   last: Outcome | undefined;
   /** The alerts reflect all evaluations up to this time. */
   alertsAtMs = -Infinity;
+  /** While its alerts may still continue from ALERTS_FOR_STATE. */
+  adoption: Adoption | undefined;
   /** Since when no evaluation of an alerting rule has been complete, on the wall clock. */
   heldSinceMs: number | undefined;
   /** False after a failure that is the rule's own: its alerts then expire, as in Prometheus. */
   isNotifying = true;
-  /** Since when it has been failing in that way without sending its alerts, on the wall clock. */
-  failingSinceMs: number | undefined;
 
   constructor(rule: Rule) {
     this.rule = rule;
+  }
+
+  /** By its last evaluation. A failure says nothing of how long a success takes. */
+  get isQuick(): boolean {
+    const { last } = this;
+    return last !== undefined && last.error === undefined && last.durationMs < QUICK_MS;
   }
 
   /** Of `series`. Other rulers may ask for them every second. */
@@ -69,6 +85,15 @@ export class RuleState {
     return isDelivered && !hasWriteFailed && !this.gaps.affect(timeMs);
   }
 
+  /** From the result of the `inherited` evaluation. One that the rule failed on was not written. */
+  async recall(samples: readonly Sample[], pace: Pace): Promise<void> {
+    const limit = this.inherited?.limit ?? 0;
+    const recorded = await this.record(samples, pace).catch(() => new Map<string, Sample>());
+    if (limit > 0 && recorded.size > limit) recorded.clear();
+    this.series = new Map([...recorded].map(([key, { labels }]) => [key, labels]));
+    this.inherited = undefined;
+  }
+
   /** The samples that a recording rule writes, by `labelsKey`. */
   async record(samples: readonly Sample[], pace: Pace): Promise<Map<string, Sample>> {
     const over = merged(this.rule.labels, [{ name: METRIC_NAME, value: this.rule.name }]);
@@ -86,34 +111,60 @@ export class RuleState {
   }
 }
 
+/** Readers know their inputs by name alone. */
+export function gapsByName(states: readonly RuleState[]): Reached["gaps"] {
+  const latest = new Map<string, number>();
+  for (const { rule, gaps } of states) {
+    if (gaps.outputMs > (latest.get(rule.name) ?? 0)) latest.set(rule.name, gaps.outputMs);
+  }
+  return Array.from(latest, ([name, missedMs]) => ({ name, missedMs }));
+}
+
 /** State carries over between rules with the same key. */
 export function ruleKey({ kind, name, labels }: Pick<Rule, "kind" | "name" | "labels">): string {
   return `${kind}:${name.length}:${name}:${labelsKey(labels)}`;
 }
 
-export function exactKey(rule: Rule): string {
+/** State that was stored without its expression has none. */
+type Identity = Pick<Rule, "kind" | "name" | "labels"> & { readonly expr?: string | undefined };
+
+export function exactKey(rule: Identity): string {
   return JSON.stringify([ruleKey(rule), rule.expr]);
 }
 
-/** Of rules with the same key, an unchanged one keeps its state, and the others take the rest in order. */
-export function carryOver(
-  before: readonly RuleState[],
+/**
+ * What each rule continues. Of rules with the same key, an unchanged one keeps its own, and the
+ * others take the rest in order.
+ */
+export function predecessors<Item>(
   rules: readonly Rule[],
-): { states: RuleState[]; removed: RuleState[]; edited: Map<RuleState, Rule> } {
-  const exact = Map.groupBy(before, ({ rule }) => exactKey(rule));
+  before: readonly Item[],
+  ruleOf: (item: Item) => Identity,
+): (Item | undefined)[] {
+  const exact = Map.groupBy(before, (item) => exactKey(ruleOf(item)));
   const kept = rules.map((rule) => exact.get(exactKey(rule))?.shift());
   const taken = new Set(kept);
   const rest = Map.groupBy(
-    before.filter((state) => !taken.has(state)),
-    ({ rule }) => ruleKey(rule),
+    before.filter((item) => !taken.has(item)),
+    (item) => ruleKey(ruleOf(item)),
   );
+  return rules.map((rule, at) => kept[at] ?? rest.get(ruleKey(rule))?.shift());
+}
+
+export function carryOver(
+  before: readonly RuleState[],
+  rules: readonly Rule[],
+  hasOtherSources: boolean,
+): { states: RuleState[]; removed: RuleState[]; edited: Map<RuleState, Rule> } {
+  const continued = predecessors(rules, before, ({ rule }) => rule);
   /** With what they were before. */
   const edited = new Map<RuleState, Rule>();
   const states = rules.map((rule, at) => {
-    const state = kept[at] ?? rest.get(ruleKey(rule))?.shift() ?? new RuleState(rule);
-    if (state.rule.expr !== rule.expr) edited.set(state, state.rule);
+    const state = continued[at];
+    if (state === undefined) return new RuleState(rule);
+    if (hasOtherSources || state.rule.expr !== rule.expr) edited.set(state, state.rule);
     state.rule = rule;
     return state;
   });
-  return { states, removed: [...rest.values()].flat(), edited };
+  return { states, removed: [...new Set(before).difference(new Set(states))], edited };
 }

@@ -2,7 +2,7 @@
 import { minOf } from "../../base/arrays.ts";
 import type { AlertState } from "../store/state-format.ts";
 import { labelsKey } from "./label-sets.ts";
-import { type RuleState, ruleKey } from "./rule-state.ts";
+import { predecessors, type RuleState } from "./rule-state.ts";
 
 export function outageOf(states: readonly RuleState[]): AlertState["outage"] {
   const sinceMs = minOf(states.map(({ backlog }) => backlog.undeliveredSinceMs ?? Infinity));
@@ -16,44 +16,45 @@ export function outageOf(states: readonly RuleState[]): AlertState["outage"] {
 export function alertStateOf(states: readonly RuleState[], evaluatedAtMs: number): AlertState {
   const rules = states
     .filter(({ rule }) => rule.kind === "alert")
-    .map(({ rule: { name, labels }, alerts, alertsAtMs, gaps, heldSinceMs, failingSinceMs }) => ({
+    .map(({ rule: { name, labels, expr }, alerts, alertsAtMs, gaps, heldSinceMs }) => ({
       name,
       labels,
-      alerts: alerts.all,
+      expr,
+      alerts: alerts.stored,
       ...(alertsAtMs < evaluatedAtMs && { evaluatedAtMs: Math.max(0, alertsAtMs) }),
       ...(gaps.affect(Math.max(0, alertsAtMs)) && { gapMs: gaps.inputMs }),
       heldSinceMs,
-      failingSinceMs,
     }));
   return { evaluatedAtMs, outage: outageOf(states), rules };
 }
 
 /**
  * Takes over the alerts as they were at `timeMs`. Undefined: there were none. A rule that was
- * behind continues from its own time, or from `doneMs`, which all rules had reached.
+ * behind keeps its own time, from which the outage tolerance counts.
  */
 export function restoreAlerts(
   states: readonly RuleState[],
   state: AlertState | undefined,
-  { timeMs, doneMs }: { timeMs: number; doneMs: number },
+  timeMs: number,
   toleranceMs: number,
 ): void {
-  const stored = Map.groupBy(state?.rules ?? [], (rule) => ruleKey({ ...rule, kind: "alert" }));
-  for (const one of states) {
+  const rules = states.map(({ rule }) => rule);
+  const stored = predecessors(rules, state?.rules ?? [], (rule) => ({ ...rule, kind: "alert" }));
+  for (const [at, one] of states.entries()) {
     if (one.rule.kind !== "alert") continue;
     const {
       alerts = [],
       evaluatedAtMs = timeMs,
       gapMs = -Infinity,
       heldSinceMs,
-      failingSinceMs,
-    } = stored.get(ruleKey(one.rule))?.shift() ?? {};
+    } = stored[at] ?? {};
     const isTooOld = timeMs - evaluatedAtMs > toleranceMs;
     one.alerts.restore(isTooOld ? [] : alerts);
     one.gaps.lackInput(gapMs);
     one.heldSinceMs = heldSinceMs;
-    one.failingSinceMs = failingSinceMs;
-    one.alertsAtMs = Math.min(timeMs, Math.max(evaluatedAtMs, doneMs));
+    // The state says nothing of a rule that has had no result.
+    if (stored[at]?.evaluatedAtMs !== 0) one.adoption = undefined;
+    one.alertsAtMs = Math.min(timeMs, evaluatedAtMs);
     one.series = new Map(one.alerts.samples().map(({ labels }) => [labelsKey(labels), labels]));
   }
 }

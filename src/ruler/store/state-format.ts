@@ -14,6 +14,8 @@ export interface StoredAlert {
   keepFiringSinceMs?: number | undefined;
   /** An incomplete evaluation has kept it, and no query has returned it since. */
   isHeld?: true | undefined;
+  /** The `endsAt` that was last sent, if its rule has failed by itself since. 0: none was. */
+  expiresAtMs?: number | undefined;
 }
 
 export interface AlertState {
@@ -26,6 +28,7 @@ export interface AlertState {
   readonly rules: readonly {
     readonly name: string;
     readonly labels: Labels;
+    readonly expr?: string | undefined;
     readonly alerts: readonly StoredAlert[];
     /** Only if the rule is behind the others. */
     readonly evaluatedAtMs?: number | undefined;
@@ -33,13 +36,21 @@ export interface AlertState {
     readonly gapMs?: number | undefined;
     /** Since when none of its evaluations has been complete. */
     readonly heldSinceMs?: number | undefined;
-    /** Since when it has been failing by itself. */
-    readonly failingSinceMs?: number | undefined;
   }[];
 }
 
-/** The last completed evaluation time, by group id. */
-export type Progress = ReadonlyMap<string, number>;
+/** How far a group has come. */
+export interface Reached {
+  /** The last completed evaluation time. */
+  readonly timeMs: number;
+  /** That of the evaluation. 0: unlimited. */
+  readonly limit: number;
+  /** By rule name, the last evaluation time for which its series may lack samples. */
+  readonly gaps: readonly { readonly name: string; readonly missedMs: number }[];
+}
+
+/** By group id. */
+export type Progress = ReadonlyMap<string, Reached>;
 
 const labels = z.array(z.object({ name: z.string(), value: z.string() }));
 const time = z.int();
@@ -53,6 +64,7 @@ const alertState = z.object({
     z.object({
       name: z.string(),
       labels,
+      expr: z.string().optional(),
       alerts: z.array(
         z.object({
           labels,
@@ -63,17 +75,24 @@ const alertState = z.object({
           resolvedAtMs: time.optional(),
           keepFiringSinceMs: time.optional(),
           isHeld: z.literal(true).optional(),
+          expiresAtMs: time.optional(),
         }),
       ),
       evaluatedAtMs: time.optional(),
       gapMs: time.optional(),
       heldSinceMs: time.optional(),
-      failingSinceMs: time.optional(),
     }),
   ),
 });
 
-const progress = z.object({ version: z.literal(1), groups: z.record(z.string(), time) });
+const progress = z.object({
+  version: z.literal(1),
+  groups: z.record(z.string(), time),
+  limits: z.record(z.string(), z.number()).optional(),
+  gaps: z
+    .record(z.string(), z.array(z.object({ name: z.string(), missedMs: z.number() })))
+    .optional(),
+});
 
 export function encodeAlertState(state: AlertState): Uint8Array {
   return Buffer.from(JSON.stringify({ version: 1, ...state }));
@@ -85,12 +104,22 @@ export function decodeAlertState(bytes: Uint8Array): AlertState {
   return state;
 }
 
-export function encodeProgress(groups: Progress): Uint8Array {
-  return Buffer.from(JSON.stringify({ version: 1, groups: Object.fromEntries(groups) }));
+export function encodeProgress(all: Progress): Uint8Array {
+  const stored: z.infer<typeof progress> = { version: 1, groups: {} };
+  for (const [id, { timeMs, limit, gaps }] of all) {
+    stored.groups[id] = timeMs;
+    if (limit > 0) (stored.limits ??= {})[id] = limit;
+    if (gaps.length > 0) (stored.gaps ??= {})[id] = [...gaps];
+  }
+  return Buffer.from(JSON.stringify(stored));
 }
 
 export function decodeProgress(bytes: Uint8Array): Progress {
+  const { groups, limits, gaps } = progress.parse(JSON.parse(new TextDecoder().decode(bytes)));
   return new Map(
-    Object.entries(progress.parse(JSON.parse(new TextDecoder().decode(bytes))).groups),
+    Object.entries(groups).map(([id, timeMs]) => [
+      id,
+      { timeMs, limit: limits?.[id] ?? 0, gaps: gaps?.[id] ?? [] },
+    ]),
   );
 }

@@ -15,6 +15,7 @@ import {
   encodeAlertState,
   encodeProgress,
   type Progress,
+  type Reached,
 } from "./state-format.ts";
 
 export interface StateStoreDependencies {
@@ -50,7 +51,7 @@ export class StateStore {
     waitingMax: Infinity,
   });
   /** Includes groups that have moved on, until their next owner has surely read it. */
-  readonly #progress = new Map<string, number>();
+  readonly #progress = new Map<string, Reached>();
   /** When groups were removed, oldest first. Earlier owners may still have their progress. */
   readonly #removedMs = new Map<string, number>();
   readonly #flushes = new Serial();
@@ -106,10 +107,10 @@ export class StateStore {
       this.#call(`read ${key}`, READ_TIMEOUT_MS, signal, async (limited) => {
         const bytes = await bucket.get(key, OBJECT_BYTES_MAX, limited);
         const isInherited = key === this.#ownKey && !this.#isOwnRead;
-        for (const [id, timeMs] of bytes === undefined ? [] : decodeProgress(bytes)) {
-          if (timeMs <= (this.#removedMs.get(id) ?? -Infinity)) continue;
-          latest.set(id, Math.max(timeMs, latest.get(id) ?? 0));
-          if (isInherited && !this.#progress.has(id)) this.#progress.set(id, timeMs);
+        for (const [id, reached] of bytes === undefined ? [] : decodeProgress(bytes)) {
+          if (reached.timeMs <= (this.#removedMs.get(id) ?? -Infinity)) continue;
+          if (reached.timeMs > (latest.get(id)?.timeMs ?? -Infinity)) latest.set(id, reached);
+          if (isInherited && !this.#progress.has(id)) this.#progress.set(id, reached);
         }
       }),
     );
@@ -118,9 +119,10 @@ export class StateStore {
   }
 
   /** Stored within seconds. */
-  setProgress(id: string, timeMs: number): void {
+  setProgress(id: string, reached: Reached): void {
     this.#flushWithin(this.#progress.has(id) ? FLUSH_MS : FIRST_FLUSH_MS);
-    this.#progress.set(id, timeMs);
+    const gaps = reached.gaps.filter(({ missedMs }) => missedMs >= reached.timeMs - this.#keptMs);
+    this.#progress.set(id, { ...reached, gaps });
   }
 
   /** The group no longer exists. If it is created again, it starts anew. */
@@ -149,7 +151,7 @@ export class StateStore {
     this.#flush = undefined;
     return this.#flushes.run(() =>
       this.#call("store progress", WRITE_TIMEOUT_MS, undefined, async (limited) => {
-        for (const [id, timeMs] of this.#progress) {
+        for (const [id, { timeMs }] of this.#progress) {
           if (timeMs < clock.nowMs() - this.#keptMs) this.#progress.delete(id);
         }
         await bucket.put(this.#ownKey, encodeProgress(this.#progress), limited);

@@ -1,0 +1,162 @@
+/** What a next owner learns from the last one: gaps, the limit, and alerts without stored state. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { OpError } from "../../src/base/errors.ts";
+import { START_MS, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+
+const ONE = [sample({})];
+const TIMEOUT = new OpError("timeout", "query timed out");
+const now = (world: World) => secondOf(world.clock.nowMs());
+const starts = (world: World) => [...new Set(world.sent.map((one) => secondOf(one.startsAtMs)))];
+const ends = (world: World) => [
+  ...new Set(
+    world.sent.flatMap(({ endsAtMs, second }) =>
+      secondOf(endsAtMs) <= second ? secondOf(endsAtMs) : [],
+    ),
+  ),
+];
+
+async function restart(world: World, second: number): Promise<void> {
+  await world.until(second);
+  await world.stop("a");
+  await world.start("a");
+}
+
+/** `r` has no samples from 660 to 1080. The alert on `expr` finds nothing from 1200 on. */
+async function withGap(expr: string, skewMs = 0): Promise<World> {
+  const world = new World();
+  const isGap = (at: number): boolean => at - skewMs / 1000 > 600 && at - skewMs / 1000 < 1100;
+  world.scripts.set("slow", (at) => (isGap(at) ? Promise.reject(TIMEOUT) : ONE));
+  world.scripts.set("up", () => ONE);
+  world.scripts.set(expr, () => (now(world) < 1200 ? ONE : []));
+  await world.start("a", { skewMs });
+  const inputs = [
+    { record: "r", expr: "slow" },
+    { record: "healthy", expr: "up" },
+  ];
+  await world.put(inputs, { interval: "1m", name: "input" });
+  await world.put([{ alert: "A", expr }], { interval: "10m" });
+  return world;
+}
+
+for (const restarts of [[], [1150], [1090, 1150]]) {
+  test(`a recording rule's gap holds its reader's alert over ${restarts.length} restarts`, async () => {
+    const world = await withGap("r offset 2m");
+    for (const second of restarts) await restart(world, second);
+    await world.until(1810);
+    assert.deepEqual([starts(world), ends(world)], [[600], [1800]]);
+  });
+}
+
+test("it does not hold the readers of the group's other rules", async () => {
+  const world = await withGap("healthy");
+  await restart(world, 1150);
+  await world.until(1810);
+  assert.deepEqual(ends(world), [1200]);
+});
+
+test("a gap that a fast clock has put into the future is not taken over", async () => {
+  const world = await withGap("r", 86_400_000);
+  await restart(world, 1150);
+  await world.until(1210);
+  const groups = await world.processes.get("a")?.ruler.progress("t");
+  assert.deepEqual(
+    groups?.flatMap(({ rules }) => rules.map(({ missedMs }) => missedMs)),
+    [0, 0, 0],
+  );
+});
+
+for (const [before, after, marked] of [
+  [3, 2, ["x", "y", "z"]],
+  [0, 2, ["x", "y", "z"]],
+  [2, 3, []],
+  [2, 0, []],
+] as const) {
+  test(`a next owner marks what was written under a limit of ${before}, not of ${after}`, async () => {
+    const world = new World();
+    const rules = [{ record: "r", expr: "a" }];
+    world.scripts.set("a", (at) =>
+      (at <= 60 ? ["x", "y", "z"] : ["new"]).map((of) => sample({ of })),
+    );
+    await world.start("a");
+    await world.put(rules, { limit: before });
+    await world.until(62);
+    await world.put(rules, { limit: after });
+    await restart(world, 64);
+    await restart(world, 66);
+    await world.until(100);
+    const stale = [...world.written].filter(([, samples]) => samples.get(70) === "stale");
+    assert.deepEqual(
+      stale.map(([series]) => series),
+      marked.map((of) => `r{of="${of}"}`),
+    );
+  });
+}
+
+const FOR_STATE = 'ALERTS_FOR_STATE{alertname="A"}';
+
+/** Another ruler had the alert pending from second -100, and wrote that last at second 0. */
+async function adopting(failing: string, error: OpError, until: number): Promise<World> {
+  const world = new World();
+  const series = sample({ __name__: "ALERTS_FOR_STATE", alertname: "A" }, START_MS / 1000 - 100);
+  for (const query of ["up", FOR_STATE]) {
+    world.scripts.set(query, (at, _tenant, lookbackMs = 0) => {
+      if (query === failing && now(world) < until) throw error;
+      if (query === "up") return ONE;
+      return at * 1000 < lookbackMs ? [series] : [];
+    });
+  }
+  world.scripts.set("other", () => ONE);
+  await world.start("a");
+  await world.put([
+    { alert: "A", expr: "up", for: "10m" },
+    { alert: "B", expr: "other", for: "1d" },
+  ]);
+  return world;
+}
+
+for (const [query, error, until] of [
+  ["up", TIMEOUT, 15],
+  ["up", TIMEOUT, 400],
+  ["up", new OpError("execution", "many-to-many matching"), 15],
+  ["up", UNAVAILABLE, 40],
+  [FOR_STATE, TIMEOUT, 15],
+  [FOR_STATE, UNAVAILABLE, 40],
+] as const) {
+  test(`\`for\` is restored after "${error.message}" of ${query} until second ${until}`, async () => {
+    const world = await adopting(query, error, until);
+    await world.until(1100);
+    assert.deepEqual(starts(world), [500]);
+  });
+}
+
+test("a next owner restores the `for` of a rule that has had no result yet", async () => {
+  const world = await adopting("up", TIMEOUT, 45);
+  await restart(world, 35);
+  await world.until(1100);
+  assert.deepEqual(starts(world), [500]);
+});
+
+test("`for` starts anew after failures beyond the outage tolerance", async () => {
+  const world = await adopting("up", TIMEOUT, 4000);
+  await world.until(4700);
+  assert.deepEqual(starts(world), [4600]);
+});
+
+for (const error of [TIMEOUT, UNAVAILABLE]) {
+  test(`a lasting "${error.message}" of ALERTS_FOR_STATE delays an alert by a minute at most`, async () => {
+    const world = await adopting(FOR_STATE, error, Infinity);
+    await world.until(670);
+    assert.equal(starts(world).length, 1);
+  });
+}
+
+test("a timeout of ALERTS_FOR_STATE does not delay an alert by a long interval", async () => {
+  const world = new World();
+  world.scripts.set("up", () => ONE);
+  world.scripts.set(FOR_STATE, () => Promise.reject(TIMEOUT));
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "up" }], { interval: "10m" });
+  await world.until(610);
+  assert.deepEqual(starts(world), [600]);
+});
