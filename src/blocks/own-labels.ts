@@ -1,15 +1,18 @@
+import { withoutEmpty } from "../storage/external-labels.ts";
 import type { SeriesShard } from "../storage/series-shard.ts";
 
 /** Of a block that the compactor has split by series: "1_of_4". */
 export const SHARD_LABEL = "__compactor_shard_id__";
 export const OUT_OF_ORDER_LABEL = "__out_of_order__";
 
-/** Labels such as `__compactor_shard_id__` say something of the block, not of its series. */
+/** Labels such as `__compactor_shard_id__` say something of the block, not of its series. An empty label is none. */
 export function withoutOwnLabels(
   labels: Readonly<Record<string, string>>,
 ): Readonly<Record<string, string>> {
   return Object.fromEntries(
-    Object.entries(labels).filter(([name]) => !(name.startsWith("__") && name.endsWith("__"))),
+    Object.entries(withoutEmpty(labels)).filter(
+      ([name]) => !(name.startsWith("__") && name.endsWith("__")),
+    ),
   );
 }
 

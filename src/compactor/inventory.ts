@@ -256,7 +256,10 @@ export class Inventories {
   }
 }
 
-function missingFile({ ulid, thanos }: BlockMeta, listed: Inventory["listed"]): [string, string][] {
+export function missingFile(
+  { ulid, thanos }: BlockMeta,
+  listed: Inventory["listed"],
+): [string, string][] {
   const { files } = listed.get(ulid) as ListedBlock;
   const wanted = [{ path: INDEX_FILE }, ...(thanos?.files ?? [])];
   const bad = wanted.find(({ path, sizeBytes }) => {

@@ -181,6 +181,25 @@ for (const [selector, left] of [
   });
 }
 
+for (const [selector, left] of [
+  ['up{job!="a"}', A],
+  ['up{job="a"}', B],
+] as const) {
+  test(`an external label with an empty value hides none of a series' own: ${selector}`, async () => {
+    for (const how of ["deletion", "rule"]) {
+      const tenant = new TestTenant();
+      await editMeta(tenant, await uploadHours(tenant), (meta) => {
+        meta.thanos.labels = { job: "" };
+      });
+      const compactorSeriesRetention = how === "rule" ? [{ selector, periodMs: DAY_MS }] : [];
+      tenant.limits = { ...tenant.limits, compactorSeriesRetention };
+      if (how === "deletion") await deleteSeries(tenant, selector, 0, DAY_MS);
+      await settle(tenant, 3);
+      assert.deepEqual(await liveCounts(tenant), { [left]: 120 }, how);
+    }
+  });
+}
+
 test("a deletion that an earlier release applied without external labels is applied again", async () => {
   const { tenant, sites } = await twoSites();
   await deleteSeries(tenant, 'm{site="us"}', 0, DAY_MS);

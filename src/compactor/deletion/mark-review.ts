@@ -48,6 +48,12 @@ export class MarkReview {
     return finding;
   }
 
+  /** A retention mark on the block would hold. */
+  isExpired(ulid: string): boolean {
+    this.#expired ??= this.#findExpired();
+    return this.#expired.has(ulid);
+  }
+
   #review(ulid: string): Finding {
     const { marks, listed } = this.#inventory;
     const cause = marks.get(ulid)?.cause;
@@ -66,16 +72,17 @@ export class MarkReview {
     if (cause.reason === "replaced") return this.#replacement(meta, cause);
     if (cause.reason === "unproved") return fails("nothing records what replaced it");
     if (this.#options.doubt !== undefined) return unknown(this.#options.doubt);
-    this.#expired ??= this.#findExpired();
-    return this.#expired.has(ulid) ? HOLDS : fails("retention no longer expires it");
+    return this.isExpired(ulid) ? HOLDS : fails("retention no longer expires it");
   }
 
   #findExpired(): ReadonlySet<string> {
     const { metas, marks, unsound, notToCompact } = this.#inventory;
     // A copy with a retention mark is either about to be restored, or of a resolution that is no longer needed.
     const blocks = metas.filter(({ ulid }) => {
-      const reason = marks.get(ulid)?.cause.reason ?? "retention";
-      return reason === "retention" || (reason === "replaced" && this.of(ulid).verdict === "fails");
+      const cause = marks.get(ulid)?.cause;
+      if (cause === undefined || cause.reason === "retention") return true;
+      // A copy of which an edit left nothing has no successor to stand in for it.
+      return cause.reason === "replaced" && (isEmptied(cause) || this.of(ulid).verdict === "fails");
     });
     const untrusted = { has: (ulid: string) => unsound.has(ulid) || notToCompact.has(ulid) };
     const marked = { has: (ulid: string) => marks.get(ulid)?.cause.reason === "retention" };
@@ -136,6 +143,10 @@ export class MarkReview {
     seen.add(ulid);
     return cause.successors.some((next) => next === target || this.#restsOn(next, target, seen));
   }
+}
+
+export function isEmptied(cause: MarkCause): boolean {
+  return cause.reason === "replaced" && cause.successors.length === 0;
 }
 
 /** Earlier releases matched selectors without external labels, so they may have cut the wrong series from such a block. */

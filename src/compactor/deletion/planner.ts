@@ -28,7 +28,7 @@ import type {
   UnmarkAction,
 } from "./actions.ts";
 import { CLOCK_TOLERANCE_MS, type Times } from "./clock-check.ts";
-import { MarkReview } from "./mark-review.ts";
+import { isEmptied, MarkReview } from "./mark-review.ts";
 import type { StoredTenantDeletion } from "./tenant-mark.ts";
 
 const DAY_MS = 86_400_000;
@@ -74,7 +74,6 @@ export function planDeletions(
   const retention = { ...settings.plan.retention, isDownsampled };
   const wishes = { ...settings.plan, retention, isExpiryPaused: !mayExpire };
   const blocks = inventory.metas.filter(({ ulid }) => !inventory.markedForDeletion.has(ulid));
-  const compaction = planTenant({ ...inventory, blocks }, wishes, times.nowMs);
   const partial = watchPartial(inventory, times);
   const review = new MarkReview(inventory, {
     ...settings.plan,
@@ -83,6 +82,8 @@ export function planDeletions(
     // A jump that the bucket's clock confirms may be the correction, so it does not hold up restores.
     doubt: limitsDoubt ?? (times.bucketNowMs === undefined ? times.doubt : undefined),
   });
+  const mayMark = (ulid: string): boolean => review.isExpired(ulid);
+  const compaction = planTenant({ ...inventory, blocks, mayMark }, wishes, times.nowMs);
   const unmarks: UnmarkAction[] = [];
   const marks: MarkAction[] = [];
   const held = new Map<string, string>();
@@ -309,7 +310,7 @@ interface Changes extends Pick<DeletionPlan, "marks" | "unmarks" | "partial"> {
 
 /** When each marked block goes. */
 function schedule(
-  { marks: stored, listed, strayMarks }: Inventory,
+  { marks: stored, listed, strayMarks, metas }: Inventory,
   { marks: added, unmarks, held, partial }: Changes,
   options: CompactorOptions,
   times: Times,
@@ -328,6 +329,13 @@ function schedule(
     for (const successor of "successors" in cause ? cause.successors : []) {
       restingOn.set(successor, [...(restingOn.get(successor) ?? []), ulid]);
     }
+  }
+  // An emptied copy is still the proof of the blocks that expired in its favour.
+  for (const { ulid, origin } of metas) {
+    const cause = marks.get(ulid)?.cause;
+    if (cause === undefined || !isEmptied(cause)) continue;
+    const expired = origin?.ancestors.filter((one) => marks.get(one)?.cause.reason === "retention");
+    restingOn.set(ulid, [...(restingOn.get(ulid) ?? []), ...(expired ?? [])]);
   }
   const changedMs = new Map(partial.map(({ ulid, sinceMs }) => [ulid, sinceMs]));
   const deletes: DeleteAction[] = [];

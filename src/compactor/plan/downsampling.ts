@@ -6,18 +6,17 @@ import { copyOf } from "../../blocks/copy-of.ts";
 import { keepsTombstoned, keepsTombstonedOfAncestors } from "../../blocks/cuts.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { isFresh } from "./compactions.ts";
-import type { Retention } from "./expiry.ts";
+import { isPending, type Wishes } from "./edits.ts";
 import { type Job, jobOf } from "./job.ts";
 import { isResolutionOver } from "./retention.ts";
 import { groupKey, resolutionOf } from "./stream.ts";
 import { nextResolutionOf, parentOf, type Successors } from "./successors.ts";
 
-export interface DownsamplingOptions {
+export interface DownsamplingOptions extends Wishes {
   /** Ascending; the last is that of finished blocks. */
   readonly rangesMs: readonly number[];
   /** So long after its upload a block is left alone: it is merged into its day first. */
   readonly firstLevelWaitMs: number;
-  readonly retention: Retention;
 }
 
 export interface Untouchable {
@@ -53,6 +52,8 @@ export function planDownsampling(
   return blocks.flatMap((block) => {
     const resolutionMs = nextResolutionOf(block);
     if (resolutionMs === undefined || untouchable.has(block.ulid)) return [];
+    // Its copy would be rewritten, and then made again, without end.
+    if (isPending(block, options, nowMs)) return [];
     const dayEndMs = Math.ceil(block.maxTimeMs / longestMs) * longestMs;
     const isOver = isResolutionOver(block, retention, nowMs);
     // Where samples have expired there is nothing that it could be merged with.

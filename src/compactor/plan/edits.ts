@@ -39,6 +39,11 @@ export function editsOf(
   return { ids: [...ids, expiryId(expiry)], deletions: touching, expiry };
 }
 
+/** The block has yet to go through an edit in force. */
+export function isPending(block: BlockMeta, wishes: Wishes, nowMs: number): boolean {
+  return editsOf(block, wishes, nowMs).ids.some((id) => !hasBeenThrough(block, id));
+}
+
 export function isTouchedBy(
   { minTimeMs, maxTimeMs }: BlockRange,
   deletion: Pick<SeriesDeletion, "minTimeMs" | "maxTimeMs">,

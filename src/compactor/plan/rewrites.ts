@@ -1,7 +1,6 @@
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { needsCopy, type Untouchable } from "./downsampling.ts";
-import { editsOf, type Wishes } from "./edits.ts";
-import { hasBeenThrough } from "./hints.ts";
+import { isPending, type Wishes } from "./edits.ts";
 import { type Job, jobOf } from "./job.ts";
 import { isResolutionOver } from "./retention.ts";
 import { groupKey } from "./stream.ts";
@@ -31,8 +30,4 @@ export function planRewrites(
   return [...pending]
     .filter((block) => !busy.has(block.ulid))
     .map((block) => jobOf({ kind: "rewrite", blocks: [block] }, groupKey(block)));
-}
-
-function isPending(block: BlockMeta, wishes: Wishes, nowMs: number): boolean {
-  return editsOf(block, wishes, nowMs).ids.some((id) => !hasBeenThrough(block, id));
 }

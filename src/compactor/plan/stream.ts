@@ -3,6 +3,7 @@
  * merged with each other. A big tenant's blocks are split by the hash of their series besides, and each shard is compacted by itself.
  */
 import { SHARD_LABEL, shardNamed } from "../../blocks/own-labels.ts";
+import { withoutEmpty } from "../../storage/external-labels.ts";
 import type { SeriesShard } from "../../storage/series-shard.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 
@@ -21,7 +22,9 @@ export function resolutionOf({ thanos }: BlockMeta): number {
 
 /** Labels of all series of the block that are not in its index, sorted by name. */
 export function externalLabels({ thanos }: BlockMeta): Record<string, string> {
-  const entries = Object.entries(thanos?.labels ?? {}).filter(([name]) => !OWN_LABELS.has(name));
+  const entries = Object.entries(withoutEmpty(thanos?.labels ?? {})).filter(
+    ([name]) => !OWN_LABELS.has(name),
+  );
   return Object.fromEntries(entries.sort(([left], [right]) => (left < right ? -1 : 1)));
 }
 

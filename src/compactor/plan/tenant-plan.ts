@@ -29,6 +29,8 @@ export interface TenantBlocks {
   readonly tombstoned?: ReadonlySet<string>;
   /** The deletion marks of the other blocks, by ULID. */
   readonly marks?: ReadonlyMap<string, Pick<DeletionMark, "cause">>;
+  /** False if a marked block that may return still needs this one: its retention mark would be removed again. */
+  readonly mayMark?: (ulid: string) => boolean;
 }
 
 export interface PlanOptions extends CompactionOptions, Wishes {
@@ -55,6 +57,7 @@ export function planTenant(
     unsound,
     tombstoned,
     marks,
+    mayMark = () => true,
   }: TenantBlocks,
   options: PlanOptions,
   nowMs: number,
@@ -71,7 +74,9 @@ export function planTenant(
     : options.retention;
   const expired = options.isExpiryPaused
     ? []
-    : expiredBlocks(current, { has: isUntrusted }, { ...options, retention }, nowMs);
+    : expiredBlocks(current, { has: isUntrusted }, { ...options, retention }, nowMs).filter(
+        ({ ulid }) => mayMark(ulid),
+      );
   const gone = new Set(expired.map(({ ulid }) => ulid));
   const kept = current.filter(({ ulid }) => !gone.has(ulid));
   const usable = kept.filter(({ ulid }) => !notToCompact.has(ulid));

@@ -11,9 +11,8 @@ import { errorMessage, OpError } from "../../base/errors.ts";
 import { openFileSource } from "../../base/file-source.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
-import { listBlockFiles, listTenant } from "../../blocks/block-listing.ts";
+import { listBlockFiles } from "../../blocks/block-listing.ts";
 import { readBucketIndex } from "../../blocks/bucket-index-json.ts";
-import { readDeletionMark } from "../../blocks/deletion-mark.ts";
 import {
   blockFile,
   CHUNKS_DIRECTORY,
@@ -29,6 +28,7 @@ import { formatBlockMeta } from "../../tsdb/block/format-block-meta.ts";
 import { Executor } from "../deletion/executor.ts";
 import { readTenantDeletion } from "../deletion/tenant-mark.ts";
 import type { Workshop } from "../jobs/workshop.ts";
+import { checkExistingBlock, checkUnmarked } from "./existing-block.ts";
 import type { UploadMetrics } from "./metrics.ts";
 import { Scratch, spool } from "./scratch.ts";
 import {
@@ -114,7 +114,7 @@ export class BlockUploads {
     const state = await this.#state(id);
     // Clients take "already exists" for success, so it must not be said of samples that are about to go.
     await this.#mustNotBeDeleting(tenant);
-    if (state.kind === "complete") await this.#mustNotBeMarkedOnRequest(id);
+    if (state.kind === "complete") await checkExistingBlock(bucket, id);
     if (state.kind === "complete" || state.kind === "validating") throw refusalIn(state);
     const meta = acceptedMeta(ulid, metaJson);
     checkLimits(meta, limits.forTenant(tenant), clock.nowMs());
@@ -216,17 +216,6 @@ export class BlockUploads {
     throw invalidUpload("the tenant is being deleted, and the block would be deleted with it");
   }
 
-  /** Other marks go by themselves, unless a successor has the samples or a rule removes them. */
-  async #mustNotBeMarkedOnRequest({ tenant, ulid }: UploadId): Promise<void> {
-    const { bucket } = this.#deps;
-    const block = (await listTenant(bucket, tenant)).blocks.get(ulid);
-    const mark = block && (await readDeletionMark(bucket, block));
-    if (typeof mark !== "object" || mark.cause.reason !== "request") return;
-    throw invalidUpload(
-      "the block is marked for deletion; remove the mark with muninn tool bucket restore, or upload it again once it is deleted",
-    );
-  }
-
   /** Resolves when the bucket says "validating". */
   async #beginValidation(id: UploadId, meta: BlockMeta): Promise<void> {
     const { bucket, clock, metrics } = this.#deps;
@@ -312,6 +301,7 @@ export class BlockUploads {
     const { tenant: user, ulid } = id;
     await this.#mustHaveFiles(id, meta);
     await this.#mustNotBeDeleting(user);
+    await checkUnmarked(bucket, id);
     await bucket.put(blockFile(user, ulid, META_FILE), formatBlockMeta(meta));
     metrics.blocks.inc({ user });
     metrics.bytes.inc({ user }, sizeBytesOf(meta));

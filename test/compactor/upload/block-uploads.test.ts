@@ -197,11 +197,42 @@ test("a block that is about to be deleted on request does not count as existing"
   const merged = { reason: "replaced", successors: [OTHER], edits: { deletions: [] } } as const;
   await applyAction(bucket, "t", START_MS, { ...mark, cause: merged });
   assert.match(await call("start", metaJson()), /^409 block already exists/);
+  await bucket.put(`t/${OTHER}/meta.json`, Buffer.from("{}"));
+  await applyAction(bucket, "t", START_MS, { ...mark, ulid: OTHER, cause: { reason: "request" } });
+  assert.match(await call("start", metaJson()), /^400 block \w+, which has replaced it, is marked/);
   await applyAction(bucket, "t", START_MS, { ...mark, cause: { reason: "request" } });
   assert.match(await call("start", metaJson()), /^400 the block is marked for deletion.*restore/);
   await applyAction(bucket, "t", START_MS, { ...mark, kind: "unmark", reason: "request" });
   await writeTenantDeletion(bucket, "t", { requestedAtMs: START_MS });
   assert.match(await call("start", metaJson()), /^400 the tenant is being deleted/);
+});
+
+test("an upload whose folder was marked by hand meanwhile does not complete", async () => {
+  const { call, send, outcome, bucket } = compactor();
+  await send();
+  const mark = { kind: "mark", ulid: ULID, evidence: "", cause: { reason: "request" } } as const;
+  await applyAction(bucket, "t", START_MS, mark);
+  await call("finish");
+  assert.match(await outcome(), /failed.*the block is marked for deletion/);
+  await send();
+  await call("finish");
+  assert.equal(await outcome(), COMPLETE);
+});
+
+test("a damaged block does not count as existing", async () => {
+  const { call, send, outcome, bucket } = compactor();
+  await send();
+  await call("finish");
+  assert.equal(await outcome(), COMPLETE);
+  const markFile = `t/${ULID}/no-compact-mark.json`;
+  await bucket.put(markFile, Buffer.from('{"reason":"manual"}'));
+  assert.match(await call("start", metaJson()), /^409 block already exists/);
+  await bucket.put(markFile, Buffer.from('{"reason":"critical"}'));
+  assert.match(await call("start", metaJson()), /^400 the stored block was found corrupt/);
+  await bucket.delete(`t/${ULID}/chunks/000001`);
+  assert.match(await call("start", metaJson()), /^400 the stored block has lost .* chunks\/000001/);
+  await bucket.put(`t/${ULID}/meta.json`, Buffer.from("{"));
+  assert.match(await call("start", metaJson()), /^400 the stored block has a corrupt meta.json/);
 });
 
 test("a file must be listed, have its size and fit on the disk", async () => {
