@@ -9,7 +9,7 @@ import { QUERIER_DEFAULTS, type QuerierOptions } from "../query/options.ts";
 import { QueryQueue } from "../query/queue.ts";
 import { federatedLimits } from "../query/tenants.ts";
 import type { Queryable } from "../storage/queryable.ts";
-import { defaultQueryThreads } from "../sys/worker-pool.ts";
+import { defaultQueryThreads, type openWorkerPool } from "../sys/worker-pool.ts";
 import { type QuerierMetrics, querierMetrics } from "./metrics.ts";
 import { Querier } from "./querier.ts";
 import { QueryThreads } from "./query-threads.ts";
@@ -33,6 +33,7 @@ export interface QuerierComponentDependencies {
   readonly clock: Clock;
   readonly registry: Registry;
   readonly turns?: Turns | undefined;
+  readonly openPool?: typeof openWorkerPool | undefined;
 }
 
 const ENGINE_FILE = new URL("./query-worker.ts", import.meta.url);
@@ -51,13 +52,16 @@ export class QuerierComponent {
     const { sources, limits, clock, registry } = dependencies;
     this.#options = { ...QUERIER_DEFAULTS, ...others };
     this.#clock = clock;
-    this.#threads = new QueryThreads({
-      file: workerFile ?? ENGINE_FILE,
-      threads: threads ?? defaultQueryThreads(),
-      ...(threadIdleMs !== undefined && { idleMs: threadIdleMs }),
-      // Every admitted query may wait for a thread, and so may `series` requests, which take no slot.
-      queueMax: this.#options.concurrentMax + this.#options.waitingPerTenantMax,
-    });
+    this.#threads = new QueryThreads(
+      {
+        file: workerFile ?? ENGINE_FILE,
+        threads: threads ?? defaultQueryThreads(),
+        ...(threadIdleMs !== undefined && { idleMs: threadIdleMs }),
+        // Every admitted query may wait for a thread, and so may `series` requests, which take no slot.
+        queueMax: this.#options.concurrentMax + this.#options.waitingPerTenantMax,
+      },
+      dependencies.openPool,
+    );
     const gate = this.#newGate();
     this.#metrics = querierMetrics(registry, { gate, threads: this.#threads });
     const parts = {

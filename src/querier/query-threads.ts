@@ -35,7 +35,7 @@ export class QueryThreads {
   readonly #gate: QueryGate;
   readonly #pool: WorkerPool;
 
-  constructor(options: QueryThreadsOptions) {
+  constructor(options: QueryThreadsOptions, openPool: typeof openWorkerPool = openWorkerPool) {
     const { threads, queueMax } = options;
     this.#gate = new QueryGate({
       concurrentMax: threads,
@@ -43,7 +43,7 @@ export class QueryThreads {
       waitingPerTenantMax: queueMax,
       waitingMax: queueMax,
     });
-    this.#pool = openWorkerPool({ ...options, spareThreads: GUEST_THREADS });
+    this.#pool = openPool({ ...options, spareThreads: GUEST_THREADS });
   }
 
   get threadCount(): number {

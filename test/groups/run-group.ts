@@ -4,9 +4,10 @@
  */
 import { globSync } from "node:fs";
 import { join, sep } from "node:path";
-import { test } from "node:test";
+import { before, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
+import { runnerHookOf } from "./runner-hook.ts";
 
 const ROOT = join(import.meta.dirname, "..");
 
@@ -22,14 +23,18 @@ const GROUPS = {
 };
 
 export function runGroup(group: keyof typeof GROUPS | "rest"): void {
+  const hook = runnerHookOf(() => before(() => undefined));
   for (const file of globSync("**/*.test.ts", { cwd: ROOT }).sort()) {
     const [folder = ""] = file.split(sep);
     const owner = Object.entries(GROUPS).find(([, folders]) => folders.includes(folder));
     if ((owner?.[0] ?? "rest") !== group) continue;
     test(file, async (t) => {
+      // The file's `test()` calls need the hook to find their parent.
+      t.after(() => hook?.enable());
       // Otherwise the first test starts before the rest of its file is evaluated.
       t.beforeEach(() => setImmediate());
       await import(pathToFileURL(join(ROOT, file)).href);
+      hook?.disable();
     });
   }
 }

@@ -19,6 +19,7 @@ import type { Queryable } from "../../src/storage/queryable.ts";
 import { type HttpFixture, newHttpFixture } from "../http/http-fixture.ts";
 import { viewOf } from "../ring/fixture.ts";
 import { MemoryIngester } from "../testkit/memory-ingester.ts";
+import { openReusedPool } from "../testkit/reused-pools.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 
 export const STAND_IN = new URL("../testkit/query-worker.ts", import.meta.url);
@@ -106,7 +107,7 @@ export function queryFixture(
   const overview = newOverview(http.clock);
   const component = new QuerierComponent(
     { threads: 1, ...options },
-    { ...http, sources, limits: source },
+    { ...http, sources, limits: source, openPool: options.workerFile ? undefined : openReusedPool },
   );
   const { querier, reader } = component;
   const recent = {

@@ -20,6 +20,7 @@ import { frontendCacheMetrics, shardingMetrics } from "../../src/query-frontend/
 import type { IngesterClient, IngesterReads } from "../../src/rpc/ingester.ts";
 import { alive, instance, viewOf } from "../ring/fixture.ts";
 import { MemoryIngester } from "../testkit/memory-ingester.ts";
+import { openReusedPool } from "../testkit/reused-pools.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 
 export interface FrontendFixture extends AsyncDisposable {
@@ -66,7 +67,14 @@ export function frontendFixture(
   const limits = { forTenant: () => own, version: 1 };
   const component = new QuerierComponent(
     { threads },
-    { sources: [ingesters], limits, clock, turns, registry: new Registry() },
+    {
+      sources: [ingesters],
+      limits,
+      clock,
+      turns,
+      registry: new Registry(),
+      openPool: openReusedPool,
+    },
   );
   const { querier, reader } = component;
   const results = new ResultsCache(cache);
