@@ -44,10 +44,10 @@ export function statePublisher(context: Context, parts: PublisherParts): Replica
 
 export function writerRecords(
   { machine: { clock, logger } }: Context,
-  { member, ingester, isSingleProcess }: PublisherParts,
+  { rings, member, ingester, isSingleProcess }: PublisherParts,
   bucket: Bucket,
 ): WriterRecords {
-  const deps = { isSingleProcess, bucket, member, clock, logger };
+  const deps = { isSingleProcess, bucket, member, ring: rings.ingester, clock, logger };
   return new WriterRecords({ ...deps, isFlushed: () => isFlushed(ingester) });
 }
 

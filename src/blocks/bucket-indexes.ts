@@ -64,8 +64,6 @@ const CLOCK_MARGIN_MS = 5 * 60_000;
 interface Entry {
   /** The tenant's latest deletion when the entry was made. */
   readonly deletedAtMs: number | undefined;
-  /** `index` is empty because that deletion was under way. */
-  isDeleting: boolean;
   index: BucketIndex | undefined;
   /** None of the lineage in `index` is taken from a compactor's. */
   hasOwnLineage: boolean;
@@ -137,7 +135,7 @@ export class BucketIndexes {
       return this.#lacksChanges(entry) ? this.#load(tenant, entry) : index;
     }
     const isDue =
-      (ageMs >= refreshPeriodMs || entry.isDeleting) &&
+      ageMs >= refreshPeriodMs &&
       nowMs - entry.triedAtMs >= Math.min(retryPeriodMs, refreshPeriodMs);
     const loading = isDue ? this.#load(tenant, entry) : entry.loading;
     if (ageMs >= stalePeriodMaxMs) return loading ?? this.#load(tenant, entry);
@@ -195,7 +193,6 @@ export class BucketIndexes {
     this.#dropIdle(nowMs);
     entry = {
       deletedAtMs: this.#deps.deletedTenants?.deletedAtMs(tenant),
-      isDeleting: false,
       index: undefined,
       hasOwnLineage: false,
       loadedAtMs: 0,
@@ -227,17 +224,19 @@ export class BucketIndexes {
   }
 
   async #loadNow(tenant: string, entry: Entry): Promise<BucketIndex> {
-    const { clock, logger } = this.#deps;
+    const { clock, logger, deletedTenants } = this.#deps;
     const beganAtMs = clock.nowMs();
     const startMs = clock.monotonicMs();
     entry.triedAtMs = beganAtMs;
     this.#metrics.loads.inc();
     const changes = this.#changes.text;
     try {
-      entry.index = await this.#read(tenant, entry, beganAtMs);
+      // The empty index of a deletion is not kept, because the tenant may be restored at any time.
+      const isDeleting = deletedTenants !== undefined && (await deletedTenants.isDeleting(tenant));
+      entry.index = isDeleting ? undefined : await this.#read(tenant, entry, beganAtMs);
       entry.changes = changes;
       entry.loadedAtMs = beganAtMs;
-      return entry.index;
+      return entry.index ?? { blocks: [], deletionMarks: [], updatedAtMs: beganAtMs };
     } catch (error) {
       this.#metrics.failures.inc();
       logger.warn({ user: tenant, err: error }, "failed to list the tenant's blocks");
@@ -250,9 +249,6 @@ export class BucketIndexes {
   }
 
   async #read(tenant: string, entry: Entry, nowMs: number): Promise<BucketIndex> {
-    const { deletedTenants } = this.#deps;
-    entry.isDeleting = deletedTenants !== undefined && (await deletedTenants.isDeleting(tenant));
-    if (entry.isDeleting) return { blocks: [], deletionMarks: [], updatedAtMs: nowMs };
     const written = await this.#readWritten(tenant, entry);
     // Other writers do not see downsampled blocks, tombstones or Thanos' marks.
     const isComplete = written !== undefined && !written.lacksResolutions && !written.isOldFormat;

@@ -176,6 +176,7 @@ export class Rings {
     const member = this.#member("ingester", {
       seeds: gossip && memberlist.joinMembers,
       walDirectory: this.#context.config.ingester.wal.dir,
+      tsdbDirectory: this.#context.config.tsdb.dir,
       isFlushed,
       heartbeatPeriodMs: ring.heartbeatPeriodMs,
       // No member can join a single process, so there is nothing to observe.

@@ -27,8 +27,10 @@ export function awaitedBy(
   const holders = view.members.filter(({ instance }) => instance.hasData && instance.id !== own.id);
   // Queriers that know a renamed ingester by its old name count that one as missing.
   const old = [...holders, { instance: own }].filter(({ instance }) => !isUnadmitted(instance));
-  // No query succeeds on so small a ring (completeness.ts).
-  if (old.length < view.minSuccess) return [];
+  // No query succeeds on so small a ring (completeness.ts), but its members may know of others that we do not.
+  if (old.length < view.minSuccess) {
+    return holders.filter((member) => !isUnadmitted(member.instance) && !hasAcknowledged(member));
+  }
   // A tenant's shard may be any RF of the writable ones, and must have minSuccess that know.
   const writable = view.countUnits(old.filter(({ instance }) => !instance.readOnly));
   const spare = Math.min(view.options.replicationFactor, writable) - view.minSuccess;

@@ -27,6 +27,7 @@ export interface ArrivalOptions {
   readonly seeds?: readonly string[] | undefined;
   /** Of an ingester. */
   readonly walDirectory?: string | undefined;
+  readonly tsdbDirectory?: string | undefined;
 }
 
 export interface ArrivalDependencies {
@@ -59,7 +60,7 @@ export async function arrive(
   const last = lastEntry();
   const isSameVolume =
     persisted?.volumeId !== undefined && persisted.volumeId === (await deps.volumeId());
-  const hasWal = !(persisted && (await isWalShort(files, options.walDirectory, persisted)));
+  const hasWal = !(persisted && (await isWalShort(files, options, persisted)));
   const hasAllWrites = (entry: Instance | undefined): entry is Instance =>
     entry !== undefined && hasWal && (isStopped(entry) || isSameVolume);
   const isIntact =
@@ -93,7 +94,8 @@ export async function arrive(
 /**
  * Whether our ring has the latest entry of this disk, and so would show that it is an older snapshot. It does after an
  * exchange with all peers that could share a sample with it. One witness is enough only on the same volume, because it
- * cannot tell a dead peer from one that ran with this disk across a partition.
+ * cannot tell a dead peer from one that ran with this disk across a partition. On another volume some peer must have been
+ * running: one that is starting too knows only what it had written to its disk.
  */
 async function confirmRing(
   own: Instance,
@@ -101,10 +103,11 @@ async function confirmRing(
   { watch, clock, exchangeWith, startedAtMs }: ArrivalDependencies,
 ): Promise<boolean> {
   const { members, spansZones } = watch.view;
-  // A peer that is starting too still shows the entry of the process before it. Earlier releases tell neither their
-  // start nor whether they are verified.
-  const isWitness = (peer: Instance | undefined): boolean =>
-    peer !== undefined && hasKeptUp(peer) && peer.heartbeatMs >= (startedAtMs(peer.id) || Infinity);
+  // A peer that is starting too still shows the entry of the process before it.
+  const isRunning = ({ id }: Instance): boolean => {
+    const peer = watch.descriptor.get(id);
+    return peer !== undefined && hasKeptUp(peer) && peer.heartbeatMs >= startedAtMs(id);
+  };
   const peers = members
     .map(({ instance }) => instance)
     .filter(({ id, hasData }) => hasData && id !== own.id)
@@ -113,12 +116,16 @@ async function confirmRing(
   if (unreached.size === 0) return true;
   const { promise, resolve } = Promise.withResolvers<boolean>();
   const timer = clock.after(EXCHANGE_WAIT_MS, () => resolve(false));
+  const reached: Instance[] = [];
   let isOver = false;
   void mapConcurrently(peers, EXCHANGES_MAX, async (peer) => {
     if (isOver || !(await exchangeWith(peer.id))) return;
     unreached.delete(peer);
-    const isWitnessed = isSameVolume && isWitness(watch.descriptor.get(peer.id));
-    if (unreached.size === 0 || isWitnessed) resolve(true);
+    reached.push(peer);
+    // Earlier releases tell neither their start nor whether they are verified.
+    const isWitnessed = isSameVolume && isRunning(peer) && startedAtMs(peer.id) > 0;
+    const isConfirmed = unreached.size === 0 && (isSameVolume || reached.some(isRunning));
+    if (isConfirmed || isWitnessed) resolve(true);
   }).then(() => resolve(false));
   const isCurrent = await promise;
   isOver = true;

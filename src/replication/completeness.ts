@@ -17,6 +17,7 @@ import {
   START_MORE,
   servesReads,
 } from "../ring/ring-view.ts";
+import { isUnadmitted } from "./admission.ts";
 import { type PastQuorum, type Quorum, stateOf } from "./state.ts";
 import { mayHoldTenant } from "./tenant-filter.ts";
 import {
@@ -115,7 +116,9 @@ function underReplicated(view: RingView, sinceMs: number): UnderReplicated[] {
 
 function faultOf(view: RingView, missing: readonly Member[], spare: number): string | undefined {
   if (view.members.length === 0) return "empty ring";
-  const known = view.countUnits(view.members.filter(({ instance }) => instance.hasData));
+  const known = view.countUnits(
+    view.members.filter(({ instance }) => instance.hasData && !isUnadmitted(instance)),
+  );
   // Every acknowledged sample is on minSuccess units, so our view of the ring must be incomplete.
   if (known < view.minSuccess) {
     return `too few instances in the ring: ${known} may hold samples, and every sample is on at least ${view.minSuccess} - ${START_MORE}`;

@@ -53,6 +53,7 @@ export class RingMember {
   #listening: Watch | undefined;
   #timer: Timer | undefined;
   #onDisk: PersistedTokens | undefined;
+  #diskEpochMs: number | undefined;
   /** The announcement that this instance replaces another. */
   #succession: Promise<unknown> | undefined;
   #notification: Promise<void> = Promise.resolve();
@@ -85,6 +86,11 @@ export class RingMember {
     return this.#lifecycle.instance;
   }
 
+  /** The epoch of the tokens file at the start, unless this disk is a copy or counts as lost. */
+  get diskEpochMs(): number | undefined {
+    return this.#diskEpochMs;
+  }
+
   get #own(): Instance {
     return must(this.instance, "an instance enters the ring first");
   }
@@ -114,6 +120,7 @@ export class RingMember {
     this.#onDisk = arrival.isCopy === true ? undefined : arrival.persisted;
     this.#progressMs = arrival.persisted?.progressMs;
     const disk = identify(watch.descriptor, id, arrival).kind;
+    this.#diskEpochMs = disk === "lost" ? undefined : this.#onDisk?.registeredAtMs;
     this.#isWalShort = arrival.hasWal === false && this.#onDisk !== undefined && disk !== "lost";
     const entry = entryOf(watch.descriptor, this.#options, nowMs, arrival);
     const instance = this.#lifecycle.enter(watch.descriptor, nowMs, entry);
@@ -305,7 +312,8 @@ export class RingMember {
     const walEnd = await readWalEnd(this.#deps.files, this.#options.walDirectory);
     const isInBucket = isFlushed || this.#options.isFlushed?.() === true;
     this.#disk = { ...this.#disk, walEnd, isFlushed: isInBucket || undefined };
-    if (this.#progressTimer !== undefined) await this.#recordProgress();
+    // Or a snapshot that lacks unsynced writes would pass for the disk that stopped.
+    await this.#recordProgress();
     this.#isGone = true;
     this.#progressTimer?.cancel();
     this.#admitting?.stop();
@@ -315,7 +323,9 @@ export class RingMember {
     // The tombstone's loss is not that of this disk.
     if (unregister) this.#persistTokens(own);
     const flushedGoneBeforeMs = isFlushed ? this.#goneBeforeMs : undefined;
-    const metadata = withState(own.metadata, { flushedGoneBeforeMs });
+    // A disk that has no record of this stop cannot be told from its earlier snapshots.
+    const unrecorded = this.#isUnwritten && { unverifiedMs: Math.ceil(watch.nowMs()) };
+    const metadata = withState(own.metadata, { flushedGoneBeforeMs, ...unrecorded });
     this.#publish(this.#lifecycle.finalHeartbeat(watch.nowMs(), { unregister, metadata }));
     for (const resolve of this.#activeWaiters) resolve();
     await this.#writing;

@@ -63,9 +63,9 @@ export class RingSnapshot {
   async start(): Promise<void> {
     const { store, clock } = this.#deps;
     const { key, ageMsMax, ownId } = this.#options;
-    const ring = stillValid(await this.#read(), ownId);
+    const ring = await this.#read();
     if (lastHeartbeatMs(ring) > clock.nowMs() - ageMsMax) store.update(key, RING_VALUE, () => ring);
-    else if (ownId !== undefined && ring.size > 0) this.#old = ring;
+    else if (ownId !== undefined && ring.size > 0) this.#old = stillValid(ring, ownId);
     this.#written = ring;
     this.#watch = store.watchKey(key, RING_VALUE, () => this.#keep());
   }
@@ -140,8 +140,8 @@ export class RingSnapshot {
   }
 }
 
-/** An ingester that was removed with a flush does not know which of the others have left after it. */
-function stillValid(ring: RingDescriptor, ownId = ""): RingDescriptor {
+/** An ingester that was removed with a flush long ago knows as little of the members as a new one. */
+function stillValid(ring: RingDescriptor, ownId: string): RingDescriptor {
   const own = ring.get(ownId);
   const isRemoved = own && !isMember(own) && stateOf(own).flushedGoneBeforeMs !== undefined;
   return isRemoved === true ? ringOf([...ring.values()].filter((one) => !isMember(one))) : ring;

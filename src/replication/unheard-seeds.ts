@@ -16,8 +16,13 @@ export function unheardSeeds(
 
 /** The cluster's start, if an ingester that enters now founds it or finds others still waiting; else 0. */
 export function seedWaitStartMs(ring: RingDescriptor, hasData: boolean, nowMs: number): number {
-  const entries = [...ring.values()];
-  if (!hasData && entries.every((one) => !one.hasData && one.firstDataAtMs === 0)) return nowMs;
-  const startsMs = entries.filter(isMember).map((one) => stateOf(one).unheardSeeds?.sinceMs ?? 0);
+  // Those that have left do not know who has stayed.
+  const members = [...ring.values()].filter(isMember);
+  // A former single process founds a cluster too, although it has data.
+  const known = hasData ? [...ring.values()] : members;
+  if (known.every((one) => !one.hasData && one.firstDataAtMs === 0)) return nowMs;
+  // If all have left while they waited, the wait goes on.
+  const waiting = members.some(({ hasData }) => hasData) ? members : [...ring.values()];
+  const startsMs = waiting.map((one) => stateOf(one).unheardSeeds?.sinceMs ?? 0);
   return Math.max(0, maxOf(startsMs));
 }

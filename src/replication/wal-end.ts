@@ -8,17 +8,25 @@ const ID_LENGTH = 16;
 /** The end of a running WAL, as far as a power cut cannot take it back: a segment always stays. */
 export const ANY_SEGMENT = "00000000/000000000000";
 
+interface Directories {
+  readonly walDirectory?: string | undefined;
+  readonly tsdbDirectory?: string | undefined;
+}
+
 /** Whether the WAL is shorter than, or another than, the one that the tokens file names. */
 export async function isWalShort(
   files: FileSystem,
-  directory: string | undefined,
+  { walDirectory: directory, tsdbDirectory }: Directories,
   { walEnd = "", walId }: PersistedTokens,
 ): Promise<boolean> {
   if (directory === undefined) return false;
   const [end = "", id] = [await readWalEnd(files, directory), await readWalId(files, directory)];
   if (end < walEnd) return true;
+  if (walId === undefined) return false;
   // Segments without an ID were copied without that file.
-  return walId !== undefined && (id === undefined ? end === "" : id !== walId);
+  if (id !== walId) return id !== undefined || end === "";
+  // Only the end mark beside the heads could tell that there never was a segment.
+  return end === "" && tsdbDirectory !== undefined && !(await readWalId(files, tsdbDirectory));
 }
 
 /** Every replay leaves one (ingester/wal-pairing.ts), whereas the first segment comes only with a sample. */

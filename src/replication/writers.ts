@@ -5,6 +5,7 @@
 import { z } from "zod";
 import type { Clock, Timer } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
+import type { Watch } from "../gossip/kv/watchers.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { Instance } from "../ring/instance.ts";
 import { type Member, servesReads } from "../ring/ring-view.ts";
@@ -36,8 +37,10 @@ export function absentWritersWarning(
   return `samples may be missing: the single process ${writer.id} wrote to this bucket and has not uploaded all its samples; start it as a member of this cluster, or, if its disk is gone, delete ${PREFIX}${writer.epochMs}.json from the bucket`;
 }
 
-function isDiskOf({ registeredAtMs, firstDataAtMs }: Instance, { epochMs }: Writer): boolean {
-  return registeredAtMs === epochMs || firstDataAtMs === epochMs;
+/** `firstDataAtMs` belongs to the name, so after a loss it may be that of another disk. */
+function isDiskOf(instance: Instance, { epochMs }: Writer): boolean {
+  const { registeredAtMs, firstDataAtMs, lostDataAtMs } = instance;
+  return registeredAtMs === epochMs || (firstDataAtMs === epochMs && lostDataAtMs === 0);
 }
 
 export interface WriterRecordsDependencies {
@@ -45,7 +48,12 @@ export interface WriterRecordsDependencies {
   readonly bucket: Bucket;
   readonly member: {
     readonly instance: Instance | undefined;
+    readonly diskEpochMs?: number | undefined;
     publishState(changes: ReplicaState): Promise<void>;
+  };
+  readonly ring: {
+    readonly view: { readonly members: readonly Member[] };
+    onChange(listener: () => void): Watch;
   };
   /** Whether the bucket has every sample of this ingester. */
   readonly isFlushed: () => boolean;
@@ -60,6 +68,9 @@ export class WriterRecords {
   #last: Promise<void> = Promise.resolve();
   #isStopping = false;
   #inFlight = 0;
+  #watch: Watch | undefined;
+  /** The record of this disk is still in the bucket. */
+  #hasOwnRecord = false;
 
   constructor(deps: WriterRecordsDependencies) {
     this.#deps = deps;
@@ -67,7 +78,21 @@ export class WriterRecords {
 
   /** Before the ingester serves queries. */
   async start(): Promise<void> {
-    if (!this.#deps.isSingleProcess) await this.refresh();
+    if (this.#deps.isSingleProcess) return;
+    this.#watch = this.#deps.ring.onChange(() => {
+      if (!this.#hasOwnRecord || !this.#isKnownToPeer) return;
+      this.#hasOwnRecord = false;
+      void this.refresh();
+    });
+    await this.refresh();
+  }
+
+  /** Only then does a ring account for this disk while it is down. */
+  get #isKnownToPeer(): boolean {
+    const { member, ring } = this.#deps;
+    const own = member.instance;
+    const isPeer = (one: Member): boolean => one.instance.id !== own?.id && servesReads(one);
+    return own?.state === "ACTIVE" && ring.view.members.some(isPeer);
   }
 
   /** Call it when the ingester has become ACTIVE. Never rejects. */
@@ -85,8 +110,10 @@ export class WriterRecords {
     if (this.#isStopping) return;
     this.#isStopping = true;
     this.#timer?.cancel();
+    this.#watch?.cancel();
+    const hasRecord = this.#deps.isSingleProcess || this.#hasOwnRecord;
     // A bucket that hangs must not delay the stop. The earlier record stays then, which errs towards a warning.
-    if (this.#deps.isSingleProcess && this.#inFlight === 0) await this.refresh();
+    if (hasRecord && this.#inFlight === 0) await this.refresh();
     this.#stopped.abort();
   }
 
@@ -116,17 +143,23 @@ export class WriterRecords {
     await this.#put(registeredAtMs, JSON.stringify({ id, until_ms: untilMs }));
   }
 
-  /** Returns how many there are. */
+  /** Returns how many records of other disks there are. */
   async #publishAbsent(own: Instance): Promise<number> {
-    const absent: Writer[] = [];
+    const { member, ring, isFlushed } = this.#deps;
+    const others: Writer[] = [];
     for (const writer of await this.#read()) {
-      if (!isDiskOf(own, writer)) absent.push(writer);
-      // From now on the ring accounts for its samples.
-      else if (own.state === "ACTIVE") await this.#put(writer.epochMs, "");
+      const { epochMs } = writer;
+      if (!isDiskOf(own, writer) && epochMs !== member.diskEpochMs) others.push(writer);
+      else if (this.#isKnownToPeer || (this.#isStopping && isFlushed())) {
+        await this.#put(epochMs, "");
+        this.#hasOwnRecord = false;
+      } else this.#hasOwnRecord = true;
     }
+    const live = ring.view.members.filter(servesReads);
+    const absent = others.filter((one) => !live.some(({ instance }) => isDiskOf(instance, one)));
     absent.sort((left, right) => right.untilMs - left.untilMs);
-    await this.#deps.member.publishState({ absentWriters: absent });
-    return absent.length;
+    await member.publishState({ absentWriters: absent });
+    return others.length;
   }
 
   async #read(): Promise<Writer[]> {

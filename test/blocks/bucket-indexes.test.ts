@@ -158,3 +158,24 @@ test("a listing compares blocks itself, whatever the stale index of an earlier r
     assert.deepEqual(copy?.unrelated, [ulid(1)]);
   }
 });
+
+test("no request after a tenant's restore gets the empty index of its deletion", async () => {
+  const { bucket, clock, compact } = fixture();
+  await putMeta(bucket, "t", ulid(1));
+  await compact();
+  let isDeleting = true;
+  const indexes = new BucketIndexes(BUCKET_INDEXES_DEFAULTS, {
+    bucket,
+    clock,
+    logger: new MemoryLogger(),
+    registry: new Registry(),
+    deletedTenants: { deletedAtMs: () => 1, isDeleting: async () => isDeleting },
+  });
+  const count = async (): Promise<number> => (await indexes.get("t")).blocks.length;
+  assert.equal(await count(), 0);
+  isDeleting = false;
+  bucket.before = () => assert.fail("the bucket is down");
+  await assert.rejects(count());
+  bucket.before = () => undefined;
+  assert.deepEqual(await Promise.all([count(), count()]), [1, 1]);
+});

@@ -95,6 +95,7 @@ test("a writer record", async () => {
         instance: instance(WRITER.id, { registeredAtMs, firstDataAtMs: 0, hasData: true }),
         publishState: async (changes) => void (published = changes),
       },
+      ring: { view: { members: [] }, onChange: () => ({ cancel: () => {} }) },
       isFlushed: () => false,
       clock: new TestClock(1_700_000_000_000),
       logger: new MemoryLogger(),

@@ -106,6 +106,14 @@ test("a new ingester says whom it waits for, and is ACTIVE once two of three kno
   assert.equal(admissionText(node.self), undefined);
 });
 
+test("the second ingester waits for the first, and makes no query succeed until then", () => {
+  const own = { ...NEW, hasData: true };
+  const view = viewOf(alive(instance("first", { hasData: true }), own));
+  assert.equal(awaitedBy(view, own, () => false).length, 1);
+  assert.equal(awaitedBy(view, own, () => true).length, 0);
+  assert.match(planReads(view).fault ?? "", /too few instances/);
+});
+
 test("a restart neither ends the wait nor counts as a loss", async () => {
   const clock = new TestClock();
   const first = await entering(clock);

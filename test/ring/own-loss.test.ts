@@ -99,6 +99,21 @@ test("a single process warns of segments that were deleted after a kill", async 
   assert.match(incompleteness(planReads(next.watch.view), []) ?? "", /may be missing/);
 });
 
+for (const isDeleted of [false, true]) {
+  test(`a WAL without a recorded segment is ${isDeleted ? "a loss if the end mark is gone too" : "no loss"}`, async () => {
+    const disk = await withWal(new MemoryFileSystem(), { "~wal-id": WAL["~wal-id"] });
+    await disk.makeDirectory("/tsdb");
+    await disk.writeFileAtomic("/tsdb/~wal-id", await disk.readFile("/wal/~wal-id"));
+    const member = { walDirectory: "/wal", tsdbDirectory: "/tsdb" };
+    const options = { clock: new TestClock(), disk, member, watch: { replicationFactor: 1 } };
+    await new RingNode("a", options).join();
+    if (isDeleted) await disk.remove("/tsdb/~wal-id");
+    const next = new RingNode("a", { ...options, disk: disk.copy() });
+    await next.join();
+    assert.equal(incompleteness(planReads(next.watch.view), []) !== undefined, isDeleted);
+  });
+}
+
 test("after a flush, the samples of a deleted WAL are read from the bucket", async () => {
   const scene = await Scene.start(await withWal(new MemoryFileSystem(), WAL));
   await scene.stop({ drain: async () => true });

@@ -5,19 +5,22 @@ import { SeededRandom } from "../../src/base/random.ts";
 import { incompleteness, planReads } from "../../src/replication/completeness.ts";
 import { exemplarLosses, lossMark } from "../../src/replication/losses.ts";
 import { ringDigest } from "../../src/replication/ring-digest.ts";
-import { stateOf } from "../../src/replication/state.ts";
+import { stateOf, withState } from "../../src/replication/state.ts";
 import { readTokenFile, writeTokenFile } from "../../src/replication/token-file.ts";
+import { seedWaitStartMs } from "../../src/replication/unheard-seeds.ts";
 import { ringOf } from "../../src/ring/descriptor.ts";
 import { RING_VALUE } from "../../src/ring/ring-value.ts";
 import { during } from "../app/app-fixture.ts";
 import type { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { TestClock } from "../testkit/test-clock.ts";
+import { instance } from "./fixture.ts";
 import { exchange, KEY, RingNode, TOKENS_FILE } from "./member-fixture.ts";
 import { Scene } from "./scene.ts";
 
 const SINCE: Record<string, (scene: Scene) => Promise<unknown>> = {
   "pushes and a kill": (scene) => scene.push(5),
   "a push and a stop": (scene) => scene.push(1).then(() => scene.stop()),
+  "a stop without a push": (scene) => scene.stop(),
   "a restart": (scene) => scene.restart("a", scene.node.disk.copy()),
   "pushes, a kill and an eviction": async (scene) => {
     await scene.push(5);
@@ -31,6 +34,7 @@ for (const [since, happen] of Object.entries(SINCE)) {
     test(`a snapshot from before ${since} is a loss under the name "${id}"`, async () => {
       const scene = await Scene.start();
       await scene.push(1);
+      await scene.clock.advance(10_000);
       const snapshot = scene.node.disk.copy();
       await happen(scene);
       await scene.restart(id, snapshot);
@@ -150,12 +154,49 @@ for (const [volumeId, isPeerUp, isVerified] of [
   });
 }
 
+for (const volumeId of ["original", "restored"]) {
+  test(`when all start together, a clean restart on the ${volumeId} volume vouches only if it is the same`, async () => {
+    const scene = await Scene.start();
+    scene.prepare = (node) => (node.volumeId = "original");
+    await scene.restart("a", scene.node.disk.copy());
+    scene.node.member.setState({ unverifiedMs: undefined });
+    await scene.stop();
+    scene.prepare = (node) => {
+      node.volumeId = volumeId;
+      node.peersStartedAtMs = scene.clock.nowMs() + 1;
+    };
+    await scene.restart("a", scene.node.disk.copy());
+    assert.equal(stateOf(scene.node.self).unverifiedMs === undefined, volumeId === "original");
+  });
+}
+
+test("an ingester that finds only tombstones waits for its seeds, as in a new cluster", () => {
+  const left = instance("a", { state: "LEFT", hasData: true, firstDataAtMs: 1 });
+  assert.equal(seedWaitStartMs(ringOf([left]), false, 7), 7);
+  assert.equal(seedWaitStartMs(ringOf([left, instance("b", { hasData: true })]), false, 7), 0);
+  const metadata = withState({}, { unheardSeeds: { sinceMs: 5, names: "c" } });
+  assert.equal(seedWaitStartMs(ringOf([{ ...left, metadata }]), true, 7), 5);
+});
+
+test("a former single process that starts first waits for its seeds", () => {
+  assert.equal(seedWaitStartMs(ringOf([]), true, 7), 7);
+  assert.equal(seedWaitStartMs(ringOf([instance("a", { hasData: true })]), true, 7), 0);
+});
+
 test("progress that could not be written to the disk is not published", async (t) => {
   const scene = await Scene.start();
   t.mock.method(scene.node.disk, "writeFileAtomic", () => Promise.reject(new Error("ENOSPC")));
   await scene.push(10);
   await scene.restart("a", scene.node.disk.copy());
   assert.deepEqual(scene.gone, []);
+});
+
+test("a stop that could not be written to the disk proves nothing", async (t) => {
+  const scene = await Scene.start();
+  t.mock.method(scene.node.disk, "writeFileAtomic", () => Promise.reject(new Error("ENOSPC")));
+  await scene.stop();
+  await scene.restart("a", scene.node.disk.copy());
+  assert.notEqual(stateOf(scene.node.self).unverifiedMs, undefined);
 });
 
 test("a snapshot from before the upgrade from release 06bb0de is a loss", async () => {

@@ -109,7 +109,7 @@ for (const [peer, changes, isMerged] of [
   });
 }
 
-test("the snapshot of an ingester that was removed with a flush revives no member", async () => {
+test("an ingester that was removed with a flush expects the members only while its snapshot is recent", async () => {
   for (const heartbeatMs of [OLD_MS, NOW_MS]) {
     const disk = new MemoryFileSystem();
     const own = instance("own", { heartbeatMs, state: "LEFT", metadata: { left_gone_ms: "0" } });
@@ -117,7 +117,7 @@ test("the snapshot of an ingester that was removed with a flush revives no membe
     const process = new Process(disk);
     await process.memory.start();
     process.memory.onJoined();
-    assert.ok(!process.ids.includes("b"));
+    assert.equal(process.ids.includes("b"), heartbeatMs === NOW_MS);
   }
 });
 

@@ -1,0 +1,111 @@
+/** Whatever has cost a single process samples, a result is complete or says that it is not. */
+import assert from "node:assert/strict";
+import { readdir, rm, stat, truncate, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { test } from "node:test";
+import { Cluster } from "./harness/cluster.ts";
+import { compacted } from "./harness/compaction.ts";
+import {
+  assertComplete,
+  FLUSH_ON_SHUTDOWN,
+  flipByte,
+  get,
+  push,
+  remoteRead,
+  SERIES,
+  samples,
+  segments,
+  TENANT,
+  TIMEOUT_MS,
+  three,
+  wipe,
+} from "./harness/completeness.ts";
+import { temporaryFolder } from "./harness/folder.ts";
+import { Muninn } from "./harness/muninn.ts";
+import { pollUntil } from "./harness/poll.ts";
+
+test("a single process and its bucket", async (t) => {
+  await using folder = await temporaryFolder("single");
+  const [dataDirectory, bucket] = [join(folder.path, "data"), join(folder.path, "bucket")];
+  const shared = `-blocks-storage.filesystem.dir=${bucket}`;
+  const start = (...flags: string[]): Promise<Muninn> =>
+    Muninn.start({ dataDirectory, flags: [shared, ...flags] });
+  const noCompactor = `-compactor.disabled-tenants=${TENANT}`;
+
+  await t.test("blocks of a flush on shutdown are read before the index lists them", async () => {
+    await using first = await start("-compactor.cleanup-interval=500ms");
+    await push({ muninn: first });
+    await first.flush();
+    await compacted(first);
+    await first.stop();
+    await using second = await start(noCompactor, FLUSH_ON_SHUTDOWN);
+    await push({ muninn: second });
+    await second.stop();
+    await wipe({ dataDirectory });
+    await using third = await start(noCompactor);
+    await assertComplete([{ muninn: third }], 2 * SERIES);
+    await push({ muninn: third });
+    await third.stop();
+  });
+
+  await t.test("a cluster that does not list it warns of its unflushed samples", async () => {
+    await using cluster = await Cluster.start({ all: 3, flags: [shared] });
+    for (const { muninn } of cluster.nodes) {
+      const { count, warning } = await samples(muninn);
+      assert.equal(count, 2 * SERIES);
+      assert.match(warning, /the single process .* has not uploaded all its samples/);
+    }
+    await using again = await start(noCompactor, FLUSH_ON_SHUTDOWN);
+    await again.stop();
+    const [{ muninn }] = three(cluster);
+    await pollUntil("the warning to end", TIMEOUT_MS, async () =>
+      (await samples(muninn)).warning === "" ? true : undefined,
+    );
+    await assertComplete([{ muninn }], 3 * SERIES);
+  });
+
+  await t.test("it warns after a quarantine, also after the next restart", async () => {
+    await wipe({ dataDirectory });
+    await using first = await start(noCompactor);
+    for (let round = 0; round < 2; round++) await push({ muninn: first });
+    await first.stop();
+    await flipByte({ dataDirectory });
+    for (const flags of [["-ingester.wal.on-corruption=quarantine"], []]) {
+      await using muninn = await start(noCompactor, ...flags);
+      assert.match((await samples(muninn)).warning, /samples from before .* may be missing/);
+      await muninn.stop();
+    }
+  });
+
+  await t.test("it warns if its WAL was truncated between two records", async () => {
+    await wipe({ dataDirectory });
+    await using first = await start(noCompactor);
+    await push({ muninn: first });
+    const last = (await segments({ dataDirectory })).at(-1) ?? "";
+    const { size } = await stat(last);
+    await push({ muninn: first });
+    await first.stop("SIGKILL");
+    await truncate(last, size);
+    for (const grace of ["10m", "3h"]) {
+      await using muninn = await start(noCompactor, `-validation.create-grace-period=${grace}`);
+      assert.match((await samples(muninn)).warning, /samples from before .* may be missing/);
+      // A lost sample may be as far ahead of its arrival as the grace period allows.
+      const { warning } = await get(muninn, `query?query=m&time=${Date.now() / 1000 + 7200}`);
+      assert.equal(warning.includes("may be missing"), grace === "3h");
+      await muninn.stop();
+    }
+  });
+
+  await t.test("remote read fails if a meta.json is corrupt", async () => {
+    await wipe({ dataDirectory });
+    await rm(join(bucket, TENANT, "bucket-index.json.gz"));
+    const [block = ""] = (await readdir(join(bucket, TENANT))).filter(
+      ({ length }) => length === 26,
+    );
+    await writeFile(join(bucket, TENANT, block, "meta.json"), "{");
+    await using muninn = await start(noCompactor);
+    const { status, body } = await remoteRead(muninn);
+    assert.equal(status, 503);
+    assert.match(body, new RegExp(`samples of block ${block} may be missing`));
+  });
+});
