@@ -23,7 +23,7 @@ import { type GroupCounts, newGroupCounts, type TenantMetrics } from "./metrics.
 import type { Notifier } from "./notify/types.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
 import type { Progress } from "./store/state-format.ts";
-import type { StateStore } from "./store/state-store.ts";
+import { CLOCK_BEHIND_MS_MAX, type StateStore } from "./store/state-store.ts";
 
 export interface RunnerOptions {
   readonly maxCatchUpMs: number;
@@ -48,8 +48,6 @@ export interface RunnerDependencies
 /** How long after its time a failed rule is retried while the group's other rules wait. */
 const RETRY_BUDGET_MS = 15_000;
 const RETRY_MS = 1_000;
-/** A clock that is behind the last evaluation by up to this waits for it. Further back, times are repeated. */
-const CLOCK_BEHIND_MS_MAX = 2 * 60_000;
 /** Longer than a takeover and the age of stored progress together. */
 const OUTAGE_MS = 45_000;
 /** Rewriting unchanged alerts repairs what an earlier owner's late write has replaced. */
@@ -229,7 +227,8 @@ export class GroupRunner {
     const gapOf = new Map(gaps?.map(({ name, missedMs }) => [name, missedMs]));
     for (const one of this.evaluator.rules) {
       one.inherited = inherited;
-      one.gaps.takeOver(inherited.timeMs + plan.intervalMs, gapOf.get(one.rule.name) ?? -Infinity);
+      const missedMs = gapOf.get(one.rule.name) ?? gapOf.get(undefined) ?? -Infinity;
+      one.gaps.takeOver(inherited.timeMs + plan.intervalMs, missedMs);
       // If writes have recovered, only the wait for senders is left.
       const kind = outage?.isUnwritable === true ? "unwritable" : "unreadable";
       if (outage !== undefined || isOutage)

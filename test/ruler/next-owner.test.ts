@@ -1,8 +1,10 @@
 /** What a next owner learns from the last one: gaps, the limit, and alerts without stored state. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { must } from "../../src/base/assert.ts";
 import { OpError } from "../../src/base/errors.ts";
-import { START_MS, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+import { decodeProgress } from "../../src/ruler/store/state-format.ts";
+import { everyTen, START_MS, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
 const ONE = [sample({})];
 const TIMEOUT = new OpError("timeout", "query timed out");
@@ -159,4 +161,71 @@ test("a timeout of ALERTS_FOR_STATE does not delay an alert by a long interval",
   await world.put([{ alert: "A", expr: "up" }], { interval: "10m" });
   await world.until(610);
   assert.deepEqual(starts(world), [600]);
+});
+
+test("the gap of a clock that jumped ahead does not hold an alert under the next owner", async () => {
+  const world = new World();
+  const clock = { skewMs: 0 };
+  world.scripts.set("up", () => (now(world) < 200 ? ONE : []));
+  await world.start("a", Object.assign(clock, { maxCatchUpMs: 180_000 }));
+  await world.put([{ alert: "A", expr: "up" }]);
+  await world.until(55);
+  clock.skewMs = 86_400_000;
+  await restart(world, 75);
+  await world.until(300);
+  assert.deepEqual([starts(world), ends(world)], [[10], [200]]);
+});
+
+test("the gap of a long outage is stored once for a group, is taken over, and expires", async () => {
+  const world = new World();
+  const storedGaps = async () => {
+    const bytes = await world.bucket.get("__mimir_cluster/muninn-ruler/progress/a.json", 1 << 20);
+    return [...decodeProgress(must(bytes, "it is stored")).values()].flatMap(({ gaps }) => gaps);
+  };
+  const rules = ["x", "y", "z"].map((record) => ({ record, expr: "up" }));
+  await world.start("a");
+  await world.put(rules, { interval: "1m" });
+  await world.until(65);
+  await world.stop("a");
+  await world.until(905);
+  await world.start("a", { maxCatchUpMs: 600_000 });
+  await restart(world, 1205);
+  // The catch-up begins at second 1025, after the wait for senders.
+  const missedMs = START_MS + 360_000;
+  const [group] = (await world.processes.get("a")?.ruler.progress("t")) ?? [];
+  assert.deepEqual(
+    group?.rules.map((one) => one.missedMs),
+    [missedMs, missedMs, missedMs],
+  );
+  assert.deepEqual(await storedGaps(), [{ missedMs }]);
+  await world.until(7700);
+  assert.deepEqual(await storedGaps(), []);
+});
+
+test("progress that a fast clock has left does not hide that of later owners", async () => {
+  const world = new World();
+  world.scripts.set("up", () => ONE);
+  await world.start("fast", { skewMs: 86_400_000 });
+  await world.put([{ record: "r", expr: "up" }]);
+  await world.until(25);
+  await world.stop("fast");
+  await world.start("a");
+  await world.until(65);
+  await world.stop("a");
+  await world.until(95);
+  await world.start("b");
+  await world.until(125);
+  const seconds = world.samples("r").map(([second]) => second);
+  assert.deepEqual(
+    seconds.filter((second) => second < 86_400),
+    everyTen(30, 120),
+  );
+});
+
+test("a rule warns if it could not restore `for`", async () => {
+  const world = await adopting(FOR_STATE, new OpError("execution", "too many series"), Infinity);
+  await world.until(15);
+  assert.deepEqual((await world.status())[0]?.rules[0]?.warnings, [
+    "alerts start anew, because ALERTS_FOR_STATE cannot be read: too many series",
+  ]);
 });

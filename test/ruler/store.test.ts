@@ -112,6 +112,9 @@ test("the stored formats are those of the fixtures", () => {
   const gaps = [{ name: "r", missedMs: 1_700_000_450_000 }];
   assert.deepEqual([...full], [[id, { timeMs, limit: 100, gaps }]]);
   assert.deepEqual(Buffer.from(encodeProgress(full)), fixture("progress-v1-gaps.txt"));
+  const shared = decodeProgress(fixture("progress-v1-shared-gap.txt"));
+  assert.deepEqual(shared.get(id)?.gaps, [{ missedMs: 1_700_000_400_000 }, ...gaps]);
+  assert.deepEqual(Buffer.from(encodeProgress(shared)), fixture("progress-v1-shared-gap.txt"));
 });
 
 test("evaluation times and owners are spread, and a ruler that leaves moves only its own groups", () => {
@@ -199,4 +202,31 @@ test("local: changes apply once stable; a bad file keeps its last version and sp
   await disk.removeDirectory("/rules");
   await assert.rejects(rules.loadAll(), { code: "ENOENT" });
   assert.equal((await rules.load("t")).groups.length, 1);
+});
+
+test("local: a file with the same size and modification time is read at every twelfth poll", async (t) => {
+  const disk = new MemoryFileSystem();
+  await disk.makeDirectory("/rules/t");
+  const write = (name: string) =>
+    disk.writeFileAtomic(
+      "/rules/t/a",
+      Buffer.from(`groups: [{name: ${name}, rules: [{record: r, expr: up}]}]`),
+    );
+  const stat = disk.stat.bind(disk);
+  let modifiedMs = 1;
+  disk.stat = async (path) => ({ ...(await stat(path)), modifiedMs });
+  const reads = t.mock.method(disk, "readFile").mock;
+  const limits = { forTenant: () => defaultConfig().limits, version: 1 };
+  const rules = new LocalRules("/rules", disk, limits, new RuleParser());
+  const after = async (polls: number) => {
+    for (let poll = 0; poll < polls; poll++) await rules.loadAll();
+    return (await rules.load("t")).groups[0]?.name;
+  };
+  await write("a");
+  assert.deepEqual([await after(24), reads.callCount()], ["a", 3]);
+  await write("b");
+  assert.equal(await after(13), "b");
+  await write("c");
+  modifiedMs++;
+  assert.equal(await after(2), "c");
 });

@@ -1,5 +1,6 @@
 /** Without stored state, as after a move from Mimir or Prometheus, alerts continue from ALERTS_FOR_STATE. */
 import type { Clock } from "../../base/clock.ts";
+import { errorMessage } from "../../base/errors.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
 import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
 import type { StoredAlert } from "../store/state-format.ts";
@@ -25,7 +26,7 @@ export async function adoptedAlerts(
   plan: GroupPlan,
   { rule, adoption }: RuleState,
   matches: readonly Match[],
-  { timeMs, signal }: { readonly timeMs: number; readonly signal: AbortSignal },
+  { timeMs, signal, warnings }: { timeMs: number; signal: AbortSignal; warnings: string[] },
 ): Promise<StoredAlert[]> {
   if (adoption === undefined || matches.length === 0) return [];
   // The rule has written nothing while it failed.
@@ -47,6 +48,9 @@ export async function adoptedAlerts(
     // After a timeout, the next attempt is the next evaluation.
     const isSoon = isTransient(error) || intervalMs <= FAILING_MS_MAX;
     if (isRecent && isSoon && reasonOf(error) === "operator") throw error;
+    warnings.push(
+      `alerts start anew, because ALERTS_FOR_STATE cannot be read: ${errorMessage(error)}`,
+    );
     return undefined;
   });
   const seconds = new Map(

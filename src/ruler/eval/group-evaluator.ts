@@ -479,7 +479,8 @@ export class GroupEvaluator {
       { externalLabels, externalUrl, timeMs, query },
       { clock: this.#deps.clock, tenant: stored.tenant, signal, warnings: step.warnings },
     );
-    state.alerts.restore(await adoptedAlerts(this.#deps, this.#plan, state, matches, attempt));
+    const evaluation = { timeMs, signal, warnings: step.warnings };
+    state.alerts.restore(await adoptedAlerts(this.#deps, this.#plan, state, matches, evaluation));
     state.adoption = undefined;
     signal.throwIfAborted();
     // `absent` would fire on recorded series that are only beginning again.

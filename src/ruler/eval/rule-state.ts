@@ -1,4 +1,5 @@
 /** One rule of a running group: what it makes of a query's result, and how it last fared. */
+import { minOf } from "../../base/arrays.ts";
 import { OpError } from "../../base/errors.ts";
 import { type Labels, METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
@@ -111,13 +112,16 @@ export class RuleState {
   }
 }
 
-/** Readers know their inputs by name alone. */
+/** Readers know their inputs by name alone. An outage leaves the same gap in all rules, which is listed once. */
 export function gapsByName(states: readonly RuleState[]): Reached["gaps"] {
+  const sharedMs =
+    states.length === 0 ? 0 : Math.max(0, minOf(states.map(({ gaps }) => gaps.outputMs)));
   const latest = new Map<string, number>();
   for (const { rule, gaps } of states) {
-    if (gaps.outputMs > (latest.get(rule.name) ?? 0)) latest.set(rule.name, gaps.outputMs);
+    if (gaps.outputMs > (latest.get(rule.name) ?? sharedMs)) latest.set(rule.name, gaps.outputMs);
   }
-  return Array.from(latest, ([name, missedMs]) => ({ name, missedMs }));
+  const named = Array.from(latest, ([name, missedMs]) => ({ name, missedMs }));
+  return sharedMs > 0 ? [{ missedMs: sharedMs }, ...named] : named;
 }
 
 /** State carries over between rules with the same key. */

@@ -40,6 +40,8 @@ export function restoreAlerts(
 ): void {
   const rules = states.map(({ rule }) => rule);
   const stored = predecessors(rules, state?.rules ?? [], (rule) => ({ ...rule, kind: "alert" }));
+  // A clock that jumps ahead leaves a gap up to its own time, which would hold alerts.
+  const isFromFuture = state !== undefined && state.evaluatedAtMs > timeMs;
   for (const [at, one] of states.entries()) {
     if (one.rule.kind !== "alert") continue;
     const {
@@ -50,7 +52,7 @@ export function restoreAlerts(
     } = stored[at] ?? {};
     const isTooOld = timeMs - evaluatedAtMs > toleranceMs;
     one.alerts.restore(isTooOld ? [] : alerts);
-    one.gaps.lackInput(gapMs);
+    if (!isFromFuture) one.gaps.lackInput(gapMs);
     one.heldSinceMs = heldSinceMs;
     // The state says nothing of a rule that has had no result.
     if (stored[at]?.evaluatedAtMs !== 0) one.adoption = undefined;

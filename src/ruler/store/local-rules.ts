@@ -8,9 +8,15 @@ import type { RuleParser } from "../rules/parse-thread.ts";
 import { RULE_FILE_BYTES_MAX } from "../rules/yaml-tree.ts";
 import { type RuleSource, type StoredGroup, storedGroup, type TenantRules } from "./source.ts";
 
+interface Content {
+  readonly bytes: Uint8Array;
+  /** From before the read. */
+  readonly modifiedMs: number;
+}
+
 interface File {
   /** What the last poll saw; undefined: no file. */
-  readonly seen: Uint8Array | undefined;
+  readonly seen: Content | undefined;
   /** The version of the limits with which `seen` was parsed; undefined: not yet. */
   readonly parsedWith: number | undefined;
   readonly groups: readonly StoredGroup[];
@@ -18,6 +24,9 @@ interface File {
 }
 
 type Files = ReadonlyMap<string, File>;
+
+/** Some tools give every file the same modification time, so all files are read now and then. */
+const POLLS_PER_FULL_READ = 12;
 
 /**
  * A change to a known file applies once two polls have seen the same, so that a file caught while it
@@ -29,6 +38,7 @@ export class LocalRules implements RuleSource {
   readonly #limits: LimitsSource;
   readonly #parser: RuleParser;
   #tenants: ReadonlyMap<string, Files> = new Map();
+  #polls = 0;
 
   constructor(directory: string, files: FileSystem, limits: LimitsSource, parser: RuleParser) {
     this.#parser = parser;
@@ -38,6 +48,7 @@ export class LocalRules implements RuleSource {
   }
 
   async loadAll(): Promise<ReadonlyMap<string, TenantRules>> {
+    this.#polls++;
     const listed = await this.#files.list(this.#directory);
     const names = listed.filter((name) => isVisible(name) && parseTenant(name).kind === "tenant");
     const tenants = new Map<string, Files>();
@@ -77,9 +88,10 @@ export class LocalRules implements RuleSource {
     known: File | undefined,
   ): Promise<File | undefined> {
     const fileName = `${this.#directory}/${tenant}/${name}`;
-    let seen: Uint8Array | undefined;
+    let seen: Content | undefined;
     try {
-      seen = await this.#read(fileName);
+      const isTrusted = known?.parsedWith !== undefined && this.#polls % POLLS_PER_FULL_READ !== 0;
+      seen = await this.#read(fileName, isTrusted ? known.seen : undefined);
     } catch (error) {
       const problem = `${fileName}: ${errorMessage(error)}`;
       return { ...(known ?? NO_FILE), parsedWith: undefined, problem };
@@ -89,11 +101,11 @@ export class LocalRules implements RuleSource {
     }
     if (seen === undefined) return undefined;
     const parsedWith = this.#limits.version;
-    if (known?.parsedWith === parsedWith) return known;
+    if (known?.parsedWith === parsedWith) return { ...known, seen };
     const limits = this.#limits.forTenant(tenant);
     const { nameValidationScheme } = limits;
     const options = { fileName, nameValidationScheme, parseOptions: parseOptions(limits) };
-    const parsed = await this.#parser.file(seen, options);
+    const parsed = await this.#parser.file(seen.bytes, options);
     if (!parsed.ok) {
       return { seen, parsedWith, groups: known?.groups ?? [], problem: parsed.problems.join("; ") };
     }
@@ -101,11 +113,13 @@ export class LocalRules implements RuleSource {
     return { seen, parsedWith, groups, problem: undefined };
   }
 
-  async #read(path: string): Promise<Uint8Array | undefined> {
+  async #read(path: string, cached: Content | undefined): Promise<Content | undefined> {
     try {
-      const { isDirectory, sizeBytes } = await this.#files.stat(path);
+      const { isDirectory, sizeBytes, modifiedMs } = await this.#files.stat(path);
       if (isDirectory) return undefined;
-      if (sizeBytes <= RULE_FILE_BYTES_MAX) return await this.#files.readFile(path);
+      if (cached?.modifiedMs === modifiedMs && cached.bytes.length === sizeBytes) return cached;
+      if (sizeBytes <= RULE_FILE_BYTES_MAX)
+        return { bytes: await this.#files.readFile(path), modifiedMs };
     } catch (error) {
       if (isMissing(error)) return undefined;
       throw error;
@@ -135,6 +149,6 @@ function isMissing(error: unknown): boolean {
   return code === "ENOENT" || code === "ENOTDIR";
 }
 
-function areEqual(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
-  return a === undefined || b === undefined ? a === b : Buffer.compare(a, b) === 0;
+function areEqual(a: Content | undefined, b: Content | undefined): boolean {
+  return a === b || (a !== undefined && b !== undefined && Buffer.compare(a.bytes, b.bytes) === 0);
 }

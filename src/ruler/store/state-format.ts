@@ -45,8 +45,8 @@ export interface Reached {
   readonly timeMs: number;
   /** That of the evaluation. 0: unlimited. */
   readonly limit: number;
-  /** By rule name, the last evaluation time for which its series may lack samples. */
-  readonly gaps: readonly { readonly name: string; readonly missedMs: number }[];
+  /** By rule name, the last evaluation time for which its series may lack samples. No name: all other rules. */
+  readonly gaps: readonly { readonly name?: string | undefined; readonly missedMs: number }[];
 }
 
 /** By group id. */
@@ -90,7 +90,7 @@ const progress = z.object({
   groups: z.record(z.string(), time),
   limits: z.record(z.string(), z.number()).optional(),
   gaps: z
-    .record(z.string(), z.array(z.object({ name: z.string(), missedMs: z.number() })))
+    .record(z.string(), z.array(z.object({ name: z.string().optional(), missedMs: z.number() })))
     .optional(),
 });
 

@@ -25,6 +25,9 @@ export interface StateStoreDependencies {
   readonly onFailure: () => void;
 }
 
+/** A clock that is behind the last evaluation by up to this waits for it. Further back, times are repeated. */
+export const CLOCK_BEHIND_MS_MAX: number = 2 * 60_000;
+
 const ROOT = "__mimir_cluster/muninn-ruler/";
 const ALERTS = `${ROOT}alerts/`;
 const PROGRESS = `${ROOT}progress/`;
@@ -97,7 +100,10 @@ export class StateStore {
 
   /** The latest of what all rulers have stored, and of what this one knows. */
   async readProgress(signal: AbortSignal): Promise<Progress> {
-    const { bucket } = this.#deps;
+    const { bucket, clock } = this.#deps;
+    // A time that a fast clock has left must not hide the progress of later owners.
+    const rank = ({ timeMs }: Reached): number =>
+      timeMs > clock.nowMs() + CLOCK_BEHIND_MS_MAX ? 0 : timeMs;
     const keys = await this.#call("list progress", READ_TIMEOUT_MS, signal, async (limited) => {
       const listed = await Array.fromAsync(bucket.list(PROGRESS, { signal: limited }));
       return listed.map(({ key }) => key);
@@ -109,7 +115,8 @@ export class StateStore {
         const isInherited = key === this.#ownKey && !this.#isOwnRead;
         for (const [id, reached] of bytes === undefined ? [] : decodeProgress(bytes)) {
           if (reached.timeMs <= (this.#removedMs.get(id) ?? -Infinity)) continue;
-          if (reached.timeMs > (latest.get(id)?.timeMs ?? -Infinity)) latest.set(id, reached);
+          const known = latest.get(id);
+          if (known === undefined || rank(reached) > rank(known)) latest.set(id, reached);
           if (isInherited && !this.#progress.has(id)) this.#progress.set(id, reached);
         }
       }),
