@@ -57,7 +57,7 @@ export class SimCluster {
 
   /** Starts the node with this number, or starts it again. */
   async start(number: number, options: Partial<GossipOptions> = {}): Promise<SimNode> {
-    const name = `node-${number}`;
+    const name = options.nodeName ?? `node-${number}`;
     const host = `10.0.${Math.trunc(number / 200)}.${1 + (number % 200)}`;
     const registry = new Registry();
     const gossip: Gossip = new Gossip(

@@ -53,6 +53,24 @@ test("a killed node is found dead by everybody; restarted, it is back", async ()
   await cluster.stopAll();
 });
 
+test("one of three crashes again under a new name: its dead names do not delay the next verdict", async () => {
+  const cluster = new SimCluster({ seed: 6 });
+  await cluster.grow(3);
+  for (let round = 0; round < 3; round++) {
+    assert.ok((await cluster.until(() => isConverged(cluster.nodes), 20_000)) !== undefined);
+    const victim = at(cluster, 2);
+    await cluster.kill(victim);
+    const others = cluster.nodes.filter((node) => node !== victim);
+    const isDead = () => others.every((node) => statusAt(node, victim) === "dead");
+    const foundMs = await cluster.until(isDead, 60_000);
+    // Two probe rounds and the shortest suspicion (4 s).
+    assert.ok(foundMs !== undefined && foundMs < 9_000, `${victim.name}: ${foundMs} ms`);
+    const next = await cluster.start(2, { nodeName: `next-${round}` });
+    await cluster.during(next.gossip.join(others.map(({ host }) => host)));
+  }
+  await cluster.stopAll();
+});
+
 test("a node that left stays left, though old news of it still goes round", async () => {
   const cluster = new SimCluster({
     seed: 5,

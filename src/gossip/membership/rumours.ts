@@ -195,7 +195,9 @@ export class Rumours {
     core.broadcast(member.name, message);
     member.incarnation = message.incarnation;
     this.#setStatus(member, "suspect");
-    const times = suspicionTimes(core.members.count, core.options);
+    // Go counts the dead too, and so waits for confirmations that nobody can give.
+    const present = core.members.all.filter((one) => !isGone(one));
+    const times = suspicionTimes(present.length, core.options);
     const suspicion = new Suspicion(message.from, times, core.nowMs);
     const appointment = this.#schedule(suspicion, member.name);
     this.#suspicions.set(member.name, { suspicion, appointment });
