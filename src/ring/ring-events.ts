@@ -2,7 +2,7 @@
 import { pushAll } from "../base/arrays.ts";
 import { type Member, type RingView, shownState } from "./ring-view.ts";
 
-export function ringEvents(before: RingView, after: RingView): string[] {
+export function ringEvents(before: RingView, after: RingView, holdsData: boolean): string[] {
   const old = byId(before);
   const now = byId(after);
   const texts: string[] = [];
@@ -10,7 +10,7 @@ export function ringEvents(before: RingView, after: RingView): string[] {
     const earlier = old.get(id);
     if (earlier === undefined) {
       texts.push(`${id} (${member.instance.address}) joined the ring: ${shownState(member)}`);
-    } else pushAll(texts, changesOf(earlier, member));
+    } else pushAll(texts, changesOf(earlier, member, holdsData));
   }
   for (const [id, { instance }] of old) {
     if (!now.has(id)) texts.push(`${id} (${instance.address}) left the ring`);
@@ -18,12 +18,12 @@ export function ringEvents(before: RingView, after: RingView): string[] {
   return texts;
 }
 
-function changesOf(before: Member, after: Member): string[] {
+function changesOf(before: Member, after: Member, holdsData: boolean): string[] {
   const { id } = after.instance;
   const texts: string[] = [];
   const [from, to] = [shownState(before), shownState(after)];
   if (from !== to) texts.push(`${id}: ${from} → ${to}`);
-  if (after.instance.lostDataAtMs > before.instance.lostDataAtMs) {
+  if (holdsData && after.instance.lostDataAtMs > before.instance.lostDataAtMs) {
     texts.push(`${id} came back without its samples`);
   }
   if (before.instance.address !== after.instance.address) {

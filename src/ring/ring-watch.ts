@@ -187,7 +187,7 @@ export class RingWatch {
   #tell(before: RingView): void {
     if (this.view !== before) {
       const atMs = this.#deps.clock.nowMs();
-      for (const text of ringEvents(before, this.view)) {
+      for (const text of ringEvents(before, this.view, this.holdsData)) {
         this.#deps.logger.info({ ring: this.name }, text);
         this.#events.push({ atMs, text });
       }
