@@ -13,6 +13,8 @@ import { pollUntil } from "./harness/poll.ts";
 const TENANT = "ruled";
 const INTERVAL_MS = 1000;
 const TAKEOVER_MS = 15_000;
+/** A group that is behind for longer skips evaluations. */
+const CATCH_UP_MS = 60_000;
 /** With these names, each member owns at least one. */
 const GROUPS = ["a", "b", "c", "d", "e", "f", "g", "h"];
 
@@ -105,20 +107,21 @@ test("rules and alerts survive kill -9 of each member in turn", async (t) => {
     );
     await victim.kill();
     const killedMs = Date.now();
-    assert.deepEqual(
-      activeAts(await groupsAt(survivor)),
-      before,
-      "the API responds with a ruler down",
-    );
-    await evaluatedSince(survivor, killedMs, TAKEOVER_MS);
+    const meanwhile = await groupsAt(survivor);
+    assert.deepEqual(activeAts(meanwhile), before, "the API responds with a ruler down");
+    // A group shows no evaluation until a live ruler has made one.
+    assert.ok(meanwhile.some(({ lastEvaluation }) => Date.parse(lastEvaluation) < 0));
+    await evaluatedSince(survivor, 0, killedMs + TAKEOVER_MS - Date.now());
     t.diagnostic(`${victim.name}: taken over in ${Date.now() - killedMs} ms`);
+    await evaluatedSince(survivor, Date.now(), CATCH_UP_MS);
     if (victim === cluster.nodes.at(-1)) break;
     await victim.start();
     await cluster.settled();
+    assert.doesNotMatch(survivor.muninn.program.output, /came back without its samples/);
   }
 
   const endMs = Date.now();
-  assert.deepEqual(activeAts(await evaluatedSince(first, endMs, TAKEOVER_MS)), before);
+  assert.deepEqual(activeAts(await evaluatedSince(first, endMs, CATCH_UP_MS)), before);
   const recorded = await first.api(TENANT).samples('{__name__=~"recorded_.*"}[10m]', endMs);
   assert.equal(recorded.size, GROUPS.length);
   for (const [series, points] of recorded) {
