@@ -59,41 +59,70 @@ export async function listTenant(
 ): Promise<TenantListing> {
   // Markers first: a block is marked after its replacement is uploaded, so the second listing has the replacement.
   const markers = await listFiles(bucket, markersDirectory(tenant), signal);
-  const downsampled = downsampledFolder(tenant);
   const { inRoot, inDownsampled, ...rest } = await listDirectories(bucket, tenant, signal);
   const downsampledMarkers = inDownsampled.get(MARKERS_DIRECTORY);
   const blocks = new Map<string, ListedBlock>();
   for (const ulid of [...new Set([...inRoot.keys(), ...inDownsampled.keys()])].sort()) {
     if (!isUlid(ulid)) continue;
-    const root = inRoot.get(ulid);
-    const moved = inDownsampled.get(ulid);
-    const marks = new Map<string, ListedFile>();
-    for (const name of MARK_FILES) {
-      const marker = `${ulid}-${name}`;
-      const mark =
-        markers.get(marker) ??
-        downsampledMarkers?.get(marker) ??
-        root?.get(name) ??
-        moved?.get(name);
-      if (mark !== undefined) marks.set(name, mark);
-    }
-    if (root !== undefined && !moved?.has(META_FILE)) {
-      blocks.set(ulid, { ulid, marks, folder: tenant, files: root });
-    } else if (moved !== undefined) {
-      blocks.set(ulid, {
-        ulid,
-        marks,
-        folder: downsampled,
-        files: moved,
-        ...(root && { oldCopy: root }),
-      });
-    }
+    const block = listedBlock(tenant, ulid, {
+      root: inRoot.get(ulid),
+      moved: inDownsampled.get(ulid),
+      markerOf: (name) => markers.get(name) ?? downsampledMarkers?.get(name),
+    });
+    if (block !== undefined) blocks.set(ulid, block);
   }
   const strayMarks = [...markers.keys(), ...(downsampledMarkers?.keys() ?? [])]
     .filter((name) => isMarkerCopy(name) && name.endsWith(DELETION_MARK_FILE))
     .map((name) => name.slice(0, 26))
     .filter((ulid) => !blocks.has(ulid));
   return { blocks, strayMarks, ...rest };
+}
+
+/** One block, as `listTenant` finds it. */
+export async function listBlock(
+  bucket: Bucket,
+  tenant: string,
+  ulid: string,
+): Promise<ListedBlock | undefined> {
+  const markers = new Map<string, ListedFile>();
+  const copies: (ListedFiles | undefined)[] = [];
+  for (const folder of blockFolders(tenant)) {
+    for (const [rest, file] of await listFiles(
+      bucket,
+      markersDirectory(folder) + ulid,
+      undefined,
+    )) {
+      if (!markers.has(ulid + rest)) markers.set(ulid + rest, file);
+    }
+    const files = [...(await listBlockFiles(bucket, folder, ulid))].filter(([path]) =>
+      isBlockFile(path),
+    );
+    copies.push(files.length === 0 ? undefined : new Map(files));
+  }
+  const [root, moved] = copies;
+  return listedBlock(tenant, ulid, { root, moved, markerOf: (name) => markers.get(name) });
+}
+
+interface BlockPlaces {
+  readonly root: ListedFiles | undefined;
+  readonly moved: ListedFiles | undefined;
+  readonly markerOf: (name: string) => ListedFile | undefined;
+}
+
+function listedBlock(
+  tenant: string,
+  ulid: string,
+  { root, moved, markerOf }: BlockPlaces,
+): ListedBlock | undefined {
+  const marks = new Map<string, ListedFile>();
+  for (const name of MARK_FILES) {
+    const mark = markerOf(`${ulid}-${name}`) ?? root?.get(name) ?? moved?.get(name);
+    if (mark !== undefined) marks.set(name, mark);
+  }
+  if (root !== undefined && !moved?.has(META_FILE))
+    return { ulid, marks, folder: tenant, files: root };
+  const folder = downsampledFolder(tenant);
+  return moved && { ulid, marks, folder, files: moved, ...(root && { oldCopy: root }) };
 }
 
 export function listBlockFiles(

@@ -11,7 +11,8 @@ import { errorMessage, OpError } from "../../base/errors.ts";
 import { openFileSource } from "../../base/file-source.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
-import { listBlockFiles } from "../../blocks/block-listing.ts";
+import { Serial } from "../../base/serial.ts";
+import { type ListedBlock, listBlockFiles } from "../../blocks/block-listing.ts";
 import { readBucketIndex } from "../../blocks/bucket-index-json.ts";
 import {
   blockFile,
@@ -27,6 +28,7 @@ import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { formatBlockMeta } from "../../tsdb/block/format-block-meta.ts";
 import { Executor } from "../deletion/executor.ts";
 import { readTenantDeletion } from "../deletion/tenant-mark.ts";
+import { downloadBlock } from "../jobs/download-block.ts";
 import type { Workshop } from "../jobs/workshop.ts";
 import { checkExistingBlock, checkUnmarked } from "./existing-block.ts";
 import type { UploadMetrics } from "./metrics.ts";
@@ -81,6 +83,7 @@ export interface UploadProgress {
 
 /** Each may hold three parts of an S3 upload in memory. */
 const FILES_AT_ONCE_MAX = 16;
+const CHECKS_WAITING_MAX = 64;
 
 export class BlockUploads {
   readonly #options: BlockUploadsOptions;
@@ -91,6 +94,9 @@ export class BlockUploads {
   /** By tenant and block. */
   readonly #validations = new Map<string, Promise<void>>();
   #filesUnderWay = 0;
+  /** Of blocks that are stored already. */
+  readonly #checks = new Serial();
+  #checksWaiting = 0;
 
   constructor(options: BlockUploadsOptions, deps: BlockUploadsDependencies) {
     this.#options = options;
@@ -105,7 +111,7 @@ export class BlockUploads {
 
   async stop(): Promise<void> {
     this.#stopped.abort(new OpError("stopping", "the compactor is shutting down"));
-    await Promise.all(this.#validations.values());
+    await Promise.all([...this.#validations.values(), this.#checks.idle]);
   }
 
   async begin(id: UploadId, metaJson: Uint8Array): Promise<void> {
@@ -114,7 +120,7 @@ export class BlockUploads {
     const state = await this.#state(id);
     // Clients take "already exists" for success, so it must not be said of samples that are about to go.
     await this.#mustNotBeDeleting(tenant);
-    if (state.kind === "complete") await checkExistingBlock(bucket, id);
+    if (state.kind === "complete") await this.#checkExisting(id);
     if (state.kind === "complete" || state.kind === "validating") throw refusalIn(state);
     const meta = acceptedMeta(ulid, metaJson);
     checkLimits(meta, limits.forTenant(tenant), clock.nowMs());
@@ -199,6 +205,38 @@ export class BlockUploads {
     const state = await this.#state(id);
     if (state.kind === "uploading" || state.kind === "interrupted") return state.meta;
     throw refusalIn(state);
+  }
+
+  async #checkExisting(id: UploadId): Promise<void> {
+    if (this.#checksWaiting >= CHECKS_WAITING_MAX)
+      throw busy("checks of existing blocks", CHECKS_WAITING_MAX);
+    this.#checksWaiting++;
+    try {
+      await checkExistingBlock(this.#deps.bucket, id, (block, meta) =>
+        this.#checks.run(() => this.#findCorruption(id.tenant, block, meta)),
+      );
+    } finally {
+      this.#checksWaiting--;
+    }
+  }
+
+  async #findCorruption(
+    tenant: string,
+    block: ListedBlock,
+    meta: BlockMeta,
+  ): Promise<string | undefined> {
+    const { bucket, files, workshop } = this.#deps;
+    const { signal } = this.#stopped;
+    const sizeBytes = block.files.values().reduce((sum, file) => sum + file.sizeBytes, 0);
+    return await this.#scratch.use(sizeBytes, async (directory) => {
+      await downloadBlock(bucket, files, { tenant, meta, directory }, signal);
+      const task = { verify: directory, decodesChunks: false, isStored: true };
+      const answer = await workshop.run(task, signal);
+      if (answer.ok) return undefined;
+      const message = answer.message.replaceAll(directory, meta.ulid);
+      if (answer.code === "corruption") return `is corrupt (${message})`;
+      throw invalidUpload(`the stored block could not be checked: ${message}`);
+    });
   }
 
   /** The files of a block that lost its meta.json may be the only copy, so an upload overwrites them one by one. */

@@ -17,6 +17,8 @@ import { StructureCheck } from "../jobs/verify-block.ts";
 export interface VerifyTask {
   readonly verify: string;
   readonly decodesChunks: boolean;
+  /** The block is in the bucket already, and only has to be readable. */
+  readonly isStored?: boolean;
 }
 
 /** Never in a raw block that Prometheus wrote. */
@@ -30,7 +32,7 @@ const OWN_ENCODINGS: ReadonlySet<number> = new Set([
 export async function verifyUpload(files: FileSystem, task: VerifyTask): Promise<BlockMeta> {
   const local = await openLocalBlock(files, task.verify);
   try {
-    const { block } = local;
+    const block = local.block.withoutTombstones();
     const shard = shardNamed(block.meta.thanos?.labels[SHARD_LABEL] ?? "");
     const structure = new StructureCheck(block.meta, task.verify);
     const postings = new PostingsCheck(block);
@@ -43,8 +45,9 @@ export async function verifyUpload(files: FileSystem, task: VerifyTask): Promise
       });
     };
     for await (const { set, refs } of block.scan()) {
-      structure.add(set);
       postings.addSeries(set, refs);
+      if (task.isStored) continue;
+      structure.add(set);
       for (let series = 0; series < set.seriesCount; series++)
         check(seriesProblem(set, series, shard));
       const chunkCount = set.chunkOffsets[set.seriesCount] as number;
@@ -56,7 +59,7 @@ export async function verifyUpload(files: FileSystem, task: VerifyTask): Promise
       stats.numChunks += chunkCount;
     }
     await postings.finish();
-    return { ...block.meta, stats };
+    return task.isStored ? block.meta : { ...block.meta, stats };
   } finally {
     await local.close();
   }

@@ -337,3 +337,38 @@ test("a validation resumes if the compactor that was killed had a clock far ahea
   }
   assert.equal(answer, COMPLETE);
 });
+
+for (const [path, bytes] of FILES) {
+  test(`a block does not count as existing if its ${path}, or its successor's, is corrupt`, async () => {
+    const limits = { compactorBlockUploadValidationEnabled: false };
+    const { call, send, bucket, files } = compactor({ limits });
+    for (const ulid of [ULID, OTHER]) {
+      await send(metaJson(), ulid);
+      await call("finish", "", ulid);
+    }
+    const corrupt = Buffer.from(bytes).fill(0x55, 20, 24);
+    await bucket.put(`t/${ULID}/${path}`, corrupt);
+    assert.match(await call("start", metaJson()), /^400 the stored block is corrupt/);
+    const cause = { reason: "replaced", successors: [OTHER], edits: { deletions: [] } } as const;
+    await applyAction(bucket, "t", START_MS, { kind: "mark", ulid: ULID, evidence: "", cause });
+    assert.match(await call("start", metaJson()), /^409/);
+    await bucket.put(`t/${OTHER}/${path}`, corrupt);
+    assert.match(await call("start", metaJson()), /^400 .* has replaced it, is corrupt/);
+    for (const file of [...PATHS, "meta.json"]) await bucket.delete(`t/${OTHER}/${file}`);
+    assert.match(await call("start", metaJson()), /^400 the stored block is corrupt/);
+    assert.deepEqual(await files.list("uploads"), []);
+  });
+}
+
+test("an upload lists only its own block", async (t) => {
+  const { call, send, outcome, bucket } = compactor();
+  const list = t.mock.method(bucket, "list");
+  await send();
+  await call("finish");
+  assert.equal(await outcome(), COMPLETE);
+  assert.match(await call("start", metaJson()), /^409/);
+  for (const {
+    arguments: [prefix],
+  } of list.mock.calls)
+    assert.match(prefix, new RegExp(ULID));
+});
