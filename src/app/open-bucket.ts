@@ -69,7 +69,7 @@ export function openBucket(
     return { bucket: prefixed(cloud, storage.storagePrefix), close: () => cloud.close() };
   }
   const deps = { ...machine, files: machine.fileSystem };
-  const directory = new FileBucket(storage.filesystem.dir, deps);
+  const directory = new FileBucket(storage.filesystem.dir, deps, storage.storagePrefix);
   return { bucket: prefixed(directory, storage.storagePrefix), close: async () => undefined };
 }
 

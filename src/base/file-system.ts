@@ -23,6 +23,15 @@ export interface FileSystem {
   removeEmptyDirectory(path: string): Promise<boolean>;
   /** Makes creations, renames and removals in the folder durable. */
   syncDirectory(path: string): Promise<void>;
+  /** Absent: this file system has none. */
+  readonly links?: SymbolicLinks;
+}
+
+export interface SymbolicLinks {
+  /** Also if its target is missing. ENOENT if the path itself is. */
+  isLink(path: string): Promise<boolean>;
+  /** Creates a link in the folder `into` for each entry of the folder that `from` leads to. */
+  linkEntries(from: string, into: string): Promise<void>;
 }
 
 export interface OpenOptions {

@@ -27,6 +27,10 @@ export interface FileBucketDeps {
 const OURS = "~muninn.";
 const LOCK_DIRECTORY = `${OURS}lock`;
 const TEMPORARY = /^~muninn\.[0-9a-f]{2,16}$/;
+/** Followed by the name of the link that this folder is about to replace. */
+const DETACHED = `${OURS}detached.`;
+const BLOCK_FOLDER = /^[0-9A-Z]{26}$/;
+const TENANT_FOLDERS: ReadonlySet<string> = new Set(["downsampled", "markers"]);
 const LOCK_RETRY_MS = 5;
 const LOCK_WAIT_MAX_MS = 30_000;
 
@@ -40,10 +44,14 @@ export class FileBucket implements Bucket {
   readonly name: string;
   readonly #directory: string;
   readonly #deps: FileBucketDeps;
+  /** Parts in the key of a tenant's folder. */
+  readonly #tenantDepth: number;
   /** The last conditional write of this process: the next one waits for it. */
   #turn: Promise<unknown> = Promise.resolve();
 
-  constructor(directory: string, deps: FileBucketDeps) {
+  /** `tenantsFolder`: the key of the folder that holds the tenants. */
+  constructor(directory: string, deps: FileBucketDeps, tenantsFolder = "") {
+    this.#tenantDepth = tenantsFolder.split("/").filter(Boolean).length + 1;
     this.name = `directory ${directory}`;
     this.#directory = directory;
     this.#deps = deps;
@@ -108,12 +116,14 @@ export class FileBucket implements Bucket {
 
   async put(key: string, body: Uint8Array | ByteSource, signal?: AbortSignal): Promise<void> {
     checkKey(key);
+    await this.#detach(key);
     const source = body instanceof Uint8Array ? memorySource(key, body) : body;
     await this.#changing(`writing ${key}`, () => this.#write(key, source, signal));
   }
 
   async putIf(key: string, body: Uint8Array, etag: string | undefined): Promise<boolean> {
     checkKey(key);
+    await this.#detach(key);
     return await this.#changing(`writing ${key}`, () =>
       this.#locked(async () => {
         if ((await this.attributes(key))?.etag !== etag) return false;
@@ -170,7 +180,12 @@ export class FileBucket implements Bucket {
       const stat = await this.#unlessMissing("listing", () =>
         this.#deps.files.stat(this.#path(`${folder}${name}`)),
       );
-      if (stat === undefined) continue;
+      if (stat === undefined) {
+        const isInTenant = folder.split("/").length - 1 === this.#tenantDepth;
+        if (isInTenant && TENANT_FOLDERS.has(name))
+          await this.#mustNotBeLink(this.#path(folder + name));
+        continue;
+      }
       const key = `${folder}${name}${stat.isDirectory ? "/" : ""}`;
       const mayHoldMore = delimiter === undefined && stat.isDirectory && startAfter.startsWith(key);
       if (mayHoldMore || compareText(key, startAfter) > 0) entries.push({ key, stat });
@@ -181,9 +196,83 @@ export class FileBucket implements Bucket {
   async #names(folder: string): Promise<string[]> {
     const path = this.#path(folder.slice(0, -1));
     const names = await this.#unlessMissing("listing", () => this.#deps.files.list(path));
-    const ours = (names ?? []).filter((name) => TEMPORARY.test(name));
-    for (const name of ours) await this.#removeAbandoned(`${path}/${name}`);
-    return (names ?? []).filter((name) => !name.startsWith(OURS));
+    if (names === undefined) {
+      await this.#mustBeMounted(folder);
+      return [];
+    }
+    const found = names.filter((name) => !name.startsWith(OURS));
+    for (const name of names) {
+      if (TEMPORARY.test(name)) await this.#removeAbandoned(`${path}/${name}`);
+      const link = name.slice(DETACHED.length);
+      if (!name.startsWith(DETACHED) || found.includes(link)) continue;
+      await this.#finishDetaching(path, link);
+      found.push(link);
+    }
+    return found;
+  }
+
+  /** A tenant that was moved to a volume which is now missing must not look empty. */
+  async #mustBeMounted(folder: string): Promise<void> {
+    const parts = folder.split("/").slice(0, -1).slice(0, this.#tenantDepth);
+    for (let depth = parts.length; depth >= 0; depth--) {
+      const path = this.#path(parts.slice(0, depth).join("/"));
+      if (await this.#unlessMissing("listing", () => this.#deps.files.stat(path))) return;
+      await this.#mustNotBeLink(path);
+    }
+  }
+
+  /** Of a path that leads nowhere. */
+  async #mustNotBeLink(path: string): Promise<void> {
+    if (!(await this.#isLink(path))) return;
+    const reason = new Error(`the target of the symbolic link ${path} is missing`);
+    throw unavailable(this.name, "listing", reason);
+  }
+
+  async #isLink(path: string): Promise<boolean> {
+    const { links } = this.#deps.files;
+    return (
+      links !== undefined &&
+      (await this.#unlessMissing(`reading ${path}`, () => links.isLink(path))) === true
+    );
+  }
+
+  /**
+   * A block that is linked in may be another program's. Its linked folders on the way to `key` become
+   * folders of links, so that writing or deleting `key` leaves the target as it is.
+   */
+  async #detach(key: string): Promise<void> {
+    const { files } = this.#deps;
+    const folders = key.split("/").slice(0, -1);
+    const first = folders.findIndex((name, i) => i >= this.#tenantDepth && BLOCK_FOLDER.test(name));
+    if (first === -1) return;
+    let parent = this.#path(folders.slice(0, first).join("/"));
+    for (const name of folders.slice(first)) {
+      const [link, staged] = [`${parent}/${name}`, `${parent}/${DETACHED}${name}`];
+      const replace = async (): Promise<void> => {
+        if (!(await this.#isLink(link))) return;
+        await files.removeDirectory(staged);
+        await files.makeDirectory(staged);
+        await files.links?.linkEntries(link, staged);
+        await files.syncDirectory(staged);
+        await files.syncDirectory(parentOf(link));
+        await files.remove(link);
+      };
+      if (await this.#isLink(link))
+        await this.#changing(`replacing ${link}`, () => this.#locked(replace));
+      if (files.links !== undefined) await this.#finishDetaching(parent, name);
+      parent = link;
+    }
+  }
+
+  /** A folder cannot be renamed over a link, so this is a second step, which anybody may take after a crash. */
+  async #finishDetaching(parent: string, name: string): Promise<void> {
+    const { files } = this.#deps;
+    const staged = `${parent}/${DETACHED}${name}`;
+    await this.#unlessMissing(`replacing ${parent}/${name}`, async () => {
+      await files.stat(staged);
+      await files.rename(staged, `${parent}/${name}`);
+      await files.syncDirectory(parent);
+    });
   }
 
   /** Nobody else would ever do so: the process that wrote it is gone, and its successor uses other names. */
@@ -196,8 +285,14 @@ export class FileBucket implements Bucket {
   }
 
   async #hasObject(folder: string): Promise<boolean> {
-    for await (const _ of this.#listFolder(folder, folder, {})) return true;
-    return false;
+    try {
+      for await (const _ of this.#listFolder(folder, folder, {})) return true;
+      return false;
+    } catch (error) {
+      // One tenant's fault must not hide the others. Whoever lists its folder gets the error.
+      if (error instanceof OpError) return true;
+      throw error;
+    }
   }
 
   async delete(key: string): Promise<void> {
@@ -205,6 +300,7 @@ export class FileBucket implements Bucket {
     const { files } = this.#deps;
     await this.#unlessMissing(`deleting ${key}`, async () => {
       await this.#statFile(this.#path(key));
+      await this.#detach(key);
       await files.remove(this.#path(key));
       // Folders exist for their objects only.
       let folder = parentOf(key);

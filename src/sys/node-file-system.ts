@@ -1,8 +1,26 @@
 import { constants } from "node:fs";
-import { lstat, mkdir, open, readdir, readFile, rename, rm, rmdir, stat } from "node:fs/promises";
+import {
+  lstat,
+  mkdir,
+  open,
+  readdir,
+  readFile,
+  realpath,
+  rename,
+  rm,
+  rmdir,
+  stat,
+  symlink,
+} from "node:fs/promises";
 import { dirname } from "node:path";
 import { isMainThread } from "node:worker_threads";
-import type { FileHandle, FileStat, FileSystem, OpenOptions } from "../base/file-system.ts";
+import type {
+  FileHandle,
+  FileStat,
+  FileSystem,
+  OpenOptions,
+  SymbolicLinks,
+} from "../base/file-system.ts";
 import { type Descriptor, DescriptorPool } from "./descriptor-pool.ts";
 import { withPath } from "./error-path.ts";
 import { openFilesMax } from "./process-limits.ts";
@@ -12,11 +30,20 @@ function defaultPoolSize(): number {
   return Math.min(4096, Math.ceil(openFilesMax() / (isMainThread ? 4 : 16)));
 }
 
+const LINKS: SymbolicLinks = {
+  isLink: async (path) => (await lstat(path)).isSymbolicLink(),
+  async linkEntries(from, into) {
+    const target = await realpath(from);
+    for (const name of await readdir(target)) await symlink(`${target}/${name}`, `${into}/${name}`);
+  },
+};
+
 /**
  * The machine's disk. Short reads and writes, which the operating system may make at any time, are
  * continued here, so that callers see all or an error.
  */
 export class NodeFileSystem implements FileSystem {
+  readonly links: SymbolicLinks = LINKS;
   readonly #pool: DescriptorPool;
   readonly #replacing = new Map<string, Promise<void>>();
 

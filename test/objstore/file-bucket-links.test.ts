@@ -1,0 +1,82 @@
+import assert from "node:assert/strict";
+import { mkdir, mkdtemp, readdir, rm, symlink } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { dirname, join, relative } from "node:path";
+import { after, test } from "node:test";
+import { SeededRandom } from "../../src/base/random.ts";
+import { FileBucket } from "../../src/objstore/file-bucket.ts";
+import { lockDataDirectory } from "../../src/sys/data-dir-lock.ts";
+import { NodeFileSystem } from "../../src/sys/node-file-system.ts";
+import { SystemClock } from "../../src/sys/system-clock.ts";
+import { keysOf, text } from "./conformance.ts";
+
+const folder = await mkdtemp(join(tmpdir(), "muninn-links-"));
+after(() => rm(folder, { recursive: true, force: true }));
+
+/** A tenant ID can look like a block's. */
+const TENANT = "prefix/01HZZZZZZZZZZZZZZZZZZZZZZ1";
+const BLOCK = `${TENANT}/01HZZZZZZZZZZZZZZZZZZZZZZ0`;
+const KEYS = ["chunks/000001", "index", "meta.json"].map((path) => `${BLOCK}/${path}`);
+const MARK = `${BLOCK}/deletion-mark.json`;
+
+/** Two buckets. `path` of ours is a relative link to the same path of theirs. */
+async function linked(path: string) {
+  const root = await mkdtemp(join(folder, "case-"));
+  const files = new NodeFileSystem();
+  const random = new SeededRandom(1);
+  const deps = { files, random, clock: new SystemClock(), lockDirectory: lockDataDirectory };
+  const theirs = new FileBucket(join(root, "theirs"), deps, "prefix");
+  for (const key of KEYS) await theirs.put(key, text("theirs"));
+  const link = join(root, "ours", path);
+  await mkdir(dirname(link), { recursive: true });
+  await symlink(relative(dirname(link), join(root, "theirs", path)), link);
+  return { root, files, theirs, ours: new FileBucket(join(root, "ours"), deps, "prefix") };
+}
+
+for (const path of ["", "/chunks", "/index"]) {
+  test(`the target of a link at BLOCK${path} is neither written nor deleted`, async () => {
+    const { root, ours, theirs } = await linked(BLOCK + path);
+    const keys = await keysOf(ours, "");
+    await Promise.all([ours.put(MARK, text("")), ours.put(MARK, text(""))]);
+    assert.deepEqual(await keysOf(theirs, ""), KEYS);
+    for (const key of keys) {
+      assert.deepEqual(await ours.get(key, 99), text("theirs"));
+      await ours.delete(key);
+    }
+    await ours.delete(MARK);
+    assert.deepEqual(await keysOf(theirs, ""), KEYS);
+    assert.ok(!(await readdir(join(root, "ours"))).includes("prefix"));
+  });
+}
+
+for (const path of ["", "prefix", TENANT]) {
+  test(`a link at "${path}" is part of the bucket`, async () => {
+    const { ours, theirs } = await linked(path);
+    for (const key of KEYS) await ours.delete(key);
+    await ours.put(MARK, text(""));
+    assert.deepEqual(await keysOf(theirs, ""), [MARK]);
+  });
+}
+
+test("a linked block survives a crash while its link is replaced", async (t) => {
+  const { ours, files } = await linked(BLOCK);
+  t.mock.method(files, "rename", () => Promise.reject(new Error("crash")), { times: 1 });
+  await assert.rejects(ours.put(MARK, text("")), /crash/);
+  assert.deepEqual(await keysOf(ours, ""), KEYS);
+});
+
+test("a tenant whose volume is not mounted is unavailable, not empty", async () => {
+  const { root, ours } = await linked(TENANT);
+  await ours.put("prefix/other/x", text(""));
+  await rm(join(root, "theirs"), { recursive: true });
+  await assert.rejects(keysOf(ours, `${TENANT}/`), /symbolic link/);
+  assert.deepEqual(await keysOf(ours, "prefix/", { delimiter: "/" }), ["prefix/other/"]);
+});
+
+test("so is one whose downsampled folder is missing, but another broken link is ignored", async () => {
+  const { root, ours } = await linked(`${TENANT}/notes`);
+  assert.deepEqual(await keysOf(ours, `${TENANT}/`), []);
+  await symlink(join(root, "unmounted"), join(root, "ours", TENANT, "downsampled"));
+  await assert.rejects(keysOf(ours, `${TENANT}/`), /symbolic link/);
+  assert.deepEqual(await keysOf(ours, "prefix/", { delimiter: "/" }), [`${TENANT}/`]);
+});
