@@ -1,5 +1,5 @@
 /**
- * A bucket index made from what lies in the bucket: two listings, and one meta.json for each block that was not known before.
+ * A bucket index made from what lies in the bucket: two listings, and the meta.json and chunk times of each block that was not known before.
  */
 
 import { CorruptionError } from "../base/errors.ts";
@@ -16,6 +16,7 @@ import type {
   IndexedDeletionMark,
 } from "./bucket-index.ts";
 import { withTombstones } from "./bucket-tombstones.ts";
+import { type Effort, type MeasuredBlocks, measureBlocks } from "./chunk-times.ts";
 import { copyOf } from "./copy-of.ts";
 import { type DeletionMark, readDeletionMark } from "./deletion-mark.ts";
 import { readStamp, stampOf } from "./ingested.ts";
@@ -39,6 +40,7 @@ const OUT_OF_ORDER_HINT = "from-out-of-order";
 
 export interface BuiltBucketIndex extends Omit<TenantListing, "blocks"> {
   readonly index: BucketIndex;
+  readonly unmeasured: MeasuredBlocks["unmeasured"];
   /** By ULID. */
   readonly listed: ReadonlyMap<string, ListedBlock>;
   /** ULIDs of the other folders without meta.json: uploads in progress or abandoned, and deletions in progress. */
@@ -52,6 +54,7 @@ export interface BuildOptions {
   readonly signal?: AbortSignal | undefined;
   /** An earlier index, in place of `previous`, which tells a block that lost its meta.json from an unfinished upload. */
   readonly indexed?: BucketIndex | "unreadable" | undefined;
+  readonly effort?: Effort;
   /** Ignores the lineage in `previous`, except between a block and its own copies. */
   readonly comparesAll?: boolean;
   /** In place of the marks in `previous`, which may have been removed and written again since. */
@@ -66,7 +69,7 @@ export async function buildBucketIndex(
   bucket: Bucket,
   tenant: string,
   previous: BucketIndex | undefined,
-  { nowMs, signal, indexed = previous, markOf, comparesAll }: BuildOptions,
+  { nowMs, signal, indexed = previous, markOf, comparesAll, effort = "interactive" }: BuildOptions,
 ): Promise<BuiltBucketIndex> {
   const { blocks: listed, ...listing } = await listTenant(bucket, tenant, signal);
   const all = [...listed.values()];
@@ -111,8 +114,10 @@ export async function buildBucketIndex(
     return { ulid, message, ...(range && { range }) };
   });
   const damaged = found.filter((one): one is DamagedBlock => one !== undefined && "message" in one);
-  const whole = found.filter(
-    (one): one is IndexedBlock => one !== undefined && !("message" in one),
+  const { blocks: whole, unmeasured } = await measureBlocks(
+    bucket,
+    found.filter((one): one is IndexedBlock => one !== undefined && !("message" in one)),
+    { listed, earlier: earlier?.blocks ?? [], effort, signal },
   );
   const blocks = await withLineage(
     whole,
@@ -134,6 +139,7 @@ export async function buildBucketIndex(
     },
     ...listing,
     listed,
+    unmeasured,
     partial: [...listed.keys()].filter((_, i) => found[i] === undefined),
     damaged,
   };

@@ -44,6 +44,8 @@ const blockSchema = z.object({
   ingested: z.boolean().optional(),
   tombstones: z.object({ size_bytes: count, modified_ms: time }).optional(),
   empty_tombstones_ms: time.optional(),
+  measured_index: z.string().optional(),
+  chunk_times: z.tuple([time, time]).optional(),
 });
 
 const markSchema = z.object({
@@ -218,7 +220,7 @@ function damaged(name: string, why: string): CorruptionError {
 }
 
 function blockToJson(block: IndexedBlock): BlockJson {
-  const { compactorShardId, labels, tombstones, emptyTombstonesMs } = block;
+  const { compactorShardId, labels, tombstones, emptyTombstonesMs, chunkTimes } = block;
   return {
     block_id: block.ulid,
     min_time: block.minTimeMs,
@@ -238,6 +240,10 @@ function blockToJson(block: IndexedBlock): BlockJson {
     ...(block.unrelated && { unrelated: [...block.unrelated] }),
     ...(block.lacks && { lacks: [...block.lacks] }),
     ...(block.keepsDeleted && { keeps_deleted: [...block.keepsDeleted] }),
+    ...(chunkTimes && { measured_index: chunkTimes.indexId }),
+    ...(chunkTimes?.range && {
+      chunk_times: [chunkTimes.range.minTimeMs, chunkTimes.range.maxTimeMs],
+    }),
     ...(block.isIngested && { ingested: true }),
     ...(emptyTombstonesMs !== undefined && { empty_tombstones_ms: emptyTombstonesMs }),
     ...(tombstones && {
@@ -247,6 +253,8 @@ function blockToJson(block: IndexedBlock): BlockJson {
 }
 
 function blockFromJson(json: BlockJson): IndexedBlock {
+  const { measured_index: indexId, chunk_times: times } = json;
+  const range = times && { minTimeMs: times[0], maxTimeMs: times[1] };
   return {
     ulid: json.block_id,
     minTimeMs: json.min_time,
@@ -263,6 +271,7 @@ function blockFromJson(json: BlockJson): IndexedBlock {
     ...(json.unrelated && { unrelated: json.unrelated }),
     ...(json.lacks && { lacks: json.lacks }),
     ...(json.keeps_deleted && { keepsDeleted: json.keeps_deleted }),
+    ...(indexId && { chunkTimes: { indexId, ...(range && { range }) } }),
     ...(json.ingested && { isIngested: true }),
     ...(json.empty_tombstones_ms !== undefined && { emptyTombstonesMs: json.empty_tombstones_ms }),
     ...(json.tombstones && {

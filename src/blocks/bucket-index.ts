@@ -24,7 +24,7 @@ export interface BucketIndex {
 
 export interface IndexedBlock {
   readonly ulid: string;
-  /** Half-open. */
+  /** Half-open: the range in meta.json, widened to cover `chunkTimes`. */
   readonly minTimeMs: number;
   readonly maxTimeMs: number;
   /** chunks/000001 … */
@@ -53,6 +53,15 @@ export interface IndexedBlock {
   readonly tombstones?: TombstonesVersion;
   /** The modification time of a tombstones file that was read and deletes nothing. */
   readonly emptyTombstonesMs?: number;
+  /** Absent: its index was not read. */
+  readonly chunkTimes?: ChunkTimes;
+}
+
+export interface ChunkTimes {
+  /** Modification time and size of the index file that was read. */
+  readonly indexId: string;
+  /** Absent: the index has no chunks, or is corrupt. */
+  readonly range?: Pick<IndexedBlock, "minTimeMs" | "maxTimeMs">;
 }
 
 export interface TombstonesVersion {

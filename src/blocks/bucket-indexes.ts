@@ -334,7 +334,11 @@ function union(
     second: readonly Item[] = [],
   ): Item[] => [...new Map([...first, ...second].map((item) => [item.ulid, item])).values()];
   return {
-    blocks: both(left.blocks, right.blocks),
+    // Only a compactor reads the chunk times of a large block.
+    blocks: both(
+      both(left.blocks, right.blocks),
+      [...left.blocks, ...right.blocks].filter(({ chunkTimes }) => chunkTimes),
+    ),
     deletionMarks: both(left.deletionMarks, right.deletionMarks),
     damagedBlocks: both(left.damagedBlocks, right.damagedBlocks),
     updatedAtMs: right.updatedAtMs,

@@ -1,7 +1,7 @@
 /**
  * Proof that a block holds only samples that this cluster's ingesters received for this tenant.
  * `thanos.source` cannot say that: Mimir, Thanos and other Muninn clusters write the same words.
- * The proof is the compaction hint `muninn:ingested:STAMP:ULID` (docs/formats/bucket-layout.md).
+ * The proof is the compaction hint `muninn:ingested:STAMP:ULID:MIN:MAX` (docs/formats/bucket-layout.md).
  */
 import { createHash } from "node:crypto";
 import { OpError } from "../base/errors.ts";
@@ -12,7 +12,7 @@ const HINT = "muninn:ingested:";
 const ID_KEY = "__mimir_cluster/muninn-bucket-id";
 const ID_MAX_BYTES = 1024;
 
-type Hinted = Pick<BlockMeta, "ulid" | "compaction">;
+type Hinted = Pick<BlockMeta, "ulid" | "compaction" | "minTimeMs" | "maxTimeMs">;
 
 /** Undefined if the bucket has no usable ID. Rejects if it is unavailable. */
 export async function readStamp(
@@ -50,17 +50,24 @@ function unlessUnavailable(error: unknown): undefined {
   if (!(error instanceof OpError) || error.code === "object-storage-unavailable") throw error;
 }
 
-/** Undefined if the block has none, or only one that was copied from another block. */
-export function stampOf({ ulid, compaction }: Hinted): string | undefined {
-  const own = compaction.hints?.find((hint) => hint.startsWith(HINT) && hint.endsWith(`:${ulid}`));
-  return own?.slice(HINT.length, -ulid.length - 1);
+/** Undefined if the block has none, or only one that was made for another block or time range. */
+export function stampOf(block: Hinted): string | undefined {
+  const suffix = suffixOf(block);
+  const own = block.compaction.hints?.find(
+    (hint) => hint.startsWith(HINT) && hint.endsWith(suffix),
+  );
+  return own?.slice(HINT.length, -suffix.length);
+}
+
+function suffixOf({ ulid, minTimeMs, maxTimeMs }: Hinted): string {
+  return `:${ulid}:${minTimeMs}:${maxTimeMs}`;
 }
 
 /** Replaces any stamp that the block has. */
 export function withStamp<Block extends Hinted>(block: Block, stamp: string | undefined): Block {
   const { hints: all = [], ...compaction } = block.compaction;
   const hints = all.filter((hint) => !hint.startsWith(HINT));
-  if (stamp !== undefined) hints.push(`${HINT}${stamp}:${block.ulid}`);
+  if (stamp !== undefined) hints.push(`${HINT}${stamp}${suffixOf(block)}`);
   return { ...block, compaction: { ...compaction, ...(hints.length > 0 && { hints }) } };
 }
 

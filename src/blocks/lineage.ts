@@ -39,10 +39,10 @@ export function changedSince(
   before: readonly IndexedBlock[],
   blocks: readonly IndexedBlock[],
 ): Set<string> {
-  const known = new Map(before.map(({ ulid, tombstones }) => [ulid, tombstonesId(tombstones)]));
-  const changed = blocks.filter(
-    ({ ulid, tombstones }) => known.get(ulid) !== tombstonesId(tombstones),
-  );
+  const versionOf = ({ minTimeMs, maxTimeMs, tombstones }: IndexedBlock): string =>
+    `${minTimeMs} ${maxTimeMs} ${tombstonesId(tombstones)}`;
+  const known = new Map(before.map((block) => [block.ulid, versionOf(block)]));
+  const changed = blocks.filter((block) => known.get(block.ulid) !== versionOf(block));
   return new Set(changed.map(({ ulid }) => ulid));
 }
 

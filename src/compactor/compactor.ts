@@ -79,7 +79,7 @@ export class Compactor {
     const withInventories = () => ({
       ...deps,
       times,
-      inventories: new Inventories(deps.bucket, deps.clock),
+      inventories: new Inventories(deps.bucket, deps.clock, "background"),
     });
     this.#reviewDeps = withInventories();
     this.#cleaner = new Cleaner(options, withInventories());

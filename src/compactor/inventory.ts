@@ -14,6 +14,7 @@ import type {
 import { buildBucketIndex, readListedMeta } from "../blocks/bucket-index-builder.ts";
 import { readBucketIndex } from "../blocks/bucket-index-json.ts";
 import { tombstonesId } from "../blocks/bucket-tombstones.ts";
+import { type Effort, widened } from "../blocks/chunk-times.ts";
 import { withTombstonesHint } from "../blocks/cuts.ts";
 import { type DeletionMark, readDeletionMark } from "../blocks/deletion-mark.ts";
 import {
@@ -58,6 +59,8 @@ export interface Inventory {
   readonly tombstoned: ReadonlySet<string>;
   /** Why each of these blocks cannot stand in for another. */
   readonly unsound: ReadonlyMap<string, string>;
+  /** Why each of these blocks may have samples outside its time range. */
+  readonly unmeasured: ReadonlyMap<string, string>;
   readonly listed: ReadonlyMap<string, ListedBlock>;
   /** Folders that never had a meta.json, or are being deleted. */
   readonly partial: readonly string[];
@@ -105,9 +108,11 @@ interface Memory {
 export class Inventories {
   readonly #bucket: Bucket;
   readonly #clock: Pick<Clock, "nowMs">;
+  readonly #effort: Effort;
   readonly #tenants = new Map<string, Memory>();
 
-  constructor(bucket: Bucket, clock: Pick<Clock, "nowMs">) {
+  constructor(bucket: Bucket, clock: Pick<Clock, "nowMs">, effort: Effort = "interactive") {
+    this.#effort = effort;
     this.#bucket = bucket;
     this.#clock = clock;
   }
@@ -135,7 +140,7 @@ export class Inventories {
       if (mark !== undefined) marks.set(block.ulid, { ...mark, modifiedMs });
       return mark;
     };
-    const options = { nowMs: this.#clock.nowMs(), signal, indexed, markOf };
+    const options = { nowMs: this.#clock.nowMs(), signal, indexed, markOf, effort: this.#effort };
     const { index, listed, partial, foreign, ...built } = await buildBucketIndex(
       this.#bucket,
       tenant,
@@ -151,7 +156,7 @@ export class Inventories {
         const meta = await memory.metas.get(files.get(META_FILE) as ListedFile, () =>
           this.#readMeta(tenant, folder, block, signal),
         );
-        return meta && withTombstonesHint(meta, tombstonesId(tombstones));
+        return meta && withTombstonesHint(widened(meta, block), tombstonesId(tombstones));
       } catch (error) {
         if (!isCorruption(error)) throw error;
         damaged.push({ ulid, message: errorMessage(error), range: { minTimeMs, maxTimeMs } });
@@ -182,6 +187,7 @@ export class Inventories {
       tombstoned: new Set(index.blocks.filter((block) => block.tombstones).map(({ ulid }) => ulid)),
       rewritable,
       unsound,
+      unmeasured: built.unmeasured,
       listed,
       partial,
       watched: (typeof indexed === "object" && indexed.partialBlocks) || [],

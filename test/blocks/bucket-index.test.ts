@@ -142,6 +142,7 @@ test("what lies in the bucket becomes the index", async () => {
     isOutOfOrder: false,
     resolutionMs: 300_000,
     labels: { cluster: "eu" },
+    chunkTimes: { indexId: `${NOW_MS}-5` },
   });
   assert.deepEqual(second?.labels, {});
   assert.deepEqual(built.index.deletionMarks, [{ ulid: ulid(2), deletionTimeMs: 9_000_000 }]);

@@ -117,7 +117,12 @@ test("the old copy loses its parent at once, and stays readable for earlier vers
     (await tenant.blocks()).map(({ compaction }) => compaction.parents),
     [undefined, undefined],
   );
-  assert.deepEqual((await listing(tenant)).index.blocks, before);
+  // Only the modification time of the index file differs.
+  const moved = before.map((block) => {
+    const indexId = block.chunkTimes?.indexId.replace(/^\d+/, `${tenant.clock.nowMs()}`);
+    return { ...block, chunkTimes: { ...block.chunkTimes, indexId } };
+  });
+  assert.deepEqual((await listing(tenant)).index.blocks, moved);
   assert.equal((await indexJson(tenant)).written_by, null);
   await migrate(tenant);
   assert.deepEqual(await tenant.keys(), migratedKeys);

@@ -94,7 +94,10 @@ test("recent queries skip only the blocks that our ingesters are proved to have"
 
 test("a merged block has the proof only if all its inputs have the same", () => {
   const block = (index: number, stamp?: string) =>
-    withStamp({ ulid: ulid(index), compaction: { level: 1, sources: [] } }, stamp);
+    withStamp(
+      { ulid: ulid(index), minTimeMs: 0, maxTimeMs: 1, compaction: { level: 1, sources: [] } },
+      stamp,
+    );
   assert.equal(commonStamp([block(1, "a"), block(2, "a")]), "a");
   assert.equal(commonStamp([block(1, "a"), block(2, "b")]), undefined);
   assert.equal(commonStamp([block(1, "a"), block(2)]), undefined);

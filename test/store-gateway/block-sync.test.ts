@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OpError } from "../../src/base/errors.ts";
 import { BlockOwners, type OwnersRing } from "../../src/blocks/block-owners.ts";
+import { writeBucketIndex } from "../../src/blocks/bucket-index-json.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { Ring } from "../../src/ring/ring.ts";
 import { STORE_GATEWAY_DEFAULTS } from "../../src/store-gateway/options.ts";
@@ -44,10 +45,10 @@ test("headers of old blocks are there before anybody asks, those of young ones a
   const old = await putBlocks(fixture, 3);
   const nowMs = clock.nowMs();
   const young = { minTimeMs: nowMs - 2 * HOUR_MS, maxTimeMs: nowMs };
-  await putBlock(bucket, { tenant: "t", ulid: ulid(8) }, fixtures(2, 9), young);
+  await putBlock(bucket, { tenant: "t", ulid: ulid(8) }, fixtures(2, 9, young.minTimeMs), young);
   // From a clock that is wrong by years.
   const future = { minTimeMs: nowMs + 9e11, maxTimeMs: nowMs + 9e11 + HOUR_MS };
-  await putBlock(bucket, { tenant: "t", ulid: ulid(9) }, fixtures(2, 9), future);
+  await putBlock(bucket, { tenant: "t", ulid: ulid(9) }, fixtures(2, 9, future.minTimeMs), future);
   await component.start();
   await clock.advance(MINUTE_MS);
   assert.deepEqual(onDisk(fixture), old);
@@ -108,8 +109,11 @@ test("a gateway that is started again finds its headers, and removes halves", as
   await before.component.start();
   await before.clock.advance(MINUTE_MS);
   await before.component.stop();
+  await writeBucketIndex(bucket, "t", await before.indexes.get("t"));
   await files.writeFileAtomic(`${DIRECTORY}/t/${ulid(7)}.partial`, new Uint8Array(9));
   const after = newGateway({ files, bucket });
+  // Unpacking it takes real time.
+  await after.indexes.get("t");
   await after.component.start();
   await after.clock.advance(MINUTE_MS);
   assert.deepEqual(onDisk(after), all);

@@ -56,11 +56,13 @@ export function newGateway(options: GatewayFixtureOptions = {}) {
 }
 
 /** Series with labels `__name__` and `pod`, a sample each 15 s. */
-export function fixtures(count: number, samples = 300): SeriesFixture[] {
+export function fixtures(count: number, samples = 300, fromMs = 0): SeriesFixture[] {
   return Array.from({ length: count }, (_, i) => ({
     labels: { __name__: i % 2 === 0 ? "up" : "requests_total", pod: `pod-${i}` },
     chunks: cutChunks(
-      columnsOf(Array.from({ length: samples }, (__, k) => [k * 15_000, i + k / 8] as const)),
+      columnsOf(
+        Array.from({ length: samples }, (__, k) => [fromMs + k * 15_000, i + k / 8] as const),
+      ),
     ),
   }));
 }

@@ -82,8 +82,12 @@ export function planDeletions(
     // A jump that the bucket's clock confirms may be the correction, so it does not hold up restores.
     doubt: limitsDoubt ?? (times.bucketNowMs === undefined ? times.doubt : undefined),
   });
-  const mayMark = (ulid: string): boolean => review.isExpired(ulid);
+  const { unmeasured } = inventory;
+  const mayMark = (ulid: string): boolean => !unmeasured.has(ulid) && review.isExpired(ulid);
   const compaction = planTenant({ ...inventory, blocks, mayMark }, wishes, times.nowMs);
+  const jobs = compaction.jobs.filter(
+    (job) => !job.blocks.some(({ ulid }) => unmeasured.has(ulid)),
+  );
   const unmarks: UnmarkAction[] = [];
   const marks: MarkAction[] = [];
   const held = new Map<string, string>();
@@ -97,6 +101,8 @@ export function planDeletions(
       unmarks.push({ kind: "unmark", ulid, reason: mark.cause.reason, evidence: finding.why });
     } else if (finding.verdict === "unknown") held.set(ulid, finding.why);
     else if (pause !== undefined) held.set(ulid, pause);
+    else if (unmeasured.has(ulid) && mark.cause.reason !== "request")
+      held.set(ulid, "its time range is not checked yet");
     else if (isOfTheFuture(mark, times)) {
       marks.push({ kind: "mark", ulid, cause: mark.cause, evidence: mark.details });
     }
@@ -118,7 +124,7 @@ export function planDeletions(
     finished: pause === undefined ? finishedDeletions(inventory, settings, times) : [],
     partial,
     doubts,
-    compaction: deletionsDoubt === undefined ? compaction : { ...compaction, jobs: [] },
+    compaction: { ...compaction, jobs: deletionsDoubt === undefined ? jobs : [] },
     wishes,
   };
 }
@@ -210,10 +216,17 @@ export function planTenantDeletion(
 }
 
 function doubtsOf(inventory: Inventory, settings: DeletionSettings, times: Times): Doubt[] {
+  const { unmeasured } = inventory;
+  const [first] = unmeasured;
   const all: (readonly [Doubt["reason"], string | undefined])[] = [
     ["clock", times.doubt],
     ["settings", settings.limitsDoubt],
     ["series-deletions", settings.deletionsDoubt],
+    [
+      "block",
+      first &&
+        `blocks are kept until their time range is checked (${unmeasured.size} left); ${first.join(": ")}`,
+    ],
     ...inventory.damaged
       .filter(({ ulid }) => inventory.marks.get(ulid)?.cause.reason !== "request")
       .map(({ ulid, message }) => ["block", `block ${ulid} is kept: ${message}`] as const),
@@ -427,11 +440,11 @@ function startupHold(
 
 /** No sample from before the request can still reach the bucket, and no block there, marked or not, has samples that it names. */
 function finishedDeletions(
-  { metas, damaged }: Inventory,
+  { metas, damaged, unmeasured }: Inventory,
   { options, plan }: DeletionSettings,
   times: Times,
 ): SeriesDeletion[] {
-  if (times.uptimeMs < options.deletionUptimeMinMs) return [];
+  if (times.uptimeMs < options.deletionUptimeMinMs || unmeasured.size > 0) return [];
   return plan.deletions.filter(
     (deletion) =>
       deletion.requestedAtMs + options.deletionSettlingMs <= times.nowMs &&

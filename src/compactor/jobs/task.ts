@@ -107,31 +107,8 @@ async function run(
       });
     }
     return metas;
-  } catch (error) {
-    // Or the job would fail for ever, and hold up the block's neighbours.
-    if (errorCode(error) === "block-verification") {
-      for (const [i, { block }] of open.entries()) await checkRange(block, inputs[i] as TaskInput);
-    }
-    throw error;
   } finally {
     for (const local of open) await local.close();
-  }
-}
-
-async function checkRange(block: Block, { directory }: TaskInput): Promise<void> {
-  const { minTimeMs, maxTimeMs } = block.meta;
-  for await (const { set } of block.scan()) {
-    const count = set.chunkOffsets[set.seriesCount] as number;
-    for (let chunk = 0; chunk < count; chunk++) {
-      const isInside =
-        (set.chunkMinTimesMs[chunk] as number) >= minTimeMs &&
-        (set.chunkMaxTimesMs[chunk] as number) < maxTimeMs;
-      if (isInside) continue;
-      throw new CorruptionError("a chunk lies outside the time range of meta.json", {
-        file: `${directory}/index`,
-        offsetBytes: 0,
-      });
-    }
   }
 }
 

@@ -18,6 +18,11 @@ export function review(
     bucketNowMs: clock.nowMs(),
     uptimeMs: Infinity,
   });
-  const deps = { bucket, limits, inventories: new Inventories(bucket, clock), times: { read } };
+  const deps = {
+    bucket,
+    limits,
+    inventories: new Inventories(bucket, clock, "background"),
+    times: { read },
+  };
   return reviewTenant(tenant, options, deps, new AbortController().signal);
 }
