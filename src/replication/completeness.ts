@@ -121,7 +121,9 @@ function faultOf(view: RingView, missing: readonly Member[], spare: number): str
   );
   // Every acknowledged sample is on minSuccess units, so our view of the ring must be incomplete.
   if (known < view.minSuccess) {
-    return `too few instances in the ring: ${known} may hold samples, and every sample is on at least ${view.minSuccess} - ${START_MORE}`;
+    const seeds = awaitedSeeds(view.members);
+    const awaited = seeds === undefined ? "" : `; waiting for ${seeds} of -memberlist.join`;
+    return `too few instances in the ring: ${known} may hold samples, and every sample is on at least ${view.minSuccess} - ${START_MORE}${awaited}`;
   }
   if (spare >= 0) return undefined;
   const unit = view.spansZones ? "zones" : "instances";
@@ -202,15 +204,26 @@ export interface QueryRange {
   readonly retainedSinceMs: number;
 }
 
-/** Warnings about samples that are neither on a ring member nor in the shared bucket. */
-export function outsideWarnings(members: readonly Member[], query: QueryRange): string[] {
+function awaitedSeeds(members: readonly Member[]): string | undefined {
   // The entry of a dead ingester may be outdated.
   const live = members.filter(servesReads).map(({ instance }) => stateOf(instance));
-  const seeds = live.find(({ unheardSeeds }) => unheardSeeds)?.unheardSeeds;
+  return live.find(({ unheardSeeds }) => unheardSeeds)?.unheardSeeds?.names;
+}
+
+/** Warnings about processes outside the ring that may hold data. They apply to every read of ingesters. */
+export function nonMemberWarnings(members: readonly Member[], minTimeMs: number): string[] {
+  const seeds = awaitedSeeds(members);
   return [
     seeds &&
-      `samples may be missing: ${seeds.names} of -memberlist.join has never joined, and may be a former single process or cut off by the network; start it, or remove it from the list and restart the ingesters`,
-    absentWritersWarning(members, query.minTimeMs - (query.extraAheadMs ?? 0)),
+      `samples may be missing: ${seeds} of -memberlist.join has never joined, and may be a former single process or cut off by the network; start it, or remove it from the list and restart the ingesters`,
+    absentWritersWarning(members, minTimeMs),
+  ].filter((warning) => warning !== undefined);
+}
+
+/** Warnings about samples that are neither on a ring member nor in the shared bucket. */
+export function outsideWarnings(members: readonly Member[], query: QueryRange): string[] {
+  return [
+    ...nonMemberWarnings(members, query.minTimeMs - (query.extraAheadMs ?? 0)),
     localBlocksWarning(members, query),
   ].filter((warning) => warning !== undefined);
 }

@@ -114,6 +114,8 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
     goneBeforeMs: loss.goneBeforeMs,
     displaced: isLost ? swapped : member && stateOf(member).displaced,
     progressMs: persisted?.progressMs,
+    // A new one for each time alone, so that a copy from before that time cannot claim the record.
+    writerEpochMs: sharedMs || arrival.persisted?.writerEpochMs,
     unverifiedMs: unverifiedMs(predecessor ?? known, arrival, stamp),
   };
   const entry: Instance = {

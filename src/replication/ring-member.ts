@@ -53,7 +53,6 @@ export class RingMember {
   #listening: Watch | undefined;
   #timer: Timer | undefined;
   #onDisk: PersistedTokens | undefined;
-  #diskEpochMs: number | undefined;
   /** The announcement that this instance replaces another. */
   #succession: Promise<unknown> | undefined;
   #notification: Promise<void> = Promise.resolve();
@@ -86,11 +85,6 @@ export class RingMember {
     return this.#lifecycle.instance;
   }
 
-  /** The epoch of the tokens file at the start, unless this disk is a copy or counts as lost. */
-  get diskEpochMs(): number | undefined {
-    return this.#diskEpochMs;
-  }
-
   get #own(): Instance {
     return must(this.instance, "an instance enters the ring first");
   }
@@ -120,7 +114,6 @@ export class RingMember {
     this.#onDisk = arrival.isCopy === true ? undefined : arrival.persisted;
     this.#progressMs = arrival.persisted?.progressMs;
     const disk = identify(watch.descriptor, id, arrival).kind;
-    this.#diskEpochMs = disk === "lost" ? undefined : this.#onDisk?.registeredAtMs;
     this.#isWalShort = arrival.hasWal === false && this.#onDisk !== undefined && disk !== "lost";
     const entry = entryOf(watch.descriptor, this.#options, nowMs, arrival);
     const instance = this.#lifecycle.enter(watch.descriptor, nowMs, entry);
@@ -408,6 +401,7 @@ export class RingMember {
     this.#persist({
       tokens,
       registeredAtMs,
+      writerEpochMs: stateOf(instance).writerEpochMs,
       quorums: quorums && quorumsText(quorums),
       progressMs: this.#progressMs,
       damagedAtMs,

@@ -70,6 +70,10 @@ interface Fields {
   /** Seeds that have not joined since the cluster started. */
   unheardSeeds: { readonly sinceMs: number; readonly names: string };
   absentWriters: readonly Writer[];
+  /** Names the writer record of this disk. */
+  writerEpochMs: number;
+  /** Its start, until it has read the writer records. */
+  writersUnreadSinceMs: number;
 
   repair: RepairState;
   /** Marks of the losses and requests since which it has compared everything with every peer. */
@@ -144,6 +148,8 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
     format: ({ sinceMs, names }) => `${sinceMs} ${names}`,
   },
   absentWriters: { key: "absent_writers", parse: parseWriters, format: writersText },
+  writerEpochMs: number("writer_epoch_ms"),
+  writersUnreadSinceMs: number("writers_unread_since_ms"),
   repair: { key: "repair_state", parse: parseRepair, format: repairText },
   copied: list("repair_copied"),
   closed: list("repair_closed"),

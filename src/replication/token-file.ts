@@ -34,6 +34,8 @@ export interface PersistedTokens {
   readonly hasPeers?: true | undefined;
   /** Of a single process that was a member: its first start without the peers. */
   readonly aloneSinceMs?: number | undefined;
+  /** Names the record that this disk last wrote as a single process (writers.ts). */
+  readonly writerEpochMs?: number | undefined;
 }
 
 /** Whether the disk was restored to a state older than its ring entry. */
@@ -74,6 +76,7 @@ export async function writeTokenFile(
     flushed: file.isFlushed,
     has_peers: file.hasPeers,
     alone_since_ms: file.aloneSinceMs,
+    writer_epoch_ms: file.writerEpochMs,
   });
   await files.writeFileAtomic(path, new TextEncoder().encode(text));
 }
@@ -106,6 +109,7 @@ function parseTokens(text: string, path: string): PersistedTokens {
   const [registeredAtMs, progressMs] = [timeOf("registered_at_ms"), timeOf("progress_ms")];
   const damagedAtMs = timeOf("damaged_at_ms");
   const uploadedDamageAtMs = timeOf("uploaded_damage_at_ms");
+  const writerEpochMs = timeOf("writer_epoch_ms");
   const aloneSinceMs = timeOf("alone_since_ms");
   const {
     write_quorums: quorums,
@@ -129,6 +133,7 @@ function parseTokens(text: string, path: string): PersistedTokens {
     ...(flushed === true && { isFlushed: true }),
     ...(hasPeers === true && { hasPeers }),
     ...(aloneSinceMs !== undefined && { aloneSinceMs }),
+    ...(writerEpochMs !== undefined && { writerEpochMs }),
     tokens: Uint32Array.from(new Set(numbers)).sort(),
     registeredAtMs,
   };

@@ -17,8 +17,8 @@ const RECORD_BYTES_MAX = 4096;
 /** Only the newest records are read. They cover the time of all older ones. */
 const RECORDS_MAX = 16;
 const REFRESH_MS = 10 * 60_000;
-/** After a failure, and while queries warn. */
-const RETRY_MS = 15_000;
+/** Members list the records this often, which bounds how long a new writer goes unnoticed. Also the delay after a failure. */
+const POLL_MS = 10_000;
 /** A start or a stop does not wait longer for the bucket. */
 const WAIT_MS = 2_000;
 
@@ -30,6 +30,11 @@ export function absentWritersWarning(
 ): string | undefined {
   // The entry of a stopped member says nothing of what its disk has taken as a single process since.
   const live = members.filter(servesReads);
+  const isUnread = ({ instance }: Member): boolean =>
+    stateOf(instance).writersUnreadSinceMs !== undefined;
+  if (live.length > 0 && live.every(isUnread)) {
+    return `samples may be missing: no ingester has been able to read ${PREFIX} in the bucket, which tells whether a single process has samples that it has not uploaded; see the ingesters' logs`;
+  }
   const writer = live
     .flatMap(({ instance }) => stateOf(instance).absentWriters ?? [])
     .find((one) => minTimeMs <= one.untilMs && !live.some((m) => isDiskOf(m.instance, one)));
@@ -37,10 +42,8 @@ export function absentWritersWarning(
   return `samples may be missing: the single process ${writer.id} wrote to this bucket and has not uploaded all its samples; start it as a member of this cluster, or, if its disk is gone, delete ${PREFIX}${writer.epochMs}.json from the bucket`;
 }
 
-/** `firstDataAtMs` belongs to the name, so after a loss it may be that of another disk. */
 function isDiskOf(instance: Instance, { epochMs }: Writer): boolean {
-  const { registeredAtMs, firstDataAtMs, lostDataAtMs } = instance;
-  return registeredAtMs === epochMs || (firstDataAtMs === epochMs && lostDataAtMs === 0);
+  return stateOf(instance).writerEpochMs === epochMs;
 }
 
 export interface WriterRecordsDependencies {
@@ -48,7 +51,6 @@ export interface WriterRecordsDependencies {
   readonly bucket: Bucket;
   readonly member: {
     readonly instance: Instance | undefined;
-    readonly diskEpochMs?: number | undefined;
     publishState(changes: ReplicaState): Promise<void>;
   };
   readonly ring: {
@@ -84,6 +86,8 @@ export class WriterRecords {
       this.#hasOwnRecord = false;
       void this.refresh();
     });
+    const { member, clock } = this.#deps;
+    await member.publishState({ writersUnreadSinceMs: Math.max(1, Math.ceil(clock.nowMs())) });
     await this.refresh();
   }
 
@@ -121,35 +125,38 @@ export class WriterRecords {
     const { isSingleProcess, member, clock, logger } = this.#deps;
     const own = member.instance;
     if (own === undefined || this.#stopped.signal.aborted) return;
-    let delayMs = REFRESH_MS;
+    let delayMs = isSingleProcess ? REFRESH_MS : POLL_MS;
     try {
       if (isSingleProcess) await this.#record(own);
-      else if ((await this.#publishAbsent(own)) > 0) delayMs = RETRY_MS;
+      else await this.#publishAbsent(own);
     } catch (err) {
       if (this.#stopped.signal.aborted) return;
       logger.warn({ err, prefix: PREFIX }, "failed to sync the records of writers in the bucket");
-      delayMs = RETRY_MS;
+      delayMs = POLL_MS;
     }
     this.#timer?.cancel();
     if (!this.#isStopping) this.#timer = clock.after(delayMs, () => void this.refresh());
   }
 
-  async #record({ id, hasData, registeredAtMs }: Instance): Promise<void> {
-    const { isFlushed, clock } = this.#deps;
+  async #record(own: Instance): Promise<void> {
+    const { id, hasData, registeredAtMs } = own;
+    const { member, isFlushed, clock } = this.#deps;
     // A new ingester's epoch is final only when it has become ACTIVE.
     if (!hasData) return;
-    if (this.#isStopping && isFlushed()) return await this.#put(registeredAtMs, "");
+    const { writerEpochMs = registeredAtMs } = stateOf(own);
+    // The tokens file first, or a crash could leave a record that no disk claims.
+    await member.publishState({ writerEpochMs });
+    if (this.#isStopping && isFlushed()) return await this.#put(writerEpochMs, "");
     const untilMs = Math.ceil(clock.nowMs()) + AHEAD_MS + (this.#isStopping ? 0 : REFRESH_MS);
-    await this.#put(registeredAtMs, JSON.stringify({ id, until_ms: untilMs }));
+    await this.#put(writerEpochMs, JSON.stringify({ id, until_ms: untilMs }));
   }
 
-  /** Returns how many records of other disks there are. */
-  async #publishAbsent(own: Instance): Promise<number> {
+  async #publishAbsent(own: Instance): Promise<void> {
     const { member, ring, isFlushed } = this.#deps;
     const others: Writer[] = [];
     for (const writer of await this.#read()) {
       const { epochMs } = writer;
-      if (!isDiskOf(own, writer) && epochMs !== member.diskEpochMs) others.push(writer);
+      if (!isDiskOf(own, writer)) others.push(writer);
       else if (this.#isKnownToPeer || (this.#isStopping && isFlushed())) {
         await this.#put(epochMs, "");
         this.#hasOwnRecord = false;
@@ -158,8 +165,7 @@ export class WriterRecords {
     const live = ring.view.members.filter(servesReads);
     const absent = others.filter((one) => !live.some(({ instance }) => isDiskOf(instance, one)));
     absent.sort((left, right) => right.untilMs - left.untilMs);
-    await member.publishState({ absentWriters: absent });
-    return others.length;
+    await member.publishState({ absentWriters: absent, writersUnreadSinceMs: undefined });
   }
 
   async #read(): Promise<Writer[]> {

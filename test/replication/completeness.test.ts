@@ -61,21 +61,21 @@ test("an ingester is not forgotten while another is unverified", () => {
 
 test("an absent writer warns for its time, until its disk is in the ring", () => {
   const count = (epochMs: number, minTimeMs: number): number => {
-    const { members } = ringOf({ absentWriters: [{ epochMs, untilMs: NOW_MS, id: "single" }] });
+    const { members } = ringOf(
+      { absentWriters: [{ epochMs, untilMs: NOW_MS, id: "single" }] },
+      { writerEpochMs: 8 },
+    );
     return outsideWarnings(members, { tenant: "t", minTimeMs, retainedSinceMs: 0 }).length;
   };
   assert.equal(count(7, NOW_MS), 1);
   assert.equal(count(7, NOW_MS + 1), 0);
-  assert.equal(count((ringOf().members[2] as Member).instance.registeredAtMs, NOW_MS), 0);
+  assert.equal(count(8, NOW_MS), 0);
 });
 
 test("a stopped member that has run as a single process is an absent writer", () => {
-  const { instance } = ringOf().members[2] as Member;
-  const writer = { epochMs: instance.registeredAtMs, untilMs: NOW_MS, id: "single" };
-  const members = ringOf({ absentWriters: [writer] }).members.map((member, at) =>
-    at === 0
-      ? { ...member, instance: { ...member.instance, registeredAtMs: 1, firstDataAtMs: 1 } }
-      : { ...member, isAlive: false },
+  const writer = { epochMs: 8, untilMs: NOW_MS, id: "single" };
+  const members = ringOf({ absentWriters: [writer] }, { writerEpochMs: 8 }).members.map(
+    (member, at) => ({ ...member, isAlive: at === 0 }),
   );
   const query = { tenant: "t", minTimeMs: NOW_MS, retainedSinceMs: 0 };
   assert.match(outsideWarnings(members, query).join(), /the single process single wrote/);
@@ -96,4 +96,9 @@ test("state keeps the encodings of released versions, and unknown keys", () => {
     ...metadata,
     later_key: "x",
   });
+});
+
+test("the error of too few instances names the seeds that have not joined", () => {
+  const { members } = ringOf({ unheardSeeds: { sinceMs: 1, names: "b:7946" } });
+  assert.match(planReads(viewOf(members.slice(0, 1))).fault ?? "", /^too few instances.*b:7946/);
 });

@@ -52,7 +52,7 @@ test("a ring entry with the optional keys of gaps and repair", () => {
   );
 });
 
-test("a tokens file with every key", async () => {
+test("a tokens file with the keys of losses and of the WAL", async () => {
   const files = await diskWith("/d/tokens", "tokens");
   const expected = {
     tokens: Uint32Array.of(1, 2, 3),
@@ -103,5 +103,13 @@ test("a writer record", async () => {
   await records(true, WRITER.epochMs).refresh();
   assert.deepEqual(Buffer.from((await bucket.get(key, 4096)) ?? []), golden("writer-record"));
   await records(false, 1).start();
-  assert.deepEqual(published, { absentWriters: [WRITER] });
+  assert.deepEqual(published, { absentWriters: [WRITER], writersUnreadSinceMs: undefined });
+});
+
+test("a tokens file that names a writer record", async () => {
+  const files = await diskWith("/d/tokens", "tokens-writer");
+  const file = await readTokenFile(files, "/d/tokens");
+  assert.equal(file?.writerEpochMs, WRITER.epochMs);
+  await writeTokenFile(files, "/d/again", file);
+  assert.deepEqual(Buffer.from(await files.readFile("/d/again")), golden("tokens-writer"));
 });

@@ -1,7 +1,8 @@
 /** The record of a single process lasts until a cluster accounts for its disk. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { withState } from "../../src/replication/state.ts";
+import { entryOf } from "../../src/replication/identity.ts";
+import { type ReplicaState, stateOf, withState } from "../../src/replication/state.ts";
 import { absentWritersWarning, WriterRecords } from "../../src/replication/writers.ts";
 import type { Instance } from "../../src/ring/instance.ts";
 import { instance } from "../ring/fixture.ts";
@@ -13,15 +14,17 @@ const WRITER = { epochMs: 7, untilMs: 1000, id: "single" };
 const KEY = `__mimir_cluster/muninn-writers/${WRITER.epochMs}.json`;
 const SERVING = { state: "ACTIVE", serving: true, hasData: true, lostDataAtMs: 0 } as const;
 const PEER = instance("b", { ...SERVING, registeredAtMs: 1, firstDataAtMs: 1 });
-const FORMER = instance("a", { ...SERVING, registeredAtMs: 7, firstDataAtMs: 7 });
-const EMPTIED = { ...FORMER, registeredAtMs: 9, lostDataAtMs: 9 };
+const ORIGINAL = instance("a", { ...SERVING, registeredAtMs: 7, firstDataAtMs: 7 });
+const FORMER = { ...ORIGINAL, metadata: withState({}, { writerEpochMs: WRITER.epochMs }) };
+const EMPTIED = { ...ORIGINAL, registeredAtMs: 9, lostDataAtMs: 9 };
 
 async function member(
   own: Instance,
   peers: Instance[],
-  { diskEpochMs, isFlushed = false }: { diskEpochMs?: number; isFlushed?: boolean } = {},
+  { isFlushed = false, bucket = new MemoryBucket() } = {},
 ) {
-  const bucket = new MemoryBucket();
+  const clock = new TestClock(0);
+  const state: ReplicaState = {};
   await bucket.put(KEY, Buffer.from('{"id":"single","until_ms":1000}'));
   const members = [own, ...peers].map((one) => ({ instance: one, isAlive: true }));
   const seen: { notify: () => void; absent?: unknown } = { notify: () => {} };
@@ -30,8 +33,10 @@ async function member(
     bucket,
     member: {
       instance: own,
-      diskEpochMs,
-      publishState: async ({ absentWriters }) => void (seen.absent = absentWriters),
+      publishState: async (changes) => {
+        Object.assign(state, changes);
+        seen.absent = state.absentWriters;
+      },
     },
     ring: {
       view: { members },
@@ -41,12 +46,12 @@ async function member(
       },
     },
     isFlushed: () => isFlushed,
-    clock: new TestClock(0),
+    clock,
     logger: new MemoryLogger(),
   });
   await records.start();
   const hasRecord = async () => (await bucket.get(KEY, 4096))?.length !== 0;
-  return { records, members, seen, hasRecord };
+  return { records, members, seen, hasRecord, bucket, clock, state };
 }
 
 test("a former single process keeps its record until it has a peer", async () => {
@@ -75,12 +80,60 @@ test("an empty disk under its name neither ends the record nor hides the warning
 });
 
 test("its disk ends the record under a new name and epoch", async () => {
-  const renamed = { ...PEER, id: "a2", registeredAtMs: 8 };
-  const { hasRecord } = await member(renamed, [PEER], { diskEpochMs: WRITER.epochMs });
+  const renamed = { ...FORMER, id: "a2", registeredAtMs: 8, firstDataAtMs: 8 };
+  const { hasRecord } = await member(renamed, [PEER]);
   assert.equal(await hasRecord(), false);
 });
 
 test("a peer does not publish the record of a disk that is serving", async () => {
   const { seen, hasRecord } = await member(PEER, [FORMER]);
   assert.deepEqual([await hasRecord(), seen.absent], [true, []]);
+});
+
+test("a member does not end the record that a copy of its disk wrote", async () => {
+  const { seen, hasRecord } = await member(ORIGINAL, [PEER]);
+  assert.deepEqual([await hasRecord(), seen.absent], [true, [WRITER]]);
+});
+
+test("a disk keeps its record's name as a member, and takes a new one when it runs alone again", () => {
+  const persisted = {
+    tokens: Uint32Array.of(1),
+    registeredAtMs: 3,
+    writerEpochMs: 7,
+    hasPeers: true,
+  } as const;
+  const epochOf = (seeds?: string[]) => {
+    const arrival = { address: "a:1", persisted, quorum: { copies: 1, zones: 1 }, seeds };
+    return stateOf(entryOf(new Map(), ORIGINAL, 50, arrival).instance).writerEpochMs;
+  };
+  assert.deepEqual([epochOf(["b"]), epochOf()], [7, 50]);
+});
+
+test("a running member finds a new record within ten seconds", async () => {
+  const { seen, bucket, clock } = await member(FORMER, [PEER]);
+  await bucket.put(KEY.replace("7", "8"), Buffer.from('{"id":"single","until_ms":1000}'));
+  await clock.advance(10_000);
+  await settle();
+  assert.deepEqual(seen.absent, [{ ...WRITER, epochMs: 8 }]);
+});
+
+test("queries warn until some ingester has read the records", async (t) => {
+  const bucket = new MemoryBucket();
+  const list = t.mock.method(bucket, "list", () => {
+    throw new Error("the bucket is down");
+  });
+  const { state, clock } = await member(FORMER, [PEER], { bucket });
+  const warning = (...peers: Instance[]) => {
+    const all = [{ ...FORMER, metadata: withState({}, state) }, ...peers];
+    return absentWritersWarning(
+      all.map((one) => ({ instance: one, isAlive: true })),
+      0,
+    );
+  };
+  assert.match(warning() ?? "", /no ingester has been able to read/);
+  assert.equal(warning(PEER), undefined);
+  list.mock.restore();
+  await clock.advance(10_000);
+  await settle();
+  assert.equal(warning(), undefined);
 });
