@@ -93,6 +93,15 @@ test("corrupt WALs and lost disks", async (t) => {
     const { status, body } = await remoteRead(c.muninn);
     assert.equal(status, 503);
     assert.match(body, /may be missing/);
+    for (const path of [
+      "status/tsdb",
+      "user_stats",
+      "metadata",
+      "cardinality/label_names",
+      "cardinality/active_series?selector=m",
+    ]) {
+      assert.match((await get(c.muninn, path)).warning, /may be missing/, path);
+    }
   });
 });
 

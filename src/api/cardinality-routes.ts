@@ -98,7 +98,8 @@ async function activeSeries(
   const startMs = clock.nowMs() - ACTIVE_SERIES_IDLE_MS;
   const query = { startMs, endMs: TIME_MAX_MS, matcherSets: [matchers], limit: 0 };
   const { body, warnings } = await querier.series(tenant, query, signal);
-  const compute = [Buffer.from('{"data":'), body, Buffer.from("}")];
+  const end = warnings.length === 0 ? "}" : `,"warnings":${JSON.stringify(warnings)}}`;
+  const compute = [Buffer.from('{"data":'), body, Buffer.from(end)];
   const limitBytes = limits.activeSeriesResultsMaxSizeBytes;
   if (limitBytes === 0 || lengthOf(compute) <= limitBytes) return { body: compute, warnings };
   throw new OpError(

@@ -127,7 +127,11 @@ function haTrackerSource(tracker: HaTracker | undefined, clock: Clock): HaTracke
 }
 
 function userStatsSource({ rings, rpc, limits }: ClusterParts, clock: Clock): UserStatsPageSource {
-  const ring = { view: tenantViews(rings.ingester, limits), clock };
+  const ring = {
+    view: tenantViews(rings.ingester, limits),
+    clock,
+    retainedSinceMs: () => rings.ingester.retainedSinceMs,
+  };
   return {
     nowMs: () => clock.nowMs(),
     stats: async () => {

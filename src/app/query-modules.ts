@@ -271,7 +271,12 @@ function ringStatistics(
   { rings, rpc, limits }: Pick<Parts, "rings" | "rpc" | "limits">,
   { clock }: Pick<Machine, "clock">,
 ): RingStatistics {
-  return new RingStatistics(tenantViews(rings.ingester, limits), rpc.ingesterFor, clock);
+  return new RingStatistics(
+    tenantViews(rings.ingester, limits),
+    rpc.ingesterFor,
+    clock,
+    () => rings.ingester.retainedSinceMs,
+  );
 }
 
 /** undefined: nothing is kept. */

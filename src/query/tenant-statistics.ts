@@ -4,7 +4,7 @@ import type {
   UserStats,
 } from "../storage/label-statistics.ts";
 
-/** With warnings the figures are estimates, because an ingester did not respond. */
+/** With warnings the figures are estimates, because an ingester did not respond or series may be missing. */
 export type WithWarnings<Figures> = Figures & { readonly warnings: readonly string[] };
 
 /** A tenant's statistics from the ingesters, counting replicas once. */

@@ -197,7 +197,8 @@ export class ExtrasFixture {
 
   /** As "name: help". */
   async metadata(tenant: string, metric = ""): Promise<string[]> {
-    const { items } = await this.#reader.metadata(tenant, { metric, ...newCall() });
+    const { items, warnings } = await this.#reader.metadata(tenant, { metric, ...newCall() });
+    this.warnings = warnings;
     return items.flat().map(({ metricFamily, help }) => `${metricFamily}: ${help}`);
   }
 

@@ -116,6 +116,9 @@ test("an ingester that left or lost its disk is named, since only its samples we
   assert.deepEqual(fixture.warnings, [
     "exemplars or metadata may be missing: i-009 left the ring or lost its disk",
   ]);
+  fixture.losses = [{ id: "i-008", zone: "", lostDataAtMs: NOW_MS - 1_800_000 }];
+  await fixture.metadata("t");
+  assert.match(fixture.warnings.join(), /i-008 left the ring/);
 });
 
 test("federated requests label exemplars by tenant and merge metadata", async () => {

@@ -19,7 +19,7 @@ test("a sidecar that cannot serve exemplars yet is named in a warning", async ()
     clock: new TestClock(NOW_MS),
   });
   const warnings: string[] = [];
-  const request = { matcherSets: [], minTimeMs: 0, maxTimeMs: NOW_MS };
+  const request = { matcherSets: [], pushedSinceMs: 0, minTimeMs: 0, maxTimeMs: NOW_MS };
   const warn = (text: string) => void warnings.push(text);
   assert.deepEqual(await read("t", { ...request, warn }, () => assert.fail("not read")), []);
   assert.match(warnings.join(), /may be missing: sidecar s-1 .* is not upgraded yet$/);
@@ -38,6 +38,11 @@ test("exemplars are read also for times whose samples are left to the bucket", a
     clock: new TestClock(NOW_MS),
   });
   const batch = Uint8Array.of(1);
-  const request = { matcherSets: [], minTimeMs: dataSinceMs - HOUR_MS, maxTimeMs: dataSinceMs - 1 };
+  const request = {
+    matcherSets: [],
+    pushedSinceMs: 0,
+    minTimeMs: dataSinceMs - HOUR_MS,
+    maxTimeMs: dataSinceMs - 1,
+  };
   assert.deepEqual(await read("t", request, async () => batch), [batch]);
 });

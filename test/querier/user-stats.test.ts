@@ -6,8 +6,9 @@ import {
   allUserStats,
   type RingUserStats,
 } from "../../src/querier/sources/ingesters/user-stats.ts";
-import type { RingView } from "../../src/ring/ring-view.ts";
+import { RingView } from "../../src/ring/ring-view.ts";
 import type { UserStats } from "../../src/storage/label-statistics.ts";
+import { alive, grow, NOW_MS, viewOf } from "../ring/fixture.ts";
 import { type RingFixture, ringFixture, type TestMember } from "./ring-fixture.ts";
 
 function stats(tenant: string, seriesCount: number, samplesPerSecond: number): UserStats {
@@ -113,4 +114,16 @@ test("whoever goes away is not waited for", async () => {
   client.abort(gone);
   await assert.rejects(asked, (error) => error === gone);
   assert.equal(ring.runningCount(), 0);
+});
+
+test("two lost disks are named until the loss is past the ingesters' retention", async () => {
+  const { members, options } = viewOf(alive(...grow({ count: 3, tokenCount: 4 })));
+  const losses = ["i-000", "i-001"].map((id) => ({ id, zone: "", lostDataAtMs: NOW_MS }));
+  const view = new RingView(members, options, { losses });
+  const warning = async (sinceMs: number): Promise<string> => {
+    const ring = { view: () => view, clock: ringOf().clock, retainedSinceMs: () => sinceMs };
+    return (await allUserStats(ring, () => ({ allUserStats: async () => [] }))).warnings.join();
+  };
+  assert.match(await warning(NOW_MS - 1), /i-000, i-001 left the ring or lost the disk/);
+  assert.equal(await warning(NOW_MS), "");
 });

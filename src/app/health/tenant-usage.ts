@@ -41,8 +41,12 @@ export class TenantUsage implements UsageSource {
   }
 
   async cluster(): Promise<ClusterUsage> {
-    const { rpc, limits } = this.#parts;
-    const ring = { view: this.#views, clock: this.#context.machine.clock };
+    const { rpc, limits, rings } = this.#parts;
+    const ring = {
+      view: this.#views,
+      retainedSinceMs: () => rings.ingester.retainedSinceMs,
+      clock: this.#context.machine.clock,
+    };
     const found = await this.#askIngesters(() => allUserStats(ring, rpc.ingesterFor));
     const isKnown = !(found instanceof OpError);
     const tenants = new Map(isKnown ? found.stats.map((one) => [one.tenant, one]) : []);

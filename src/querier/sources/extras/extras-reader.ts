@@ -17,10 +17,10 @@ import type {
 import type { QueryQueue } from "../../../query/queue.ts";
 import { federatedLimits, isFederated, tenantsOf } from "../../../query/tenants.ts";
 import { earliestMs } from "../../../query/window.ts";
-import type { MatchRequest } from "../../../storage/queryable.ts";
+import { AHEAD_MS, extraAheadMs } from "../../../replication/write-quorums.ts";
 import { labelsOfTenant, requestOfTenant } from "../tenant-label.ts";
 import type { DeletedExemplars } from "./deleted-exemplars.ts";
-import type { ExtrasSource } from "./extras-source.ts";
+import type { ExtrasRequest, ExtrasSource } from "./extras-source.ts";
 import { ExemplarMerge, MetadataMerge } from "./merge-extras.ts";
 
 /** Of a federated request. */
@@ -64,9 +64,10 @@ export class ExtrasReader implements ExtrasService {
         const all = { matcherSets: query.matcherSets, minTimeMs, maxTimeMs: query.endMs };
         const own = isFederated(name) ? requestOfTenant(all, tenant) : all;
         if (own === undefined || minTimeMs > query.endMs) return;
+        const pushedSinceMs = minTimeMs - AHEAD_MS - extraAheadMs(limits.forTenant(tenant));
         const batches = await this.#read(
           tenant,
-          { ...own, signal, warn, partial },
+          { ...own, signal, warn, partial, pushedSinceMs },
           (member, ending) => member.exemplars(tenant, { ...own, exemplarsMax, signal: ending }),
         );
         const shown = (stored: Labels): Labels =>
@@ -92,7 +93,7 @@ export class ExtrasReader implements ExtrasService {
       await mapConcurrently(tenantsOf(name), TENANTS_AT_ONCE, async (tenant) => {
         const batches = await this.#read(
           tenant,
-          { ...request, partial: "accepted" },
+          { ...request, partial: "accepted", pushedSinceMs: 0 },
           (member, ending) => member.metadata(tenant, { metric: query.metric, signal: ending }),
         );
         await share.run(merge.add(batches));
@@ -115,7 +116,7 @@ export class ExtrasReader implements ExtrasService {
 
   async #read(
     tenant: string,
-    request: MatchRequest,
+    request: ExtrasRequest,
     read: Parameters<ExtrasSource>[2],
   ): Promise<Uint8Array[]> {
     const { sources, deletedTenants } = this.#deps;

@@ -6,7 +6,7 @@ import { BugError } from "../../../base/assert.ts";
 import type { Clock, Timer } from "../../../base/clock.ts";
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import { hasCapability } from "../../../replication/capabilities.ts";
-import { planReads, ReadQuorum } from "../../../replication/completeness.ts";
+import { nonMemberWarnings, planReads, ReadQuorum } from "../../../replication/completeness.ts";
 import { describeMembers, type Loss, type Member, type RingView } from "../../../ring/ring-view.ts";
 import type { ExemplarMetadataReads } from "../../../rpc/exemplars-metadata.ts";
 import { isClientError } from "../../../rpc/request-faults.ts";
@@ -32,7 +32,7 @@ export function fromIngesters({
   clientFor,
   clock,
 }: FromIngestersDependencies): ExtrasSource {
-  return async (tenant, { signal, warn, minTimeMs }, read) => {
+  return async (tenant, { signal, warn, pushedSinceMs }, read) => {
     const { view, sinceMs } = shardOf(tenant);
     const plan = planReads(view, sinceMs);
     if (plan.fault !== undefined) throw incomplete(plan.fault);
@@ -68,7 +68,9 @@ export function fromIngesters({
       ended.abort(NOT_WAITED_FOR);
     }
     if (faults.size > 0) warn?.(`${MAY_BE_MISSING}: ${faultsText(faults)}`);
-    const lost = losses().filter(({ lostDataAtMs }) => lostDataAtMs > Math.max(sinceMs, minTimeMs));
+    const fromMs = Math.max(sinceMs, pushedSinceMs);
+    for (const warning of nonMemberWarnings(view.members, fromMs)) warn?.(warning);
+    const lost = losses().filter(({ lostDataAtMs }) => lostDataAtMs > fromMs);
     if (lost.length > 0) {
       warn?.(
         `${MAY_BE_MISSING}: ${lost.map(({ id }) => id).join(", ")} left the ring or lost its disk`,

@@ -1,7 +1,7 @@
 /** Sends a request to all ingesters of a ring, without hedging or caching. */
 import type { Clock, Timer } from "../../../base/clock.ts";
 import { errorMessage, OpError } from "../../../base/errors.ts";
-import { planReads } from "../../../replication/completeness.ts";
+import { incompleteness, nonMemberWarnings, planReads } from "../../../replication/completeness.ts";
 import {
   describeMembers,
   type Member,
@@ -17,13 +17,15 @@ export interface IngesterRing {
   /** The whole ring, or the shard that a tenant is written to. */
   readonly view: (tenant?: string) => RingView;
   readonly clock: Clock;
+  /** Start of the ingesters' retention. Absent: losses of any age cause a warning. */
+  readonly retainedSinceMs?: (() => number) | undefined;
 }
 
 export interface IngesterResults<Result> {
   readonly results: readonly Result[];
   /** Average number of results that contain a series. No tenant: over the whole ring. */
   readonly copies: (tenant?: string) => number;
-  /** Names the ingesters that did not respond, which makes sums estimates. */
+  /** Why sums are estimates: an ingester did not respond, or a query would warn. */
   readonly warnings: readonly string[];
 }
 
@@ -35,7 +37,9 @@ export async function queryAllIngesters<Result>(
 ): Promise<IngesterResults<Result>> {
   signal?.throwIfAborted();
   const view = ring.view();
-  const { ask, missing, tolerated } = planReads(view);
+  const sinceMs = ring.retainedSinceMs?.() ?? 0;
+  const plan = planReads(view, sinceMs);
+  const { ask, missing, tolerated } = plan;
   const faults = new Map(missing.map((member) => [member, "not queried"]));
   const results = new Map<Member, Result>();
   const isEnough = (absent: readonly Member[]): boolean =>
@@ -68,16 +72,25 @@ export async function queryAllIngesters<Result>(
   if (refusal !== undefined) throw refusal;
 
   const inOrder = ask.flatMap((member) => (results.has(member) ? [results.get(member)!] : []));
+  const unread = ask.filter((member) => !results.has(member));
+  const warnings = [
+    ask.length > 0 ? plan.fault : undefined,
+    incompleteness(plan, unread),
+    ...nonMemberWarnings(view.members, sinceMs),
+  ].filter((warning) => warning !== undefined);
   if (faults.size === 0) {
     const copies = Math.max(1, Math.min(view.options.replicationFactor, ask.length));
-    return { results: inOrder, copies: () => copies, warnings: [] };
+    return { results: inOrder, copies: () => copies, warnings };
   }
   if (!isEnough([...faults.keys()])) throw incomplete(faults);
   const answered = new Set(results.keys().map(({ instance }) => instance.id));
   return {
     results: inOrder,
     copies: (tenant) => copiesAmong(ring.view(tenant), answered),
-    warnings: [`these figures are estimates, not every ingester responded - ${faultsText(faults)}`],
+    warnings: [
+      `these figures are estimates, not every ingester responded - ${faultsText(faults)}`,
+      ...warnings,
+    ],
   };
 }
 

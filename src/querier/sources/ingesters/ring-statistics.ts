@@ -21,8 +21,9 @@ export class RingStatistics implements TenantStatistics {
     view: IngesterRing["view"],
     clientFor: (member: Member) => IngesterClient,
     clock: Clock,
+    retainedSinceMs?: () => number,
   ) {
-    this.#ring = { view, clock };
+    this.#ring = { view, clock, retainedSinceMs };
     this.#clientFor = clientFor;
   }
 
