@@ -29,6 +29,7 @@ export class Catalog {
   readonly #waiting = new Map<string, Promise<void>>();
   readonly #stopped = new AbortController();
   readonly #tenants = new Map<string, TenantRules>();
+  #waitingReload: Promise<void> | undefined;
   #isLoaded = false;
   #failure: string | undefined;
   #timer: Timer | undefined;
@@ -92,9 +93,16 @@ export class Catalog {
     return read;
   }
 
-  #poll(reason: "initial" | "periodic"): Promise<void> {
+  /** Changes through the API are announced only to rulers that count as alive. Never rejects. */
+  async reloadMissed(): Promise<void> {
+    if (!this.#isLoaded || this.#deps.source.writer === undefined) return;
+    await (this.#waitingReload ??= this.#poll("ring-change"));
+  }
+
+  #poll(reason: "initial" | "periodic" | "ring-change"): Promise<void> {
     const { source, onChange } = this.#deps;
     return this.#read(reason, async (signal) => {
+      if (reason === "ring-change") this.#waitingReload = undefined;
       const loaded = await source.loadAll(signal);
       for (const tenant of new Set([...this.#tenants.keys(), ...loaded.keys()])) {
         await this.#take(tenant, loaded.get(tenant));

@@ -21,6 +21,7 @@ import type { RuleIo } from "./eval/rule-io.ts";
 import { gapsByName, type RuleState } from "./eval/rule-state.ts";
 import { type GroupCounts, newGroupCounts, type TenantMetrics } from "./metrics.ts";
 import type { Notifier } from "./notify/types.ts";
+import type { PauseWatch } from "./pause-watch.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
 import type { Progress } from "./store/state-format.ts";
 import { CLOCK_BEHIND_MS_MAX, type StateStore } from "./store/state-store.ts";
@@ -38,6 +39,7 @@ export interface RunnerOptions {
 export interface RunnerDependencies
   extends Required<Pick<EvaluatorDependencies, "inputsOf" | "exists" | "onRemoved">> {
   readonly io: RuleIo;
+  readonly pauses: PauseWatch;
   readonly state: StateStore;
   readonly notifier: Pick<Notifier, "send">;
   readonly clock: Clock;
@@ -119,6 +121,12 @@ export class GroupRunner {
     return this.#isRestored;
   }
 
+  /** Whether another ruler has evaluated the group further. */
+  isOvertaken(progress: Progress): boolean {
+    const reachedMs = progress.get(this.#plan.stored.id)?.timeMs ?? -Infinity;
+    return reachedMs > Math.max(this.#doneMs, this.#progressMs);
+  }
+
   /** Applies after the evaluation in progress. */
   update(plan: GroupPlan): void {
     this.#plan = plan;
@@ -158,6 +166,8 @@ export class GroupRunner {
     const { clock } = this.#deps;
     await this.#restore(await progress);
     while (!this.#stopped.signal.aborted) {
+      await this.#deps.pauses.check();
+      if (this.#stopped.signal.aborted) return;
       const nowMs = clock.nowMs();
       this.#applyPlan(nowMs);
       this.#renewProgress(nowMs);
@@ -328,7 +338,10 @@ export class GroupRunner {
   /** Slow queries must not let alerts expire. Changes wait until they are stored. */
   #keepingAlertsAlive(work: Promise<void>): Promise<void> {
     const periodMs = Math.max(this.#plan.intervalMs, this.#options.resendDelayMs);
-    const timer = every(this.#deps.clock, periodMs / 2, () => this.#notify("repeats"));
+    const timer = every(this.#deps.clock, periodMs / 2, async () => {
+      await this.#deps.pauses.check();
+      this.#notify("repeats");
+    });
     return work.finally(() => timer.cancel());
   }
 
@@ -346,6 +359,7 @@ export class GroupRunner {
 
   /** Progress stays before every backlog, so that a next owner makes it up too. */
   async #publish(timeMs: number): Promise<void> {
+    await this.#deps.pauses.check();
     const { plan, behind } = this.evaluator;
     const owedMs = minOf(behind.map(({ backlog }) => backlog.owedMs ?? Infinity));
     const progressMs = owedMs > timeMs ? timeMs : evaluationTimeMs(plan, owedMs - 1);
@@ -353,6 +367,7 @@ export class GroupRunner {
     if (isStored && progressMs !== this.#progressMs) this.#progressLimit = plan.limit;
     if (isStored) this.#setProgress(progressMs);
     this.#retryStoreAtMs = isStored ? Infinity : this.#deps.clock.monotonicMs() + STORE_RETRY_MS;
+    await this.#deps.pauses.check();
     this.#notify();
   }
 

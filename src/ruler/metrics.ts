@@ -91,7 +91,7 @@ export class TenantMetrics {
     );
     this.syncs = counter(
       "cortex_ruler_sync_rules_total",
-      "Reads of rule storage, by reason: initial, periodic or api-change.",
+      "Reads of rule storage, by reason: initial, periodic, api-change or ring-change.",
       ["reason"],
     );
     this.failedSyncs = counter(

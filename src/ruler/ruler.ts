@@ -18,6 +18,7 @@ import { GroupRunner, type RunnerDependencies, type RunnerOptions } from "./grou
 import { type Assignment, InputWatch, type InputWatchDependencies } from "./input-watch.ts";
 import { registerRulerMetrics } from "./metrics.ts";
 import type { Notifier } from "./notify/types.ts";
+import { PauseWatch } from "./pause-watch.ts";
 import { type GroupPlan, planGroup } from "./plan.ts";
 import { Retirement, type RetirementDependencies } from "./retirement.ts";
 import { ownersOf } from "./ruler-ring.ts";
@@ -34,7 +35,7 @@ export interface RulerOptions extends RunnerOptions {
 }
 
 export interface RulerDependencies
-  extends Omit<RunnerDependencies, "inputsOf" | "exists" | "onRemoved">,
+  extends Omit<RunnerDependencies, "inputsOf" | "exists" | "onRemoved" | "pauses">,
     Pick<InputWatchDependencies, "progressOf">,
     Pick<RetirementDependencies, "outputsOf">,
     Pick<CatalogDependencies, "source" | "deletedTenants"> {
@@ -62,6 +63,9 @@ export class Ruler implements RulerClient {
   readonly #assignments = new Map<string, Assignment & { readonly ids: readonly string[] }>();
   readonly #inputs: InputWatch;
   readonly #retirement: Retirement;
+  readonly #pauses: PauseWatch;
+  /** Another ruler has run their group, so their state is outdated. */
+  readonly #superseded = new WeakSet<GroupRunner>();
   readonly #ending = new Set<Promise<unknown>>();
   readonly #timers = new Set<Timer>();
   readonly #stopped = new AbortController();
@@ -71,6 +75,7 @@ export class Ruler implements RulerClient {
   #joinFailure: string | undefined;
   /** The rulers and limits by which groups were last assigned. */
   #basis = "";
+  #rulers: readonly string[] = [];
 
   constructor(options: RulerOptions, deps: RulerDependencies) {
     this.#options = options;
@@ -80,6 +85,9 @@ export class Ruler implements RulerClient {
       onChange: (tenant) => this.#onRules(tenant),
       onTenantDeleted: (tenant) => deps.state.removeTenant(tenant, this.#stopped.signal),
     });
+    this.#pauses = new PauseWatch(deps.clock, () =>
+      Promise.all([this.#catalog.reloadMissed(), this.#restartOvertaken()]),
+    );
     this.#inputs = new InputWatch(options.id, {
       ...deps,
       assignmentOf: (tenant) => this.#assignments.get(tenant),
@@ -262,10 +270,37 @@ export class Ruler implements RulerClient {
     const rulers = this.#deps.liveRulers();
     const basis = JSON.stringify([rulers, this.#deps.limits.version]);
     if (this.#stopped.signal.aborted) return;
+    void this.#pauses.check();
     if (rulers.length === 0 && this.#hasJoined) this.#deps.metrics.ringCheckErrors.inc();
     if (basis === this.#basis) return;
     this.#basis = basis;
+    // It may be this ruler that was away.
+    if (rulers.some((id) => !this.#rulers.includes(id))) void this.#catalog.reloadMissed();
+    this.#rulers = rulers;
     this.#assign(undefined);
+  }
+
+  /** Repeating another ruler's evaluations would send alerts as they were then. */
+  async #restartOvertaken(): Promise<void> {
+    if (this.#runners.size === 0) return;
+    const progress = await this.#deps.state.readProgress(this.#stopped.signal);
+    this.#supersede(this.groups.filter((runner) => runner.isOvertaken(progress)));
+  }
+
+  /** Lets go of those runners whose groups the owner runs. */
+  async #release(tenant: string, owner: string, kept: readonly GroupRunner[]): Promise<void> {
+    const running = await this.#deps.progressOf(owner, tenant).catch(() => []);
+    const ids = new Set(running.map(({ id }) => id));
+    this.#supersede(
+      kept.filter(({ plan }) => ids.has(plan.stored.id)),
+      tenant,
+    );
+  }
+
+  #supersede(runners: readonly GroupRunner[], tenant?: string): void {
+    if (runners.length === 0 || this.#stopped.signal.aborted) return;
+    for (const runner of runners) this.#superseded.add(runner);
+    this.#assign(tenant);
   }
 
   /** Starts, updates and stops runners: of one tenant, or of all. */
@@ -290,14 +325,27 @@ export class Ruler implements RulerClient {
       const before = this.#runners.get(tenant) ?? new Map<string, GroupRunner>();
       const runners = new Map<string, GroupRunner>();
       let isUpdated = false;
+      const unreadable = new Set(
+        this.#catalog.tenants.get(tenant)?.problems.map(({ namespace }) => namespace),
+      );
+      const kept = new Map<string, GroupRunner[]>();
       for (const [id, stored] of groups) {
-        if (ownerOf(id) !== this.#options.id) continue;
         let runner = before.get(id);
+        if (runner !== undefined && this.#superseded.has(runner)) runner = undefined;
+        const owner = ownerOf(id);
+        if (owner !== this.#options.id) {
+          // An owner that started after a file went bad has no good version of it.
+          const mayBeUnknown = unreadable.has(stored.namespace) || unreadable.has("");
+          if (!mayBeUnknown || runner === undefined || owner === undefined) continue;
+          if (!kept.has(owner)) kept.set(owner, []);
+          kept.get(owner)?.push(runner);
+        }
         isUpdated ||= runner?.plan.stored !== stored;
         if (runner === undefined) {
           progress ??= state.readProgress(this.#stopped.signal);
           runner = new GroupRunner(this.#planOf(stored), progress, this.#options, {
             ...this.#deps,
+            pauses: this.#pauses,
             inputsOf: (reader, plan, evaluation) => this.#inputs.inputsOf(reader, plan, evaluation),
             exists: (rule, plan) => this.#inputs.exists(rule, plan),
             onRemoved: (removed) => this.#retirement.retireNow(removed),
@@ -309,8 +357,9 @@ export class Ruler implements RulerClient {
       }
       if (runners.size > 0) this.#runners.set(tenant, runners);
       else this.#runners.delete(tenant);
+      for (const [owner, some] of kept) void this.#release(tenant, owner, some);
       const ended = [...before]
-        .filter(([id]) => !runners.has(id))
+        .filter(([id, runner]) => runners.get(id) !== runner)
         .map(async ([id, runner]) => {
           const stored = groups.get(id);
           if (stored === undefined) return await this.#remove(runner);

@@ -85,6 +85,7 @@ export class World {
   warning = "samples may be missing";
   #limits: Limits = { ...defaultConfig().limits, rulerEvaluationDelayDurationMs: 0 };
   #version = 1;
+  readonly #heldTimers = new Map<string, (() => void)[]>();
 
   setLimits(changes: Partial<Limits>): void {
     this.#limits = { ...this.#limits, ...changes };
@@ -134,6 +135,16 @@ export class World {
     must(this.processes.get(id), "it was started").isKilled = true;
   }
 
+  /** Its timers wait until the returned function is called. */
+  pause(id: string): () => void {
+    const held: (() => void)[] = [];
+    this.#heldTimers.set(id, held);
+    return () => {
+      this.#heldTimers.delete(id);
+      for (const run of held) this.clock.after(0, run);
+    };
+  }
+
   async stop(id: string): Promise<void> {
     await this.processes.get(id)?.ruler.stop();
     this.live.delete(id);
@@ -154,7 +165,11 @@ export class World {
       nowMs: () => this.clock.nowMs() + (options.skewMs ?? 0),
       monotonicMs: () => this.clock.monotonicMs(),
       after: (delayMs: number, run: () => void) =>
-        this.clock.after(delayMs, () => (process.isKilled ? undefined : run())),
+        this.clock.after(delayMs, () => {
+          const held = this.#heldTimers.get(id);
+          if (held !== undefined) held.push(run);
+          else if (!process.isKilled) run();
+        }),
     };
     const version = (): number => this.#version;
     const limits = {

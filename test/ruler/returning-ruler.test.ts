@@ -1,0 +1,119 @@
+/** Rulers that get groups while they know less than the last owner. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { everyTen, sample, secondOf, World } from "./fixture.ts";
+
+/** Ruler b runs the group while a is paused, from second 35 to 205. */
+async function pause(world: World, meanwhile?: () => Promise<void>): Promise<void> {
+  world.views.set("a", ["a"]).set("b", ["a"]);
+  await world.start("a", { pollIntervalMs: 600_000 });
+  await world.start("b");
+  await world.until(35);
+  const resume = world.pause("a");
+  world.live.delete("a");
+  world.views.set("b", ["b"]);
+  await world.until(105);
+  await meanwhile?.();
+  await world.until(205);
+  resume();
+  world.views.set("b", ["a"]);
+  await world.until(245);
+}
+
+for (const when of ["between evaluations", "in a query"]) {
+  test(`a ruler that was paused ${when} sends no outdated alerts`, async () => {
+    const world = new World();
+    world.scripts.set("up", async (at) => {
+      if (when === "in a query" && secondOf(world.clock.nowMs()) === 30)
+        await new Promise<void>((done) => world.clock.after(175_000, done));
+      return at < 30 || at === 80 || at >= 150 ? [sample({})] : [];
+    });
+    await world.put([{ alert: "A", expr: "up" }]);
+    await pause(world);
+    const sent = world.sent.filter(({ second }) => second >= 205);
+    assert.deepEqual(
+      sent.map(({ startsAtMs, endsAtMs }) => [secondOf(startsAtMs), secondOf(endsAtMs)]),
+      [[150, 440]],
+    );
+  });
+}
+
+function recording(): World {
+  const world = new World();
+  world.scripts.set("one", () => [sample({}, 1)]).set("two", () => [sample({}, 2)]);
+  return world;
+}
+
+const recorded = (world: World) => world.samples("r");
+
+test("a paused ruler does not run a rule that was edited meanwhile", async () => {
+  const world = recording();
+  await world.put([{ record: "r", expr: "one" }]);
+  await pause(world, () => world.put([{ record: "r", expr: "two" }]));
+  assert.deepEqual(
+    world.queries.filter(({ query, second }) => query === "one" && second > 105),
+    [],
+  );
+  assert.deepEqual(
+    recorded(world),
+    everyTen(10, 240).map((at) => [at, at < 105 ? 1 : 2]),
+  );
+});
+
+test("nor does one that was out of the ring", async () => {
+  const world = recording();
+  await world.put([{ record: "r", expr: "one" }]);
+  await world.start("a");
+  await world.until(11);
+  world.live.delete("a");
+  await world.until(13);
+  await world.put([{ record: "r", expr: "two" }]);
+  world.live.add("a");
+  await world.until(25);
+  assert.deepEqual(recorded(world), [
+    [10, 1],
+    [20, 2],
+  ]);
+});
+
+test("a paused ruler goes on while the bucket hangs", async () => {
+  const world = recording();
+  await world.put([{ record: "r", expr: "one" }]);
+  await world.start("a");
+  await world.until(15);
+  const resume = world.pause("a");
+  await world.until(45);
+  Object.assign(world.bucket, { get: () => new Promise(() => undefined) });
+  resume();
+  await world.until(65);
+  assert.deepEqual(
+    recorded(world),
+    everyTen(10, 60).map((at) => [at, 1]),
+  );
+});
+
+for (const hasGroup of [false, true]) {
+  test(`an unreadable group ${hasGroup ? "moves to a ruler that has" : "stays if its next owner lacks"} a good version`, async () => {
+    const world = recording();
+    await world.put([{ record: "r", expr: "one" }]);
+    world.views.set("a", ["a"]).set("b", ["a"]);
+    await world.start("a");
+    if (hasGroup) await world.start("b");
+    for await (const { key } of world.bucket.list("rules/"))
+      await world.bucket.put(key, Buffer.from("corrupt"));
+    await world.until(65);
+    if (!hasGroup) await world.start("b");
+    world.views.set("a", ["b"]).set("b", ["b"]);
+    await world.until(205);
+    const rulersAt = (at: number) =>
+      world.queries.filter(({ second }) => second === at).map(({ by }) => by);
+    assert.deepEqual(rulersAt(200), [hasGroup ? "b" : "a"]);
+    await world.put([{ record: "r", expr: "two" }]);
+    await world.until(225);
+    assert.deepEqual(rulersAt(220), ["b"]);
+    assert.deepEqual(
+      recorded(world),
+      everyTen(10, 220).map((at) => [at, at < 205 ? 1 : 2]),
+    );
+  });
+}
