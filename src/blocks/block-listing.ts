@@ -36,6 +36,8 @@ export interface ListedBlock {
 }
 
 export interface TenantListing {
+  /** By ULID, the key of a block's folder or meta.json that is a symbolic link without a target. */
+  readonly brokenLinks: ReadonlyMap<string, string>;
   /** Complete and partial blocks by ULID, in ULID order. */
   readonly blocks: ReadonlyMap<string, ListedBlock>;
   /** Keys of the first objects and folders that are not part of our layout. */
@@ -173,15 +175,22 @@ async function listDirectories(bucket: Bucket, tenant: string, signal: AbortSign
   const inRoot = new Map<string, Map<string, ListedFile>>();
   const inDownsampled = new Map<string, Map<string, ListedFile>>();
   const foreign = new Set<string>();
+  const brokenLinks = new Map<string, string>();
   let hasTenantFiles = false;
   const downsampled = `${downsampledFolder(tenant)}/`;
-  for await (const { key, attributes } of bucket.list(`${tenant}/`, signal ? { signal } : {})) {
+  const options = { withBrokenLinks: true, ...(signal && { signal }) };
+  for await (const { key, attributes } of bucket.list(`${tenant}/`, options)) {
     const isDownsampled = key.startsWith(downsampled);
     const begin = isDownsampled ? downsampled.length : tenant.length + 1;
     const end = key.indexOf("/", begin);
     // Consoles of S3 make such objects to show a folder.
-    if (attributes === undefined || key.endsWith("/")) continue;
+    if (key.endsWith("/")) continue;
     const name = key.slice(begin, end === -1 ? undefined : end);
+    if (attributes === undefined) {
+      if (isUlid(name) && (end === -1 || key.slice(end + 1) === META_FILE))
+        brokenLinks.set(name, key);
+      continue;
+    }
     const isBlock = end !== -1 && isUlid(name);
     const isOurs =
       end === -1
@@ -197,5 +206,5 @@ async function listDirectories(bucket: Bucket, tenant: string, signal: AbortSign
     const { sizeBytes, modifiedMs } = attributes;
     directories.set(name, files.set(key.slice(end + 1), { key, sizeBytes, modifiedMs }));
   }
-  return { inRoot, inDownsampled, foreign: [...foreign], hasTenantFiles };
+  return { inRoot, inDownsampled, foreign: [...foreign], brokenLinks, hasTenantFiles };
 }

@@ -114,6 +114,15 @@ export async function buildBucketIndex(
     return { ulid, message, ...(range && { range }) };
   });
   const damaged = found.filter((one): one is DamagedBlock => one !== undefined && "message" in one);
+  // Its volume may come back. Until then queries warn, and series deletions of its time stay pending.
+  const reported = new Set(found.map((one) => one?.ulid));
+  for (const [ulid, key] of listing.brokenLinks) {
+    if (!ranges.has(ulid) || marked.has(ulid) || reported.has(ulid)) continue;
+    const range = ranges.get(ulid);
+    const message = `the target of the symbolic link ${key} is missing; restore it or remove the link`;
+    damaged.push({ ulid, message, ...(range && { range }) });
+    reported.add(ulid);
+  }
   const { blocks: whole, unmeasured } = await measureBlocks(
     bucket,
     found.filter((one): one is IndexedBlock => one !== undefined && !("message" in one)),
@@ -140,7 +149,7 @@ export async function buildBucketIndex(
     ...listing,
     listed,
     unmeasured,
-    partial: [...listed.keys()].filter((_, i) => found[i] === undefined),
+    partial: [...listed.keys()].filter((ulid) => !reported.has(ulid)),
     damaged,
   };
 }

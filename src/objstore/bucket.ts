@@ -57,11 +57,13 @@ export interface ObjectAttributes {
 export interface ListOptions {
   readonly delimiter?: "/";
   readonly startAfter?: string;
+  /** A directory bucket also lists symbolic links whose target is missing. */
+  readonly withBrokenLinks?: boolean;
   readonly signal?: AbortSignal;
 }
 
 export interface ListedObject {
   readonly key: string;
-  /** Absent for folders. */
+  /** Absent for folders and broken links. */
   readonly attributes?: Omit<ObjectAttributes, "etag">;
 }

@@ -160,7 +160,8 @@ export class FileBucket implements Bucket {
     const { delimiter, signal } = options;
     for (const { key, stat } of await this.#entries(folder, prefix, options)) {
       signal?.throwIfAborted();
-      if (!stat.isDirectory) {
+      if (stat === undefined) yield { key };
+      else if (!stat.isDirectory) {
         yield { key, attributes: { sizeBytes: stat.sizeBytes, modifiedMs: stat.modifiedMs } };
       } else if (delimiter === undefined) {
         yield* this.#listFolder(key, prefix, options);
@@ -172,9 +173,9 @@ export class FileBucket implements Bucket {
   async #entries(
     folder: string,
     prefix: string,
-    { startAfter = "", delimiter }: ListOptions,
-  ): Promise<{ readonly key: string; readonly stat: FileStat }[]> {
-    const entries: { key: string; stat: FileStat }[] = [];
+    { startAfter = "", delimiter, withBrokenLinks }: ListOptions,
+  ): Promise<{ readonly key: string; readonly stat: FileStat | undefined }[]> {
+    const entries: { key: string; stat: FileStat | undefined }[] = [];
     for (const name of await this.#names(folder)) {
       if (!`${folder}${name}/`.startsWith(prefix)) continue;
       const stat = await this.#unlessMissing("listing", () =>
@@ -184,10 +185,11 @@ export class FileBucket implements Bucket {
         const isInTenant = folder.split("/").length - 1 === this.#tenantDepth;
         if (isInTenant && TENANT_FOLDERS.has(name))
           await this.#mustNotBeLink(this.#path(folder + name));
-        continue;
+        if (!withBrokenLinks || !(await this.#isLink(this.#path(folder + name)))) continue;
       }
-      const key = `${folder}${name}${stat.isDirectory ? "/" : ""}`;
-      const mayHoldMore = delimiter === undefined && stat.isDirectory && startAfter.startsWith(key);
+      const key = `${folder}${name}${stat?.isDirectory ? "/" : ""}`;
+      const mayHoldMore =
+        delimiter === undefined && stat?.isDirectory && startAfter.startsWith(key);
       if (mayHoldMore || compareText(key, startAfter) > 0) entries.push({ key, stat });
     }
     return entries.toSorted((a, b) => compareText(a.key, b.key));
@@ -299,7 +301,9 @@ export class FileBucket implements Bucket {
     checkKey(key);
     const { files } = this.#deps;
     await this.#unlessMissing(`deleting ${key}`, async () => {
-      await this.#statFile(this.#path(key));
+      // A broken link goes too, or the object would return with its target.
+      const stat = await this.#unlessMissing(`deleting ${key}`, () => files.stat(this.#path(key)));
+      if (stat ? stat.isDirectory : !(await this.#isLink(this.#path(key)))) return;
       await this.#detach(key);
       await files.remove(this.#path(key));
       // Folders exist for their objects only.

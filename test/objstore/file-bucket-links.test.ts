@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
-import { mkdir, mkdtemp, readdir, rm, symlink } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, rename, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
 import { after, test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
+import type { BucketIndex } from "../../src/blocks/bucket-index.ts";
+import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
 import { FileBucket } from "../../src/objstore/file-bucket.ts";
 import { lockDataDirectory } from "../../src/sys/data-dir-lock.ts";
 import { NodeFileSystem } from "../../src/sys/node-file-system.ts";
@@ -79,4 +81,40 @@ test("so is one whose downsampled folder is missing, but another broken link is 
   await symlink(join(root, "unmounted"), join(root, "ours", TENANT, "downsampled"));
   await assert.rejects(keysOf(ours, `${TENANT}/`), /symbolic link/);
   assert.deepEqual(await keysOf(ours, "prefix/", { delimiter: "/" }), [`${TENANT}/`]);
+});
+
+for (const form of ["a link", "a folder of links", "links beside a no-compact mark"]) {
+  test(`an indexed block is damaged while its target is missing: ${form}`, async () => {
+    const { root, ours, theirs } = await linked(BLOCK);
+    const ulid = BLOCK.slice(-26);
+    const meta = { ulid, minTime: 1, maxTime: 2, version: 1, compaction: { level: 1 } };
+    await theirs.put(`${BLOCK}/meta.json`, text(JSON.stringify(meta)));
+    if (form !== "a link") await ours.put(`${BLOCK}/no-compact-mark.json`, text(""));
+    if (form === "a folder of links") await ours.delete(`${BLOCK}/no-compact-mark.json`);
+    let index: BucketIndex | undefined;
+    const look = async (): Promise<unknown[]> => {
+      const built = await buildBucketIndex(ours, TENANT, index, { nowMs: 0 });
+      ({ index } = built);
+      assert.deepEqual(built.partial, []);
+      return [index.blocks.length, index.damagedBlocks?.map(({ range }) => range)];
+    };
+    const damaged = [0, [{ minTimeMs: 1, maxTimeMs: 2 }]];
+    assert.deepEqual(await look(), [1, undefined]);
+    await rename(join(root, "theirs"), join(root, "away"));
+    assert.deepEqual([await look(), await look()], [damaged, damaged]);
+    await rename(join(root, "away"), join(root, "theirs"));
+    assert.deepEqual(await look(), [1, undefined]);
+    await rm(join(root, "theirs"), { recursive: true });
+    assert.deepEqual(await look(), damaged);
+    await rm(join(root, "ours", BLOCK), { recursive: true });
+    assert.deepEqual(await look(), [0, undefined]);
+  });
+}
+
+test("an object that is deleted while its target is missing does not come back", async () => {
+  const { root, ours } = await linked(`${BLOCK}/meta.json`);
+  await rename(join(root, "theirs"), join(root, "away"));
+  await ours.delete(`${BLOCK}/meta.json`);
+  await rename(join(root, "away"), join(root, "theirs"));
+  assert.deepEqual(await keysOf(ours, ""), []);
 });
