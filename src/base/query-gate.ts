@@ -120,6 +120,8 @@ export class QueryGate {
 
   /** False: nobody waits who may have a place. */
   #admitNext(): boolean {
+    // Thousands of tenants may be waiting.
+    if (this.#runningCount >= this.#concurrentMax + (this.#options.guestPlaces ?? 0)) return false;
     for (const [tenant, queue] of this.#waiting) {
       if (!this.#hasPlace(tenant)) continue;
       for (const admit of queue) {

@@ -10,8 +10,8 @@ const { default: run } = (await import(workerData as string)) as {
   default: (job: unknown) => unknown;
 };
 
-/** The result travels in a box, which the pool empties (worker-pool.ts). */
-export default async function runBoxed(job: unknown): Promise<unknown> {
+/** Job and result travel in boxes, which the pool empties (worker-pool.ts). */
+export default async function runBoxed({ job }: { readonly job: unknown }): Promise<unknown> {
   const result = await run(job);
   if (typeof result !== "object" || result === null || !(valueSymbol in result)) return { result };
   const moved = result as Record<symbol, unknown>;

@@ -135,10 +135,12 @@ class PiscinaPool implements WorkerPool {
     try {
       if (this.#closed) throw new OpError("stopping", "the query workers are shutting down");
       const options = { transferList: [...transfer], signal };
-      const box = (await this.#pool.run(job, options)) as { result: unknown };
+      const task = { job };
+      const box = (await this.#pool.run(task, options)) as { result: unknown };
       const { result } = box;
-      // Piscina's tasks, with their results, survive until a major GC. Large results would bring one on every second.
-      box.result = undefined;
+      // Piscina's tasks, with all they refer to, survive until a major GC. Large results would bring one on every second.
+      task.job = box.result = undefined;
+      options.transferList.length = 0;
       return result;
     } catch (error) {
       throw explained(error);
