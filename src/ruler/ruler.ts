@@ -61,6 +61,8 @@ export class Ruler implements RulerClient {
   readonly #runners = new Map<string, Map<string, GroupRunner>>();
   /** By tenant. */
   readonly #assignments = new Map<string, Assignment & { readonly ids: readonly string[] }>();
+  /** By tenant: the ring, limits and groups that its runners match. Sources reuse the object of an unchanged group. */
+  readonly #settled = new Map<string, readonly unknown[]>();
   readonly #inputs: InputWatch;
   readonly #retirement: Retirement;
   readonly #pauses: PauseWatch;
@@ -299,7 +301,10 @@ export class Ruler implements RulerClient {
 
   #supersede(runners: readonly GroupRunner[], tenant?: string): void {
     if (runners.length === 0 || this.#stopped.signal.aborted) return;
-    for (const runner of runners) this.#superseded.add(runner);
+    for (const runner of runners) {
+      this.#superseded.add(runner);
+      this.#settled.delete(runner.plan.stored.tenant);
+    }
     this.#assign(tenant);
   }
 
@@ -307,11 +312,16 @@ export class Ruler implements RulerClient {
   #assign(only: string | undefined): void {
     const { limits, state, liveRulers } = this.#deps;
     const rulers = liveRulers();
+    const ring = JSON.stringify(rulers);
     const all = (): Set<string> =>
       new Set([...this.#catalog.tenants.keys(), ...this.#assignments.keys()]);
     let progress: Promise<Progress> | undefined;
     for (const tenant of only === undefined ? all() : [only]) {
       const own = limits.forTenant(tenant);
+      const basis = [ring, own, ...this.#groupsOf(tenant)];
+      const known = this.#settled.get(tenant);
+      // Planning every group again at each poll would stall pushes.
+      if (known?.length === basis.length && known.every((one, at) => one === basis[at])) continue;
       const ownerOf = ownersOf(rulers, tenant, own.rulerTenantShardSize);
       const groups = new Map(this.#groupsOf(tenant).map((stored) => [stored.id, stored]));
       let plans: GroupPlan[] | undefined;
@@ -357,6 +367,8 @@ export class Ruler implements RulerClient {
       }
       if (runners.size > 0) this.#runners.set(tenant, runners);
       else this.#runners.delete(tenant);
+      if (ids.length > 0 && kept.size === 0) this.#settled.set(tenant, basis);
+      else this.#settled.delete(tenant);
       for (const [owner, some] of kept) void this.#release(tenant, owner, some);
       const ended = [...before]
         .filter(([id, runner]) => runners.get(id) !== runner)
