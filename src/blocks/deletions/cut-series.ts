@@ -1,7 +1,11 @@
 import { fillInSteps, inSteps, type Work } from "../../base/work.ts";
-import { type EncodedSeriesSet, withoutChunks } from "../../storage/encoded-series.ts";
+import {
+  CHUNK_ENCODING,
+  type EncodedSeriesSet,
+  withoutChunks,
+} from "../../storage/encoded-series.ts";
 import type { SeriesCuts } from "./series-cuts.ts";
-import { spansLeft, type TimeSpan } from "./time-spans.ts";
+import { spansLeft, type TimeSpan, wholeWindows } from "./time-spans.ts";
 
 const STEP_SERIES = 256;
 
@@ -23,6 +27,39 @@ export function* withoutCuts(set: EncodedSeriesSet, cuts: SeriesCuts): Work<Enco
     for (let series = from; series < to; series++) kept.add(series, cutsOf.get(series) ?? []);
   });
   return yield* kept.finish();
+}
+
+/** Whether a part of any downsampled chunk is deleted and another part stays. */
+export function* cutsThroughWindows(set: EncodedSeriesSet, cuts: SeriesCuts): Work<boolean> {
+  for (let series = 0; series < set.seriesCount; series++) {
+    if ((series + 1) % STEP_SERIES === 0) yield;
+    const spans = cuts.of(set, series);
+    if (spans.length === 0) continue;
+    const end = set.chunkOffsets[series + 1] as number;
+    for (let chunk = set.chunkOffsets[series] as number; chunk < end; chunk++) {
+      if (set.chunkEncodings[chunk] !== CHUNK_ENCODING.windows) continue;
+      const minTimeMs = set.chunkMinTimesMs[chunk] as number;
+      const whole = { minTimeMs, maxTimeMs: set.chunkMaxTimesMs[chunk] as number };
+      const isTouched = spansLeft(whole, cutsIn(set, chunk, spans))[0] !== whole;
+      if (isTouched && spansLeft(whole, spans).length > 0) return true;
+    }
+  }
+  return false;
+}
+
+/** The aggregates of a window would still show its deleted samples, so it goes whole, as in a rewrite. */
+function cutsIn(
+  set: EncodedSeriesSet,
+  chunk: number,
+  cuts: readonly TimeSpan[],
+): readonly TimeSpan[] {
+  if (cuts.length === 0 || set.chunkEncodings[chunk] !== CHUNK_ENCODING.windows) return cuts;
+  const { buffer, byteOffset } = set.data;
+  const resolutionMs = new DataView(buffer, byteOffset).getUint32(
+    set.chunkByteOffsets[chunk] as number,
+    true,
+  );
+  return cuts.map((cut) => wholeWindows(cut, resolutionMs));
 }
 
 /** Of a set without chunks: the series that have not lost all of the time by one deletion. */
@@ -80,7 +117,8 @@ class KeptSeries {
     for (let chunk = chunkOffsets[series] as number; chunk < end; chunk++) {
       const minTimeMs = this.#set.chunkMinTimesMs[chunk] as number;
       const maxTimeMs = this.#set.chunkMaxTimesMs[chunk] as number;
-      for (const left of spansLeft({ minTimeMs, maxTimeMs }, cuts)) parts.push({ ...left, chunk });
+      const own = cutsIn(this.#set, chunk, cuts);
+      for (const left of spansLeft({ minTimeMs, maxTimeMs }, own)) parts.push({ ...left, chunk });
     }
     if (parts.length === 0) return;
     // The later part of one chunk may begin after the next chunk does.

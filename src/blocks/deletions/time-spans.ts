@@ -20,3 +20,11 @@ export function spansLeft(span: TimeSpan, cuts: readonly TimeSpan[]): readonly T
   }
   return left;
 }
+
+/** All of each downsampling window that the span touches. */
+export function wholeWindows({ minTimeMs, maxTimeMs }: TimeSpan, resolutionMs: number): TimeSpan {
+  return {
+    minTimeMs: Math.floor(minTimeMs / resolutionMs) * resolutionMs,
+    maxTimeMs: (Math.floor(maxTimeMs / resolutionMs) + 1) * resolutionMs - 1,
+  };
+}

@@ -7,10 +7,12 @@ import type {
   SelectRequest,
   SeriesRequest,
 } from "../../storage/queryable.ts";
+import { RESOLUTIONS_MS } from "../../tsdb/block/block-meta.ts";
 import { deletionsView } from "../views.ts";
-import { withoutCuts, withoutLost } from "./cut-series.ts";
+import { cutsThroughWindows, withoutCuts, withoutLost } from "./cut-series.ts";
 import type { KnownDeletions } from "./known-deletions.ts";
 import type { SeriesCuts } from "./series-cuts.ts";
+import { wholeWindows } from "./time-spans.ts";
 
 /**
  * A source of series without what its tenants have deleted. Names and values of labels may still be those of deleted series until their blocks are
@@ -28,7 +30,9 @@ export class WithoutDeleted implements Queryable {
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
     const { cuts, version, warning } = await this.#deletions.of(tenant);
     request.reportView?.(deletionsView(tenant, version));
-    const set = await this.#select(tenant, request, cuts.within(request));
+    // A downsampled window at either end also has samples from outside the request.
+    const reach = wholeWindows(request, RESOLUTIONS_MS.hour);
+    const set = await this.#select(tenant, request, cuts.within(reach));
     return warning === undefined ? set : { ...set, warnings: [...(set.warnings ?? []), warning] };
   }
 
@@ -46,10 +50,13 @@ export class WithoutDeleted implements Queryable {
       // The newest sample may be a deleted one.
       ...(hints && { hints: { ...hints, newestOnly: undefined } }),
     };
-    return await perform(
-      withoutCuts(await this.#source.select(tenant, wanted), cuts),
-      request.share,
-    );
+    const set = await this.#source.select(tenant, wanted);
+    // A window that is cut loses all its samples, so the finest data is read instead.
+    if (hints?.resolutionMaxMs && (await perform(cutsThroughWindows(set, cuts), request.share))) {
+      const finest = { ...hints, resolutionMaxMs: 0, isBounded: undefined };
+      return await this.#select(tenant, { ...request, hints: finest }, cuts);
+    }
+    return await perform(withoutCuts(set, cuts), request.share);
   }
 
   async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {

@@ -106,7 +106,7 @@ test("the newest sample is not enough where it may be a deleted one", async () =
   deletions.learn("t", [DELETION]);
   const hints = { resolutionMaxMs: 0, aggregates: [], newestOnly: true } as const;
   await queryable.select("t", { ...SELECT_ALL, hints });
-  await queryable.select("t", { ...SELECT_ALL, minTimeMs: 100, hints });
+  await queryable.select("t", { ...SELECT_ALL, minTimeMs: 3_600_000, maxTimeMs: 3_700_000, hints });
   assert.deepEqual(
     source.selects.map((request) => request.hints?.newestOnly),
     [undefined, true],

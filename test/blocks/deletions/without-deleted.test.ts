@@ -8,10 +8,13 @@ import {
 import type { SeriesDeletion } from "../../../src/blocks/deletions/series-deletions.ts";
 import { WithoutDeleted } from "../../../src/blocks/deletions/without-deleted.ts";
 import { defaultConfig } from "../../../src/config/defaults.ts";
+import type { SelectRequest } from "../../../src/storage/queryable.ts";
+import { HOUR, MINUTE, windowChunks } from "../../promql/downsampled-fixture.ts";
 import { MemoryLogger } from "../../testkit/loggers.ts";
 import { MemoryBucket } from "../../testkit/memory-bucket.ts";
 import { labelsOf, MemoryQueryable, type TestSeries } from "../../testkit/memory-queryable.ts";
 import { readSeriesSet } from "../../testkit/read-series-set.ts";
+import { seriesSet } from "../../testkit/series-set.ts";
 import { TestClock } from "../../testkit/test-clock.ts";
 
 const NO_LIMITS = { seriesMax: 0, chunksMax: 0, chunkBytesMax: 0 };
@@ -101,7 +104,7 @@ test("labels that deletions select by are fetched, whatever the query wants", as
   const queryable = without(source, [{ ...deletion, selectors: ['{zone="x"}'] }]);
   const request = { matchers: [], limits: NO_LIMITS, labelsWanted: ["job"] };
   await queryable.select("t", { ...request, ...EVERYTHING });
-  await queryable.select("t", { ...request, minTimeMs: 8, maxTimeMs: 9 });
+  await queryable.select("t", { ...request, minTimeMs: HOUR, maxTimeMs: HOUR + 1 });
   const wanted = source.selects.map(({ labelsWanted }) => labelsWanted);
   assert.deepEqual(wanted, [["job", "zone"], ["job"]]);
 });
@@ -118,4 +121,45 @@ test("a limit on series is not passed on where the first ones may be deleted", a
     series.mock.calls.map((call) => call.arguments[1].limit),
     [0, 3],
   );
+});
+
+test("a deletion inside a downsampled window reads finer data, or else hides all of the window", async (t) => {
+  const samples = Array.from({ length: 15 }, (_, i) => [i * MINUTE, i] as const);
+  const chunks = await windowChunks(samples, false);
+  const read = async (selector: string, [from, to]: [number, number], maxTimeMs = HOUR) => {
+    const source = new MemoryQueryable({ t: [] });
+    const asked: unknown[] = [];
+    // Raw data has expired.
+    t.mock.method(source, "select", async (_: string, { hints }: SelectRequest) => {
+      asked.push(hints?.resolutionMaxMs);
+      return seriesSet([{ labels: { __name__: "m" }, chunks }]);
+    });
+    const span = { minTimeMs: from * MINUTE, maxTimeMs: to * MINUTE };
+    const queryable = without(source, [
+      { id: "1", selectors: [selector], ...span, requestedAtMs: 0 },
+    ]);
+    const hints = { resolutionMaxMs: HOUR, aggregates: ["max"] as const };
+    const set = await queryable.select("t", {
+      matchers: [],
+      limits: NO_LIMITS,
+      minTimeMs: 0,
+      maxTimeMs,
+      hints,
+    });
+    return {
+      asked,
+      left: Array.from(set.chunkMinTimesMs, (ms, i) => [ms, set.chunkMaxTimesMs[i]]),
+    };
+  };
+  const cut = {
+    asked: [HOUR, 0],
+    left: [
+      [0, 5 * MINUTE - 1],
+      [10 * MINUTE, 14 * MINUTE],
+    ],
+  };
+  assert.deepEqual(await read("m", [8, 9]), cut);
+  assert.deepEqual(await read("m", [8, 9], 6 * MINUTE), cut, "the query ends before the deletion");
+  assert.deepEqual(await read("m", [0, 20]), { asked: [HOUR], left: [] });
+  assert.deepEqual(await read("other", [8, 9]), { asked: [HOUR], left: [[0, 14 * MINUTE]] });
 });
