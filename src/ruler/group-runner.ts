@@ -121,10 +121,15 @@ export class GroupRunner {
     return this.#isRestored;
   }
 
+  /** The oldest evaluation that a rule has begun or must make up. Infinity: none. */
+  get owedMs(): number {
+    return minOf(this.evaluator.behind.map(({ backlog }) => backlog.owedMs ?? Infinity));
+  }
+
   /** Whether another ruler has evaluated the group further. */
   isOvertaken(progress: Progress): boolean {
     const reachedMs = progress.get(this.#plan.stored.id)?.timeMs ?? -Infinity;
-    return reachedMs > Math.max(this.#doneMs, this.#progressMs);
+    return reachedMs > Math.max(Math.min(this.#doneMs, this.owedMs - 1), this.#progressMs);
   }
 
   /** Applies after the evaluation in progress. */
@@ -360,8 +365,8 @@ export class GroupRunner {
   /** Progress stays before every backlog, so that a next owner makes it up too. */
   async #publish(timeMs: number): Promise<void> {
     await this.#deps.pauses.check();
-    const { plan, behind } = this.evaluator;
-    const owedMs = minOf(behind.map(({ backlog }) => backlog.owedMs ?? Infinity));
+    const { plan } = this.evaluator;
+    const { owedMs } = this;
     const progressMs = owedMs > timeMs ? timeMs : evaluationTimeMs(plan, owedMs - 1);
     const isStored = await this.#storeAlerts(progressMs);
     if (isStored && progressMs !== this.#progressMs) this.#progressLimit = plan.limit;

@@ -2,7 +2,7 @@
 import type { Clock } from "../base/clock.ts";
 
 /** Gossip takes longer to declare a member dead. */
-const PAUSE_MS = 4_000;
+export const PAUSE_MS = 4_000;
 /** Rules go on without the bucket. */
 const RECOVERY_WAIT_MS = 10_000;
 
@@ -25,7 +25,12 @@ export class PauseWatch {
     // The monotonic clock may stand still while a machine is suspended.
     const elapsedMs = Math.max(monotonicMs - this.#last.monotonicMs, nowMs - this.#last.nowMs);
     this.#last = { monotonicMs, nowMs };
-    if (elapsedMs < PAUSE_MS || this.#isRecovering) return this.#wait;
+    return elapsedMs < PAUSE_MS ? this.#wait : this.recover();
+  }
+
+  /** Also for an absence that the clock does not show, such as a network partition. */
+  recover(): Promise<void> | undefined {
+    if (this.#isRecovering) return this.#wait;
     this.#isRecovering = true;
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#wait = promise.then(() => (this.#wait = undefined));

@@ -18,7 +18,7 @@ import { GroupRunner, type RunnerDependencies, type RunnerOptions } from "./grou
 import { type Assignment, InputWatch, type InputWatchDependencies } from "./input-watch.ts";
 import { registerRulerMetrics } from "./metrics.ts";
 import type { Notifier } from "./notify/types.ts";
-import { PauseWatch } from "./pause-watch.ts";
+import { PAUSE_MS, PauseWatch } from "./pause-watch.ts";
 import { type GroupPlan, planGroup } from "./plan.ts";
 import { Retirement, type RetirementDependencies } from "./retirement.ts";
 import { ownersOf } from "./ruler-ring.ts";
@@ -277,7 +277,11 @@ export class Ruler implements RulerClient {
     if (basis === this.#basis) return;
     this.#basis = basis;
     // It may be this ruler that was away.
-    if (rulers.some((id) => !this.#rulers.includes(id))) void this.#catalog.reloadMissed();
+    if (rulers.some((id) => !this.#rulers.includes(id))) {
+      void this.#catalog.reloadMissed();
+      const lateMs = this.#deps.clock.nowMs() - PAUSE_MS;
+      if (this.groups.some(({ owedMs }) => owedMs < lateMs)) void this.#pauses.recover();
+    }
     this.#rulers = rulers;
     this.#assign(undefined);
   }

@@ -1,7 +1,7 @@
 /** Rulers that get groups while they know less than the last owner. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { everyTen, sample, secondOf, World } from "./fixture.ts";
+import { everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
 /** Ruler b runs the group while a is paused, from second 35 to 205. */
 async function pause(world: World, meanwhile?: () => Promise<void>): Promise<void> {
@@ -117,3 +117,31 @@ for (const hasGroup of [false, true]) {
     );
   });
 }
+
+test("a ruler that was cut off does not repeat what another has evaluated", async () => {
+  const world = new World();
+  let isCut = false;
+  world.scripts.set("up", (at) => {
+    if (isCut && world.queries.at(-1)?.by === "b") throw UNAVAILABLE;
+    return at < 80 || at >= 150 ? [sample({})] : [];
+  });
+  await world.put([{ alert: "A", expr: "up" }]);
+  const both = ["a", "b"];
+  world.views.set("a", both).set("b", both);
+  const { ruler } = await world.start("a");
+  await world.start("b");
+  await world.until(35);
+  assert.equal(ruler.groups.length, 0);
+  isCut = true;
+  world.views.set("a", ["a"]).set("b", ["b"]);
+  await world.until(205);
+  isCut = false;
+  world.views.set("a", both).set("b", both);
+  await world.until(305);
+  const firing = world.sent.filter((one) => one.second > 205 && secondOf(one.endsAtMs) > 305);
+  assert.deepEqual(new Set(firing.map(({ startsAtMs }) => secondOf(startsAtMs))), new Set([150]));
+  assert.deepEqual(
+    world.queries.filter(({ second }) => second === 210).map(({ by }) => by),
+    ["b"],
+  );
+});
