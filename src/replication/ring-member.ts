@@ -53,6 +53,8 @@ export class RingMember {
   #listening: Watch | undefined;
   #timer: Timer | undefined;
   #onDisk: PersistedTokens | undefined;
+  /** The writer record that the tokens file named at the start. */
+  earlierWriterEpochMs: number | undefined;
   /** The announcement that this instance replaces another. */
   #succession: Promise<unknown> | undefined;
   #notification: Promise<void> = Promise.resolve();
@@ -113,6 +115,7 @@ export class RingMember {
     // The losses in a copied file are those of the original.
     this.#onDisk = arrival.isCopy === true ? undefined : arrival.persisted;
     this.#progressMs = arrival.persisted?.progressMs;
+    this.earlierWriterEpochMs = arrival.persisted?.writerEpochMs;
     const disk = identify(watch.descriptor, id, arrival).kind;
     this.#isWalShort = arrival.hasWal === false && this.#onDisk !== undefined && disk !== "lost";
     const entry = entryOf(watch.descriptor, this.#options, nowMs, arrival);

@@ -14,7 +14,7 @@ import { AHEAD_MS } from "./write-quorums.ts";
 
 const PREFIX = "__mimir_cluster/muninn-writers/";
 const RECORD_BYTES_MAX = 4096;
-/** Only the newest records are read. They cover the time of all older ones. */
+/** Only the records that were written last are read. The others count as unreadable. */
 const RECORDS_MAX = 16;
 const REFRESH_MS = 10 * 60_000;
 /** Members list the records this often, which bounds how long a new writer goes unnoticed. Also the delay after a failure. */
@@ -51,6 +51,7 @@ export interface WriterRecordsDependencies {
   readonly bucket: Bucket;
   readonly member: {
     readonly instance: Instance | undefined;
+    readonly earlierWriterEpochMs?: number | undefined;
     publishState(changes: ReplicaState): Promise<void>;
   };
   readonly ring: {
@@ -73,6 +74,7 @@ export class WriterRecords {
   #watch: Watch | undefined;
   /** The record of this disk is still in the bucket. */
   #hasOwnRecord = false;
+  #hasEndedEarlier = false;
 
   constructor(deps: WriterRecordsDependencies) {
     this.#deps = deps;
@@ -146,9 +148,13 @@ export class WriterRecords {
     const { writerEpochMs = registeredAtMs } = stateOf(own);
     // The tokens file first, or a crash could leave a record that no disk claims.
     await member.publishState({ writerEpochMs });
-    if (this.#isStopping && isFlushed()) return await this.#put(writerEpochMs, "");
     const untilMs = Math.ceil(clock.nowMs()) + AHEAD_MS + (this.#isStopping ? 0 : REFRESH_MS);
-    await this.#put(writerEpochMs, JSON.stringify({ id, until_ms: untilMs }));
+    const isDone = this.#isStopping && isFlushed();
+    await this.#put(writerEpochMs, isDone ? "" : JSON.stringify({ id, until_ms: untilMs }));
+    // The new record covers an earlier one, which this disk may have failed to end as a member.
+    const { earlierWriterEpochMs: earlierMs = writerEpochMs } = member;
+    if (earlierMs !== writerEpochMs && !this.#hasEndedEarlier) await this.#put(earlierMs, "");
+    this.#hasEndedEarlier = true;
   }
 
   async #publishAbsent(own: Instance): Promise<void> {
@@ -169,26 +175,32 @@ export class WriterRecords {
   }
 
   async #read(): Promise<Writer[]> {
-    const { bucket, clock } = this.#deps;
+    const listed: Writer[] = [];
     const { signal } = this.#stopped;
-    const epochsMs: number[] = [];
-    for await (const { key, attributes } of bucket.list(PREFIX, { signal })) {
+    for await (const { key, attributes } of this.#deps.bucket.list(PREFIX, { signal })) {
       const epoch = /^(\d{1,15})\.json$/.exec(key.slice(PREFIX.length))?.[1];
-      if (epoch !== undefined && attributes?.sizeBytes !== 0) epochsMs.push(Number(epoch));
+      if (epoch === undefined || attributes === undefined || attributes.sizeBytes === 0) continue;
+      // The most that a record of that age can state.
+      const untilMs = Math.ceil(attributes.modifiedMs) + AHEAD_MS + REFRESH_MS;
+      listed.push({ epochMs: Number(epoch), untilMs, id: "(unknown)" });
     }
-    const writers: Writer[] = [];
-    for (const epochMs of epochsMs.sort((left, right) => right - left).slice(0, RECORDS_MAX)) {
-      const bytes = await bucket.get(`${PREFIX}${epochMs}.json`, RECORD_BYTES_MAX, signal);
-      if (bytes === undefined || bytes.length === 0) continue;
-      try {
-        const { id, until_ms: untilMs } = schema.parse(JSON.parse(Buffer.from(bytes).toString()));
-        writers.push({ epochMs, untilMs, id });
-      } catch {
-        // A corrupt record proves no flush.
-        writers.push({ epochMs, untilMs: Math.ceil(clock.nowMs()) + AHEAD_MS, id: "(unknown)" });
-      }
+    listed.sort((left, right) => right.untilMs - left.untilMs);
+    const read = await Promise.all(listed.slice(0, RECORDS_MAX).map((one) => this.#readOne(one)));
+    signal.throwIfAborted();
+    return [...read.filter((one) => one !== undefined), ...listed.slice(RECORDS_MAX)];
+  }
+
+  async #readOne(listed: Writer): Promise<Writer | undefined> {
+    const key = `${PREFIX}${listed.epochMs}.json`;
+    try {
+      const bytes = await this.#deps.bucket.get(key, RECORD_BYTES_MAX, this.#stopped.signal);
+      if (bytes === undefined || bytes.length === 0) return undefined;
+      const { id, until_ms: untilMs } = schema.parse(JSON.parse(Buffer.from(bytes).toString()));
+      return { ...listed, untilMs, id };
+    } catch {
+      // An unreadable record proves no flush. The warning names it.
+      return listed;
     }
-    return writers;
   }
 
   /** An empty record stands for none: only compactors delete from the bucket. */

@@ -113,3 +113,13 @@ test("a tokens file that names a writer record", async () => {
   await writeTokenFile(files, "/d/again", file);
   assert.deepEqual(Buffer.from(await files.readFile("/d/again")), golden("tokens-writer"));
 });
+
+test("a ring entry with the keys of writer records", () => {
+  const decoded = decodeRing(golden("tokens-writer.ring"));
+  assert.ok("ring" in decoded);
+  const entry = decoded.ring.get("a")!;
+  const state = { writerEpochMs: WRITER.epochMs, writersUnreadSinceMs: 1_700_000_060_000 };
+  assert.deepEqual(stateOf(entry), state);
+  const again = encodeRing(ringOf([{ ...entry, metadata: withState({}, state) }]));
+  assert.deepEqual(Buffer.from(again), golden("tokens-writer.ring"));
+});

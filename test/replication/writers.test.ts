@@ -137,3 +137,48 @@ test("queries warn until some ingester has read the records", async (t) => {
   await settle();
   assert.equal(warning(), undefined);
 });
+
+test("the writer that ran last is found among any number of records", async () => {
+  let nowMs = 0;
+  const bucket = new MemoryBucket({ nowMs: () => ++nowMs });
+  for (let epoch = 100; epoch < 140; epoch++) {
+    await bucket.put(KEY.replace("7", `${epoch}`), Buffer.from('{"id":"old","until_ms":5}'));
+  }
+  const { absentWriters = [] } = (await member(PEER, [], { bucket })).state;
+  assert.equal(absentWriters.length, 41);
+  assert.deepEqual(
+    absentWriters.find(({ id }) => id === "single"),
+    WRITER,
+  );
+});
+
+test("an unreadable record counts as a writer, hides no other, and keeps its time", async () => {
+  for (const text of ["{", "x".repeat(5000)]) {
+    const bucket = new MemoryBucket();
+    await bucket.put(KEY.replace("7", "8"), Buffer.from(text));
+    const { seen, clock } = await member(PEER, [], { bucket });
+    await clock.advance(10_000);
+    await settle();
+    assert.deepEqual(seen.absent, [{ epochMs: 8, untilMs: 25 * 60_000, id: "(unknown)" }, WRITER]);
+  }
+});
+
+test("a disk that runs alone again ends its earlier record once it has written the new one", async (t) => {
+  const { bucket, hasRecord, clock } = await member(FORMER, []);
+  const own = { ...FORMER, metadata: withState({}, { writerEpochMs: 50 }) };
+  const records = new WriterRecords({
+    isSingleProcess: true,
+    bucket,
+    member: { instance: own, earlierWriterEpochMs: 7, publishState: async () => {} },
+    ring: { view: { members: [] }, onChange: () => ({ cancel: () => {} }) },
+    isFlushed: () => false,
+    clock,
+    logger: new MemoryLogger(),
+  });
+  t.mock.method(bucket, "put", () => Promise.reject(new Error("down")), { times: 1 });
+  await records.refresh();
+  assert.equal(await hasRecord(), true);
+  await records.refresh();
+  assert.equal(await hasRecord(), false);
+  assert.ok((await bucket.get(KEY.replace("7", "50"), 4096))?.length);
+});
