@@ -19,7 +19,7 @@ import type { MemberlistPageSource, MemberView } from "../ui/cluster/memberlist-
 import type { UserStatsPageSource } from "../ui/cluster/user-stats-page.ts";
 import { watchedRing } from "../ui/ring/watched-ring.ts";
 import type { Context } from "./module.ts";
-import { tenantViews } from "./ring-shares.ts";
+import { statisticsRing } from "./ring-shares.ts";
 import type { Rpc } from "./rpc.ts";
 
 export interface ClusterParts {
@@ -127,11 +127,7 @@ function haTrackerSource(tracker: HaTracker | undefined, clock: Clock): HaTracke
 }
 
 function userStatsSource({ rings, rpc, limits }: ClusterParts, clock: Clock): UserStatsPageSource {
-  const ring = {
-    view: tenantViews(rings.ingester, limits),
-    clock,
-    retainedSinceMs: () => rings.ingester.retainedSinceMs,
-  };
+  const ring = statisticsRing(rings, limits, clock);
   return {
     nowMs: () => clock.nowMs(),
     stats: async () => {

@@ -6,7 +6,7 @@ import { IngesterExtras } from "../ingester/extras/ingester-extras.ts";
 import { DeletedExemplars } from "../querier/sources/extras/deleted-exemplars.ts";
 import { ExtrasReader } from "../querier/sources/extras/extras-reader.ts";
 import type { ExtrasSource } from "../querier/sources/extras/extras-source.ts";
-import { fromIngesters } from "../querier/sources/extras/from-ingesters.ts";
+import { fromIngesters, lossWarnings } from "../querier/sources/extras/from-ingesters.ts";
 import { fromSidecars } from "../querier/sources/extras/from-sidecars.ts";
 import { exemplarLosses } from "../replication/losses.ts";
 import { sendToLocal, sendToReplicas } from "../replication/push/extras.ts";
@@ -29,7 +29,7 @@ const CHECKPOINT_BYTES = 16 * 1024 * 1024;
 export const extrasStoreModule = module(
   "extrasStore",
   ["dataDir", "limits", "deletedTenants", "rings", "rpc", "ingester"],
-  ({ config, machine, registry }, { limits, deletedTenants, rings, rpc }) => {
+  ({ config, machine, registry }, { limits, deletedTenants, rings, rpc, ingester: { member } }) => {
     const { ingester, tsdb } = config;
     const options = {
       // No tenant's name begins with "~", and 06bb0de ignores such folders.
@@ -48,6 +48,8 @@ export const extrasStoreModule = module(
       registry,
       limits,
       deletedTenants,
+      // No sample is gone, so this opens the same gap as a flushed disk.
+      onDataLoss: () => member.reportLoss(true),
       shareOf: (tenant, globalMax) =>
         localShare(globalMax, limits.forTenant(tenant), rings.ingester, tenant),
     });
@@ -85,7 +87,12 @@ export const extrasWriteModules: readonly Module<Parts>[] = [
           ingesterFor: ({ instance: { id, address, registeredAtMs: epochMs } }) =>
             local !== undefined && id === ownId
               ? local
-              : ingesters.clientFor({ instanceId: id, address, epochMs }),
+              : ingesters.clientFor({
+                  instanceId: id,
+                  address,
+                  epochMs,
+                  onRingDigest: (digest) => rings.catchUp.heard(id, digest),
+                }),
           sidecarFor: ({ instance: { id, address } }) =>
             sidecars.clientFor({ component: "sidecar", instanceId: id, address }),
         },
@@ -135,6 +142,7 @@ export const extrasReaderModule = module(
     const ofRing = fromIngesters({
       clock,
       clientFor: extrasClients.ingesterFor,
+      catchUpWith: (id) => rings.catchUp.with(id),
       losses: () => exemplarLosses(rings.ingester.descriptor),
       shardOf: (tenant) => {
         const { ingestionTenantShardSize, queryIngestersWithinMs } = limits.forTenant(tenant);
@@ -147,6 +155,9 @@ export const extrasReaderModule = module(
     });
     const ingesters: ExtrasSource = async (tenant, request, read) => {
       if (cluster.isSingleProcess && extrasStore !== undefined) {
+        const { descriptor, retainedSinceMs } = rings.ingester;
+        const sinceMs = Math.max(retainedSinceMs, request.pushedSinceMs);
+        for (const text of lossWarnings(exemplarLosses(descriptor), sinceMs)) request.warn?.(text);
         return [await read(extrasStore, request.signal)];
       }
       // A cluster of sidecars needs no ingesters.
@@ -171,6 +182,7 @@ export const extrasReaderModule = module(
         sources: [ingesters, sidecars],
         deleted: new DeletedExemplars({ deletions: parts.deletions, bucket, clock }),
         deletedTenants: parts.deletedTenants,
+        metadataRetentionMs: config.ingester.metadataRetainPeriodMs,
         queue: parts.queriers.newQueue(),
         limits,
         clock,

@@ -37,7 +37,7 @@ import type { Machine } from "./machine.ts";
 import { type Module, moduleOf } from "./module.ts";
 import { httpOptions, ingesterReadOptions, querierOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
-import { tenantViews } from "./ring-shares.ts";
+import { statisticsRing } from "./ring-shares.ts";
 import { forwardedConfig, rulerModules } from "./ruler-modules.ts";
 
 const module = moduleOf<Parts>();
@@ -271,12 +271,7 @@ function ringStatistics(
   { rings, rpc, limits }: Pick<Parts, "rings" | "rpc" | "limits">,
   { clock }: Pick<Machine, "clock">,
 ): RingStatistics {
-  return new RingStatistics(
-    tenantViews(rings.ingester, limits),
-    rpc.ingesterFor,
-    clock,
-    () => rings.ingester.retainedSinceMs,
-  );
+  return new RingStatistics(statisticsRing(rings, limits, clock), rpc.ingesterFor);
 }
 
 /** undefined: nothing is kept. */

@@ -1,6 +1,9 @@
 /** What a member's part of the whole is: limits that hold for a cluster are shared out by the ring. */
+import type { Clock } from "../base/clock.ts";
+import type { Rings } from "../cluster/rings.ts";
 import type { Config } from "../config/config.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
+import type { IngesterRing } from "../querier/sources/ingesters/every-ingester.ts";
 import { type RingView, takesWrites } from "../ring/ring-view.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
 import type { AppendLimits } from "../tsdb/head/head.ts";
@@ -33,6 +36,15 @@ export function tenantViews(ring: RingWatch, limits: LimitsSource): (tenant?: st
     tenant === undefined
       ? ring.view
       : ring.shard({ tenant, size: limits.forTenant(tenant).ingestionTenantShardSize });
+}
+
+export function statisticsRing(rings: Rings, limits: LimitsSource, clock: Clock): IngesterRing {
+  return {
+    view: tenantViews(rings.ingester, limits),
+    clock,
+    retainedSinceMs: () => rings.ingester.retainedSinceMs,
+    catchUpWith: (id) => rings.catchUp.with(id),
+  };
 }
 
 /** The same share of `max_global_series_per_metric`. */

@@ -47,21 +47,55 @@ const STOPPED_RESPONDING = new OpError("ingester-timeout", "it has stopped respo
 const HEALTH_CHECK_MS = 1000;
 
 /** As a warning, it makes `readUntilStable` retry. */
-export const RING_CHANGED =
-  "samples may be missing: the ingester ring kept changing during the query";
+const RING_CHANGED = "samples may be missing: the ingester ring kept changing during the query";
+const RING_OUTDATED =
+  "samples may be missing: this querier's view of the ring is older than an ingester's; check that gossip works between them";
 const ATTEMPTS_MAX = 4;
 
-/** Retries a read of ingesters and the bucket if samples may have moved meanwhile. Only the last attempt's warnings count. */
+/** After a response: whether our ring is at least as new as the instance's (ring-digest.ts). */
+export type CatchUp = (instanceId: string) => Promise<boolean>;
+
+interface FinishedRead {
+  readonly plan: ReadPlan;
+  readonly responders: readonly string[];
+  readonly hasWarned: boolean;
+}
+
+/** Every read of ingesters ends with this check that its plan holds in the rings of those that responded. */
+export async function stalePlanWarning(
+  { plan, responders, hasWarned }: FinishedRead,
+  planAgain: () => ReadPlan,
+  catchUpWith: CatchUp | undefined,
+): Promise<string | undefined> {
+  if (catchUpWith === undefined) return undefined;
+  const areCurrent = await Promise.all(responders.map((id) => catchUpWith(id)));
+  const [before, now] = [premisesOf(plan), premisesOf(planAgain())];
+  // A gap may have been repaired already.
+  const mayClear = hasWarned && now.size < before.size;
+  if (mayClear || !now.isSubsetOf(before)) return RING_CHANGED;
+  return areCurrent.every(Boolean) ? undefined : RING_OUTDATED;
+}
+
+/** A plan's assumptions about where samples are. */
+function premisesOf({ ask, missing, gaps, underReplicated }: ReadPlan): Set<string> {
+  return new Set([
+    ...[...ask, ...missing].map(({ instance }) => `${instance.id} ${instance.registeredAtMs}`),
+    ...gaps.map(({ id, cause, untilMs }) => `${cause} ${id} ${untilMs}`),
+    ...underReplicated.map(({ id, copies, zones }) => `copies ${id} ${copies} ${zones}`),
+  ]);
+}
+
+/** Retries a read if data may have moved meanwhile. Only the last attempt's warnings count. No `ring`: it does not read the bucket. */
 export async function readUntilStable<Result>(
-  ring: { readonly view: BucketChangesView },
+  ring: { readonly view: BucketChangesView } | undefined,
   read: (warn: (text: string) => void) => Promise<Result>,
 ): Promise<{ readonly result: Result; readonly warnings: ReadonlySet<string> }> {
   for (let attempt = 1; ; attempt++) {
-    const before = ring.view;
+    const before = ring?.view;
     const warnings = new Set<string>();
     const result = await read((text) => void warnings.add(text));
-    const { view } = ring;
-    if (view !== before && bucketChangesOf(view) !== bucketChangesOf(before)) {
+    const view = ring?.view;
+    if (view && before && view !== before && bucketChangesOf(view) !== bucketChangesOf(before)) {
       warnings.add(RING_CHANGED);
     }
     if (!warnings.has(RING_CHANGED) || attempt === ATTEMPTS_MAX) return { result, warnings };

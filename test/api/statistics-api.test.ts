@@ -42,9 +42,8 @@ before(async () => {
   const all = [...ingesters.values()].map(({ ingester }) => ingester);
   const view = viewOf(alive(instance("i-0"), instance("i-1")));
   const statistics = new RingStatistics(
-    () => view,
+    { view: () => view, clock: new TestClock() },
     (member) => (ingesters.get(member.instance.id) as IngesterFixture).ingester,
-    new TestClock(),
   );
   api = queryFixture(all, {}, statistics);
 });
@@ -247,9 +246,8 @@ test("answers of a moment ago, where the tenant allows for it", async () => {
   const ingester = new MemoryIngester({ t: [...up, long], other: up });
   const view = viewOf(alive(instance("i-0")), { replicationFactor: 1 });
   const statistics = new RingStatistics(
-    () => view,
+    { view: () => view, clock: new TestClock() },
     () => ingester,
-    new TestClock(),
   );
   await using counting = queryFixture([ingester], {}, statistics);
   /** How often an ingester was asked. */
@@ -294,12 +292,11 @@ test("an ingester that does not answer is named in a warning, and the figures ar
   const view = viewOf(alive(instance("i-0"), instance("i-1")));
   const ingester = (ingesters.get("i-0") as IngesterFixture).ingester;
   const statistics = new RingStatistics(
-    () => view,
+    { view: () => view, clock: new TestClock() },
     ({ instance: { id } }) => {
       if (id === "i-1") throw new OpError("unavailable", "connection refused");
       return ingester;
     },
-    new TestClock(),
   );
   await using broken = queryFixture([ingester], {}, statistics);
   const marked = [
@@ -320,9 +317,8 @@ test("a client that goes away ends the counting, and is no error of ours", async
   ingester.gate = new Promise(() => {});
   const view = viewOf(alive(instance("i-0")));
   const statistics = new RingStatistics(
-    () => view,
+    { view: () => view, clock: new TestClock() },
     () => ingester,
-    new TestClock(),
   );
   await using waiting = queryFixture([], {}, statistics);
   const { port } = await waiting.server.listen();

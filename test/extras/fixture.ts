@@ -69,6 +69,9 @@ export class Node {
   isDown = false;
   isOld = false;
   pushes = 0;
+  reportedLosses = 0;
+  /** Whether the querier has heard of it. */
+  isKnown = true;
 }
 
 export class ExtrasFixture {
@@ -83,6 +86,7 @@ export class ExtrasFixture {
   limits: Limits;
   losses: readonly Loss[] = [];
   warnings: readonly string[] = [];
+  catchUp = (): boolean => true;
   readonly #instances: readonly Instance[];
   readonly #options: Partial<IngesterExtrasOptions>;
   readonly #source = { forTenant: () => this.limits, version: 1 };
@@ -110,8 +114,12 @@ export class ExtrasFixture {
     const known = { bucket, clock, logger: SILENT, limits: this.#source };
     const deletions = new KnownDeletions(KNOWN_DELETIONS_DEFAULTS, known);
     const shardOf = () => ({ view: this.#view(), sinceMs: 0 });
+    const catchUpWith = async (): Promise<boolean> => this.catchUp();
     this.#reader = new ExtrasReader({
-      sources: [fromIngesters({ shardOf, losses: () => this.losses, clientFor, clock })],
+      sources: [
+        fromIngesters({ shardOf, losses: () => this.losses, clientFor, catchUpWith, clock }),
+      ],
+      metadataRetentionMs: 10 * MINUTE,
       deleted: new DeletedExemplars({ deletions, bucket, clock }),
       deletedTenants,
       queue: { run: ({ signal }, work) => work(new QueryDeadline(MINUTE, signal, clock)) },
@@ -157,6 +165,7 @@ export class ExtrasFixture {
       registry: node.registry,
       limits: this.#source,
       shareOf: (_tenant, globalMax) => globalMax,
+      onDataLoss: async () => void node.reportedLosses++,
       deletedTenants,
     });
     await node.store.start();
@@ -218,7 +227,8 @@ export class ExtrasFixture {
     const members = this.#instances.flatMap((one, at) =>
       alive({ ...one, metadata: this.nodes[at]?.isOld ? {} : OWN_CAPABILITIES }),
     );
-    return viewOf(members, { replicationFactor: Math.min(3, members.length) });
+    const known = members.filter((_, at) => this.nodes[at]?.isKnown);
+    return viewOf(known, { replicationFactor: Math.min(3, members.length) });
   }
 
   #clientFor({ instance }: Member): ExemplarMetadataClient {

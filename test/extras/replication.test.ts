@@ -116,9 +116,27 @@ test("an ingester that left or lost its disk is named, since only its samples we
   assert.deepEqual(fixture.warnings, [
     "exemplars or metadata may be missing: i-009 left the ring or lost its disk",
   ]);
-  fixture.losses = [{ id: "i-008", zone: "", lostDataAtMs: NOW_MS - 1_800_000 }];
+  fixture.losses = [{ id: "i-008", zone: "", lostDataAtMs: NOW_MS - 599_999 }];
   await fixture.metadata("t");
   assert.match(fixture.warnings.join(), /i-008 left the ring/);
+  await fixture.clock.advance(1);
+  await fixture.metadata("t");
+  assert.deepEqual(fixture.warnings, [], "the lost metadata would have expired");
+});
+
+test("an outdated ring is refreshed and read again, or named in a warning", async () => {
+  const fixture = await ExtrasFixture.start(7);
+  const entries = Array.from({ length: 100 }, (_, index) => metadata(`m${index}`));
+  await fixture.push("t", [], entries);
+  for (const node of fixture.nodes.slice(3)) node.isKnown = false;
+  fixture.catchUp = () => false;
+  assert.ok((await fixture.metadata("t")).length < 100);
+  assert.match(fixture.warnings.join(), /view of the ring is older/);
+  fixture.catchUp = () => {
+    for (const node of fixture.nodes) node.isKnown = true;
+    return true;
+  };
+  assert.deepEqual([(await fixture.metadata("t")).length, fixture.warnings], [100, []]);
 });
 
 test("federated requests label exemplars by tenant and merge metadata", async () => {

@@ -5,6 +5,7 @@ import fc from "fast-check";
 import { SeededRandom } from "../../src/base/random.ts";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { tenantDeletionMark } from "../../src/blocks/layout.ts";
+import { DEFAULT_WAL_OPTIONS } from "../../src/tsdb/wal/options.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { DIRECTORY, ExtrasFixture, exemplar, MINUTE, metadata, NOW_MS } from "./fixture.ts";
 
@@ -174,4 +175,19 @@ test("golden bytes of a segment", async () => {
   await fixture.restart(fixture.node, files);
   assert.deepEqual(await fixture.exemplars("t"), [shown("a", 1), shown("a", 2)]);
   assert.deepEqual(await fixture.metadata("t"), ["a: Help."]);
+});
+
+test("a quarantined segment is reported as a loss", async () => {
+  const wal = { ...DEFAULT_WAL_OPTIONS, directory: DIRECTORY, onCorruption: "quarantine" } as const;
+  const fixture = await ExtrasFixture.start(1, {}, { wal });
+  await fixture.push("t", [at("a", 1)]);
+  await fixture.restart();
+  await fixture.push("t", [at("a", 2)]);
+  assert.equal(fixture.node.reportedLosses, 0);
+  const files = fixture.node.files.copy();
+  const bytes = Buffer.from(await files.readFile(`${DIRECTORY}/00000001`));
+  bytes[bytes.indexOf("trace_id")]! ^= 0xff;
+  await files.writeFileAtomic(`${DIRECTORY}/00000001`, bytes);
+  await fixture.restart(fixture.node, files);
+  assert.equal(fixture.node.reportedLosses, 1);
 });

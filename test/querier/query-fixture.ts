@@ -25,9 +25,8 @@ import { TestClock } from "../testkit/test-clock.ts";
 export const STAND_IN = new URL("../testkit/query-worker.ts", import.meta.url);
 
 export const WITHOUT_INGESTERS = new RingStatistics(
-  () => viewOf([]),
+  { view: () => viewOf([]), clock: new TestClock() },
   () => new MemoryIngester(),
-  new TestClock(),
 );
 
 /** A tenant without blocks. */

@@ -127,3 +127,18 @@ test("two lost disks are named until the loss is past the ingesters' retention",
   assert.match(await warning(NOW_MS - 1), /i-000, i-001 left the ring or lost the disk/);
   assert.equal(await warning(NOW_MS), "");
 });
+
+test("one lost disk makes the figures estimates", async () => {
+  const ring = holding(100, {}, { changes: { lostDataAtMs: NOW_MS } }, {});
+  assert.match((await statsOf(ring)).warnings.join(), /estimates.* i-1 /);
+});
+
+test("an outdated ring is refreshed and read again, or named in a warning", async () => {
+  const { view: whole, clock, clientFor } = holding(50, {}, {}, {}, {}, {}, {});
+  let view = whole.subset(whole.members.slice(0, 3));
+  const read = (catchUpWith: () => Promise<boolean>): Promise<RingUserStats> =>
+    allUserStats({ view: () => view, clock, catchUpWith }, clientFor);
+  assert.match((await read(async () => false)).warnings.join(), /view of the ring is older/);
+  const found = await read(async () => ((view = whole), true));
+  assert.deepEqual([found.stats, found.warnings], [[stats("a", 100, 0)], []]);
+});

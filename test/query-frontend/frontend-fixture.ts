@@ -91,11 +91,7 @@ export function frontendFixture(
     clock,
   });
   const view = viewOf(alive(instance("i-0")));
-  const statistics = new RingStatistics(
-    () => view,
-    () => indexed,
-    clock,
-  );
+  const statistics = new RingStatistics({ view: () => view, clock }, () => indexed);
   const parts = {
     querier,
     shardingMetrics: shardingMetrics(new Registry()),

@@ -60,9 +60,8 @@ test("a query that would read too much is refused, with the selector that costs 
   );
   const view = viewOf(alive(instance("i-0")));
   const statistics = new RingStatistics(
-    () => view,
+    { view: () => view, clock: new TestClock() },
     () => ingester.ingester,
-    new TestClock(),
   );
   const source = new MemoryQueryable({});
   await using api = queryFixture([source], { workerFile: STAND_IN }, statistics);

@@ -10,7 +10,7 @@ import { valueCounts } from "../../storage/label-statistics.ts";
 import type { ClusterUsage, LimitUsage, UsageSource } from "../../ui/views.ts";
 import type { ClusterParts } from "../cluster-pages.ts";
 import type { Context } from "../module.ts";
-import { healthyMembers, localSeriesMax, tenantViews } from "../ring-shares.ts";
+import { healthyMembers, localSeriesMax, statisticsRing } from "../ring-shares.ts";
 
 const REQUEST_RATE_PERIOD_MS = 30_000;
 /** Each ingester names its largest metrics, so that the sum is right at the top. */
@@ -42,11 +42,7 @@ export class TenantUsage implements UsageSource {
 
   async cluster(): Promise<ClusterUsage> {
     const { rpc, limits, rings } = this.#parts;
-    const ring = {
-      view: this.#views,
-      retainedSinceMs: () => rings.ingester.retainedSinceMs,
-      clock: this.#context.machine.clock,
-    };
+    const ring = statisticsRing(rings, limits, this.#context.machine.clock);
     const found = await this.#askIngesters(() => allUserStats(ring, rpc.ingesterFor));
     const isKnown = !(found instanceof OpError);
     const tenants = new Map(isKnown ? found.stats.map((one) => [one.tenant, one]) : []);
@@ -98,7 +94,9 @@ export class TenantUsage implements UsageSource {
 
   async #largestMetric(tenant: string, limit: number): Promise<LimitUsage> {
     const { machine, config } = this.#context;
-    const statistics = new RingStatistics(this.#views, this.#parts.rpc.ingesterFor, machine.clock);
+    const { rpc, limits, rings } = this.#parts;
+    const ring = statisticsRing(rings, limits, machine.clock);
+    const statistics = new RingStatistics(ring, rpc.ingesterFor);
     const request = {
       matchers: [],
       names: [METRIC_NAME],
@@ -119,10 +117,6 @@ export class TenantUsage implements UsageSource {
       used: counts && (largest?.seriesCount ?? 0),
       limit,
     };
-  }
-
-  get #views(): ReturnType<typeof tenantViews> {
-    return tenantViews(this.#parts.rings.ingester, this.#parts.limits);
   }
 
   /** The page is needed most when ingesters fail, so their failure is a value. */

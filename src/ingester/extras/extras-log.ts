@@ -6,6 +6,7 @@
 import { CorruptionError, errorMessage, OpError } from "../../base/errors.ts";
 import type { ExemplarPage, ExemplarPageRequest, ExemplarRecord } from "../../rpc/repair.ts";
 import type { WalOptions } from "../../tsdb/wal/options.ts";
+import type { RecordVisitor, ReplayOptions } from "../../tsdb/wal/replay.ts";
 import { Wal, type WalDependencies } from "../../tsdb/wal/wal.ts";
 import { BATCH_TYPE, BatchReader, BatchWriter } from "../../wire/extras-batch.ts";
 import type { ExemplarBuffer, StoredExemplar } from "./exemplar-buffer.ts";
@@ -44,11 +45,11 @@ export class ExtrasLog {
 
   static async open(
     options: WalOptions,
-    deps: WalDependencies,
+    { beforeLoss, ...deps }: WalDependencies & Pick<ReplayOptions, "beforeLoss">,
     replay: (record: ExtrasRecord) => void,
   ): Promise<ExtrasLog> {
     const log = new ExtrasLog(await Wal.open(options, deps));
-    await log.#wal.replay((tenant, type, payload, { segment, offsetBytes }) => {
+    const visit: RecordVisitor = (tenant, type, payload, { segment, offsetBytes }) => {
       log.sizeBytes += FRAME_BYTES + payload.length;
       const batch = new BatchReader(payload);
       try {
@@ -58,7 +59,8 @@ export class ExtrasLog {
         const file = `${options.directory} segment ${segment}`;
         throw new CorruptionError(errorMessage(error), { file, offsetBytes });
       }
-    });
+    };
+    await log.#wal.replay(visit, { beforeLoss });
     return log;
   }
 

@@ -56,6 +56,8 @@ export interface IngesterExtrasDependencies {
   readonly limits: LimitsSource;
   /** This ingester's part of a cluster-wide limit. */
   readonly shareOf: (tenant: string, globalMax: number) => number;
+  /** Awaited before corrupt records are quarantined. */
+  readonly onDataLoss?: () => Promise<void>;
   readonly deletedTenants?: DeletedTenants;
 }
 
@@ -104,8 +106,14 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
   }
 
   async start(): Promise<void> {
-    const { files, clock, logger, deletedTenants } = this.#deps;
-    const walDependencies = { files, clock, logger, metrics: this.#metrics.wal };
+    const { files, clock, logger, deletedTenants, onDataLoss } = this.#deps;
+    const walDependencies = {
+      files,
+      clock,
+      logger,
+      metrics: this.#metrics.wal,
+      beforeLoss: onDataLoss,
+    };
     this.#log = await ExtrasLog.open(this.#options.wal, walDependencies, (record) =>
       this.#replay(record),
     );

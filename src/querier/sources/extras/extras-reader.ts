@@ -33,6 +33,8 @@ export interface ExtrasReaderDependencies {
   readonly queue: Pick<QueryQueue, "run">;
   /** Per tenant, not combined. */
   readonly limits: LimitsSource;
+  /** 0: unlimited. */
+  readonly metadataRetentionMs: number;
   readonly clock: Clock;
   readonly turns?: Turns | undefined;
 }
@@ -83,17 +85,18 @@ export class ExtrasReader implements ExtrasService {
   }
 
   metadata(name: string, query: MetadataQuery): Promise<Found<readonly MetricMetadata[]>> {
-    const { clock } = this.#deps;
+    const { clock, metadataRetentionMs } = this.#deps;
     return this.#run(name, query, async (signal, warn) => {
       const merge = new MetadataMerge();
       const share = this.#turns.shareOf(name, signal);
       const nowMs = clock.nowMs();
+      const pushedSinceMs = metadataRetentionMs === 0 ? 0 : nowMs - metadataRetentionMs;
       // A query builder is more useful with a warning about one sidecar than without any metadata.
       const request = { matcherSets: [], minTimeMs: nowMs, maxTimeMs: Infinity, signal, warn };
       await mapConcurrently(tenantsOf(name), TENANTS_AT_ONCE, async (tenant) => {
         const batches = await this.#read(
           tenant,
-          { ...request, partial: "accepted", pushedSinceMs: 0 },
+          { ...request, partial: "accepted", pushedSinceMs },
           (member, ending) => member.metadata(tenant, { metric: query.metric, signal: ending }),
         );
         await share.run(merge.add(batches));

@@ -7,6 +7,7 @@ import type { Clock, Timer } from "../../../base/clock.ts";
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import { hasCapability } from "../../../replication/capabilities.ts";
 import { nonMemberWarnings, planReads, ReadQuorum } from "../../../replication/completeness.ts";
+import { type CatchUp, readUntilStable, stalePlanWarning } from "../../../replication/read.ts";
 import { describeMembers, type Loss, type Member, type RingView } from "../../../ring/ring-view.ts";
 import type { ExemplarMetadataReads } from "../../../rpc/exemplars-metadata.ts";
 import { isClientError } from "../../../rpc/request-faults.ts";
@@ -23,13 +24,26 @@ export interface FromIngestersDependencies {
   /** Departures and lost disks whose exemplars and metadata have not been repaired. */
   readonly losses: () => readonly Loss[];
   readonly clientFor: (member: Member) => ExemplarMetadataReads;
+  readonly catchUpWith: CatchUp;
   readonly clock: Clock;
 }
 
-export function fromIngesters({
+export function fromIngesters(deps: FromIngestersDependencies): ExtrasSource {
+  const once = readOnce(deps);
+  return async (tenant, request, read) => {
+    const { result, warnings } = await readUntilStable(undefined, (warn) =>
+      once(tenant, { ...request, warn }, read),
+    );
+    for (const warning of warnings) request.warn?.(warning);
+    return result;
+  };
+}
+
+function readOnce({
   shardOf,
   losses,
   clientFor,
+  catchUpWith,
   clock,
 }: FromIngestersDependencies): ExtrasSource {
   return async (tenant, { signal, warn, pushedSinceMs }, read) => {
@@ -68,16 +82,24 @@ export function fromIngesters({
       ended.abort(NOT_WAITED_FOR);
     }
     if (faults.size > 0) warn?.(`${MAY_BE_MISSING}: ${faultsText(faults)}`);
+    const responders = capable.filter((one) => !faults.has(one)).map(({ instance }) => instance.id);
+    const stale = await stalePlanWarning(
+      { plan, responders, hasWarned: false },
+      () => planReads(shardOf(tenant).view, sinceMs),
+      catchUpWith,
+    );
+    if (stale !== undefined) warn?.(stale);
     const fromMs = Math.max(sinceMs, pushedSinceMs);
     for (const warning of nonMemberWarnings(view.members, fromMs)) warn?.(warning);
-    const lost = losses().filter(({ lostDataAtMs }) => lostDataAtMs > fromMs);
-    if (lost.length > 0) {
-      warn?.(
-        `${MAY_BE_MISSING}: ${lost.map(({ id }) => id).join(", ")} left the ring or lost its disk`,
-      );
-    }
+    for (const warning of lossWarnings(losses(), fromMs)) warn?.(warning);
     return batches;
   };
+}
+
+export function lossWarnings(losses: readonly Loss[], sinceMs: number): string[] {
+  const ids = losses.filter(({ lostDataAtMs }) => lostDataAtMs > sinceMs).map(({ id }) => id);
+  if (ids.length === 0) return [];
+  return [`${MAY_BE_MISSING}: ${ids.join(", ")} left the ring or lost its disk`];
 }
 
 function isCapable({ instance }: Member): boolean {

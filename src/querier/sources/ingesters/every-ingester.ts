@@ -1,7 +1,13 @@
 /** Sends a request to all ingesters of a ring, without hedging or caching. */
 import type { Clock, Timer } from "../../../base/clock.ts";
 import { errorMessage, OpError } from "../../../base/errors.ts";
-import { incompleteness, nonMemberWarnings, planReads } from "../../../replication/completeness.ts";
+import {
+  incompleteness,
+  nonMemberWarnings,
+  planReads,
+  type ReadPlan,
+} from "../../../replication/completeness.ts";
+import { type CatchUp, readUntilStable, stalePlanWarning } from "../../../replication/read.ts";
 import {
   describeMembers,
   type Member,
@@ -19,6 +25,7 @@ export interface IngesterRing {
   readonly clock: Clock;
   /** Start of the ingesters' retention. Absent: losses of any age cause a warning. */
   readonly retainedSinceMs?: (() => number) | undefined;
+  readonly catchUpWith?: CatchUp;
 }
 
 export interface IngesterResults<Result> {
@@ -34,6 +41,19 @@ export async function queryAllIngesters<Result>(
   ring: IngesterRing,
   call: (member: Member, signal: AbortSignal) => Promise<Result>,
   signal?: AbortSignal,
+): Promise<IngesterResults<Result>> {
+  const { result } = await readUntilStable(undefined, async (warn) => {
+    const found = await queryOnce(ring, call, signal);
+    for (const warning of found.warnings) warn(warning);
+    return found;
+  });
+  return result;
+}
+
+async function queryOnce<Result>(
+  ring: IngesterRing,
+  call: (member: Member, signal: AbortSignal) => Promise<Result>,
+  signal: AbortSignal | undefined,
 ): Promise<IngesterResults<Result>> {
   signal?.throwIfAborted();
   const view = ring.view();
@@ -73,9 +93,13 @@ export async function queryAllIngesters<Result>(
 
   const inOrder = ask.flatMap((member) => (results.has(member) ? [results.get(member)!] : []));
   const unread = ask.filter((member) => !results.has(member));
+  const responders = Array.from(results.keys(), ({ instance }) => instance.id);
+  const loss = incompleteness(plan, unread) ?? undercount(plan);
+  const done = { plan, responders, hasWarned: loss !== undefined };
   const warnings = [
+    await stalePlanWarning(done, () => planReads(ring.view(), sinceMs), ring.catchUpWith),
     ask.length > 0 ? plan.fault : undefined,
-    incompleteness(plan, unread),
+    loss,
     ...nonMemberWarnings(view.members, sinceMs),
   ].filter((warning) => warning !== undefined);
   if (faults.size === 0) {
@@ -83,7 +107,7 @@ export async function queryAllIngesters<Result>(
     return { results: inOrder, copies: () => copies, warnings };
   }
   if (!isEnough([...faults.keys()])) throw incomplete(faults);
-  const answered = new Set(results.keys().map(({ instance }) => instance.id));
+  const answered = new Set(responders);
   return {
     results: inOrder,
     copies: (tenant) => copiesAmong(ring.view(tenant), answered),
@@ -92,6 +116,13 @@ export async function queryAllIngesters<Result>(
       ...warnings,
     ],
   };
+}
+
+/** Sums are divided by the replication factor, so even one lost copy makes them too low. */
+function undercount({ gaps }: ReadPlan): string | undefined {
+  const ids = gaps.filter(({ cause }) => cause === "lost").map(({ id }) => id);
+  if (ids.length === 0) return undefined;
+  return `these figures are estimates and may be too low: the data that ${ids.join(", ")} lost has not been repaired`;
 }
 
 /** Series of an unhealthy ingester have moved to others; those of a failed call have not. */

@@ -6,7 +6,12 @@ import type { LimitsSource } from "../../../model/limits.ts";
 import { planReads, type ReadPlan } from "../../../replication/completeness.ts";
 import { LatencyTracker } from "../../../replication/latency-tracker.ts";
 import { flushedLosses } from "../../../replication/losses.ts";
-import { QuorumRead, type QuorumReadOptions, RING_CHANGED } from "../../../replication/read.ts";
+import {
+  type CatchUp,
+  QuorumRead,
+  type QuorumReadOptions,
+  stalePlanWarning,
+} from "../../../replication/read.ts";
 import { readUnits } from "../../../replication/read-units.ts";
 import { extraAheadMs } from "../../../replication/write-quorums.ts";
 import type { Member, RingView } from "../../../ring/ring-view.ts";
@@ -44,17 +49,13 @@ export interface IngesterQueryableDependencies {
   readonly ring: { shard(request: ShardRequest): RingView };
   /** Called for each request; throwing counts as a failure of the member. */
   readonly clientFor: (member: Member) => IngesterReads;
-  /** After a response: whether our ring is at least as new as the instance's (ring-digest.ts). */
-  readonly catchUpWith?: (instanceId: string) => Promise<boolean>;
+  readonly catchUpWith?: CatchUp;
   /** Whether gossip suspects the ingester or has declared it dead. */
   readonly isUnreachable?: (instanceId: string) => boolean;
   readonly limits: LimitsSource;
   readonly clock: Clock;
   readonly metrics: IngesterReadMetrics;
 }
-
-const RING_OUTDATED =
-  "samples may be missing: this querier's view of the ring is older than an ingester's; check that gossip works between them";
 
 interface Read {
   readonly tenant: string;
@@ -152,13 +153,9 @@ export class IngesterQueryable implements IngesterReads {
     try {
       const plan = this.#planOf(read);
       const { responders, ...results } = await this.#fetch(plan, read, call);
-      if (catchUpWith === undefined) return results;
-      const areCurrent = await Promise.all(responders.map((id) => catchUpWith(id)));
-      const [before, now] = [premisesOf(plan), premisesOf(this.#planOf(read))];
-      // A gap may have been repaired already.
-      const mayClear = results.warning !== undefined && now.size < before.size;
-      if (mayClear || !now.isSubsetOf(before)) return { ...results, warning: RING_CHANGED };
-      return areCurrent.every(Boolean) ? results : { ...results, warning: RING_OUTDATED };
+      const done = { plan, responders, hasWarned: results.warning !== undefined };
+      const stale = await stalePlanWarning(done, () => this.#planOf(read), catchUpWith);
+      return { ...results, warning: stale ?? results.warning };
     } catch (error) {
       ({ status } = answerFor(error));
       throw error;
@@ -225,13 +222,4 @@ function boundsOf({ signal, minTimeMs }: Pick<SelectRequest, "signal" | "minTime
   readonly minTimeMs: number;
 } {
   return { signal, minTimeMs };
-}
-
-/** A plan's assumptions about where samples are. */
-function premisesOf({ ask, missing, gaps, underReplicated }: ReadPlan): Set<string> {
-  return new Set([
-    ...[...ask, ...missing].map(({ instance }) => `${instance.id} ${instance.registeredAtMs}`),
-    ...gaps.map(({ id, cause, untilMs }) => `${cause} ${id} ${untilMs}`),
-    ...underReplicated.map(({ id, copies, zones }) => `copies ${id} ${copies} ${zones}`),
-  ]);
 }

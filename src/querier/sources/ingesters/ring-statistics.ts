@@ -1,4 +1,3 @@
-import type { Clock } from "../../../base/clock.ts";
 import { perform } from "../../../base/work.ts";
 import type { TenantStatistics, WithWarnings } from "../../../query/tenant-statistics.ts";
 import type { Member } from "../../../ring/ring-view.ts";
@@ -17,13 +16,8 @@ export class RingStatistics implements TenantStatistics {
   readonly #ring: IngesterRing;
   readonly #clientFor: (member: Member) => IngesterClient;
 
-  constructor(
-    view: IngesterRing["view"],
-    clientFor: (member: Member) => IngesterClient,
-    clock: Clock,
-    retainedSinceMs?: () => number,
-  ) {
-    this.#ring = { view, clock, retainedSinceMs };
+  constructor(ring: IngesterRing, clientFor: (member: Member) => IngesterClient) {
+    this.#ring = ring;
     this.#clientFor = clientFor;
   }
 
