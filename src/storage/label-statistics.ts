@@ -95,6 +95,7 @@ export function* mergeLabelStatistics(
 function* mergeLabel(parts: readonly LabelStatistic[], copies: number): Work<LabelStatistic> {
   const values: string[] = [];
   const counts: number[] = [];
+  const largest: number[] = [];
   const places = new Map<string, number>();
   for (const [index, part] of parts.entries()) {
     yield* inSteps(part.values.length, STEP_VALUES, (from, to) => {
@@ -107,13 +108,17 @@ function* mergeLabel(parts: readonly LabelStatistic[], copies: number): Work<Lab
           values.push(value);
           counts.push(0);
         }
-        counts[place] = (counts[place] as number) + (part.valueSeriesCounts[i] as number);
+        const count = part.valueSeriesCounts[i] as number;
+        counts[place] = (counts[place] as number) + count;
+        largest[place] = Math.max(largest[place] ?? 0, count);
       }
     });
     yield;
   }
   yield* inSteps(counts.length, 16 * STEP_VALUES, (from, to) => {
-    for (let i = from; i < to; i++) counts[i] = once(counts[i] as number, copies);
+    for (let i = from; i < to; i++) {
+      counts[i] = Math.max(once(counts[i] as number, copies), largest[i] as number);
+    }
   });
   const isWhole = parts.every(({ valueCount, values }) => valueCount === values.length);
   const atMost = shared(parts, copies, ({ valueCount }) => valueCount);
@@ -133,7 +138,8 @@ function shared<Part>(
   countOf: (part: Part) => number,
 ): number {
   const total = parts.reduce((sum, part) => sum + countOf(part), 0);
-  return once(total, copies);
+  // A replica may lack series in memory, as after a lost disk.
+  return Math.max(once(total, copies), maxOf(parts.map(countOf)));
 }
 
 /**

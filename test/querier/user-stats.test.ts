@@ -38,7 +38,8 @@ test("sums over all ingesters, each series and sample once", async () => {
   ring.ingester("i-1").userStats = [stats("b", 9, 4)];
   ring.ingester("i-3").userStats = [stats("a", 1, 1), stats("b", 11, 6)];
   assert.deepEqual(await statsOf(ring), {
-    stats: [stats("a", 1, 2 / 3), stats("b", 10, 5)],
+    // i-3 alone has 11 series of "b".
+    stats: [stats("a", 1, 2 / 3), stats("b", 11, 5)],
     copies: 3,
     warnings: [],
   });

@@ -78,3 +78,8 @@ test("times are those of all", async () => {
   assert.partialDeepStrictEqual(merged, { minTimeMs: 3, maxTimeMs: 6 });
   assert.deepEqual(await merge([], 1), NO_STATISTICS);
 });
+
+test("no count is below that of one ingester", async () => {
+  const whole = answerOf(["a", "a", "a", "b", "b", "b"]);
+  assert.deepEqual(await merge([whole, answerOf([]), whole], 3), whole);
+});

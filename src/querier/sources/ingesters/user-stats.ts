@@ -1,4 +1,5 @@
 /** Per-tenant statistics over all ingesters. */
+import { maxOf } from "../../../base/arrays.ts";
 import type { Member } from "../../../ring/ring-view.ts";
 import type { IngesterClient } from "../../../rpc/ingester.ts";
 import type { UserStats } from "../../../storage/label-statistics.ts";
@@ -34,7 +35,10 @@ function summed(all: readonly UserStats[], copies: (tenant: string) => number): 
   return [...byTenant]
     .map(([tenant, parts]) => ({
       tenant,
-      seriesCount: Math.round(sum(parts, (part) => part.seriesCount) / copies(tenant)),
+      seriesCount: Math.max(
+        Math.round(sum(parts, (part) => part.seriesCount) / copies(tenant)),
+        maxOf(parts.map((part) => part.seriesCount)),
+      ),
       samplesPerSecond: sum(parts, (part) => part.samplesPerSecond) / copies(tenant),
     }))
     .sort((left, right) => (left.tenant < right.tenant ? -1 : 1));
