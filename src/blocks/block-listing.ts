@@ -80,6 +80,11 @@ export async function listTenant(
   return { blocks, strayMarks, ...rest };
 }
 
+/** A block behind a broken link counts, since its volume may come back. */
+export function hasBlocks({ blocks, brokenLinks }: TenantListing): boolean {
+  return blocks.size > 0 || brokenLinks.size > 0;
+}
+
 /** One block, as `listTenant` finds it. */
 export async function listBlock(
   bucket: Bucket,

@@ -68,10 +68,10 @@ export async function reviewTenant(
   if (!isEnabled(tenant, options)) return { kind: "excluded" };
   const mark = await readTenantDeletion(bucket, tenant, signal);
   if (mark !== undefined) {
-    const { blocks: listed, foreign } = await listTenant(bucket, tenant, signal);
-    const blocks = [...listed.values()];
-    const plan = planTenantDeletion(mark, blocks, options, await deps.times.read(signal));
-    return { kind: "deleted", mark, blocks, plan, foreign };
+    const listing = await listTenant(bucket, tenant, signal);
+    const blocks = [...listing.blocks.values()];
+    const plan = planTenantDeletion(mark, listing, options, await deps.times.read(signal));
+    return { kind: "deleted", mark, blocks, plan, foreign: listing.foreign };
   }
   const inventory = await inventories.take(tenant, signal);
   if (!inventory.isTenant) return { kind: "foreign", foreign: inventory.foreign };

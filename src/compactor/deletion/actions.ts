@@ -42,7 +42,12 @@ export type BlockAction = MarkAction | UnmarkAction | DeleteAction;
 export type TenantAction = { readonly requestedAtMs: number; readonly evidence: string } & (
   | { readonly kind: "mark-tenant" | "unmark-tenant" }
   /** Deletes these blocks and our other objects, except the tenant's mark. */
-  | { readonly kind: "purge-tenant"; readonly blocks: readonly string[] }
+  | {
+      readonly kind: "purge-tenant";
+      readonly blocks: readonly string[];
+      /** Keys of links through which a block would return with its volume. */
+      readonly brokenLinks: readonly string[];
+    }
   /** Deletes the marks, after which the tenant ID can be used again. */
   | { readonly kind: "release-tenant" }
 );

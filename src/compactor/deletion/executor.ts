@@ -190,6 +190,11 @@ export class Executor {
           await this.#deleteBlock(tenant, ulid);
           logger.info({ ...about, block: ulid }, "block deleted");
         }
+        for (const link of action.brokenLinks) {
+          if (!(await isMarked())) return false;
+          await bucket.delete(link);
+          logger.info({ ...about, link }, "broken link to a block deleted");
+        }
         if (action.blocks.length > 0) await noteProgress();
         return true;
       case "release-tenant":

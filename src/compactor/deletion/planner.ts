@@ -3,7 +3,12 @@
  * go in, and actions with their reason and evidence come out. `executor.ts` carries them out.
  */
 import { maxOf, minOf, pushAll } from "../../base/arrays.ts";
-import { filesId, type ListedBlock } from "../../blocks/block-listing.ts";
+import {
+  filesId,
+  hasBlocks,
+  type ListedBlock,
+  type TenantListing,
+} from "../../blocks/block-listing.ts";
 import type { EmptiedBlock, PartialBlock } from "../../blocks/bucket-index.ts";
 import { type Expiration, NO_EDITS_APPLIED } from "../../blocks/deletion-mark.ts";
 import type { SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
@@ -175,7 +180,7 @@ export interface TenantDeletionPlan extends Pick<DeletionPlan, "pending" | "doub
 /** For a tenant that has a deletion mark. */
 export function planTenantDeletion(
   mark: StoredTenantDeletion | "unreadable",
-  blocks: readonly ListedBlock[],
+  listing: TenantListing,
   options: CompactorOptions,
   times: Times,
 ): TenantDeletionPlan {
@@ -186,9 +191,11 @@ export function planTenantDeletion(
   }
   const { requestedAtMs, finishedAtMs, modifiedMs } = mark;
   const evidence = `the deletion of the tenant was requested at ${timeText(requestedAtMs)}`;
-  const isOver = finishedAtMs !== undefined && blocks.length === 0;
+  const blocks = [...listing.blocks.values()];
+  const brokenLinks = [...listing.brokenLinks.values()];
+  const isOver = finishedAtMs !== undefined && !hasBlocks(listing);
   let delayMs = isOver ? options.tenantCleanupDelayMs : 0;
-  if (finishedAtMs === undefined && blocks.length > 0) delayMs = options.deletionDelayMs;
+  if (finishedAtMs === undefined && hasBlocks(listing)) delayMs = options.deletionDelayMs;
   const isAhead = times.doubt === undefined && isOfTheFuture({ timeMs: 0, modifiedMs }, times);
   if (isAhead && finishedAtMs === undefined) {
     return { action: { kind: "mark-tenant", requestedAtMs, evidence }, pending: [], doubts: [] };
@@ -200,7 +207,13 @@ export function planTenantDeletion(
     const action: TenantAction =
       isOver && !isAhead
         ? { kind: "release-tenant", requestedAtMs, evidence }
-        : { kind: "purge-tenant", requestedAtMs, evidence, blocks: blocks.map(({ ulid }) => ulid) };
+        : {
+            kind: "purge-tenant",
+            requestedAtMs,
+            evidence,
+            blocks: [...listing.blocks.keys()],
+            brokenLinks,
+          };
     return { action, pending: [], doubts: [] };
   }
   const common = {
