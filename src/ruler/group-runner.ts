@@ -7,45 +7,18 @@
  * same samples and sends the same alerts, which is why two owners do no harm.
  */
 import { maxOf, minOf } from "../base/arrays.ts";
-import { type Clock, every } from "../base/clock.ts";
-import type { Logger } from "../base/logger.ts";
+import { every } from "../base/clock.ts";
 import type { GroupProgress } from "../rpc/ruler.ts";
 import { Gaps } from "./eval/gaps.ts";
-import {
-  type Attempt,
-  CATCH_UP_BUDGET_MS,
-  type EvaluatorDependencies,
-  GroupEvaluator,
-} from "./eval/group-evaluator.ts";
-import type { RuleIo } from "./eval/rule-io.ts";
+import { type Attempt, CATCH_UP_BUDGET_MS, GroupEvaluator } from "./eval/group-evaluator.ts";
 import { gapsByName, type RuleState } from "./eval/rule-state.ts";
-import { type GroupCounts, newGroupCounts, type TenantMetrics } from "./metrics.ts";
-import type { Notifier } from "./notify/types.ts";
-import type { PauseWatch } from "./pause-watch.ts";
+import { type GroupCounts, newGroupCounts } from "./metrics.ts";
+import { PAUSE_MS } from "./pause-watch.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
+import { Rival } from "./rival.ts";
+import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
 import type { Progress } from "./store/state-format.ts";
-import { CLOCK_BEHIND_MS_MAX, type StateStore } from "./store/state-store.ts";
-
-export interface RunnerOptions {
-  readonly maxCatchUpMs: number;
-  readonly forOutageToleranceMs: number;
-  readonly forGracePeriodMs: number;
-  readonly resendDelayMs: number;
-  readonly externalUrl: string;
-  /** The source link of an alert. */
-  readonly linkTo: (plan: GroupPlan, expr: string) => string;
-}
-
-export interface RunnerDependencies
-  extends Required<Pick<EvaluatorDependencies, "inputsOf" | "exists" | "onRemoved">> {
-  readonly io: RuleIo;
-  readonly pauses: PauseWatch;
-  readonly state: StateStore;
-  readonly notifier: Pick<Notifier, "send">;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly metrics: TenantMetrics;
-}
+import { CLOCK_BEHIND_MS_MAX } from "./store/state-store.ts";
 
 /** How long after its time a failed rule is retried while the group's other rules wait. */
 const RETRY_BUDGET_MS = 15_000;
@@ -73,6 +46,7 @@ export class GroupRunner {
   readonly #stopped = new AbortController();
   readonly #handedOver = new AbortController();
   readonly #loggedErrors = new WeakSet<RuleState>();
+  readonly #rival = new Rival();
   #plan: GroupPlan;
   /** Everything up to this time has been evaluated, given up, or is in the backlog of a rule. */
   #doneMs: number;
@@ -130,6 +104,22 @@ export class GroupRunner {
   isOvertaken(progress: Progress): boolean {
     const reachedMs = progress.get(this.#plan.stored.id)?.timeMs ?? -Infinity;
     return reachedMs > Math.max(Math.min(this.#doneMs, this.owedMs - 1), this.#progressMs);
+  }
+
+  /** Whether it needs `observe`: another ruler may have newer alerts. */
+  get mayBeOutdated(): boolean {
+    const isLate = this.owedMs < this.#deps.clock.nowMs() - PAUSE_MS;
+    const { rules } = this.evaluator;
+    return this.#rival.isActive || (isLate && rules.some(({ rule }) => rule.kind === "alert"));
+  }
+
+  /** Returns whether the group must restart from the stored state. */
+  observe(progress: Progress): boolean {
+    const { plan, rules } = this.evaluator;
+    const reachedMs = evaluationTimeMs(plan, progress.get(plan.stored.id)?.timeMs ?? 0);
+    const aheadMs = reachedMs > this.#progressMs ? reachedMs : undefined;
+    const periodMs = Math.max(plan.intervalMs, this.#options.resendDelayMs);
+    return this.#rival.observe(aheadMs, rules, this.#deps.clock.nowMs(), periodMs);
   }
 
   /** Applies after the evaluation in progress. */
@@ -365,7 +355,11 @@ export class GroupRunner {
   /** Progress stays before every backlog, so that a next owner makes it up too. */
   async #publish(timeMs: number): Promise<void> {
     await this.#deps.pauses.check();
-    const { plan } = this.evaluator;
+    const { plan, rules } = this.evaluator;
+    if (rules.some((state) => this.#rival.outdates(state))) {
+      this.#retryStoreAtMs = Infinity;
+      return this.#notify();
+    }
     const { owedMs } = this;
     const progressMs = owedMs > timeMs ? timeMs : evaluationTimeMs(plan, owedMs - 1);
     const isStored = await this.#storeAlerts(progressMs);
@@ -431,7 +425,8 @@ export class GroupRunner {
     const timeMs = evaluationTimeMs(plan, nowMs);
     const validUntilMs = timeMs + 4 * Math.max(plan.intervalMs, resendDelayMs);
     const delivery = { timeMs, nowMs, validUntilMs };
-    for (const { rule, alerts, alertsAtMs, isNotifying } of rules) {
+    const current = rules.filter((state) => !this.#rival.outdates(state));
+    for (const { rule, alerts, alertsAtMs, isNotifying } of current) {
       const isTooOld = timeMs - alertsAtMs > alertsLastMs;
       // Or a longer interval would revive them.
       if (isTooOld) alerts.letExpire();

@@ -14,7 +14,7 @@ import type {
 } from "../rpc/ruler.ts";
 import { Catalog, type CatalogDependencies } from "./catalog.ts";
 import { GroupEvaluator } from "./eval/group-evaluator.ts";
-import { GroupRunner, type RunnerDependencies, type RunnerOptions } from "./group-runner.ts";
+import { GroupRunner } from "./group-runner.ts";
 import { type Assignment, InputWatch, type InputWatchDependencies } from "./input-watch.ts";
 import { registerRulerMetrics } from "./metrics.ts";
 import type { Notifier } from "./notify/types.ts";
@@ -22,6 +22,7 @@ import { PAUSE_MS, PauseWatch } from "./pause-watch.ts";
 import { type GroupPlan, planGroup } from "./plan.ts";
 import { Retirement, type RetirementDependencies } from "./retirement.ts";
 import { ownersOf } from "./ruler-ring.ts";
+import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
 import { groupStatus, isSelected } from "./status.ts";
 import { type StoredGroup, versionOf } from "./store/source.ts";
 import type { Progress } from "./store/state-format.ts";
@@ -49,6 +50,7 @@ export interface RulerDependencies
 }
 
 const CHECK_PERIOD_MS = 500;
+const RIVAL_POLL_MS = 4_000;
 const CLEANUP_PERIOD_MS = 3_600_000;
 /** For so long after the start, the API waits for the rules instead of failing. */
 const FIRST_LOAD_WAIT_MS = 2_000;
@@ -153,6 +155,7 @@ export class Ruler implements RulerClient {
     const loaded = this.#catalog.start().finally(() => timer.cancel());
     this.#firstLoad = Promise.race([loaded, waited.promise]);
     this.#timers.add(every(clock, CHECK_PERIOD_MS, () => this.#check()));
+    this.#timers.add(every(clock, RIVAL_POLL_MS, () => this.#pollRivals()));
     this.#timers.add(every(clock, CLEANUP_PERIOD_MS, () => this.#cleanUp()));
   }
 
@@ -291,6 +294,14 @@ export class Ruler implements RulerClient {
     if (this.#runners.size === 0) return;
     const progress = await this.#deps.state.readProgress(this.#stopped.signal);
     this.#supersede(this.groups.filter((runner) => runner.isOvertaken(progress)));
+  }
+
+  /** In a partition, only the bucket shows that another ruler runs the same groups. */
+  async #pollRivals(): Promise<void> {
+    const runners = this.groups.filter((runner) => runner.mayBeOutdated);
+    if (runners.length === 0) return;
+    const progress = await this.#deps.state.readProgress(this.#stopped.signal);
+    this.#supersede(runners.filter((runner) => runner.observe(progress)));
   }
 
   /** Lets go of those runners whose groups the owner runs. */

@@ -1,0 +1,31 @@
+/** What the runner of a group is given. */
+import type { Clock } from "../base/clock.ts";
+import type { Logger } from "../base/logger.ts";
+import type { EvaluatorDependencies } from "./eval/group-evaluator.ts";
+import type { RuleIo } from "./eval/rule-io.ts";
+import type { TenantMetrics } from "./metrics.ts";
+import type { Notifier } from "./notify/types.ts";
+import type { PauseWatch } from "./pause-watch.ts";
+import type { GroupPlan } from "./plan.ts";
+import type { StateStore } from "./store/state-store.ts";
+
+export interface RunnerOptions {
+  readonly maxCatchUpMs: number;
+  readonly forOutageToleranceMs: number;
+  readonly forGracePeriodMs: number;
+  readonly resendDelayMs: number;
+  readonly externalUrl: string;
+  /** The source link of an alert. */
+  readonly linkTo: (plan: GroupPlan, expr: string) => string;
+}
+
+export interface RunnerDependencies
+  extends Required<Pick<EvaluatorDependencies, "inputsOf" | "exists" | "onRemoved">> {
+  readonly io: RuleIo;
+  readonly pauses: PauseWatch;
+  readonly state: StateStore;
+  readonly notifier: Pick<Notifier, "send">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly metrics: TenantMetrics;
+}

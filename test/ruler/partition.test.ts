@@ -1,0 +1,133 @@
+/** Two rulers that run the same group and share only the bucket and Alertmanager. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+
+/** Ended fires until second `changeAt`, New from then on, and Steady always. */
+async function worldOf(
+  fails: (by: string | undefined, rule: string, second: number) => boolean,
+  { interval = "10s", changeAt = 100 } = {},
+): Promise<World> {
+  const world = new World();
+  const names = ["Ended", "New", "Steady"];
+  for (const name of names) {
+    world.scripts.set(name, (at) => {
+      if (fails(world.queries.at(-1)?.by, name, secondOf(world.clock.nowMs()))) throw UNAVAILABLE;
+      return name === (at < changeAt ? "New" : "Ended") ? [] : [sample({})];
+    });
+  }
+  await world.put(
+    names.map((name) => ({ alert: name, expr: name })),
+    { interval },
+  );
+  world.views.set("a", ["a"]).set("b", ["b"]);
+  return world;
+}
+
+const sentOf = (world: World, rule: string) =>
+  world.sent.filter(({ generatorUrl }) => generatorUrl === rule);
+
+function assertStaysResolved(world: World): void {
+  const states = sentOf(world, "Ended").map((one) =>
+    secondOf(one.endsAtMs) > one.second ? "f" : "r",
+  );
+  assert.match(states.join(""), /^f+r+$/);
+}
+
+function assertKeptAlive(world: World, rule: string): void {
+  const sent = sentOf(world, rule);
+  assert.equal(new Set(sent.map(({ startsAtMs }) => startsAtMs)).size, 1);
+  for (const [at, { endsAtMs }] of sent.entries()) {
+    const next = sent[at + 1]?.second ?? secondOf(world.clock.nowMs());
+    assert.ok(next < secondOf(endsAtMs), `${rule} expired at ${secondOf(endsAtMs)}`);
+  }
+}
+
+for (const [seconds, skewMs] of [
+  [10, 0],
+  [10, 30_000],
+  [10, -30_000],
+  [60, 0],
+  [180, 0],
+] as const) {
+  test(`a cut-off ruler leaves alerts to the other until that dies: every ${seconds} s, skew ${skewMs}`, async () => {
+    const world = await worldOf((by, _, second) => by === "b" && second > 6.5 * seconds, {
+      interval: `${seconds}s`,
+      changeAt: seconds === 10 ? 200 : 9 * seconds,
+    });
+    await world.start("b");
+    await world.until(6.5 * seconds);
+    await world.start("a", { skewMs });
+    await world.until(10 * seconds + 405);
+    assertStaysResolved(world);
+    world.kill("a");
+    await world.until(14 * seconds + 1200);
+    assertStaysResolved(world);
+    assertKeptAlive(world, "Steady");
+    assertKeptAlive(world, "New");
+  });
+}
+
+test("it does not overwrite the other's stored alerts", async () => {
+  const world = await worldOf((by, _, second) => by === "b" && second > 35);
+  await world.start("a");
+  await world.start("b");
+  await world.until(125);
+  world.kill("a");
+  // New limits make a runner store its alerts again.
+  world.setLimits({});
+  await world.until(600);
+  assertStaysResolved(world);
+  assertKeptAlive(world, "New");
+});
+
+test("it keeps its own alerts alive if the bucket fails too", async () => {
+  const world = await worldOf((by, _, second) => by === "b" && second > 35);
+  await world.start("a");
+  await world.start("b");
+  await world.until(145);
+  world.kill("a");
+  Object.assign(world.bucket, { get: () => Promise.reject(UNAVAILABLE) });
+  await world.until(200);
+  assertStaysResolved(world);
+  await world.until(900);
+  assertKeptAlive(world, "Steady");
+});
+
+test("a rule that is behind on both sides silences no alert", async () => {
+  const world = await worldOf(
+    (by, rule, second) => rule === "Steady" && second > (by === "b" ? 35 : 65),
+  );
+  await world.start("a");
+  await world.start("b");
+  await world.until(95);
+  world.kill("a");
+  await world.until(1200);
+  assert.equal(sentOf(world, "New")[0]?.second, 100);
+  assertStaysResolved(world);
+  assertKeptAlive(world, "Steady");
+  assertKeptAlive(world, "New");
+});
+
+test("progress that a fast clock has left is not taken for another ruler's work", async () => {
+  const world = await worldOf((_by, _rule, second) => second > 65);
+  await world.start("a", { skewMs: 600_000 });
+  await world.until(5);
+  await world.stop("a");
+  await world.start("b");
+  await world.until(1200);
+  assertKeptAlive(world, "Steady");
+});
+
+test("a query that returns long after the cut revives no alert", async () => {
+  const world = await worldOf(() => false);
+  world.scripts.set("Steady", async (at) => {
+    if (at === 40 && world.queries.at(-1)?.by === "b")
+      await new Promise<void>((done) => world.clock.after(165_000, done));
+    return [sample({})];
+  });
+  await world.start("a");
+  await world.start("b");
+  await world.until(300);
+  assertStaysResolved(world);
+});
