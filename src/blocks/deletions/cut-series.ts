@@ -4,13 +4,14 @@ import {
   type EncodedSeriesSet,
   withoutChunks,
 } from "../../storage/encoded-series.ts";
+import { withCutCounters } from "./cut-counters.ts";
 import type { SeriesCuts } from "./series-cuts.ts";
 import { spansLeft, type TimeSpan, wholeWindows } from "./time-spans.ts";
 
 const STEP_SERIES = 256;
 
 /**
- * The set without what was deleted, and the set itself if nothing of it was. Nothing is decoded: a chunk of which a part stays is described with
+ * The set without what was deleted, and the set itself if nothing of it was. Only downsampled counters are decoded: a chunk of which a part stays is described with
  * less time, once for each part. The labels must have all that the deletions select by.
  */
 export function* withoutCuts(set: EncodedSeriesSet, cuts: SeriesCuts): Work<EncodedSeriesSet> {
@@ -104,6 +105,8 @@ class KeptSeries {
   readonly #chunks: number[] = [];
   readonly #minTimesMs: number[] = [];
   readonly #maxTimesMs: number[] = [];
+  /** Positions in `#chunks` of downsampled chunks that have lost windows. */
+  readonly #cutWindows: number[] = [];
 
   constructor(set: EncodedSeriesSet) {
     this.#set = set;
@@ -124,6 +127,10 @@ class KeptSeries {
     // The later part of one chunk may begin after the next chunk does.
     if (cuts.length > 0) parts.sort((left, right) => left.minTimeMs - right.minTimeMs);
     for (const { chunk, minTimeMs, maxTimeMs } of parts) {
+      const { chunkEncodings, chunkMinTimesMs, chunkMaxTimesMs } = this.#set;
+      const isCut = minTimeMs !== chunkMinTimesMs[chunk] || maxTimeMs !== chunkMaxTimesMs[chunk];
+      if (isCut && chunkEncodings[chunk] === CHUNK_ENCODING.windows)
+        this.#cutWindows.push(this.#chunks.length);
       this.#chunks.push(chunk);
       this.#minTimesMs.push(minTimeMs);
       this.#maxTimesMs.push(maxTimeMs);
@@ -136,7 +143,7 @@ class KeptSeries {
     const { chunkEncodings, chunkByteOffsets, chunkByteLengths } = this.#set;
     const chunks = this.#chunks;
     const of = (column: ArrayLike<number>) => (i: number) => column[chunks[i] as number] as number;
-    return {
+    const narrowed = {
       ...this.#set,
       seriesCount: this.#chunkOffsets.length - 1,
       ...(yield* labelsOf(this.#set, this.#series)),
@@ -147,5 +154,6 @@ class KeptSeries {
       chunkByteOffsets: yield* fillInSteps(new Uint32Array(chunks.length), of(chunkByteOffsets)),
       chunkByteLengths: yield* fillInSteps(new Uint32Array(chunks.length), of(chunkByteLengths)),
     };
+    return yield* withCutCounters(narrowed, this.#cutWindows);
   }
 }

@@ -5,6 +5,7 @@ import { AGGREGATES } from "../../storage/queryable.ts";
 import { windowCounts } from "../block/sample-counts.ts";
 import type { TimeRange } from "../block/tombstones.ts";
 import { type AggregateParts, readAggregates, writeAggregates } from "./aggregate-chunk.ts";
+import { type KeptWindows, keepWindows } from "./keep-windows.ts";
 
 /** The encoder takes 255 points a chunk, and a counter has two more points than windows. */
 const WINDOWS_MAX = 253;
@@ -47,6 +48,26 @@ export class WindowCutter {
     // The samples of the first window may have begun in the middle of it.
     const isInside = (timeMs: number): boolean =>
       timeMs <= maxTimeMs && (minTimeMs <= beginMs || this.#windowOf(timeMs) >= minTimeMs);
+    const left = keepWindows(parts, this.#resolutionMs, isInside) ?? this.#slice(parts, isInside);
+    if (left === undefined) return undefined;
+    const output = new ByteWriter();
+    writeAggregates(output, left.parts);
+    return {
+      ...set,
+      chunkMinTimesMs: Float64Array.of(Math.max(beginMs, left.minTimeMs)),
+      chunkMaxTimesMs: Float64Array.of(left.maxTimeMs),
+      chunkEncodings: Uint8Array.of(CHUNK_ENCODING.aggregates),
+      chunkByteOffsets: Uint32Array.of(0),
+      chunkByteLengths: Uint32Array.of(output.length),
+      data: output.written.slice(),
+    };
+  }
+
+  /** For a chunk without spans, whose counter cannot be computed again. */
+  #slice(
+    parts: AggregateParts,
+    isInside: (timeMs: number) => boolean,
+  ): Omit<KeptWindows, "leadMs"> | undefined {
     const left: AggregateParts = {};
     let times: readonly number[] = [];
     for (const name of AGGREGATES) {
@@ -60,17 +81,7 @@ export class WindowCutter {
     }
     const [firstMs, lastMs] = [times[0], times.at(-1)];
     if (firstMs === undefined || lastMs === undefined) return undefined;
-    const output = new ByteWriter();
-    writeAggregates(output, left);
-    return {
-      ...set,
-      chunkMinTimesMs: Float64Array.of(Math.max(beginMs, this.#windowOf(firstMs))),
-      chunkMaxTimesMs: Float64Array.of(lastMs),
-      chunkEncodings: Uint8Array.of(CHUNK_ENCODING.aggregates),
-      chunkByteOffsets: Uint32Array.of(0),
-      chunkByteLengths: Uint32Array.of(output.length),
-      data: output.written.slice(),
-    };
+    return { parts: left, minTimeMs: this.#windowOf(firstMs), maxTimeMs: lastMs };
   }
 
   #windowOf(timeMs: number): number {

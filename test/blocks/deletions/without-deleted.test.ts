@@ -8,6 +8,8 @@ import {
 import type { SeriesDeletion } from "../../../src/blocks/deletions/series-deletions.ts";
 import { WithoutDeleted } from "../../../src/blocks/deletions/without-deleted.ts";
 import { defaultConfig } from "../../../src/config/defaults.ts";
+import { readAggregates } from "../../../src/storage/aggregate-parts.ts";
+import { chunkBytes } from "../../../src/storage/opaque-chunks.ts";
 import type { SelectRequest } from "../../../src/storage/queryable.ts";
 import { HOUR, MINUTE, windowChunks } from "../../promql/downsampled-fixture.ts";
 import { MemoryLogger } from "../../testkit/loggers.ts";
@@ -162,4 +164,30 @@ test("a deletion inside a downsampled window reads finer data, or else hides all
   assert.deepEqual(await read("m", [8, 9], 6 * MINUTE), cut, "the query ends before the deletion");
   assert.deepEqual(await read("m", [0, 20]), { asked: [HOUR], left: [] });
   assert.deepEqual(await read("other", [8, 9]), { asked: [HOUR], left: [[0, 14 * MINUTE]] });
+});
+
+test("a deleted spike leaves a downsampled counter before the block is rewritten", async (t) => {
+  const samples = Array.from({ length: 15 }, (_, i) => [i * MINUTE, i === 7 ? 1e6 : i] as const);
+  const chunks = await windowChunks(samples, false);
+  const source = new MemoryQueryable({ t: [] });
+  t.mock.method(source, "select", async () => seriesSet([{ labels: { __name__: "m" }, chunks }]));
+  const span = { minTimeMs: 7 * MINUTE, maxTimeMs: 7 * MINUTE };
+  const queryable = without(source, [{ id: "1", selectors: ["m"], ...span, requestedAtMs: 0 }]);
+  const set = await queryable.select("t", {
+    matchers: [],
+    limits: NO_LIMITS,
+    minTimeMs: 0,
+    maxTimeMs: HOUR,
+  });
+  const expected = [
+    ...(await windowChunks(samples.slice(0, 5), false)),
+    ...(await windowChunks(samples.slice(10), false)),
+  ];
+  assert.deepEqual(
+    Array.from(
+      set.chunkEncodings,
+      (_, chunk) => readAggregates(chunkBytes(set, chunk).subarray(8)).counter,
+    ),
+    expected.map(({ bytes }) => readAggregates(bytes!.subarray(8)).counter),
+  );
 });

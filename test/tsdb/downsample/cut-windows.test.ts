@@ -63,3 +63,23 @@ test("a chunk with more than 255 windows keeps all that are not cut", () => {
     points.slice(10, 690),
   );
 });
+
+test("the counter of a cut chunk has no trace of deleted resets, and ends with its real value", async () => {
+  const options = { fromMs: 0, toMs: WINDOW_MS };
+  const values = [900, 910, 1, 2, 3, 1e6, 5, 6, 0, 1, 2, 3];
+  for (const stepMs of [50, 70, 100]) {
+    const samples = values.map((value, i): Sample => [i * stepMs, value]);
+    const whole = await downsampled(setOf([samples]), options);
+    for (let from = 0; from < 600; from += WINDOW_MS) {
+      for (let to = from + WINDOW_MS; to <= 600; to += WINDOW_MS) {
+        const cut = new WindowCutter(WINDOW_MS).cut(whole, 0, {
+          minTimeMs: from,
+          maxTimeMs: to - 1,
+        });
+        const left = samples.filter(([at]) => at >= from && at < to);
+        const [expected] = pointsOf(await downsampled(setOf([left]), options));
+        assert.deepEqual(pointsOf(cut!)[0]?.parts, expected?.parts);
+      }
+    }
+  }
+});
