@@ -4,17 +4,22 @@ import {
   type EncodedSeriesSet,
   withoutChunks,
 } from "../../storage/encoded-series.ts";
-import { withCutCounters } from "./cut-counters.ts";
+import { mayHaveSamples, withCutChunks } from "./cut-chunks.ts";
 import type { SeriesCuts } from "./series-cuts.ts";
 import { spansLeft, type TimeSpan, wholeWindows } from "./time-spans.ts";
 
 const STEP_SERIES = 256;
 
 /**
- * The set without what was deleted, and the set itself if nothing of it was. Only downsampled counters are decoded: a chunk of which a part stays is described with
+ * The set without what was deleted, and the set itself if nothing of it was. A chunk of which a part stays is described with
  * less time, once for each part. The labels must have all that the deletions select by.
+ * `isFinest`: there is no finer data to ask for, so downsampled chunks that are cut are also encoded again.
  */
-export function* withoutCuts(set: EncodedSeriesSet, cuts: SeriesCuts): Work<EncodedSeriesSet> {
+export function* withoutCuts(
+  set: EncodedSeriesSet,
+  cuts: SeriesCuts,
+  isFinest = false,
+): Work<EncodedSeriesSet> {
   const cutsOf = new Map<number, readonly TimeSpan[]>();
   yield* inSteps(set.seriesCount, STEP_SERIES, (from, to) => {
     for (let series = from; series < to; series++) {
@@ -27,7 +32,7 @@ export function* withoutCuts(set: EncodedSeriesSet, cuts: SeriesCuts): Work<Enco
   yield* inSteps(set.seriesCount, STEP_SERIES, (from, to) => {
     for (let series = from; series < to; series++) kept.add(series, cutsOf.get(series) ?? []);
   });
-  return yield* kept.finish();
+  return yield* kept.finish(isFinest);
 }
 
 /** Whether a part of any downsampled chunk is deleted and another part stays. */
@@ -123,23 +128,25 @@ class KeptSeries {
       const own = cutsIn(this.#set, chunk, cuts);
       for (const left of spansLeft({ minTimeMs, maxTimeMs }, own)) parts.push({ ...left, chunk });
     }
-    if (parts.length === 0) return;
     // The later part of one chunk may begin after the next chunk does.
     if (cuts.length > 0) parts.sort((left, right) => left.minTimeMs - right.minTimeMs);
     for (const { chunk, minTimeMs, maxTimeMs } of parts) {
       const { chunkEncodings, chunkMinTimesMs, chunkMaxTimesMs } = this.#set;
       const isCut = minTimeMs !== chunkMinTimesMs[chunk] || maxTimeMs !== chunkMaxTimesMs[chunk];
-      if (isCut && chunkEncodings[chunk] === CHUNK_ENCODING.windows)
+      if (isCut && chunkEncodings[chunk] === CHUNK_ENCODING.windows) {
+        if (!mayHaveSamples(this.#set, chunk, { minTimeMs, maxTimeMs })) continue;
         this.#cutWindows.push(this.#chunks.length);
+      }
       this.#chunks.push(chunk);
       this.#minTimesMs.push(minTimeMs);
       this.#maxTimesMs.push(maxTimeMs);
     }
+    if (this.#chunks.length === this.#chunkOffsets.at(-1)) return;
     this.#chunkOffsets.push(this.#chunks.length);
     this.#series.push(series);
   }
 
-  *finish(): Work<EncodedSeriesSet> {
+  *finish(isFinest: boolean): Work<EncodedSeriesSet> {
     const { chunkEncodings, chunkByteOffsets, chunkByteLengths } = this.#set;
     const chunks = this.#chunks;
     const of = (column: ArrayLike<number>) => (i: number) => column[chunks[i] as number] as number;
@@ -154,6 +161,6 @@ class KeptSeries {
       chunkByteOffsets: yield* fillInSteps(new Uint32Array(chunks.length), of(chunkByteOffsets)),
       chunkByteLengths: yield* fillInSteps(new Uint32Array(chunks.length), of(chunkByteLengths)),
     };
-    return yield* withCutCounters(narrowed, this.#cutWindows);
+    return isFinest ? yield* withCutChunks(narrowed, this.#cutWindows) : narrowed;
   }
 }

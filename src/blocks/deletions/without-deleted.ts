@@ -56,7 +56,7 @@ export class WithoutDeleted implements Queryable {
       const finest = { ...hints, resolutionMaxMs: 0, isBounded: undefined };
       return await this.#select(tenant, { ...request, hints: finest }, cuts);
     }
-    return await perform(withoutCuts(set, cuts), request.share);
+    return await perform(withoutCuts(set, cuts, !hints?.resolutionMaxMs), request.share);
   }
 
   async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {

@@ -27,21 +27,24 @@ export function keepWindows(
   resolutionMs: number,
   isKept: (pointMs: number) => boolean,
 ): KeptWindows | undefined {
-  if (parts.timing === undefined || parts.growth === undefined) return undefined;
-  const pointOf = ({ firstMs }: Span, chunk: readonly Span[]): number =>
-    Math.min((Math.floor(firstMs / resolutionMs) + 1) * resolutionMs - 1, chunk.at(-1)!.lastMs);
-  const spans = decodeSpans(parts.timing, parts.growth).filter((span, _, all) =>
-    isKept(pointOf(span, all)),
-  );
+  const { timing, growth, count, counter } = parts;
+  if (timing === undefined || (counter !== undefined && growth === undefined)) return undefined;
+  kernel ??= new ChunkKernel();
+  const pointOf = ({ firstMs }: Span, endMs: number): number =>
+    Math.min((Math.floor(firstMs / resolutionMs) + 1) * resolutionMs - 1, endMs);
+  // A chunk made from shorter windows can end after its last sample, and all parts must keep the same windows.
+  const timed = count ?? counter;
+  const endMs = (timed && kernel.decodePoints(timed).times.at(-1)) ?? Infinity;
+  const spans = decodeSpans(timing, growth).filter((span) => isKept(pointOf(span, endMs)));
   const [first, last] = [spans[0], spans.at(-1)];
   if (first === undefined || last === undefined) return undefined;
   const left: AggregateParts = encodeSpans(spans);
-  kernel ??= new ChunkKernel();
+  if (growth === undefined) delete left.growth;
   for (const name of AGGREGATES) {
     const part = parts[name];
     if (part === undefined) continue;
     let points: Point[];
-    if (name === "counter") points = counterOf(spans, (span) => pointOf(span, spans));
+    if (name === "counter") points = counterOf(spans, (span) => pointOf(span, last.lastMs));
     else {
       const { times, values } = kernel.decodePoints(part);
       points = Array.from(times, (timeMs, i): Point => [timeMs, values[i]!]).filter(([timeMs]) =>
@@ -53,7 +56,7 @@ export function keepWindows(
     left[name] =
       kernel.encodeSamples({ times, values }, 255)[0]?.bytes.slice() ?? new Uint8Array(0);
   }
-  const leadMs = pointOf(first, spans) - first.firstMs;
+  const leadMs = pointOf(first, last.lastMs) - first.firstMs;
   return { parts: left, minTimeMs: first.firstMs, maxTimeMs: last.lastMs, leadMs };
 }
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
+import { finish } from "../../../src/base/work.ts";
 import {
   KNOWN_DELETIONS_DEFAULTS,
   KnownDeletions,
@@ -11,6 +12,8 @@ import { defaultConfig } from "../../../src/config/defaults.ts";
 import { readAggregates } from "../../../src/storage/aggregate-parts.ts";
 import { chunkBytes } from "../../../src/storage/opaque-chunks.ts";
 import type { SelectRequest } from "../../../src/storage/queryable.ts";
+import { decodeSpans } from "../../../src/storage/span-codec.ts";
+import { queryWindows } from "../../../src/tsdb/downsample/query-windows.ts";
 import { HOUR, MINUTE, windowChunks } from "../../promql/downsampled-fixture.ts";
 import { MemoryLogger } from "../../testkit/loggers.ts";
 import { MemoryBucket } from "../../testkit/memory-bucket.ts";
@@ -18,6 +21,7 @@ import { labelsOf, MemoryQueryable, type TestSeries } from "../../testkit/memory
 import { readSeriesSet } from "../../testkit/read-series-set.ts";
 import { seriesSet } from "../../testkit/series-set.ts";
 import { TestClock } from "../../testkit/test-clock.ts";
+import { downsampled, setOf } from "../../tsdb/downsample/fixtures.ts";
 
 const NO_LIMITS = { seriesMax: 0, chunksMax: 0, chunkBytesMax: 0 };
 const EVERYTHING = { minTimeMs: 0, maxTimeMs: 1000 };
@@ -191,3 +195,28 @@ test("a deleted spike leaves a downsampled counter before the block is rewritten
     expected.map(({ bytes }) => readAggregates(bytes!.subarray(8)).counter),
   );
 });
+
+for (const aggregate of ["counter", "sum"] as const) {
+  test(`a read of "${aggregate}" gets only the spans that pending deletions leave, also around a gap`, async (t) => {
+    const samples = [1, 6, 31, 36].map((i) => [i * MINUTE, i] as const);
+    const stored = await downsampled(setOf([samples]), { fromMs: 0, toMs: 5 * MINUTE });
+    const source = new MemoryQueryable({ t: [] });
+    t.mock.method(source, "select", async () =>
+      finish(queryWindows(stored, 5 * MINUTE, [aggregate])),
+    );
+    const deletions = [6, 31].map((i) => ({
+      id: `${i}`,
+      selectors: ["m"],
+      minTimeMs: i * MINUTE,
+      maxTimeMs: i * MINUTE,
+      requestedAtMs: 0,
+    }));
+    const request = { matchers: [], limits: NO_LIMITS, minTimeMs: 0, maxTimeMs: HOUR };
+    const set = await without(source, deletions).select("t", request);
+    const starts = Array.from(set.chunkEncodings, (_, chunk) => {
+      const { timing, growth } = readAggregates(chunkBytes(set, chunk).subarray(8));
+      return decodeSpans(timing!, growth).map(({ firstMs }) => firstMs / MINUTE);
+    });
+    assert.deepEqual(starts, [[1], [36]]);
+  });
+}

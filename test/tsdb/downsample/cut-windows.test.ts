@@ -83,3 +83,13 @@ test("the counter of a cut chunk has no trace of deleted resets, and ends with i
     }
   }
 });
+
+test("a cut between a chunk's last sample and its last point removes that window from every part", async () => {
+  const samples = [5, 105, 205].map((at): Sample => [at, at]);
+  const fine = await downsampled(setOf([samples]), { fromMs: 0, toMs: 20 });
+  const whole = await downsampled(fine, { fromMs: 20, toMs: WINDOW_MS }, 2);
+  assert.equal(whole.chunkMaxTimesMs[0], 119);
+  const cutter = new WindowCutter(WINDOW_MS);
+  assert.equal(cutter.cut(whole, 0, { minTimeMs: 100, maxTimeMs: 110 }), undefined);
+  assert.equal(cutter.cut(whole, 0, { minTimeMs: 0, maxTimeMs: 110 })?.chunkMaxTimesMs[0], 5);
+});

@@ -2,18 +2,32 @@ import { ByteWriter } from "../../base/byte-writer.ts";
 import type { Work } from "../../base/work.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { chunkBytes } from "../../storage/opaque-chunks.ts";
+import { decodeSpans } from "../../storage/span-codec.ts";
 import { readAggregates, writeAggregates } from "../../tsdb/downsample/aggregate-chunk.ts";
 import { keepWindows } from "../../tsdb/downsample/keep-windows.ts";
-import { wholeWindows } from "./time-spans.ts";
+import { type TimeSpan, wholeWindows } from "./time-spans.ts";
 
 /** Resolution and lead: docs/formats/downsampled-chunk.md. */
 const HEADER_BYTES = 8;
 
+/** False if the spans of a downsampled chunk show that it has no sample in this time. */
+export function mayHaveSamples(
+  set: EncodedSeriesSet,
+  chunk: number,
+  { minTimeMs, maxTimeMs }: TimeSpan,
+): boolean {
+  const { timing } = readAggregates(chunkBytes(set, chunk).subarray(HEADER_BYTES));
+  if (timing === undefined) return true;
+  return decodeSpans(timing, undefined).some(
+    ({ firstMs, lastMs }) => firstMs <= maxTimeMs && lastMs >= minTimeMs,
+  );
+}
+
 /**
- * Encodes these downsampled chunks again with only the windows of their time range, if they hold counters. A narrower
- * range alone would leave the growth of deleted samples in every later window.
+ * Encodes these downsampled chunks again with only the windows of their time range. A narrower range alone would leave
+ * the growth of deleted samples in every later window, and keep queries from using the series' spans.
  */
-export function* withCutCounters(
+export function* withCutChunks(
   set: EncodedSeriesSet,
   chunks: readonly number[],
 ): Work<EncodedSeriesSet> {
@@ -32,8 +46,6 @@ export function* withCutCounters(
       resolutionMs,
     );
     const parts = readAggregates(bytes.subarray(HEADER_BYTES));
-    // A read with error bounds has no counter. It must see that the chunk is cut, and ask for finer data.
-    if (parts.counter === undefined) continue;
     const kept = keepWindows(parts, resolutionMs, (ms) => ms >= minTimeMs && ms <= maxTimeMs);
     if (kept === undefined) continue;
     fields.setUint32(4, kept.leadMs, true);
