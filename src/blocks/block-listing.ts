@@ -38,6 +38,8 @@ export interface ListedBlock {
 export interface TenantListing {
   /** By ULID, the key of a block's folder or meta.json that is a symbolic link without a target. */
   readonly brokenLinks: ReadonlyMap<string, string>;
+  /** The keys of all broken links to blocks or their parts. */
+  readonly brokenKeys: readonly string[];
   /** Complete and partial blocks by ULID, in ULID order. */
   readonly blocks: ReadonlyMap<string, ListedBlock>;
   /** Keys of the first objects and folders that are not part of our layout. */
@@ -81,8 +83,8 @@ export async function listTenant(
 }
 
 /** A block behind a broken link counts, since its volume may come back. */
-export function hasBlocks({ blocks, brokenLinks }: TenantListing): boolean {
-  return blocks.size > 0 || brokenLinks.size > 0;
+export function hasBlocks({ blocks, brokenKeys }: TenantListing): boolean {
+  return blocks.size > 0 || brokenKeys.length > 0;
 }
 
 /** One block, as `listTenant` finds it. */
@@ -181,6 +183,7 @@ async function listDirectories(bucket: Bucket, tenant: string, signal: AbortSign
   const inDownsampled = new Map<string, Map<string, ListedFile>>();
   const foreign = new Set<string>();
   const brokenLinks = new Map<string, string>();
+  const brokenKeys: string[] = [];
   let hasTenantFiles = false;
   const downsampled = `${downsampledFolder(tenant)}/`;
   const options = { withBrokenLinks: true, ...(signal && { signal }) };
@@ -192,8 +195,10 @@ async function listDirectories(bucket: Bucket, tenant: string, signal: AbortSign
     if (key.endsWith("/")) continue;
     const name = key.slice(begin, end === -1 ? undefined : end);
     if (attributes === undefined) {
-      if (isUlid(name) && (end === -1 || key.slice(end + 1) === META_FILE))
-        brokenLinks.set(name, key);
+      if (!isUlid(name)) continue;
+      const path = end === -1 ? "" : key.slice(end + 1);
+      if (path === "" || path === META_FILE) brokenLinks.set(name, key);
+      if (path === "" || path === "chunks" || isBlockFile(path)) brokenKeys.push(key);
       continue;
     }
     const isBlock = end !== -1 && isUlid(name);
@@ -211,5 +216,5 @@ async function listDirectories(bucket: Bucket, tenant: string, signal: AbortSign
     const { sizeBytes, modifiedMs } = attributes;
     directories.set(name, files.set(key.slice(end + 1), { key, sizeBytes, modifiedMs }));
   }
-  return { inRoot, inDownsampled, foreign: [...foreign], brokenLinks, hasTenantFiles };
+  return { inRoot, inDownsampled, foreign: [...foreign], brokenLinks, brokenKeys, hasTenantFiles };
 }

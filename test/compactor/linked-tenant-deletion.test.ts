@@ -17,7 +17,10 @@ import { DAY_MS, OPTIONS, START_MS } from "./fixture.ts";
 
 const ULID = "01HZZZZZZZZZZZZZZZZZZZZZZ0";
 
-for (const path of [ULID, `${ULID}/meta.json`, `downsampled/${ULID}`]) {
+const FILES = ["meta.json", "index", "chunks/000001"];
+const INSIDE = [...FILES, "chunks"].map((name) => `${ULID}/${name}`);
+
+for (const path of [ULID, `downsampled/${ULID}`, ...INSIDE]) {
   test(`a tenant deletion removes the broken link ${path} after the delay`, async (t) => {
     const root = await mkdtemp(join(tmpdir(), "muninn-links-"));
     t.after(() => rm(root, { recursive: true, force: true }));
@@ -49,8 +52,8 @@ for (const path of [ULID, `${ULID}/meta.json`, `downsampled/${ULID}`]) {
     assert.equal(await cleanAfter(0), undefined);
     assert.equal(await cleanAfter(DAY_MS), "purge-tenant");
     assert.equal(await cleanAfter(DAY_MS), "release-tenant");
-    await mkdir(join(root, "volume", ULID), { recursive: true });
-    await writeFile(join(root, "volume", ULID, "meta.json"), "{}");
+    await mkdir(join(root, "volume", ULID, "chunks"), { recursive: true });
+    for (const name of FILES) await writeFile(join(root, "volume", ULID, name), "{}");
     assert.deepEqual(await keysOf(bucket, "t/"), []);
   });
 }

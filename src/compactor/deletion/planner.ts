@@ -192,7 +192,6 @@ export function planTenantDeletion(
   const { requestedAtMs, finishedAtMs, modifiedMs } = mark;
   const evidence = `the deletion of the tenant was requested at ${timeText(requestedAtMs)}`;
   const blocks = [...listing.blocks.values()];
-  const brokenLinks = [...listing.brokenLinks.values()];
   const isOver = finishedAtMs !== undefined && !hasBlocks(listing);
   let delayMs = isOver ? options.tenantCleanupDelayMs : 0;
   if (finishedAtMs === undefined && hasBlocks(listing)) delayMs = options.deletionDelayMs;
@@ -212,7 +211,7 @@ export function planTenantDeletion(
             requestedAtMs,
             evidence,
             blocks: [...listing.blocks.keys()],
-            brokenLinks,
+            brokenLinks: listing.brokenKeys,
           };
     return { action, pending: [], doubts: [] };
   }
