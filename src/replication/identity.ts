@@ -115,7 +115,7 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
     displaced: isLost ? swapped : member && stateOf(member).displaced,
     progressMs: persisted?.progressMs,
     // A new one for each time alone, so that a copy from before that time cannot claim the record.
-    writerEpochMs: sharedMs || arrival.persisted?.writerEpochMs,
+    writerEpochMs: arrival.quorum && (sharedMs || writerEpochOf(arrival.persisted)),
     unverifiedMs: unverifiedMs(predecessor ?? known, arrival, stamp),
   };
   const entry: Instance = {
@@ -136,6 +136,11 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
     tokensUpdatedAtMs: tokens === member?.tokens ? member.tokensUpdatedAtMs : stamp,
   };
   return { ...entry, metadata: withState(entry.metadata, inheritedRepair(ring, entry, arrival)) };
+}
+
+/** After a rollback, an earlier release has dropped the key and the WAL's ID. A disk's first record is named by its registration. */
+function writerEpochOf(file: PersistedTokens | undefined): number | undefined {
+  return file?.writerEpochMs ?? (file?.walId === undefined ? file?.registeredAtMs : undefined);
 }
 
 /** A mark names the instance, so a repaired loss would open again under a new name. */

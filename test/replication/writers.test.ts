@@ -109,6 +109,15 @@ test("a disk keeps its record's name as a member, and takes a new one when it ru
   assert.deepEqual([epochOf(["b"]), epochOf()], [7, 50]);
 });
 
+test("a disk claims its record after an earlier release has rewritten its tokens file", () => {
+  const epochOf = (walId?: string) => {
+    const persisted = { tokens: Uint32Array.of(1), registeredAtMs: 7, walId };
+    const arrival = { address: "a:1", persisted, quorum: { copies: 2, zones: 1 }, seeds: ["b"] };
+    return stateOf(entryOf(new Map(), ORIGINAL, 50, arrival).instance).writerEpochMs;
+  };
+  assert.deepEqual([epochOf(), epochOf("0123456789abcdef")], [7, undefined]);
+});
+
 test("a running member finds a new record within ten seconds", async () => {
   const { seen, bucket, clock } = await member(FORMER, [PEER]);
   await bucket.put(KEY.replace("7", "8"), Buffer.from('{"id":"single","until_ms":1000}'));
