@@ -92,7 +92,7 @@ for (const [fixture, when] of [
     assert.equal(typeof volumeId, "string");
     assert.match(walEnd, /^\d{8}\/\d{12}$/);
     assert.match(walId, /^[0-9a-f]{16}$/);
-    assert.deepEqual(identity, tokens);
+    assert.deepEqual(identity, { ...tokens, writer_epoch_ms: tokens.registered_at_ms });
     assert.ok(progressMs > (earlierProgressMs ?? tokens.registered_at_ms));
     assert.match(quorums, /^1\/1@\d+$/);
 

@@ -65,7 +65,10 @@ function cutsIn(
     set.chunkByteOffsets[chunk] as number,
     true,
   );
-  return cuts.map((cut) => wholeWindows(cut, resolutionMs));
+  // A chunk that was rebuilt without the deleted samples stays whole.
+  return cuts
+    .filter((cut) => mayHaveSamples(set, chunk, cut))
+    .map((cut) => wholeWindows(cut, resolutionMs));
 }
 
 /** Of a set without chunks: the series that have not lost all of the time by one deletion. */

@@ -167,6 +167,7 @@ test("a deletion inside a downsampled window reads finer data, or else hides all
   assert.deepEqual(await read("m", [8, 9]), cut);
   assert.deepEqual(await read("m", [8, 9], 6 * MINUTE), cut, "the query ends before the deletion");
   assert.deepEqual(await read("m", [0, 20]), { asked: [HOUR], left: [] });
+  assert.deepEqual(await read("m", [14.5, 20]), { asked: [HOUR], left: [[0, 14 * MINUTE]] });
   assert.deepEqual(await read("other", [8, 9]), { asked: [HOUR], left: [[0, 14 * MINUTE]] });
 });
 
