@@ -167,14 +167,20 @@ class Month {
     return redisAt(this.#port, this.#folder, more);
   }
 
-  start(life: string, readTimeout = "5s"): Promise<Muninn> {
-    return Muninn.start({
+  async start(life: string, readTimeout = "5s"): Promise<Muninn> {
+    const muninn = await Muninn.start({
       dataDirectory: join(this.#folder, life),
       flags: [
         `-blocks-storage.filesystem.dir=${join(this.#folder, "blocks")}`,
         ...redisFlags("-query-frontend.results-cache", this.#port, readTimeout),
       ],
     });
+    // A query bypasses the cache if the first load of the bucket index takes over a second.
+    await new Api(`${muninn.url}/prometheus`, TENANT).instant(
+      "no_such_metric",
+      this.#startS * 1000,
+    );
+    return muninn;
   }
 
   async ask(muninn: Muninn, when?: string): Promise<{ answer: string; samples: number }> {
