@@ -47,7 +47,8 @@ test("a tombstone removes the windows it touches, in queries and in jobs", async
   const tombstones = new Map([[ref, [{ minTimeMs: 250, maxTimeMs: 350 }]]]);
   await disk.writeFileAtomic("in/tombstones", formatTombstones(tombstones));
   const found = await (await openLocalBlock(disk, "in")).block.select(EVERYTHING);
-  assert.deepEqual([...found.chunkMinTimesMs, ...found.chunkMaxTimesMs], [10, 400, 199, 590]);
+  // Each part ends at its last sample, like a chunk that was never cut.
+  assert.deepEqual([...found.chunkMinTimesMs, ...found.chunkMaxTimesMs], [10, 400, 190, 590]);
   const counts = async (toMs: number) =>
     pointsOf(await afterJob(disk, toMs)).flatMap(({ parts }) =>
       parts.count?.map(([, count]) => count),
