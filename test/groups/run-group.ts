@@ -11,8 +11,9 @@ import { runnerHookOf } from "./runner-hook.ts";
 
 const ROOT = join(import.meta.dirname, "..");
 
-/** Folders of `test/`. All others are in "rest". */
+/** Folders of `test/`. All others are in "rest". Groups start in alphabetical order, so a long one must not come late. */
 const GROUPS = {
+  app: ["app", "cli", "config", "lifecycle", "model", "sys"],
   blocks: ["blocks", "compactor", "objstore", "store-gateway"],
   // Needs Chromium, so `npm run test:e2e` runs these files.
   browser: ["ui-browser"],
