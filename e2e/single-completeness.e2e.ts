@@ -77,8 +77,14 @@ test("a single process and its bucket", async (t) => {
     }
   });
 
-  await t.test("it warns if its WAL was truncated between two records", async () => {
+  /** Gives up the unflushed samples of the last disk, as its warning advises. */
+  const replaceDisk = async (): Promise<void> => {
     await wipe({ dataDirectory });
+    await rm(join(bucket, "__mimir_cluster/muninn-writers"), { recursive: true });
+  };
+
+  await t.test("it warns if its WAL was truncated between two records", async () => {
+    await replaceDisk();
     await using first = await start(noCompactor);
     await push({ muninn: first });
     const last = (await segments({ dataDirectory })).at(-1) ?? "";
@@ -97,7 +103,7 @@ test("a single process and its bucket", async (t) => {
   });
 
   await t.test("remote read fails if a meta.json is corrupt", async () => {
-    await wipe({ dataDirectory });
+    await replaceDisk();
     await rm(join(bucket, TENANT, "bucket-index.json.gz"));
     const [block = ""] = (await readdir(join(bucket, TENANT))).filter(
       ({ length }) => length === 26,
@@ -108,4 +114,32 @@ test("a single process and its bucket", async (t) => {
     assert.equal(status, 503);
     assert.match(body, new RegExp(`samples of block ${block} may be missing`));
   });
+});
+
+test("a single process on an empty disk warns of what its last disk had not uploaded", async (t) => {
+  for (const signal of ["SIGKILL", "SIGTERM"] as const) {
+    await t.test(signal, async () => {
+      await using folder = await temporaryFolder("single");
+      const flags = [`-blocks-storage.filesystem.dir=${join(folder.path, "bucket")}`];
+      const start = (disk: string): Promise<Muninn> =>
+        Muninn.start({ dataDirectory: join(folder.path, disk), flags });
+      await using first = await start("old");
+      await push({ muninn: first });
+      await first.stop(signal);
+
+      await using empty = await start("new");
+      const { count, warning } = await samples(empty);
+      assert.equal(count, 0);
+      assert.match(warning, /the single process .* has not uploaded all its samples; flush it/);
+      assert.equal((await remoteRead(empty)).status, 503);
+      await empty.stop(signal);
+
+      await using again = await start("old");
+      await assertComplete([{ muninn: again }], SERIES);
+      await again.flush();
+      await again.stop(signal);
+      await using last = await start("new");
+      await assertComplete([{ muninn: last }], SERIES);
+    });
+  }
 });

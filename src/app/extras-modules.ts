@@ -155,9 +155,11 @@ export const extrasReaderModule = module(
     });
     const ingesters: ExtrasSource = async (tenant, request, read) => {
       if (cluster.isSingleProcess && extrasStore !== undefined) {
-        const { descriptor, retainedSinceMs } = rings.ingester;
+        const { descriptor, view, retainedSinceMs } = rings.ingester;
         const sinceMs = Math.max(retainedSinceMs, request.pushedSinceMs);
-        for (const text of lossWarnings(exemplarLosses(descriptor), sinceMs)) request.warn?.(text);
+        for (const text of lossWarnings(view, exemplarLosses(descriptor), sinceMs)) {
+          request.warn?.(text);
+        }
         return [await read(extrasStore, request.signal)];
       }
       // A cluster of sidecars needs no ingesters.

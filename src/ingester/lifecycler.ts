@@ -86,8 +86,10 @@ export class Lifecycler {
       );
     }
     this.#hasNewSamples = true;
-    this.#deps.member.noteWrite();
-    return this.#deps.publisher?.notePush(tenant);
+    const { member, publisher, writers } = this.#deps;
+    member.noteWrite();
+    const [published, recorded] = [publisher?.notePush(tenant), writers?.notePush()];
+    return recorded === undefined ? published : Promise.all([published, recorded]);
   }
 
   /** Pushes and queries are still served while the others are notified. */
@@ -208,9 +210,10 @@ export class Lifecycler {
   /** Uploads all samples of these tenants, or of all if none is given. */
   async flush(tenants: readonly string[] = []): Promise<void> {
     this.#mustRun();
-    const { ingester } = this.#deps;
-    if (tenants.length === 0) return await ingester.flush();
+    const { ingester, writers } = this.#deps;
+    if (tenants.length === 0) await ingester.flush();
     for (const tenant of tenants) await ingester.flush(tenant);
+    await writers?.refresh();
   }
 
   /** Flushes, leaves the ring for good and stops the ingester; the process stays, and is not ready any more. */

@@ -53,8 +53,8 @@ export class RingMember {
   #listening: Watch | undefined;
   #timer: Timer | undefined;
   #onDisk: PersistedTokens | undefined;
-  /** The writer record that the tokens file named at the start. */
-  earlierWriterEpochMs: number | undefined;
+  /** The tokens file at the start. */
+  earlierTokens: PersistedTokens | undefined;
   /** The announcement that this instance replaces another. */
   #succession: Promise<unknown> | undefined;
   #notification: Promise<void> = Promise.resolve();
@@ -115,7 +115,7 @@ export class RingMember {
     // The losses in a copied file are those of the original.
     this.#onDisk = arrival.isCopy === true ? undefined : arrival.persisted;
     this.#progressMs = arrival.persisted?.progressMs;
-    this.earlierWriterEpochMs = arrival.persisted?.writerEpochMs;
+    this.earlierTokens = arrival.persisted;
     const disk = identify(watch.descriptor, id, arrival).kind;
     this.#isWalShort = arrival.hasWal === false && this.#onDisk !== undefined && disk !== "lost";
     const entry = entryOf(watch.descriptor, this.#options, nowMs, arrival);
@@ -389,7 +389,7 @@ export class RingMember {
   #persistTokens(instance: Instance): void {
     const { holdsData, descriptor } = this.#deps.watch;
     const { id, tokens, serving, registeredAtMs } = instance;
-    const { quorums, flushedGoneBeforeMs } = stateOf(instance);
+    const { quorums, flushedGoneBeforeMs, absentWriters, writersUnreadSinceMs } = stateOf(instance);
     // No ring outlives a single process, so only the file has its epoch and its losses.
     const isAlone = this.#options.seeds === undefined;
     if (serving) this.#hasServed = true;
@@ -410,6 +410,7 @@ export class RingMember {
       damagedAtMs,
       uploadedDamageAtMs,
       hasPeers: hasPeers || undefined,
+      hasOtherWriters: (absentWriters ?? writersUnreadSinceMs) === undefined ? undefined : true,
       ...this.#disk,
     });
   }

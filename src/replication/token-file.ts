@@ -36,6 +36,8 @@ export interface PersistedTokens {
   readonly aloneSinceMs?: number | undefined;
   /** Names the record that this disk last wrote as a single process (writers.ts). */
   readonly writerEpochMs?: number | undefined;
+  /** The bucket had a record of another disk, or could not be listed. */
+  readonly hasOtherWriters?: true | undefined;
 }
 
 /** Whether the disk was restored to a state older than its ring entry. */
@@ -77,6 +79,7 @@ export async function writeTokenFile(
     has_peers: file.hasPeers,
     alone_since_ms: file.aloneSinceMs,
     writer_epoch_ms: file.writerEpochMs,
+    has_other_writers: file.hasOtherWriters,
   });
   await files.writeFileAtomic(path, new TextEncoder().encode(text));
 }
@@ -118,6 +121,7 @@ function parseTokens(text: string, path: string): PersistedTokens {
     wal_id: walId,
     flushed,
     has_peers: hasPeers,
+    has_other_writers: hasOtherWriters,
   } = content as Record<string, unknown>;
   if (quorums !== undefined && !isQuorumsText(quorums)) {
     return fail("write_quorums is not a list of quorums");
@@ -132,6 +136,7 @@ function parseTokens(text: string, path: string): PersistedTokens {
     ...(typeof walId === "string" && { walId }),
     ...(flushed === true && { isFlushed: true }),
     ...(hasPeers === true && { hasPeers }),
+    ...(hasOtherWriters === true && { hasOtherWriters }),
     ...(aloneSinceMs !== undefined && { aloneSinceMs }),
     ...(writerEpochMs !== undefined && { writerEpochMs }),
     tokens: Uint32Array.from(new Set(numbers)).sort(),

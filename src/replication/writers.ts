@@ -1,6 +1,6 @@
 /**
  * A single process is in no cluster's ring, so it leaves a record in the bucket while its disk may hold samples that the bucket
- * lacks (docs/formats/bucket-layout.md). Ingesters of a cluster publish the records that they find, and queries warn.
+ * lacks (docs/formats/bucket-layout.md). Every ingester publishes the records of other disks, and queries warn.
  */
 import { z } from "zod";
 import type { Clock, Timer } from "../base/clock.ts";
@@ -10,6 +10,7 @@ import type { Bucket } from "../objstore/bucket.ts";
 import type { Instance } from "../ring/instance.ts";
 import { type Member, servesReads } from "../ring/ring-view.ts";
 import { type ReplicaState, stateOf, type Writer } from "./state.ts";
+import type { PersistedTokens } from "./token-file.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
 
 const PREFIX = "__mimir_cluster/muninn-writers/";
@@ -17,10 +18,14 @@ const RECORD_BYTES_MAX = 4096;
 /** Only the records that were written last are read. The others count as unreadable. */
 const RECORDS_MAX = 16;
 const REFRESH_MS = 10 * 60_000;
-/** Members list the records this often, which bounds how long a new writer goes unnoticed. Also the delay after a failure. */
+/** The records are listed this often, which bounds how long a new writer goes unnoticed. Also the delay after a failure. */
 const POLL_MS = 10_000;
-/** A start or a stop does not wait longer for the bucket. */
+/** The same for a single process that has found no other writer. Listings are billed. */
+const QUIET_POLL_MS = 60_000;
+/** A start, a flush or a stop does not wait longer for the bucket. */
 const WAIT_MS = 2_000;
+/** Nor does a push; this is well below the distributor's timeout. */
+const PUSH_WAIT_MS = 500;
 
 const schema = z.object({ id: z.string(), until_ms: z.int().nonnegative() });
 
@@ -39,7 +44,7 @@ export function absentWritersWarning(
     .flatMap(({ instance }) => stateOf(instance).absentWriters ?? [])
     .find((one) => minTimeMs <= one.untilMs && !live.some((m) => isDiskOf(m.instance, one)));
   if (writer === undefined) return undefined;
-  return `samples may be missing: the single process ${writer.id} wrote to this bucket and has not uploaded all its samples; start it as a member of this cluster, or, if its disk is gone, delete ${PREFIX}${writer.epochMs}.json from the bucket`;
+  return `samples may be missing: the single process ${writer.id} wrote to this bucket and has not uploaded all its samples; flush it (POST /ingester/flush) or start it as a member of a cluster on this bucket, or, if its data directory is gone, delete ${PREFIX}${writer.epochMs}.json from the bucket`;
 }
 
 function isDiskOf(instance: Instance, { epochMs }: Writer): boolean {
@@ -51,7 +56,7 @@ export interface WriterRecordsDependencies {
   readonly bucket: Bucket;
   readonly member: {
     readonly instance: Instance | undefined;
-    readonly earlierWriterEpochMs?: number | undefined;
+    readonly earlierTokens?: Pick<PersistedTokens, "writerEpochMs" | "hasOtherWriters"> | undefined;
     publishState(changes: ReplicaState): Promise<void>;
   };
   readonly ring: {
@@ -67,30 +72,46 @@ export interface WriterRecordsDependencies {
 export class WriterRecords {
   readonly #deps: WriterRecordsDependencies;
   readonly #stopped = new AbortController();
-  #timer: Timer | undefined;
-  #last: Promise<void> = Promise.resolve();
+  /** Apart, so that a listing that hangs does not hold up the record. */
+  readonly #listing: BucketTask;
+  readonly #recording: BucketTask;
   #isStopping = false;
-  #inFlight = 0;
   #watch: Watch | undefined;
-  /** The record of this disk is still in the bucket. */
+  /** The record of this disk is in the bucket or on its way. */
   #hasOwnRecord = false;
+  /** While pushes wait for the record. */
+  #firstPush: Promise<void> | undefined;
+  /** The record is known to be empty. */
+  #hasEnded = false;
   #hasEndedEarlier = false;
 
   constructor(deps: WriterRecordsDependencies) {
     this.#deps = deps;
+    const onError = (err: unknown): number => {
+      if (!this.#stopped.signal.aborted) {
+        const message = "failed to sync the records of writers in the bucket";
+        deps.logger.warn({ err, prefix: PREFIX }, message);
+      }
+      return POLL_MS;
+    };
+    this.#listing = new BucketTask(deps.clock, () => this.#publishAbsent().catch(onError));
+    this.#recording = new BucketTask(deps.clock, () => this.#record().catch(onError));
   }
 
   /** Before the ingester serves queries. */
   async start(): Promise<void> {
-    if (this.#deps.isSingleProcess) return;
-    this.#watch = this.#deps.ring.onChange(() => {
+    const { isSingleProcess, member, ring, clock } = this.#deps;
+    this.#watch = ring.onChange(() => {
       if (!this.#hasOwnRecord || !this.#isKnownToPeer) return;
       this.#hasOwnRecord = false;
       void this.refresh();
     });
-    const { member, clock } = this.#deps;
-    await member.publishState({ writersUnreadSinceMs: Math.max(1, Math.ceil(clock.nowMs())) });
-    await this.refresh();
+    // A restart during an outage of the bucket must not stop the alerts of a process that was its only writer.
+    const { earlierTokens: earlier } = member;
+    if (!isSingleProcess || earlier === undefined || earlier.hasOtherWriters === true) {
+      await member.publishState({ writersUnreadSinceMs: Math.max(1, Math.ceil(clock.nowMs())) });
+    }
+    await this.#listing.run(WAIT_MS);
   }
 
   /** Only then does a ring account for this disk while it is down. */
@@ -101,77 +122,82 @@ export class WriterRecords {
     return own?.state === "ACTIVE" && ring.view.members.some(isPeer);
   }
 
-  /** Call it when the ingester has become ACTIVE. Never rejects. */
-  async refresh(): Promise<void> {
-    const late = Promise.withResolvers<void>();
-    const timer = this.#deps.clock.after(WAIT_MS, late.resolve);
-    this.#inFlight++;
-    this.#last = this.#last.then(() => this.#refresh()).finally(() => this.#inFlight--);
-    await Promise.race([this.#last, late.promise]);
-    timer.cancel();
+  /** The one that changes the record of this disk. A member can only end it. */
+  get #ownTask(): BucketTask {
+    return this.#deps.isSingleProcess ? this.#recording : this.#listing;
+  }
+
+  /** Call it when the ingester has become ACTIVE, and after a flush. Never rejects. */
+  refresh(): Promise<void> {
+    return this.#ownTask.run(WAIT_MS);
+  }
+
+  /** Call it in the tick that stores a push, whose response waits for the result. */
+  notePush(): Promise<void> | undefined {
+    if (this.#deps.isSingleProcess && !this.#hasOwnRecord) {
+      this.#hasOwnRecord = true;
+      this.#firstPush = this.#recording.run(PUSH_WAIT_MS).then(() => {
+        this.#firstPush = undefined;
+      });
+    }
+    return this.#firstPush;
   }
 
   /** After the last push and flush. */
   async stop(): Promise<void> {
     if (this.#isStopping) return;
     this.#isStopping = true;
-    this.#timer?.cancel();
     this.#watch?.cancel();
-    const hasRecord = this.#deps.isSingleProcess || this.#hasOwnRecord;
-    // A bucket that hangs must not delay the stop. The earlier record stays then, which errs towards a warning.
-    if (hasRecord && this.#inFlight === 0) await this.refresh();
+    const { isSingleProcess, isFlushed } = this.#deps;
+    // A bucket that hangs delays the stop only if the record would be left to warn of nothing.
+    const mayWait = this.#ownTask.isIdle || isFlushed();
+    if ((isSingleProcess || this.#hasOwnRecord) && mayWait) await this.refresh();
+    this.#listing.stop();
+    this.#recording.stop();
     this.#stopped.abort();
   }
 
-  async #refresh(): Promise<void> {
-    const { isSingleProcess, member, clock, logger } = this.#deps;
-    const own = member.instance;
-    if (own === undefined || this.#stopped.signal.aborted) return;
-    let delayMs = isSingleProcess ? REFRESH_MS : POLL_MS;
-    try {
-      if (isSingleProcess) await this.#record(own);
-      else await this.#publishAbsent(own);
-    } catch (err) {
-      if (this.#stopped.signal.aborted) return;
-      logger.warn({ err, prefix: PREFIX }, "failed to sync the records of writers in the bucket");
-      delayMs = POLL_MS;
-    }
-    this.#timer?.cancel();
-    if (!this.#isStopping) this.#timer = clock.after(delayMs, () => void this.refresh());
-  }
-
-  async #record(own: Instance): Promise<void> {
-    const { id, hasData, registeredAtMs } = own;
+  async #record(): Promise<number> {
     const { member, isFlushed, clock } = this.#deps;
+    const own = member.instance;
     // A new ingester's epoch is final only when it has become ACTIVE.
-    if (!hasData) return;
-    const { writerEpochMs = registeredAtMs } = stateOf(own);
+    if (own?.hasData !== true) return POLL_MS;
+    const { writerEpochMs = own.registeredAtMs } = stateOf(own);
     // The tokens file first, or a crash could leave a record that no disk claims.
     await member.publishState({ writerEpochMs });
-    const untilMs = Math.ceil(clock.nowMs()) + AHEAD_MS + (this.#isStopping ? 0 : REFRESH_MS);
-    const isDone = this.#isStopping && isFlushed();
-    await this.#put(writerEpochMs, isDone ? "" : JSON.stringify({ id, until_ms: untilMs }));
+    const isDone = isFlushed();
+    this.#hasOwnRecord = !isDone;
+    if (!isDone) {
+      const untilMs = Math.ceil(clock.nowMs()) + AHEAD_MS + (this.#isStopping ? 0 : REFRESH_MS);
+      this.#hasEnded = false;
+      await this.#put(writerEpochMs, JSON.stringify({ id: own.id, until_ms: untilMs }));
+    } else if (!this.#hasEnded) await this.#put(writerEpochMs, "");
+    this.#hasEnded = isDone;
     // The new record covers an earlier one, which this disk may have failed to end as a member.
-    const { earlierWriterEpochMs: earlierMs = writerEpochMs } = member;
+    const earlierMs = member.earlierTokens?.writerEpochMs ?? writerEpochMs;
     if (earlierMs !== writerEpochMs && !this.#hasEndedEarlier) await this.#put(earlierMs, "");
     this.#hasEndedEarlier = true;
+    return REFRESH_MS;
   }
 
-  async #publishAbsent(own: Instance): Promise<void> {
-    const { member, ring, isFlushed } = this.#deps;
-    const others: Writer[] = [];
-    for (const writer of await this.#read()) {
-      const { epochMs } = writer;
-      if (!isDiskOf(own, writer)) others.push(writer);
-      else if (this.#isKnownToPeer || (this.#isStopping && isFlushed())) {
-        await this.#put(epochMs, "");
-        this.#hasOwnRecord = false;
-      } else this.#hasOwnRecord = true;
+  async #publishAbsent(): Promise<number> {
+    const { isSingleProcess, member, ring, isFlushed } = this.#deps;
+    const writers = await this.#read();
+    const own = member.instance;
+    if (own === undefined) return POLL_MS;
+    const isOwn = (one: Writer): boolean =>
+      isDiskOf(own, one) || one.epochMs === member.earlierTokens?.writerEpochMs;
+    for (const { epochMs } of isSingleProcess ? [] : writers.filter(isOwn)) {
+      const mayEnd = this.#isKnownToPeer || (this.#isStopping && isFlushed());
+      if (mayEnd) await this.#put(epochMs, "");
+      this.#hasOwnRecord = !mayEnd;
     }
     const live = ring.view.members.filter(servesReads);
-    const absent = others.filter((one) => !live.some(({ instance }) => isDiskOf(instance, one)));
-    absent.sort((left, right) => right.untilMs - left.untilMs);
+    const absent = writers
+      .filter((one) => !isOwn(one) && !live.some(({ instance }) => isDiskOf(instance, one)))
+      .sort((left, right) => right.untilMs - left.untilMs);
     await member.publishState({ absentWriters: absent, writersUnreadSinceMs: undefined });
+    return isSingleProcess && absent.length === 0 ? QUIET_POLL_MS : POLL_MS;
   }
 
   async #read(): Promise<Writer[]> {
@@ -207,5 +233,48 @@ export class WriterRecords {
   #put(epochMs: number, text: string): Promise<void> {
     const body = new TextEncoder().encode(text);
     return this.#deps.bucket.put(`${PREFIX}${epochMs}.json`, body, this.#stopped.signal);
+  }
+}
+
+/** Work on the bucket that runs one at a time, on request and again after the delay that it returns. It must not reject. */
+class BucketTask {
+  readonly #clock: Clock;
+  readonly #work: () => Promise<number>;
+  #last: Promise<void> = Promise.resolve();
+  #pending = 0;
+  #timer: Timer | undefined;
+  #isStopped = false;
+
+  constructor(clock: Clock, work: () => Promise<number>) {
+    this.#clock = clock;
+    this.#work = work;
+  }
+
+  get isIdle(): boolean {
+    return this.#pending === 0;
+  }
+
+  /** Resolves when it has run, or after `waitMs`. */
+  async run(waitMs: number): Promise<void> {
+    const late = Promise.withResolvers<void>();
+    const timer = this.#clock.after(waitMs, late.resolve);
+    await Promise.race([this.#enqueue(), late.promise]);
+    timer.cancel();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  #enqueue(): Promise<void> {
+    this.#pending++;
+    this.#last = this.#last.then(async () => {
+      const delayMs = this.#isStopped ? 0 : await this.#work();
+      this.#pending--;
+      this.#timer?.cancel();
+      if (!this.#isStopped) this.#timer = this.#clock.after(delayMs, () => void this.#enqueue());
+    });
+    return this.#last;
   }
 }

@@ -178,7 +178,7 @@ test("a disk that runs alone again ends its earlier record once it has written t
   const records = new WriterRecords({
     isSingleProcess: true,
     bucket,
-    member: { instance: own, earlierWriterEpochMs: 7, publishState: async () => {} },
+    member: { instance: own, earlierTokens: { writerEpochMs: 7 }, publishState: async () => {} },
     ring: { view: { members: [] }, onChange: () => ({ cancel: () => {} }) },
     isFlushed: () => false,
     clock,

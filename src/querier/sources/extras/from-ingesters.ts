@@ -90,16 +90,17 @@ function readOnce({
     );
     if (stale !== undefined) warn?.(stale);
     const fromMs = Math.max(sinceMs, pushedSinceMs);
-    for (const warning of nonMemberWarnings(view.members, fromMs)) warn?.(warning);
-    for (const warning of lossWarnings(losses(), fromMs)) warn?.(warning);
+    for (const warning of lossWarnings(view, losses(), fromMs)) warn?.(warning);
     return batches;
   };
 }
 
-export function lossWarnings(losses: readonly Loss[], sinceMs: number): string[] {
+/** About data that no ingester of the ring has. */
+export function lossWarnings(view: RingView, losses: readonly Loss[], sinceMs: number): string[] {
   const ids = losses.filter(({ lostDataAtMs }) => lostDataAtMs > sinceMs).map(({ id }) => id);
-  if (ids.length === 0) return [];
-  return [`${MAY_BE_MISSING}: ${ids.join(", ")} left the ring or lost its disk`];
+  const outside = nonMemberWarnings(view.members, sinceMs);
+  if (ids.length === 0) return outside;
+  return [...outside, `${MAY_BE_MISSING}: ${ids.join(", ")} left the ring or lost its disk`];
 }
 
 function isCapable({ instance }: Member): boolean {

@@ -1,0 +1,116 @@
+/** A single process warns of the samples that another disk has not uploaded to its bucket, and only then. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { OpError } from "../../src/base/errors.ts";
+import { defaultConfig } from "../../src/config/defaults.ts";
+import { MemoryBucket } from "../testkit/memory-bucket.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+import { during, newApp, portOf, push } from "./app-fixture.ts";
+
+const TENANT = "t";
+const PREFIX = "__mimir_cluster/muninn-writers/";
+const UNFLUSHED = /has not uploaded all its samples; flush it .* delete (\S+) from the bucket/;
+const UNREAD = /no ingester has been able to read/;
+
+function newSite() {
+  const clock = new TestClock();
+  const bucket = new MemoryBucket(clock);
+  const start = async (disk = new MemoryFileSystem()) => {
+    await clock.advance(1000);
+    const { app, server } = newApp({
+      disk,
+      config: { storage: { ...defaultConfig().storage, backend: "s3" } },
+      machine: { clock, openS3: () => bucket },
+    });
+    await during(clock, app.start());
+    const call = (path: string, method = "GET"): Promise<Response> => {
+      const headers = { "x-scope-orgid": TENANT };
+      return during(clock, fetch(`http://127.0.0.1:${portOf(server)}${path}`, { method, headers }));
+    };
+    return {
+      disk,
+      stop: () => during(clock, app.stop()),
+      push: async () =>
+        assert.equal((await during(clock, push(server, TENANT, clock.nowMs()))).status, 200),
+      flush: async () => assert.ok((await call("/ingester/flush", "POST")).ok),
+      warning: async (path = "query?query=up"): Promise<string> => {
+        const response = await call(`/prometheus/api/v1/${path}`);
+        assert.equal(response.status, 200);
+        return ((await response.json()) as { warnings?: string[] }).warnings?.join() ?? "";
+      },
+    };
+  };
+  const breakRecords = (how: "fails" | "hangs"): void => {
+    bucket.before = ({ key }) => {
+      if (!key.startsWith(PREFIX)) return undefined;
+      if (how === "hangs") return new Promise<void>(() => {});
+      throw new OpError("object-storage-unavailable", "the bucket is down");
+    };
+  };
+  return { clock, bucket, start, breakRecords };
+}
+
+test("an empty disk warns after an unflushed stop, until the record is deleted", async () => {
+  const { clock, bucket, start } = newSite();
+  const first = await start();
+  await first.push();
+  await first.stop();
+  const second = await start();
+  for (const path of ["labels", "query_exemplars?query=up", "metadata", "status/tsdb"]) {
+    assert.match(await second.warning(path), UNFLUSHED, path);
+  }
+  await bucket.delete(UNFLUSHED.exec(await second.warning())?.[1] ?? "");
+  await clock.advance(10_000);
+  assert.equal(await second.warning(), "");
+});
+
+test("of two processes, each warns while the other has unflushed samples", async () => {
+  const { clock, start } = newSite();
+  const [writer, reader] = [await start(), await start()];
+  assert.equal(await reader.warning(), "");
+  for (let round = 0; round < 2; round++) {
+    await writer.push();
+    await clock.advance(60_000);
+    assert.match(await reader.warning(), UNFLUSHED);
+    assert.equal(await writer.warning(), "");
+    await writer.flush();
+    await clock.advance(10_000);
+    assert.equal(await reader.warning(), "");
+  }
+});
+
+for (const how of ["fails", "hangs"] as const) {
+  test(`if the bucket ${how}, only a disk that was the only writer starts without a warning`, async () => {
+    const { bucket, start, breakRecords } = newSite();
+    const first = await start();
+    await first.push();
+    await first.stop();
+    const second = await start();
+    await second.stop();
+    breakRecords(how);
+    const again = await start(first.disk);
+    await again.push();
+    assert.equal(await again.warning(), "");
+    for (const disk of [second.disk, new MemoryFileSystem()]) {
+      const other = await start(disk);
+      assert.match(await other.warning(), UNREAD);
+      await other.stop();
+    }
+    await again.stop();
+    bucket.before = () => {};
+    assert.equal(await (await start(first.disk)).warning(), "");
+  });
+}
+
+test("an idle process lists the records once a minute and writes nothing", async () => {
+  const { clock, bucket, start } = newSite();
+  await start();
+  await clock.advance(1000);
+  const operations: string[] = [];
+  bucket.before = ({ operation, key }) => {
+    if (key.startsWith(PREFIX)) operations.push(operation);
+  };
+  for (let minute = 0; minute < 20; minute++) await clock.advance(60_000);
+  assert.deepEqual(operations, Array(20).fill("list"));
+});
