@@ -31,9 +31,12 @@ export const extrasStoreModule = module(
   ["dataDir", "limits", "deletedTenants", "rings", "rpc", "ingester"],
   ({ config, machine, registry }, { limits, deletedTenants, rings, rpc, ingester: { member } }) => {
     const { ingester, tsdb } = config;
+    const { wal } = ingesterOptions(config);
+    // With the WAL of samples, whose own loss the tokens file reveals.
+    const endMark = { file: `${wal.directory}/~exemplars-end`, bootId: machine.bootId };
     const options = {
       // No tenant's name begins with "~", and 06bb0de ignores such folders.
-      wal: { ...ingesterOptions(config).wal, directory: `${tsdb.dir}/~exemplars` },
+      wal: { ...wal, endMark, directory: `${tsdb.dir}/~exemplars` },
       exemplarRetentionMs: tsdb.retentionPeriodMs,
       metadataRetentionMs: ingester.metadataRetainPeriodMs,
       exemplarsMaxBytes: ingester.maxExemplarsSizeBytes,

@@ -56,7 +56,7 @@ export interface IngesterExtrasDependencies {
   readonly limits: LimitsSource;
   /** This ingester's part of a cluster-wide limit. */
   readonly shareOf: (tenant: string, globalMax: number) => number;
-  /** Awaited before corrupt records are quarantined. */
+  /** Awaited before corrupt records are quarantined, or if the WAL is shorter than it was. */
   readonly onDataLoss?: () => Promise<void>;
   readonly deletedTenants?: DeletedTenants;
 }

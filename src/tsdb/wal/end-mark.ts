@@ -54,7 +54,7 @@ export class EndMark {
     logger.warn(
       { file: this.#path, written, synced, found: end },
       isLost
-        ? "the write-ahead log is shorter than it was: its last samples count as lost"
+        ? "the write-ahead log is shorter than it was: its last records count as lost"
         : "the write-ahead log lacks its last unsynced records, as after a power cut",
     );
     return isLost ? "lost" : "unsynced";
