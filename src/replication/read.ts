@@ -1,4 +1,4 @@
-/** The quorum read of a query, and its retry loop. completeness.ts decides whom to read and whether the result is complete. */
+/** The quorum read of samples, statistics, exemplars and metadata, and its retry loop. completeness.ts decides whom to read and whether the result is complete. */
 
 import { BugError } from "../base/assert.ts";
 import { type Clock, every, type Timer } from "../base/clock.ts";
@@ -8,16 +8,29 @@ import { isClientError } from "../rpc/request-faults.ts";
 import { type ReadPlan, ReadQuorum } from "./completeness.ts";
 import type { LatencyTracker } from "./latency-tracker.ts";
 import { type BucketChangesView, bucketChangesOf } from "./losses.ts";
-import type { ReadUnit } from "./read-units.ts";
-
-/** May stop as soon as the signal aborts. */
-export type MemberCall<Result> = (member: Member, signal: AbortSignal) => Promise<Result>;
+import { type ReadUnit, readUnits } from "./read-units.ts";
 
 export interface ReadRequest<Result> {
+  /** Called again after the read, to see whether the ring has changed. */
+  readonly plan: () => ReadPlan;
+  /** May stop as soon as the signal aborts. `isAlone`: no other ingester gets the request. */
+  readonly call: (member: Member, signal: AbortSignal, isAlone: boolean) => Promise<Result>;
+  /** Members that it rejects cannot have any such data, and count as read. */
+  readonly mayHaveData?: (member: Member) => boolean;
+  readonly signal: AbortSignal | undefined;
+}
+
+export interface ReadResult<Result> {
   readonly plan: ReadPlan;
-  /** Preferred first (read-units.ts). */
-  readonly units: readonly ReadUnit[];
-  readonly call: MemberCall<Result>;
+  /** In plan order. */
+  readonly results: ReadonlyMap<Member, Result>;
+  readonly isAlone: boolean;
+  /** The members that failed or are missing, each with its reason. */
+  readonly absent: string | undefined;
+  /** Why acknowledged samples may be missing. */
+  readonly incomplete: string | undefined;
+  /** The plan may not hold in the rings of those that responded. */
+  readonly stale: string | undefined;
 }
 
 export type RequestReason = "first" | "hedge" | "failure";
@@ -29,12 +42,21 @@ export interface QuorumReadOptions {
   readonly minimizeRequests: boolean;
 }
 
-export interface QuorumReadDependencies {
-  readonly clock: Clock;
+export interface Hedging extends QuorumReadOptions {
   readonly latencies: LatencyTracker;
+  readonly isLocal: (member: Member) => boolean;
   readonly onRequest: (reason: RequestReason) => void;
   /** As known now. "suspected": gossip cannot reach it, but its heartbeat has not timed out. */
   readonly healthOf: (member: Member) => "healthy" | "suspected" | "unhealthy";
+}
+
+export interface ReadDependencies {
+  readonly clock: Clock;
+  readonly catchUpWith?: CatchUp | undefined;
+  /** Calls as few units as the quorum needs, plus one for each failure or hedging delay. Absent: calls all members. */
+  readonly hedging?: Hedging;
+  /** After quorum, the others get this long or as long as the quorum took, whichever is more. Absent: they are aborted. */
+  readonly stragglerWaitMs?: number;
 }
 
 interface Failure {
@@ -44,6 +66,7 @@ interface Failure {
 
 const NOT_WAITED_FOR = new OpError("canceled", "the read finished without this instance");
 const STOPPED_RESPONDING = new OpError("ingester-timeout", "it has stopped responding");
+const TOO_SLOW = new OpError("ingester-timeout", "request timed out");
 const HEALTH_CHECK_MS = 1000;
 
 /** As a warning, it makes `readUntilStable` retry. */
@@ -55,25 +78,35 @@ const ATTEMPTS_MAX = 4;
 /** After a response: whether our ring is at least as new as the instance's (ring-digest.ts). */
 export type CatchUp = (instanceId: string) => Promise<boolean>;
 
-interface FinishedRead {
-  readonly plan: ReadPlan;
-  readonly responders: readonly string[];
-  readonly hasWarned: boolean;
+/** One attempt. Too many failures throw OpError "too-many-unhealthy-instances"; a client error or the signal ends it at once. */
+export async function readQuorum<Result>(
+  request: ReadRequest<Result>,
+  deps: ReadDependencies,
+): Promise<ReadResult<Result>> {
+  const read = await new QuorumRead(request, deps).run();
+  const { catchUpWith } = deps;
+  if (catchUpWith === undefined) return { ...read, stale: undefined };
+  const areCurrent = await Promise.all(
+    read.results.keys().map((one) => catchUpWith(one.instance.id)),
+  );
+  const [before, now] = [premisesOf(read.plan), premisesOf(request.plan())];
+  // A gap may have been repaired already.
+  const mayClear = read.incomplete !== undefined && now.size < before.size;
+  if (mayClear || !now.isSubsetOf(before)) return { ...read, stale: RING_CHANGED };
+  return { ...read, stale: areCurrent.every(Boolean) ? undefined : RING_OUTDATED };
 }
 
-/** Every read of ingesters ends with this check that its plan holds in the rings of those that responded. */
-export async function stalePlanWarning(
-  { plan, responders, hasWarned }: FinishedRead,
-  planAgain: () => ReadPlan,
-  catchUpWith: CatchUp | undefined,
-): Promise<string | undefined> {
-  if (catchUpWith === undefined) return undefined;
-  const areCurrent = await Promise.all(responders.map((id) => catchUpWith(id)));
-  const [before, now] = [premisesOf(plan), premisesOf(planAgain())];
-  // A gap may have been repaired already.
-  const mayClear = hasWarned && now.size < before.size;
-  if (mayClear || !now.isSubsetOf(before)) return RING_CHANGED;
-  return areCurrent.every(Boolean) ? undefined : RING_OUTDATED;
+/** `readQuorum` with retries, for data that is not in the bucket. */
+export async function readIngestersOnly<Result>(
+  request: ReadRequest<Result>,
+  deps: ReadDependencies,
+): Promise<ReadResult<Result>> {
+  const { result } = await readUntilStable(undefined, async (warn) => {
+    const read = await readQuorum(request, deps);
+    if (read.stale !== undefined) warn(read.stale);
+    return read;
+  });
+  return result;
 }
 
 /** A plan's assumptions about where samples are. */
@@ -102,15 +135,12 @@ export async function readUntilStable<Result>(
   }
 }
 
-/**
- * Calls as few units as the quorum needs, plus one more for each failure or hedging delay, and aborts the rest on quorum. Too
- * many failures throw OpError "too-many-unhealthy-instances"; a client error ends the read at once. Single use.
- */
-export class QuorumRead<Result> {
+class QuorumRead<Result> {
   readonly #plan: ReadPlan;
-  readonly #call: MemberCall<Result>;
-  readonly #options: QuorumReadOptions;
-  readonly #deps: QuorumReadDependencies;
+  readonly #request: ReadRequest<Result>;
+  readonly #deps: ReadDependencies;
+  readonly #startMs: number;
+  readonly #isAlone: boolean;
   readonly #quorum: ReadQuorum;
   readonly #unsent: ReadUnit[];
   /** Units that must be in flight or done, while any are left to call. */
@@ -123,55 +153,57 @@ export class QuorumRead<Result> {
   readonly #failures: Failure[] = [];
   readonly #requests = new AbortController();
   readonly #end = Promise.withResolvers<void>();
+  /** The next hedge, or the end of the wait for stragglers. */
   #timer: Timer | undefined;
 
-  constructor(
-    { plan, units, call }: ReadRequest<Result>,
-    options: QuorumReadOptions,
-    deps: QuorumReadDependencies,
-  ) {
+  constructor(request: ReadRequest<Result>, deps: ReadDependencies) {
+    const { hedging, clock } = deps;
+    const plan = request.plan();
     this.#plan = plan;
-    this.#call = call;
-    this.#options = options;
+    this.#request = request;
     this.#deps = deps;
+    this.#startMs = clock.monotonicMs();
+    const units = hedging ? unitsOf(plan, hedging) : plan.ask.map((one) => ({ members: [one] }));
     // At least one unit must respond, even if the ring has fewer members than a write needs.
     const mayFail = Math.max(0, Math.min(plan.mayFail, units.length - 1));
     this.#quorum = new ReadQuorum({ ...plan, mayFail });
-    this.#unsent = [...units];
+    for (const member of plan.ask) if (!this.#mayHaveData(member)) this.#quorum.answered(member);
+    this.#unsent = units.filter(({ members }) => members.some((one) => this.#mayHaveData(one)));
+    this.#isAlone = units.length === 1 && units[0]?.members.length === 1;
     const needsAll =
-      plan.gaps.length + plan.underReplicated.length > 0 || !options.minimizeRequests;
+      plan.gaps.length + plan.underReplicated.length > 0 || hedging?.minimizeRequests !== true;
     this.#unitsWanted = needsAll ? units.length : units.length - mayFail;
   }
 
-  /** Results in plan order. Rejects with the signal's reason if it aborts. */
-  async run(signal: AbortSignal | undefined): Promise<readonly Result[]> {
+  async run(): Promise<Omit<ReadResult<Result>, "stale">> {
+    const { signal } = this.#request;
+    const { clock, hedging } = this.#deps;
     signal?.throwIfAborted();
     const stop = (): void => this.#end.reject(signal?.reason);
     signal?.addEventListener("abort", stop, { once: true });
-    const checks = every(this.#deps.clock, HEALTH_CHECK_MS, () => this.#giveUpOnDead());
+    const checks = hedging && every(clock, HEALTH_CHECK_MS, () => this.#giveUpOnDead(hedging));
     try {
-      if (this.#quorum.verdict === "pending") this.#sendWanted("first");
+      if (this.#quorum.verdict !== "failed") this.#sendWanted("first");
       this.#judge();
       await this.#end.promise;
     } finally {
       signal?.removeEventListener("abort", stop);
-      checks.cancel();
+      checks?.cancel();
       this.#timer?.cancel();
       this.#abortPending();
     }
-    return this.#plan.ask
-      .filter((member) => this.#results.has(member))
-      .map((member) => this.#results.get(member) as Result);
+    const responders = this.#plan.ask.filter((member) => this.#results.has(member));
+    return {
+      plan: this.#plan,
+      results: new Map(responders.map((member) => [member, this.#results.get(member) as Result])),
+      isAlone: this.#isAlone,
+      absent: this.#absent(this.#plan.missing.filter((one) => this.#mayHaveData(one))),
+      incomplete: this.#quorum.warning,
+    };
   }
 
-  /** Why the result may be incomplete. */
-  get warning(): string | undefined {
-    return this.#quorum.warning;
-  }
-
-  /** IDs of the instances that responded. */
-  get responders(): string[] {
-    return Array.from(this.#results.keys(), ({ instance }) => instance.id);
+  #mayHaveData(member: Member): boolean {
+    return this.#request.mayHaveData?.(member) ?? true;
   }
 
   #sendWanted(reason: RequestReason): void {
@@ -185,7 +217,7 @@ export class QuorumRead<Result> {
     if (unit === undefined) return false;
     this.#unitsSent++;
     for (const member of unit.members) {
-      this.#deps.onRequest(reason);
+      this.#deps.hedging?.onRequest(reason);
       void this.#send(member, unit);
     }
     this.#hedgeLater();
@@ -193,21 +225,21 @@ export class QuorumRead<Result> {
   }
 
   #hedgeLater(): void {
+    const { clock, hedging } = this.#deps;
     this.#timer?.cancel();
-    if (this.#unsent.length === 0) return;
-    const { hedgingDelayMs } = this.#options;
-    this.#timer = this.#deps.clock.after(hedgingDelayMs, () => this.#sendNext("hedge"));
+    if (hedging === undefined || this.#unsent.length === 0) return;
+    this.#timer = clock.after(hedging.hedgingDelayMs, () => this.#sendNext("hedge"));
   }
 
   async #send(member: Member, unit: ReadUnit): Promise<void> {
-    const { clock, latencies } = this.#deps;
+    const { clock, hedging } = this.#deps;
     const { signal } = this.#requests;
     const startMs = clock.monotonicMs();
     this.#pending.set(member, { unit, startMs });
     try {
-      const result = await this.#call(member, signal);
+      const result = await this.#request.call(member, signal, this.#isAlone);
       if (signal.aborted || !this.#pending.has(member)) return;
-      latencies.observe(member.instance.id, clock.monotonicMs() - startMs);
+      hedging?.latencies.observe(member.instance.id, clock.monotonicMs() - startMs);
       this.#results.set(member, result);
       this.#quorum.answered(member);
     } catch (error) {
@@ -220,12 +252,18 @@ export class QuorumRead<Result> {
   }
 
   /** A call to a frozen or unreachable ingester never fails by itself. Suspicion may be wrong, so it must not fail the read. */
-  #giveUpOnDead(): void {
+  #giveUpOnDead({ healthOf }: Hedging): void {
+    this.#giveUp(STOPPED_RESPONDING, (member) => {
+      const health = healthOf(member);
+      return health === "unhealthy" || (health === "suspected" && this.#quorum.hasQuorum);
+    });
+  }
+
+  #giveUp(error: OpError, isMeant: (member: Member) => boolean): void {
     for (const [member, { unit }] of [...this.#pending]) {
-      const health = this.#deps.healthOf(member);
-      if (health === "healthy" || (health === "suspected" && !this.#quorum.hasQuorum)) continue;
+      if (!isMeant(member)) continue;
       this.#pending.delete(member);
-      this.#failed(member, unit, STOPPED_RESPONDING);
+      this.#failed(member, unit, error);
     }
     this.#judge();
   }
@@ -235,8 +273,9 @@ export class QuorumRead<Result> {
       this.#end.reject(error);
       return;
     }
+    const { hedging } = this.#deps;
     // An instance that fails fast must not look fast.
-    this.#deps.latencies.tookAtLeast(member.instance.id, this.#options.hedgingDelayMs);
+    hedging?.latencies.tookAtLeast(member.instance.id, hedging.hedgingDelayMs);
     this.#failures.push({ member, error });
     this.#failedUnits.add(unit);
     this.#quorum.failed(member);
@@ -244,17 +283,31 @@ export class QuorumRead<Result> {
   }
 
   #judge(): void {
-    const { verdict } = this.#quorum;
-    if (verdict === "enough") this.#end.resolve();
+    const { verdict, hasQuorum } = this.#quorum;
+    const { clock, stragglerWaitMs } = this.#deps;
     if (verdict === "failed") this.#end.reject(this.#error());
+    else if (stragglerWaitMs === undefined || this.#pending.size + this.#unsent.length === 0) {
+      if (verdict === "enough") this.#end.resolve();
+    } else if (hasQuorum && this.#results.size > 0) {
+      const waitMs = Math.max(stragglerWaitMs, clock.monotonicMs() - this.#startMs);
+      this.#timer ??= clock.after(waitMs, () => this.#giveUp(TOO_SLOW, () => true));
+    }
   }
 
   #abortPending(): void {
     const nowMs = this.#deps.clock.monotonicMs();
     for (const [member, { startMs }] of this.#pending) {
-      this.#deps.latencies.tookAtLeast(member.instance.id, nowMs - startMs);
+      this.#deps.hedging?.latencies.tookAtLeast(member.instance.id, nowMs - startMs);
     }
     this.#requests.abort(NOT_WAITED_FOR);
+  }
+
+  #absent(missing: readonly Member[]): string | undefined {
+    const reasons = this.#failures.map(
+      ({ member, error }) => `${describeMembers([member])}: ${publicText(error)}`,
+    );
+    if (missing.length > 0) reasons.push(`${describeMembers(missing)}: not queried`);
+    return reasons.join("; ") || undefined;
   }
 
   #error(): OpError {
@@ -263,15 +316,20 @@ export class QuorumRead<Result> {
       return new OpError("empty-ring", "empty ring: no ingester with data is registered");
     }
     if (fault !== undefined) return unhealthy(`${fault} - the result would be incomplete`);
-    const reasons = this.#failures.map(
-      ({ member, error }) => `${describeMembers([member])}: ${publicText(error)}`,
-    );
-    if (missing.length > 0) reasons.push(`${describeMembers(missing)}: not queried`);
     return unhealthy(
-      `too many unhealthy instances in the ring: the result would be incomplete without these ${byZone ? "zones" : "instances"} - ${reasons.join("; ")}`,
+      `too many unhealthy instances in the ring: the result would be incomplete without these ${byZone ? "zones" : "instances"} - ${this.#absent(missing)}`,
       this.#failures.at(-1)?.error,
     );
   }
+}
+
+function unitsOf(
+  plan: ReadPlan,
+  { isLocal, latencies, hedgingDelayMs }: Hedging,
+): readonly ReadUnit[] {
+  const expectedMs = (instanceId: string): number => latencies.expectedMs(instanceId);
+  // An ingester that hung or failed stays slow for one half-life, about a minute.
+  return readUnits(plan, { isLocal, expectedMs, slowMs: hedgingDelayMs / 2 });
 }
 
 function unhealthy(message: string, cause?: unknown): OpError {

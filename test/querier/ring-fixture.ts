@@ -8,6 +8,7 @@ import {
   type IngesterQueryableDependencies,
   type IngesterQueryableOptions,
 } from "../../src/querier/sources/ingesters/ingester-queryable.ts";
+import { goneBeforeMs } from "../../src/replication/losses.ts";
 import type { Instance } from "../../src/ring/instance.ts";
 import { type Member, RingView, type RingViewOptions } from "../../src/ring/ring-view.ts";
 import type { ShardRequest } from "../../src/ring/shuffle-shard.ts";
@@ -157,7 +158,9 @@ export function ringFixture(
     instance: instance(id, { tokens: Uint32Array.of(1000 * (i + 1)), ...changes }),
     isAlive: isAlive ?? true,
   }));
-  const losses = known.map((member) => member.instance).filter((one) => one.lostDataAtMs > 0);
+  const losses = known
+    .map((member) => ({ ...member.instance, goneBeforeMs: goneBeforeMs(member.instance) }))
+    .filter((one) => one.lostDataAtMs > 0);
   const ring3 = { replicationFactor: 3, zoneAware: false, ...options.ring };
   const view = new RingView(known, ring3, { losses });
   const limits = { ...defaultConfig().limits, ...options.limits };

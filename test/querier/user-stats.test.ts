@@ -6,6 +6,7 @@ import {
   allUserStats,
   type RingUserStats,
 } from "../../src/querier/sources/ingesters/user-stats.ts";
+import { withState } from "../../src/replication/state.ts";
 import { RingView } from "../../src/ring/ring-view.ts";
 import type { UserStats } from "../../src/storage/label-statistics.ts";
 import { alive, grow, NOW_MS, viewOf } from "../ring/fixture.ts";
@@ -102,7 +103,7 @@ test("an ingester that hangs is given up a few seconds after the others answered
 test("two missing ingesters fail it, by name", async () => {
   await assert.rejects(statsOf(ringOf({}, FAILS, { isAlive: false })), {
     code: "too-many-unhealthy-instances",
-    message: /i-2 \(.*UNHEALTHY\): not queried; i-1 \(.*ACTIVE\): connection refused$/,
+    message: /i-1 \(.*ACTIVE\): connection refused; i-2 \(.*UNHEALTHY\): not queried$/,
   });
   await assert.rejects(statsOf(ringOf(FAILS)), { code: "too-many-unhealthy-instances" });
 });
@@ -142,4 +143,16 @@ test("an outdated ring is refreshed and read again, or named in a warning", asyn
   assert.match((await read(async () => false)).warnings.join(), /view of the ring is older/);
   const found = await read(async () => ((view = whole), true));
   assert.deepEqual([found.stats, found.warnings], [[stats("a", 100, 0)], []]);
+});
+
+test("with more ingesters than replicas, any gap or spill-over makes the figures estimates", async () => {
+  const flushed = { lostDataAtMs: NOW_MS, metadata: withState({}, { goneBeforeMs: 0 }) };
+  const unverified = { metadata: withState({}, { unverifiedMs: NOW_MS }) };
+  for (const changes of [flushed, unverified, { readOnly: true }, { state: "LEAVING" } as const]) {
+    const warning = async (...others: Partial<TestMember>[]): Promise<string> =>
+      (await statsOf(holding(75, { changes }, ...others))).warnings.join();
+    assert.match(await warning({}, {}, {}), /estimates.* i-0 /, JSON.stringify(changes));
+    // Each of three has every series, and no count is below that of one ingester.
+    assert.equal(await warning({}, {}), "");
+  }
 });

@@ -1,22 +1,9 @@
 /** Sends a request to all ingesters of a ring, without hedging or caching. */
-import type { Clock, Timer } from "../../../base/clock.ts";
-import { errorMessage, OpError } from "../../../base/errors.ts";
-import {
-  incompleteness,
-  nonMemberWarnings,
-  planReads,
-  type ReadPlan,
-} from "../../../replication/completeness.ts";
-import { type CatchUp, readUntilStable, stalePlanWarning } from "../../../replication/read.ts";
-import {
-  describeMembers,
-  type Member,
-  type RingView,
-  servesReads,
-} from "../../../ring/ring-view.ts";
-import { isClientError } from "../../../rpc/request-faults.ts";
+import type { Clock } from "../../../base/clock.ts";
+import { nonMemberWarnings, planReads, type ReadPlan } from "../../../replication/completeness.ts";
+import { type CatchUp, readIngestersOnly } from "../../../replication/read.ts";
+import { type Member, type RingView, servesReads, takesWrites } from "../../../ring/ring-view.ts";
 
-/** After quorum, stragglers get this long or as long as the quorum took, whichever is more. */
 const STRAGGLER_WAIT_MS = 3000;
 
 export interface IngesterRing {
@@ -42,87 +29,51 @@ export async function queryAllIngesters<Result>(
   call: (member: Member, signal: AbortSignal) => Promise<Result>,
   signal?: AbortSignal,
 ): Promise<IngesterResults<Result>> {
-  const { result } = await readUntilStable(undefined, async (warn) => {
-    const found = await queryOnce(ring, call, signal);
-    for (const warning of found.warnings) warn(warning);
-    return found;
-  });
-  return result;
-}
-
-async function queryOnce<Result>(
-  ring: IngesterRing,
-  call: (member: Member, signal: AbortSignal) => Promise<Result>,
-  signal: AbortSignal | undefined,
-): Promise<IngesterResults<Result>> {
-  signal?.throwIfAborted();
-  const view = ring.view();
   const sinceMs = ring.retainedSinceMs?.() ?? 0;
-  const plan = planReads(view, sinceMs);
-  const { ask, missing, tolerated } = plan;
-  const faults = new Map(missing.map((member) => [member, "not queried"]));
-  const results = new Map<Member, Result>();
-  const isEnough = (absent: readonly Member[]): boolean =>
-    view.countUnits(absent) <= tolerated && absent.length < ask.length + missing.length;
-  if (missing.length > 0 && !isEnough(missing)) throw incomplete(faults);
-
-  const stragglers = new AbortController();
-  const either = signal ? AbortSignal.any([signal, stragglers.signal]) : stragglers.signal;
-  const startMs = ring.clock.monotonicMs();
-  let timer: Timer | undefined;
-  let refusal: Error | undefined;
-  const callOne = async (member: Member): Promise<void> => {
-    try {
-      results.set(member, await call(member, either));
-    } catch (error) {
-      // Every ingester would return the same client error.
-      if (isClientError(error)) refusal ??= error as OpError;
-      faults.set(member, error instanceof OpError ? errorMessage(error) : "internal error");
-    }
-    if (timer !== undefined || !isEnough([...missing, ...ask.filter((one) => !results.has(one))]))
-      return;
-    const waitMs = Math.max(STRAGGLER_WAIT_MS, ring.clock.monotonicMs() - startMs);
-    timer = ring.clock.after(waitMs, () =>
-      stragglers.abort(new OpError("ingester-timeout", "request timed out")),
-    );
+  const plan = (): ReadPlan => {
+    const strict = planReads(ring.view(), sinceMs);
+    // A ring that is too small for writes still has figures to show.
+    return strict.missing.length === 0 ? { ...strict, fault: undefined } : strict;
   };
-  await Promise.all(ask.map(callOne));
-  timer?.cancel();
-  signal?.throwIfAborted();
-  if (refusal !== undefined) throw refusal;
-
-  const inOrder = ask.flatMap((member) => (results.has(member) ? [results.get(member)!] : []));
-  const unread = ask.filter((member) => !results.has(member));
-  const responders = Array.from(results.keys(), ({ instance }) => instance.id);
-  const loss = incompleteness(plan, unread) ?? undercount(plan);
-  const done = { plan, responders, hasWarned: loss !== undefined };
-  const warnings = [
-    await stalePlanWarning(done, () => planReads(ring.view(), sinceMs), ring.catchUpWith),
-    ask.length > 0 ? plan.fault : undefined,
-    loss,
-    ...nonMemberWarnings(view.members, sinceMs),
-  ].filter((warning) => warning !== undefined);
-  if (faults.size === 0) {
-    const copies = Math.max(1, Math.min(view.options.replicationFactor, ask.length));
-    return { results: inOrder, copies: () => copies, warnings };
-  }
-  if (!isEnough([...faults.keys()])) throw incomplete(faults);
-  const answered = new Set(responders);
+  const deps = { ...ring, stragglerWaitMs: STRAGGLER_WAIT_MS };
+  const {
+    results,
+    absent,
+    stale,
+    incomplete,
+    plan: used,
+  } = await readIngestersOnly({ plan, call, signal }, deps);
+  const view = ring.view();
+  const { replicationFactor } = view.options;
+  const answered = new Set(results.keys().map(({ instance }) => instance.id));
+  const copies = Math.max(1, Math.min(replicationFactor, results.size));
   return {
-    results: inOrder,
-    copies: (tenant) => copiesAmong(ring.view(tenant), answered),
+    results: [...results.values()],
+    copies: (tenant) => (absent === undefined ? copies : copiesAmong(ring.view(tenant), answered)),
     warnings: [
-      `these figures are estimates, not every ingester responded - ${faultsText(faults)}`,
-      ...warnings,
-    ],
+      absent && `these figures are estimates, not every ingester responded - ${absent}`,
+      stale,
+      results.size > 0 ? planReads(view, sinceMs).fault : undefined,
+      incomplete ?? miscount(used, replicationFactor),
+      ...nonMemberWarnings(view.members, sinceMs),
+    ].filter((warning) => warning !== undefined),
   };
 }
 
-/** Sums are divided by the replication factor, so even one lost copy makes them too low. */
-function undercount({ gaps }: ReadPlan): string | undefined {
-  const ids = gaps.filter(({ cause }) => cause === "lost").map(({ id }) => id);
-  if (ids.length === 0) return undefined;
-  return `these figures are estimates and may be too low: the data that ${ids.join(", ")} lost has not been repaired`;
+/** Sums are divided by the replication factor, which is wrong if series have fewer or more copies. */
+function miscount({ ask, missing, gaps }: ReadPlan, replicationFactor: number): string | undefined {
+  const idsOf = (some: readonly { id: string }[]): Set<string> => new Set(some.map(({ id }) => id));
+  const lost = idsOf(gaps.filter(({ cause }) => cause === "lost"));
+  if (lost.size > 0) {
+    return `these figures are estimates and may be too low: the data that ${[...lost].join(", ")} lost has not been repaired`;
+  }
+  // Otherwise one ingester has every series, and no count is below its own.
+  const holders = idsOf([...[...ask, ...missing].map(({ instance }) => instance), ...gaps]);
+  if (holders.size <= replicationFactor) return undefined;
+  const idle = ask.filter((member) => !takesWrites(member)).map(({ instance }) => instance);
+  const odd = idsOf([...gaps, ...idle]);
+  if (odd.size === 0) return undefined;
+  return `these figures are estimates: the series of ${[...odd].join(", ")} may have fewer or more copies than others, because of a gap that has not been repaired or because they are written elsewhere now`;
 }
 
 /** Series of an unhealthy ingester have moved to others; those of a failed call have not. */
@@ -131,15 +82,4 @@ function copiesAmong(shard: RingView, answered: ReadonlySet<string>): number {
   const heard = live.filter(({ instance }) => answered.has(instance.id));
   const copies = Math.min(shard.options.replicationFactor, shard.countUnits(live));
   return Math.max(1, (copies * heard.length) / Math.max(1, live.length));
-}
-
-function faultsText(faults: ReadonlyMap<Member, string>): string {
-  return Array.from(faults, ([member, text]) => `${describeMembers([member])}: ${text}`).join("; ");
-}
-
-function incomplete(faults: ReadonlyMap<Member, string>): OpError {
-  return new OpError(
-    "too-many-unhealthy-instances",
-    `too many unhealthy instances in the ring: statistics need a response from a replica of every series - ${faultsText(faults)}`,
-  );
 }

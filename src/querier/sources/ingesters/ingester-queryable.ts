@@ -8,11 +8,10 @@ import { LatencyTracker } from "../../../replication/latency-tracker.ts";
 import { flushedLosses } from "../../../replication/losses.ts";
 import {
   type CatchUp,
-  QuorumRead,
+  type Hedging,
   type QuorumReadOptions,
-  stalePlanWarning,
+  readQuorum,
 } from "../../../replication/read.ts";
-import { readUnits } from "../../../replication/read-units.ts";
 import { extraAheadMs } from "../../../replication/write-quorums.ts";
 import type { Member, RingView } from "../../../ring/ring-view.ts";
 import type { ShardRequest } from "../../../ring/shuffle-shard.ts";
@@ -146,16 +145,20 @@ export class IngesterQueryable implements IngesterReads {
   }
 
   async #read<Result>(read: Read, call: IngesterCall<Result>): Promise<Results<Result>> {
-    const { clock, metrics, catchUpWith } = this.#deps;
-    const { method } = read;
+    const { clock, metrics, catchUpWith, clientFor } = this.#deps;
+    const { method, tenant } = read;
     const startMs = clock.monotonicMs();
     let status = 200;
     try {
-      const plan = this.#planOf(read);
-      const { responders, ...results } = await this.#fetch(plan, read, call);
-      const done = { plan, responders, hasWarned: results.warning !== undefined };
-      const stale = await stalePlanWarning(done, () => this.#planOf(read), catchUpWith);
-      return { ...results, warning: stale ?? results.warning };
+      const { results, isAlone, stale, incomplete } = await readQuorum(
+        {
+          plan: () => this.#planOf(read),
+          call: (member, signal, alone) => call(clientFor(member), signal, alone),
+          signal: read.signal,
+        },
+        { clock, catchUpWith, hedging: this.#hedging(tenant) },
+      );
+      return { results: [...results.values()], isAlone, warning: stale ?? incomplete };
     } catch (error) {
       ({ status } = answerFor(error));
       throw error;
@@ -165,33 +168,19 @@ export class IngesterQueryable implements IngesterReads {
     }
   }
 
-  async #fetch<Result>(
-    plan: ReadPlan,
-    { tenant, signal }: Read,
-    call: IngesterCall<Result>,
-  ): Promise<Results<Result> & { readonly responders: readonly string[] }> {
-    const { clock, clientFor, metrics, ring, isUnreachable } = this.#deps;
-    const units = readUnits(plan, {
-      isLocal: (member) => this.#isLocal(member),
-      expectedMs: (instanceId) => this.#latencies.expectedMs(instanceId),
-      // An ingester that hung or failed stays above this for one half-life, about a minute.
-      slowMs: this.#options.hedgingDelayMs / 2,
-    });
-    const isAlone = units.length === 1 && units[0]?.members.length === 1;
-    const callMember = (member: Member, ending: AbortSignal): Promise<Result> =>
-      call(clientFor(member), ending, isAlone);
-    const read = new QuorumRead({ plan, units, call: callMember }, this.#options, {
-      clock,
+  #hedging(tenant: string): Hedging {
+    const { metrics, ring, isUnreachable } = this.#deps;
+    return {
+      ...this.#options,
       latencies: this.#latencies,
+      isLocal: (member) => this.#isLocal(member),
       onRequest: (reason) => metrics.requests.inc({ reason }),
       healthOf: ({ instance: { id } }) => {
         const { members } = ring.shard({ tenant, size: 0 });
         if (members.some((one) => one.instance.id === id && !one.isAlive)) return "unhealthy";
         return isUnreachable?.(id) === true ? "suspected" : "healthy";
       },
-    });
-    const results = await read.run(signal);
-    return { results, isAlone, warning: read.warning, responders: read.responders };
+    };
   }
 
   #planOf({ tenant, minTimeMs }: Read): ReadPlan {
