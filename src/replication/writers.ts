@@ -192,6 +192,9 @@ export class WriterRecords {
       if (mayEnd) await this.#put(epochMs, "");
       this.#hasOwnRecord = !mayEnd;
     }
+    // A copy of this disk, or an operator, has ended it.
+    const isEnded = this.#hasOwnRecord && this.#recording.isIdle && !writers.some(isOwn);
+    if (isSingleProcess && isEnded) void this.refresh();
     const live = ring.view.members.filter(servesReads);
     const absent = writers
       .filter((one) => !isOwn(one) && !live.some(({ instance }) => isDiskOf(instance, one)))

@@ -80,6 +80,16 @@ test("of two processes, each warns while the other has unflushed samples", async
   }
 });
 
+test("a running process writes its record again if a copy of its disk has ended it", async () => {
+  const { clock, start } = newSite();
+  const original = await start();
+  const copy = original.disk.copy();
+  await original.push();
+  await (await start(copy)).stop();
+  await clock.advance(60_000);
+  assert.match(await (await start()).warning(), UNFLUSHED);
+});
+
 for (const how of ["fails", "hangs"] as const) {
   test(`if the bucket ${how}, only a disk that was the only writer starts without a warning`, async () => {
     const { bucket, start, breakRecords } = newSite();
