@@ -182,7 +182,12 @@ export const modules: readonly Module<Parts>[] = [
         ingester: part,
         member,
         publisher: statePublisher(context, own),
-        writers: writerRecords(context, own, bucket.bucketFor("ingester")),
+        writers: writerRecords(
+          context,
+          own,
+          bucket.bucketFor("ingester"),
+          () => bucket.notice !== undefined,
+        ),
       });
       return {
         part: { ingester: part, lifecycler, member, writeCopies: cuts.writeCopies },

@@ -46,9 +46,10 @@ export function writerRecords(
   { machine: { clock, logger } }: Context,
   { rings, member, ingester, isSingleProcess }: PublisherParts,
   bucket: Bucket,
+  isBucketDown = (): boolean => false,
 ): WriterRecords {
   const deps = { isSingleProcess, bucket, member, ring: rings.ingester, clock, logger };
-  return new WriterRecords({ ...deps, isFlushed: () => isFlushed(ingester) });
+  return new WriterRecords({ ...deps, isBucketDown, isFlushed: () => isFlushed(ingester) });
 }
 
 /** Whether the bucket has every sample of this ingester. */

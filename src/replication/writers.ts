@@ -24,7 +24,9 @@ const POLL_MS = 10_000;
 const QUIET_POLL_MS = 60_000;
 /** A start, a flush or a stop does not wait longer for the bucket. */
 const WAIT_MS = 2_000;
-/** Nor does a push; this is well below the distributor's timeout. */
+/** Unless the record would be left to warn of samples that have just been uploaded. */
+const ENDING_WAIT_MS = 10_000;
+/** The same for a push, well below the distributor's timeout. */
 const PUSH_WAIT_MS = 500;
 
 const schema = z.object({ id: z.string(), until_ms: z.int().nonnegative() });
@@ -54,6 +56,8 @@ function isDiskOf(instance: Instance, { epochMs }: Writer): boolean {
 export interface WriterRecordsDependencies {
   readonly isSingleProcess: boolean;
   readonly bucket: Bucket;
+  /** Whether its check at the start has failed, so that waiting again is useless. */
+  readonly isBucketDown?: () => boolean;
   readonly member: {
     readonly instance: Instance | undefined;
     readonly earlierTokens?: Pick<PersistedTokens, "writerEpochMs" | "hasOtherWriters"> | undefined;
@@ -100,7 +104,7 @@ export class WriterRecords {
 
   /** Before the ingester serves queries. */
   async start(): Promise<void> {
-    const { isSingleProcess, member, ring, clock } = this.#deps;
+    const { isSingleProcess, isBucketDown, member, ring, clock } = this.#deps;
     this.#watch = ring.onChange(() => {
       if (!this.#hasOwnRecord || !this.#isKnownToPeer) return;
       this.#hasOwnRecord = false;
@@ -111,7 +115,7 @@ export class WriterRecords {
     if (!isSingleProcess || earlier === undefined || earlier.hasOtherWriters === true) {
       await member.publishState({ writersUnreadSinceMs: Math.max(1, Math.ceil(clock.nowMs())) });
     }
-    await this.#listing.run(WAIT_MS);
+    await this.#listing.run(isBucketDown?.() ? 0 : WAIT_MS);
   }
 
   /** Only then does a ring account for this disk while it is down. */
@@ -129,7 +133,11 @@ export class WriterRecords {
 
   /** Call it when the ingester has become ACTIVE, and after a flush. Never rejects. */
   refresh(): Promise<void> {
-    return this.#ownTask.run(WAIT_MS);
+    return this.#ownTask.run(this.#isOutdated ? ENDING_WAIT_MS : WAIT_MS);
+  }
+
+  get #isOutdated(): boolean {
+    return this.#hasOwnRecord && this.#deps.isFlushed();
   }
 
   /** Call it in the tick that stores a push, whose response waits for the result. */
@@ -148,9 +156,9 @@ export class WriterRecords {
     if (this.#isStopping) return;
     this.#isStopping = true;
     this.#watch?.cancel();
-    const { isSingleProcess, isFlushed } = this.#deps;
+    const { isSingleProcess } = this.#deps;
     // A bucket that hangs delays the stop only if the record would be left to warn of nothing.
-    const mayWait = this.#ownTask.isIdle || isFlushed();
+    const mayWait = this.#ownTask.isIdle || this.#isOutdated;
     if ((isSingleProcess || this.#hasOwnRecord) && mayWait) await this.refresh();
     this.#listing.stop();
     this.#recording.stop();

@@ -90,6 +90,19 @@ test("a running process writes its record again if a copy of its disk has ended 
   assert.match(await (await start()).warning(), UNFLUSHED);
 });
 
+test("a flush ends the record before it responds, also on a slow bucket", async () => {
+  const { clock, bucket, start } = newSite();
+  const first = await start();
+  await first.push();
+  bucket.before = ({ operation, key }) => {
+    if (operation !== "put" || !key.startsWith(PREFIX)) return undefined;
+    return new Promise<void>((resolve) => void clock.after(5000, resolve));
+  };
+  await first.flush();
+  const sizes = await Array.fromAsync(bucket.list(PREFIX), (one) => one.attributes?.sizeBytes);
+  assert.deepEqual(sizes, [0]);
+});
+
 for (const how of ["fails", "hangs"] as const) {
   test(`if the bucket ${how}, only a disk that was the only writer starts without a warning`, async () => {
     const { bucket, start, breakRecords } = newSite();
