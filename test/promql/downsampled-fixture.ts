@@ -191,7 +191,10 @@ export class DownsampledStore {
         chunkMinTimesMs.fill(Infinity, set.chunkOffsets[i], set.chunkOffsets[i + 1]);
     }
     const cuts = { of: () => (deleted === undefined ? [] : [deleted]) };
-    return finish(withoutCuts({ ...set, chunkMinTimesMs }, cuts as unknown as SeriesCuts));
+    const isFinest = hints.resolutionMaxMs === 0;
+    return finish(
+      withoutCuts({ ...set, chunkMinTimesMs }, cuts as unknown as SeriesCuts, isFinest),
+    );
   }
 
   async #before(timeMs: number): Promise<DownsampledStore> {

@@ -1,5 +1,7 @@
 import { maxOf, minOf } from "../../base/arrays.ts";
+import { resetBetween } from "../../storage/spans.ts";
 import { countBefore, type Picks, type Track } from "./track.ts";
+import type { WindowPicks } from "./window-picks.ts";
 
 /** A sample that is taken. */
 interface Pick {
@@ -29,8 +31,10 @@ type Growth = "as-sampled" | "reset" | number;
 export class CounterSplice {
   readonly #tracks: readonly Track[];
   readonly #nearMs: number;
+  readonly #windows: WindowPicks | undefined;
 
-  constructor(tracks: readonly Track[], nearMs: number) {
+  constructor(tracks: readonly Track[], nearMs: number, windows?: WindowPicks) {
+    this.#windows = windows;
     this.#tracks = tracks;
     this.#nearMs = nearMs;
   }
@@ -64,6 +68,12 @@ export class CounterSplice {
   #growth(last: Pick, next: Pick): Growth {
     if (last.replica === next.replica) {
       return this.#isReset(next.replica, last.place, next.place) ? "reset" : "as-sampled";
+    }
+    if (this.#windows?.isDownsampled(last.timeMs) || this.#windows?.isDownsampled(next.timeMs)) {
+      // Each replica has levelled out other resets, so their values cannot be compared.
+      const own = lineGrowth(this.#tracks[next.replica]!, last.timeMs, next.timeMs);
+      const other = lineGrowth(this.#tracks[last.replica]!, last.timeMs, next.timeMs);
+      return (other.spaceMs < own.spaceMs ? other : own).gained;
     }
     const byNext = this.#around(next.replica, last);
     const byLast = byNext === undefined ? this.#around(last.replica, next) : undefined;
@@ -99,4 +109,22 @@ export class CounterSplice {
       isSame: value >= minOf(around) && value <= maxOf(around),
     };
   }
+}
+
+/** Growth along the line through a replica's samples, and the longest space between those. Infinite: the line does not cover the time. */
+function lineGrowth(
+  { times, values }: Track,
+  fromMs: number,
+  toMs: number,
+): { readonly gained: number; readonly spaceMs: number } {
+  const [first, last] = [countBefore(times, fromMs + 1) - 1, countBefore(times, toMs)];
+  if (first < 0 || last === times.length) return { gained: 0, spaceMs: Infinity };
+  let [gained, spaceMs] = [0, 0];
+  for (let i = first; i < last; i++) {
+    const [beginMs, endMs] = [times[i]!, times[i + 1]!];
+    const share = (Math.min(endMs, toMs) - Math.max(beginMs, fromMs)) / (endMs - beginMs);
+    gained += share * (values[i + 1]! - values[i]! + resetBetween(values[i]!, values[i + 1]!));
+    spaceMs = Math.max(spaceMs, endMs - beginMs);
+  }
+  return { gained, spaceMs };
 }

@@ -11,7 +11,7 @@
  */
 
 import { CounterSplice } from "./counter-splice.ts";
-import { ScrapeInterval } from "./scrape-interval.ts";
+import { HOLE_INTERVALS, ScrapeInterval } from "./scrape-interval.ts";
 import {
   lastBefore,
   Picks,
@@ -20,9 +20,7 @@ import {
   type Track,
   writeMarker,
 } from "./track.ts";
-
-/** Without a sample for so many intervals a replica has a hole. */
-export const HOLE_INTERVALS = 1.5;
+import type { WindowPicks } from "./window-picks.ts";
 
 export interface MergeOptions {
   /**
@@ -38,12 +36,14 @@ export interface MergeOptions {
 export function mergeReplicas(
   replicas: readonly ReplicaSamples[],
   { isCounter, nearMs }: MergeOptions,
+  windows?: WindowPicks,
 ): ReplicaSamples {
   const tracks = replicas.map(splitMarkers);
-  const picks = pickSamples(tracks, nearMs);
+  const raw = pickSamples(tracks, nearMs);
+  const picks = windows?.revise(raw, tracks) ?? raw;
   const times = picks.times.slice(0, picks.count);
   const values = isCounter
-    ? new CounterSplice(tracks, nearMs).values(picks)
+    ? new CounterSplice(tracks, nearMs, windows).values(picks)
     : rawValues(tracks, picks);
   return withMarkers({ times, values }, lastingMarkers(tracks, nearMs));
 }

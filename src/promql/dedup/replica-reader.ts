@@ -7,11 +7,14 @@ import { IdIndex, oncePerId } from "../engine/hash-index.ts";
 import type { LabelMapper, LabelSet } from "../engine/label-table.ts";
 import { SetLabels } from "../engine/set-labels.ts";
 import type { LoadRange, SeriesReader, SetReader } from "../engine/set-reader.ts";
-import { type CountedSamples, takeFullerWindows } from "./fuller-windows.ts";
 import { type LoadedReplica, setMergedHistograms } from "./histogram-replicas.ts";
 import { withDedupMargin } from "./margin.ts";
 import { mergeReplicas } from "./merge-replicas.ts";
-import { type ReplicaSamples, splitMarkers } from "./track.ts";
+import { splitMarkers } from "./track.ts";
+import { readCoverage } from "./window-coverage.ts";
+import { WindowPicks } from "./window-picks.ts";
+
+type LoadedMember = LoadedReplica & { readonly member: number };
 
 export class ReplicaReader implements SeriesReader {
   readonly #reader: SetReader;
@@ -63,23 +66,22 @@ export class ReplicaReader implements SeriesReader {
     const [only] = replicas;
     if (only === undefined) return 0;
     const options = { isCounter: range.isCounter === true, nearMs };
-    const merged = replicas.length === 1 ? only : mergeReplicas(replicas, options);
-    if (replicas.length > 1 && isOfCounts(range) && this.resolutionMs > 0) {
-      const keeping = { ...wide, keepsRecords: hasHistograms };
-      takeFullerWindows(merged, this.#withCounts(kernel, group, keeping, replicas));
-    }
+    const merged =
+      replicas.length === 1
+        ? only
+        : mergeReplicas(replicas, options, this.#windowsOf(kernel, loaded, wide));
     kernel.loadColumns(merged.times, merged.values, merged.times.length);
     if (hasHistograms) setMergedHistograms(kernel.histograms, loaded, options);
     return merged.times.length + kernel.histograms.sampleCount;
   }
 
   /** Of those that have samples there. */
-  #columnsOf(kernel: QueryKernel, group: readonly number[], range: LoadRange): LoadedReplica[] {
+  #columnsOf(kernel: QueryKernel, group: readonly number[], range: LoadRange): LoadedMember[] {
     let memberRange = range;
-    return group.flatMap((member): LoadedReplica[] => {
+    return group.flatMap((member): LoadedMember[] => {
       if (this.#reader.load(kernel, member, memberRange) === 0) return [];
       const { times, values } = kernel.columns();
-      const floats = { times: times.slice(), values: values.slice() };
+      const floats = { member, times: times.slice(), values: values.slice() };
       if (kernel.histograms.sampleCount === 0) return [floats];
       memberRange = { ...range, keepsRecords: true };
       const counters = range.isCounter === true ? kernel.histograms.counters() : undefined;
@@ -87,21 +89,19 @@ export class ReplicaReader implements SeriesReader {
     });
   }
 
-  #withCounts(
+  #windowsOf(
     kernel: QueryKernel,
-    group: readonly number[],
+    loaded: readonly LoadedMember[],
     range: LoadRange,
-    replicas: readonly ReplicaSamples[],
-  ): CountedSamples[] {
-    if (range.shown === "count") return replicas.map((one) => ({ ...one, counts: one.values }));
-    const counted = this.#columnsOf(kernel, group, { ...range, shown: "count" });
-    return replicas.map((one, i) => ({ ...one, counts: counted[i]!.values }));
+  ): WindowPicks | undefined {
+    const { set, resolutionMs } = this;
+    // An instant selector has its samples trimmed to the replica's lifetime, and needs one in each lookback.
+    if (resolutionMs === 0 || range.lookbackMs !== undefined) return undefined;
+    const replicas = loaded.map(({ member }) =>
+      readCoverage(kernel, set, member, { ...range, resolutionMs }),
+    );
+    return new WindowPicks(replicas, resolutionMs);
   }
-}
-
-/** A window with fewer samples than there were has less of these. */
-function isOfCounts({ shown }: LoadRange): boolean {
-  return shown === "count" || shown === "sum";
 }
 
 function groupsOf({ set, table }: SetReader, replicaLabels: readonly string[]): number[][] {

@@ -1,5 +1,8 @@
 import { countBefore, type Track } from "./track.ts";
 
+/** Without a sample for so many intervals a replica has a hole. */
+export const HOLE_INTERVALS = 1.5;
+
 /** Samples whose spaces are looked at. */
 const SAMPLES_MAX = 7;
 

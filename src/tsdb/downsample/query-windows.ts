@@ -3,6 +3,7 @@ import { type Work } from "../../base/work.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import type { Aggregate } from "../../storage/queryable.ts";
+import { writeWindowHeader } from "../../storage/window-chunk.ts";
 import { type AggregateParts, readAggregates, writeAggregates } from "./aggregate-chunk.ts";
 
 const STEP_CHUNKS = 128;
@@ -44,8 +45,8 @@ export function* queryWindows(
         }
         chunkEncodings[chunk] = CHUNK_ENCODING.windows;
         chunkMinTimesMs[chunk] = beginMs;
-        littleEndian32(output, resolutionMs);
-        littleEndian32(output, Math.max(0, Math.min(resolutionMs, pointMs - beginMs)));
+        const leadMs = Math.max(0, Math.min(resolutionMs, pointMs - beginMs));
+        writeWindowHeader(output, { resolutionMs, leadMs });
         writeAggregates(output, wantedParts(parts, aggregates, isBounded));
       } else {
         output.append(bytes);
@@ -93,8 +94,4 @@ function firstTimeMs(part: Uint8Array | undefined): number | undefined {
     if (byte < 128) return zigzag % 2 === 0 ? zigzag / 2 : -(zigzag + 1) / 2;
   }
   return undefined;
-}
-
-function littleEndian32(output: ByteWriter, value: number): void {
-  for (let shift = 0; shift < 32; shift += 8) output.byte((value >>> shift) & 255);
 }

@@ -1,9 +1,17 @@
 /** The replicas of a pair where both are downsampled: each of them was summed up on its own. */
 import assert from "node:assert/strict";
 import test from "node:test";
+import fc from "fast-check";
 import type { QueryOptions } from "../../../src/promql/plan/plan.ts";
 import type { Sample } from "../../tsdb/downsample/fixtures.ts";
-import { DAY, DownsampledStore, HOUR, MINUTE, worstDifference } from "../downsampled-fixture.ts";
+import {
+  DAY,
+  DownsampledStore,
+  HOUR,
+  MINUTE,
+  rowsOf,
+  worstDifference,
+} from "../downsampled-fixture.ts";
 
 const START = Date.UTC(2026, 0, 5);
 const DAYS = 10;
@@ -68,3 +76,72 @@ for (const [query, raw, fiveMinutes, hour] of [
     await check(HOUR, hour);
   });
 }
+
+const TWO_DAYS = { fromMs: START, toMs: START + 2 * DAY };
+
+/** Grows by 1 a second and restarts every 7 hours. */
+function steady(everyMs: number, offsetMs: number, ...holes: (readonly number[])[]): Sample[] {
+  const samples: Sample[] = [];
+  for (let ms = TWO_DAYS.fromMs + offsetMs; ms < TWO_DAYS.toMs; ms += everyMs) {
+    if (holes.some(([fromMs, toMs]) => ms >= fromMs! && ms < toMs!)) continue;
+    samples.push([ms, ((ms - START) % (7 * HOUR)) / 1000]);
+  }
+  return samples;
+}
+
+const anyHole = fc
+  .tuple(fc.integer({ min: 6 * HOUR, max: 28 * HOUR }), fc.integer({ min: 0, max: 12 * HOUR }))
+  .map(([fromMs, lengthMs]) => [START + fromMs, START + fromMs + lengthMs] as const);
+const anyFinest = fc.constantFrom(5 * MINUTE, HOUR);
+const DEDUPLICATED = { ...OPTIONS, replicaLabels: ["replica"], resolutionMaxMs: 0 };
+
+test("irate of a pair has no spike around a hole in one replica once raw data has expired", async () => {
+  const deletion = fc.option(anyHole, { nil: undefined, freq: 2 });
+  const property = fc.asyncProperty(
+    fc.noBias(fc.tuple(anyHole, anyFinest, deletion, fc.nat(MINUTE - 1), fc.boolean())),
+    async ([hole, finestMs, cut, offsetMs, startsLate]) => {
+      // A replica that starts later has levelled out other resets.
+      const late = [0, startsLate ? START + 7.5 * HOUR : 0];
+      const away = startsLate ? hole.map((ms) => ms + 4 * HOUR) : hole;
+      const both = [steady(MINUTE, 3000, away), steady(MINUTE, offsetMs, late)];
+      const store = await DownsampledStore.of(both, replica);
+      const deleted = cut && { minTimeMs: cut[0], maxTimeMs: cut[0] + (cut[1] - cut[0]) / 8 };
+      const times = { startMs: START + 3 * HOUR, endMs: START + 47 * HOUR, stepMs: 5 * MINUTE };
+      const options = { ...DEDUPLICATED, ...times };
+      const [row] = rowsOf(await store.ask("irate(m[3h])", options, { finestMs, deleted }));
+      const rates = row!.filter((rate) => rate !== undefined);
+      assert.ok(rates.length > 480, `${rates.length} points`);
+      // A window's point can be a scrape behind its time.
+      assert.ok(Math.max(...rates) <= 1.3, `up to ${Math.max(...rates)}`);
+      if (cut === undefined) assert.ok(Math.min(...rates) >= 0.5, `down to ${Math.min(...rates)}`);
+    },
+  );
+  await fc.assert(property, { numRuns: 25 });
+});
+
+async function countOf(replicas: readonly Sample[][], finestMs: number): Promise<number> {
+  const store = await DownsampledStore.of(replicas, replica);
+  const options = { ...DEDUPLICATED, startMs: TWO_DAYS.toMs, endMs: TWO_DAYS.toMs };
+  return rowsOf(await store.ask("count_over_time(m[2d])", options, { finestMs }))[0]![0]!;
+}
+
+test("a pair counts each scrape of a sparse series once, give or take one at each end of a hole", async () => {
+  const property = fc.asyncProperty(
+    fc.noBias(fc.tuple(anyHole, anyFinest, fc.integer({ min: 2, max: 45 }), fc.nat(99))),
+    async ([hole, finestMs, minutes, percent]) => {
+      const everyMs = minutes * MINUTE + 7000;
+      const first = steady(everyMs, 3000);
+      const second = steady(everyMs, 3000 + Math.floor((everyMs * percent) / 100));
+      assert.equal(await countOf([first, second], finestMs), first.length);
+      const count = await countOf([steady(everyMs, 3000, hole), second], finestMs);
+      assert.ok(Math.abs(count - first.length) <= 2, `${count} for ${first.length}`);
+    },
+  );
+  await fc.assert(property, { numRuns: 40 });
+});
+
+test("a replica that takes over inside a window adds its part of that window", async () => {
+  const changeMs = START + 20 * HOUR + 25 * MINUTE;
+  const both = [steady(MINUTE, 3000, [changeMs, Infinity]), steady(MINUTE, 9000, [0, changeMs])];
+  assert.equal(await countOf(both, HOUR), 2 * 24 * 60);
+});

@@ -1,15 +1,14 @@
 /** Reads one series of a set as spans, whether its chunks are downsampled or raw. */
 import { pushAll } from "../../../base/arrays.ts";
 import type { QueryKernel, Windows } from "../../../kernel/host/query-kernel.ts";
-import { malformedAggregates, readAggregates } from "../../../storage/aggregate-parts.ts";
 import {
   CHUNK_ENCODING,
   type EncodedSeriesSet,
   isHistogramEncoding,
 } from "../../../storage/encoded-series.ts";
-import { chunkBytes } from "../../../storage/opaque-chunks.ts";
 import { decodeSpans } from "../../../storage/span-codec.ts";
 import { type Span, spansOfSamples } from "../../../storage/spans.ts";
+import { readWindowChunk } from "../../../storage/window-chunk.ts";
 import { estimateSpans } from "./estimate-spans.ts";
 
 export interface SpanRequest {
@@ -30,9 +29,6 @@ export interface SeriesSpans {
   /** Some chunk stores no spans, so they are a guess and their bounds mean nothing. */
   isEstimated: boolean;
 }
-
-/** Resolution and lead: see src/kernel/assembly/query/aggregates.ts. */
-const HEADER_BYTES = 8;
 
 export function hasWindows(
   { chunkEncodings, chunkOffsets }: EncodedSeriesSet,
@@ -93,12 +89,7 @@ function addWindows(
   chunk: number,
   { minTimeMs, maxTimeMs, needsGrowth }: SpanRequest,
 ): boolean {
-  const bytes = chunkBytes(set, chunk);
-  const parts = readAggregates(bytes.subarray(HEADER_BYTES));
-  const header = new DataView(bytes.buffer, bytes.byteOffset, HEADER_BYTES);
-  const resolutionMs = header.getUint32(0, true);
-  const leadMs = header.getUint32(4, true);
-  if (resolutionMs === 0) throw malformedAggregates("its resolution is 0");
+  const { parts, resolutionMs, leadMs } = readWindowChunk(set, chunk);
   const { timing, growth, counter } = parts;
   if (needsGrowth && (timing === undefined ? counter : growth) === undefined) return false;
   found.isEstimated ||= timing === undefined;

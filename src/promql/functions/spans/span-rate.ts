@@ -3,7 +3,7 @@ import { maxOf, minOf } from "../../../base/arrays.ts";
 import type { QueryKernel, Windows } from "../../../kernel/host/query-kernel.ts";
 import type { Span } from "../../../storage/spans.ts";
 import { dedupMarginMs, withDedupMargin } from "../../dedup/margin.ts";
-import { HOLE_INTERVALS } from "../../dedup/merge-replicas.ts";
+import { HOLE_INTERVALS } from "../../dedup/scrape-interval.ts";
 import type { SeriesReader } from "../../engine/set-reader.ts";
 import { NeedsFinerData } from "./accuracy.ts";
 import {
