@@ -1,12 +1,20 @@
 /** `muninn tool bucket restore` and `dry-run`, on a tenant that a real compactor has worked on. */
 import assert from "node:assert/strict";
+import { mkdir, mkdtemp, rm, symlink } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
+import { SeededRandom } from "../../../src/base/random.ts";
 import { readBucketIndex } from "../../../src/blocks/bucket-index-json.ts";
 import { finishDeletions, readDeletions } from "../../../src/blocks/deletions/deletions-store.ts";
 import { parseBucketArguments } from "../../../src/cli/tool/bucket/bucket-arguments.ts";
 import { dryRun } from "../../../src/cli/tool/bucket/dry-run.ts";
 import { restore } from "../../../src/cli/tool/bucket/restore.ts";
 import { defaultConfig } from "../../../src/config/defaults.ts";
+import type { Bucket } from "../../../src/objstore/bucket.ts";
+import { FileBucket } from "../../../src/objstore/file-bucket.ts";
+import { lockDataDirectory } from "../../../src/sys/data-dir-lock.ts";
+import { NodeFileSystem } from "../../../src/sys/node-file-system.ts";
 import { DAY_MS, HOUR_MS, TENANT, TestTenant } from "../../compactor/fixture.ts";
 import { deleteSeries } from "../../compactor/observed-round.ts";
 import { compactAndClean, uploadHours } from "../../compactor/small-day.ts";
@@ -17,14 +25,19 @@ import { MemoryFileSystem } from "../../testkit/memory-file-system.ts";
 
 const WHOLE = { [A]: 120, [B]: 120 };
 
-async function fixture() {
+async function fixture(bucket?: Bucket) {
   const tenant = new TestTenant();
   const block = await uploadHours(tenant);
   await tenant.clock.advance(4 * DAY_MS);
   const run = async (verb: "restore" | "dry-run", ...words: readonly string[]) => {
     const [out, err]: [string[], string[]] = [[], []];
     const limits = { forTenant: () => tenant.limits, version: 1 };
-    const storage = { bucket: tenant.bucket, config: defaultConfig(), limits, logger: SILENT };
+    const storage = {
+      bucket: bucket ?? tenant.bucket,
+      config: defaultConfig(),
+      limits,
+      logger: SILENT,
+    };
     const code = await (verb === "restore" ? restore : dryRun)(
       storage,
       parseBucketArguments(verb, words),
@@ -102,6 +115,30 @@ test("a deleted tenant can be restored within the delay, and not after it", asyn
     await settle(tenant, 2);
   }
   assert.deepEqual([codes, await tenant.keys()], [[0, 1], []]);
+});
+
+test("restore names broken symbolic links instead of counting no blocks", async (t) => {
+  const root = await mkdtemp(join(tmpdir(), "muninn-links-"));
+  t.after(() => rm(root, { recursive: true, force: true }));
+  const key = `${TENANT}/01HZZZZZZZZZZZZZZZZZZZZZZ0`;
+  await mkdir(join(root, "bucket", TENANT), { recursive: true });
+  await symlink(join(root, "unmounted"), join(root, "bucket", key));
+  const { clock } = new TestTenant();
+  const bucket = new FileBucket(join(root, "bucket"), {
+    files: new NodeFileSystem(),
+    random: new SeededRandom(1),
+    clock,
+    lockDirectory: lockDataDirectory,
+  });
+  const { run } = await fixture(bucket);
+  await writeTenantDeletion(bucket, TENANT, { requestedAtMs: clock.nowMs() });
+  const link = new RegExp(`${key}: a symbolic link whose target is missing`);
+  const { code, out, err } = await run("restore", TENANT);
+  assert.deepEqual([code, out], [1, ""]);
+  assert.match(err, link);
+  assert.match(err, /unmarked, but/);
+  assert.equal(await bucket.attributes(`${TENANT}/markers/tenant-deletion-mark.json`), undefined);
+  assert.match((await run("restore", TENANT)).err, link);
 });
 
 async function dueTenant() {

@@ -45,7 +45,7 @@ export async function restore(
     const action = { kind: "unmark-tenant", requestedAtMs, evidence: EVIDENCE } as const;
     const isUnmarked = await executor.apply(tenant, action);
     // Compactors of earlier releases purge without a conditional write.
-    const { blocks: left } = await listTenant(storage.bucket, tenant);
+    const { blocks: left, brokenKeys } = await listTenant(storage.bucket, tenant);
     const gone = found.blocks.filter(
       ({ ulid, files }) => files.has(META_FILE) && !left.get(ulid)?.files.has(META_FILE),
     );
@@ -56,6 +56,12 @@ export async function restore(
       );
     }
     if (gone.length > 0) return refuse(`${tenant}: unmarked, but ${gone.length} blocks are gone`);
+    if (brokenKeys.length > 0) {
+      for (const key of brokenKeys) err(brokenLinkText(key));
+      return refuse(
+        `${tenant}: unmarked, but queries cannot read the blocks behind these links until their targets are back; samples that only ingesters had are gone`,
+      );
+    }
     out(
       `${tenant}: restored with ${found.blocks.length} blocks; samples that only ingesters had are gone`,
     );
@@ -70,7 +76,11 @@ export async function restore(
     out(`${seriesDeletion}: the series deletion is abandoned`);
     found = await look();
   }
-  if (found.kind !== "tenant") return refuse(`${tenant} has no blocks`);
+  const { brokenKeys } = await listTenant(storage.bucket, tenant);
+  for (const key of brokenKeys) err(brokenLinkText(key));
+  if (found.kind !== "tenant") {
+    return refuse(`${tenant} has no ${brokenKeys.length > 0 ? "readable " : ""}blocks`);
+  }
   const { marks, listed, unreadableMarks } = found.inventory;
   const chosen = blocks.length > 0 ? blocks : unnamed(found, seriesDeletion !== undefined);
   const restored: string[] = [];
@@ -108,6 +118,10 @@ export async function restore(
       "Queries find restored blocks after the compactor's next cleanup and their next index refresh.",
     );
   return isComplete ? EXIT.ok : EXIT.refused;
+}
+
+function brokenLinkText(key: string): string {
+  return harmless(`${key}: a symbolic link whose target is missing`);
 }
 
 /** The blocks to restore when none is named: not those whose samples are all in their successors. */
