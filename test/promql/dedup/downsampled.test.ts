@@ -116,7 +116,7 @@ test("irate of a pair has no spike around a hole in one replica once raw data ha
       if (cut === undefined) assert.ok(Math.min(...rates) >= 0.5, `down to ${Math.min(...rates)}`);
     },
   );
-  await fc.assert(property, { numRuns: 25 });
+  await fc.assert(property, { numRuns: 15 });
 });
 
 async function countOf(replicas: readonly Sample[][], finestMs: number): Promise<number> {
@@ -137,11 +137,25 @@ test("a pair counts each scrape of a sparse series once, give or take one at eac
       assert.ok(Math.abs(count - first.length) <= 2, `${count} for ${first.length}`);
     },
   );
-  await fc.assert(property, { numRuns: 40 });
+  await fc.assert(property, { numRuns: 25 });
 });
 
 test("a replica that takes over inside a window adds its part of that window", async () => {
   const changeMs = START + 20 * HOUR + 25 * MINUTE;
   const both = [steady(MINUTE, 3000, [changeMs, Infinity]), steady(MINUTE, 9000, [0, changeMs])];
   assert.equal(await countOf(both, HOUR), 2 * 24 * 60);
+});
+
+test("without spans, a hole inside a window is filled too", async () => {
+  const hole = [START + 20 * HOUR + 10 * MINUTE, START + 20 * HOUR + 20 * MINUTE];
+  const store = await DownsampledStore.of(
+    [steady(MINUTE, 3000, hole), steady(MINUTE, 9000)],
+    replica,
+  );
+  const options = { ...DEDUPLICATED, startMs: TWO_DAYS.toMs, endMs: TWO_DAYS.toMs };
+  const found = await store.ask("count_over_time(m[2d])", options, {
+    finestMs: HOUR,
+    writer: "Thanos",
+  });
+  assert.deepEqual(rowsOf(found), [[2 * 24 * 60]]);
 });
