@@ -4,9 +4,11 @@ import {
   type EncodedSeriesSet,
   withoutChunks,
 } from "../../storage/encoded-series.ts";
-import { mayHaveSamples, withCutChunks } from "./cut-chunks.ts";
+import { readWindowChunk } from "../../storage/window-chunk.ts";
+import { removedWindows } from "../../tsdb/downsample/window-extents.ts";
+import { withCutChunks } from "./cut-chunks.ts";
 import type { SeriesCuts } from "./series-cuts.ts";
-import { spansLeft, type TimeSpan, wholeWindows } from "./time-spans.ts";
+import { spansLeft, type TimeSpan } from "./time-spans.ts";
 
 const STEP_SERIES = 256;
 
@@ -60,15 +62,8 @@ function cutsIn(
   cuts: readonly TimeSpan[],
 ): readonly TimeSpan[] {
   if (cuts.length === 0 || set.chunkEncodings[chunk] !== CHUNK_ENCODING.windows) return cuts;
-  const { buffer, byteOffset } = set.data;
-  const resolutionMs = new DataView(buffer, byteOffset).getUint32(
-    set.chunkByteOffsets[chunk] as number,
-    true,
-  );
-  // A chunk that was rebuilt without the deleted samples stays whole.
-  return cuts
-    .filter((cut) => mayHaveSamples(set, chunk, cut))
-    .map((cut) => wholeWindows(cut, resolutionMs));
+  const { parts, resolutionMs } = readWindowChunk(set, chunk);
+  return removedWindows(parts, resolutionMs, cuts);
 }
 
 /** Of a set without chunks: the series that have not lost all of the time by one deletion. */
@@ -137,7 +132,6 @@ class KeptSeries {
       const { chunkEncodings, chunkMinTimesMs, chunkMaxTimesMs } = this.#set;
       const isCut = minTimeMs !== chunkMinTimesMs[chunk] || maxTimeMs !== chunkMaxTimesMs[chunk];
       if (isCut && chunkEncodings[chunk] === CHUNK_ENCODING.windows) {
-        if (!mayHaveSamples(this.#set, chunk, { minTimeMs, maxTimeMs })) continue;
         this.#cutWindows.push(this.#chunks.length);
       }
       this.#chunks.push(chunk);

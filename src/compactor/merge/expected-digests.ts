@@ -1,6 +1,7 @@
 /**
  * What the outputs of a job must contain, computed from its sources in a pass of its own. To catch bugs in the merge it shares none
- * of its chunk deduplication, cutting, symbol mapping or downsampling. It does share `eachSeries`, so it checks that grouping too.
+ * of its chunk deduplication, cutting, symbol mapping or downsampling. It does share `eachSeries`, so it checks that grouping too,
+ * and the rule for which downsampled windows a deletion removes.
  */
 import { Buffer } from "node:buffer";
 import { OpError } from "../../base/errors.ts";
@@ -21,6 +22,8 @@ import {
 } from "../../tsdb/block/sample-counts.ts";
 import type { SeriesSource } from "../../tsdb/block/series-source.ts";
 import { joinedRanges, remainingRanges, type TimeRange } from "../../tsdb/block/tombstones.ts";
+import { readAggregates } from "../../tsdb/downsample/aggregate-chunk.ts";
+import { removedWindows } from "../../tsdb/downsample/window-extents.ts";
 import { eachSeries } from "./merge-series.ts";
 import type { SeriesCursor } from "./series-cursor.ts";
 import type { SeriesEdits } from "./series-edits.ts";
@@ -118,13 +121,24 @@ class StoredSeries implements SeriesSource {
         minTimeMs: set.chunkMinTimesMs[chunk] as number,
         maxTimeMs: set.chunkMaxTimesMs[chunk] as number,
       };
-      for (const { minTimeMs, maxTimeMs } of remainingRanges(whole, cuts)) {
+      for (const { minTimeMs, maxTimeMs } of remainingRanges(
+        whole,
+        this.#cutsIn(set, chunk, cuts),
+      )) {
         let cutBy: ChunkPart["cutBy"];
         if (minTimeMs > whole.minTimeMs || maxTimeMs < whole.maxTimeMs) cutBy = "deletion request";
         if (this.#tombstoned[chunk] !== 0) cutBy = "tombstone";
         parts.push({ minTimeMs, maxTimeMs, block: this.#block, set, chunk, cutBy });
       }
     }
+  }
+
+  #cutsIn(set: EncodedSeriesSet, chunk: number, cuts: readonly TimeRange[]): readonly TimeRange[] {
+    const resolutionMs = this.#block.meta.thanos?.resolutionMs ?? 0;
+    if (cuts.length === 0 || resolutionMs === 0) return cuts;
+    if (isSampleEncoding(set.chunkEncodings[chunk]) || opaqueEncoding(set, chunk) !== undefined)
+      return cuts;
+    return joinedRanges(removedWindows(readAggregates(chunkBytes(set, chunk)), resolutionMs, cuts));
   }
 }
 
@@ -211,7 +225,6 @@ function isCopy(a: ChunkPart, b: ChunkPart): boolean {
   );
 }
 
-/** A deletion removes every downsampled window that it touches. */
 function countWholeWindows(part: ChunkPart, resolutionMs: number): number {
   const { times, values } = windowCounts(part.set, part.chunk);
   const chunkStartMs = part.set.chunkMinTimesMs[part.chunk] as number;

@@ -147,7 +147,7 @@ class Merge {
     cuts: readonly TimeSpan[],
   ): boolean {
     let added = 0;
-    for (const { ref, span, isWhole } of partsOf(members, cuts)) {
+    for (const { ref, span, isWhole } of partsOf(members, cuts, this.#cutter)) {
       const { set, chunk } = ref;
       if (isWhole) batch.addChunks(set, chunk, chunk + 1);
       else if (set.chunkEncodings[chunk] !== CHUNK_ENCODING.aggregates) batch.addPart(ref, span);
@@ -169,11 +169,15 @@ interface ChunkPart {
 }
 
 /** What is left of the chunks of a series, by time. */
-function partsOf(members: readonly SeriesCursor[], cuts: readonly TimeSpan[]): ChunkPart[] {
+function partsOf(
+  members: readonly SeriesCursor[],
+  cuts: readonly TimeSpan[],
+  cutter: WindowCutter,
+): ChunkPart[] {
   const parts = sortedChunks(members).flatMap((ref) => {
     const minTimeMs = ref.set.chunkMinTimesMs[ref.chunk] as number;
     const maxTimeMs = ref.set.chunkMaxTimesMs[ref.chunk] as number;
-    const left = spansLeft({ minTimeMs, maxTimeMs }, cuts);
+    const left = spansLeft({ minTimeMs, maxTimeMs }, cutter.cutsIn(ref.set, ref.chunk, cuts));
     const isWhole =
       left.length === 1 && left[0]?.minTimeMs === minTimeMs && left[0].maxTimeMs === maxTimeMs;
     return left.map((span) => ({ ref, span, isWhole }));

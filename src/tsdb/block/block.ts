@@ -329,6 +329,7 @@ export class Block implements SeriesSource {
       limit,
       labelsWanted,
       tombstones: this.#tombstones,
+      resolutionMs: this.meta.thanos?.resolutionMs,
       ...(goOn && { goOn }),
     };
     return await readSeriesEntries(this, refs, filter, context);

@@ -83,6 +83,8 @@ export class ChunkEdges {
 export interface EntryFilter extends TimeRange {
   /** Samples that were deleted. */
   readonly tombstones?: Tombstones | undefined;
+  /** Of a downsampled block. */
+  readonly resolutionMs?: number | undefined;
   /** Other labels are left out, as far as the header knows their names. Absent: all. */
   readonly labelsWanted?: readonly string[] | undefined;
   /** Only the first so many series; absent or 0: all. */
@@ -252,9 +254,15 @@ class EntryDecoder {
     chunkRef: number,
     deleted: readonly TimeRange[],
   ): void {
+    // Thanos indexes a downsampled chunk by its first point, which sums up earlier samples.
+    const { resolutionMs } = this.#filter;
+    const windowMs = resolutionMs ? Math.floor(minTimeMs / resolutionMs) * resolutionMs : minTimeMs;
+    const isStartCut = deleted.some(
+      (one) => one.minTimeMs <= minTimeMs && one.maxTimeMs >= windowMs,
+    );
     for (const range of remainingRanges({ minTimeMs, maxTimeMs }, deleted)) {
       if (!this.#edges.overlaps(range.minTimeMs, range.maxTimeMs)) continue;
-      const start = range.minTimeMs > minTimeMs ? CLIPPED_START : 0;
+      const start = isStartCut || range.minTimeMs > minTimeMs ? CLIPPED_START : 0;
       const end = range.maxTimeMs < maxTimeMs ? CLIPPED_END : 0;
       this.#addChunk(range.minTimeMs, range.maxTimeMs, chunkRef, start | end);
     }

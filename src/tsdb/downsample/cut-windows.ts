@@ -1,11 +1,13 @@
 import { ByteWriter } from "../../base/byte-writer.ts";
 import { ChunkKernel, type Columns } from "../../kernel/host/chunk-kernel.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import { chunkBytes, opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import { AGGREGATES } from "../../storage/queryable.ts";
 import { windowCounts } from "../block/sample-counts.ts";
 import type { TimeRange } from "../block/tombstones.ts";
 import { type AggregateParts, readAggregates, writeAggregates } from "./aggregate-chunk.ts";
 import { type KeptWindows, keepWindows } from "./keep-windows.ts";
+import { removedWindows, windowExtents, windowOf } from "./window-extents.ts";
 
 /** The encoder takes 255 points a chunk, and a counter has two more points than windows. */
 const WINDOWS_MAX = 253;
@@ -17,6 +19,17 @@ export class WindowCutter {
 
   constructor(resolutionMs: number) {
     this.#resolutionMs = resolutionMs;
+  }
+
+  /** What these cuts take from a chunk of any encoding. */
+  cutsIn(set: EncodedSeriesSet, chunk: number, cuts: readonly TimeRange[]): readonly TimeRange[] {
+    const hasWindows =
+      cuts.length > 0 &&
+      this.#resolutionMs > 0 &&
+      set.chunkEncodings[chunk] === CHUNK_ENCODING.aggregates &&
+      opaqueEncoding(set, chunk) === undefined;
+    if (!hasWindows) return cuts;
+    return removedWindows(readAggregates(chunkBytes(set, chunk)), this.#resolutionMs, cuts);
   }
 
   /** As `cut`, for chunks of any length: Thanos writes longer ones than the encoder can, and those are split. */
@@ -33,7 +46,7 @@ export class WindowCutter {
   }
 
   /**
-   * The chunk with the windows that lie in this time (inclusive) as a whole, as the only chunk of a set with the same symbols. Undefined:
+   * The chunk with the windows whose samples all lie in this time (inclusive), as the only chunk of a set with the same symbols. Undefined:
    * none does. Throws OpError "corruption".
    */
   cut(
@@ -41,13 +54,16 @@ export class WindowCutter {
     chunk: number,
     { minTimeMs, maxTimeMs }: TimeRange,
   ): EncodedSeriesSet | undefined {
-    const offset = set.chunkByteOffsets[chunk] as number;
-    const bytes = set.data.subarray(offset, offset + (set.chunkByteLengths[chunk] as number));
-    const parts = readAggregates(bytes);
+    const parts = readAggregates(chunkBytes(set, chunk));
     const beginMs = set.chunkMinTimesMs[chunk] as number;
-    // The samples of the first window may have begun in the middle of it.
-    const isInside = (timeMs: number): boolean =>
-      timeMs <= maxTimeMs && (minTimeMs <= beginMs || this.#windowOf(timeMs) >= minTimeMs);
+    const kept = new Set(
+      windowExtents(parts, this.#resolutionMs)
+        .filter((extent) => extent.maxTimeMs <= maxTimeMs)
+        // Without spans, the first window's extent can begin before the chunk.
+        .filter((extent) => minTimeMs <= beginMs || extent.minTimeMs >= minTimeMs)
+        .map((extent) => this.#windowOf(extent.minTimeMs)),
+    );
+    const isInside = (timeMs: number): boolean => kept.has(this.#windowOf(timeMs));
     const left = keepWindows(parts, this.#resolutionMs, isInside) ?? this.#slice(parts, isInside);
     if (left === undefined) return undefined;
     const output = new ByteWriter();
@@ -85,7 +101,7 @@ export class WindowCutter {
   }
 
   #windowOf(timeMs: number): number {
-    return Math.floor(timeMs / this.#resolutionMs) * this.#resolutionMs;
+    return windowOf(timeMs, this.#resolutionMs);
   }
 }
 

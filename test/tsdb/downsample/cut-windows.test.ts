@@ -10,7 +10,7 @@ import { downsampled, pointsOf, type Sample, setOf } from "./fixtures.ts";
 
 const WINDOW_MS = 100;
 
-test("what is left are the windows that lie in the time as a whole, as if there had never been others", async () => {
+test("what is left are the windows whose samples all lie in the time, as if there had never been others", async () => {
   const time = fc.integer({ min: 0, max: 2000 });
   await fc.assert(
     fc.asyncProperty(
@@ -22,13 +22,11 @@ test("what is left are the windows that lie in the time as a whole, as if there 
         const samples = times.sort((a, b) => a - b).map((at): Sample => [at, at % 7]);
         const options = { fromMs: 0, toMs: WINDOW_MS };
         const whole = await downsampled(setOf([samples]), options);
-        const [firstMs, lastMs] = [times[0]!, times.at(-1)!];
-        const isLeft = (at: number): boolean => {
-          const windowMs = Math.floor(at / WINDOW_MS) * WINDOW_MS;
-          const endMs = Math.min(windowMs + WINDOW_MS - 1, lastMs);
-          const isBegun = windowMs >= span.minTimeMs || firstMs >= span.minTimeMs;
-          return isBegun && endMs <= span.maxTimeMs;
-        };
+        const firstMs = times[0]!;
+        const isLeft = (at: number): boolean =>
+          times
+            .filter((other) => Math.floor(other / WINDOW_MS) === Math.floor(at / WINDOW_MS))
+            .every((other) => other >= span.minTimeMs && other <= span.maxTimeMs);
         const left = samples.filter(([at]) => isLeft(at));
         const cut = new WindowCutter(WINDOW_MS).cut(whole, 0, span);
         if (left.length === 0) return assert.equal(cut, undefined);
@@ -84,12 +82,17 @@ test("the counter of a cut chunk has no trace of deleted resets, and ends with i
   }
 });
 
-test("a cut between a chunk's last sample and its last point removes that window from every part", async () => {
+test("a cut between a chunk's last sample and its last point keeps that window in every part", async () => {
   const samples = [5, 105, 205].map((at): Sample => [at, at]);
   const fine = await downsampled(setOf([samples]), { fromMs: 0, toMs: 20 });
   const whole = await downsampled(fine, { fromMs: 20, toMs: WINDOW_MS }, 2);
   assert.equal(whole.chunkMaxTimesMs[0], 119);
   const cutter = new WindowCutter(WINDOW_MS);
-  assert.equal(cutter.cut(whole, 0, { minTimeMs: 100, maxTimeMs: 110 }), undefined);
-  assert.equal(cutter.cut(whole, 0, { minTimeMs: 0, maxTimeMs: 110 })?.chunkMaxTimesMs[0], 5);
+  const cut = cutter.cut(whole, 0, { minTimeMs: 100, maxTimeMs: 110 });
+  const [expected] = pointsOf(
+    await downsampled(setOf([[[105, 105]]]), { fromMs: 0, toMs: WINDOW_MS }),
+  );
+  assert.deepEqual(pointsOf({ ...cut!, chunkOffsets: Uint32Array.of(0, 1) })[0], expected);
+  assert.equal(cutter.cut(whole, 0, { minTimeMs: 0, maxTimeMs: 110 })?.chunkMaxTimesMs[0], 105);
+  assert.equal(cutter.cut(whole, 0, { minTimeMs: 0, maxTimeMs: 104 })?.chunkMaxTimesMs[0], 5);
 });
