@@ -13,10 +13,9 @@ import { Gaps } from "./eval/gaps.ts";
 import { type Attempt, CATCH_UP_BUDGET_MS, GroupEvaluator } from "./eval/group-evaluator.ts";
 import { gapsByName, type RuleState } from "./eval/rule-state.ts";
 import { type GroupCounts, newGroupCounts } from "./metrics.ts";
-import { PAUSE_MS } from "./pause-watch.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
-import { Rival } from "./rival.ts";
 import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
+import { REWRITE_MS, SharedAlerts } from "./shared-alerts.ts";
 import type { Progress } from "./store/state-format.ts";
 import { CLOCK_BEHIND_MS_MAX } from "./store/state-store.ts";
 
@@ -25,13 +24,9 @@ const RETRY_BUDGET_MS = 15_000;
 const RETRY_MS = 1_000;
 /** Longer than a takeover and the age of stored progress together. */
 const OUTAGE_MS = 45_000;
-/** Rewriting unchanged alerts repairs what an earlier owner's late write has replaced. */
-const REWRITE_MS = 5 * 60_000;
 /** Old progress is deleted, so a group with a long interval renews its own. */
 const RENEW_PROGRESS_MS = 30 * 60_000;
-/** After a failed write of alerts, the next waits this many times as long as that one took. */
-const STORE_BACKOFF = 4;
-/** A group with a long interval does not wait for its next evaluation to repeat such a write. */
+/** A group with a long interval does not wait for its next evaluation to repeat a failed write. */
 const STORE_RETRY_MS = 60_000;
 /** Timers run on the monotonic clock, and the wall clock may be set meanwhile. */
 const SLEEP_MS_MAX = 60_000;
@@ -46,16 +41,14 @@ export class GroupRunner {
   readonly #stopped = new AbortController();
   readonly #handedOver = new AbortController();
   readonly #loggedErrors = new WeakSet<RuleState>();
-  readonly #rival = new Rival();
+  readonly #shared: SharedAlerts;
   #plan: GroupPlan;
   /** Everything up to this time has been evaluated, given up, or is in the backlog of a rule. */
   #doneMs: number;
   #behindSinceMs: number | undefined;
   /** The last time that was counted, so that the rules of a group count it once. */
   readonly #countedMs = { late: -Infinity, missed: -Infinity };
-  #stored = { version: "", atMs: -Infinity, hasAlerts: false };
-  /** Both on the monotonic clock. */
-  #storeAtMs = -Infinity;
+  /** On the monotonic clock. */
   #retryStoreAtMs = Infinity;
   /** What a next owner is told. */
   #progressMs = -Infinity;
@@ -81,6 +74,7 @@ export class GroupRunner {
       onRule: (state, failure) => this.#onRule(state, failure),
       onBehind: (timeMs, how) => this.#onBehind(timeMs, how),
     });
+    this.#shared = new SharedAlerts(this.evaluator, deps, this.#stopped.signal);
     this.ended = this.#run(progress).catch((error: unknown) => {
       if (!this.#stopped.signal.aborted) throw error;
     });
@@ -103,23 +97,8 @@ export class GroupRunner {
   /** Whether another ruler has evaluated the group further. */
   isOvertaken(progress: Progress): boolean {
     const reachedMs = progress.get(this.#plan.stored.id)?.timeMs ?? -Infinity;
-    return reachedMs > Math.max(Math.min(this.#doneMs, this.owedMs - 1), this.#progressMs);
-  }
-
-  /** Whether it needs `observe`: another ruler may have newer alerts. */
-  get mayBeOutdated(): boolean {
-    const isLate = this.owedMs < this.#deps.clock.nowMs() - PAUSE_MS;
-    const { rules } = this.evaluator;
-    return this.#rival.isActive || (isLate && rules.some(({ rule }) => rule.kind === "alert"));
-  }
-
-  /** Returns whether the group must restart from the stored state. */
-  observe(progress: Progress): boolean {
-    const { plan, rules } = this.evaluator;
-    const reachedMs = evaluationTimeMs(plan, progress.get(plan.stored.id)?.timeMs ?? 0);
-    const aheadMs = reachedMs > this.#progressMs ? reachedMs : undefined;
-    const periodMs = Math.max(plan.intervalMs, this.#options.resendDelayMs);
-    return this.#rival.observe(aheadMs, rules, this.#deps.clock.nowMs(), periodMs);
+    const ownMs = this.#shared.isFollowing ? -Infinity : Math.min(this.#doneMs, this.owedMs - 1);
+    return reachedMs > Math.max(ownMs, this.#progressMs);
   }
 
   /** Applies after the evaluation in progress. */
@@ -181,7 +160,7 @@ export class GroupRunner {
   }
 
   async #restore(progress: Progress): Promise<void> {
-    const { state, clock } = this.#deps;
+    const { clock } = this.#deps;
     const { forOutageToleranceMs } = this.#options;
     const { signal } = this.#stopped;
     const { plan } = this.evaluator;
@@ -193,8 +172,7 @@ export class GroupRunner {
     // Recording rules alone have state only in a write outage, which holds their progress back.
     const isBehind = clock.nowMs() - (progressMs ?? Infinity) > plan.intervalMs + OUTAGE_MS;
     const mayHaveState = isBehind || plan.rules.some(({ kind }) => kind === "alert");
-    const read = mayHaveState ? await state.readAlerts(id, signal) : { state: undefined };
-    const alerts = read?.state;
+    const alerts = mayHaveState ? await this.#shared.read() : undefined;
     signal.throwIfAborted();
     const nowMs = clock.nowMs();
     const storedMs = alerts?.evaluatedAtMs ?? -Infinity;
@@ -207,8 +185,6 @@ export class GroupRunner {
     const knownMs = Math.max(progressMs ?? -Infinity, storedMs);
     const lastMs = knownMs > nowMs + CLOCK_BEHIND_MS_MAX ? nowMs : knownMs;
     const outageMs = nowMs - lastMs - plan.intervalMs;
-    // What could not be read must still be replaced, or a later owner would revive it.
-    this.#stored.hasAlerts = read === undefined || alerts !== undefined;
     const isCurrent =
       outageMs <= forOutageToleranceMs && lastMs - storedMs <= REWRITE_MS + storedIntervalMs;
     // Some rules may be further back than the alerts.
@@ -335,6 +311,7 @@ export class GroupRunner {
     const periodMs = Math.max(this.#plan.intervalMs, this.#options.resendDelayMs);
     const timer = every(this.#deps.clock, periodMs / 2, async () => {
       await this.#deps.pauses.check();
+      await this.#shared.refresh();
       this.#notify("repeats");
     });
     return work.finally(() => timer.cancel());
@@ -355,14 +332,15 @@ export class GroupRunner {
   /** Progress stays before every backlog, so that a next owner makes it up too. */
   async #publish(timeMs: number): Promise<void> {
     await this.#deps.pauses.check();
-    const { plan, rules } = this.evaluator;
-    if (rules.some((state) => this.#rival.outdates(state))) {
+    await this.#shared.refresh();
+    const { plan } = this.evaluator;
+    if (this.#shared.isFollowing) {
       this.#retryStoreAtMs = Infinity;
       return this.#notify();
     }
     const { owedMs } = this;
     const progressMs = owedMs > timeMs ? timeMs : evaluationTimeMs(plan, owedMs - 1);
-    const isStored = await this.#storeAlerts(progressMs);
+    const isStored = await this.#shared.store(progressMs);
     if (isStored && progressMs !== this.#progressMs) this.#progressLimit = plan.limit;
     if (isStored) this.#setProgress(progressMs);
     this.#retryStoreAtMs = isStored ? Infinity : this.#deps.clock.monotonicMs() + STORE_RETRY_MS;
@@ -384,38 +362,6 @@ export class GroupRunner {
     if (timeMs - this.#progressMs > RENEW_PROGRESS_MS) this.#setProgress(timeMs);
   }
 
-  /** Whether the bucket has the alerts as they are. */
-  async #storeAlerts(progressMs: number): Promise<boolean> {
-    const { alertsVersion, plan, rules, behind } = this.evaluator;
-    // The latest, so that a next owner repeats no time with the alerts of a later one, and does
-    // not take alerts that are far behind the progress for outdated.
-    const timeMs = Math.max(progressMs, maxOf(rules.map(({ alertsAtMs }) => alertsAtMs)));
-    // A rule that has caught up must not stay stored with its old time.
-    const version = `${alertsVersion}/${rules.map(({ alertsAtMs }) => alertsAtMs < timeMs).join()}`;
-    const before = this.#stored;
-    if (version === before.version && timeMs - before.atMs < REWRITE_MS) return true;
-    const { clock } = this.#deps;
-    const startMs = clock.monotonicMs();
-    // Or a bucket that hangs would make a group with a short interval miss evaluations.
-    if (startMs < this.#storeAtMs) return false;
-    const state = this.evaluator.alertState(timeMs);
-    // While progress is held back, only this time keeps a next owner from repeating ended alerts.
-    const isKept =
-      (before.hasAlerts && (behind.length > 0 || state.outage !== undefined)) ||
-      state.outage?.isUnwritable === true;
-    const alerts = isKept || state.rules.some((one) => one.alerts.length > 0) ? state : undefined;
-    if (alerts !== undefined || before.hasAlerts) {
-      // A write that fails may still have happened.
-      this.#stored = { version: "", atMs: timeMs, hasAlerts: true };
-      if (!(await this.#deps.state.writeAlerts(plan.stored.id, alerts, this.#stopped.signal))) {
-        this.#storeAtMs = clock.monotonicMs() + STORE_BACKOFF * (clock.monotonicMs() - startMs);
-        return false;
-      }
-    }
-    this.#stored = { version, atMs: timeMs, hasAlerts: alerts !== undefined };
-    return true;
-  }
-
   /** Firing alerts stay alive in Alertmanager while rules cannot be evaluated, within the outage tolerance. */
   #notify(which: "all" | "repeats" = "all"): void {
     if (this.#stopped.signal.aborted) return;
@@ -425,8 +371,7 @@ export class GroupRunner {
     const timeMs = evaluationTimeMs(plan, nowMs);
     const validUntilMs = timeMs + 4 * Math.max(plan.intervalMs, resendDelayMs);
     const delivery = { timeMs, nowMs, validUntilMs };
-    const current = rules.filter((state) => !this.#rival.outdates(state));
-    for (const { rule, alerts, alertsAtMs, isNotifying } of current) {
+    for (const { rule, alerts, alertsAtMs, isNotifying } of rules) {
       const isTooOld = timeMs - alertsAtMs > alertsLastMs;
       // Or a longer interval would revive them.
       if (isTooOld) alerts.letExpire();

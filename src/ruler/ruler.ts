@@ -50,7 +50,6 @@ export interface RulerDependencies
 }
 
 const CHECK_PERIOD_MS = 500;
-const RIVAL_POLL_MS = 4_000;
 const CLEANUP_PERIOD_MS = 3_600_000;
 /** For so long after the start, the API waits for the rules instead of failing. */
 const FIRST_LOAD_WAIT_MS = 2_000;
@@ -155,7 +154,6 @@ export class Ruler implements RulerClient {
     const loaded = this.#catalog.start().finally(() => timer.cancel());
     this.#firstLoad = Promise.race([loaded, waited.promise]);
     this.#timers.add(every(clock, CHECK_PERIOD_MS, () => this.#check()));
-    this.#timers.add(every(clock, RIVAL_POLL_MS, () => this.#pollRivals()));
     this.#timers.add(every(clock, CLEANUP_PERIOD_MS, () => this.#cleanUp()));
   }
 
@@ -294,14 +292,6 @@ export class Ruler implements RulerClient {
     if (this.#runners.size === 0) return;
     const progress = await this.#deps.state.readProgress(this.#stopped.signal);
     this.#supersede(this.groups.filter((runner) => runner.isOvertaken(progress)));
-  }
-
-  /** In a partition, only the bucket shows that another ruler runs the same groups. */
-  async #pollRivals(): Promise<void> {
-    const runners = this.groups.filter((runner) => runner.mayBeOutdated);
-    if (runners.length === 0) return;
-    const progress = await this.#deps.state.readProgress(this.#stopped.signal);
-    this.#supersede(runners.filter((runner) => runner.observe(progress)));
   }
 
   /** Lets go of those runners whose groups the owner runs. */

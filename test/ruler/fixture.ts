@@ -76,6 +76,8 @@ export class World {
   readonly processes = new Map<string, Process>();
   progressCalls = 0;
   writeFault: OpError | undefined;
+  /** Rulers whose writes alone fail. */
+  readonly unwritable = new Set<string>();
   /** A write is stored at once, and acknowledged this much later. */
   writeDelayMs = 0;
   /** Drops samples that are older than the last of their series, as a head does. */
@@ -194,7 +196,12 @@ export class World {
             };
           },
         },
-        appender: { append: async (_tenant, series) => this.#append(series) },
+        appender: {
+          append: async (_tenant, series) => {
+            if (this.unwritable.has(id)) throw UNAVAILABLE;
+            return await this.#append(series);
+          },
+        },
         limits,
         clock,
         metrics,

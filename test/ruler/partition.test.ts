@@ -27,9 +27,10 @@ async function worldOf(
 const sentOf = (world: World, rule: string) =>
   world.sent.filter(({ generatorUrl }) => generatorUrl === rule);
 
-function assertStaysResolved(world: World): void {
+/** `skewMs`: a ruler also repeats the resolution of another, which has the time of that one's clock. */
+function assertStaysResolved(world: World, skewMs = 0): void {
   const states = sentOf(world, "Ended").map((one) =>
-    secondOf(one.endsAtMs) > one.second ? "f" : "r",
+    secondOf(one.endsAtMs - Math.max(0, skewMs)) > one.second ? "f" : "r",
   );
   assert.match(states.join(""), /^f+r+$/);
 }
@@ -59,10 +60,10 @@ for (const [seconds, skewMs] of [
     await world.until(6.5 * seconds);
     await world.start("a", { skewMs });
     await world.until(10 * seconds + 405);
-    assertStaysResolved(world);
+    assertStaysResolved(world, skewMs);
     world.kill("a");
     await world.until(14 * seconds + 1200);
-    assertStaysResolved(world);
+    assertStaysResolved(world, skewMs);
     assertKeptAlive(world, "Steady");
     assertKeptAlive(world, "New");
   });
@@ -129,5 +130,63 @@ test("a query that returns long after the cut revives no alert", async () => {
   await world.start("a");
   await world.start("b");
   await world.until(300);
+  assertStaysResolved(world);
+});
+
+/** Both run the group. From second 35, b fails in the given way. */
+const CASES = {
+  "its reads fail": {},
+  "only its writes fail": { isReadable: true },
+  "another rule is behind on both sides": { failing: "Steady" },
+  "the resend delay is short": { resendDelayMs: 5_000 },
+  "the other's clock is 30 s ahead": { skewMs: 30_000 },
+  "the other's clock is 10 minutes ahead": { skewMs: 600_000 },
+};
+
+for (const [name, how] of Object.entries<{
+  isReadable?: boolean;
+  failing?: string;
+  resendDelayMs?: number;
+  skewMs?: number;
+}>(CASES)) {
+  test(`no alert flaps, whenever it ends after the cut: ${name}`, async () => {
+    const { isReadable = false, failing, resendDelayMs = 60_000, skewMs = 0 } = how;
+    for (const endsAt of [50, 60, 80, 90]) {
+      const world = await worldOf(
+        (by, rule, second) => second > 35 && ((by === "b" && !isReadable) || rule === failing),
+        { changeAt: endsAt + skewMs / 1000 },
+      );
+      const { ruler } = await world.start("b", { resendDelayMs });
+      await world.until(35);
+      world.unwritable.add("b");
+      await world.start("a", { resendDelayMs, skewMs });
+      await world.until(200);
+      const sent = sentOf(world, "Ended").map(({ startsAtMs, endsAtMs, second }) => {
+        assert.equal(secondOf(startsAtMs), 10);
+        return secondOf(endsAtMs) === endsAt + skewMs / 1000 && second >= endsAt ? "r" : "f";
+      });
+      assert.match(sent.join(""), /^f+r+$/, `ends at ${endsAt}`);
+      const active = ruler.groups[0]?.evaluator.rules.map(({ alerts }) => alerts.active.length);
+      assert.deepEqual(active, [0, 1, 1]);
+    }
+  });
+}
+
+test("a cut-off ruler does not read the alerts just as the other changes them", async () => {
+  const world = await worldOf((by, _, second) => by === "b" && second > 35);
+  const after = (delayMs: number) => new Promise<void>((done) => world.clock.after(delayMs, done));
+  world.scripts.set("Ended", async (at) => {
+    if (world.queries.at(-1)?.by === "b" && at > 35) throw UNAVAILABLE;
+    await after(100);
+    return at < 100 ? [sample({})] : [];
+  });
+  await world.start("b", { resendDelayMs: 5_000 });
+  await world.until(35);
+  await world.start("a");
+  await world.until(75);
+  const get = world.bucket.get.bind(world.bucket);
+  const slowGet: typeof get = (...request) => get(...request).finally(() => after(300));
+  Object.assign(world.bucket, { get: slowGet });
+  await world.until(150);
   assertStaysResolved(world);
 });

@@ -58,6 +58,16 @@ export class Alerts {
     for (const alert of alerts) this.#add(labelsKey(alert.labels), { ...alert });
   }
 
+  /** Another ruler has stored and sent these. They are due, in case this one has sent older ones since. */
+  replace(alerts: readonly StoredAlert[]): void {
+    this.clear();
+    this.#replaced.clear();
+    this.#holdingSinceMs = undefined;
+    this.restore(alerts);
+    for (const alert of this.all) this.#sent.set(alert, { timeMs: 0, nowMs: 0, validUntilMs: 0 });
+    this.version++;
+  }
+
   /** Time that was not evaluated does not count towards `for`. */
   skip(durationMs: number): void {
     for (const alert of this.#alerts.values()) {

@@ -11,6 +11,7 @@ import type { Rule } from "../rules/types.ts";
 import type { AlertState } from "../store/state-format.ts";
 import { adoptedAlerts } from "./adopted-alerts.ts";
 import { matchAlerts } from "./alert-templates.ts";
+import type { Match } from "./alerts.ts";
 import { doubtOf } from "./backlog.ts";
 import { BRIDGED_MS } from "./gaps.ts";
 import { labelsKey } from "./label-sets.ts";
@@ -19,7 +20,7 @@ import { pacer } from "./pace.ts";
 import { readsFrom } from "./rule-inputs.ts";
 import { isTransient, type Point, type RuleIo, type RuleResult, reasonOf } from "./rule-io.ts";
 import { carryOver, type RuleState } from "./rule-state.ts";
-import { alertStateOf, outageOf, restoreAlerts } from "./stored-alerts.ts";
+import { outageOf, restoreAlerts } from "./stored-alerts.ts";
 
 export interface EvaluatorDependencies {
   readonly io: RuleIo;
@@ -105,7 +106,7 @@ export class GroupEvaluator {
     return this.#rules.filter(({ backlog }) => backlog.owedMs !== undefined);
   }
 
-  /** Differs whenever `alertState` has changed in a way that must be stored. */
+  /** Differs whenever the alerts have changed in a way that must be stored. */
   get alertsVersion(): string {
     const rules = this.#rules.map(
       ({ alerts, gaps, heldSinceMs }) => `${alerts.version}:${gaps.inputMs}:${heldSinceMs}`,
@@ -142,10 +143,6 @@ export class GroupEvaluator {
     this.#orphans.add(removed, edited, (some) => remainsOf(some, this.#plan, this.#lastSampleMs));
     this.#plan = plan;
     this.#changes++;
-  }
-
-  alertState(evaluatedAtMs: number): AlertState {
-    return { ...alertStateOf(this.#rules, evaluatedAtMs), intervalMs: this.#plan.intervalMs };
   }
 
   restore(state: AlertState | undefined, timeMs: number): void {
@@ -396,8 +393,12 @@ export class GroupEvaluator {
     // A query such as `a unless b` returns too much where samples are missing.
     const isOver = limit > 0 && result.samples.length > limit;
     if (isOver && mayEnd) this.#dropAlerts(state, result.samples.length);
-    if (isOver) alerts.ignoreResult();
-    else await this.#advance(state, result.samples, attempt, step);
+    const matches = isOver ? undefined : await this.#match(state, result.samples, attempt, step);
+    // Another ruler's later alerts may have replaced these meanwhile.
+    if (timeMs <= state.alertsAtMs) return;
+    if (matches === undefined) alerts.ignoreResult();
+    else alerts.advance(rule, matches, timeMs);
+    state.heldAfterMs = state.completeAtMs;
     state.alertsAtMs = timeMs;
     if (!mayEnd) alerts.hold(timeMs);
     const remaining = alerts.remaining(rule, timeMs);
@@ -461,12 +462,12 @@ export class GroupEvaluator {
     }
   }
 
-  async #advance(
+  async #match(
     state: RuleState,
     samples: readonly Sample[],
     attempt: Attempt,
     step: Step,
-  ): Promise<void> {
+  ): Promise<readonly Match[]> {
     const { io, options } = this.#deps;
     const { externalUrl } = options;
     const { stored, externalLabels } = this.#plan;
@@ -487,7 +488,7 @@ export class GroupEvaluator {
     const { gaps, hasInputs, alerts } = state;
     const isResuming =
       hasInputs && timeMs < attempt.latestMs && timeMs > gaps.inputMs && gaps.affect(timeMs);
-    alerts.advance(state.rule, isResuming ? alerts.continued(matches) : matches, timeMs);
+    return isResuming ? alerts.continued(matches) : matches;
   }
 }
 

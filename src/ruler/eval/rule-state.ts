@@ -56,11 +56,18 @@ export class RuleState {
   adoption: Adoption | undefined;
   /** Since when no evaluation of an alerting rule has been complete, on the wall clock. */
   heldSinceMs: number | undefined;
+  /** While `heldSinceMs` is set: the last evaluation time before the hold. */
+  heldAfterMs = -Infinity;
   /** False after a failure that is the rule's own: its alerts then expire, as in Prometheus. */
   isNotifying = true;
 
   constructor(rule: Rule) {
     this.rule = rule;
+  }
+
+  /** The time of the last complete evaluation that its alerts reflect. */
+  get completeAtMs(): number {
+    return this.heldSinceMs === undefined ? this.alertsAtMs : this.heldAfterMs;
   }
 
   /** By its last evaluation. A failure says nothing of how long a success takes. */

@@ -16,15 +16,18 @@ export function outageOf(states: readonly RuleState[]): AlertState["outage"] {
 export function alertStateOf(states: readonly RuleState[], evaluatedAtMs: number): AlertState {
   const rules = states
     .filter(({ rule }) => rule.kind === "alert")
-    .map(({ rule: { name, labels, expr }, alerts, alertsAtMs, gaps, heldSinceMs }) => ({
-      name,
-      labels,
-      expr,
-      alerts: alerts.stored,
-      ...(alertsAtMs < evaluatedAtMs && { evaluatedAtMs: Math.max(0, alertsAtMs) }),
-      ...(gaps.affect(Math.max(0, alertsAtMs)) && { gapMs: gaps.inputMs }),
-      heldSinceMs,
-    }));
+    .map(
+      ({ rule: { name, labels, expr }, alerts, alertsAtMs, gaps, heldSinceMs, heldAfterMs }) => ({
+        name,
+        labels,
+        expr,
+        alerts: alerts.stored,
+        ...(alertsAtMs < evaluatedAtMs && { evaluatedAtMs: Math.max(0, alertsAtMs) }),
+        ...(gaps.affect(Math.max(0, alertsAtMs)) && { gapMs: gaps.inputMs }),
+        heldSinceMs,
+        ...(heldSinceMs !== undefined && { completeAtMs: Math.max(0, heldAfterMs) }),
+      }),
+    );
   return { evaluatedAtMs, outage: outageOf(states), rules };
 }
 
@@ -38,8 +41,7 @@ export function restoreAlerts(
   timeMs: number,
   toleranceMs: number,
 ): void {
-  const rules = states.map(({ rule }) => rule);
-  const stored = predecessors(rules, state?.rules ?? [], (rule) => ({ ...rule, kind: "alert" }));
+  const stored = storedRules(states, state);
   // A clock that jumps ahead leaves a gap up to its own time, which would hold alerts.
   const isFromFuture = state !== undefined && state.evaluatedAtMs > timeMs;
   for (const [at, one] of states.entries()) {
@@ -49,14 +51,50 @@ export function restoreAlerts(
       evaluatedAtMs = timeMs,
       gapMs = -Infinity,
       heldSinceMs,
+      completeAtMs = -Infinity,
     } = stored[at] ?? {};
     const isTooOld = timeMs - evaluatedAtMs > toleranceMs;
     one.alerts.restore(isTooOld ? [] : alerts);
     if (!isFromFuture) one.gaps.lackInput(gapMs);
     one.heldSinceMs = heldSinceMs;
+    one.heldAfterMs = Math.min(timeMs, completeAtMs);
     // The state says nothing of a rule that has had no result.
     if (stored[at]?.evaluatedAtMs !== 0) one.adoption = undefined;
     one.alertsAtMs = Math.min(timeMs, evaluatedAtMs);
     one.series = new Map(one.alerts.samples().map(({ labels }) => [labelsKey(labels), labels]));
   }
+}
+
+function storedRules(states: readonly RuleState[], state: AlertState | undefined) {
+  const rules = states.map(({ rule }) => rule);
+  return predecessors(rules, state?.rules ?? [], (rule) => ({ ...rule, kind: "alert" }));
+}
+
+/**
+ * Gives each rule the stored alerts if they are newer than its own: from a later complete evaluation,
+ * or else from a later one. No time is set beyond `latestMs`. Returns whether any were.
+ */
+export function takeNewerAlerts(
+  states: readonly RuleState[],
+  state: AlertState,
+  { oldestMs, latestMs }: { readonly oldestMs: number; readonly latestMs: number },
+): boolean {
+  const all = storedRules(states, state);
+  let hasTaken = false;
+  for (const [at, one] of states.entries()) {
+    const stored = all[at];
+    if (stored === undefined) continue;
+    const { evaluatedAtMs = state.evaluatedAtMs, heldSinceMs } = stored;
+    const completeAtMs = heldSinceMs === undefined ? evaluatedAtMs : (stored.completeAtMs ?? 0);
+    const leadMs = completeAtMs - Math.max(0, one.completeAtMs) || evaluatedAtMs - one.alertsAtMs;
+    if (leadMs <= 0 || evaluatedAtMs < oldestMs) continue;
+    one.alerts.replace(stored.alerts);
+    one.alertsAtMs = Math.min(latestMs, evaluatedAtMs);
+    one.heldAfterMs = Math.min(latestMs, completeAtMs);
+    one.heldSinceMs = heldSinceMs;
+    one.gaps.lackInput(Math.min(latestMs, stored.gapMs ?? -Infinity));
+    one.adoption = undefined;
+    hasTaken = true;
+  }
+  return hasTaken;
 }

@@ -36,6 +36,8 @@ export interface AlertState {
     readonly gapMs?: number | undefined;
     /** Since when none of its evaluations has been complete. */
     readonly heldSinceMs?: number | undefined;
+    /** With `heldSinceMs`: the time of its last complete evaluation. */
+    readonly completeAtMs?: number | undefined;
   }[];
 }
 
@@ -81,6 +83,7 @@ const alertState = z.object({
       evaluatedAtMs: time.optional(),
       gapMs: time.optional(),
       heldSinceMs: time.optional(),
+      completeAtMs: time.optional(),
     }),
   ),
 });

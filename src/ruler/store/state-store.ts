@@ -73,8 +73,9 @@ export class StateStore {
   readAlerts(
     id: string,
     signal: AbortSignal,
+    timeoutMs: number = READ_TIMEOUT_MS,
   ): Promise<{ readonly state: AlertState | undefined } | undefined> {
-    return this.#call(`read the alerts of ${id}`, READ_TIMEOUT_MS, signal, async (limited) => {
+    return this.#call(`read the alerts of ${id}`, timeoutMs, signal, async (limited) => {
       const bytes = await this.#deps.bucket.get(`${ALERTS}${id}.json`, OBJECT_BYTES_MAX, limited);
       return { state: bytes && decodeAlertState(bytes) };
     });

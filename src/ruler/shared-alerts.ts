@@ -1,0 +1,163 @@
+/**
+ * The alerts of one group in the bucket, which all rulers that run the group share.
+ *
+ * A ruler stores a change before it sends it. So one whose alerts are not from a complete evaluation
+ * of the latest time reads the stored ones before it sends or stores, and takes those that are newer.
+ * It need not know why it is behind, or whether another ruler exists.
+ */
+import { maxOf } from "../base/arrays.ts";
+import type { GroupEvaluator } from "./eval/group-evaluator.ts";
+import type { RuleState } from "./eval/rule-state.ts";
+import { alertStateOf, takeNewerAlerts } from "./eval/stored-alerts.ts";
+import { evaluationTimeMs } from "./plan.ts";
+import type { RunnerDependencies } from "./runner-types.ts";
+import type { AlertState } from "./store/state-format.ts";
+import { CLOCK_BEHIND_MS_MAX } from "./store/state-store.ts";
+
+/** Rewriting unchanged alerts repairs what an earlier owner's late write has replaced. */
+export const REWRITE_MS: number = 5 * 60_000;
+/** A notification waits for the read. */
+const REFRESH_TIMEOUT_MS = 5_000;
+/** Another ruler evaluates at the same times. Reading as it stores, this one could send the older alert last. */
+const REPEAT_DELAY_MS = 2_000;
+/**
+ * After a refresh or a failed write, the next waits this many times as long as that one took. Or a
+ * bucket that hangs would make a group with a short interval miss evaluations.
+ */
+const BACKOFF = 4;
+
+type Dependencies = Pick<RunnerDependencies, "state" | "clock">;
+
+export class SharedAlerts {
+  readonly #evaluator: GroupEvaluator;
+  readonly #deps: Dependencies;
+  readonly #signal: AbortSignal;
+  #stored = { version: "", atMs: -Infinity, hasAlerts: false };
+  /** The times of the object that was last read or written here. */
+  #knownTimes = "";
+  /** The evaluation time and alerts of the last refresh. Nothing more is due until one changes. */
+  #refreshed = { timeMs: -Infinity, version: "" };
+  /** Both on the monotonic clock. */
+  #storeAtMs = -Infinity;
+  #refreshAtMs = -Infinity;
+  /** When it last took another ruler's alerts, and their time. */
+  #taken = { monotonicMs: -Infinity, evaluatedAtMs: -Infinity };
+
+  constructor(evaluator: GroupEvaluator, deps: Dependencies, signal: AbortSignal) {
+    this.#evaluator = evaluator;
+    this.#deps = deps;
+    this.#signal = signal;
+  }
+
+  /**
+   * Another ruler has stored newer alerts lately, and this one has had no complete evaluation since.
+   * It then stores nothing: the other may write between its read and its write.
+   */
+  get isFollowing(): boolean {
+    const { plan, rules } = this.#evaluator;
+    const ageMs = this.#deps.clock.monotonicMs() - this.#taken.monotonicMs;
+    if (ageMs > REWRITE_MS + 2 * plan.intervalMs) return false;
+    return rules.every(({ completeAtMs }) => completeAtMs <= this.#taken.evaluatedAtMs);
+  }
+
+  /** What the last owner has left. */
+  async read(): Promise<AlertState | undefined> {
+    const read = await this.#deps.state.readAlerts(this.#evaluator.plan.stored.id, this.#signal);
+    // What could not be read must still be replaced, or a later owner would revive it.
+    this.#stored.hasAlerts = read === undefined || read.state !== undefined;
+    this.#knownTimes = timesOf(read?.state);
+    return read?.state;
+  }
+
+  /** To be awaited before alerts are sent or stored. If the bucket fails, outdated alerts are better than none. */
+  async refresh(): Promise<void> {
+    const { clock, state } = this.#deps;
+    const evaluator = this.#evaluator;
+    const timeMs = evaluationTimeMs(evaluator.plan, clock.nowMs());
+    // A rule that fails by itself sends nothing, and stays behind on every ruler.
+    const isBehind = ({ rule, isNotifying, completeAtMs }: RuleState): boolean =>
+      rule.kind === "alert" && isNotifying && completeAtMs < timeMs;
+    if (clock.monotonicMs() < this.#refreshAtMs || !evaluator.rules.some(isBehind)) return;
+    const version = evaluator.alertsVersion;
+    const isUnchanged = version === this.#refreshed.version;
+    if (isUnchanged && timeMs === this.#refreshed.timeMs) return;
+    // A change of its own is not delayed, unless another ruler is known to send it.
+    const mayBeCutOff = evaluator.rules.some(({ backlog }) => backlog.outage !== undefined);
+    if (this.isFollowing || (isUnchanged && mayBeCutOff))
+      await this.#sleep(Math.min(REPEAT_DELAY_MS, evaluator.plan.intervalMs / 4));
+    const startMs = clock.monotonicMs();
+    const read = await state.readAlerts(evaluator.plan.stored.id, this.#signal, REFRESH_TIMEOUT_MS);
+    this.#refreshAtMs = clock.monotonicMs() + BACKOFF * (clock.monotonicMs() - startMs);
+    this.#refreshed = { timeMs, version };
+    if (read?.state !== undefined) this.#take(read.state);
+  }
+
+  #sleep(delayMs: number): Promise<void> {
+    if (this.#signal.aborted) return Promise.resolve();
+    return new Promise((resolve) => {
+      const end = (): void => {
+        timer.cancel();
+        this.#signal.removeEventListener("abort", end);
+        resolve();
+      };
+      const timer = this.#deps.clock.after(delayMs, end);
+      this.#signal.addEventListener("abort", end);
+    });
+  }
+
+  #take(state: AlertState): void {
+    const times = timesOf(state);
+    if (times === this.#knownTimes) return;
+    this.#knownTimes = times;
+    this.#stored.hasAlerts = true;
+    const { clock } = this.#deps;
+    const { plan, rules, alertsLastMs } = this.#evaluator;
+    const nowMs = clock.nowMs();
+    // This ruler must not wait for the time of a clock that is far ahead.
+    const isFar = state.evaluatedAtMs > nowMs + CLOCK_BEHIND_MS_MAX;
+    const latestMs = isFar ? evaluationTimeMs(plan, nowMs) : state.evaluatedAtMs;
+    if (!takeNewerAlerts(rules, state, { oldestMs: nowMs - alertsLastMs, latestMs })) return;
+    this.#taken = { monotonicMs: clock.monotonicMs(), evaluatedAtMs: latestMs };
+  }
+
+  /** Whether the bucket has the alerts as they are. */
+  async store(progressMs: number): Promise<boolean> {
+    const { alertsVersion, plan, rules, behind } = this.#evaluator;
+    // The latest, so that a next owner repeats no time with the alerts of a later one, and does
+    // not take alerts that are far behind the progress for outdated.
+    const timeMs = Math.max(progressMs, maxOf(rules.map(({ alertsAtMs }) => alertsAtMs)));
+    // A rule that has caught up must not stay stored with its old time.
+    const version = `${alertsVersion}/${rules.map(({ alertsAtMs }) => alertsAtMs < timeMs).join()}`;
+    const before = this.#stored;
+    if (version === before.version && timeMs - before.atMs < REWRITE_MS) return true;
+    const { clock } = this.#deps;
+    const startMs = clock.monotonicMs();
+    if (startMs < this.#storeAtMs) return false;
+    const state = { ...alertStateOf(rules, timeMs), intervalMs: plan.intervalMs };
+    // While progress is held back, only this time keeps a next owner from repeating ended alerts.
+    const isKept =
+      (before.hasAlerts && (behind.length > 0 || state.outage !== undefined)) ||
+      state.outage?.isUnwritable === true;
+    const alerts = isKept || state.rules.some((one) => one.alerts.length > 0) ? state : undefined;
+    if (alerts !== undefined || before.hasAlerts) {
+      // A write that fails may still have happened.
+      this.#stored = { version: "", atMs: timeMs, hasAlerts: true };
+      if (!(await this.#deps.state.writeAlerts(plan.stored.id, alerts, this.#signal))) {
+        this.#storeAtMs = clock.monotonicMs() + BACKOFF * (clock.monotonicMs() - startMs);
+        this.#refreshed.version = "";
+        return false;
+      }
+      this.#knownTimes = timesOf(alerts);
+    }
+    this.#stored = { version, atMs: timeMs, hasAlerts: alerts !== undefined };
+    return true;
+  }
+}
+
+function timesOf(state: AlertState | undefined): string {
+  const rules = state?.rules.map(({ evaluatedAtMs, completeAtMs }) => [
+    evaluatedAtMs,
+    completeAtMs,
+  ]);
+  return JSON.stringify([state?.evaluatedAtMs, rules]);
+}
