@@ -155,7 +155,11 @@ export class GroupRunner {
         await this.#publish(
           Math.max(evaluationTimeMs(this.evaluator.plan, this.#doneMs), this.#progressMs),
         );
-      else await this.#sleep(Math.min(timeMs - nowMs, resumeInMs, storeInMs, SLEEP_MS_MAX));
+      else {
+        const sleep = this.#sleep(Math.min(timeMs - nowMs, resumeInMs, storeInMs, SLEEP_MS_MAX));
+        // The last owner's clock may have been ahead.
+        await (this.#doneMs > nowMs ? this.#keepingAlertsAlive(sleep) : sleep);
+      }
     }
   }
 
@@ -306,7 +310,7 @@ export class GroupRunner {
     if (this.counts.evaluations > evaluations) await this.#publish(timeMs);
   }
 
-  /** Slow queries must not let alerts expire. Changes wait until they are stored. */
+  /** Slow queries and waits must not let alerts expire. Changes wait until they are stored. */
   #keepingAlertsAlive(work: Promise<void>): Promise<void> {
     const periodMs = Math.max(this.#plan.intervalMs, this.#options.resendDelayMs);
     const timer = every(this.#deps.clock, periodMs / 2, async () => {
@@ -369,7 +373,9 @@ export class GroupRunner {
     const { plan, rules, alertsLastMs } = this.evaluator;
     const nowMs = this.#deps.clock.nowMs();
     const timeMs = evaluationTimeMs(plan, nowMs);
-    const validUntilMs = timeMs + 4 * Math.max(plan.intervalMs, resendDelayMs);
+    const periodMs = Math.max(plan.intervalMs, resendDelayMs);
+    // Alertmanager's clock may be ahead, and would take the alert for resolved.
+    const validUntilMs = timeMs + Math.max(4 * periodMs, 2 * periodMs + CLOCK_BEHIND_MS_MAX);
     const delivery = { timeMs, nowMs, validUntilMs };
     for (const { rule, alerts, alertsAtMs, isNotifying } of rules) {
       const isTooOld = timeMs - alertsAtMs > alertsLastMs;

@@ -1,0 +1,38 @@
+/** Alertmanager judges `endsAt` by its own clock, which here is right. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Notifier } from "../../src/ruler/notify/types.ts";
+import { sample, secondOf, World } from "./fixture.ts";
+
+for (const [firstMs, secondMs] of [
+  [-80_000, 30_000],
+  [30_000, -80_000],
+  [0, -115_000],
+] as const) {
+  for (const resendDelayMs of [5_000, 60_000]) {
+    test(`an alert stays firing: clocks ${firstMs} and ${secondMs}, resend delay ${resendDelayMs}`, async () => {
+      const world = new World();
+      const received: { atMs: number; endsAtMs: number }[] = [];
+      const notifier: Notifier = {
+        send: (_tenant, alerts) => {
+          for (const { endsAtMs } of alerts) received.push({ atMs: world.clock.nowMs(), endsAtMs });
+        },
+        alertmanagers: async () => ({ urls: [], warnings: [] }),
+        removeTenant: async () => undefined,
+        stop: async () => undefined,
+      };
+      world.scripts.set("up", () => [sample({})]);
+      await world.put([{ alert: "A", expr: "up" }]);
+      await world.start("a", { skewMs: firstMs, resendDelayMs, notifier });
+      await world.until(105);
+      await world.stop("a");
+      await world.start("b", { skewMs: secondMs, resendDelayMs, notifier });
+      await world.until(400);
+      assert.ok(received.length >= 5);
+      for (const [at, { endsAtMs }] of received.entries()) {
+        const nextMs = received[at + 1]?.atMs ?? world.clock.nowMs();
+        assert.ok(endsAtMs > nextMs, `expired at ${secondOf(endsAtMs)}`);
+      }
+    });
+  }
+}
