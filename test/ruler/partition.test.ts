@@ -190,3 +190,19 @@ test("a cut-off ruler does not read the alerts just as the other changes them", 
   await world.until(150);
   assertStaysResolved(world);
 });
+
+test("a result that is older than the other's alerts does not let them expire", async () => {
+  const world = await worldOf((by, _, second) => by === "b" && second > 45);
+  world.scripts.set("Steady", async (at) => {
+    if (world.queries.at(-1)?.by !== "b" || at < 40) return [sample({})];
+    if (at > 40) throw UNAVAILABLE;
+    await new Promise<void>((done) => world.clock.after(165_000, done));
+    return [sample({})];
+  });
+  await world.start("a");
+  await world.start("b");
+  await world.until(175);
+  world.kill("a");
+  await world.until(900);
+  assertKeptAlive(world, "Steady");
+});

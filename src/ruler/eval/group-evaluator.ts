@@ -395,7 +395,8 @@ export class GroupEvaluator {
     if (isOver && mayEnd) this.#dropAlerts(state, result.samples.length);
     const matches = isOver ? undefined : await this.#match(state, result.samples, attempt, step);
     // Another ruler's later alerts may have replaced these meanwhile.
-    if (timeMs <= state.alertsAtMs) return;
+    step.isRead = timeMs <= state.alertsAtMs;
+    if (step.isRead) return;
     if (matches === undefined) alerts.ignoreResult();
     else alerts.advance(rule, matches, timeMs);
     state.heldAfterMs = state.completeAtMs;
