@@ -6,18 +6,25 @@ import { execFileSync } from "node:child_process";
 import type { NodePlace } from "./cluster-node.ts";
 
 /** Not in use on this machine: from the range for tests between networks (RFC 2544). */
-const PREFIX = "198.18.77";
-const BRIDGE = "muninn-e2e";
+const PREFIX = "198.18";
+const NAME = "muninn-e2e";
 const NOBODY = "02:00:00:00:00:fe";
 /** In each namespace the same, nothing else runs there. */
 const PORTS = { httpPort: 8080, rpcPort: 9095, gossipPort: 7946 };
 
 export class ClusterNetwork implements Disposable {
   readonly places: Readonly<Record<string, NodePlace>>;
+  /** The address at which nodes reach the test. */
+  readonly outsideHost: string;
   readonly #names: readonly string[];
+  readonly #bridge: string;
+  readonly #prefix: string;
 
-  private constructor(names: readonly string[]) {
+  private constructor(names: readonly string[], slot: number) {
     this.#names = names;
+    this.#bridge = `${NAME}${slot}`;
+    this.#prefix = `${PREFIX}.${77 + slot}`;
+    this.outsideHost = `${this.#prefix}.1`;
     this.places = Object.fromEntries(
       names.map((name) => [
         name,
@@ -26,8 +33,9 @@ export class ClusterNetwork implements Disposable {
     );
   }
 
-  static create(names: readonly string[]): ClusterNetwork {
-    const network = new ClusterNetwork(names);
+  /** Files run in parallel, so each needs its own `slot` and node names. */
+  static create(names: readonly string[], slot = 0): ClusterNetwork {
+    const network = new ClusterNetwork(names, slot);
     network[Symbol.dispose]();
     try {
       network.#build();
@@ -66,19 +74,19 @@ export class ClusterNetwork implements Disposable {
   }
 
   #hostOf(name: string): string {
-    return `${PREFIX}.${10 + this.#names.indexOf(name)}`;
+    return `${this.#prefix}.${10 + this.#names.indexOf(name)}`;
   }
 
   #build(): void {
-    ip("link", "add", BRIDGE, "type", "bridge");
-    ip("addr", "add", `${PREFIX}.1/24`, "dev", BRIDGE);
-    ip("link", "set", BRIDGE, "up");
+    ip("link", "add", this.#bridge, "type", "bridge");
+    ip("addr", "add", `${this.outsideHost}/24`, "dev", this.#bridge);
+    ip("link", "set", this.#bridge, "up");
     for (const [at, name] of this.#names.entries()) {
       const space = spaceOf(name);
-      const outside = `${BRIDGE}-${at}`;
+      const outside = `${this.#bridge}-${at}`;
       ip("netns", "add", space);
       ip("link", "add", outside, "type", "veth", "peer", "name", "eth0", "netns", space);
-      ip("link", "set", outside, "master", BRIDGE);
+      ip("link", "set", outside, "master", this.#bridge);
       ip("link", "set", outside, "up");
       ip("-n", space, "addr", "add", `${this.#hostOf(name)}/24`, "dev", "eth0");
       ip("-n", space, "link", "set", "eth0", "up");
@@ -89,14 +97,14 @@ export class ClusterNetwork implements Disposable {
   /** Also what an earlier run has left behind. */
   [Symbol.dispose](): void {
     for (const name of this.#names) attempt("netns", "del", spaceOf(name));
-    for (const at of this.#names.keys()) attempt("link", "del", `${BRIDGE}-${at}`);
-    attempt("link", "del", BRIDGE);
+    for (const at of this.#names.keys()) attempt("link", "del", `${this.#bridge}-${at}`);
+    attempt("link", "del", this.#bridge);
   }
 }
 
 /** Why this machine has no network namespaces for us; undefined if it has. */
 export function whyNoNamespaces(): string | undefined {
-  const space = spaceOf("probe");
+  const space = spaceOf(`probe-${process.pid}`);
   try {
     ip("netns", "add", space);
     ip("-n", space, "link", "add", "probe", "type", "veth", "peer", "name", "other");
@@ -110,7 +118,7 @@ export function whyNoNamespaces(): string | undefined {
 }
 
 function spaceOf(name: string): string {
-  return `${BRIDGE}-${name}`;
+  return `${NAME}-${name}`;
 }
 
 function ip(...words: readonly string[]): void {
