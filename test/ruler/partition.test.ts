@@ -185,7 +185,11 @@ test("a cut-off ruler does not read the alerts just as the other changes them", 
   await world.start("a");
   await world.until(75);
   const get = world.bucket.get.bind(world.bucket);
-  const slowGet: typeof get = (...request) => get(...request).finally(() => after(300));
+  const slowGet: typeof get = async (...request) => {
+    const bytes = await get(...request);
+    await after(300);
+    return bytes;
+  };
   Object.assign(world.bucket, { get: slowGet });
   await world.until(150);
   assertStaysResolved(world);
