@@ -5,6 +5,7 @@ import {
   blockDirectory,
   blockFile,
   blockFolders,
+  CHUNKS_DIRECTORY,
   DELETION_MARK_FILE,
   downsampledFolder,
   isBlockFile,
@@ -33,12 +34,12 @@ export interface ListedBlock {
   readonly oldCopy?: ListedFiles;
   /** By file name, whether the mark is beside meta.json, in `markers/`, or in both. */
   readonly marks: ListedFiles;
+  /** Keys of broken symbolic links to its folder, files or marks. The block is unreadable, and its listing incomplete. */
+  readonly brokenLinks?: readonly string[];
 }
 
 export interface TenantListing {
-  /** By ULID, the key of a block's folder or meta.json that is a symbolic link without a target. */
-  readonly brokenLinks: ReadonlyMap<string, string>;
-  /** The keys of all broken links to blocks or their parts. */
+  /** The `brokenLinks` of all blocks. */
   readonly brokenKeys: readonly string[];
   /** Complete and partial blocks by ULID, in ULID order. */
   readonly blocks: ReadonlyMap<string, ListedBlock>;
@@ -62,8 +63,8 @@ export async function listTenant(
   signal?: AbortSignal,
 ): Promise<TenantListing> {
   // Markers first: a block is marked after its replacement is uploaded, so the second listing has the replacement.
-  const markers = await listFiles(bucket, markersDirectory(tenant), signal);
-  const { inRoot, inDownsampled, ...rest } = await listDirectories(bucket, tenant, signal);
+  const markers = await listFiles(bucket, markersDirectory(tenant), () => false, signal);
+  const { inRoot, inDownsampled, links, ...rest } = await listDirectories(bucket, tenant, signal);
   const downsampledMarkers = inDownsampled.get(MARKERS_DIRECTORY);
   const blocks = new Map<string, ListedBlock>();
   for (const ulid of [...new Set([...inRoot.keys(), ...inDownsampled.keys()])].sort()) {
@@ -73,21 +74,18 @@ export async function listTenant(
       moved: inDownsampled.get(ulid),
       markerOf: (name) => markers.get(name) ?? downsampledMarkers?.get(name),
     });
-    if (block !== undefined) blocks.set(ulid, block);
+    const brokenLinks = links.get(ulid);
+    if (block !== undefined) blocks.set(ulid, brokenLinks ? { ...block, brokenLinks } : block);
   }
   const strayMarks = [...markers.keys(), ...(downsampledMarkers?.keys() ?? [])]
     .filter((name) => isMarkerCopy(name) && name.endsWith(DELETION_MARK_FILE))
     .map((name) => name.slice(0, 26))
     .filter((ulid) => !blocks.has(ulid));
-  return { blocks, strayMarks, ...rest };
+  const brokenKeys = [...blocks.values()].flatMap(({ brokenLinks = [] }) => brokenLinks);
+  return { blocks, strayMarks, brokenKeys, ...rest };
 }
 
-/** A block behind a broken link counts, since its volume may come back. */
-export function hasBlocks({ blocks, brokenKeys }: TenantListing): boolean {
-  return blocks.size > 0 || brokenKeys.length > 0;
-}
-
-/** One block, as `listTenant` finds it. */
+/** One block, as `listTenant` finds it. Rejects if it has a broken link. */
 export async function listBlock(
   bucket: Bucket,
   tenant: string,
@@ -96,10 +94,8 @@ export async function listBlock(
   const markers = new Map<string, ListedFile>();
   const copies: (ListedFiles | undefined)[] = [];
   for (const folder of blockFolders(tenant)) {
-    for (const [rest, file] of await listFiles(
-      bucket,
-      markersDirectory(folder) + ulid,
-      undefined,
+    for (const [rest, file] of await listFiles(bucket, markersDirectory(folder) + ulid, (rest) =>
+      isMarkerCopy(ulid + rest),
     )) {
       if (!markers.has(ulid + rest)) markers.set(ulid + rest, file);
     }
@@ -134,13 +130,18 @@ function listedBlock(
   return moved && { ulid, marks, folder, files: moved, ...(root && { oldCopy: root }) };
 }
 
+/** Rejects if the folder or one of the block's files is a broken link. */
 export function listBlockFiles(
   bucket: Bucket,
   folder: string,
   ulid: string,
   signal?: AbortSignal,
 ): Promise<ListedFiles> {
-  return listFiles(bucket, `${blockDirectory(folder, ulid)}/`, signal);
+  return listFiles(bucket, `${blockDirectory(folder, ulid)}/`, isBlockPart, signal);
+}
+
+function isBlockPart(path: string): boolean {
+  return path === "" || path === CHUNKS_DIRECTORY || isBlockFile(path);
 }
 
 /** Changes when a file of the block is added, removed or written again. Marks do not count. */
@@ -165,42 +166,51 @@ export async function foldersWithBlock(
   return found;
 }
 
+/** Rejects for a broken link whose path `isNeeded`. */
 async function listFiles(
   bucket: Bucket,
   prefix: string,
-  signal: AbortSignal | undefined,
+  isNeeded: (path: string) => boolean,
+  signal?: AbortSignal,
 ): Promise<ListedFiles> {
   const files = new Map<string, ListedFile>();
-  for await (const { key, attributes } of bucket.list(prefix, signal ? { signal } : {})) {
+  const options = { withBrokenLinks: true, ...(signal && { signal }) };
+  for await (const { key, attributes, error } of bucket.list(prefix, options)) {
+    if (error !== undefined && isNeeded(key.slice(prefix.length))) throw error;
     if (attributes !== undefined) files.set(key.slice(prefix.length), { key, ...attributes });
   }
   return files;
 }
 
-/** The files of each directory in the two block folders. */
+/** The files of each directory in the two block folders, and the broken links of each block. */
 async function listDirectories(bucket: Bucket, tenant: string, signal: AbortSignal | undefined) {
   const inRoot = new Map<string, Map<string, ListedFile>>();
   const inDownsampled = new Map<string, Map<string, ListedFile>>();
   const foreign = new Set<string>();
-  const brokenLinks = new Map<string, string>();
-  const brokenKeys: string[] = [];
+  const links = new Map<string, string[]>();
   let hasTenantFiles = false;
   const downsampled = `${downsampledFolder(tenant)}/`;
   const options = { withBrokenLinks: true, ...(signal && { signal }) };
-  for await (const { key, attributes } of bucket.list(`${tenant}/`, options)) {
+  for await (const { key, attributes, error } of bucket.list(`${tenant}/`, options)) {
     const isDownsampled = key.startsWith(downsampled);
     const begin = isDownsampled ? downsampled.length : tenant.length + 1;
     const end = key.indexOf("/", begin);
     // Consoles of S3 make such objects to show a folder.
     if (key.endsWith("/")) continue;
     const name = key.slice(begin, end === -1 ? undefined : end);
-    if (attributes === undefined) {
-      if (!isUlid(name)) continue;
+    const directories = isDownsampled ? inDownsampled : inRoot;
+    if (error !== undefined) {
+      // Any block may be behind it.
+      if (key === downsampledFolder(tenant) || (name === MARKERS_DIRECTORY && end === -1))
+        throw error;
       const path = end === -1 ? "" : key.slice(end + 1);
-      if (path === "" || path === META_FILE) brokenLinks.set(name, key);
-      if (path === "" || path === "chunks" || isBlockFile(path)) brokenKeys.push(key);
-      continue;
+      const isPart = isUlid(name) && isBlockPart(path);
+      if (!isPart && !(name === MARKERS_DIRECTORY && isMarkerCopy(path))) continue;
+      const ulid = isPart ? name : path.slice(0, 26);
+      links.set(ulid, [...(links.get(ulid) ?? []), key]);
+      if (isPart && !directories.has(ulid)) directories.set(ulid, new Map());
     }
+    if (attributes === undefined) continue;
     const isBlock = end !== -1 && isUlid(name);
     const isOurs =
       end === -1
@@ -211,10 +221,9 @@ async function listDirectories(bucket: Bucket, tenant: string, signal: AbortSign
     }
     hasTenantFiles ||= isOurs && end === -1;
     if (!isOurs || end === -1) continue;
-    const directories = isDownsampled ? inDownsampled : inRoot;
     const files = directories.get(name) ?? new Map<string, ListedFile>();
     const { sizeBytes, modifiedMs } = attributes;
     directories.set(name, files.set(key.slice(end + 1), { key, sizeBytes, modifiedMs }));
   }
-  return { inRoot, inDownsampled, foreign: [...foreign], brokenLinks, brokenKeys, hasTenantFiles };
+  return { inRoot, inDownsampled, foreign: [...foreign], links, hasTenantFiles };
 }

@@ -45,7 +45,7 @@ export interface BuiltBucketIndex extends Omit<TenantListing, "blocks"> {
   readonly listed: ReadonlyMap<string, ListedBlock>;
   /** ULIDs of the other folders without meta.json: uploads in progress or abandoned, and deletions in progress. */
   readonly partial: readonly string[];
-  /** Blocks whose meta.json is corrupt or lost: the index names them apart from the others. */
+  /** Blocks whose meta.json is corrupt or lost, or that have a broken link: the index names them apart from the others. */
   readonly damaged: readonly DamagedBlock[];
 }
 
@@ -83,7 +83,7 @@ export async function buildBucketIndex(
       ? []
       : previous.blocks.map((block) => [block.ulid, block]),
   );
-  const unknown = all.filter(({ ulid }) => !known.has(ulid));
+  const unknown = all.filter(({ ulid, brokenLinks }) => !known.has(ulid) && !brokenLinks);
   let stamp: Promise<string | undefined> | undefined;
   const isIngested = async (meta: BlockMeta): Promise<boolean> => {
     const claimed = stampOf(meta);
@@ -98,8 +98,12 @@ export async function buildBucketIndex(
   const earlier = indexed === "unreadable" ? undefined : indexed;
   const ranges = indexedRanges(earlier);
   const found = await mapConcurrently(all, REQUESTS_MAX, async (block) => {
-    const { ulid, files } = block;
+    const { ulid, files, brokenLinks } = block;
     const range = ranges.get(ulid);
+    if (brokenLinks !== undefined) {
+      const message = `the target of the symbolic link ${brokenLinks[0]} is missing; restore it or remove the link`;
+      return { ulid, message, ...(range && { range }) };
+    }
     const read = files.has(META_FILE) ? known.get(ulid) : undefined;
     if (read !== undefined) {
       if ("message" in read) return { ...read, ...(range && { range }) };
@@ -114,15 +118,7 @@ export async function buildBucketIndex(
     return { ulid, message, ...(range && { range }) };
   });
   const damaged = found.filter((one): one is DamagedBlock => one !== undefined && "message" in one);
-  // Its volume may come back. Until then queries warn, and series deletions of its time stay pending.
   const reported = new Set(found.map((one) => one?.ulid));
-  for (const [ulid, key] of listing.brokenLinks) {
-    if (!ranges.has(ulid) || marked.has(ulid) || reported.has(ulid)) continue;
-    const range = ranges.get(ulid);
-    const message = `the target of the symbolic link ${key} is missing; restore it or remove the link`;
-    damaged.push({ ulid, message, ...(range && { range }) });
-    reported.add(ulid);
-  }
   const { blocks: whole, unmeasured } = await measureBlocks(
     bucket,
     found.filter((one): one is IndexedBlock => one !== undefined && !("message" in one)),

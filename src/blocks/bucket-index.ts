@@ -5,7 +5,7 @@
 export interface BucketIndex {
   readonly blocks: readonly IndexedBlock[];
   readonly deletionMarks: readonly IndexedDeletionMark[];
-  /** Blocks whose meta.json is corrupt, or has gone since they were indexed. Absent: none. */
+  /** Blocks whose meta.json is corrupt or has gone since they were indexed, or that have a broken link. Absent: none. */
   readonly damagedBlocks?: readonly DamagedBlock[];
   /** Folders that never had a meta.json, as the compactor has watched them. Absent: none. */
   readonly partialBlocks?: readonly PartialBlock[];

@@ -124,13 +124,14 @@ function causeInDetails(details: string): MarkCause {
 /** Reads the second copy if the first is corrupt. Undefined: the block has no mark, or no longer. */
 export async function readDeletionMark(
   bucket: Bucket,
-  { ulid, folder, marks }: Pick<ListedBlock, "ulid" | "folder" | "marks">,
+  { ulid, folder, marks, brokenLinks }: Omit<ListedBlock, "files">,
   signal?: AbortSignal,
 ): Promise<DeletionMark | "unreadable" | undefined> {
   const listed = marks.get(DELETION_MARK_FILE);
   if (listed === undefined) return undefined;
   let found: "unreadable" | undefined;
-  for (const key of new Set([listed.key, blockFile(folder, ulid, DELETION_MARK_FILE)])) {
+  const beside = brokenLinks ? [] : [blockFile(folder, ulid, DELETION_MARK_FILE)];
+  for (const key of new Set([listed.key, ...beside])) {
     const bytes = await bucket.get(key, MARK_MAX_BYTES, signal).catch((error: unknown) => {
       if (error instanceof OpError && error.code === "object-too-large") return new Uint8Array(0);
       throw error;

@@ -4,7 +4,7 @@ import type { FastifyInstance } from "fastify";
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
-import { hasBlocks, listTenant } from "../blocks/block-listing.ts";
+import { listTenant } from "../blocks/block-listing.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { namesText } from "../replication/state.ts";
@@ -55,7 +55,7 @@ export function registerCompactorRoutes(
 
   app.get("/compactor/delete_tenant_status", options, async ({ tenant }) => ({
     tenant_id: tenant,
-    blocks_deleted: !hasBlocks(await listTenant(bucket, tenant)),
+    blocks_deleted: (await listTenant(bucket, tenant)).blocks.size === 0,
   }));
 }
 

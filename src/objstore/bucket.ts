@@ -57,7 +57,7 @@ export interface ObjectAttributes {
 export interface ListOptions {
   readonly delimiter?: "/";
   readonly startAfter?: string;
-  /** A directory bucket also lists symbolic links whose target is missing. */
+  /** A directory bucket lists a broken symbolic link, where it would otherwise reject or, with `delimiter`, list a folder. */
   readonly withBrokenLinks?: boolean;
   readonly signal?: AbortSignal;
 }
@@ -66,4 +66,6 @@ export interface ListedObject {
   readonly key: string;
   /** Absent for folders and broken links. */
   readonly attributes?: Omit<ObjectAttributes, "etag">;
+  /** Of a broken link: what reading it rejects with. */
+  readonly error?: Error;
 }

@@ -4,6 +4,8 @@
  * An object is written under a temporary name beside its place, synced and renamed, so that it is there as a whole or not at all, and
  * stays after a power cut. What begins with `~muninn.` is ours and no object. Conditional writes take turns by a lock of the directory;
  * they are safe against each other, not against a `put` of the same key at the same moment.
+ *
+ * Whatever is reached through a dangling or looping symbolic link is unavailable, never absent: its volume may come back.
  */
 import { createHash } from "node:crypto";
 import { type ByteSource, memorySource } from "../base/byte-source.ts";
@@ -30,7 +32,6 @@ const TEMPORARY = /^~muninn\.[0-9a-f]{2,16}$/;
 /** Followed by the name of the link that this folder is about to replace. */
 const DETACHED = `${OURS}detached.`;
 const BLOCK_FOLDER = /^[0-9A-Z]{26}$/;
-const TENANT_FOLDERS: ReadonlySet<string> = new Set(["downsampled", "markers"]);
 const LOCK_RETRY_MS = 5;
 const LOCK_WAIT_MAX_MS = 30_000;
 
@@ -157,11 +158,16 @@ export class FileBucket implements Bucket {
     prefix: string,
     options: ListOptions,
   ): AsyncGenerator<ListedObject> {
-    const { delimiter, signal } = options;
+    const { delimiter, signal, withBrokenLinks } = options;
     for (const { key, stat } of await this.#entries(folder, prefix, options)) {
       signal?.throwIfAborted();
-      if (stat === undefined) yield { key };
-      else if (!stat.isDirectory) {
+      if (stat === undefined) {
+        const error = this.#brokenLink("listing", this.#path(key.replace(/\/$/, "")));
+        if (withBrokenLinks) yield { key, error };
+        // One tenant's link must not hide the others. Whoever lists it as a folder gets the error.
+        else if (delimiter !== undefined) yield { key };
+        else throw error;
+      } else if (!stat.isDirectory) {
         yield { key, attributes: { sizeBytes: stat.sizeBytes, modifiedMs: stat.modifiedMs } };
       } else if (delimiter === undefined) {
         yield* this.#listFolder(key, prefix, options);
@@ -169,7 +175,7 @@ export class FileBucket implements Bucket {
     }
   }
 
-  /** Files and folders (which end with "/") of a folder that may hold what is asked for, in the order of their keys. */
+  /** Files and folders (which end with "/") of a folder that may hold what is asked for, in the order of their keys. A broken link has no `stat`. */
   async #entries(
     folder: string,
     prefix: string,
@@ -181,15 +187,11 @@ export class FileBucket implements Bucket {
       const stat = await this.#unlessMissing("listing", () =>
         this.#deps.files.stat(this.#path(`${folder}${name}`)),
       );
-      if (stat === undefined) {
-        const isInTenant = folder.split("/").length - 1 === this.#tenantDepth;
-        if (isInTenant && TENANT_FOLDERS.has(name))
-          await this.#mustNotBeLink(this.#path(folder + name));
-        if (!withBrokenLinks || !(await this.#isLink(this.#path(folder + name)))) continue;
-      }
-      const key = `${folder}${name}${stat?.isDirectory ? "/" : ""}`;
+      if (stat === undefined && !(await this.#isLink(this.#path(folder + name)))) continue;
+      const isFolder = stat?.isDirectory ?? (delimiter !== undefined && !withBrokenLinks);
+      const key = `${folder}${name}${isFolder ? "/" : ""}`;
       const mayHoldMore =
-        delimiter === undefined && stat?.isDirectory && startAfter.startsWith(key);
+        delimiter === undefined && stat?.isDirectory !== false && startAfter.startsWith(key);
       if (mayHoldMore || compareText(key, startAfter) > 0) entries.push({ key, stat });
     }
     return entries.toSorted((a, b) => compareText(a.key, b.key));
@@ -199,7 +201,7 @@ export class FileBucket implements Bucket {
     const path = this.#path(folder.slice(0, -1));
     const names = await this.#unlessMissing("listing", () => this.#deps.files.list(path));
     if (names === undefined) {
-      await this.#mustBeMounted(folder);
+      await this.#mustBeReachable("listing", path);
       return [];
     }
     const found = names.filter((name) => !name.startsWith(OURS));
@@ -213,21 +215,18 @@ export class FileBucket implements Bucket {
     return found;
   }
 
-  /** A tenant that was moved to a volume which is now missing must not look empty. */
-  async #mustBeMounted(folder: string): Promise<void> {
-    const parts = folder.split("/").slice(0, -1).slice(0, this.#tenantDepth);
-    for (let depth = parts.length; depth >= 0; depth--) {
-      const path = this.#path(parts.slice(0, depth).join("/"));
-      if (await this.#unlessMissing("listing", () => this.#deps.files.stat(path))) return;
-      await this.#mustNotBeLink(path);
+  /** Rejects if `path`, or a folder on the way to it, is a broken link. */
+  async #mustBeReachable(doing: string, path: string): Promise<void> {
+    if (this.#deps.files.links === undefined) return;
+    for (let part = path; part !== ""; part = parentOf(part)) {
+      if (await this.#unlessMissing(doing, () => this.#deps.files.stat(part))) return;
+      if (await this.#isLink(part)) throw this.#brokenLink(doing, part);
     }
   }
 
-  /** Of a path that leads nowhere. */
-  async #mustNotBeLink(path: string): Promise<void> {
-    if (!(await this.#isLink(path))) return;
-    const reason = new Error(`the target of the symbolic link ${path} is missing`);
-    throw unavailable(this.name, "listing", reason);
+  #brokenLink(doing: string, path: string): OpError {
+    const reason = `the target of the symbolic link ${path} is missing; restore it or remove the link`;
+    return unavailable(this.name, doing, new Error(reason));
   }
 
   async #isLink(path: string): Promise<boolean> {
@@ -244,6 +243,7 @@ export class FileBucket implements Bucket {
    */
   async #detach(key: string): Promise<void> {
     const { files } = this.#deps;
+    await this.#mustBeReachable(`changing ${key}`, this.#path(parentOf(key)));
     const folders = key.split("/").slice(0, -1);
     const first = folders.findIndex((name, i) => i >= this.#tenantDepth && BLOCK_FOLDER.test(name));
     if (first === -1) return;
@@ -303,7 +303,10 @@ export class FileBucket implements Bucket {
     await this.#unlessMissing(`deleting ${key}`, async () => {
       // A broken link goes too, or the object would return with its target.
       const stat = await this.#unlessMissing(`deleting ${key}`, () => files.stat(this.#path(key)));
-      if (stat ? stat.isDirectory : !(await this.#isLink(this.#path(key)))) return;
+      if (stat?.isDirectory) return;
+      if (stat === undefined && !(await this.#isLink(this.#path(key)))) {
+        return await this.#mustBeReachable(`deleting ${key}`, this.#path(key));
+      }
       await this.#detach(key);
       await files.remove(this.#path(key));
       // Folders exist for their objects only.
@@ -419,7 +422,9 @@ export class FileBucket implements Bucket {
   ): Promise<T | undefined> {
     checkKey(key);
     signal?.throwIfAborted();
-    return await this.#unlessMissing(`reading ${key}`, () => run(this.#path(key)));
+    const found = await this.#unlessMissing(`reading ${key}`, () => run(this.#path(key)));
+    if (found === undefined) await this.#mustBeReachable(`reading ${key}`, this.#path(key));
+    return found;
   }
 
   async #unlessMissing<T>(doing: string, run: () => Promise<T>): Promise<T | undefined> {
@@ -451,7 +456,13 @@ export class FileBucket implements Bucket {
 
 const ATTEMPTS_MAX = 100;
 
-const MISSING: ReadonlySet<string> = new Set(["ENOENT", "ENOTDIR", "EISDIR", "ENAMETOOLONG"]);
+const MISSING: ReadonlySet<string> = new Set([
+  "ENOENT",
+  "ENOTDIR",
+  "EISDIR",
+  "ENAMETOOLONG",
+  "ELOOP",
+]);
 
 const REFUSALS: ReadonlyMap<string, string> = new Map([
   ["EACCES", "permission denied (check the permissions of the directory)"],

@@ -34,6 +34,10 @@ for (const path of [ULID, `downsampled/${ULID}`, ...INSIDE]) {
       clock,
       lockDirectory: lockDataDirectory,
     });
+    await symlink(
+      join(root, "volume", ULID, "index"),
+      join(root, "bucket/t/series-deletions.json"),
+    );
     await writeTenantDeletion(bucket, "t", { requestedAtMs: START_MS });
     const cleanAfter = async (delayMs: number): Promise<string | undefined> => {
       const mark = await bucket.attributes("t/markers/tenant-deletion-mark.json");

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
 import { after, test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
+import { listTenant } from "../../src/blocks/block-listing.ts";
 import type { BucketIndex } from "../../src/blocks/bucket-index.ts";
 import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
 import { FileBucket } from "../../src/objstore/file-bucket.ts";
@@ -72,15 +73,44 @@ test("a tenant whose volume is not mounted is unavailable, not empty", async () 
   await ours.put("prefix/other/x", text(""));
   await rm(join(root, "theirs"), { recursive: true });
   await assert.rejects(keysOf(ours, `${TENANT}/`), /symbolic link/);
-  assert.deepEqual(await keysOf(ours, "prefix/", { delimiter: "/" }), ["prefix/other/"]);
+  assert.deepEqual(await keysOf(ours, "prefix/", { delimiter: "/" }), [
+    `${TENANT}/`,
+    "prefix/other/",
+  ]);
 });
 
-test("so is one whose downsampled folder is missing, but another broken link is ignored", async () => {
-  const { root, ours } = await linked(`${TENANT}/notes`);
-  assert.deepEqual(await keysOf(ours, `${TENANT}/`), []);
-  await symlink(join(root, "unmounted"), join(root, "ours", TENANT, "downsampled"));
-  await assert.rejects(keysOf(ours, `${TENANT}/`), /symbolic link/);
-  assert.deepEqual(await keysOf(ours, "prefix/", { delimiter: "/" }), [`${TENANT}/`]);
+for (const path of ["", "prefix", TENANT, BLOCK, `${BLOCK}/chunks`, `${BLOCK}/chunks/000001`]) {
+  for (const fault of ["dangles", "loops"]) {
+    test(`what is behind a link at "${path}" that ${fault} is unavailable, not absent`, async () => {
+      const { root, ours } = await linked(path);
+      await rm(join(root, "theirs"), { recursive: true });
+      if (fault === "loops") await symlink("theirs", join(root, "theirs"));
+      const key = `${BLOCK}/chunks/000001`;
+      const unavailable = { code: "object-storage-unavailable", message: /symbolic link/ };
+      await assert.rejects(ours.get(key, 99), unavailable);
+      await assert.rejects(ours.getRange(key, 0, 1), unavailable);
+      await assert.rejects(ours.getStream(key), unavailable);
+      await assert.rejects(ours.attributes(key), unavailable);
+      await assert.rejects(ours.putIf(key, text(""), undefined), unavailable);
+      await assert.rejects(keysOf(ours, `${BLOCK}/chunks/`), unavailable);
+      await assert.rejects(keysOf(ours, ""), unavailable);
+      if (path === key) return;
+      await assert.rejects(ours.put(key, text("")), unavailable);
+      await assert.rejects(ours.delete(key), unavailable);
+    });
+  }
+}
+
+test("a tenant cannot be listed without its own folders, but can without another program's", async () => {
+  for (const name of ["markers", "downsampled", "downsampled/markers"]) {
+    const { root, ours } = await linked(`${TENANT}/notes`);
+    assert.equal((await listTenant(ours, TENANT)).blocks.size, 0);
+    const link = join(root, "ours", TENANT, name);
+    await mkdir(dirname(link), { recursive: true });
+    await symlink(join(root, "unmounted"), link);
+    await assert.rejects(listTenant(ours, TENANT), /symbolic link/);
+    assert.deepEqual(await keysOf(ours, "prefix/", { delimiter: "/" }), [`${TENANT}/`]);
+  }
 });
 
 for (const form of ["a link", "a folder of links", "links beside a no-compact mark"]) {

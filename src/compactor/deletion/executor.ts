@@ -185,15 +185,16 @@ export class Executor {
         if (!(await noteProgress())) return false;
         // The index goes first: queries do not look for blocks that are about to go.
         await this.#deleteTenantFiles(tenant);
-        for (const ulid of action.blocks) {
-          if (!(await isMarked())) return false;
-          await this.#deleteBlock(tenant, ulid);
-          logger.info({ ...about, block: ulid }, "block deleted");
-        }
+        // A block cannot be listed until these are gone.
         for (const link of action.brokenLinks) {
           if (!(await isMarked())) return false;
           await bucket.delete(link);
           logger.info({ ...about, link }, "broken link to a block deleted");
+        }
+        for (const ulid of action.blocks) {
+          if (!(await isMarked())) return false;
+          await this.#deleteBlock(tenant, ulid);
+          logger.info({ ...about, block: ulid }, "block deleted");
         }
         if (action.blocks.length > 0) await noteProgress();
         return true;
@@ -275,7 +276,8 @@ export class Executor {
   }
 
   async #deleteAll(prefix: string, isOurs: (name: string) => boolean): Promise<void> {
-    for await (const { key } of this.#deps.bucket.list(prefix, { delimiter: "/" })) {
+    const options = { delimiter: "/", withBrokenLinks: true } as const;
+    for await (const { key } of this.#deps.bucket.list(prefix, options)) {
       if (isOurs(key.slice(prefix.length))) await this.#deps.bucket.delete(key);
     }
   }

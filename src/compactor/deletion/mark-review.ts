@@ -57,7 +57,8 @@ export class MarkReview {
   #review(ulid: string): Finding {
     const { marks, listed } = this.#inventory;
     const cause = marks.get(ulid)?.cause;
-    const files = listed.get(ulid)?.files;
+    const { files, brokenLinks } = listed.get(ulid) ?? {};
+    if (brokenLinks !== undefined) return unknown(`the symbolic link ${brokenLinks[0]} is broken`);
     if (cause === undefined || files === undefined || cause.reason === "request") return HOLDS;
     if (cause.reason === "abandoned-upload") {
       const { doubt, partialDelayMs } = this.#options;

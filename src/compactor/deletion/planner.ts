@@ -3,12 +3,7 @@
  * go in, and actions with their reason and evidence come out. `executor.ts` carries them out.
  */
 import { maxOf, minOf, pushAll } from "../../base/arrays.ts";
-import {
-  filesId,
-  hasBlocks,
-  type ListedBlock,
-  type TenantListing,
-} from "../../blocks/block-listing.ts";
+import { filesId, type ListedBlock, type TenantListing } from "../../blocks/block-listing.ts";
 import type { EmptiedBlock, PartialBlock } from "../../blocks/bucket-index.ts";
 import { type Expiration, NO_EDITS_APPLIED } from "../../blocks/deletion-mark.ts";
 import type { SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
@@ -192,9 +187,9 @@ export function planTenantDeletion(
   const { requestedAtMs, finishedAtMs, modifiedMs } = mark;
   const evidence = `the deletion of the tenant was requested at ${timeText(requestedAtMs)}`;
   const blocks = [...listing.blocks.values()];
-  const isOver = finishedAtMs !== undefined && !hasBlocks(listing);
+  const isOver = finishedAtMs !== undefined && blocks.length === 0;
   let delayMs = isOver ? options.tenantCleanupDelayMs : 0;
-  if (finishedAtMs === undefined && hasBlocks(listing)) delayMs = options.deletionDelayMs;
+  if (finishedAtMs === undefined && blocks.length > 0) delayMs = options.deletionDelayMs;
   const isAhead = times.doubt === undefined && isOfTheFuture({ timeMs: 0, modifiedMs }, times);
   if (isAhead && finishedAtMs === undefined) {
     return { action: { kind: "mark-tenant", requestedAtMs, evidence }, pending: [], doubts: [] };
@@ -240,7 +235,11 @@ function doubtsOf(inventory: Inventory, settings: DeletionSettings, times: Times
         `blocks are kept until their time range is checked (${unmeasured.size} left); ${first.join(": ")}`,
     ],
     ...inventory.damaged
-      .filter(({ ulid }) => inventory.marks.get(ulid)?.cause.reason !== "request")
+      .filter(
+        ({ ulid }) =>
+          inventory.marks.get(ulid)?.cause.reason !== "request" ||
+          inventory.listed.get(ulid)?.brokenLinks !== undefined,
+      )
       .map(({ ulid, message }) => ["block", `block ${ulid} is kept: ${message}`] as const),
     ...[...inventory.unreadableMarks].map(
       (ulid) => ["block", `block ${ulid} is kept: its deletion mark is corrupt`] as const,
