@@ -1,4 +1,5 @@
 /** Everything in a bucket index that a query's result depends on, by time range. */
+import { contentIdOf } from "./block-version.ts";
 import type { BucketIndex, DamagedBlock, IndexedBlock } from "./bucket-index.ts";
 import { tombstonesId } from "./bucket-tombstones.ts";
 import { type ChosenRange, groupOf } from "./choose-blocks.ts";
@@ -50,7 +51,8 @@ function factOf(block: IndexedBlock, isMarked: boolean, replaced: ReadonlySet<st
       .sort()
       .join("+"),
   );
-  return { ...rangeOf(block), text: [...parts, isMarked, ...lineage].join(" ") };
+  const content = block.version === undefined ? [] : [contentIdOf(block.version)];
+  return { ...rangeOf(block), text: [...parts, isMarked, ...lineage, ...content].join(" ") };
 }
 
 function rangeOf(range: DamagedBlock["range"]): ChosenRange {

@@ -1,5 +1,5 @@
 /**
- * A bucket index made from what lies in the bucket: two listings, and the meta.json and chunk times of each block that was not known before.
+ * A bucket index made from what lies in the bucket: two listings, and the meta.json and chunk times of each block that is new or has changed.
  */
 
 import { CorruptionError } from "../base/errors.ts";
@@ -9,6 +9,7 @@ import { TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
 import { type ListedBlock, listTenant, type TenantListing } from "./block-listing.ts";
+import { blockVersion, isVersionOf } from "./block-version.ts";
 import type {
   BucketIndex,
   DamagedBlock,
@@ -62,7 +63,7 @@ export interface BuildOptions {
 }
 
 /**
- * `previous` saves reading what is known: a block's description never changes under one ULID. Blocks that are marked for deletion stay in the index,
+ * `previous` saves reading the blocks whose files are unchanged. Blocks that are marked for deletion stay in the index,
  * with their marks, until they are gone. Rejects with what the bucket threw: an index never lacks a block because of a fault in between.
  */
 export async function buildBucketIndex(
@@ -81,7 +82,9 @@ export async function buildBucketIndex(
   const known = new Map<string, IndexedBlock | DamagedBlock | undefined>(
     previous === undefined || previous.lacksResolutions === true
       ? []
-      : previous.blocks.map((block) => [block.ulid, block]),
+      : previous.blocks
+          .filter(({ ulid, version }) => isVersionOf(version, listed.get(ulid)?.files ?? new Map()))
+          .map((block) => [block.ulid, block]),
   );
   const unknown = all.filter(({ ulid, brokenLinks }) => !known.has(ulid) && !brokenLinks);
   let stamp: Promise<string | undefined> | undefined;
@@ -239,11 +242,13 @@ async function readBlock(
     return { ulid, message: `${file.key} has ${file.sizeBytes} bytes, too large for a meta.json` };
   }
   try {
-    const meta = await readListedMeta(bucket, tenant, block, signal);
-    if (meta === undefined) return undefined;
+    const found = await readMetaFile(bucket, tenant, block, signal);
+    if (found === undefined) return undefined;
+    const { meta, bytes } = found;
     // A migrated block keeps the time of its first upload: earlier releases use it to tell which block replaces which.
     const firstUploadMs = block.folder === tenant ? undefined : meta.thanos?.uploadedAtMs;
-    const read = indexedBlock(meta, firstUploadMs ?? file.modifiedMs);
+    const version = blockVersion(bytes, meta, files);
+    const read = { ...indexedBlock(meta, firstUploadMs ?? file.modifiedMs), version };
     return (await isIngested(meta)) ? { ...read, isIngested: true } : read;
   } catch (error) {
     if (error instanceof CorruptionError) return { ulid, message: error.message };
@@ -255,14 +260,23 @@ async function readBlock(
 export async function readListedMeta(
   bucket: Bucket,
   tenant: string,
-  { ulid, folder }: Pick<ListedBlock, "ulid" | "folder">,
+  block: Pick<ListedBlock, "ulid" | "folder">,
   signal?: AbortSignal,
 ): Promise<BlockMeta | undefined> {
+  return (await readMetaFile(bucket, tenant, block, signal))?.meta;
+}
+
+async function readMetaFile(
+  bucket: Bucket,
+  tenant: string,
+  { ulid, folder }: Pick<ListedBlock, "ulid" | "folder">,
+  signal: AbortSignal | undefined,
+): Promise<{ readonly meta: BlockMeta; readonly bytes: Uint8Array } | undefined> {
   // It may have been migrated since.
   for (const candidate of new Set([folder, downsampledFolder(tenant)])) {
     const key = blockFile(candidate, ulid, META_FILE);
     const bytes = await bucket.get(key, META_MAX_BYTES, signal);
-    if (bytes !== undefined) return readMeta(bytes, key, ulid);
+    if (bytes !== undefined) return { meta: readMeta(bytes, key, ulid), bytes };
   }
   return undefined;
 }

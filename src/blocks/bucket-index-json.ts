@@ -44,6 +44,7 @@ const blockSchema = z.object({
   ingested: z.boolean().optional(),
   tombstones: z.object({ size_bytes: count, modified_ms: time }).optional(),
   empty_tombstones_ms: time.optional(),
+  files_version: z.string().optional(),
   measured_index: z.string().optional(),
   chunk_times: z.tuple([time, time]).optional(),
 });
@@ -240,6 +241,7 @@ function blockToJson(block: IndexedBlock): BlockJson {
     ...(block.unrelated && { unrelated: [...block.unrelated] }),
     ...(block.lacks && { lacks: [...block.lacks] }),
     ...(block.keepsDeleted && { keeps_deleted: [...block.keepsDeleted] }),
+    ...(block.version && { files_version: block.version }),
     ...(chunkTimes && { measured_index: chunkTimes.indexId }),
     ...(chunkTimes?.range && {
       chunk_times: [chunkTimes.range.minTimeMs, chunkTimes.range.maxTimeMs],
@@ -271,6 +273,7 @@ function blockFromJson(json: BlockJson): IndexedBlock {
     ...(json.unrelated && { unrelated: json.unrelated }),
     ...(json.lacks && { lacks: json.lacks }),
     ...(json.keeps_deleted && { keepsDeleted: json.keeps_deleted }),
+    ...(json.files_version && { version: json.files_version }),
     ...(indexId && { chunkTimes: { indexId, ...(range && { range }) } }),
     ...(json.ingested && { isIngested: true }),
     ...(json.empty_tombstones_ms !== undefined && { emptyTombstonesMs: json.empty_tombstones_ms }),

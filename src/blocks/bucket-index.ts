@@ -55,6 +55,8 @@ export interface IndexedBlock {
   readonly emptyTombstonesMs?: number;
   /** Absent: its index was not read. */
   readonly chunkTimes?: ChunkTimes;
+  /** Of its files (block-version.ts). Absent in the indexes of other writers. */
+  readonly version?: string;
 }
 
 export interface ChunkTimes {

@@ -39,8 +39,8 @@ export function changedSince(
   before: readonly IndexedBlock[],
   blocks: readonly IndexedBlock[],
 ): Set<string> {
-  const versionOf = ({ minTimeMs, maxTimeMs, tombstones }: IndexedBlock): string =>
-    `${minTimeMs} ${maxTimeMs} ${tombstonesId(tombstones)}`;
+  const versionOf = ({ minTimeMs, maxTimeMs, tombstones, version }: IndexedBlock): string =>
+    `${minTimeMs} ${maxTimeMs} ${tombstonesId(tombstones)} ${version}`;
   const known = new Map(before.map((block) => [block.ulid, versionOf(block)]));
   const changed = blocks.filter((block) => known.get(block.ulid) !== versionOf(block));
   return new Set(changed.map(({ ulid }) => ulid));

@@ -28,6 +28,8 @@ export interface StoreGatewayClient {
 export interface RequestedBlocks {
   /** ULIDs. */
   readonly blocks: readonly string[];
+  /** By ULID, as the querier's bucket index has them. Earlier releases neither send nor read them. */
+  readonly versions?: Readonly<Record<string, string>> | undefined;
 }
 
 export interface BlocksResponse<Result> {

@@ -3,11 +3,16 @@
 import type { ByteSource } from "../base/byte-source.ts";
 import { OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
-import { compareText } from "../base/text-order.ts";
+import { listBlockFiles } from "../blocks/block-listing.ts";
+import {
+  declaredSizes,
+  type FileSizes,
+  listedSizes,
+  segmentSizes,
+} from "../blocks/block-version.ts";
 import { readTombstones } from "../blocks/bucket-tombstones.ts";
 import { writeIndexHeader } from "../blocks/index-header-file.ts";
 import {
-  blockDirectory,
   blockFile,
   blockFolders,
   downsampledFolder,
@@ -111,7 +116,7 @@ export class BlockSources {
     tally.request(metaJson?.length ?? 0);
     if (metaJson === undefined) throw missing(this.#deps.bucket.name, metaKey);
     const meta = parseBlockMeta(metaJson, metaKey);
-    const sizes = sizesOf(meta) ?? (await this.#listSizes(folder, block.ulid, tally));
+    const sizes = declaredSizes(meta) ?? (await this.#listSizes(folder, block.ulid, tally));
     const indexBytes = sizes.get(INDEX_FILE);
     if (indexBytes === undefined) {
       throw missing(this.#deps.bucket.name, blockFile(folder, block.ulid, INDEX_FILE));
@@ -122,12 +127,9 @@ export class BlockSources {
       indexBytes,
     );
     const counted = tally.fromBucket(source, () => "series");
-    const segments = [...sizes]
-      .filter(([name]) => /^chunks\/\d{6}$/.test(name))
-      .sort(([left], [right]) => compareText(left, right));
     await writeIndexHeader(files, path, await withTail(counted, TAIL_BYTES), {
       metaJson,
-      segmentSizesBytes: segments.map(([, sizeBytes]) => sizeBytes),
+      segmentSizesBytes: segmentSizes(sizes),
     });
   }
 
@@ -135,7 +137,7 @@ export class BlockSources {
     block: BlockName,
     path: string,
     sizeBytes: number,
-    { cache, reading: { tally, isRenewed }, typeAt, onPages }: CachedRead,
+    { cache, reading: { tally, isRenewed, contentId }, typeAt, onPages }: CachedRead,
   ): ByteSource {
     const objectIn = (folder: string): ByteSource =>
       objectSource(this.#deps.bucket, blockFile(folder, block.ulid, path), sizeBytes);
@@ -144,21 +146,16 @@ export class BlockSources {
       read: (offsetBytes, lengthBytes, signal) =>
         inEitherFolder(block, (folder) => objectIn(folder).read(offsetBytes, lengthBytes, signal)),
     };
-    // The bytes are the same in both folders, so the cache key is too.
-    const key = blockFile(block.tenant, block.ulid, path);
+    // The bytes are the same in both folders, so the key names neither.
+    const key = `${blockFile(block.tenant, block.ulid, path)}@${contentId}`;
     const bucket = tally.fromBucket(object, typeAt);
     const source = cache?.over(bucket, { key, isRenewed, onPages }) ?? bucket;
     return tally.inAll(source, typeAt);
   }
 
-  async #listSizes(folder: string, ulid: string, tally: ReadTally): Promise<Map<string, number>> {
-    const prefix = `${blockDirectory(folder, ulid)}/`;
-    const sizes = new Map<string, number>();
+  async #listSizes(folder: string, ulid: string, tally: ReadTally): Promise<FileSizes> {
     tally.request(0);
-    for await (const { key, attributes } of this.#deps.bucket.list(prefix)) {
-      if (attributes !== undefined) sizes.set(key.slice(prefix.length), attributes.sizeBytes);
-    }
-    return sizes;
+    return listedSizes(await listBlockFiles(this.#deps.bucket, folder, ulid));
   }
 }
 
@@ -184,6 +181,8 @@ export interface Reading {
   readonly tally: ReadTally;
   /** What the caches have is not to be used. */
   readonly isRenewed: boolean;
+  /** Of the block's header. Pages of other content are not used. */
+  readonly contentId: string;
 }
 
 interface CachedRead {
@@ -191,16 +190,6 @@ interface CachedRead {
   readonly reading: Reading;
   readonly typeAt: (offsetBytes: number) => DataType;
   readonly onPages: HitListener;
-}
-
-/** By path. Undefined: the meta.json does not say, as in blocks of Prometheus. */
-function sizesOf({ thanos }: BlockMeta): Map<string, number> | undefined {
-  const sizes = new Map<string, number>();
-  for (const { path, sizeBytes } of thanos?.files ?? []) {
-    if (path !== META_FILE && sizeBytes === undefined) return undefined;
-    if (sizeBytes !== undefined) sizes.set(path, sizeBytes);
-  }
-  return sizes.has(INDEX_FILE) ? sizes : undefined;
 }
 
 /** The same source, whose last bytes are read at once and then had from memory. */

@@ -186,7 +186,7 @@ export class StoreGateway implements StoreGatewayClient {
   #answer<Request extends Pick<SelectRequest, "signal" | "share">, Answer>(
     tenant: string,
     request: Request,
-    { blocks }: RequestedBlocks,
+    { blocks, versions }: RequestedBlocks,
     how: {
       readonly read: (block: SeriesStore, request: Request) => Promise<Answer>;
       readonly merge: (answers: readonly Answer[], request: Request) => Promise<Answer>;
@@ -194,7 +194,7 @@ export class StoreGateway implements StoreGatewayClient {
     },
   ): Promise<BlocksResponse<Answer>> {
     return this.#turns.within(tenant, request, async (own) => {
-      const wanted = { blocks, signal: own.signal };
+      const wanted = { blocks, versions, signal: own.signal };
       const { answers, ...found } = await this.#read(
         tenant,
         wanted,
@@ -210,7 +210,7 @@ export class StoreGateway implements StoreGatewayClient {
 
   async #read<Answer>(
     tenant: string,
-    { blocks, signal }: RequestedBlocks & { readonly signal?: AbortSignal | undefined },
+    { blocks, versions, signal }: RequestedBlocks & { readonly signal?: AbortSignal | undefined },
     read: (block: SeriesStore) => Promise<Answer>,
     { appliesTombstones } = { appliesTombstones: true },
   ): Promise<Found<Answer>> {
@@ -221,7 +221,12 @@ export class StoreGateway implements StoreGatewayClient {
       const ids = this.#tombstoneIdsOf(tenant);
       const outcomes = await mapConcurrently(blocks, this.#options.blocksAtOnceMax, (ulid) => {
         signal?.throwIfAborted();
-        const use = { tally, appliesTombstones, tombstonesId: ids?.get(ulid) };
+        const use = {
+          tally,
+          appliesTombstones,
+          tombstonesId: ids?.get(ulid),
+          version: versions?.[ulid],
+        };
         return this.#readBlock(tenant, ulid, use, read);
       });
       const answered = outcomes.filter((outcome) => outcome.kind === "answer");

@@ -6,7 +6,8 @@
  *                   └───────────────────┘
  *
  * Each step is taken when somebody needs it, and once for all who ask at the same time. What is damaged on this disk is fetched again;
- * what is damaged in the bucket is remembered for a while, so that it is not fetched for each query.
+ * what is damaged in the bucket is remembered for a while, so that it is not fetched for each query. A header is also fetched again when a
+ * querier knows other content under the block's ULID.
  */
 
 import type { ByteSource } from "../base/byte-source.ts";
@@ -14,6 +15,7 @@ import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import { Serial } from "../base/serial.ts";
+import { contentId, contentIdOf } from "../blocks/block-version.ts";
 import { idOfRead } from "../blocks/bucket-tombstones.ts";
 import { type IndexHeader, openIndexHeader } from "../blocks/index-header-file.ts";
 import { blockFile, INDEX_FILE } from "../blocks/layout.ts";
@@ -40,6 +42,9 @@ interface OpenBlock {
   readonly meta: BlockMeta;
   readonly file: IndexHeader;
   readonly header: BlockHeader;
+  readonly contentId: string;
+  /** The file is not replaced while these run. */
+  readonly reads: Set<Promise<unknown>>;
   tombstones?:
     | { readonly id: string | undefined; readonly loaded: Promise<Tombstoned> }
     | undefined;
@@ -58,10 +63,15 @@ export interface BlockUse {
   readonly appliesTombstones: boolean;
   /** According to the bucket index; the file is read again when this changes. Empty: none. Undefined: the block is not indexed yet. */
   readonly tombstonesId: string | undefined;
+  /** According to the querier's bucket index, if that has it. */
+  readonly version: string | undefined;
 }
 
 /** Damage in the bucket is looked at again after so long: somebody may have repaired it. */
 const DAMAGE_REMEMBERED_MS = 5 * 60_000;
+/** A querier with an old index asks for a version that is gone, and must not cause a fetch with each query. */
+const VERSION_REMEMBERED_MS = 5 * 60_000;
+const VERSIONS_MAX = 16;
 
 export class StoredBlock {
   readonly tenant: string;
@@ -72,6 +82,8 @@ export class StoredBlock {
   #open: Promise<OpenBlock> | undefined;
   /** Two fetches would write one temporary file, and a removal could take the file from under a load. */
   readonly #fileWork = new Serial();
+  /** Until when the header counts as no older than each of these versions. */
+  #fetchedFor: Map<string, number> | undefined;
   #users = 0;
   #usedAtMs: number;
   #isOnDisk = false;
@@ -104,23 +116,22 @@ export class StoredBlock {
    * Rejects with "corruption" if the block is damaged, "object-missing" if it is not in the bucket, "store-gateway-disk-failed" if there is
    * no room for its header, and what the bucket throws. What is read is counted in `tally`.
    */
-  async use<Result>(
-    { tally, appliesTombstones, tombstonesId }: BlockUse,
-    run: (block: Block) => Promise<Result>,
-  ): Promise<Result> {
+  async use<Result>(use: BlockUse, run: (block: Block) => Promise<Result>): Promise<Result> {
+    const { tally, version } = use;
     this.#users++;
     try {
-      const open = await this.#opened(tally);
-      const view: Tombstoned = appliesTombstones
-        ? await this.#tombstoned(open, tombstonesId, tally)
-        : { header: open.header };
-      if (view.id !== undefined) tally.tombstones.set(this.ulid, view.id);
-      try {
-        return await run(await this.#blockFor(open, view, { tally, isRenewed: false }));
-      } catch (error) {
-        if (!isDamage(error)) throw error;
-        // It may have come about on the way, and then a cache would keep it.
-        return await run(await this.#blockFor(open, view, { tally, isRenewed: true }));
+      for (;;) {
+        const opening = this.#opened(tally);
+        const open = await opening;
+        // Another request has begun to replace it.
+        if (opening !== this.#open) continue;
+        if (version !== undefined && this.#mayBeOlder(open, version)) {
+          await this.#openWith(() => this.#replace(open, version, tally));
+          continue;
+        }
+        const read = this.#run(open, use, run);
+        open.reads.add(read);
+        return await read.finally(() => open.reads.delete(read));
       }
     } catch (error) {
       throw isOfDisk(error) ? diskFailed(this.#path, error) : error;
@@ -128,6 +139,40 @@ export class StoredBlock {
       this.#users--;
       this.#usedAtMs = this.#deps.clock.monotonicMs();
     }
+  }
+
+  async #run<Result>(
+    open: OpenBlock,
+    { tally, appliesTombstones, tombstonesId }: BlockUse,
+    run: (block: Block) => Promise<Result>,
+  ): Promise<Result> {
+    const view: Tombstoned = appliesTombstones
+      ? await this.#tombstoned(open, tombstonesId, tally)
+      : { header: open.header };
+    if (view.id !== undefined) tally.tombstones.set(this.ulid, view.id);
+    const reading = { tally, isRenewed: false, contentId: open.contentId };
+    try {
+      return await run(await this.#blockFor(open, view, reading));
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      // It may have come about on the way, and then a cache would keep it.
+      return await run(await this.#blockFor(open, view, { ...reading, isRenewed: true }));
+    }
+  }
+
+  #mayBeOlder(open: OpenBlock, version: string): boolean {
+    if (contentIdOf(version) === open.contentId) return false;
+    return (this.#fetchedFor?.get(version) ?? -Infinity) <= this.#deps.clock.monotonicMs();
+  }
+
+  async #replace(old: OpenBlock, version: string, tally: ReadTally): Promise<OpenBlock> {
+    await Promise.allSettled(old.reads);
+    await old.file.close();
+    const open = await this.#fetchAndRead(tally);
+    const recent = [...(this.#fetchedFor ?? [])].slice(1 - VERSIONS_MAX);
+    const untilMs = this.#deps.clock.monotonicMs() + VERSION_REMEMBERED_MS;
+    this.#fetchedFor = new Map(recent).set(version, untilMs);
+    return open;
   }
 
   /** Fetches the header, if it is not on disk. */
@@ -172,12 +217,14 @@ export class StoredBlock {
     if (damage !== undefined && this.#deps.clock.monotonicMs() < damage.untilMs) {
       return Promise.reject(damage.error);
     }
-    this.#open ??= this.#fileWork
-      .run(() => this.#load(tally))
-      .catch((error: unknown) => {
-        this.#open = undefined;
-        throw error;
-      });
+    return this.#open ?? this.#openWith(() => this.#load(tally));
+  }
+
+  #openWith(load: () => Promise<OpenBlock>): Promise<OpenBlock> {
+    this.#open = this.#fileWork.run(load).catch((error: unknown) => {
+      this.#open = undefined;
+      throw error;
+    });
     return this.#open;
   }
 
@@ -241,7 +288,13 @@ export class StoredBlock {
     const file = await openIndexHeader(this.#deps.files, this.#path, key(INDEX_FILE));
     try {
       const meta = parseBlockMeta(file.metaJson, key("meta.json"));
-      return { meta, file, header: await BlockHeader.open(file.index) };
+      return {
+        meta,
+        file,
+        header: await BlockHeader.open(file.index),
+        contentId: contentId(file.metaJson, file.index.sizeBytes, file.segmentSizesBytes),
+        reads: new Set(),
+      };
     } catch (error) {
       await file.close();
       throw error;

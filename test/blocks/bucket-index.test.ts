@@ -143,6 +143,7 @@ test("what lies in the bucket becomes the index", async () => {
     resolutionMs: 300_000,
     labels: { cluster: "eu" },
     chunkTimes: { indexId: `${NOW_MS}-5` },
+    version: "C7-t1o12OqY.w_GVSGjN6wO",
   });
   assert.deepEqual(second?.labels, {});
   assert.deepEqual(built.index.deletionMarks, [{ ulid: ulid(2), deletionTimeMs: 9_000_000 }]);

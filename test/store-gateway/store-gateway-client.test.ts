@@ -55,6 +55,10 @@ test("over HTTP a store-gateway answers as it does in the process", async () => 
   assert.equal(merged.seriesCount, 1);
   assert.match(merged.warnings?.join() ?? "", /external labels replace \(pod\)/);
 
+  await putBlock(bucket, { tenant: "t", ulid: ulid(4) }, twins, { externalLabels: { pod: "q" } });
+  const changed = { ...LABELS, blocks: [ulid(4)], versions: { [ulid(4)]: "other.files" } };
+  assert.deepEqual((await client.labelValues("t", "pod", changed)).answer, ["q"]);
+
   const limits = { ...EVERYTHING.limits, seriesMax: 1 };
   await assert.rejects(client.select("t", { ...select, limits }), { code: "max-series-per-query" });
   await pool.close();

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { CorruptionError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import { type ListedFile, type ListedFiles, listBlockFiles } from "../../blocks/block-listing.ts";
@@ -11,10 +12,11 @@ import {
   META_FILE,
 } from "../../blocks/layout.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
-import { missing } from "../../objstore/errors.ts";
+import { missing, unavailable } from "../../objstore/errors.ts";
 import { TOMBSTONES_FILE } from "../../tsdb/block/block-files.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
-import { resolutionOf } from "../plan/stream.ts";
+import { parseBlockMeta } from "../../tsdb/block/block-meta-json.ts";
+import { externalLabels, resolutionOf } from "../plan/stream.ts";
 
 /** The files of a block that never change; marks and foreign files are not needed. */
 const BLOCK_FILE = /^(?:meta\.json|index|chunks\/\d{6,})$/;
@@ -29,7 +31,7 @@ export interface BlockDownload {
 /**
  * Resolves with the id of the tombstones that it found.
  * Rejects with a CorruptionError if an object is not as long as the block says, with OpError "object-missing" if the block was deleted
- * meanwhile, and with what the bucket and the disk throw.
+ * meanwhile, "object-storage-unavailable" if it was relabelled, and with what the bucket and the disk throw.
  */
 export async function downloadBlock(
   bucket: Bucket,
@@ -45,6 +47,13 @@ export async function downloadBlock(
     if (BLOCK_FILE.test(path)) checkSize(object, sizes.get(path));
     else if (path !== TOMBSTONES_FILE || tombstones === "") continue;
     await downloadFile(bucket, files, { key: object.key, path: `${directory}/${path}` }, signal);
+  }
+  // Selectors match the downloaded labels, and the outputs get the planned ones.
+  const { key } = objects.get(META_FILE) as ListedFile;
+  const found = parseBlockMeta(await files.readFile(`${directory}/${META_FILE}`), key);
+  if (!isDeepStrictEqual(externalLabels(found), externalLabels(meta))) {
+    const reason = new Error("its external labels have changed since the job was planned");
+    throw unavailable(bucket.name, `reading ${key}`, reason);
   }
   return tombstones;
 }

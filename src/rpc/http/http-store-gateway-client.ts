@@ -45,16 +45,21 @@ export class HttpStoreGatewayClient implements StoreGatewayClient {
     tenant: string,
     request: SelectRequest & RequestedBlocks,
   ): Promise<BlocksResponse<EncodedSeriesSet>> {
-    const { blocks } = request;
-    return this.#series("select", tenant, encodeSelectRequest(request, { blocks }), request);
+    const { blocks, versions } = request;
+    return this.#series(
+      "select",
+      tenant,
+      encodeSelectRequest(request, { blocks, versions }),
+      request,
+    );
   }
 
   labelNames(
     tenant: string,
     request: LabelsRequest & RequestedBlocks,
   ): Promise<BlocksResponse<string[]>> {
-    const { blocks } = request;
-    const body = encodeLabelsRequest(request, { blocks });
+    const { blocks, versions } = request;
+    const body = encodeLabelsRequest(request, { blocks, versions });
     return this.#run("labelNames", this.#call("labelNames", tenant, body, request), (response) =>
       perform(decodeBlocksResponse(bodyOf(response)), request.share),
     );
@@ -65,8 +70,8 @@ export class HttpStoreGatewayClient implements StoreGatewayClient {
     name: string,
     request: LabelsRequest & RequestedBlocks,
   ): Promise<BlocksResponse<string[]>> {
-    const { blocks } = request;
-    const body = encodeLabelValuesRequest(name, request, { blocks });
+    const { blocks, versions } = request;
+    const body = encodeLabelValuesRequest(name, request, { blocks, versions });
     return this.#run("labelValues", this.#call("labelValues", tenant, body, request), (response) =>
       perform(decodeBlocksResponse(bodyOf(response)), request.share),
     );
@@ -76,8 +81,13 @@ export class HttpStoreGatewayClient implements StoreGatewayClient {
     tenant: string,
     request: SeriesRequest & RequestedBlocks,
   ): Promise<BlocksResponse<EncodedSeriesSet>> {
-    const { blocks } = request;
-    return this.#series("series", tenant, encodeSeriesRequest(request, { blocks }), request);
+    const { blocks, versions } = request;
+    return this.#series(
+      "series",
+      tenant,
+      encodeSeriesRequest(request, { blocks, versions }),
+      request,
+    );
   }
 
   /** Calls in flight may finish; later ones are rejected. */

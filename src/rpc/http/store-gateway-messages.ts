@@ -11,7 +11,10 @@ import type { ListResponse } from "./rpc-route.ts";
 
 const count = z.int().nonnegative();
 
-const requestedBlocks = z.object({ blocks: z.array(z.string()) });
+const requestedBlocks = z.object({
+  blocks: z.array(z.string()),
+  versions: z.record(z.string(), z.string()).optional(),
+});
 
 const blocksRead = z.object({
   blocks: z.array(z.string()),

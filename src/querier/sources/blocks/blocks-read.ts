@@ -4,7 +4,11 @@ import type { IndexedBlock } from "../../../blocks/bucket-index.ts";
 import { tombstonesId } from "../../../blocks/bucket-tombstones.ts";
 import type { ChosenBlock, ChosenRange } from "../../../blocks/choose-blocks.ts";
 import { isAborted, isClientError } from "../../../rpc/request-faults.ts";
-import type { BlocksResponse, StoreGatewayClient } from "../../../rpc/store-gateway.ts";
+import type {
+  BlocksResponse,
+  RequestedBlocks,
+  StoreGatewayClient,
+} from "../../../rpc/store-gateway.ts";
 
 export interface StoreGateway {
   readonly id: string;
@@ -12,8 +16,7 @@ export interface StoreGateway {
 }
 
 /** One call to one store-gateway. Partly used blocks get a call of their own. */
-export interface GatewayRequest extends ChosenRange {
-  readonly blocks: readonly string[];
+export interface GatewayRequest extends ChosenRange, RequestedBlocks {
   /** Samples outside the range are read from other blocks. */
   readonly isCut: boolean;
 }
@@ -102,9 +105,14 @@ export class BlocksRead<Result> {
     const { isCut } = first.chosen;
     const { minTimeMs, maxTimeMs } = isCut ? first.chosen : this.#request.range;
     const blocks = members.map(({ chosen }) => chosen.block.ulid);
+    const versions = Object.fromEntries(
+      members.flatMap(({ chosen: { block } }) =>
+        block.version ? [[block.ulid, block.version]] : [],
+      ),
+    );
     let found: BlocksResponse<Result>;
     try {
-      const request = { blocks, minTimeMs, maxTimeMs, isCut };
+      const request = { blocks, versions, minTimeMs, maxTimeMs, isCut };
       found = await this.#request.read(gateway, request);
     } catch (error) {
       const isFinal = isClientError(error) || isAborted(error);
