@@ -36,9 +36,11 @@ import { Scratch, spool } from "./scratch.ts";
 import {
   acceptedMeta,
   checkLimits,
+  checkRetention,
   filesToUpload,
   invalidUpload,
   quoted,
+  sentMeta,
   sizeBytesOf,
 } from "./upload-meta.ts";
 import {
@@ -120,7 +122,7 @@ export class BlockUploads {
     const state = await this.#state(id);
     // Clients take "already exists" for success, so it must not be said of samples that are about to go.
     await this.#mustNotBeDeleting(tenant);
-    if (state.kind === "complete") await this.#checkExisting(id);
+    if (state.kind === "complete") await this.#checkExisting(id, sentMeta(metaJson));
     if (state.kind === "complete" || state.kind === "validating") throw refusalIn(state);
     const meta = acceptedMeta(ulid, metaJson);
     checkLimits(meta, limits.forTenant(tenant), clock.nowMs());
@@ -207,12 +209,14 @@ export class BlockUploads {
     throw refusalIn(state);
   }
 
-  async #checkExisting(id: UploadId): Promise<void> {
+  async #checkExisting(id: UploadId, sent: BlockMeta): Promise<void> {
+    const { bucket, limits, clock } = this.#deps;
+    checkRetention(sent, limits.forTenant(id.tenant), clock.nowMs());
     if (this.#checksWaiting >= CHECKS_WAITING_MAX)
       throw busy("checks of existing blocks", CHECKS_WAITING_MAX);
     this.#checksWaiting++;
     try {
-      await checkExistingBlock(this.#deps.bucket, id, (block, meta) =>
+      await checkExistingBlock(bucket, id, sent, (block, meta) =>
         this.#checks.run(() => this.#findCorruption(id.tenant, block, meta)),
       );
     } finally {

@@ -1,9 +1,10 @@
 /** Clients take "already exists" for success and may remove their copy, so it is said only of samples that stay and can be read. */
 import { CorruptionError } from "../../base/errors.ts";
 import { type ListedBlock, listBlock } from "../../blocks/block-listing.ts";
+import { declaredSizes, listedSizes } from "../../blocks/block-version.ts";
 import { readListedMeta } from "../../blocks/bucket-index-builder.ts";
 import { readDeletionMark } from "../../blocks/deletion-mark.ts";
-import { NO_COMPACT_MARK_FILE } from "../../blocks/layout.ts";
+import { isDataFile, NO_COMPACT_MARK_FILE } from "../../blocks/layout.ts";
 import { type NoCompactReason, whyNotToCompact } from "../../blocks/marks.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
@@ -16,10 +17,11 @@ const CORRUPT: NoCompactReason = "critical";
 /** Reads all of a stored block, and says how it is corrupt. */
 type FindCorruption = (block: ListedBlock, meta: BlockMeta) => Promise<string | undefined>;
 
-/** Throws an OpError if the block, or one that has replaced it, is damaged or marked by hand. */
+/** Throws an OpError if the stored block is not the one that was sent, or if it or its replacement is damaged or marked by hand. */
 export async function checkExistingBlock(
   bucket: Bucket,
   { tenant, ulid }: UploadId,
+  sent: BlockMeta,
   findCorruption: FindCorruption,
 ): Promise<void> {
   const holders = new Map([[ulid, await listBlock(bucket, tenant, ulid)]]);
@@ -50,6 +52,36 @@ export async function checkExistingBlock(
         : `${successor} ${fault}; keep your copy, and mark that block no-compact to restore its sources`,
     );
   }
+  await checkSameFiles(bucket, tenant, holders.get(ulid) as ListedBlock, sent);
+}
+
+async function checkSameFiles(
+  bucket: Bucket,
+  tenant: string,
+  block: ListedBlock,
+  sent: BlockMeta,
+): Promise<void> {
+  const meta = await intactMeta(bucket, tenant, block);
+  const stored = (meta && declaredSizes(meta)) ?? listedSizes(block.files);
+  for (const { path, sizeBytes } of sent.thanos?.files ?? []) {
+    if (!isDataFile(path) || sizeBytes === undefined || sizeBytes === stored.get(path)) continue;
+    throw invalidUpload(
+      `another block is stored under this ID: its ${path} has ${stored.get(path) ?? 0} bytes, not ${sizeBytes}; keep your copy, and upload it under a new ID`,
+    );
+  }
+}
+
+async function intactMeta(
+  bucket: Bucket,
+  tenant: string,
+  block: ListedBlock,
+): Promise<BlockMeta | undefined> {
+  try {
+    return await readListedMeta(bucket, tenant, block);
+  } catch (error) {
+    if (error instanceof CorruptionError) return undefined;
+    throw error;
+  }
 }
 
 async function faultOf(
@@ -58,9 +90,7 @@ async function faultOf(
   block: ListedBlock,
   findCorruption: FindCorruption,
 ): Promise<string | undefined> {
-  const meta = await readListedMeta(bucket, tenant, block).catch((error: unknown) => {
-    if (!(error instanceof CorruptionError)) throw error;
-  });
+  const meta = await intactMeta(bucket, tenant, block);
   if (!meta) return "has a corrupt meta.json";
   return (
     missingFile(meta, new Map([[block.ulid, block]]))[0]?.[1] ??

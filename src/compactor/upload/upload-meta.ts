@@ -26,17 +26,20 @@ export function filesToUpload({ thanos }: BlockMeta): Required<BlockFile>[] {
     .map(({ path, sizeBytes = 0 }) => ({ path, sizeBytes }));
 }
 
+export function sentMeta(json: Uint8Array): BlockMeta {
+  try {
+    return parseBlockMeta(json, META_FILE);
+  } catch (error) {
+    throw invalidUpload(`malformed request body: ${errorMessage(error).slice(0, 500)}`);
+  }
+}
+
 /**
  * The block's history is reset: by its sources, parents, level or hints the compactor could take it
  * for the successor of other blocks, and delete those.
  */
 export function acceptedMeta(ulid: string, json: Uint8Array): BlockMeta {
-  let meta: BlockMeta;
-  try {
-    meta = parseBlockMeta(json, META_FILE);
-  } catch (error) {
-    throw invalidUpload(`malformed request body: ${errorMessage(error).slice(0, 500)}`);
-  }
+  const meta = sentMeta(json);
   const { minTimeMs, maxTimeMs, stats, thanos } = meta;
   if ((thanos?.resolutionMs ?? 0) > 0) throw invalidUpload("block contains downsampled data");
   if ((stats.numTombstones ?? 0) > 0) {
@@ -106,10 +109,14 @@ export function checkLimits(meta: BlockMeta, limits: Limits, nowMs: number): voi
       `block exceeds the maximum block size limit of ${bytesMax} bytes; configure -compactor.block-upload-max-block-size-bytes`,
     );
   }
+  checkRetention(meta, limits, nowMs);
+}
+
+export function checkRetention({ maxTimeMs }: BlockMeta, limits: Limits, nowMs: number): void {
   if (maxTimeMs < nowMs - longestRetentionMs(limits)) {
     throw new OpError(
       "block-upload-too-old",
-      `block max time (${new Date(maxTimeMs).toISOString()}) older than retention period; configure -compactor.blocks-retention-period`,
+      `block max time (${new Date(maxTimeMs).toJSON() ?? maxTimeMs}) older than retention period; configure -compactor.blocks-retention-period`,
     );
   }
 }

@@ -151,7 +151,7 @@ test("a block is stored with its own history and the counts that were found", as
     ],
   );
   for (const path of ["start", "files?path=index", "finish"])
-    assert.match(await call(path), /^409/);
+    assert.match(await call(path, path === "start" ? metaJson() : ""), /^409/);
 });
 
 test("what start refuses leaves nothing in the bucket", async () => {
@@ -205,6 +205,23 @@ test("a block that is about to be deleted on request does not count as existing"
   await applyAction(bucket, "t", START_MS, { ...mark, kind: "unmark", reason: "request" });
   await writeTenantDeletion(bucket, "t", { requestedAtMs: START_MS });
   assert.match(await call("start", metaJson()), /^400 the tenant is being deleted/);
+});
+
+test("a stored block that has expired, or has other files, does not count as existing", async () => {
+  const { call, send, outcome, bucket } = compactor();
+  await send();
+  await call("finish");
+  assert.equal(await outcome(), COMPLETE);
+  const expiring = compactor({ bucket, limits: { compactorBlocksRetentionPeriodMs: DAY_MS } });
+  assert.match(await expiring.call("start", metaJson()), /^422 .*retention/);
+  const larger = LISTED.map((file) => ({ ...file, size_bytes: file.size_bytes + 1 }));
+  for (const files of [larger, [...LISTED, { rel_path: "chunks/000002", size_bytes: 9 }]]) {
+    assert.match(await call("start", metaJson({}, { files })), /^400 another block is stored/);
+  }
+  assert.match(await call("start", "{"), /^400 malformed request body/);
+  // Limits on new uploads say nothing of samples that are kept.
+  const strict = compactor({ bucket, limits: { compactorBlockUploadMaxBlockSizeBytes: 10 } });
+  assert.match(await strict.call("start", metaJson()), /^409 block already exists/);
 });
 
 test("an upload whose folder was marked by hand meanwhile does not complete", async () => {
