@@ -16,7 +16,7 @@ import { INDEX_FILE } from "./layout.ts";
 type Range = Pick<IndexedBlock, "minTimeMs" | "maxTimeMs">;
 
 /** Bytes of index files that one listing reads. A background listing may exceed it by one file. */
-const BUDGET_BYTES = { interactive: 16 << 20, background: 1 << 30 };
+const BUDGET_BYTES = { interactive: 16 << 20, background: 1 << 30, unlimited: Infinity };
 /** A smaller index is fetched in one request, and counts as this size. */
 const SMALL_BYTES = 1 << 20;
 const UNAVAILABLE_MAX = 3;

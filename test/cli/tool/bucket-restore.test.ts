@@ -15,6 +15,7 @@ import type { Bucket } from "../../../src/objstore/bucket.ts";
 import { FileBucket } from "../../../src/objstore/file-bucket.ts";
 import { lockDataDirectory } from "../../../src/sys/data-dir-lock.ts";
 import { NodeFileSystem } from "../../../src/sys/node-file-system.ts";
+import { putMeta, ulid } from "../../blocks/bucket-fixture.ts";
 import { DAY_MS, HOUR_MS, TENANT, TestTenant } from "../../compactor/fixture.ts";
 import { deleteSeries } from "../../compactor/observed-round.ts";
 import { compactAndClean, uploadHours } from "../../compactor/small-day.ts";
@@ -73,6 +74,14 @@ test("a dry run shows what each kind of retention would take, and writes nothing
   tenant.limits = { ...right, compactorDownsamplingEnabled: true, compactorRetentionRawMs: DAY_MS };
   assert.match((await run("dry-run")).out, new RegExp(`${block} +downsample`));
   assert.deepEqual(await saved(tenant, ""), before);
+});
+
+test("a dry run checks the time range of more blocks than one cleanup does", async () => {
+  const { tenant, block, run } = await fixture();
+  const times = { minTime: tenant.clock.nowMs() - 1000, maxTime: tenant.clock.nowMs() };
+  for (let i = 0; i < 1024; i++) await putMeta(tenant.bucket, TENANT, ulid(i), times);
+  tenant.limits = { ...tenant.limits, compactorBlocksRetentionPeriodMs: DAY_MS };
+  assert.match((await run("dry-run")).out, new RegExp(`${block} +mark `));
 });
 
 test("restore unmarks a block, warns if the settings expire it again, and fails once it is gone", async () => {

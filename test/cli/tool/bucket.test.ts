@@ -112,6 +112,14 @@ test("verify finds what is missing or damaged, and names it", async () => {
   assert.match((await run("verify", "team", NONE)).out, /problem \(missing\)/);
 });
 
+test("verify accepts a block whose chunks are outside its declared time range", async () => {
+  const { bucket, run } = await fixture();
+  const key = `team/${FIRST}/meta.json`;
+  const meta = JSON.parse(new TextDecoder().decode(await bucket.get(key, 9999)));
+  await bucket.put(key, Buffer.from(JSON.stringify({ ...meta, minTime: 5000, maxTime: 6000 })));
+  assert.match((await run("verify", "team", "--deep")).out, /^ok: 2 blocks/m);
+});
+
 test("words that make no sense are refused", async () => {
   const { run } = await fixture();
   await assert.rejects(run("show"), /unknown verb "show"/);

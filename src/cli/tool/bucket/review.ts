@@ -21,7 +21,7 @@ export function review(
   const deps = {
     bucket,
     limits,
-    inventories: new Inventories(bucket, clock, "background"),
+    inventories: new Inventories(bucket, clock, "unlimited"),
     times: { read },
   };
   return reviewTenant(tenant, options, deps, new AbortController().signal);
