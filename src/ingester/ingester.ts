@@ -171,7 +171,7 @@ export class Ingester implements LocalIngester {
     );
     this.#maintenance = maintenance;
     await this.#shipping?.missedDeletions.applyAfterDowntime((name) => maintenance.flush(name));
-    this.#shipping?.start();
+    await this.#shipping?.start();
     const { clock } = this.#deps;
     this.#timers = [
       every(clock, this.#options.maintenancePeriodMs, async () => {

@@ -8,7 +8,7 @@ import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
-import { Shipper } from "../blocks/shipper.ts";
+import { readShipped, Shipper } from "../blocks/shipper.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { ShippingMetrics } from "./metrics.ts";
 import { MissedDeletions } from "./missed-deletions.ts";
@@ -40,6 +40,8 @@ export class Shipping {
   readonly #options: ShippingOptions;
   readonly #deps: ShippingDependencies;
   readonly #shippers = new Map<string, Shipper>();
+  /** By tenant, until its shipper has run and so knows them too. */
+  readonly #shippedAtStart = new Map<string, ReadonlySet<string>>();
   readonly #stopped = new AbortController();
   #timer: Timer | undefined;
   #deletionTimers: readonly Timer[] = [];
@@ -57,9 +59,18 @@ export class Shipping {
     await this.missedDeletions.addCopies(this.#deps.tenants.getLive(tenant), ulid, publish);
   }
 
-  start(): void {
-    const { clock } = this.#deps;
-    const { shipIntervalMs } = this.#options;
+  async start(): Promise<void> {
+    const { clock, tenants } = this.#deps;
+    const { shipIntervalMs, tsdbDirectory } = this.#options;
+    for (const { name, blocks } of [...tenants.all()]) {
+      if (blocks.metas.length === 0) continue;
+      // The first upload reports a list that cannot be read.
+      const shipped = await readShipped(`${tsdbDirectory}/${name}`, this.#deps).catch(
+        () => undefined,
+      );
+      if (shipped !== undefined) this.#shippedAtStart.set(name, shipped);
+    }
+    if (this.#stopped.signal.aborted) return;
     this.#deletionTimers = [
       // Apart, so that a slow poll does not look like a pause.
       every(clock, DELETIONS_CHECK_MS, () => this.missedDeletions.noteAwake()),
@@ -89,6 +100,7 @@ export class Shipping {
   }
 
   isShipped(tenant: string, ulid: string): boolean {
+    if (this.#shippedAtStart.get(tenant)?.has(ulid)) return true;
     return this.#shippers.get(tenant)?.isShipped(ulid) ?? false;
   }
 
@@ -128,6 +140,7 @@ export class Shipping {
         try {
           await this.missedDeletions.applyPending(this.#deps.tenants.getLive(name));
           if (isLive(name)) await this.#shipperOf(name).ship(this.#stopped.signal);
+          this.#shippedAtStart.delete(name);
         } catch (error) {
           if (isLive(name)) failures.push(error);
           isDown ||= this.#stopped.signal.aborted || isOfBucket(error);
