@@ -4,6 +4,7 @@ import type { Rings } from "../cluster/rings.ts";
 import type { Config } from "../config/config.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import type { IngesterRing } from "../querier/sources/ingesters/every-ingester.ts";
+import { allLosses } from "../replication/losses.ts";
 import { type RingView, takesWrites } from "../ring/ring-view.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
 import type { AppendLimits } from "../tsdb/head/head.ts";
@@ -43,6 +44,7 @@ export function statisticsRing(rings: Rings, limits: LimitsSource, clock: Clock)
     view: tenantViews(rings.ingester, limits),
     clock,
     retainedSinceMs: () => rings.ingester.retainedSinceMs,
+    losses: () => allLosses(rings.ingester.descriptor),
     catchUpWith: (id) => rings.catchUp.with(id),
   };
 }

@@ -156,3 +156,19 @@ test("with more ingesters than replicas, any gap or spill-over makes the figures
     assert.equal(await warning({}, {}), "");
   }
 });
+
+test("with more ingesters than replicas, a repaired loss leaves estimates for the look-back", async () => {
+  const warnings = async (ring: RingFixture, sinceMs: number): Promise<string> => {
+    const losses = () => [{ id: "i-0", zone: "", lostDataAtMs: 100 }];
+    const deps = {
+      view: () => ring.view,
+      clock: ring.clock,
+      losses,
+      retainedSinceMs: () => sinceMs,
+    };
+    return (await allUserStats(deps, ring.clientFor)).warnings.join();
+  };
+  assert.match(await warnings(ringOf({}, {}, {}, {}), 99), /estimates and may be too low: .* i-0/);
+  assert.equal(await warnings(ringOf({}, {}, {}, {}), 100), "");
+  assert.equal(await warnings(ringOf({}, {}, {}), 99), "");
+});

@@ -2,7 +2,13 @@
 import type { Clock } from "../../../base/clock.ts";
 import { nonMemberWarnings, planReads, type ReadPlan } from "../../../replication/completeness.ts";
 import { type CatchUp, readIngestersOnly } from "../../../replication/read.ts";
-import { type Member, type RingView, servesReads, takesWrites } from "../../../ring/ring-view.ts";
+import {
+  type Loss,
+  type Member,
+  type RingView,
+  servesReads,
+  takesWrites,
+} from "../../../ring/ring-view.ts";
 
 const STRAGGLER_WAIT_MS = 3000;
 
@@ -12,6 +18,8 @@ export interface IngesterRing {
   readonly clock: Clock;
   /** Start of the ingesters' retention. Absent: losses of any age cause a warning. */
   readonly retainedSinceMs?: (() => number) | undefined;
+  /** Repaired ones too. */
+  readonly losses?: () => readonly Loss[];
   readonly catchUpWith?: CatchUp;
 }
 
@@ -47,6 +55,7 @@ export async function queryAllIngesters<Result>(
   const { replicationFactor } = view.options;
   const answered = new Set(results.keys().map(({ instance }) => instance.id));
   const copies = Math.max(1, Math.min(replicationFactor, results.size));
+  const losses = (ring.losses?.() ?? []).filter(({ lostDataAtMs }) => lostDataAtMs > sinceMs);
   return {
     results: [...results.values()],
     copies: (tenant) => (absent === undefined ? copies : copiesAmong(ring.view(tenant), answered)),
@@ -54,25 +63,40 @@ export async function queryAllIngesters<Result>(
       absent && `these figures are estimates, not every ingester responded - ${absent}`,
       stale,
       results.size > 0 ? planReads(view, sinceMs).fault : undefined,
-      incomplete ?? miscount(used, replicationFactor),
+      incomplete ?? miscount(used, losses, replicationFactor),
       ...nonMemberWarnings(view.members, sinceMs),
     ].filter((warning) => warning !== undefined),
   };
 }
 
-/** Sums are divided by the replication factor, which is wrong if series have fewer or more copies. */
-function miscount({ ask, missing, gaps }: ReadPlan, replicationFactor: number): string | undefined {
+/**
+ * Sums are divided by the replication factor, which is wrong if series have fewer or more copies. Repair does not end that: it
+ * writes blocks, and only heads are counted.
+ */
+function miscount(
+  { ask, missing, gaps }: ReadPlan,
+  losses: readonly Loss[],
+  replicationFactor: number,
+): string | undefined {
   const idsOf = (some: readonly { id: string }[]): Set<string> => new Set(some.map(({ id }) => id));
   const lost = idsOf(gaps.filter(({ cause }) => cause === "lost"));
   if (lost.size > 0) {
     return `these figures are estimates and may be too low: the data that ${[...lost].join(", ")} lost has not been repaired`;
   }
   // Otherwise one ingester has every series, and no count is below its own.
-  const holders = idsOf([...[...ask, ...missing].map(({ instance }) => instance), ...gaps]);
+  const holders = idsOf([
+    ...[...ask, ...missing].map(({ instance }) => instance),
+    ...gaps,
+    ...losses,
+  ]);
   if (holders.size <= replicationFactor) return undefined;
   const idle = ask.filter((member) => !takesWrites(member)).map(({ instance }) => instance);
   const odd = idsOf([...gaps, ...idle]);
-  if (odd.size === 0) return undefined;
+  if (odd.size === 0) {
+    return losses.length === 0
+      ? undefined
+      : `these figures are estimates and may be too low: repair has restored the samples of ${[...idsOf(losses)].join(", ")}, but its series count in full only once they are pushed again`;
+  }
   return `these figures are estimates: the series of ${[...odd].join(", ")} may have fewer or more copies than others, because of a gap that has not been repaired or because they are written elsewhere now`;
 }
 
