@@ -6,8 +6,8 @@ import { instanceId } from "../cluster/ring-names.ts";
 import { CompactorComponent } from "../compactor/component.ts";
 import { ringOwnership } from "../compactor/ownership.ts";
 import { bucketMetrics } from "../objstore/metrics.ts";
+import { watchBucketChanges } from "../replication/bucket-changes.ts";
 import { membersLacking } from "../replication/capabilities.ts";
-import { bucketChangesOf } from "../replication/losses.ts";
 import { StoreGatewayComponent } from "../store-gateway/component.ts";
 import { Caches } from "./caches.ts";
 import { compactorOptions } from "./compactor-options.ts";
@@ -57,7 +57,7 @@ export const blockModules: readonly Module<Parts>[] = [
           logger: machine.logger.child({ component: "bucket-index" }),
           registry,
           deletedTenants,
-          changes: () => bucketChangesOf(rings.ingester.view, machine.clock.nowMs()),
+          changes: watchBucketChanges(rings.ingester, machine.clock),
           bucket: bucket.bucketFor("querier"),
         },
       ),

@@ -101,7 +101,7 @@ export type BucketChangesView = Pick<RingView, "members" | "losses" | "minSucces
 
 /**
  * Changes whenever the bucket may have blocks that neither an index lists nor an ingester holds: an ingester has left with a
- * flush or started on an empty disk, a former single process has joined or flushed, or its local blocks have been moved.
+ * flush or started on an empty disk, a single process has joined or flushed, or its local blocks have been moved.
  */
 export function bucketChangesOf(view: BucketChangesView, nowMs = 0): string {
   const { members, losses, minSuccess } = view;
@@ -111,12 +111,14 @@ export function bucketChangesOf(view: BucketChangesView, nowMs = 0): string {
   const newestEpochMs = maxOf(holders.map(({ registeredAtMs }) => registeredAtMs));
   if (newestEpochMs > nowMs - DAY_MS) parts.push(`epoch:${newestEpochMs}`);
   for (const { instance } of members) {
-    const { localBlocks, quorums, absentWriters } = stateOf(instance);
+    const { localBlocks, quorums, absentWriters, endedWriters } = stateOf(instance);
+    if (endedWriters !== undefined) parts.push(`ended:${endedWriters}`);
     if (absentWriters !== undefined) parts.push(`writers:${instance.id}:${absentWriters.length}`);
     if (localBlocks !== undefined) parts.push(`local:${instance.id}`);
     else if (minSuccess > 1 && quorums?.some(({ copies }) => copies === 1)) {
       parts.push(`single:${instance.id}`);
     }
   }
-  return parts.join(" ");
+  // Members report the same ended records, so the restart of one changes nothing.
+  return [...new Set(parts)].sort().join(" ");
 }

@@ -17,7 +17,7 @@ import { unrepairedBeforeMs } from "./losses.ts";
 import { quorumsText, type ReplicaState, stateOf, withState } from "./state.ts";
 import { replacedBy } from "./succession.ts";
 import { isOlderThan, type PersistedTokens, writeTokenFile } from "./token-file.ts";
-import { ANY_SEGMENT, readWalEnd, readWalId } from "./wal-end.ts";
+import { ANY_SEGMENT, readWalEnd, readWalId, type WalIdentity } from "./wal-end.ts";
 import { AHEAD_MS, SINGLE_COPY } from "./write-quorums.ts";
 
 /** From a single process's first push until its WAL has a segment. */
@@ -55,6 +55,8 @@ export class RingMember {
   #onDisk: PersistedTokens | undefined;
   /** The tokens file at the start. */
   earlierTokens: PersistedTokens | undefined;
+  /** The WAL at a start without a tokens file. */
+  unnamedWal: WalIdentity | undefined;
   /** The announcement that this instance replaces another. */
   #succession: Promise<unknown> | undefined;
   #notification: Promise<void> = Promise.resolve();
@@ -96,6 +98,9 @@ export class RingMember {
     const { watch, logger, announce } = this.#deps;
     const { id, tokensFile } = this.#options;
     const arrival = await arrive(address, this.#options, this.#deps);
+    if (arrival.persisted === undefined && this.#options.walDirectory !== undefined) {
+      this.unnamedWal = await this.readWal();
+    }
     const earlier = arrival.predecessor ?? watch.descriptor.get(id);
     if (earlier && arrival.isCopy !== true && isOlderThan(arrival.persisted, earlier)) {
       logger.warn(
@@ -134,6 +139,14 @@ export class RingMember {
     }
     this.#listening = watch.onChange(() => this.#onRing());
     this.#step();
+  }
+
+  async readWal(): Promise<WalIdentity> {
+    const { files, volumeId } = this.#deps;
+    const { walDirectory } = this.#options;
+    const walId = await readWalId(files, walDirectory);
+    if (walId === undefined) return {};
+    return { walId, walEnd: await readWalEnd(files, walDirectory), volumeId: await volumeId() };
   }
 
   setState(changes: ReplicaState): void {

@@ -70,6 +70,10 @@ interface Fields {
   /** Seeds that have not joined since the cluster started. */
   unheardSeeds: { readonly sinceMs: number; readonly names: string };
   absentWriters: readonly Writer[];
+  /** A digest of the ended records of other disks. */
+  endedWriters: string;
+  /** When a single process whose disk is not in the ring last flushed or was given up. */
+  writerFlushedMs: number;
   /** Names the writer record of this disk. */
   writerEpochMs: number;
   /** Its start, until it has read the writer records. */
@@ -148,6 +152,8 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
     format: ({ sinceMs, names }) => `${sinceMs} ${names}`,
   },
   absentWriters: { key: "absent_writers", parse: parseWriters, format: writersText },
+  endedWriters: text("ended_writers"),
+  writerFlushedMs: number("writer_flushed_ms"),
   writerEpochMs: number("writer_epoch_ms"),
   writersUnreadSinceMs: number("writers_unread_since_ms"),
   repair: { key: "repair_state", parse: parseRepair, format: repairText },

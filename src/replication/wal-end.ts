@@ -8,6 +8,8 @@ const ID_LENGTH = 16;
 /** The end of a running WAL, as far as a power cut cannot take it back: a segment always stays. */
 export const ANY_SEGMENT = "00000000/000000000000";
 
+export type WalIdentity = Pick<PersistedTokens, "walId" | "walEnd" | "volumeId">;
+
 interface Directories {
   readonly walDirectory?: string | undefined;
   readonly tsdbDirectory?: string | undefined;

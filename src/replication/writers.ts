@@ -2,22 +2,30 @@
  * A single process is in no cluster's ring, so it leaves a record in the bucket while its disk may hold samples that the bucket
  * lacks (docs/formats/bucket-layout.md). Every ingester publishes the records of other disks, and queries warn.
  */
-import { z } from "zod";
+import { maxOf } from "../base/arrays.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
 import type { Bucket } from "../objstore/bucket.ts";
+import { hashText } from "../ring/hash-text.ts";
 import type { Instance } from "../ring/instance.ts";
 import { type Member, servesReads } from "../ring/ring-view.ts";
 import { type ReplicaState, stateOf, type Writer } from "./state.ts";
 import type { PersistedTokens } from "./token-file.ts";
+import type { WalIdentity } from "./wal-end.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
+import {
+  type EndedRecord,
+  FLUSHED,
+  HANDED_OVER,
+  isCoveredBy,
+  keyOf,
+  PREFIX,
+  REFRESH_MS,
+  readRecords,
+  recordText,
+} from "./writer-record.ts";
 
-const PREFIX = "__mimir_cluster/muninn-writers/";
-const RECORD_BYTES_MAX = 4096;
-/** Only the records that were written last are read. The others count as unreadable. */
-const RECORDS_MAX = 16;
-const REFRESH_MS = 10 * 60_000;
 /** The records are listed this often, which bounds how long a new writer goes unnoticed. Also the delay after a failure. */
 const POLL_MS = 10_000;
 /** The same for a single process that has found no other writer. Listings are billed. */
@@ -28,8 +36,6 @@ const WAIT_MS = 2_000;
 const ENDING_WAIT_MS = 10_000;
 /** The same for a push, well below the distributor's timeout. */
 const PUSH_WAIT_MS = 500;
-
-const schema = z.object({ id: z.string(), until_ms: z.int().nonnegative() });
 
 export function absentWritersWarning(
   members: readonly Member[],
@@ -42,14 +48,30 @@ export function absentWritersWarning(
   if (live.length > 0 && live.every(isUnread)) {
     return `samples may be missing: no ingester has been able to read ${PREFIX} in the bucket, which tells whether a single process has samples that it has not uploaded; see the ingesters' logs`;
   }
-  const writer = live
-    .flatMap(({ instance }) => stateOf(instance).absentWriters ?? [])
-    .find((one) => minTimeMs <= one.untilMs && !live.some((m) => isDiskOf(m.instance, one)));
+  const writer = absentWritersOf(members).find(({ untilMs }) => minTimeMs <= untilMs);
   if (writer === undefined) return undefined;
-  return `samples may be missing: the single process ${writer.id} wrote to this bucket and has not uploaded all its samples; flush it (POST /ingester/flush) or start it as a member of a cluster on this bucket, or, if its data directory is gone, delete ${PREFIX}${writer.epochMs}.json from the bucket`;
+  return `samples may be missing: the single process ${writer.id} wrote to this bucket and has not uploaded all its samples; flush it (POST /ingester/flush) or start it as a member of a cluster on this bucket, or, if its data directory is gone, delete ${keyOf(writer.epochMs)} from the bucket`;
 }
 
-function isDiskOf(instance: Instance, { epochMs }: Writer): boolean {
+export function absentWritersOf(members: readonly Member[]): Writer[] {
+  const live = members.filter(servesReads);
+  return live
+    .flatMap(({ instance }) => stateOf(instance).absentWriters ?? [])
+    .filter((one) => !live.some(({ instance }) => isDiskOf(instance, one)));
+}
+
+/** The last flush of a single process outside the ring: no ingester has its samples, and the bucket lacks its exemplars. */
+export function writerFlushedMs(members: readonly Member[]): number {
+  return maxOf(members.map(({ instance }) => stateOf(instance).writerFlushedMs ?? -Infinity));
+}
+
+/** Differs after every end of a record, whatever the clocks say. */
+function digestOf(ended: readonly EndedRecord[]): string | undefined {
+  const parts = ended.map(({ epochMs, modifiedMs }) => `${epochMs}@${modifiedMs}`);
+  return parts.length === 0 ? undefined : hashText(parts.sort().join()).toString(36);
+}
+
+function isDiskOf(instance: Instance, { epochMs }: Pick<Writer, "epochMs">): boolean {
   return stateOf(instance).writerEpochMs === epochMs;
 }
 
@@ -61,6 +83,9 @@ export interface WriterRecordsDependencies {
   readonly member: {
     readonly instance: Instance | undefined;
     readonly earlierTokens?: Pick<PersistedTokens, "writerEpochMs" | "hasOtherWriters"> | undefined;
+    /** At a start without a tokens file. */
+    readonly unnamedWal?: WalIdentity | undefined;
+    readWal?(): Promise<WalIdentity>;
     publishState(changes: ReplicaState): Promise<void>;
   };
   readonly ring: {
@@ -85,9 +110,13 @@ export class WriterRecords {
   #hasOwnRecord = false;
   /** While pushes wait for the record. */
   #firstPush: Promise<void> | undefined;
-  /** The record is known to be empty. */
-  #hasEnded = false;
+  /** The record has ended or was never written; undefined: unknown. Ending it again would look like a flush. */
+  #hasEnded: boolean | undefined;
   #hasEndedEarlier = false;
+  /** The records of disks outside the ring at the last listing. */
+  #lastSeen: readonly Pick<Writer, "epochMs" | "untilMs">[] = [];
+  /** The latest time of one that was deleted. What its process had uploaded is on no ingester either. */
+  #deletedMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: WriterRecordsDependencies) {
     this.#deps = deps;
@@ -112,6 +141,7 @@ export class WriterRecords {
     });
     // A restart during an outage of the bucket must not stop the alerts of a process that was its only writer.
     const { earlierTokens: earlier } = member;
+    if (earlier === undefined) this.#hasEnded ??= true;
     if (!isSingleProcess || earlier === undefined || earlier.hasOtherWriters === true) {
       await member.publishState({ writersUnreadSinceMs: Math.max(1, Math.ceil(clock.nowMs())) });
     }
@@ -173,77 +203,85 @@ export class WriterRecords {
     const { writerEpochMs = own.registeredAtMs } = stateOf(own);
     // The tokens file first, or a crash could leave a record that no disk claims.
     await member.publishState({ writerEpochMs });
+    const wal = await member.readWal?.();
     const isDone = isFlushed();
     this.#hasOwnRecord = !isDone;
     if (!isDone) {
       const untilMs = Math.ceil(clock.nowMs()) + AHEAD_MS + (this.#isStopping ? 0 : REFRESH_MS);
       this.#hasEnded = false;
-      await this.#put(writerEpochMs, JSON.stringify({ id: own.id, until_ms: untilMs }));
-    } else if (!this.#hasEnded) await this.#put(writerEpochMs, "");
+      const walEnd = this.#isStopping ? wal?.walEnd : undefined;
+      await this.#put(writerEpochMs, recordText(own.id, untilMs, { ...wal, walEnd }));
+    } else if (!this.#hasEnded) await this.#put(writerEpochMs, FLUSHED);
     this.#hasEnded = isDone;
-    // The new record covers an earlier one, which this disk may have failed to end as a member.
-    const earlierMs = member.earlierTokens?.writerEpochMs ?? writerEpochMs;
-    if (earlierMs !== writerEpochMs && !this.#hasEndedEarlier) await this.#put(earlierMs, "");
+    // The new record covers an earlier one, which this disk has failed to end as a member, or has lost the name of.
+    for (const epochMs of this.#hasEndedEarlier ? [] : await this.#earlierEpochs()) {
+      if (epochMs !== writerEpochMs) await this.#put(epochMs, HANDED_OVER);
+    }
     this.#hasEndedEarlier = true;
     return REFRESH_MS;
   }
 
+  async #earlierEpochs(): Promise<number[]> {
+    const { bucket, member } = this.#deps;
+    const namedMs = member.earlierTokens?.writerEpochMs;
+    if (namedMs !== undefined) return [namedMs];
+    if (member.unnamedWal?.walId === undefined) return [];
+    const { open } = await readRecords(bucket, this.#stopped.signal);
+    return open
+      .filter((one) => isCoveredBy(one, member.unnamedWal))
+      .map(({ writer }) => writer.epochMs);
+  }
+
   async #publishAbsent(): Promise<number> {
-    const { isSingleProcess, member, ring, isFlushed } = this.#deps;
-    const writers = await this.#read();
+    const { isSingleProcess, bucket, member, ring, isFlushed, clock } = this.#deps;
+    const { open, ended } = await readRecords(bucket, this.#stopped.signal);
     const own = member.instance;
     if (own === undefined) return POLL_MS;
-    const isOwn = (one: Writer): boolean =>
+    const isNamed = (one: Pick<Writer, "epochMs">): boolean =>
       isDiskOf(own, one) || one.epochMs === member.earlierTokens?.writerEpochMs;
-    for (const { epochMs } of isSingleProcess ? [] : writers.filter(isOwn)) {
+    const owned = open.filter((one) => isNamed(one.writer) || isCoveredBy(one, member.unnamedWal));
+    for (const { writer } of isSingleProcess ? [] : owned) {
       const mayEnd = this.#isKnownToPeer || (this.#isStopping && isFlushed());
-      if (mayEnd) await this.#put(epochMs, "");
+      if (mayEnd) await this.#put(writer.epochMs, this.#isKnownToPeer ? HANDED_OVER : FLUSHED);
       this.#hasOwnRecord = !mayEnd;
     }
-    // A copy of this disk, or an operator, has ended it.
-    const isEnded = this.#hasOwnRecord && this.#recording.isIdle && !writers.some(isOwn);
-    if (isSingleProcess && isEnded) void this.refresh();
+    this.#hasEnded ??= owned.length === 0;
+    // A copy of this disk or an operator has ended it, or the last block has been uploaded.
+    const isWrong = this.#hasOwnRecord && (owned.length === 0 || isFlushed());
+    if (isSingleProcess && isWrong && this.#recording.isIdle) void this.refresh();
     const live = ring.view.members.filter(servesReads);
-    const absent = writers
-      .filter((one) => !isOwn(one) && !live.some(({ instance }) => isDiskOf(instance, one)))
+    const absent = open
+      .filter((one) => !owned.includes(one))
+      .map(({ writer }) => writer)
+      .filter((one) => !live.some(({ instance }) => isDiskOf(instance, one)))
       .sort((left, right) => right.untilMs - left.untilMs);
-    await member.publishState({ absentWriters: absent, writersUnreadSinceMs: undefined });
+    const others = ended.filter((one) => !isNamed(one));
+    const listed = new Set(
+      [...open.map(({ writer }) => writer), ...ended].map(({ epochMs }) => epochMs),
+    );
+    const isOutside = (one: Pick<Writer, "epochMs">): boolean =>
+      !ring.view.members.some(({ instance }) => isDiskOf(instance, one));
+    const flushed = others
+      .filter((one) => one.isFlushed && isOutside(one))
+      .map(({ epochMs, modifiedMs }) => ({ epochMs, untilMs: modifiedMs }));
+    for (const { untilMs } of this.#lastSeen.filter(({ epochMs }) => !listed.has(epochMs))) {
+      this.#deletedMs = Math.max(this.#deletedMs, Math.min(untilMs, Math.ceil(clock.nowMs())));
+    }
+    this.#lastSeen = [...absent, ...flushed];
+    const flushedMs = maxOf([this.#deletedMs, ...flushed.map(({ untilMs }) => untilMs)]);
+    // Together, so that no querier sees a warning end before it knows to list the bucket.
+    await member.publishState({
+      absentWriters: absent,
+      endedWriters: digestOf(others),
+      writerFlushedMs: flushedMs < 0 ? undefined : flushedMs,
+      writersUnreadSinceMs: undefined,
+    });
     return isSingleProcess && absent.length === 0 ? QUIET_POLL_MS : POLL_MS;
   }
 
-  async #read(): Promise<Writer[]> {
-    const listed: Writer[] = [];
-    const { signal } = this.#stopped;
-    for await (const { key, attributes } of this.#deps.bucket.list(PREFIX, { signal })) {
-      const epoch = /^(\d{1,15})\.json$/.exec(key.slice(PREFIX.length))?.[1];
-      if (epoch === undefined || attributes === undefined || attributes.sizeBytes === 0) continue;
-      // The most that a record of that age can state.
-      const untilMs = Math.ceil(attributes.modifiedMs) + AHEAD_MS + REFRESH_MS;
-      listed.push({ epochMs: Number(epoch), untilMs, id: "(unknown)" });
-    }
-    listed.sort((left, right) => right.untilMs - left.untilMs);
-    const read = await Promise.all(listed.slice(0, RECORDS_MAX).map((one) => this.#readOne(one)));
-    signal.throwIfAborted();
-    return [...read.filter((one) => one !== undefined), ...listed.slice(RECORDS_MAX)];
-  }
-
-  async #readOne(listed: Writer): Promise<Writer | undefined> {
-    const key = `${PREFIX}${listed.epochMs}.json`;
-    try {
-      const bytes = await this.#deps.bucket.get(key, RECORD_BYTES_MAX, this.#stopped.signal);
-      if (bytes === undefined || bytes.length === 0) return undefined;
-      const { id, until_ms: untilMs } = schema.parse(JSON.parse(Buffer.from(bytes).toString()));
-      return { ...listed, untilMs, id };
-    } catch {
-      // An unreadable record proves no flush. The warning names it.
-      return listed;
-    }
-  }
-
-  /** An empty record stands for none: only compactors delete from the bucket. */
   #put(epochMs: number, text: string): Promise<void> {
     const body = new TextEncoder().encode(text);
-    return this.#deps.bucket.put(`${PREFIX}${epochMs}.json`, body, this.#stopped.signal);
+    return this.#deps.bucket.put(keyOf(epochMs), body, this.#stopped.signal);
   }
 }
 

@@ -34,6 +34,11 @@ function newSite() {
       push: async () =>
         assert.equal((await during(clock, push(server, TENANT, clock.nowMs()))).status, 200),
       flush: async () => assert.ok((await call("/ingester/flush", "POST")).ok),
+      sampleCount: async (): Promise<number> => {
+        const response = await call("/prometheus/api/v1/query?query={__name__=~'.%2B'}[1h]");
+        const { data } = (await response.json()) as { data: { result: { values: unknown[] }[] } };
+        return data.result.flatMap(({ values }) => values).length;
+      },
       warning: async (path = "query?query=up"): Promise<string> => {
         const response = await call(`/prometheus/api/v1/${path}`);
         assert.equal(response.status, 200);
@@ -79,6 +84,89 @@ test("of two processes, each warns while the other has unflushed samples", async
     assert.equal(await reader.warning(), "");
   }
 });
+
+for (const isNoticed of [true, false]) {
+  test(`what another process flushes is read, ${isNoticed ? "after" : "without"} a listing of its record`, async () => {
+    const { clock, start } = newSite();
+    const [writer, reader] = [await start(), await start()];
+    for (let round = 0; round < 2; round++) {
+      assert.equal(await reader.sampleCount(), round);
+      await writer.push();
+      if (isNoticed) await clock.advance(60_000);
+      await writer.flush();
+      await clock.advance(60_000);
+    }
+    assert.deepEqual([await reader.sampleCount(), await reader.warning()], [2, ""]);
+  });
+}
+
+test("a restart after a flush leaves the record alone", async () => {
+  const { bucket, start } = newSite();
+  const first = await start();
+  await first.push();
+  await first.flush();
+  await first.stop();
+  const ended = await Array.fromAsync(bucket.list(PREFIX));
+  await (await start(first.disk)).stop();
+  assert.equal(await (await start()).warning(), "");
+  assert.deepEqual(await Array.fromAsync(bucket.list(PREFIX)), ended);
+});
+
+test("a new disk warns of the exemplars and metadata of a flushed one, while they would be kept", async () => {
+  const { clock, start } = newSite();
+  await (await start()).stop();
+  const first = await start();
+  await first.push();
+  await first.flush();
+  assert.equal(await first.warning("metadata"), "");
+  await first.stop();
+  const second = await start();
+  for (const path of ["query_exemplars?query=up", "metadata"]) {
+    assert.match(
+      await second.warning(path),
+      /exemplars or metadata may be missing: a single process/,
+    );
+  }
+  await clock.advance(defaultConfig().ingester.metadataRetainPeriodMs);
+  assert.equal(await second.warning("metadata"), "");
+});
+
+const TOKENS = `${defaultConfig().dataDir}/tokens`;
+
+test("a disk without its tokens file takes over its record", async () => {
+  const { start } = newSite();
+  const first = await start();
+  await first.push();
+  await first.stop();
+  await first.disk.remove(TOKENS);
+  const again = await start(first.disk);
+  assert.equal(await again.warning(), "");
+  await again.stop();
+  assert.match(await (await start()).warning(), UNFLUSHED);
+  const last = await start(first.disk);
+  assert.deepEqual([await last.warning(), await last.warning("metadata")], ["", ""]);
+  await last.flush();
+  assert.equal(await (await start()).warning(), "");
+});
+
+for (const isRunning of [true, false]) {
+  test(`a copy without a tokens file keeps the record of an original that ${isRunning ? "runs" : "has more"}`, async () => {
+    const { clock, start } = newSite();
+    const original = await start();
+    await original.push();
+    const disk = original.disk.copy();
+    await disk.remove(TOKENS);
+    if (!isRunning) {
+      await clock.advance(1000);
+      await original.push();
+      await original.stop();
+    }
+    const copy = await start(disk);
+    await copy.flush();
+    assert.match(await copy.warning(), UNFLUSHED);
+    assert.match(await (await start()).warning(), UNFLUSHED);
+  });
+}
 
 test("a running process writes its record again if a copy of its disk has ended it", async () => {
   const { clock, start } = newSite();

@@ -33,6 +33,11 @@ test("after a loss the bucket is asked for what came before it", () => {
   assert.equal(completeForHours({}, [NOW_MS - 3 * HOUR_MS]), 2);
 });
 
+test("so it is after the flush of a single process outside the ring", () => {
+  const metadata = { writer_flushed_ms: String(NOW_MS - 3 * HOUR_MS) };
+  assert.equal(completeForHours({ metadata }), 2);
+});
+
 test("before the first ingester there was nothing; without any the bucket has it all", () => {
   const registeredAtMs = NOW_MS - 2 * HOUR_MS;
   const young = { members: alive(instance("a", { registeredAtMs })), losses: [] };

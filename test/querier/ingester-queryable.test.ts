@@ -465,3 +465,13 @@ test("this process's lack of memory ends a read; an ingester's is made up for by
   assert.equal(await refused(failing(own)), own);
   assert.deepEqual(await selected(failing(new OpError("memory-exhausted", "full"))), [UP]);
 });
+
+test("late samples are unknown for as long as a single process outside the ring may take them", async () => {
+  const knownSinceMs = async (untilMs: number): Promise<number> => {
+    const changes = { metadata: { absent_writers: `7 ${untilMs} single` } };
+    return (await ringFixture(three([{ changes }])).queryable.lateSamples("t")).knownSinceMs;
+  };
+  const nowMs = ringFixture([]).clock.nowMs();
+  assert.equal(await knownSinceMs(nowMs + 1000), nowMs);
+  assert.equal(await knownSinceMs(nowMs - 1000), nowMs - 1000);
+});

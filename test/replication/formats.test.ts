@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { RepairStateFile } from "../../src/replication/repair/repair-state.ts";
 import { type ReplicaState, stateOf, withState } from "../../src/replication/state.ts";
 import { readTokenFile, writeTokenFile } from "../../src/replication/token-file.ts";
+import { keyOf, readRecords, recordText } from "../../src/replication/writer-record.ts";
 import { WriterRecords } from "../../src/replication/writers.ts";
 import { decodeRing, encodeRing } from "../../src/ring/codec.ts";
 import { ringOf } from "../../src/ring/descriptor.ts";
@@ -103,7 +104,24 @@ test("a writer record", async () => {
   await records(true, WRITER.epochMs).refresh();
   assert.deepEqual(Buffer.from((await bucket.get(key, 4096)) ?? []), golden("writer-record"));
   await records(false, 1).start();
-  assert.deepEqual(published, { absentWriters: [WRITER], writersUnreadSinceMs: undefined });
+  assert.deepEqual(published, {
+    absentWriters: [WRITER],
+    endedWriters: undefined,
+    writerFlushedMs: undefined,
+    writersUnreadSinceMs: undefined,
+  });
+});
+
+test("the writer record of a stopped process", async () => {
+  const wal = { walId: "0123456789abcdef", walEnd: "00000002/000000004096", volumeId: "boot/1/2" };
+  const bucket = new MemoryBucket();
+  await bucket.put(keyOf(WRITER.epochMs), golden("writer-record-stopped"));
+  const { open } = await readRecords(bucket, new AbortController().signal);
+  assert.deepEqual(open, [{ writer: WRITER, wal }]);
+  assert.equal(
+    recordText(WRITER.id, WRITER.untilMs, wal),
+    golden("writer-record-stopped").toString(),
+  );
 });
 
 test("a tokens file that names a writer record", async () => {

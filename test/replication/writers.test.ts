@@ -1,8 +1,10 @@
 /** The record of a single process lasts until a cluster accounts for its disk. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { watchBucketChanges } from "../../src/replication/bucket-changes.ts";
 import { entryOf } from "../../src/replication/identity.ts";
 import { type ReplicaState, stateOf, withState } from "../../src/replication/state.ts";
+import { isCoveredBy, readRecords } from "../../src/replication/writer-record.ts";
 import { absentWritersWarning, WriterRecords } from "../../src/replication/writers.ts";
 import type { Instance } from "../../src/ring/instance.ts";
 import { instance } from "../ring/fixture.ts";
@@ -50,7 +52,10 @@ async function member(
     logger: new MemoryLogger(),
   });
   await records.start();
-  const hasRecord = async () => (await bucket.get(KEY, 4096))?.length !== 0;
+  const hasRecord = async () =>
+    (await readRecords(bucket, new AbortController().signal)).open.some(
+      ({ writer }) => writer.epochMs === WRITER.epochMs,
+    );
   return { records, members, seen, hasRecord, bucket, clock, state };
 }
 
@@ -190,4 +195,59 @@ test("a disk that runs alone again ends its earlier record once it has written t
   await records.refresh();
   assert.equal(await hasRecord(), false);
   assert.ok((await bucket.get(KEY.replace("7", "50"), 4096))?.length);
+});
+
+test("a change of the bucket counts although the ring has returned to its earlier state", () => {
+  const viewOf = (state: ReplicaState) => {
+    const members = [{ instance: { ...PEER, metadata: withState({}, state) }, isAlive: true }];
+    return { members, losses: [], minSuccess: 2 };
+  };
+  for (const state of [
+    { absentWriters: [WRITER] },
+    { localBlocks: { untilMs: 1, tenantFilter: "" } },
+  ]) {
+    const listeners: (() => void)[] = [];
+    const ring = { view: viewOf({}), onChange: (listener: () => void) => listeners.push(listener) };
+    const changes = watchBucketChanges(ring, new TestClock());
+    assert.equal(changes(), "");
+    for (const next of [state, {}]) {
+      ring.view = viewOf(next);
+      for (const listener of listeners) listener();
+    }
+    const after = changes();
+    assert.notEqual(after, "");
+    assert.equal(changes(), after);
+  }
+});
+
+test("a record that a cluster has taken over is no flush", async () => {
+  const { bucket } = await member(FORMER, [PEER]);
+  const { ended } = await readRecords(bucket, new AbortController().signal);
+  assert.deepEqual(
+    ended.map(({ isFlushed }) => isFlushed),
+    [false],
+  );
+});
+
+test("after a crash, only the same directory covers a record", () => {
+  const wal = { walId: "w", volumeId: "v" };
+  const disks = [wal, { ...wal, volumeId: "copy" }, { ...wal, walId: "other" }, undefined];
+  const covered = disks.map((disk) => isCoveredBy({ writer: WRITER, wal }, disk));
+  assert.deepEqual(covered, [true, false, false, false]);
+  assert.equal(isCoveredBy({ writer: WRITER, wal: { walId: "w" } }, { walId: "w" }), false);
+});
+
+test("the blocks of a writer are still read after its record is deleted", async () => {
+  for (const isFlushed of [false, true]) {
+    const { bucket, clock, state } = await member(PEER, []);
+    if (isFlushed) await bucket.put(KEY, new Uint8Array());
+    await clock.advance(10_000);
+    await settle();
+    const expectedMs = isFlushed ? state.writerFlushedMs : WRITER.untilMs;
+    await bucket.delete(KEY);
+    await clock.advance(20_000);
+    await settle();
+    assert.notEqual(expectedMs, undefined);
+    assert.deepEqual([state.absentWriters, state.writerFlushedMs], [[], expectedMs]);
+  }
 });

@@ -35,7 +35,7 @@ import type { LimitsSource } from "../../src/model/limits.ts";
 import { ingesterReadMetrics } from "../../src/querier/metrics.ts";
 import { allSamples, gatewaysOfRing } from "../../src/querier/sources/all-samples.ts";
 import { IngesterQueryable } from "../../src/querier/sources/ingesters/ingester-queryable.ts";
-import { bucketChangesOf } from "../../src/replication/losses.ts";
+import { watchBucketChanges } from "../../src/replication/bucket-changes.ts";
 import { ReplicatedAppender } from "../../src/replication/push/replicated-appender.ts";
 import { ringDigest } from "../../src/replication/ring-digest.ts";
 import type { RingMember } from "../../src/replication/ring-member.ts";
@@ -328,7 +328,7 @@ export class SimProcess {
       ...machine,
       registry,
       bucket: this.#machine.bucket,
-      changes: () => bucketChangesOf(this.rings.ingester.view, this.clock.nowMs()),
+      changes: watchBucketChanges(this.rings.ingester, this.clock),
     });
   }
 

@@ -6,6 +6,7 @@ import type { Clock } from "../../../base/clock.ts";
 import { hasCapability } from "../../../replication/capabilities.ts";
 import { nonMemberWarnings, planReads, type ReadPlan } from "../../../replication/completeness.ts";
 import { type CatchUp, readIngestersOnly } from "../../../replication/read.ts";
+import { writerFlushedMs } from "../../../replication/writers.ts";
 import type { Loss, Member, RingView } from "../../../ring/ring-view.ts";
 import type { ExemplarMetadataReads } from "../../../rpc/exemplars-metadata.ts";
 import type { ExtrasSource } from "./extras-source.ts";
@@ -52,6 +53,11 @@ export function fromIngesters(deps: FromIngestersDependencies): ExtrasSource {
 export function lossWarnings(view: RingView, losses: readonly Loss[], sinceMs: number): string[] {
   const ids = losses.filter(({ lostDataAtMs }) => lostDataAtMs > sinceMs).map(({ id }) => id);
   const outside = nonMemberWarnings(view.members, sinceMs);
+  if (writerFlushedMs(view.members) > sinceMs) {
+    outside.push(
+      `${MAY_BE_MISSING}: a single process with another data directory has written to this bucket, which takes only samples`,
+    );
+  }
   if (ids.length === 0) return outside;
   return [...outside, `${MAY_BE_MISSING}: ${ids.join(", ")} left the ring or lost its disk`];
 }

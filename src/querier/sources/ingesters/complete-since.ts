@@ -2,6 +2,7 @@
 
 import { maxOf, minOf } from "../../../base/arrays.ts";
 import { stateOf } from "../../../replication/state.ts";
+import { writerFlushedMs } from "../../../replication/writers.ts";
 import type { RingView } from "../../../ring/ring-view.ts";
 import { RESOLUTIONS_MS } from "../../../tsdb/block/block-meta.ts";
 
@@ -10,8 +11,8 @@ const MARGIN_MS = 15 * 60_000;
 
 /**
  * `retentionMs`: the default for ingesters that publish none; 0 is unlimited. Samples from before
- * the first registration or the last loss of an ingester may be in the bucket only. Rounded up to
- * the hour: see TieredDependencies.
+ * the first registration or the last loss of an ingester, or from before another writer's flush,
+ * may be in the bucket only. Rounded up to the hour: see TieredDependencies.
  */
 export function completeSinceMs(
   { members, losses }: Pick<RingView, "members" | "losses">,
@@ -22,8 +23,12 @@ export function completeSinceMs(
   const firstLifeMs = minOf(holders.map(({ instance }) => instance.registeredAtMs));
   const lastLossMs = Math.max(0, maxOf(losses.map(({ lostDataAtMs }) => lostDataAtMs)));
   const sinceMs =
-    Math.max(nowMs - shortestRetentionMs(members, retentionMs), firstLifeMs, lastLossMs) +
-    MARGIN_MS;
+    Math.max(
+      nowMs - shortestRetentionMs(members, retentionMs),
+      firstLifeMs,
+      lastLossMs,
+      writerFlushedMs(members),
+    ) + MARGIN_MS;
   return Math.ceil(sinceMs / RESOLUTIONS_MS.hour) * RESOLUTIONS_MS.hour;
 }
 

@@ -13,6 +13,7 @@ import {
   readQuorum,
 } from "../../../replication/read.ts";
 import { extraAheadMs } from "../../../replication/write-quorums.ts";
+import { absentWritersOf } from "../../../replication/writers.ts";
 import type { Member, RingView } from "../../../ring/ring-view.ts";
 import type { ShardRequest } from "../../../ring/shuffle-shard.ts";
 import type { IngesterReads } from "../../../rpc/ingester.ts";
@@ -139,9 +140,12 @@ export class IngesterQueryable implements IngesterReads {
     const merged = mergeLateSamples(results);
     // An ingester that did not respond, or has left, may know of more late samples.
     if (warning !== undefined) return { ...merged, knownSinceMs: this.#deps.clock.nowMs() };
-    const { losses } = this.#deps.ring.shard({ tenant, size: 0 });
+    const { losses, members } = this.#deps.ring.shard({ tenant, size: 0 });
     const leftMs = flushedLosses(losses).map(({ lostDataAtMs }) => lostDataAtMs);
-    return { ...merged, knownSinceMs: maxOf([merged.knownSinceMs, ...leftMs]) };
+    // So may a single process outside the ring.
+    const nowMs = this.#deps.clock.nowMs();
+    const writtenMs = absentWritersOf(members).map(({ untilMs }) => Math.min(nowMs, untilMs));
+    return { ...merged, knownSinceMs: maxOf([merged.knownSinceMs, ...leftMs, ...writtenMs]) };
   }
 
   async #read<Result>(read: Read, call: IngesterCall<Result>): Promise<Results<Result>> {

@@ -1,0 +1,109 @@
+/** The records that single processes keep in the bucket (docs/formats/bucket-layout.md). writers.ts decides what they say. */
+import { z } from "zod";
+import type { Bucket } from "../objstore/bucket.ts";
+import type { Writer } from "./state.ts";
+import type { WalIdentity } from "./wal-end.ts";
+import { AHEAD_MS } from "./write-quorums.ts";
+
+export const PREFIX = "__mimir_cluster/muninn-writers/";
+export const REFRESH_MS = 10 * 60_000;
+const RECORD_BYTES_MAX = 4096;
+/** Only the records that were written last are read. The others count as unreadable. */
+const RECORDS_MAX = 16;
+
+/** Only compactors delete from the bucket, so a record ends by being overwritten. A listing tells these by their size. */
+export const FLUSHED = "";
+/** A cluster or a later record accounts for the disk. */
+export const HANDED_OVER = "{}";
+
+const schema = z.object({
+  id: z.string(),
+  until_ms: z.int().nonnegative(),
+  wal_id: z.string().optional(),
+  wal_end: z.string().optional(),
+  volume_id: z.string().optional(),
+});
+
+export interface OpenRecord {
+  readonly writer: Writer;
+  /** It has an end only if the process has stopped. */
+  readonly wal: WalIdentity;
+}
+
+export interface EndedRecord {
+  readonly epochMs: number;
+  /** By the bucket's clock. */
+  readonly modifiedMs: number;
+  readonly isFlushed: boolean;
+}
+
+export function keyOf(epochMs: number): string {
+  return `${PREFIX}${epochMs}.json`;
+}
+
+export function recordText(id: string, untilMs: number, wal: WalIdentity): string {
+  const { walId, walEnd, volumeId } = wal;
+  return JSON.stringify({
+    id,
+    until_ms: untilMs,
+    wal_id: walId,
+    wal_end: walEnd,
+    volume_id: volumeId,
+  });
+}
+
+/**
+ * Whether a disk has every sample that the record stands for: it is the same directory, or has the WAL up to where its writer
+ * stopped. The ID alone would also match a copy whose original has gone on.
+ */
+export function isCoveredBy({ wal }: OpenRecord, disk: WalIdentity | undefined): boolean {
+  if (disk?.walId === undefined || disk.walId !== wal.walId) return false;
+  if (wal.walEnd !== undefined) return wal.walEnd <= (disk.walEnd ?? "");
+  return wal.volumeId !== undefined && wal.volumeId === disk.volumeId;
+}
+
+export async function readRecords(
+  bucket: Bucket,
+  signal: AbortSignal,
+): Promise<{ readonly open: OpenRecord[]; readonly ended: EndedRecord[] }> {
+  const listed: OpenRecord[] = [];
+  const ended: EndedRecord[] = [];
+  for await (const { key, attributes } of bucket.list(PREFIX, { signal })) {
+    const epoch = /^(\d{1,15})\.json$/.exec(key.slice(PREFIX.length))?.[1];
+    if (epoch === undefined || attributes === undefined) continue;
+    const [epochMs, modifiedMs] = [Number(epoch), Math.ceil(attributes.modifiedMs)];
+    const isFlushed = attributes.sizeBytes === FLUSHED.length;
+    if (isFlushed || attributes.sizeBytes === HANDED_OVER.length) {
+      ended.push({ epochMs, modifiedMs, isFlushed });
+      continue;
+    }
+    // The most that a record of that age can state.
+    const untilMs = modifiedMs + AHEAD_MS + REFRESH_MS;
+    listed.push({ writer: { epochMs, untilMs, id: "(unknown)" }, wal: {} });
+  }
+  listed.sort((left, right) => right.writer.untilMs - left.writer.untilMs);
+  const read = await Promise.all(
+    listed.slice(0, RECORDS_MAX).map((one) => readOne(bucket, one, signal)),
+  );
+  signal.throwIfAborted();
+  return { open: [...read, ...listed.slice(RECORDS_MAX)], ended };
+}
+
+async function readOne(
+  bucket: Bucket,
+  listed: OpenRecord,
+  signal: AbortSignal,
+): Promise<OpenRecord> {
+  const { epochMs } = listed.writer;
+  try {
+    const bytes = await bucket.get(keyOf(epochMs), RECORD_BYTES_MAX, signal);
+    const record = schema.parse(JSON.parse(new TextDecoder().decode(bytes)));
+    return {
+      writer: { epochMs, untilMs: record.until_ms, id: record.id },
+      wal: { walId: record.wal_id, walEnd: record.wal_end, volumeId: record.volume_id },
+    };
+  } catch {
+    // An unreadable record proves no flush. One that has just ended counts as open until a listing shows that.
+    return listed;
+  }
+}
