@@ -86,3 +86,14 @@ test("an upgrade downsamples nothing again before it is due to expire", async ()
   await settle(tenant, 2);
   assert.deepEqual(await tenant.blocks(), blocks);
 });
+
+test("a restored 5m block replaces the 1h copy of its cut version", async () => {
+  const tenant = await upgraded(["whole", FIVE_MINUTES], ["whole", HOUR], ["cut", HOUR]);
+  await editMeta(tenant, `downsampled/${ulid(3)}`, (meta) => {
+    const edits = { deletions: [] };
+    const history = { inputs: [ulid(8)], ancestors: [ulid(8), ulid(1)], replaces: [], cuts: [] };
+    Object.assign(meta, { muninn: { version: 1, block: ulid(3), edits, ...history } });
+  });
+  assert.deepEqual(await samplesAtRest(tenant), [0, 2, 2]);
+  assert.equal((await tenant.blocks()).length, 2);
+});

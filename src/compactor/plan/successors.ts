@@ -58,7 +58,11 @@ export class Successors {
   hasLikelyCopy(block: BlockMeta, isOver: (resolutionMs: number) => boolean): boolean {
     const isLikely = (copy: BlockMeta): boolean =>
       copy.origin === undefined && looksMadeOf(copy, block) && !mayBeCut(copy, block);
-    return block.origin === undefined && this.#find(block, isOver, isLikely) !== undefined;
+    if (block.origin !== undefined) return false;
+    const found = this.#find(block, isOver, isLikely);
+    if (found === undefined || found === "unneeded") return found !== undefined;
+    // Only a new copy replaces that of another version of the block, as after a restore.
+    return this.olderCopies(block, resolutionOf(found)).length <= 1;
   }
 
   /** Older copies that a new copy of the block may replace. One from before the block was uploaded again has other sources. */
