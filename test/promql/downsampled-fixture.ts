@@ -69,6 +69,8 @@ export interface StoreOptions {
   /** Requested, but still in the blocks. */
   readonly deleted?: TimeSpan | undefined;
   readonly writer?: OtherWriter | undefined;
+  /** Other downsampled blocks of the same series, which are read too. */
+  readonly beside?: DownsampledStore;
 }
 
 type LabelsOf = (series: number) => Readonly<Record<string, string>>;
@@ -167,7 +169,7 @@ export class DownsampledStore {
 
   async #select(
     { hints, matchers }: SelectorPlan,
-    { rawFromMs, finestMs = 0, writer, deleted }: StoreOptions,
+    { rawFromMs, finestMs = 0, writer, deleted, beside }: StoreOptions,
   ): Promise<EncodedSeriesSet> {
     const resolutionMs = Math.max(hints.resolutionMaxMs, finestMs);
     let set = this.#sets.get(resolutionMs) as EncodedSeriesSet;
@@ -181,6 +183,10 @@ export class DownsampledStore {
     if (rawFromMs !== undefined && resolutionMs > 0) {
       const recent = this.#raw.map((samples) => samples.filter(([timeMs]) => timeMs >= rawFromMs));
       set = followedBy(set, setOfAll(recent, this.#labels));
+    }
+    if (beside !== undefined) {
+      const plan = { hints, matchers } as SelectorPlan;
+      set = inOrder(followedBy(set, await beside.#select(plan, { finestMs, writer })));
     }
     this.chunkBytes += set.data.length;
     // Series of other metrics keep their chunks, at a time that no query reaches.
@@ -231,6 +237,25 @@ function followedBy(first: EncodedSeriesSet, second: EncodedSeriesSet): EncodedS
     ),
     chunkByteLengths: Uint32Array.from(places, ({ from, chunk }) => from.chunkByteLengths[chunk]!),
     data: Uint8Array.from(Buffer.concat([first.data, second.data])),
+  };
+}
+
+/** Each series' chunks by their start. */
+function inOrder(set: EncodedSeriesSet): EncodedSeriesSet {
+  const { chunkOffsets, chunkMinTimesMs } = set;
+  const order = Uint32Array.from(chunkMinTimesMs.keys());
+  for (let series = 0; series < set.seriesCount; series++) {
+    order
+      .subarray(chunkOffsets[series], chunkOffsets[series + 1])
+      .sort((left, right) => chunkMinTimesMs[left]! - chunkMinTimesMs[right]!);
+  }
+  return {
+    ...set,
+    chunkMinTimesMs: chunkMinTimesMs.map((_, i) => chunkMinTimesMs[order[i]!]!),
+    chunkMaxTimesMs: set.chunkMaxTimesMs.map((_, i) => set.chunkMaxTimesMs[order[i]!]!),
+    chunkEncodings: set.chunkEncodings.map((_, i) => set.chunkEncodings[order[i]!]!),
+    chunkByteOffsets: set.chunkByteOffsets.map((_, i) => set.chunkByteOffsets[order[i]!]!),
+    chunkByteLengths: set.chunkByteLengths.map((_, i) => set.chunkByteLengths[order[i]!]!),
   };
 }
 

@@ -8,9 +8,10 @@ import type { LabelMapper, LabelSet } from "../engine/label-table.ts";
 import { SetLabels } from "../engine/set-labels.ts";
 import type { LoadRange, SeriesReader, SetReader } from "../engine/set-reader.ts";
 import { type LoadedReplica, setMergedHistograms } from "./histogram-replicas.ts";
+import { mergeInstants } from "./instant-replicas.ts";
 import { withDedupMargin } from "./margin.ts";
-import { mergeReplicas } from "./merge-replicas.ts";
-import { splitMarkers } from "./track.ts";
+import { type MergeOptions, mergeReplicas } from "./merge-replicas.ts";
+import { type ReplicaSamples, splitMarkers } from "./track.ts";
 import { readCoverage } from "./window-coverage.ts";
 import { WindowPicks } from "./window-picks.ts";
 
@@ -66,10 +67,13 @@ export class ReplicaReader implements SeriesReader {
     const [only] = replicas;
     if (only === undefined) return 0;
     const options = { isCounter: range.isCounter === true, nearMs };
-    const merged =
-      replicas.length === 1
-        ? only
-        : mergeReplicas(replicas, options, this.#windowsOf(kernel, loaded, wide));
+    // Histograms are merged as samples, and a staleness marker among the floats would hide them.
+    const isInstant = range.lookbackMs !== undefined;
+    const windows =
+      replicas.length === 1 || (isInstant && hasHistograms)
+        ? undefined
+        : this.#windowsOf(kernel, loaded, wide);
+    const merged = replicas.length === 1 ? only : mergeFloats(replicas, options, windows, range);
     kernel.loadColumns(merged.times, merged.values, merged.times.length);
     if (hasHistograms) setMergedHistograms(kernel.histograms, loaded, options);
     return merged.times.length + kernel.histograms.sampleCount;
@@ -95,13 +99,24 @@ export class ReplicaReader implements SeriesReader {
     range: LoadRange,
   ): WindowPicks | undefined {
     const { set, resolutionMs } = this;
-    // An instant selector has its samples trimmed to the replica's lifetime, and needs one in each lookback.
-    if (resolutionMs === 0 || range.lookbackMs !== undefined) return undefined;
+    if (resolutionMs === 0) return undefined;
     const replicas = loaded.map(({ member }) =>
       readCoverage(kernel, set, member, { ...range, resolutionMs }),
     );
-    return new WindowPicks(replicas, resolutionMs);
+    return new WindowPicks(replicas, resolutionMs, range.shown);
   }
+}
+
+function mergeFloats(
+  replicas: readonly ReplicaSamples[],
+  options: MergeOptions,
+  windows: WindowPicks | undefined,
+  { lookbackMs }: LoadRange,
+): ReplicaSamples {
+  if (windows === undefined || lookbackMs === undefined) {
+    return mergeReplicas(replicas, options, windows);
+  }
+  return mergeInstants(replicas, mergeReplicas(replicas, options), windows, lookbackMs);
 }
 
 function groupsOf({ set, table }: SetReader, replicaLabels: readonly string[]): number[][] {

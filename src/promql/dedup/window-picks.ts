@@ -1,8 +1,9 @@
 /**
  * Chooses among replicas where they are downsampled. The samples that the kernel shows for a window are not scrapes, so
- * their spacing says nothing about holes. The spans do, and each window is taken whole from one replica.
+ * their spacing says nothing about holes. The spans do, and each window is taken whole from one replica, except for its extremes.
  */
 import { maxOf } from "../../base/arrays.ts";
+import type { ShownAggregate } from "../../kernel/host/query-kernel.ts";
 import type { Span } from "../../storage/spans.ts";
 import { dedupMarginMs } from "./margin.ts";
 import { HOLE_INTERVALS } from "./scrape-interval.ts";
@@ -26,10 +27,12 @@ type Present = View & { readonly span: Span };
 export class WindowPicks {
   readonly #replicas: readonly Coverage[];
   readonly #resolutionMs: number;
+  readonly #shown: ShownAggregate | undefined;
   readonly #starts = new Set<number>();
 
   /** `replicas` in the order of preference. */
-  constructor(replicas: readonly Coverage[], resolutionMs: number) {
+  constructor(replicas: readonly Coverage[], resolutionMs: number, shown?: ShownAggregate) {
+    this.#shown = shown;
     this.#replicas = replicas;
     this.#resolutionMs = resolutionMs;
     for (const { downsampled } of replicas) for (const ms of downsampled) this.#starts.add(ms);
@@ -60,12 +63,37 @@ export class WindowPicks {
         const afterMs = spans[span === undefined ? place : place + 1]?.firstMs ?? Infinity;
         return { replica, span, beforeMs: spans[place - 1]?.lastMs ?? -Infinity, afterMs };
       });
+      if (this.#shown === "min" || this.#shown === "max") {
+        addExtremes(picks, views, tracks, [startMs, endMs], this.#shown === "min" ? 1 : -1);
+        continue;
+      }
       for (const { replica, from, to } of runsOf(views, tracks, startMs, endMs)) {
         for (let i = from; i < to; i++) picks.add(tracks[replica]!.times[i]!, replica, i);
       }
     }
     keepBefore(Infinity);
     return picks;
+  }
+}
+
+/** Of all replicas that raw samples would be taken from. At one time, the value that `order` sorts first. */
+function addExtremes(
+  picks: Picks,
+  views: readonly View[],
+  tracks: readonly Track[],
+  [startMs, endMs]: readonly [number, number],
+  order: 1 | -1,
+): void {
+  const samples = ranked(views, intervalOf(views)).flatMap(({ replica }) => {
+    const { times, values } = tracks[replica]!;
+    const from = countBefore(times, startMs);
+    return Array.from(times.subarray(from, countBefore(times, endMs)), (timeMs, i) => {
+      return { timeMs, replica, place: from + i, value: values[from + i]! };
+    });
+  });
+  samples.sort((a, b) => a.timeMs - b.timeMs || order * (a.value - b.value));
+  for (const [i, { timeMs, replica, place }] of samples.entries()) {
+    if (timeMs !== samples[i - 1]?.timeMs) picks.add(timeMs, replica, place);
   }
 }
 

@@ -159,3 +159,46 @@ test("without spans, a hole inside a window is filled too", async () => {
   });
   assert.deepEqual(rowsOf(found), [[2 * 24 * 60]]);
 });
+
+for (const writer of [undefined, "earlier version"] as const) {
+  test(`a partial copy beside a whole one adds no growth (${writer ?? "with spans"})`, async () => {
+    const store = await DownsampledStore.of([steady(MINUTE, 3000)]);
+    const times = { startMs: START + 2 * HOUR, endMs: START + 46 * HOUR, stepMs: HOUR };
+    const options = { ...OPTIONS, ...times, resolutionMaxMs: 0 };
+    const property = fc.asyncProperty(
+      fc.noBias(fc.tuple(anyHole, anyHole, anyFinest, fc.boolean())),
+      async ([hole, [endMs], finestMs, isFirst]) => {
+        const part = await DownsampledStore.of([steady(MINUTE, 3000, hole, [endMs, Infinity])]);
+        const [one, beside] = isFirst ? [part, store] : [store, part];
+        const alone = await store.ask("increase(m[2h])", options, { finestMs, writer });
+        const both = await one.ask("increase(m[2h])", options, { finestMs, writer, beside });
+        const worst = worstDifference(alone, both);
+        // Without spans, the sample times at the ends of a range are guesses.
+        assert.ok(worst <= (writer === undefined ? 0.01 : 0.02), `${worst}`);
+      },
+    );
+    await fc.assert(property, { numRuns: 15, endOnFailure: true });
+  });
+}
+
+test("raw samples that follow a downsampled pair fill the same holes as without it", async () => {
+  const rawFromMs = START + DAY;
+  const holes = [
+    [rawFromMs - 20 * MINUTE, rawFromMs + 20 * MINUTE],
+    [rawFromMs + HOUR, rawFromMs + HOUR + 3 * MINUTE],
+  ];
+  const both = [steady(MINUTE, 3000, ...holes), steady(MINUTE, 9000)];
+  const store = await DownsampledStore.of(both, replica);
+  const times = { startMs: rawFromMs - HOUR, endMs: rawFromMs + 2 * HOUR, stepMs: MINUTE };
+  const options = { ...DEDUPLICATED, ...times };
+  for (const query of ["m", "rate(m[10m])"]) {
+    const [raw] = rowsOf(await store.ask(query, options));
+    const [mixed] = rowsOf(await store.ask(query, options, { rawFromMs, finestMs: 5 * MINUTE }));
+    assert.ok(!mixed!.includes(undefined), query);
+    // Each replica's counter is lifted by the resets in its windows, which moves a switch by part of a scrape.
+    const tolerance = query === "m" ? 0 : 0.02;
+    for (let step = 75; step < raw!.length; step++) {
+      assert.ok(Math.abs(mixed![step]! - raw![step]!) <= tolerance, `${query} at ${step}`);
+    }
+  }
+});

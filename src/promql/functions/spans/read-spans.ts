@@ -28,6 +28,8 @@ export interface SeriesSpans {
   readonly raw: Set<Span>;
   /** Some chunk stores no spans, so they are a guess and their bounds mean nothing. */
   isEstimated: boolean;
+  /** For each guessed span, the times between which its last sample was taken. */
+  readonly guessed: Map<Span, readonly [fromMs: number, toMs: number]>;
 }
 
 export function hasWindows(
@@ -51,24 +53,45 @@ export function hasHistograms(
   return false;
 }
 
-/**
- * Undefined if spans cannot describe the series: it has histograms, a downsampled chunk overlaps other data, or part of it is deleted.
- * Overwrites the kernel's columns.
- */
+/** As `readLayers`, but also undefined if a downsampled chunk overlaps other data. */
 export function readSpans(
   kernel: QueryKernel,
   set: EncodedSeriesSet,
   series: number,
   request: SpanRequest,
 ): SeriesSpans | undefined {
+  const layers = readLayers(kernel, set, series, request);
+  return layers?.length === 1 ? layers[0] : undefined;
+}
+
+/**
+ * One layer, and more where chunks overlap. Undefined if spans cannot describe the series: it has histograms, or part of a downsampled
+ * chunk is deleted. Overwrites the kernel's columns.
+ */
+export function readLayers(
+  kernel: QueryKernel,
+  set: EncodedSeriesSet,
+  series: number,
+  request: SpanRequest,
+): SeriesSpans[] | undefined {
   if (hasHistograms(set, series, request)) return undefined;
   const { chunkEncodings, chunkMinTimesMs, chunkMaxTimesMs } = set;
   const { minTimeMs, maxTimeMs } = request;
-  const found: SeriesSpans = { spans: [], raw: new Set(), isEstimated: false };
+  const newLayer = (): SeriesSpans => ({
+    spans: [],
+    raw: new Set(),
+    isEstimated: false,
+    guessed: new Map(),
+  });
+  const layers = [newLayer()];
   const end = set.chunkOffsets[series + 1]!;
   for (let chunk = set.chunkOffsets[series]!, next = chunk + 1; chunk < end; chunk = next++) {
-    if (chunkMinTimesMs[chunk]! > maxTimeMs || chunkMaxTimesMs[chunk]! < minTimeMs) continue;
-    if (chunkMinTimesMs[chunk]! <= (found.spans.at(-1)?.lastMs ?? -Infinity)) return undefined;
+    const fromMs = chunkMinTimesMs[chunk]!;
+    if (fromMs > maxTimeMs || chunkMaxTimesMs[chunk]! < minTimeMs) continue;
+    // A chunk continues the layer that ends closest before it.
+    layers.sort((left, right) => endOfLayer(right) - endOfLayer(left));
+    let found = layers.find((layer) => fromMs > endOfLayer(layer));
+    if (found === undefined) layers.push((found = newLayer()));
     if (chunkEncodings[chunk] === CHUNK_ENCODING.windows) {
       if (!addWindows(found, set, chunk, request)) return undefined;
       continue;
@@ -80,7 +103,11 @@ export function readSpans(
       found.raw.add(span);
     }
   }
-  return found;
+  return layers;
+}
+
+function endOfLayer({ spans }: SeriesSpans): number {
+  return spans.at(-1)?.lastMs ?? -Infinity;
 }
 
 function addWindows(
@@ -98,12 +125,16 @@ function addWindows(
   const [first, last] = [spans[0], spans.at(-1)];
   if (first === undefined || last === undefined) return false;
   if (first.firstMs <= (found.spans.at(-1)?.lastMs ?? -Infinity)) return false;
-  const windowEndMs = (Math.floor(first.firstMs / resolutionMs) + 1) * resolutionMs - 1;
-  const beginMs = Math.min(windowEndMs, last.lastMs) - leadMs;
+  const startOf = ({ firstMs }: Span): number => Math.floor(firstMs / resolutionMs) * resolutionMs;
+  const endOf = (span: Span): number => Math.min(startOf(span) + resolutionMs - 1, last.lastMs);
+  const beginMs = endOf(first) - leadMs;
   // Deletions narrow a chunk's time range. That is harmless only outside the query's.
   if (set.chunkMinTimesMs[chunk]! > Math.max(beginMs, minTimeMs)) return false;
   if (set.chunkMaxTimesMs[chunk]! < Math.min(last.lastMs, maxTimeMs)) return false;
   pushAll(found.spans, spans);
+  if (timing === undefined) {
+    for (const span of spans) found.guessed.set(span, [startOf(span), endOf(span)]);
+  }
   return true;
 }
 

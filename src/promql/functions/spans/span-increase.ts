@@ -14,9 +14,24 @@ export interface Estimate {
 export interface Increase extends Estimate {
   /** There is a result only with two samples or more. */
   readonly count: Estimate;
-  /** Best guesses for the first and last samples. */
+}
+
+/** The part of a range that has samples. It reaches an end of the range that cuts a span. */
+export interface Extent {
   readonly firstMs: number;
   readonly lastMs: number;
+  /** On average. Undefined for a single sample. */
+  readonly intervalMs: number | undefined;
+  /** The value of the first. */
+  readonly first: number;
+}
+
+interface Ends {
+  readonly head: Span;
+  readonly tail: Span;
+  readonly first: Sample;
+  readonly last: Sample;
+  readonly count: Estimate;
 }
 
 /** A sample of a span. */
@@ -54,8 +69,21 @@ export class SpanIncrease {
     }
   }
 
-  /** Over (beginMs, endMs]. Undefined if there certainly are fewer than two samples. */
-  over(beginMs: number, endMs: number): Increase | undefined {
+  /** Of (beginMs, endMs]. Undefined if it has no sample. */
+  extent(beginMs: number, endMs: number): Extent | undefined {
+    const ends = this.#ends(beginMs, endMs);
+    if (ends === undefined || ends.count.best < 1) return undefined;
+    const { head, tail, first, last, count } = ends;
+    const sampledMs = last.timeMs.best - first.timeMs.best;
+    return {
+      firstMs: Math.max(head.firstMs, beginMs),
+      lastMs: Math.min(tail.lastMs, endMs),
+      intervalMs: count.best > 1 ? sampledMs / (count.best - 1) : undefined,
+      first: head.first + first.growth.best,
+    };
+  }
+
+  #ends(beginMs: number, endMs: number): Ends | undefined {
     const spans = this.#spans;
     while (this.#from < spans.length && spans[this.#from]!.lastMs <= beginMs) this.#from++;
     while (this.#to + 1 < spans.length && spans[this.#to + 1]!.firstMs <= endMs) this.#to++;
@@ -69,7 +97,14 @@ export class SpanIncrease {
       first.index,
       this.#counts[this.#to]! - this.#counts[this.#from]! + 1,
     );
-    if (count.high < 2) return undefined;
+    return { head, tail, first, last, count };
+  }
+
+  /** Over (beginMs, endMs]. Undefined if there certainly are fewer than two samples. */
+  over(beginMs: number, endMs: number): Increase | undefined {
+    const ends = this.#ends(beginMs, endMs);
+    if (ends === undefined || ends.count.high < 2) return undefined;
+    const { head, tail, first, last, count } = ends;
     const resets = this.#resetsBeforeTail();
     const growth =
       tail.lastMs <= endMs
@@ -97,8 +132,6 @@ export class SpanIncrease {
       best: at("best"),
       high: isSure ? at("high") + noise : Infinity,
       count,
-      firstMs: first.timeMs.best,
-      lastMs: last.timeMs.best,
     };
   }
 
@@ -112,11 +145,16 @@ export class SpanIncrease {
   }
 }
 
-/** Seconds of extrapolation: to the end of the range if that is within 1.1 average intervals, otherwise half an interval. */
+/** To the end of the range if that is within 1.1 average intervals, otherwise half an interval. */
+export function extrapolated(distance: number, interval: number): number {
+  return distance >= interval * 1.1 ? interval / 2 : distance;
+}
+
+/** Seconds of extrapolation. */
 function extension(distanceMs: Estimate, average: (side: Side) => number, side: Side): number {
   const whole = distanceMs[side] / 1000;
   const half = average(side) / 2;
-  if (side === "best") return whole >= average(side) * 1.1 ? half : whole;
+  if (side === "best") return extrapolated(whole, average(side));
   if (distanceMs.low / 1000 >= average("high") * 1.1) return half;
   if (distanceMs.high / 1000 < average("low") * 1.1) return whole;
   return side === "low" ? Math.min(whole, half) : average(side) * 1.1;

@@ -6,10 +6,11 @@ import { dedupMarginMs, withDedupMargin } from "../../dedup/margin.ts";
 import { HOLE_INTERVALS } from "../../dedup/scrape-interval.ts";
 import type { SeriesReader } from "../../engine/set-reader.ts";
 import { NeedsFinerData } from "./accuracy.ts";
+import { JointIncrease } from "./joint-increase.ts";
 import {
   hasWindows,
   rangeSpans,
-  readSpans,
+  readLayers,
   type SeriesSpans,
   type SpanRequest,
 } from "./read-spans.ts";
@@ -56,17 +57,18 @@ export class SpanRate {
     }
     const request =
       members.length === 1 ? this.#request : withDedupMargin(this.#request, RAW_NEAR_MS);
-    const replicas = members.flatMap(
-      (member) => readSpans(this.#kernel, set, member, request) ?? [],
-    );
-    const isKnown = replicas.length === members.length;
-    if (isKnown && (members.length === 1 || isFirstComplete(replicas, this.#request))) {
-      this.#evaluate(replicas[0]!);
+    const replicas = members.map((member) => readLayers(this.#kernel, set, member, request));
+    const isKnown = !replicas.includes(undefined);
+    const sources = replicas.flatMap((layers) => layers ?? []);
+    const isPlain = isKnown && sources.length === members.length;
+    if (isPlain && (members.length === 1 || isFirstComplete(sources, this.#request))) {
+      this.#evaluate(sources[0]!);
       return;
     }
     if (this.#options.isBounded) throw new NeedsFinerData("spans do not describe the series");
-    runKernel();
-    if (isKnown) this.#preferFullest(replicas);
+    const joint = isKnown ? JointIncrease.of(sources) : undefined;
+    if (joint === undefined) runKernel();
+    else this.#evaluateJointly(joint, sources, runKernel);
   }
 
   #evaluate({ spans, isEstimated }: SeriesSpans): void {
@@ -88,27 +90,28 @@ export class SpanRate {
     }
   }
 
-  /** Merging the windows of replicas misjudges the scrape interval. A replica that saw all of a range is more accurate. */
-  #preferFullest(replicas: readonly SeriesSpans[]): void {
+  /** Ranges after the last downsampled window keep the kernel's exact result. */
+  #evaluateJointly(
+    joint: JointIncrease,
+    sources: readonly SeriesSpans[],
+    runKernel: () => void,
+  ): void {
     const { windows, steps } = this.#options;
+    const hasRaw = sources.some(({ raw }) => raw.size > 0);
+    if (hasRaw) runKernel();
+    else this.#kernel.histograms.clear();
     const { values, presence } = this.#kernel;
-    const increases = replicas.map(({ spans }) => new SpanIncrease(spans));
     const untilMs = maxOf(
-      replicas.map(
+      sources.map(
         ({ spans, raw }) => spans.findLast((span) => !raw.has(span))?.lastMs ?? -Infinity,
       ),
     );
     for (let s = 0; s < steps; s++) {
       const endMs = windows.firstEndMs + s * windows.endStepMs;
-      if (endMs - windows.rangeMs >= untilMs) return;
-      const all = increases.flatMap((one) => one.over(endMs - windows.rangeMs, endMs) ?? []);
-      const [fullest] = all.sort((left, right) => right.count.best - left.count.best);
-      if (fullest === undefined || fullest.count.best < 2) continue;
-      const seenMs =
-        maxOf(all.map(({ lastMs }) => lastMs)) - minOf(all.map(({ firstMs }) => firstMs));
-      if (seenMs - (fullest.lastMs - fullest.firstMs) > RAW_NEAR_MS) continue;
-      values[s] = fullest.best / this.#divisor;
-      presence[s] = 1;
+      if (hasRaw && endMs - windows.rangeMs >= untilMs) return;
+      const increase = joint.over(endMs - windows.rangeMs, endMs);
+      presence[s] = increase === undefined ? 0 : 1;
+      if (increase !== undefined) values[s] = increase / this.#divisor;
     }
   }
 }

@@ -1,0 +1,145 @@
+/**
+ * `increase` of a counter that several sources have seen: replicas, or overlapping copies of a block.
+ *
+ * The growth up to a time is the most that can be added up from stretches that do not overlap, each seen by one source. So nothing
+ * counts twice, no source alone has seen more, and the sources need not count from the same value.
+ */
+import { maxOf } from "../../../base/arrays.ts";
+import { growthOf, resetBetween, type Span } from "../../../storage/spans.ts";
+import { countBefore } from "../../dedup/track.ts";
+import type { SeriesSpans } from "./read-spans.ts";
+import { extrapolated, SpanIncrease } from "./span-increase.ts";
+
+/** The first or last sample of a span. */
+interface Knot {
+  readonly source: number;
+  readonly timeMs: number;
+  /** If the time is only the latest possible. */
+  readonly earliestMs?: number | undefined;
+  readonly value: number;
+  /** Since the source's previous knot. */
+  readonly gained: number;
+  readonly wasReset: boolean;
+  /** The source has a next knot, and no reset before it. */
+  goesOn?: boolean;
+  /** The span that begins here, if it has more samples. */
+  readonly opens?: Span | undefined;
+}
+
+/** For ranges that move forward in time. */
+export class JointIncrease {
+  readonly #sources: readonly SpanIncrease[];
+  readonly #times: Float64Array;
+  readonly #growth: Float64Array;
+
+  private constructor(sources: readonly SeriesSpans[], knots: readonly Knot[]) {
+    this.#sources = sources.map(({ spans }) => new SpanIncrease(spans));
+    const times = Float64Array.from(knots, ({ timeMs }) => timeMs);
+    // A guessed knot may lag behind the other sources, so only the last one of a window shapes the line.
+    const isKept = (_: number, i: number): boolean =>
+      knots[i]!.earliestMs === undefined || knots[i]!.earliestMs !== knots[i + 1]?.earliestMs;
+    this.#times = times.filter(isKept);
+    this.#growth = growthAt(knots, times, sources.length).filter(isKept);
+  }
+
+  /** Undefined if the series has values that a counter cannot have. */
+  static of(sources: readonly SeriesSpans[]): JointIncrease | undefined {
+    const knots = sources.flatMap(knotsOf).sort((left, right) => left.timeMs - right.timeMs);
+    const isCounter = knots.every(({ gained }) => gained >= 0 && gained < Infinity);
+    return isCounter ? new JointIncrease(sources, knots) : undefined;
+  }
+
+  /** Over (beginMs, endMs]. Undefined unless some source has two samples there. */
+  over(beginMs: number, endMs: number): number | undefined {
+    const seen = this.#sources.flatMap((source) => source.extent(beginMs, endMs) ?? []);
+    const intervalsMs = seen.flatMap(({ intervalMs }) => intervalMs ?? []);
+    if (intervalsMs.length === 0) return undefined;
+    const { firstMs, first } = seen.reduce((a, b) => (b.firstMs < a.firstMs ? b : a));
+    const lastMs = maxOf(seen.map((one) => one.lastMs));
+    const growth = this.#at(lastMs) - this.#at(firstMs);
+    const slope = growth / (lastMs - firstMs);
+    // The slowest source may be the only one at an end of the range.
+    const intervalMs = maxOf(intervalsMs);
+    const before = Math.min(slope * extrapolated(firstMs - beginMs, intervalMs), first);
+    return growth + Math.max(0, before) + slope * extrapolated(endMs - lastMs, intervalMs);
+  }
+
+  #at(timeMs: number): number {
+    const [times, growth] = [this.#times, this.#growth];
+    const next = countBefore(times, Math.floor(timeMs) + 1);
+    if (next === 0 || next === times.length) return growth[Math.max(0, next - 1)]!;
+    const share = (timeMs - times[next - 1]!) / (times[next]! - times[next - 1]!);
+    return growth[next - 1]! + share * (growth[next]! - growth[next - 1]!);
+  }
+}
+
+function knotsOf({ spans, guessed }: SeriesSpans, source: number): Knot[] {
+  const knots = spans.flatMap((span, i): Knot[] => {
+    const before = spans[i - 1]?.last ?? span.first;
+    const gained = span.first - before + resetBetween(before, span.first);
+    const wasReset = span.first < before;
+    const [earliestMs, timeMs] = guessed.get(span) ?? [undefined, span.lastMs];
+    const isEstimated = earliestMs !== undefined;
+    // Rounding can make it negative.
+    const inside = span.isIrregular && !isEstimated ? NaN : Math.max(0, growthOf(span));
+    const last = { source, timeMs, earliestMs, value: span.last };
+    const hasReset = span.resets !== 0;
+    // Of an estimated span only the last value is known.
+    if (span.count === 1 || (isEstimated && i > 0)) {
+      return [{ ...last, gained: gained + inside, wasReset: wasReset || hasReset }];
+    }
+    return [
+      { source, timeMs: span.firstMs, value: span.first, gained, wasReset, opens: span },
+      { ...last, gained: inside, wasReset: hasReset },
+    ];
+  });
+  for (let i = 1; i < knots.length; i++) knots[i - 1]!.goesOn = !knots[i]!.wasReset;
+  return knots;
+}
+
+/** The values fall only at resets, so a stretch may also lead from one source's sample to another's. */
+function isOneCounter(knots: readonly Knot[]): boolean {
+  return knots.every(({ value, wasReset }, i) => wasReset || value >= (knots[i - 1]?.value ?? 0));
+}
+
+function growthAt(knots: readonly Knot[], times: Float64Array, sourceCount: number): Float64Array {
+  const growth = new Float64Array(knots.length);
+  /** By source: what it will have reached at its next knot is at least `base` plus that knot's gain. */
+  const bases = new Float64Array(sourceCount).fill(-Infinity);
+  const open = new Map<number, { readonly span: Span; readonly start: number }>();
+  let reached = 0;
+  const isShared = isOneCounter(knots);
+  for (const [i, { source, timeMs, earliestMs, value, gained, opens }] of knots.entries()) {
+    open.delete(source);
+    const before = knots[i - 1];
+    if (isShared && before?.goesOn === true) reached += Math.max(0, value - before.value);
+    const own = bases[source]! + gained;
+    reached = Math.max(reached, own);
+    // One source can take over from another inside a span, as far as the span's bounds prove growth.
+    for (const { span, start } of open.values()) {
+      reached = Math.max(reached, start + leastGrowth(span, timeMs - span.firstMs));
+    }
+    for (const [other, { span }] of open) {
+      const rest = leastGrowth(span, span.lastMs - timeMs);
+      bases[other] = Math.max(bases[other]!, reached + rest - growthOf(span));
+    }
+    growth[i] = reached;
+    // A source goes on from what had certainly been reached when it took the sample.
+    const certain = earliestMs === undefined ? reached : growth[countBefore(times, earliestMs) - 1];
+    bases[source] = Math.max(own, certain ?? 0);
+    // Where values decide, the bounds would add a small difference between the sources again in every window.
+    if (opens === undefined || (isShared && opens.resets === 0)) continue;
+    open.set(source, { span: opens, start: reached });
+  }
+  // Knots of one time share a value.
+  for (let i = knots.length - 2; i >= 0; i--) {
+    if (knots[i]!.timeMs === knots[i + 1]!.timeMs) growth[i] = growth[i + 1]!;
+  }
+  return growth;
+}
+
+/** In the first or the last `lengthMs` of a span. */
+function leastGrowth(span: Span, lengthMs: number): number {
+  const share = (lengthMs - span.intervalMaxMs) / (span.lastMs - span.firstMs);
+  return share > 0 ? Math.max(0, share * growthOf(span) - span.deviation) : 0;
+}

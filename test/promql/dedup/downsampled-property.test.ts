@@ -1,0 +1,238 @@
+/** Drawn pairs whose raw data has expired, against the counter that they scraped and against each replica alone. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import fc from "fast-check";
+import type { Sample } from "../../tsdb/downsample/fixtures.ts";
+import { DownsampledStore, HOUR, MINUTE, rowsOf } from "../downsampled-fixture.ts";
+
+const START = Date.UTC(2026, 0, 5);
+const LENGTH = 12 * HOUR;
+const BURST = 50_000;
+const RUNS = Number(process.env["PAIR_RUNS"] ?? 20);
+
+type Row = (number | undefined)[];
+type Hole = readonly [fromMs: number, toMs: number];
+
+interface Replica {
+  readonly everyMs: number;
+  readonly phaseMs: number;
+  readonly holes: readonly Hole[];
+  /** Added to its values. */
+  readonly offset?: number;
+}
+
+interface Pair {
+  readonly replicas: readonly Replica[];
+  readonly finestMs: number;
+  readonly burstMs: number;
+  readonly resetMs: number;
+  readonly writer?: "Thanos";
+}
+
+/** By 1 a second, and by one burst. */
+function grownAt({ burstMs }: Pair, ms: number): number {
+  return ms / 1000 + (ms >= burstMs ? BURST : 0);
+}
+
+function counterAt(pair: Pair, ms: number): number {
+  return grownAt(pair, ms) + (ms < pair.resetMs ? 1000 : -grownAt(pair, pair.resetMs));
+}
+
+function scrapesOf({ everyMs, phaseMs, holes }: Replica): number[] {
+  const all = Array.from({ length: LENGTH / everyMs }, (_, i) => i * everyMs + (phaseMs % everyMs));
+  return all.filter((ms) => !holes.some(([fromMs, toMs]) => ms >= fromMs && ms < toMs));
+}
+
+type Ask = (query: string, stepMs: number, only?: number) => Promise<Row>;
+
+/** Steps run from 1 h to 11 h. `only`: that replica alone. */
+async function stored(pair: Pair, valueAt = (ms: number) => counterAt(pair, ms)): Promise<Ask> {
+  const samples = pair.replicas.map((replica) =>
+    scrapesOf(replica).map((ms): Sample => [START + ms, valueAt(ms) + (replica.offset ?? 0)]),
+  );
+  const labels = (i: number): Record<string, string> => ({ __name__: "m", replica: `${i}` });
+  const stores = [await DownsampledStore.of(samples, labels)];
+  for (const own of samples) stores.push(await DownsampledStore.of([own], labels));
+  return async (query, stepMs, only = -1) => {
+    const options = {
+      startMs: START + HOUR,
+      endMs: START + LENGTH - HOUR,
+      stepMs,
+      lookbackMs: 5 * MINUTE,
+      subqueryStepMs: MINUTE,
+      delayedNameRemoval: false,
+      replicaLabels: ["replica"],
+      resolutionMaxMs: pair.finestMs,
+    };
+    return rowsOf(await stores[only + 1]!.ask(query, options, pair))[0] ?? [];
+  };
+}
+
+const anyTime = fc.integer({ min: 2 * HOUR, max: 8 * HOUR });
+const anyLength = fc.oneof(fc.nat(20 * MINUTE), fc.nat(2 * HOUR));
+
+/** The replicas are away in turn, and both are there for a while in between. */
+const anyTurns = fc
+  .array(fc.tuple(fc.integer({ min: 3 * MINUTE, max: 20 * MINUTE }), anyLength, fc.nat(1)), {
+    minLength: 2,
+    maxLength: 4,
+  })
+  .map((turns) => {
+    const holes: Hole[][] = [[], []];
+    let ms = 2 * HOUR;
+    for (const [bothMs, awayMs, who] of turns) {
+      holes[who]!.push([ms + bothMs, ms + bothMs + awayMs]);
+      ms += bothMs + awayMs;
+    }
+    return holes;
+  });
+const anyOwnHoles = fc.array(
+  fc.tuple(anyTime, anyLength).map(([fromMs, ms]): Hole => [fromMs, fromMs + ms]),
+  { maxLength: 3 },
+);
+const anyHoles = fc.tuple(anyOwnHoles, anyOwnHoles);
+
+function anyPair(holes: fc.Arbitrary<Hole[][]>, seconds = [15, 30, 60]): fc.Arbitrary<Pair> {
+  const scrape = fc.record({
+    everyMs: fc.constantFrom(...seconds.map((s) => s * 1000)),
+    phaseMs: fc.nat(10 * MINUTE),
+  });
+  const replicas = fc
+    .tuple(fc.tuple(scrape, scrape), holes)
+    .map(([both, away]) => both.map((one, i) => ({ ...one, holes: away[i]! })));
+  const finestMs = fc.constantFrom(5 * MINUTE, HOUR);
+  const resetMs = fc.oneof(anyTime, fc.constant(Infinity));
+  return fc.noBias(fc.record({ replicas, finestMs, burstMs: anyTime, resetMs }));
+}
+
+function slowestSeconds({ replicas }: Pair): number {
+  return Math.max(...replicas.map(({ everyMs }) => everyMs)) / 1000;
+}
+
+/** Growth at the ends of a range is extrapolated, so a burst may be scaled up or, between two ranges, missed. */
+function checkIncreases(pair: Pair, row: Row): void {
+  const rangeMs = HOUR;
+  assert.equal(row.length, 11);
+  const scrapeSeconds = slowestSeconds(pair);
+  for (const [step, found] of row.entries()) {
+    const endMs = HOUR + step * rangeMs;
+    const grown = (marginMs: number): number =>
+      grownAt(pair, endMs - marginMs) - grownAt(pair, endMs - rangeMs + marginMs);
+    const high = grown(0) * (1 + (2.5 * scrapeSeconds * 1000) / rangeMs) + scrapeSeconds;
+    // A reset can hide growth in its own window.
+    const isReset = pair.resetMs > endMs - rangeMs && pair.resetMs <= endMs;
+    const low = isReset ? 0 : grown(scrapeSeconds * 1000);
+    const value = found ?? 0;
+    assert.ok(value >= low && value <= high, `${found} for ${grown(0)} at ${endMs / MINUTE}`);
+  }
+}
+
+test("each hour of a pair has the growth of that hour, whichever replica is away", async () => {
+  const property = fc.asyncProperty(anyPair(anyTurns), fc.boolean(), async (drawn, isApart) => {
+    // Replicas need not count from the same value.
+    const [first, second] = drawn.replicas as [Replica, Replica];
+    const replicas = [first, { ...second, offset: 1e6 }];
+    const pair = isApart ? { ...drawn, replicas, resetMs: Infinity } : drawn;
+    const ask = await stored(pair);
+    const row = await ask("increase(m[1h])", HOUR);
+    checkIncreases(pair, row);
+  });
+  await fc.assert(property, { numRuns: RUNS, endOnFailure: true });
+});
+
+test("with any holes, a pair counts no more than the counter grew and no less than either replica", async () => {
+  const property = fc.asyncProperty(anyPair(anyHoles), async (pair) => {
+    const ask = await stored(pair);
+    const total = async (only?: number): Promise<number> =>
+      (await ask("increase(m[11h])", 10 * HOUR, only))[1]!;
+    const [found, slack] = [await total(), (4 * slowestSeconds(pair) * 1000) / (11 * HOUR)];
+    const grown = grownAt(pair, 11 * HOUR);
+    assert.ok(found <= grown * (1 + slack), `${found} for ${grown}`);
+    for (const only of [0, 1]) assert.ok(found >= (await total(only)) * (1 - slack), `${found}`);
+  });
+  await fc.assert(property, { numRuns: RUNS, endOnFailure: true });
+});
+
+test("the rate of a pair is as steady as that of a complete replica, also where ranges cut windows", async () => {
+  const property = fc.asyncProperty(anyPair(anyTurns), async (drawn) => {
+    const pair = { ...drawn, burstMs: Infinity, resetMs: Infinity };
+    const row = await (await stored(pair))("rate(m[10m])", 7 * MINUTE);
+    assert.equal(row.length, 86);
+    for (const rate of row) assert.ok(Math.abs(rate! - 1) < 0.001, `${rate}`);
+  });
+  await fc.assert(property, { numRuns: RUNS, endOnFailure: true });
+});
+
+test("without spans, a complete replica makes up for the holes of the other", async () => {
+  const property = fc.asyncProperty(anyPair(anyHoles), fc.nat(1), async (drawn, complete) => {
+    const replicas = drawn.replicas.map((one, i) => (i === complete ? { ...one, holes: [] } : one));
+    const pair = {
+      ...drawn,
+      replicas,
+      writer: "Thanos",
+      burstMs: Infinity,
+      resetMs: Infinity,
+    } as const;
+    const row = await (await stored(pair))("increase(m[1h])", HOUR);
+    assert.equal(row.length, 11);
+    for (const found of row) {
+      assert.ok(Math.abs(found! - 3600) <= 2 * slowestSeconds(pair), `${found}`);
+    }
+  });
+  await fc.assert(property, { numRuns: RUNS / 2, endOnFailure: true });
+});
+
+test("sparse replicas give the rate of either", async () => {
+  const property = fc.asyncProperty(anyPair(fc.constant([[], []]), [240, 600]), async (drawn) => {
+    const pair = { ...drawn, burstMs: Infinity, resetMs: Infinity };
+    const row = await (await stored(pair))("rate(m[30m])", 7 * MINUTE);
+    assert.equal(row.length, 86);
+    for (const rate of row) assert.ok(Math.abs(rate! - 1) < 0.001, `${rate}`);
+  });
+  await fc.assert(property, { numRuns: RUNS / 2, endOnFailure: true });
+});
+
+test("replicas that count from different values are off by at most a scrape at each end of a range", async () => {
+  const anyOffset = fc.oneof(fc.integer({ min: -100, max: 100 }), fc.nat(10_000));
+  const property = fc.asyncProperty(anyPair(anyTurns), anyOffset, async (drawn, offset) => {
+    const replicas = [drawn.replicas[0]!, { ...drawn.replicas[1]!, offset }];
+    const pair = { ...drawn, replicas, burstMs: Infinity, resetMs: Infinity };
+    const row = await (await stored(pair))("increase(m[1h])", 7 * MINUTE);
+    assert.equal(row.length, 86);
+    for (const found of row) {
+      assert.ok(Math.abs(found! - 3600) <= 2 * slowestSeconds(pair), `${found}`);
+    }
+  });
+  await fc.assert(property, { numRuns: RUNS / 2, endOnFailure: true });
+});
+
+test("a pair has a point wherever a replica alone has one, and a selector nowhere else", async () => {
+  const property = fc.asyncProperty(anyPair(anyHoles, [15, 60, 240, 600]), async (pair) => {
+    const ask = await stored(pair);
+    for (const query of ["m", "rate(m[20m])"]) {
+      const [first, second] = [await ask(query, MINUTE, 0), await ask(query, MINUTE, 1)];
+      for (const [step, found] of (await ask(query, MINUTE)).entries()) {
+        const alone = first[step] ?? second[step];
+        if (query === "m") assert.equal(found, alone, `at ${60 + step}`);
+        else assert.ok(found !== undefined || alone === undefined, `at ${60 + step}`);
+      }
+    }
+  });
+  await fc.assert(property, { numRuns: RUNS / 2, endOnFailure: true });
+});
+
+test("extremes of a pair include those in either replica's hole", async () => {
+  const property = fc.asyncProperty(anyPair(anyTurns), fc.nat(3), async (pair, which) => {
+    const holes = pair.replicas.flatMap((replica) => replica.holes);
+    const [fromMs, toMs] = holes[which % holes.length]!;
+    const isSpike = (ms: number): boolean => Math.abs(ms - (fromMs + toMs) / 2) <= MINUTE;
+    for (const [name, spike] of [
+      ["max", 1000],
+      ["min", 1],
+    ] as const) {
+      const ask = await stored(pair, (ms) => (isSpike(ms) ? spike : 10));
+      assert.equal((await ask(`${name}_over_time(m[11h])`, 10 * HOUR))[1], spike);
+    }
+  });
+  await fc.assert(property, { numRuns: RUNS / 2, endOnFailure: true });
+});
