@@ -202,3 +202,11 @@ test("raw samples that follow a downsampled pair fill the same holes as without 
     }
   }
 });
+
+test("a series scraped every 10 minutes has the points of its raw samples", async () => {
+  const store = await DownsampledStore.of([steady(10 * MINUTE, 3000)], replica);
+  const times = { startMs: START + HOUR, endMs: START + 3 * HOUR, stepMs: MINUTE };
+  const options = { ...DEDUPLICATED, ...times };
+  const found = await store.ask("m", options, { finestMs: 5 * MINUTE });
+  assert.deepEqual(rowsOf(found), rowsOf(await store.ask("m", options)));
+});

@@ -45,6 +45,15 @@ interface Lifetime {
   readonly staleMs?: number;
 }
 
+/** One of three evenly spaced single samples: the series is scraped that rarely, and has not ended. */
+function isSparse(spans: SeriesSpans["spans"], i: number): boolean {
+  return [i - 2, i - 1, i].some((from) => {
+    const [a, b, c] = [spans[from], spans[from + 1], spans[from + 2]];
+    if (a?.count !== 1 || b?.count !== 1 || c?.count !== 1) return false;
+    return Math.abs(c.lastMs - 2 * b.lastMs + a.lastMs) < 0.1 * (b.lastMs - a.lastMs);
+  });
+}
+
 function lifetimesOf({ spans, raw }: SeriesSpans, lookbackMs: number): Lifetime[] {
   const lives: Lifetime[] = [];
   let firstMs: number | undefined;
@@ -55,7 +64,8 @@ function lifetimesOf({ spans, raw }: SeriesSpans, lookbackMs: number): Lifetime[
     if (span.count > 1) intervalMs = Math.ceil(span.intervalMinMs);
     const gapMs = (spans[i + 1]?.firstMs ?? Infinity) - lastMs;
     if (raw.has(span) || gapMs <= Math.max(lookbackMs, 1.5 * intervalMs)) continue;
-    lives.push({ firstMs, lastMs, staleMs: lastMs + intervalMs });
+    const lastsMs = isSparse(spans, i) ? lookbackMs : intervalMs;
+    lives.push({ firstMs, lastMs, staleMs: lastMs + lastsMs });
     firstMs = undefined;
   }
   if (firstMs !== undefined) lives.push({ firstMs, lastMs: Infinity });
