@@ -12,6 +12,7 @@ import type { GroupProgress } from "../rpc/ruler.ts";
 import { Gaps } from "./eval/gaps.ts";
 import { type Attempt, CATCH_UP_BUDGET_MS, GroupEvaluator } from "./eval/group-evaluator.ts";
 import { gapsByName, type RuleState } from "./eval/rule-state.ts";
+import { outageOf, type Takeover } from "./eval/stored-alerts.ts";
 import { type GroupCounts, newGroupCounts } from "./metrics.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
 import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
@@ -53,8 +54,8 @@ export class GroupRunner {
   /** What a next owner is told. */
   #progressMs = -Infinity;
   #progressLimit = 0;
-  /** The last owner may have evaluated, and sent, up to this time without storing it. */
-  #takenOverMs = -Infinity;
+  /** The last owner may have evaluated, and sent, up to its `timeMs` without storing it. */
+  #takeover: Takeover = { timeMs: -Infinity, reachedMs: -Infinity, resumedMs: -Infinity };
   #wake: (() => void) | undefined;
   #isRestored = false;
 
@@ -197,14 +198,22 @@ export class GroupRunner {
     if (isCurrent) this.evaluator.restore(alerts, lastMs);
     this.#isRestored = true;
     this.#progressLimit = reached?.limit ?? plan.limit;
-    this.#takenOverMs = evaluationTimeMs(plan, nowMs);
+    this.#takeover = {
+      timeMs: evaluationTimeMs(plan, nowMs),
+      reachedMs: lastMs,
+      resumedMs: evaluationTimeMs(plan, lastMs === -Infinity ? this.#doneMs : doneMs),
+    };
     this.counts.restoreMs = clock.monotonicMs() - startMs;
     if (lastMs === -Infinity) return this.#setProgress(this.#doneMs);
     this.#doneMs = this.#progressMs = doneMs;
     // Senders may not have delivered either. Rules would take the samples that they hold for absent.
     const sinceMs = doneMs + plan.intervalMs;
     const isOutage = nowMs - sinceMs > plan.offsetMs + OUTAGE_MS;
-    const outage = isCurrent ? alerts?.outage : undefined;
+    // If a ruler has run the group without the outage meanwhile, a cut-off one has stored it.
+    const soundMs = reached?.isInOutage === true ? -Infinity : (reachedMs ?? -Infinity);
+    const isForeign =
+      soundMs >= Math.max(alerts?.outage?.sinceMs ?? 0, storedMs - plan.intervalMs - OUTAGE_MS);
+    const outage = isCurrent && !isForeign ? alerts?.outage : undefined;
     const dueMs = nowMs + this.#options.forGracePeriodMs;
     const inherited = { timeMs: evaluationTimeMs(plan, doneMs), limit: this.#progressLimit };
     // A gap that a wrong clock has put into the future would hold alerts until then.
@@ -249,6 +258,7 @@ export class GroupRunner {
       // The clock was set back.
       this.#doneMs = nowMs;
       this.#countedMs.late = this.#countedMs.missed = -Infinity;
+      this.#takeover = { timeMs: latestMs, reachedMs: latestMs, resumedMs: latestMs };
       for (const state of rules) {
         state.alertsAtMs = -Infinity;
         state.gaps = new Gaps();
@@ -273,6 +283,7 @@ export class GroupRunner {
     }
     // A slow group is late, not down: its pending alerts must still come to fire.
     if (!isHopeless && this.counts.iterations === 0) {
+      this.#takeover = { ...this.#takeover, resumedMs: this.#doneMs };
       for (const { alerts, alertsAtMs } of rules) {
         alerts.skip(Math.max(0, Math.min(skippedMs, this.#doneMs - alertsAtMs)));
       }
@@ -315,8 +326,7 @@ export class GroupRunner {
     const periodMs = Math.max(this.#plan.intervalMs, this.#options.resendDelayMs);
     const timer = every(this.#deps.clock, periodMs / 2, async () => {
       await this.#deps.pauses.check();
-      await this.#shared.refresh();
-      this.#notify("repeats");
+      if (await this.#shared.refresh(this.#takeover)) this.#notify("repeats");
     });
     return work.finally(() => timer.cancel());
   }
@@ -336,11 +346,11 @@ export class GroupRunner {
   /** Progress stays before every backlog, so that a next owner makes it up too. */
   async #publish(timeMs: number): Promise<void> {
     await this.#deps.pauses.check();
-    await this.#shared.refresh();
+    const mayRepeat = await this.#shared.refresh(this.#takeover);
     const { plan } = this.evaluator;
     if (this.#shared.isFollowing) {
       this.#retryStoreAtMs = Infinity;
-      return this.#notify();
+      return this.#notify("all", mayRepeat);
     }
     const { owedMs } = this;
     const progressMs = owedMs > timeMs ? timeMs : evaluationTimeMs(plan, owedMs - 1);
@@ -349,14 +359,17 @@ export class GroupRunner {
     if (isStored) this.#setProgress(progressMs);
     this.#retryStoreAtMs = isStored ? Infinity : this.#deps.clock.monotonicMs() + STORE_RETRY_MS;
     await this.#deps.pauses.check();
-    this.#notify();
+    this.#notify("all", mayRepeat);
   }
 
   #setProgress(timeMs: number): void {
     this.#progressMs = timeMs;
     const { id } = this.#plan.stored;
-    const gaps = gapsByName(this.evaluator.rules);
-    this.#deps.state.setProgress(id, { timeMs, limit: this.#progressLimit, gaps });
+    const { rules } = this.evaluator;
+    const isInOutage =
+      outageOf(rules) !== undefined || rules.some(({ backlog }) => backlog.outage !== undefined);
+    const reached = { timeMs, limit: this.#progressLimit, gaps: gapsByName(rules) };
+    this.#deps.state.setProgress(id, { ...reached, ...(isInOutage && { isInOutage }) });
   }
 
   #renewProgress(nowMs: number): void {
@@ -367,7 +380,7 @@ export class GroupRunner {
   }
 
   /** Firing alerts stay alive in Alertmanager while rules cannot be evaluated, within the outage tolerance. */
-  #notify(which: "all" | "repeats" = "all"): void {
+  #notify(which: "all" | "repeats" = "all", mayRepeat = true): void {
     if (this.#stopped.signal.aborted) return;
     const { resendDelayMs, linkTo } = this.#options;
     const { plan, rules, alertsLastMs } = this.evaluator;
@@ -377,14 +390,15 @@ export class GroupRunner {
     // Alertmanager's clock may be ahead, and would take the alert for resolved.
     const validUntilMs = timeMs + Math.max(4 * periodMs, 2 * periodMs + CLOCK_BEHIND_MS_MAX);
     const delivery = { timeMs, nowMs, validUntilMs };
+    const delayMs = mayRepeat ? resendDelayMs : Infinity;
     for (const { rule, alerts, alertsAtMs, isNotifying } of rules) {
       const isTooOld = timeMs - alertsAtMs > alertsLastMs;
       // Or a longer interval would revive them.
       if (isTooOld) alerts.letExpire();
       // Until then, an alert that is resolved here may be firing again in Alertmanager.
-      const isCaughtUp = alertsAtMs >= Math.min(this.#takenOverMs, timeMs);
+      const isCaughtUp = alertsAtMs >= Math.min(this.#takeover.timeMs, timeMs);
       const sending = which === "all" && !isCaughtUp ? "firing" : which;
-      const due = isNotifying && !isTooOld ? alerts.takeDue(delivery, resendDelayMs, sending) : [];
+      const due = isNotifying && !isTooOld ? alerts.takeDue(delivery, delayMs, sending) : [];
       if (due.length === 0) continue;
       const generatorUrl = linkTo(plan, rule.expr);
       const notifications = due.map(({ labels, annotations, firedAtMs = 0, resolvedAtMs }) => ({

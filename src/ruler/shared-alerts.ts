@@ -8,7 +8,7 @@
 import { maxOf } from "../base/arrays.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import type { RuleState } from "./eval/rule-state.ts";
-import { alertStateOf, takeNewerAlerts } from "./eval/stored-alerts.ts";
+import { alertStateOf, type Takeover, takeNewerAlerts } from "./eval/stored-alerts.ts";
 import { evaluationTimeMs } from "./plan.ts";
 import type { RunnerDependencies } from "./runner-types.ts";
 import type { AlertState } from "./store/state-format.ts";
@@ -33,11 +33,12 @@ export class SharedAlerts {
   readonly #deps: Dependencies;
   readonly #signal: AbortSignal;
   #stored = { version: "", atMs: -Infinity, hasAlerts: false };
-  /** The times of the object that was last read or written here. */
-  #knownTimes = "";
+  /** The times of the object that was last read or written here. Undefined: none was. */
+  #knownTimes: string | undefined;
   /** The evaluation time and alerts of the last refresh. Nothing more is due until one changes. */
   #refreshed = { timeMs: -Infinity, version: "" };
-  /** Both on the monotonic clock. */
+  /** All three on the monotonic clock. */
+  #hadAlertsAtMs = -Infinity;
   #storeAtMs = -Infinity;
   #refreshAtMs = -Infinity;
   /** When it last took another ruler's alerts, and their time. */
@@ -65,31 +66,40 @@ export class SharedAlerts {
     const read = await this.#deps.state.readAlerts(this.#evaluator.plan.stored.id, this.#signal);
     // What could not be read must still be replaced, or a later owner would revive it.
     this.#stored.hasAlerts = read === undefined || read.state !== undefined;
-    this.#knownTimes = timesOf(read?.state);
+    this.#knownTimes = read && timesOf(read.state);
+    if (read?.state?.rules.length) this.#hadAlertsAtMs = this.#deps.clock.monotonicMs();
     return read?.state;
   }
 
-  /** To be awaited before alerts are sent or stored. If the bucket fails, outdated alerts are better than none. */
-  async refresh(): Promise<void> {
+  /**
+   * To be awaited before alerts are sent or stored. If the bucket fails, outdated alerts are better
+   * than none. False: the read is put off, and repeats must wait for it. No alert expires in that
+   * time, which is at most the backoff and an interval.
+   */
+  async refresh(takeover: Takeover): Promise<boolean> {
     const { clock, state } = this.#deps;
     const evaluator = this.#evaluator;
     const timeMs = evaluationTimeMs(evaluator.plan, clock.nowMs());
     // A rule that fails by itself sends nothing, and stays behind on every ruler.
     const isBehind = ({ rule, isNotifying, completeAtMs }: RuleState): boolean =>
       rule.kind === "alert" && isNotifying && completeAtMs < timeMs;
-    if (clock.monotonicMs() < this.#refreshAtMs || !evaluator.rules.some(isBehind)) return;
+    if (!evaluator.rules.some(isBehind)) return true;
     const version = evaluator.alertsVersion;
     const isUnchanged = version === this.#refreshed.version;
-    if (isUnchanged && timeMs === this.#refreshed.timeMs) return;
+    if (isUnchanged && timeMs === this.#refreshed.timeMs) return true;
+    if (clock.monotonicMs() < this.#refreshAtMs) return false;
     // A change of its own is not delayed, unless another ruler is known to send it.
     const mayBeCutOff = evaluator.rules.some(({ backlog }) => backlog.outage !== undefined);
     if (this.isFollowing || (isUnchanged && mayBeCutOff))
       await this.#sleep(Math.min(REPEAT_DELAY_MS, evaluator.plan.intervalMs / 4));
     const startMs = clock.monotonicMs();
     const read = await state.readAlerts(evaluator.plan.stored.id, this.#signal, REFRESH_TIMEOUT_MS);
-    this.#refreshAtMs = clock.monotonicMs() + BACKOFF * (clock.monotonicMs() - startMs);
+    // It takes longer than the timeout if the process is paused.
+    const tookMs = Math.min(clock.monotonicMs() - startMs, REFRESH_TIMEOUT_MS);
+    this.#refreshAtMs = clock.monotonicMs() + BACKOFF * tookMs;
     this.#refreshed = { timeMs, version };
-    if (read?.state !== undefined) this.#take(read.state);
+    if (read?.state !== undefined) this.#take(read.state, takeover);
+    return true;
   }
 
   #sleep(delayMs: number): Promise<void> {
@@ -105,24 +115,27 @@ export class SharedAlerts {
     });
   }
 
-  #take(state: AlertState): void {
+  #take(state: AlertState, takeover: Takeover): void {
     const times = timesOf(state);
     if (times === this.#knownTimes) return;
+    const isConcurrent = this.#knownTimes !== undefined || state.evaluatedAtMs > takeover.timeMs;
     this.#knownTimes = times;
     this.#stored.hasAlerts = true;
     const { clock } = this.#deps;
+    this.#hadAlertsAtMs = clock.monotonicMs();
     const { plan, rules, alertsLastMs } = this.#evaluator;
     const nowMs = clock.nowMs();
     // This ruler must not wait for the time of a clock that is far ahead.
     const isFar = state.evaluatedAtMs > nowMs + CLOCK_BEHIND_MS_MAX;
     const latestMs = isFar ? evaluationTimeMs(plan, nowMs) : state.evaluatedAtMs;
-    if (!takeNewerAlerts(rules, state, { oldestMs: nowMs - alertsLastMs, latestMs })) return;
+    const bounds = { isConcurrent, oldestMs: nowMs - alertsLastMs, latestMs };
+    if (!takeNewerAlerts(rules, state, takeover, bounds) || !isConcurrent) return;
     this.#taken = { monotonicMs: clock.monotonicMs(), evaluatedAtMs: latestMs };
   }
 
   /** Whether the bucket has the alerts as they are. */
   async store(progressMs: number): Promise<boolean> {
-    const { alertsVersion, plan, rules, behind } = this.#evaluator;
+    const { alertsVersion, alertsLastMs, plan, rules, behind } = this.#evaluator;
     // The latest, so that a next owner repeats no time with the alerts of a later one, and does
     // not take alerts that are far behind the progress for outdated.
     const timeMs = Math.max(progressMs, maxOf(rules.map(({ alertsAtMs }) => alertsAtMs)));
@@ -134,11 +147,14 @@ export class SharedAlerts {
     const startMs = clock.monotonicMs();
     if (startMs < this.#storeAtMs) return false;
     const state = { ...alertStateOf(rules, timeMs), intervalMs: plan.intervalMs };
-    // While progress is held back, only this time keeps a next owner from repeating ended alerts.
+    if (state.rules.some(({ alerts }) => alerts.length > 0)) this.#hadAlertsAtMs = startMs;
     const isKept =
+      // A missing object does not tell a cut-off ruler that the alerts which it repeats have ended.
+      startMs - this.#hadAlertsAtMs <= alertsLastMs + REWRITE_MS ||
+      // While progress is held back, only this time keeps a next owner from repeating ended alerts.
       (before.hasAlerts && (behind.length > 0 || state.outage !== undefined)) ||
       state.outage?.isUnwritable === true;
-    const alerts = isKept || state.rules.some((one) => one.alerts.length > 0) ? state : undefined;
+    const alerts = isKept ? state : undefined;
     if (alerts !== undefined || before.hasAlerts) {
       // A write that fails may still have happened.
       this.#stored = { version: "", atMs: timeMs, hasAlerts: true };

@@ -113,6 +113,8 @@ test("an alert is pending for `for`, fires, is sent again after the resend delay
     (world.sent.at(-1)?.second ?? 0) <= 120 + 15 * 60,
     "a resolved alert is sent for 15 minutes",
   );
+  // The empty state stays for the outage tolerance, and goes with the rewrite after that.
+  await world.until(120 + 15 * 60 + 3600 + 660);
   assert.deepEqual(
     await Array.fromAsync(world.bucket.list("__mimir_cluster/muninn-ruler/alerts/")),
     [],

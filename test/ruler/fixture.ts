@@ -132,6 +132,19 @@ export class World {
     return [...(this.written.get(series) ?? [])].sort(([a], [b]) => a - b);
   }
 
+  /** Calls for the rulers' state below `prefix` fail while `isDown`. */
+  failState(isDown: () => boolean, prefix = ""): void {
+    const { bucket } = this;
+    for (const method of ["get", "put", "delete"] as const) {
+      const call: (key: string, ...rest: never[]) => Promise<unknown> = bucket[method].bind(bucket);
+      const failing: typeof call = (key, ...rest) =>
+        key.includes(`/muninn-ruler/${prefix}`) && isDown()
+          ? Promise.reject(UNAVAILABLE)
+          : call(key, ...rest);
+      Object.assign(bucket, { [method]: failing });
+    }
+  }
+
   /** Its timers never run again, and nothing is flushed. It stays in the ring. */
   kill(id: string): void {
     must(this.processes.get(id), "it was started").isKilled = true;

@@ -115,6 +115,9 @@ test("the stored formats are those of the fixtures", () => {
   const shared = decodeProgress(fixture("progress-v1-shared-gap.txt"));
   assert.deepEqual(shared.get(id)?.gaps, [{ missedMs: 1_700_000_400_000 }, ...gaps]);
   assert.deepEqual(Buffer.from(encodeProgress(shared)), fixture("progress-v1-shared-gap.txt"));
+  const outage = decodeProgress(fixture("progress-v1-outage.txt"));
+  assert.deepEqual([...outage], [[id, { timeMs, limit: 0, gaps: [], isInOutage: true }]]);
+  assert.deepEqual(Buffer.from(encodeProgress(outage)), fixture("progress-v1-outage.txt"));
 });
 
 test("evaluation times and owners are spread, and a ruler that leaves moves only its own groups", () => {

@@ -392,15 +392,15 @@ export class GroupEvaluator {
     const mayEnd = isHeldTooLong || state.isComplete(timeMs, offsetMs, false);
     // A query such as `a unless b` returns too much where samples are missing.
     const isOver = limit > 0 && result.samples.length > limit;
-    if (isOver && mayEnd) this.#dropAlerts(state, result.samples.length);
     const matches = isOver ? undefined : await this.#match(state, result.samples, attempt, step);
     // Another ruler's later alerts may have replaced these meanwhile.
     step.isRead = timeMs <= state.alertsAtMs;
     if (step.isRead) return;
     if (matches === undefined) alerts.ignoreResult();
     else alerts.advance(rule, matches, timeMs);
-    state.heldAfterMs = state.completeAtMs;
+    state.heldAfterMs = isOver && mayEnd ? undefined : state.completeAtMs;
     state.alertsAtMs = timeMs;
+    if (isOver && mayEnd) this.#dropAlerts(state, result.samples.length);
     if (!mayEnd) alerts.hold(timeMs);
     const remaining = alerts.remaining(rule, timeMs);
     // Alerts that might have ended long ago must not cost the rule all the others.
@@ -418,6 +418,7 @@ export class GroupEvaluator {
       // A start that a wrong clock has put into the future must not prolong the hold.
       const sinceMs = Math.min(state.heldSinceMs ?? Infinity, clock.nowMs());
       state.heldSinceMs = isComplete ? undefined : sinceMs;
+      if (isComplete) state.heldAfterMs = undefined;
       if (isComplete || isHeldTooLong) alerts.end(rule, timeMs);
       else alerts.hold(timeMs);
     }

@@ -56,8 +56,8 @@ export class RuleState {
   adoption: Adoption | undefined;
   /** Since when no evaluation of an alerting rule has been complete, on the wall clock. */
   heldSinceMs: number | undefined;
-  /** While `heldSinceMs` is set: the last evaluation time before the hold. */
-  heldAfterMs = -Infinity;
+  /** The last complete evaluation time, if its alerts reflect a later one. */
+  heldAfterMs: number | undefined;
   /** False after a failure that is the rule's own: its alerts then expire, as in Prometheus. */
   isNotifying = true;
 
@@ -67,7 +67,7 @@ export class RuleState {
 
   /** The time of the last complete evaluation that its alerts reflect. */
   get completeAtMs(): number {
-    return this.heldSinceMs === undefined ? this.alertsAtMs : this.heldAfterMs;
+    return this.heldAfterMs ?? this.alertsAtMs;
   }
 
   /** By its last evaluation. A failure says nothing of how long a success takes. */

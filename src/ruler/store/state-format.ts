@@ -36,7 +36,7 @@ export interface AlertState {
     readonly gapMs?: number | undefined;
     /** Since when none of its evaluations has been complete. */
     readonly heldSinceMs?: number | undefined;
-    /** With `heldSinceMs`: the time of its last complete evaluation. */
+    /** The time of its last complete evaluation, if a later one was not. */
     readonly completeAtMs?: number | undefined;
   }[];
 }
@@ -49,6 +49,8 @@ export interface Reached {
   readonly limit: number;
   /** By rule name, the last evaluation time for which its series may lack samples. No name: all other rules. */
   readonly gaps: readonly { readonly name?: string | undefined; readonly missedMs: number }[];
+  /** Storage failed a rule on this ruler, or a rule waited for senders. */
+  readonly isInOutage?: true;
 }
 
 /** By group id. */
@@ -95,6 +97,7 @@ const progress = z.object({
   gaps: z
     .record(z.string(), z.array(z.object({ name: z.string().optional(), missedMs: z.number() })))
     .optional(),
+  outages: z.array(z.string()).optional(),
 });
 
 export function encodeAlertState(state: AlertState): Uint8Array {
@@ -109,20 +112,28 @@ export function decodeAlertState(bytes: Uint8Array): AlertState {
 
 export function encodeProgress(all: Progress): Uint8Array {
   const stored: z.infer<typeof progress> = { version: 1, groups: {} };
-  for (const [id, { timeMs, limit, gaps }] of all) {
+  for (const [id, { timeMs, limit, gaps, isInOutage }] of all) {
     stored.groups[id] = timeMs;
     if (limit > 0) (stored.limits ??= {})[id] = limit;
     if (gaps.length > 0) (stored.gaps ??= {})[id] = [...gaps];
+    if (isInOutage) (stored.outages ??= []).push(id);
   }
   return Buffer.from(JSON.stringify(stored));
 }
 
 export function decodeProgress(bytes: Uint8Array): Progress {
-  const { groups, limits, gaps } = progress.parse(JSON.parse(new TextDecoder().decode(bytes)));
+  const text = new TextDecoder().decode(bytes);
+  const { groups, limits, gaps, outages } = progress.parse(JSON.parse(text));
+  const inOutage = new Set(outages);
   return new Map(
     Object.entries(groups).map(([id, timeMs]) => [
       id,
-      { timeMs, limit: limits?.[id] ?? 0, gaps: gaps?.[id] ?? [] },
+      {
+        timeMs,
+        limit: limits?.[id] ?? 0,
+        gaps: gaps?.[id] ?? [],
+        ...(inOutage.has(id) && { isInOutage: true }),
+      },
     ]),
   );
 }

@@ -103,8 +103,9 @@ export class StateStore {
   async readProgress(signal: AbortSignal): Promise<Progress> {
     const { bucket, clock } = this.#deps;
     // A time that a fast clock has left must not hide the progress of later owners.
-    const rank = ({ timeMs }: Reached): number =>
-      timeMs > clock.nowMs() + CLOCK_BEHIND_MS_MAX ? 0 : timeMs;
+    // At the same time, a ruler that storage does not fail knows better.
+    const rank = ({ timeMs, isInOutage }: Reached): number =>
+      timeMs > clock.nowMs() + CLOCK_BEHIND_MS_MAX ? 0 : timeMs - (isInOutage ? 1 : 0);
     const keys = await this.#call("list progress", READ_TIMEOUT_MS, signal, async (limited) => {
       const listed = await Array.fromAsync(bucket.list(PROGRESS, { signal: limited }));
       return listed.map(({ key }) => key);

@@ -25,6 +25,7 @@ function script(world: World, { series, range }: Setup, { outages }: Faults): vo
   const queries = { raw, "raw + 0": raw, r: recorded("r"), m: recorded("m") };
   for (const [query, read] of Object.entries(queries)) {
     world.scripts.set(query, async (at) => {
+      if (world.unwritable.has(world.queries.at(-1)?.by ?? "")) throw UNAVAILABLE;
       const outage = outages.find(({ from, to }) => from <= now() && now() < to);
       const { kind, from = 0, to = 0 } = outage ?? {};
       const isInput = query === "raw + 0";
@@ -67,6 +68,17 @@ export async function run(setup: Setup, faults: Faults): Promise<World> {
     if (kind === "edit") steps.push([from, () => put(String(from))]);
     else if (kind === "two owners") {
       steps.push([from, () => world.views.set(ruler, [ruler])], [to, () => world.views.clear()]);
+    } else if (kind === "cut off") {
+      const others = faults.rulers.filter((id) => id !== ruler);
+      const cut = (): void => {
+        for (const id of faults.rulers) world.views.set(id, id === ruler ? [id] : others);
+        world.unwritable.add(ruler);
+      };
+      steps.push(
+        [from, cut],
+        [to, () => world.views.clear()],
+        [to, () => world.unwritable.clear()],
+      );
     } else {
       // A stop waits for queries, which wait for the clock.
       const stop = () => void world.processes.get(ruler)?.ruler.stop();

@@ -31,7 +31,8 @@ export interface Outage extends Span {
 }
 
 export interface RulerEvent extends Span {
-  readonly kind: (typeof EVENTS)[number];
+  /** `cut off`: it runs all groups without ingesters, and has the bucket. */
+  readonly kind: (typeof EVENTS)[number] | "cut off";
   readonly ruler: string;
 }
 
@@ -105,6 +106,14 @@ export function drawFaults(seed: number): Faults {
     );
     if (!isDown) events.push({ kind, from, to, ruler: oneOf(rulers) });
   }
+  // The other side is healthy, so the run must be as good as one with a hand-over.
+  const from = between(300, FAULTS_END - 600);
+  const to = from + between(30, 600);
+  const isAlone = [...outages, ...events].every(
+    (one) => to + 120 < one.from || one.to + 700 < from,
+  );
+  if (rulers.length > 1 && isAlone)
+    events.push({ kind: "cut off", from, to, ruler: oneOf(rulers) });
   return { rulers, outages, events };
 }
 

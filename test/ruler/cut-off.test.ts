@@ -1,0 +1,155 @@
+/** What a cut-off ruler learns through the bucket, and what it leaves there. See also partition.test.ts. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Sample } from "../../src/promql/engine/result-vector.ts";
+import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+
+const ONE = [sample({})];
+const TWO = [sample({ i: "1" }), sample({ i: "2" })];
+
+const now = (world: World): number => secondOf(world.clock.nowMs());
+const isB = (world: World): boolean => world.queries.at(-1)?.by === "b";
+const sleep = (world: World, delayMs: number) =>
+  new Promise<void>((done) => world.clock.after(delayMs, done));
+const lastFiring = (world: World): number =>
+  world.sent.findLast(({ endsAtMs, second }) => secondOf(endsAtMs) > second)?.second ?? Number.NaN;
+
+/** b runs the rule A. At second 35 it loses the ingesters until `healsAt`, and a runs the rule too. */
+async function cutOff(
+  result: (at: number) => Sample[],
+  { group = {}, healsAt = Infinity } = {},
+): Promise<World> {
+  const world = new World();
+  world.scripts.set("A", (at) => {
+    if (isB(world) && now(world) > 35 && now(world) < healsAt) throw UNAVAILABLE;
+    return result(at);
+  });
+  await world.put([{ alert: "A", expr: "A" }], group);
+  world.views.set("a", ["a"]).set("b", ["b"]);
+  await world.start("b");
+  await world.until(35);
+  await world.start("a");
+  return world;
+}
+
+test("it repeats no alert while it skips reads after a slow one", async () => {
+  for (let endsAt = 100; endsAt < 180; endsAt += 10) {
+    const world = await cutOff((at) => (at < endsAt ? ONE : []));
+    await world.until(endsAt - 9);
+    const get = world.bucket.get.bind(world.bucket);
+    const slowOnce: typeof get = async (...request) => {
+      if (request[0].includes("/alerts/")) {
+        Object.assign(world.bucket, { get });
+        await sleep(world, 4_000);
+      }
+      return await get(...request);
+    };
+    Object.assign(world.bucket, { get: slowOnce });
+    await world.until(300);
+    assert.ok(lastFiring(world) < endsAt, `ends at ${endsAt}`);
+  }
+});
+
+test("its alerts do not expire while every read hangs", async () => {
+  const world = await cutOff(() => ONE);
+  world.kill("a");
+  const get = world.bucket.get.bind(world.bucket);
+  const hanging: typeof get = (...request) =>
+    request[0].includes("/alerts/") ? new Promise(() => undefined) : get(...request);
+  Object.assign(world.bucket, { get: hanging });
+  await world.until(900);
+  const seconds = [...world.sent.map(({ second }) => second), 900];
+  assert.ok(seconds.every((second, at) => second - (seconds[at - 1] ?? 0) < 120));
+});
+
+test("it learns that the limit has dropped the last alert", async () => {
+  for (const overAt of [40, 100]) {
+    const world = await cutOff((at) => (at < overAt ? ONE : TWO), { group: { limit: 1 } });
+    await world.until(600);
+    assert.ok(lastFiring(world) < overAt, `over the limit at ${overAt}`);
+  }
+});
+
+test("it learns of a resolution that the other no longer lists", async () => {
+  const world = await cutOff((at) => (at < 100 ? ONE : []));
+  await world.until(80);
+  const get = world.bucket.get.bind(world.bucket);
+  Object.assign(world.bucket, { get: () => Promise.reject(UNAVAILABLE) });
+  await world.until(1100);
+  Object.assign(world.bucket, { get });
+  await world.until(1500);
+  assert.ok(lastFiring(world) <= 1110);
+});
+
+test("it marks the series of the other's alerts stale", async () => {
+  const world = await cutOff((at) => (at === 100 ? ONE : []), { healsAt: 150 });
+  await world.until(105);
+  world.kill("a");
+  await world.until(300);
+  assert.deepEqual(world.samples('ALERTS{alertname="A", alertstate="firing"}'), [
+    [100, 1],
+    [110, "stale"],
+  ]);
+});
+
+test("a late result over the limit does not drop the other's later alerts", async () => {
+  const world = await cutOff(() => ONE, { group: { limit: 1 } });
+  world.scripts.set("A", async (at) => {
+    if (!isB(world)) return at === 40 ? TWO : ONE;
+    if (at > 40) throw UNAVAILABLE;
+    await sleep(world, 165_000);
+    return TWO;
+  });
+  await world.until(175);
+  world.kill("a");
+  await world.until(900);
+  assert.ok(lastFiring(world) > 800);
+});
+
+test("giving up old evaluations does not make its held alerts newer than the other's", async () => {
+  const world = new World();
+  world.scripts.set("A", (at) => {
+    if (isB(world) && now(world) > 125) throw UNAVAILABLE;
+    return isB(world) || at < 100 ? ONE : [];
+  });
+  await world.put([{ alert: "A", expr: "A" }]);
+  world.views.set("a", ["a"]).set("b", ["b"]);
+  await world.start("b", { maxCatchUpMs: 180_000 });
+  await world.until(35);
+  world.unwritable.add("b");
+  await world.start("a");
+  await world.until(55);
+  const get = world.bucket.get.bind(world.bucket);
+  const put = world.bucket.put.bind(world.bucket);
+  Object.assign(world.bucket, { get: () => Promise.reject(UNAVAILABLE) });
+  await world.until(105);
+  world.kill("a");
+  Object.assign(world.bucket, { put: () => Promise.reject(UNAVAILABLE) });
+  await world.until(400);
+  Object.assign(world.bucket, { get, put });
+  await world.until(900);
+  assert.ok(lastFiring(world) <= 410);
+});
+
+for (const isReadable of [false, true]) {
+  test(`a next owner does not wait for senders after its outage: reads ${isReadable ? "work" : "fail"}`, async () => {
+    const world = new World();
+    world.scripts.set("Watchdog", () => ONE);
+    world.scripts.set("New", (at) => {
+      if (isB(world) && now(world) > 35 && !isReadable) throw UNAVAILABLE;
+      return at >= 270 ? ONE : [];
+    });
+    await world.put(["New", "Watchdog"].map((name) => ({ alert: name, expr: name })));
+    world.views.set("a", ["a"]).set("b", ["b"]).set("c", ["c"]);
+    await world.start("a");
+    await world.start("b");
+    await world.until(35);
+    world.unwritable.add("b");
+    await world.until(255);
+    await world.stop("b");
+    await world.stop("a");
+    await world.start("c");
+    await world.until(400);
+    assert.equal(world.sent.find(({ generatorUrl }) => generatorUrl === "New")?.second, 270);
+  });
+}

@@ -1,0 +1,62 @@
+/** A ruler that starts while it cannot read its state, and can read it later. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+
+const startsOf = (world: World, rule: string): number[] => [
+  ...new Set(
+    world.sent.filter((one) => one.generatorUrl === rule).map((one) => secondOf(one.startsAtMs)),
+  ),
+];
+
+for (const [unreadable, prefix] of [
+  ["all state", ""],
+  ["only the alerts", "alerts/"],
+] as const) {
+  test(`downtime does not count towards for, and firing alerts go on: ${unreadable} unreadable`, async () => {
+    const world = new World();
+    const now = (): number => secondOf(world.clock.nowMs());
+    for (const name of ["Spike", "Lasting", "Firing"]) {
+      world.scripts.set(name, (at) => {
+        if (now() > 1800 && now() < 1850) throw UNAVAILABLE;
+        return name !== "Spike" || at < 30 || (at >= 1000 && at < 1300) ? [sample({})] : [];
+      });
+    }
+    await world.put([
+      { alert: "Spike", expr: "Spike", for: "10m" },
+      { alert: "Lasting", expr: "Lasting", for: "20m" },
+      { alert: "Firing", expr: "Firing" },
+    ]);
+    await world.start("a");
+    await world.until(25);
+    await world.stop("a");
+    await world.until(1801);
+    world.failState(() => now() < 1830, prefix);
+    await world.start("a", { maxCatchUpMs: 600_000 });
+    await world.until(3200);
+    assert.deepEqual(startsOf(world, "Spike"), []);
+    assert.deepEqual(startsOf(world, "Firing"), [10]);
+    // Without the progress, `for` stops at second 10, when the alerts were stored, and goes on at
+    // 1800. With it, it stops at 20, and the last 10 minutes are made up.
+    assert.deepEqual(startsOf(world, "Lasting"), [prefix === "" ? 3000 : 2380]);
+  });
+}
+
+test("alerts from before its start do not replace those that it has evaluated since", async () => {
+  const world = new World();
+  world.scripts.set("Steady", () => [sample({})]);
+  world.scripts.set("New", (at) => (at >= 60 ? [sample({})] : []));
+  await world.put([
+    { alert: "Steady", expr: "Steady" },
+    { alert: "New", expr: "New", for: "1m" },
+  ]);
+  await world.start("a");
+  await world.until(55);
+  world.kill("a");
+  world.live.delete("a");
+  world.writeFault = UNAVAILABLE;
+  world.failState(() => secondOf(world.clock.nowMs()) < 200);
+  await world.start("b");
+  await world.until(400);
+  assert.deepEqual(startsOf(world, "New"), [120]);
+});
