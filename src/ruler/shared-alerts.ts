@@ -99,6 +99,7 @@ export class SharedAlerts {
     this.#refreshAtMs = clock.monotonicMs() + BACKOFF * tookMs;
     this.#refreshed = { timeMs, version };
     if (read?.state !== undefined) this.#take(read.state, takeover);
+    else if (read !== undefined) this.#knownTimes ??= timesOf(undefined);
     return true;
   }
 
@@ -146,6 +147,10 @@ export class SharedAlerts {
     const { clock } = this.#deps;
     const startMs = clock.monotonicMs();
     if (startMs < this.#storeAtMs) return false;
+    // What it could not read yet is worth more than the state of rules without a result.
+    const awaitsState = ({ rule, adoption, isNotifying }: RuleState): boolean =>
+      rule.kind === "alert" && isNotifying && adoption !== undefined;
+    if (this.#knownTimes === undefined && rules.some(awaitsState)) return false;
     const state = { ...alertStateOf(rules, timeMs), intervalMs: plan.intervalMs };
     if (state.rules.some(({ alerts }) => alerts.length > 0)) this.#hadAlertsAtMs = startMs;
     const isKept =

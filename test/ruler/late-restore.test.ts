@@ -60,3 +60,28 @@ test("alerts from before its start do not replace those that it has evaluated si
   await world.until(400);
   assert.deepEqual(startsOf(world, "New"), [120]);
 });
+
+test("it does not overwrite the state between a slow read that fails and the next", async () => {
+  const world = new World();
+  const now = (): number => secondOf(world.clock.nowMs());
+  world.scripts.set("Firing", () => {
+    if (now() > 100) throw UNAVAILABLE;
+    return [sample({})];
+  });
+  await world.put([{ alert: "Firing", expr: "Firing" }]);
+  await world.start("a");
+  await world.until(25);
+  await world.stop("a");
+  await world.until(101);
+  const get = world.bucket.get.bind(world.bucket);
+  const failing: typeof get = async (...request) => {
+    if (!request[0].includes("/alerts/") || now() > 150) return await get(...request);
+    await new Promise<void>((done) => world.clock.after(3_000, done));
+    throw UNAVAILABLE;
+  };
+  Object.assign(world.bucket, { get: failing });
+  await world.start("a");
+  await world.until(400);
+  assert.deepEqual(startsOf(world, "Firing"), [10]);
+  assert.ok((world.sent.at(-1)?.second ?? 0) > 300);
+});
