@@ -160,8 +160,9 @@ export class BucketIndexes {
     const { clock } = this.#deps;
     const entry = this.#known(tenant);
     const isStale = clock.nowMs() - (entry?.loadedAtMs ?? 0) >= this.#options.stalePeriodMaxMs;
-    const known = isStale && !mayBeStale ? undefined : entry?.index && this.#queryable(entry.index);
     const mustLoad = entry?.index === undefined || this.#lacksChanges(entry) || isStale;
+    const known =
+      mustLoad && !mayBeStale ? undefined : entry?.index && this.#queryable(entry.index);
     if (mustLoad && clock.monotonicMs() < this.#silentUntilMs) return known;
     const loaded = this.get(tenant).catch(() => undefined);
     if (!mustLoad) return known;

@@ -124,6 +124,14 @@ test("after an ingester has left with a flush, its blocks are found at once and 
   await putMeta(bucket, "t", ulid(3));
   changes = "";
   assert.equal((await indexes.getSoon("t"))?.blocks.length, 3, "a member's blocks were moved here");
+
+  changes = "b@2";
+  bucket.before = () => {
+    throw new Error("the bucket is down");
+  };
+  for (const when of ["after a failed load", "while the bucket is not tried"]) {
+    assert.equal(await indexes.getSoon("t", { mayBeStale: false }), undefined, when);
+  }
 });
 
 test("after an idle night, getSoon gives the index that queries will read", async () => {
