@@ -60,6 +60,7 @@ export interface IngesterDependencies extends SeriesLimitDependencies {
   /** Before a push is stored: it may throw, and the answer waits for its result. */
   readonly admitPush?: (tenant: string) => Promise<unknown> | undefined;
   readonly onDataLoss?: (isUploaded?: boolean) => Promise<void>;
+  readonly wasFlushed?: () => boolean;
   readonly peerSamples?: PeerSamples | undefined;
   readonly deletedTenants?: DeletedTenants;
   readonly wasmInstancesMax?: number;

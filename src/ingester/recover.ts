@@ -15,12 +15,19 @@ export interface Recovery {
   readonly logger: Logger;
   readonly walMetrics: WalMetrics;
   readonly onProgress: (progress: ReplayProgress) => void;
-  readonly onDataLoss?: () => Promise<void>;
+  readonly onDataLoss?: (isUploaded?: boolean) => Promise<void>;
+  /** Whether the bucket had every sample at the last stop. */
+  readonly wasFlushed?: () => boolean;
 }
 
 /** Rebuilds the heads from the log, settles interrupted cuts, and closes tenants that hold nothing. */
 export async function recoverTenants(tenants: Tenants, recovery: Recovery): Promise<ReplayReport> {
   const { wal, directory, logger, walMetrics, onProgress, onDataLoss } = recovery;
+  if (await tenants.walPairing.hasLostBlocks(tenants.size)) {
+    const isUploaded = recovery.wasFlushed?.() ?? false;
+    logger.warn({ isUploaded }, "the local blocks that belong to the write-ahead log are gone");
+    await onDataLoss?.(isUploaded);
+  }
   const pair = await tenants.walPairing.check([...tenants.all()].map(({ head }) => head.files));
   const replay = new HeadReplay(tenants, directory);
   let loggedPercent = 0;

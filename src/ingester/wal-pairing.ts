@@ -72,6 +72,20 @@ export class WalPairing {
       });
   }
 
+  /**
+   * Whether this log was used with a blocks directory of which nothing is left. Call before `check`. Block entries are in that
+   * directory, so they cannot tell.
+   */
+  async hasLostBlocks(tenantCount: number): Promise<boolean> {
+    if (tenantCount > 0 || (await this.#read(this.#tsdbFile)) !== "") return false;
+    return (await this.#walId()) !== undefined && (await this.#segments()).length > 0;
+  }
+
+  async #segments(): Promise<number[]> {
+    const names = await this.#deps.files.list(this.#walDirectory);
+    return names.flatMap((name) => parseSegmentName(name)?.segment ?? []);
+  }
+
   /** From now on, the head chunks need a log that reaches this segment. */
   async record(segment: number, newestChunkFile = 0): Promise<void> {
     // It never falls: a checkpoint may have no tenants, and an older one may still be in the log.
@@ -85,8 +99,7 @@ export class WalPairing {
 
   /** `id` is undefined for the directory of an earlier release. */
   async #faultOf(id: string | undefined, segment: number): Promise<string | undefined> {
-    const names = await this.#deps.files.list(this.#walDirectory);
-    const segments = names.flatMap((name) => parseSegmentName(name)?.segment ?? []);
+    const segments = await this.#segments();
     if (segments.length === 0) return "has no write-ahead log for these head chunks";
     if (id === undefined) return undefined;
     if (id !== (await this.#walId())) {

@@ -225,3 +225,25 @@ test("an idle process lists the records once a minute and writes nothing", async
   for (let minute = 0; minute < 20; minute++) await clock.advance(60_000);
   assert.deepEqual(operations, Array(20).fill("list"));
 });
+
+for (const isFlushed of [false, true]) {
+  test(`a WAL without its blocks directory ${isFlushed ? "loses nothing after a flush" : "is a loss"}`, async () => {
+    const { bucket, start } = newSite();
+    const first = await start();
+    await first.push();
+    bucket.before = ({ operation, key }) => {
+      if (isFlushed || operation !== "put" || key.startsWith(PREFIX)) return;
+      throw new OpError("object-storage-unavailable", "the bucket is down");
+    };
+    await first.flush().catch((error: unknown) => assert.ok(!isFlushed, String(error)));
+    await first.stop();
+    bucket.before = () => undefined;
+    await first.disk.removeDirectory(`${defaultConfig().dataDir}/tsdb`);
+    for (let restart = 0; restart < 2; restart++) {
+      const again = await start(first.disk);
+      assert.equal(await again.sampleCount(), Number(isFlushed));
+      assert.match(await again.warning(), isFlushed ? /^$/ : /samples .*may be missing/);
+      await again.stop();
+    }
+  });
+}
