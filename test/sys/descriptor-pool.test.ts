@@ -1,12 +1,21 @@
 import assert from "node:assert/strict";
-import { readdirSync } from "node:fs";
+import { readdirSync, readlinkSync } from "node:fs";
 import { mkdir, mkdtemp, rename, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { type TestContext, test } from "node:test";
 import type { FileHandle } from "../../src/base/file-system.ts";
 import { NodeFileSystem } from "../../src/sys/node-file-system.ts";
 
-const descriptors = (): number => readdirSync("/dev/fd").length;
+/** Only those of these tests' files: sockets of earlier tests in this process may close at any time. */
+function descriptors(): number {
+  return readdirSync("/dev/fd").filter((fd) => {
+    try {
+      return readlinkSync(`/dev/fd/${fd}`).includes("/muninn-pool-");
+    } catch {
+      return false;
+    }
+  }).length;
+}
 
 /** Each file holds its name. */
 async function folderWith(t: TestContext, names: readonly string[]): Promise<string> {
@@ -27,6 +36,7 @@ test("100 files are written and read at once on 3 descriptors", async (t) => {
   const root = await folderWith(t, names);
   const files = new NodeFileSystem(3);
   const before = descriptors();
+  let peak = before;
   const use = async (name: string): Promise<FileHandle[]> => {
     const reader = await files.open(`${root}/${name}`, "read");
     const writer = await files.open(`${root}/${name}`, "write", { isPooled: true });
@@ -34,10 +44,11 @@ test("100 files are written and read at once on 3 descriptors", async (t) => {
     await writer.write(Buffer.from("+"), name.length);
     assert.deepEqual(await Promise.all([textOf(reader), textOf(reader)]), [`${name}+`, `${name}+`]);
     assert.equal((await files.readFile(`${root}/${name}`)).length, name.length + 1);
-    assert.ok(descriptors() <= before + 3);
+    peak = Math.max(peak, descriptors());
     return [reader, writer];
   };
   const handles = (await Promise.all(names.map(use))).flat();
+  assert.ok(peak > before && peak <= before + 3, `${peak - before} descriptors`);
   await Promise.all(handles.map((handle) => handle.close()));
   assert.equal(descriptors(), before);
 });
