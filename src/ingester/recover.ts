@@ -23,11 +23,7 @@ export interface Recovery {
 /** Rebuilds the heads from the log, settles interrupted cuts, and closes tenants that hold nothing. */
 export async function recoverTenants(tenants: Tenants, recovery: Recovery): Promise<ReplayReport> {
   const { wal, directory, logger, walMetrics, onProgress, onDataLoss } = recovery;
-  if (await tenants.walPairing.hasLostBlocks(tenants.size)) {
-    const isUploaded = recovery.wasFlushed?.() ?? false;
-    logger.warn({ isUploaded }, "the local blocks that belong to the write-ahead log are gone");
-    await onDataLoss?.(isUploaded);
-  }
+  const isUnpaired = await tenants.walPairing.isUnpaired(tenants.size);
   const pair = await tenants.walPairing.check([...tenants.all()].map(({ head }) => head.files));
   const replay = new HeadReplay(tenants, directory);
   let loggedPercent = 0;
@@ -56,6 +52,11 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
     replayed = await again.finish({ hasGap });
   }
   const { samples, lostSamples, blocks } = replayed;
+  if (isUnpaired && (blocks.size > 0 || (await tenants.walPairing.isTruncated()))) {
+    const isUploaded = recovery.wasFlushed?.() ?? false;
+    logger.warn({ isUploaded }, "the local blocks that belong to the write-ahead log are gone");
+    await onDataLoss?.(isUploaded);
+  }
   await pair();
   logger.info({ ...report, samples }, "write-ahead log replayed");
   if (lostSamples > 0) {

@@ -76,9 +76,15 @@ export class WalPairing {
    * Whether this log was used with a blocks directory of which nothing is left. Call before `check`. Block entries are in that
    * directory, so they cannot tell.
    */
-  async hasLostBlocks(tenantCount: number): Promise<boolean> {
+  async isUnpaired(tenantCount: number): Promise<boolean> {
     if (tenantCount > 0 || (await this.#read(this.#tsdbFile)) !== "") return false;
-    return (await this.#walId()) !== undefined && (await this.#segments()).length > 0;
+    return (await this.#walId()) !== undefined;
+  }
+
+  /** Whether a checkpoint has removed the first records, which may have named blocks. */
+  async isTruncated(): Promise<boolean> {
+    const segments = await this.#segments();
+    return segments.length > 0 && !segments.includes(1);
   }
 
   async #segments(): Promise<number[]> {
