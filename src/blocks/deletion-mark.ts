@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { OpError } from "../base/errors.ts";
 import type { Bucket } from "../objstore/bucket.ts";
-import type { AppliedEdits } from "../tsdb/block/block-meta.ts";
+import type { AppliedEdits, Contents } from "../tsdb/block/block-meta.ts";
 import { editsSchema } from "../tsdb/block/block-meta-json.ts";
 import { editsJson } from "../tsdb/block/format-block-meta.ts";
 import type { ListedBlock } from "./block-listing.ts";
@@ -26,6 +26,8 @@ export type MarkCause =
       readonly reason: "replaced";
       readonly successors: readonly string[];
       readonly edits: AppliedEdits;
+      /** Of the block and its successors. */
+      readonly contents?: Contents;
       readonly expiration?: Expiration;
     }
   | { readonly reason: "retention"; readonly expiration?: Expiration }
@@ -55,6 +57,7 @@ const causeSchema = z.discriminatedUnion("reason", [
     reason: z.literal("replaced"),
     successors: z.array(z.string()),
     edits: editsSchema,
+    contents: z.record(z.string(), z.string()).exactOptional(),
     expiration: expirationSchema.exactOptional(),
   }),
   z.object({ reason: z.literal("retention"), expiration: expirationSchema.exactOptional() }),

@@ -30,6 +30,7 @@ import {
 import { type NoCompactReason, whyNotToCompact } from "../blocks/marks.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
+import { contentOf } from "./plan/content.ts";
 import { withoutBlindEdits } from "./plan/hints.ts";
 
 const REQUESTS_MAX = 32;
@@ -42,7 +43,7 @@ export interface StoredMark extends DeletionMark {
 
 export interface Inventory {
   readonly index: BucketIndex;
-  /** Of all complete blocks, those that are marked too. `thanos.uploadedAtMs` is always there, and hints tell of tombstones. */
+  /** Of all complete blocks, those that are marked too. `content` and `thanos.uploadedAtMs` are always there, and hints tell of tombstones. */
   readonly metas: readonly BlockMeta[];
   /** Deletion marks by ULID, of partial blocks too. */
   readonly marks: ReadonlyMap<string, StoredMark>;
@@ -156,7 +157,9 @@ export class Inventories {
         const meta = await memory.metas.get(files.get(META_FILE) as ListedFile, () =>
           this.#readMeta(tenant, folder, block, signal),
         );
-        return meta && withTombstonesHint(widened(meta, block), tombstonesId(tombstones));
+        if (meta === undefined) return undefined;
+        const found: BlockMeta = { ...widened(meta, block), content: contentOf(meta, files) };
+        return withTombstonesHint(found, tombstonesId(tombstones));
       } catch (error) {
         if (!isCorruption(error)) throw error;
         damaged.push({ ulid, message: errorMessage(error), range: { minTimeMs, maxTimeMs } });

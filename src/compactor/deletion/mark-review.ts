@@ -5,6 +5,7 @@ import type { MarkCause } from "../../blocks/deletion-mark.ts";
 import { META_FILE } from "../../blocks/layout.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import type { Inventory } from "../inventory.ts";
+import { isChangedSince } from "../plan/content.ts";
 import { type Wishes, withdrawnEdit } from "../plan/edits.ts";
 import { isExpiryInForce } from "../plan/expiry.ts";
 import { hasOwnExpiry, ownDeletions } from "../plan/hints.ts";
@@ -91,7 +92,8 @@ export class MarkReview {
     return new Set(expired.map(({ ulid }) => ulid));
   }
 
-  #replacement(meta: BlockMeta, { successors, edits }: Replaced): Finding {
+  #replacement(meta: BlockMeta, cause: Replaced): Finding {
+    const { successors, edits } = cause;
     if (this.#restsOn(meta.ulid, meta.ulid, new Set())) {
       return fails("it and its successor are each marked in favour of the other");
     }
@@ -99,8 +101,13 @@ export class MarkReview {
       const fault = this.#faultOf(ulid, meta);
       if (fault !== undefined) return fails(`its successor ${ulid} ${fault}`);
     }
-    const unrecorded = successors
-      .map((ulid) => this.#unrecordedEdits(meta, this.#metas.get(ulid) as BlockMeta))
+    const made = successors.map((ulid) => this.#metas.get(ulid) as BlockMeta);
+    const changed = [meta, ...made].find((block) => isChangedSince(cause, block));
+    if (changed !== undefined) {
+      return fails(`the external labels or files of ${changed.ulid} have changed`);
+    }
+    const unrecorded = made
+      .map((successor) => this.#unrecordedEdits(meta, successor))
       .find(({ verdict }) => verdict !== "holds");
     if (unrecorded !== undefined) return unrecorded;
     const { doubt, nowMs } = this.#options;

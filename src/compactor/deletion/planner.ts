@@ -11,6 +11,7 @@ import { DELETION_MARK_FILE, META_FILE } from "../../blocks/layout.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import type { Inventory, StoredMark } from "../inventory.ts";
 import type { CompactorOptions } from "../options.ts";
+import { contentsOf } from "../plan/content.ts";
 import { editsOf, isTouchedBy, lossesOf, type Wishes } from "../plan/edits.ts";
 import { expiryTimesMs } from "../plan/expiry.ts";
 import { hasBeenThrough } from "../plan/hints.ts";
@@ -107,7 +108,7 @@ export function planDeletions(
       marks.push({ kind: "mark", ulid, cause: mark.cause, evidence: mark.details });
     }
   }
-  if (pause === undefined) pushAll(marks, redundantMarks(compaction));
+  if (pause === undefined) pushAll(marks, redundantMarks(compaction, blocks));
   const restored = new Set(unmarks.map(({ ulid }) => ulid));
   const expired = compaction.expired.filter(
     ({ block }) => !block.origin?.ancestors.some((ulid) => restored.has(ulid)),
@@ -160,6 +161,7 @@ export function planReplacement(
         reason: "replaced",
         successors,
         edits,
+        contents: contentsOf([block, ...made]),
         ...(edits.expiry && { expiration: { atMs, isBulk } }),
       },
       evidence: lost.length === 0 ? outcome : `${outcome}, without ${lost.join(" and ")}`,
@@ -248,7 +250,8 @@ function doubtsOf(inventory: Inventory, settings: DeletionSettings, times: Times
   return all.flatMap(([reason, message]) => (message === undefined ? [] : [{ reason, message }]));
 }
 
-function redundantMarks({ redundant }: TenantPlan): MarkAction[] {
+function redundantMarks({ redundant }: TenantPlan, blocks: readonly BlockMeta[]): MarkAction[] {
+  const metas = new Map(blocks.map((block) => [block.ulid, block]));
   return redundant.map(({ ulid, successor, edits, evidence }) => ({
     kind: "mark",
     ulid,
@@ -257,6 +260,7 @@ function redundantMarks({ redundant }: TenantPlan): MarkAction[] {
       reason: "replaced",
       successors: [successor],
       edits,
+      contents: contentsOf([metas.get(ulid), metas.get(successor)]),
       ...(edits.expiry && { expiration: { atMs: 0, isBulk: true } }),
     },
     evidence,

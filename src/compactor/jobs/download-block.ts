@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from "node:util";
 import { CorruptionError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import { type ListedFile, type ListedFiles, listBlockFiles } from "../../blocks/block-listing.ts";
@@ -16,7 +15,8 @@ import { missing, unavailable } from "../../objstore/errors.ts";
 import { TOMBSTONES_FILE } from "../../tsdb/block/block-files.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../../tsdb/block/block-meta-json.ts";
-import { externalLabels, resolutionOf } from "../plan/stream.ts";
+import { contentOf } from "../plan/content.ts";
+import { resolutionOf } from "../plan/stream.ts";
 
 /** The files of a block that never change; marks and foreign files are not needed. */
 const BLOCK_FILE = /^(?:meta\.json|index|chunks\/\d{6,})$/;
@@ -31,7 +31,7 @@ export interface BlockDownload {
 /**
  * Resolves with the id of the tombstones that it found.
  * Rejects with a CorruptionError if an object is not as long as the block says, with OpError "object-missing" if the block was deleted
- * meanwhile, "object-storage-unavailable" if it was relabelled, and with what the bucket and the disk throw.
+ * meanwhile, "object-storage-unavailable" if its content has changed, and with what the bucket and the disk throw.
  */
 export async function downloadBlock(
   bucket: Bucket,
@@ -48,11 +48,11 @@ export async function downloadBlock(
     else if (path !== TOMBSTONES_FILE || tombstones === "") continue;
     await downloadFile(bucket, files, { key: object.key, path: `${directory}/${path}` }, signal);
   }
-  // Selectors match the downloaded labels, and the outputs get the planned ones.
+  // Selectors match the downloaded labels, and the outputs get the planned ones and record the planned content.
   const { key } = objects.get(META_FILE) as ListedFile;
   const found = parseBlockMeta(await files.readFile(`${directory}/${META_FILE}`), key);
-  if (!isDeepStrictEqual(externalLabels(found), externalLabels(meta))) {
-    const reason = new Error("its external labels have changed since the job was planned");
+  if (contentOf(found, objects) !== (meta.content ?? contentOf(meta, objects))) {
+    const reason = new Error("its files or external labels have changed since the job was planned");
     throw unavailable(bucket.name, `reading ${key}`, reason);
   }
   return tombstones;

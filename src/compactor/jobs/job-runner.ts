@@ -18,6 +18,7 @@ import { BLOCK_LAYOUT } from "../../tsdb/block/block-files.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { formatBlockMeta } from "../../tsdb/block/format-block-meta.ts";
 import type { MergeOutput } from "../merge/merge-blocks.ts";
+import { contentOf } from "../plan/content.ts";
 import { type BlockEdits, editsOf, excusedFrom, NO_EDITS, type Wishes } from "../plan/edits.ts";
 import type { Job } from "../plan/job.ts";
 import { resolutionOf } from "../plan/stream.ts";
@@ -124,7 +125,7 @@ export class JobRunner {
     const keepsEmpty = job.kind === "downsample" || (hasCopies && origin.cuts?.some(isTombstones));
     const made = answer.blocks
       .filter(({ stats }) => keepsEmpty || stats.numSeries > 0)
-      .map((meta) => ({ ...meta, origin }));
+      .map((meta) => ({ ...meta, origin, content: contentOf(meta) }));
     const uploads = made.map((meta) => uploadOf(tenant, outputs, meta));
     for (const upload of uploads) await stageBlock(upload, this.#deps, signal);
     // That may have taken hours, and a block cannot be taken back once it is visible.

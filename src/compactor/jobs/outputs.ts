@@ -5,8 +5,9 @@ import { cutsOf, limitCuts, withTombstonesHint } from "../../blocks/cuts.ts";
 import { commonStamp, withStamp } from "../../blocks/ingested.ts";
 import { SHARD_LABEL } from "../../blocks/own-labels.ts";
 import type { SeriesShard } from "../../storage/series-shard.ts";
-import type { BlockMeta, BlockOrigin } from "../../tsdb/block/block-meta.ts";
+import type { BlockMeta, BlockOrigin, Contents } from "../../tsdb/block/block-meta.ts";
 import type { BlockDescription } from "../../tsdb/block/block-writer.ts";
+import { contentsOf } from "../plan/content.ts";
 import { type BlockEdits, lossesOf, NO_EDITS } from "../plan/edits.ts";
 import { expiryId } from "../plan/expiry.ts";
 import { hintsAfter } from "../plan/hints.ts";
@@ -74,15 +75,31 @@ export function originOf(
     ...job.blocks.flatMap(({ origin }) => origin?.ancestors ?? []),
   ]);
   const applied = { deletions: deletions.map(({ id }) => id), ...(expiry && { expiry }) };
+  const nearest = [...ancestors].slice(0, ANCESTORS_MAX);
   return {
     inputs: job.blocks.map((block) => `${block.ulid} ${tombstones.get(block) ?? ""}`.trim()).sort(),
-    ancestors: [...ancestors].slice(0, ANCESTORS_MAX),
+    ancestors: nearest,
     replaces: [
       ...(isCopy(job) ? (job.outdated ?? []).map((copy) => copy.ulid) : ulids),
       ...contained,
     ],
     edits: isCopy(job) ? (job.blocks[0]?.origin?.edits ?? applied) : applied,
     cuts: cutsAfter(job, edits, tombstones),
+    contents: contentsAfter(job, new Set(nearest), contained),
+  };
+}
+
+/** What the job read itself overrides what its inputs recorded. */
+function contentsAfter(
+  { blocks, outdated = [], compared = [] }: Job,
+  ancestors: ReadonlySet<string>,
+  contained: readonly string[],
+): Contents {
+  const recorded = blocks.flatMap(({ origin }) => Object.entries(origin?.contents ?? {}));
+  const replaced = [...outdated, ...compared.filter(({ ulid }) => contained.includes(ulid))];
+  return {
+    ...Object.fromEntries(recorded.filter(([ulid]) => ancestors.has(ulid))),
+    ...contentsOf([...blocks, ...replaced]),
   };
 }
 

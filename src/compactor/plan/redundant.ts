@@ -6,6 +6,7 @@ import { copyOf } from "../../blocks/copy-of.ts";
 import { NO_EDITS_APPLIED } from "../../blocks/deletion-mark.ts";
 import { withStamp } from "../../blocks/ingested.ts";
 import type { AppliedEdits, BlockMeta } from "../../tsdb/block/block-meta.ts";
+import { isChangedSince } from "./content.ts";
 import { lostBy, type Wishes, withdrawnEdit } from "./edits.ts";
 import { resolutionOf, seriesKey, streamKey } from "./stream.ts";
 
@@ -56,7 +57,7 @@ export function redundantBlocks(
     const { replaces, ancestors, edits } = copy.origin;
     for (const ulid of new Set([...replaces, ...ancestors])) {
       const older = copies.get(ulid);
-      if (older === undefined) continue;
+      if (older === undefined || isChangedSince(copy.origin, older)) continue;
       if (!ancestors.includes(ulid)) {
         // Unless it can be made again, it may have the only copy of what the edits cut.
         const parents = [copyOf(older), older.origin?.ancestors[0]];
@@ -95,6 +96,7 @@ function recipeOf(block: BlockMeta): string {
   if (origin === undefined) return ulid;
   // The stamp names the block itself.
   const { level, sources, hints } = withStamp(block, undefined).compaction;
-  const history = [origin.inputs, origin.edits, level, sources, hints];
+  const read = origin.inputs.map((input) => origin.contents?.[input.split(" ")[0] ?? ""]);
+  const history = [origin.inputs, read, origin.edits, level, sources, hints, block.content];
   return JSON.stringify([resolutionOf(block), seriesKey(block), ...history]);
 }

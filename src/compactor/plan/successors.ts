@@ -2,6 +2,7 @@
 import { copyOf, mayBeCut } from "../../blocks/copy-of.ts";
 import { editsSince } from "../../blocks/cuts.ts";
 import { type BlockMeta, RESOLUTIONS_MS } from "../../tsdb/block/block-meta.ts";
+import { isChangedSince } from "./content.ts";
 import type { Wishes } from "./edits.ts";
 import { isExpiryInForce } from "./expiry.ts";
 import { hasBeenThrough, hasOwnExpiry, isAsEdited, ownDeletions } from "./hints.ts";
@@ -39,8 +40,8 @@ export class Successors {
   }
 
   /**
-   * The copy that proves that all coarser resolutions that are to be kept exist, or can be made: it records the block as an
-   * ancestor. "unneeded": none is to be kept.
+   * The copy that proves that all coarser resolutions that are to be kept exist, or can be made: it records the block, with
+   * its present content, as an ancestor. "unneeded": none is to be kept.
    * `isOver`: blocks of this resolution, of the same time as the block, are not kept any more.
    * `isMarked`: the block has its retention mark already, so later cuts of the copy were checked against it as they came.
    */
@@ -50,7 +51,9 @@ export class Successors {
     isMarked = false,
   ): BlockMeta | "unneeded" | undefined {
     const isProof = (copy: BlockMeta): boolean | undefined =>
-      copy.origin?.ancestors.includes(block.ulid) && (isMarked || !mayBeCut(copy, block));
+      copy.origin?.ancestors.includes(block.ulid) &&
+      !isChangedSince(copy.origin, block) &&
+      (isMarked || !mayBeCut(copy, block));
     return this.#find(block, isOver, isProof);
   }
 

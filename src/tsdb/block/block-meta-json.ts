@@ -54,6 +54,7 @@ const originSchema = z.object({
   replaces: z.array(z.string()),
   edits: editsSchema,
   cuts: z.array(z.string()).optional(),
+  contents: z.record(z.string(), z.string()).optional(),
 });
 
 const metaSchema = z.object({
@@ -120,8 +121,15 @@ export function parseBlockMeta(bytes: Uint8Array, file: string): BlockMeta {
 function readOrigin(section: unknown, ulid: string): BlockOrigin | undefined {
   const record = section === undefined ? undefined : originSchema.safeParse(section).data;
   if (record?.block !== ulid) return undefined;
-  const { inputs, ancestors, replaces, edits, cuts } = record;
-  return { inputs, ancestors, replaces, edits, ...(cuts && { cuts }) };
+  const { inputs, ancestors, replaces, edits, cuts, contents } = record;
+  return {
+    inputs,
+    ancestors,
+    replaces,
+    edits,
+    ...(cuts && { cuts }),
+    ...(contents && { contents }),
+  };
 }
 
 function parseJson(bytes: Uint8Array, file: string): unknown {

@@ -14,7 +14,12 @@ export interface BlockMeta {
   readonly thanos?: ThanosSection;
   /** Only in blocks that a Muninn compactor made. */
   readonly origin?: BlockOrigin;
+  /** Not in meta.json: the compactor's digest of the external labels and file sizes (compactor/plan/content.ts). */
+  readonly content?: string;
 }
+
+/** The `content` that blocks had, by ULID. */
+export type Contents = Readonly<Record<string, string>>;
 
 /** What a block was made from, recorded by the job that made and verified it (docs/formats/replacements.md). */
 export interface BlockOrigin {
@@ -27,6 +32,8 @@ export interface BlockOrigin {
   readonly edits: AppliedEdits;
   /** The edits and tombstones that this job and those before it applied (blocks/cuts.ts). Absent: unknown. */
   readonly cuts?: readonly string[];
+  /** Of the blocks named above, as far as it is known. */
+  readonly contents?: Contents;
 }
 
 /** What was left out on purpose. */
