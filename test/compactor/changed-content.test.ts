@@ -138,7 +138,10 @@ for (const [when, expiring] of [
     assert.deepEqual(await seriesCountsAt(tenant, 0), []);
     assert.deepEqual(await seriesCountsAt(tenant, FIVE_MINUTES_MS), keeps5m ? [3] : []);
     // A copy that an expired block rests on is not replaced.
-    assert.deepEqual((await seriesCountsAt(tenant, HOUR_MS)).sort(), keeps5m ? [3] : [2, 3]);
+    assert.deepEqual(
+      (await seriesCountsAt(tenant, HOUR_MS)).sort((a, b) => a - b),
+      keeps5m ? [3] : [2, 3],
+    );
   });
 }
 
@@ -151,5 +154,8 @@ test("a replaced copy whose files are replaced is not marked again by its succes
   assert.deepEqual(await seriesCountsAt(tenant, FIVE_MINUTES_MS), [1]);
   await replaceFiles(tenant, ulid, ["a", "b", "c"], FIVE_MINUTES_MS);
   await settle(tenant);
-  assert.deepEqual((await seriesCountsAt(tenant, FIVE_MINUTES_MS)).sort(), [1, 3]);
+  assert.deepEqual(
+    (await seriesCountsAt(tenant, FIVE_MINUTES_MS)).sort((a, b) => a - b),
+    [1, 3],
+  );
 });
