@@ -77,7 +77,7 @@ test("a single process and its bucket", async (t) => {
     }
   });
 
-  /** Gives up the unflushed samples of the last disk, as its warning advises. */
+  /** Gives up the unflushed samples of the last disk, and its writer record. */
   const replaceDisk = async (): Promise<void> => {
     await wipe({ dataDirectory });
     await rm(join(bucket, "__mimir_cluster/muninn-writers"), { recursive: true });

@@ -50,7 +50,7 @@ export function absentWritersWarning(
   }
   const writer = absentWritersOf(members).find(({ untilMs }) => minTimeMs <= untilMs);
   if (writer === undefined) return undefined;
-  return `samples may be missing: the single process ${writer.id} wrote to this bucket and has not uploaded all its samples; flush it (POST /ingester/flush) or start it as a member of a cluster on this bucket, or, if its data directory is gone, delete ${keyOf(writer.epochMs)} from the bucket`;
+  return `samples may be missing: the single process ${writer.id} wrote to this bucket and has not uploaded all its samples; flush it (POST /ingester/flush) or start it as a member of a cluster on this bucket, or, if its data directory is gone, overwrite ${keyOf(writer.epochMs)} in the bucket with an empty object`;
 }
 
 export function absentWritersOf(members: readonly Member[]): Writer[] {

@@ -10,7 +10,8 @@ import { during, newApp, portOf, push } from "./app-fixture.ts";
 
 const TENANT = "t";
 const PREFIX = "__mimir_cluster/muninn-writers/";
-const UNFLUSHED = /has not uploaded all its samples; flush it .* delete (\S+) from the bucket/;
+const UNFLUSHED =
+  /has not uploaded all its samples; flush it .* overwrite (\S+) in the bucket with an empty object/;
 const UNREAD = /no ingester has been able to read/;
 
 function newSite() {
@@ -68,6 +69,23 @@ test("an empty disk warns after an unflushed stop, until the record is deleted",
   await bucket.delete(UNFLUSHED.exec(await second.warning())?.[1] ?? "");
   await clock.advance(10_000);
   assert.equal(await second.warning(), "");
+});
+
+test("the warning's advice ends it, also after a restart", async () => {
+  const { clock, bucket, start } = newSite();
+  const first = await start();
+  await first.push();
+  await first.flush();
+  await clock.advance(1000);
+  await first.push();
+  await first.stop();
+  const second = await start();
+  await bucket.put(UNFLUSHED.exec(await second.warning())?.[1] ?? "", new Uint8Array(0));
+  await clock.advance(10_000);
+  assert.deepEqual([await second.sampleCount(), await second.warning()], [1, ""]);
+  await second.stop();
+  const third = await start(second.disk);
+  assert.deepEqual([await third.sampleCount(), await third.warning()], [1, ""]);
 });
 
 test("of two processes, each warns while the other has unflushed samples", async () => {
