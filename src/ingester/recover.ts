@@ -54,7 +54,10 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   const { samples, lostSamples, blocks } = replayed;
   if (isUnpaired && (blocks.size > 0 || (await tenants.walPairing.isTruncated()))) {
     const isUploaded = recovery.wasFlushed?.() ?? false;
-    logger.warn({ isUploaded }, "the local blocks that belong to the write-ahead log are gone");
+    logger.warn(
+      { wal: directory, isUploaded },
+      "the local blocks of this write-ahead log are gone: check -blocks-storage.tsdb.dir and its volume",
+    );
     await onDataLoss?.(isUploaded);
   }
   await pair();
