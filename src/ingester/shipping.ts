@@ -6,6 +6,7 @@ import { type Clock, every, type Timer } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
+import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { Random } from "../base/random.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { readShipped, Shipper } from "../blocks/shipper.ts";
@@ -13,7 +14,7 @@ import type { Bucket } from "../objstore/bucket.ts";
 import type { ShippingMetrics } from "./metrics.ts";
 import { MissedDeletions } from "./missed-deletions.ts";
 import type { IngesterOptions } from "./options.ts";
-import type { Tenants } from "./tenants.ts";
+import { TENANTS_OPENED_AT_ONCE, type Tenants } from "./tenants.ts";
 
 const DELETIONS_CHECK_MS = 60_000;
 const BACK_OFF_MAX_MS = 10 * 60_000;
@@ -62,14 +63,14 @@ export class Shipping {
   async start(): Promise<void> {
     const { clock, tenants } = this.#deps;
     const { shipIntervalMs, tsdbDirectory } = this.#options;
-    for (const { name, blocks } of [...tenants.all()]) {
-      if (blocks.metas.length === 0) continue;
+    await mapConcurrently([...tenants.all()], TENANTS_OPENED_AT_ONCE, async ({ name, blocks }) => {
+      if (blocks.metas.length === 0) return;
       // The first upload reports a list that cannot be read.
       const shipped = await readShipped(`${tsdbDirectory}/${name}`, this.#deps).catch(
         () => undefined,
       );
       if (shipped !== undefined) this.#shippedAtStart.set(name, shipped);
-    }
+    });
     if (this.#stopped.signal.aborted) return;
     this.#deletionTimers = [
       // Apart, so that a slow poll does not look like a pause.

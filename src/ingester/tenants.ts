@@ -53,7 +53,7 @@ const CLOSED_TENANTS_MAX = 10_000;
 const ALLOCATION_RETRY_MS = 10 * 60_000;
 
 /** A start waits for the disk more than for the processor: each tenant has some blocks. */
-const TENANTS_OPENED_AT_ONCE = 16;
+export const TENANTS_OPENED_AT_ONCE = 16;
 
 /** A tenant with an open head. */
 export interface Tenant {
