@@ -16,6 +16,10 @@ export interface WindowChunk extends WindowHeader {
   readonly parts: AggregateParts;
 }
 
+export function windowStart(timeMs: number, resolutionMs: number): number {
+  return Math.floor(timeMs / resolutionMs) * resolutionMs;
+}
+
 /** Throws OpError "corruption". */
 export function readWindowChunk(set: EncodedSeriesSet, chunk: number): WindowChunk {
   const bytes = chunkBytes(set, chunk);

@@ -7,7 +7,7 @@ import {
 } from "../../storage/encoded-series.ts";
 import { decodeSpans } from "../../storage/span-codec.ts";
 import { joinSpans, type Span, spansOfSamples } from "../../storage/spans.ts";
-import { readWindowChunk } from "../../storage/window-chunk.ts";
+import { readWindowChunk, windowStart } from "../../storage/window-chunk.ts";
 import type { LoadRange } from "../engine/set-reader.ts";
 import { estimateSpans } from "../functions/spans/estimate-spans.ts";
 
@@ -16,10 +16,6 @@ export interface Coverage {
   readonly spans: readonly Span[];
   /** Start times of the windows that are downsampled. */
   readonly downsampled: ReadonlySet<number>;
-}
-
-export function windowStart(timeMs: number, resolutionMs: number): number {
-  return Math.floor(timeMs / resolutionMs) * resolutionMs;
 }
 
 /** Overwrites the kernel's columns, but not its histogram records. */

@@ -5,10 +5,11 @@
 import { maxOf } from "../../base/arrays.ts";
 import type { ShownAggregate } from "../../kernel/host/query-kernel.ts";
 import type { Span } from "../../storage/spans.ts";
+import { windowStart } from "../../storage/window-chunk.ts";
 import { dedupMarginMs } from "./margin.ts";
 import { HOLE_INTERVALS } from "./scrape-interval.ts";
 import { countBefore, Picks, type Track } from "./track.ts";
-import { type Coverage, windowStart } from "./window-coverage.ts";
+import type { Coverage } from "./window-coverage.ts";
 
 /** As for raw samples, where no replica has two. */
 const UNKNOWN_INTERVAL_MS = 2 * dedupMarginMs({ resolutionMaxMs: 0 });

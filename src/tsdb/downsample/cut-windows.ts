@@ -3,11 +3,12 @@ import { ChunkKernel, type Columns } from "../../kernel/host/chunk-kernel.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { chunkBytes, opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import { AGGREGATES } from "../../storage/queryable.ts";
+import { windowStart } from "../../storage/window-chunk.ts";
 import { windowCounts } from "../block/sample-counts.ts";
 import type { TimeRange } from "../block/tombstones.ts";
 import { type AggregateParts, readAggregates, writeAggregates } from "./aggregate-chunk.ts";
 import { type KeptWindows, keepWindows } from "./keep-windows.ts";
-import { removedWindows, windowExtents, windowOf } from "./window-extents.ts";
+import { removedWindows, windowExtents } from "./window-extents.ts";
 
 /** The encoder takes 255 points a chunk, and a counter has two more points than windows. */
 const WINDOWS_MAX = 253;
@@ -101,7 +102,7 @@ export class WindowCutter {
   }
 
   #windowOf(timeMs: number): number {
-    return windowOf(timeMs, this.#resolutionMs);
+    return windowStart(timeMs, this.#resolutionMs);
   }
 }
 

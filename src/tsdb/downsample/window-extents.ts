@@ -1,14 +1,11 @@
 /** When the samples of a downsampled chunk may lie. Every kind of deletion removes a window if it reaches into its extent. */
 import { ChunkKernel } from "../../kernel/host/chunk-kernel.ts";
 import { decodeSpans } from "../../storage/span-codec.ts";
+import { windowStart } from "../../storage/window-chunk.ts";
 import type { TimeRange } from "../block/tombstones.ts";
 import type { AggregateParts } from "./aggregate-chunk.ts";
 
 let kernel: ChunkKernel | undefined;
-
-export function windowOf(timeMs: number, resolutionMs: number): number {
-  return Math.floor(timeMs / resolutionMs) * resolutionMs;
-}
 
 /** For each window, from its first sample to its last. Without spans, from its start to its point. */
 export function windowExtents(parts: AggregateParts, resolutionMs: number): TimeRange[] {
@@ -23,13 +20,13 @@ export function windowExtents(parts: AggregateParts, resolutionMs: number): Time
   } else if (timed !== undefined) {
     kernel ??= new ChunkKernel();
     pieces = Array.from(kernel.decodePoints(timed).times, (pointMs) => ({
-      minTimeMs: windowOf(pointMs, resolutionMs),
+      minTimeMs: windowStart(pointMs, resolutionMs),
       maxTimeMs: pointMs,
     }));
   }
   const extents = new Map<number, TimeRange>();
   for (const piece of pieces) {
-    const window = windowOf(piece.minTimeMs, resolutionMs);
+    const window = windowStart(piece.minTimeMs, resolutionMs);
     extents.set(window, { ...(extents.get(window) ?? piece), maxTimeMs: piece.maxTimeMs });
   }
   return [...extents.values()];
@@ -46,7 +43,7 @@ export function removedWindows(
   for (const { minTimeMs, maxTimeMs } of windowExtents(parts, resolutionMs)) {
     const isCut = cuts.some((cut) => cut.minTimeMs <= maxTimeMs && cut.maxTimeMs >= minTimeMs);
     if (isCut) {
-      const startMs = windowOf(minTimeMs, resolutionMs);
+      const startMs = windowStart(minTimeMs, resolutionMs);
       const run = isInRun ? removed.pop() : undefined;
       removed.push({ minTimeMs: run?.minTimeMs ?? startMs, maxTimeMs: startMs + resolutionMs - 1 });
     }

@@ -8,7 +8,7 @@ import {
 } from "../../../storage/encoded-series.ts";
 import { decodeSpans } from "../../../storage/span-codec.ts";
 import { type Span, spansOfSamples } from "../../../storage/spans.ts";
-import { readWindowChunk } from "../../../storage/window-chunk.ts";
+import { readWindowChunk, windowStart } from "../../../storage/window-chunk.ts";
 import { estimateSpans } from "./estimate-spans.ts";
 
 export interface SpanRequest {
@@ -125,7 +125,7 @@ function addWindows(
   const [first, last] = [spans[0], spans.at(-1)];
   if (first === undefined || last === undefined) return false;
   if (first.firstMs <= (found.spans.at(-1)?.lastMs ?? -Infinity)) return false;
-  const startOf = ({ firstMs }: Span): number => Math.floor(firstMs / resolutionMs) * resolutionMs;
+  const startOf = ({ firstMs }: Span): number => windowStart(firstMs, resolutionMs);
   const endOf = (span: Span): number => Math.min(startOf(span) + resolutionMs - 1, last.lastMs);
   const beginMs = endOf(first) - leadMs;
   // Deletions narrow a chunk's time range. That is harmless only outside the query's.
