@@ -95,6 +95,11 @@ export class GroupRunner {
     return minOf(this.evaluator.behind.map(({ backlog }) => backlog.owedMs ?? Infinity));
   }
 
+  get isWaitingForSenders(): boolean {
+    const nowMs = this.#deps.clock.monotonicMs();
+    return this.evaluator.rules.some(({ backlog }) => backlog.sendersUntilMs > nowMs);
+  }
+
   /** Whether another ruler has evaluated the group further. */
   isOvertaken(progress: Progress): boolean {
     const reachedMs = progress.get(this.#plan.stored.id)?.timeMs ?? -Infinity;

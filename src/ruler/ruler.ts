@@ -50,6 +50,8 @@ export interface RulerDependencies
 }
 
 const CHECK_PERIOD_MS = 500;
+/** With the 5 s between the retries of a rule, this stays within the 15 s of a takeover. */
+const WAITING_PERIOD_MS = 4_000;
 const CLEANUP_PERIOD_MS = 3_600_000;
 /** For so long after the start, the API waits for the rules instead of failing. */
 const FIRST_LOAD_WAIT_MS = 2_000;
@@ -154,6 +156,7 @@ export class Ruler implements RulerClient {
     const loaded = this.#catalog.start().finally(() => timer.cancel());
     this.#firstLoad = Promise.race([loaded, waited.promise]);
     this.#timers.add(every(clock, CHECK_PERIOD_MS, () => this.#check()));
+    this.#timers.add(every(clock, WAITING_PERIOD_MS, () => this.#checkWaiting()));
     this.#timers.add(every(clock, CLEANUP_PERIOD_MS, () => this.#cleanUp()));
   }
 
@@ -287,11 +290,16 @@ export class Ruler implements RulerClient {
     this.#assign(undefined);
   }
 
+  /** If another ruler has run a group during its outage, the outage was this ruler's, not the senders'. */
+  #checkWaiting(): Promise<void> {
+    return this.#restartOvertaken((runner) => runner.isWaitingForSenders);
+  }
+
   /** Repeating another ruler's evaluations would send alerts as they were then. */
-  async #restartOvertaken(): Promise<void> {
-    if (this.#runners.size === 0) return;
+  async #restartOvertaken(isChecked = (_: GroupRunner): boolean => true): Promise<void> {
+    if (!this.groups.some(isChecked)) return;
     const progress = await this.#deps.state.readProgress(this.#stopped.signal);
-    this.#supersede(this.groups.filter((runner) => runner.isOvertaken(progress)));
+    this.#supersede(this.groups.filter((one) => isChecked(one) && one.isOvertaken(progress)));
   }
 
   /** Lets go of those runners whose groups the owner runs. */

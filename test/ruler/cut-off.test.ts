@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Sample } from "../../src/promql/engine/result-vector.ts";
-import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+import { everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
 const ONE = [sample({})];
 const TWO = [sample({ i: "1" }), sample({ i: "2" })];
@@ -152,4 +152,31 @@ for (const isReadable of [false, true]) {
     await world.until(400);
     assert.equal(world.sent.find(({ generatorUrl }) => generatorUrl === "New")?.second, 270);
   });
+}
+
+for (const kind of ["alert", "record"]) {
+  for (const isReadable of [false, true]) {
+    test(`it takes over within 15 s if the other dies as the partition heals: ${kind}, reads ${isReadable ? "work" : "fail"}`, async () => {
+      const world = new World();
+      world.scripts.set("A", () => {
+        if (isB(world) && world.unwritable.has("b") && !isReadable) throw UNAVAILABLE;
+        return ONE;
+      });
+      await world.put([{ [kind]: "A", expr: "A" }]);
+      world.views.set("a", ["a"]).set("b", ["b"]);
+      await world.start("b");
+      await world.until(35);
+      world.unwritable.add("b");
+      await world.start("a");
+      await world.until(365);
+      world.kill("a");
+      world.unwritable.clear();
+      await world.until(381);
+      const series = kind === "alert" ? 'ALERTS{alertname="A", alertstate="firing"}' : "A";
+      assert.deepEqual(
+        world.samples(series).map(([second]) => second),
+        everyTen(10, 380),
+      );
+    });
+  }
 }
