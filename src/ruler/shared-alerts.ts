@@ -16,6 +16,8 @@ import { CLOCK_BEHIND_MS_MAX } from "./store/state-store.ts";
 
 /** Rewriting unchanged alerts repairs what an earlier owner's late write has replaced. */
 export const REWRITE_MS: number = 5 * 60_000;
+/** Without the progress, a next owner counts `for` only up to the time of the stored alerts. */
+const REWRITE_PENDING_MS = 60_000;
 /** A notification waits for the read. */
 const REFRESH_TIMEOUT_MS = 5_000;
 /** Another ruler evaluates at the same times. Reading as it stores, this one could send the older alert last. */
@@ -32,7 +34,7 @@ export class SharedAlerts {
   readonly #evaluator: GroupEvaluator;
   readonly #deps: Dependencies;
   readonly #signal: AbortSignal;
-  #stored = { version: "", atMs: -Infinity, hasAlerts: false };
+  #stored = { version: "", atMs: -Infinity, hasAlerts: false, hasPending: false };
   /** The times of the object that was last read or written here. Undefined: none was. */
   #knownTimes: string | undefined;
   /** The evaluation time and alerts of the last refresh. Nothing more is due until one changes. */
@@ -63,11 +65,15 @@ export class SharedAlerts {
 
   /** What the last owner has left. */
   async read(): Promise<AlertState | undefined> {
-    const read = await this.#deps.state.readAlerts(this.#evaluator.plan.stored.id, this.#signal);
+    const { state, clock } = this.#deps;
+    const { stored, rules } = this.#evaluator.plan;
+    const read = await state.readAlerts(stored.id, this.#signal);
     // What could not be read must still be replaced, or a later owner would revive it.
     this.#stored.hasAlerts = read === undefined || read.state !== undefined;
     this.#knownTimes = read && timesOf(read.state);
-    if (read?.state?.rules.length) this.#hadAlertsAtMs = this.#deps.clock.monotonicMs();
+    // A cut-off ruler may have missed the deletion, and still have the old group's alerts.
+    const isRecreated = state.wasRemoved(stored.id) && rules.some(({ kind }) => kind === "alert");
+    if (isRecreated || read?.state?.rules.length) this.#hadAlertsAtMs = clock.monotonicMs();
     return read?.state;
   }
 
@@ -143,7 +149,8 @@ export class SharedAlerts {
     // A rule that has caught up must not stay stored with its old time.
     const version = `${alertsVersion}/${rules.map(({ alertsAtMs }) => alertsAtMs < timeMs).join()}`;
     const before = this.#stored;
-    if (version === before.version && timeMs - before.atMs < REWRITE_MS) return true;
+    const rewriteMs = before.hasPending ? REWRITE_PENDING_MS : REWRITE_MS;
+    if (version === before.version && timeMs - before.atMs < rewriteMs) return true;
     const { clock } = this.#deps;
     const startMs = clock.monotonicMs();
     if (startMs < this.#storeAtMs) return false;
@@ -162,7 +169,7 @@ export class SharedAlerts {
     const alerts = isKept ? state : undefined;
     if (alerts !== undefined || before.hasAlerts) {
       // A write that fails may still have happened.
-      this.#stored = { version: "", atMs: timeMs, hasAlerts: true };
+      this.#stored = { ...before, version: "", atMs: timeMs, hasAlerts: true };
       if (!(await this.#deps.state.writeAlerts(plan.stored.id, alerts, this.#signal))) {
         this.#storeAtMs = clock.monotonicMs() + BACKOFF * (clock.monotonicMs() - startMs);
         this.#refreshed.version = "";
@@ -170,7 +177,10 @@ export class SharedAlerts {
       }
       this.#knownTimes = timesOf(alerts);
     }
-    this.#stored = { version, atMs: timeMs, hasAlerts: alerts !== undefined };
+    const hasPending = state.rules.some((rule) =>
+      rule.alerts.some(({ firedAtMs }) => firedAtMs === undefined),
+    );
+    this.#stored = { version, atMs: timeMs, hasAlerts: alerts !== undefined, hasPending };
     return true;
   }
 }

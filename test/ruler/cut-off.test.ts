@@ -1,6 +1,7 @@
 /** What a cut-off ruler learns through the bucket, and what it leaves there. See also partition.test.ts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { labelValue } from "../../src/model/labels.ts";
 import type { Sample } from "../../src/promql/engine/result-vector.ts";
 import { everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
@@ -179,4 +180,45 @@ for (const kind of ["alert", "record"]) {
       );
     });
   }
+}
+
+test("it learns that a group was deleted and created again between two of its polls", async () => {
+  const world = await cutOff((at) => (at < 100 ? ONE : []));
+  await world.until(85);
+  world.live.delete("b");
+  await world.rules.remove("t", "ns", "g");
+  await world.all.sync("t");
+  await world.until(95);
+  await world.put([{ alert: "A", expr: "A" }]);
+  await world.until(900);
+  assert.ok(lastFiring(world) <= 100, `sent at ${lastFiring(world)}`);
+});
+
+for (const activeAt of [90, 200]) {
+  test(`a dead owner's older alerts do not restart one that fired later: active at ${activeAt}`, async () => {
+    const world = new World();
+    world.scripts.set("A", (at) =>
+      Object.entries({ steady: true, ended: at < 100, new: at >= activeAt }).flatMap(([i, is]) =>
+        is ? sample({ i }) : [],
+      ),
+    );
+    await world.put([{ alert: "A", expr: "A", for: "1m" }]);
+    world.views.set("a", ["a"]).set("b", ["b"]);
+    await world.start("b");
+    await world.until(35);
+    world.unwritable.add("b");
+    await world.start("a");
+    await world.until(99);
+    const get = world.bucket.get.bind(world.bucket);
+    Object.assign(world.bucket, { get: () => Promise.reject(UNAVAILABLE) });
+    await world.until(105);
+    world.kill("a");
+    Object.assign(world.bucket, { get });
+    world.failState(() => now(world) < 400);
+    await world.until(900);
+    const sent = Map.groupBy(world.sent, ({ labels }) => labelValue(labels, "i"));
+    const starts = new Set(sent.get("new")?.map(({ startsAtMs }) => secondOf(startsAtMs)));
+    assert.deepEqual(starts, new Set([activeAt + 60]));
+    assert.equal(secondOf(sent.get("ended")?.at(-1)?.endsAtMs ?? 0), 100);
+  });
 }

@@ -85,3 +85,26 @@ test("it does not overwrite the state between a slow read that fails and the nex
   assert.deepEqual(startsOf(world, "Firing"), [10]);
   assert.ok((world.sent.at(-1)?.second ?? 0) > 300);
 });
+
+test("a pending alert fires at most a minute late if the progress cannot be read", async () => {
+  for (const stopAt of [65, 305]) {
+    const world = new World();
+    const now = (): number => secondOf(world.clock.nowMs());
+    const isDown = (): boolean => now() > stopAt && now() < stopAt + 30;
+    world.scripts.set("A", () => {
+      if (isDown()) throw UNAVAILABLE;
+      return [sample({})];
+    });
+    await world.put([{ alert: "A", expr: "A", for: "10m" }]);
+    await world.start("a");
+    await world.until(stopAt);
+    await world.stop("a");
+    await world.until(stopAt + 1);
+    world.failState(isDown);
+    await world.start("a");
+    await world.until(1000);
+    const [start = Infinity, ...others] = startsOf(world, "A");
+    assert.ok(start >= 610 && start <= 670, `stopped at ${stopAt}, fired at ${start}`);
+    assert.deepEqual(others, []);
+  }
+});

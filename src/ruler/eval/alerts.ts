@@ -58,12 +58,23 @@ export class Alerts {
     for (const alert of alerts) this.#add(labelsKey(alert.labels), { ...alert });
   }
 
-  /** Another ruler has stored and sent these. They are due, in case this one has sent older ones since. */
-  replace(alerts: readonly StoredAlert[]): void {
+  /**
+   * Another ruler has stored and sent these. They are due, in case this one has sent older ones since.
+   * They say nothing of what became active or fired here after `timeMs`, so that stays.
+   */
+  replace(alerts: readonly StoredAlert[], timeMs: number): void {
+    const later = this.active.filter((one) => (one.firedAtMs ?? one.activeAtMs) > timeMs);
     this.clear();
     this.#replaced.clear();
-    this.#holdingSinceMs = undefined;
+    if (later.length === 0) this.#holdingSinceMs = undefined;
     this.restore(alerts);
+    for (const own of later) {
+      const key = labelsKey(own.labels);
+      const other = this.#alerts.get(key);
+      if (other !== undefined && other.resolvedAtMs === undefined)
+        other.firedAtMs ??= own.firedAtMs;
+      else if (own.activeAtMs > timeMs) this.#add(key, own);
+    }
     for (const alert of this.all) this.#sent.set(alert, { timeMs: 0, nowMs: 0, validUntilMs: 0 });
     this.version++;
   }

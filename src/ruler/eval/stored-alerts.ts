@@ -119,7 +119,7 @@ export function takeNewerAlerts(
     const completeLeadMs = isConcurrent ? completeAtMs - Math.max(0, one.completeAtMs) : 0;
     const leadMs = completeLeadMs || evaluatedAtMs - one.alertsAtMs;
     if (leadMs <= 0 || evaluatedAtMs < oldestMs) continue;
-    one.alerts.replace(stored.alerts);
+    one.alerts.replace(stored.alerts, evaluatedAtMs);
     one.alerts.skip(Math.max(0, takeover.resumedMs - Math.max(takeover.reachedMs, evaluatedAtMs)));
     one.series = seriesOf(one);
     one.alertsAtMs = Math.min(latestMs, evaluatedAtMs);

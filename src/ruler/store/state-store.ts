@@ -147,6 +147,11 @@ export class StateStore {
     if (this.#progress.delete(id)) this.#flushWithin(FLUSH_MS);
   }
 
+  /** Whether this ruler has seen the group deleted in the last hours. */
+  wasRemoved(id: string): boolean {
+    return this.#deps.clock.nowMs() - (this.#removedMs.get(id) ?? -Infinity) < 3 * this.#keptMs;
+  }
+
   #flushWithin(delayMs: number): void {
     if (this.#flush !== undefined && this.#flush.delayMs <= delayMs) return;
     this.#flush?.timer.cancel();

@@ -36,10 +36,16 @@ export interface RulerEvent extends Span {
   readonly ruler: string;
 }
 
+/** The rulers' state below `prefix` can be neither read nor written, from a restart on. */
+export interface BucketOutage extends Span {
+  readonly prefix: "" | "alerts/" | "progress/";
+}
+
 export interface Faults {
   readonly rulers: readonly string[];
   readonly outages: readonly Outage[];
   readonly events: readonly RulerEvent[];
+  readonly unreadable: readonly BucketOutage[];
 }
 
 export const FAULTS_END = 3000;
@@ -114,7 +120,15 @@ export function drawFaults(seed: number): Faults {
   );
   if (rulers.length > 1 && isAlone)
     events.push({ kind: "cut off", from, to, ruler: oneOf(rulers) });
-  return { rulers, outages, events };
+  const restarts = [...outages, ...events].filter(({ kind }) => /^(down|kill|stop)$/.test(kind));
+  const unreadable = restarts
+    .filter(() => between(0, 1) === 0)
+    .map(({ to }) => ({
+      from: to - 0.5,
+      to: to + oneOf([between(5, 40), between(40, 200)]),
+      prefix: oneOf(["", "", "alerts/", "progress/"] as const),
+    }));
+  return { rulers, outages, events, unreadable };
 }
 
 /** Senders deliver the samples of this span only at its end. */
