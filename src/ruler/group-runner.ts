@@ -209,6 +209,11 @@ export class GroupRunner {
       resumedMs: evaluationTimeMs(plan, lastMs === -Infinity ? this.#doneMs : doneMs),
     };
     this.counts.restoreMs = clock.monotonicMs() - startMs;
+    // Nothing is made up, so readers must not take what is missing for absent.
+    if (lastMs === -Infinity && progress.isPartial === true) {
+      const { timeMs } = this.#takeover;
+      for (const { gaps } of this.evaluator.rules) gaps.takeOver(timeMs + plan.intervalMs, timeMs);
+    }
     if (lastMs === -Infinity) return this.#setProgress(this.#doneMs);
     this.#doneMs = this.#progressMs = doneMs;
     // Senders may not have delivered either. Rules would take the samples that they hold for absent.

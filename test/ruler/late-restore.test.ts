@@ -108,3 +108,20 @@ test("a pending alert fires at most a minute late if the progress cannot be read
     assert.deepEqual(others, []);
   }
 });
+
+test("a group whose progress cannot be read has a gap, which holds its readers' alerts", async () => {
+  const world = new World();
+  world.scripts.set("one", () => [sample({})]);
+  // The new owner's first samples come too late for the reader.
+  world.scripts.set("r", (at) => (at >= 110 && at < 130 ? [] : [sample({})]));
+  await world.put([{ record: "r", expr: "one" }], { name: "input" });
+  await world.put([{ alert: "A", expr: "r" }]);
+  await world.start("a");
+  await world.until(55);
+  await world.stop("a");
+  await world.until(105);
+  world.failState(() => secondOf(world.clock.nowMs()) < 150, "progress/");
+  await world.start("a");
+  await world.until(600);
+  assert.deepEqual(startsOf(world, "r"), [10]);
+});

@@ -9,3 +9,10 @@ for (const seed of [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 621]) {
     assert.deepEqual(await check(seed), []);
   });
 }
+
+// Seed 70 has found a fault.
+for (const seed of [5, 21, 70]) {
+  test(`state that is unreadable across a restart changes no alert (seed ${seed})`, async () => {
+    assert.deepEqual(await check(seed, true), []);
+  });
+}

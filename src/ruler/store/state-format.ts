@@ -53,8 +53,8 @@ export interface Reached {
   readonly isInOutage?: true;
 }
 
-/** By group id. */
-export type Progress = ReadonlyMap<string, Reached>;
+/** By group id. `isPartial`: not all could be read, so a group that it lacks may have run before. */
+export type Progress = ReadonlyMap<string, Reached> & { readonly isPartial?: boolean };
 
 const labels = z.array(z.object({ name: z.string(), value: z.string() }));
 const time = z.int();

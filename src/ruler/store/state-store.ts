@@ -111,7 +111,7 @@ export class StateStore {
       return listed.map(({ key }) => key);
     });
     const latest = new Map(this.#progress);
-    await mapConcurrently(keys ?? [], CONCURRENCY, (key) =>
+    const read = await mapConcurrently(keys ?? [], CONCURRENCY, (key) =>
       this.#call(`read ${key}`, READ_TIMEOUT_MS, signal, async (limited) => {
         const bytes = await bucket.get(key, OBJECT_BYTES_MAX, limited);
         const isInherited = key === this.#ownKey && !this.#isOwnRead;
@@ -121,10 +121,11 @@ export class StateStore {
           if (known === undefined || rank(reached) > rank(known)) latest.set(id, reached);
           if (isInherited && !this.#progress.has(id)) this.#progress.set(id, reached);
         }
+        return true;
       }),
     );
     this.#isOwnRead = true;
-    return latest;
+    return Object.assign(latest, { isPartial: keys === undefined || read.includes(undefined) });
   }
 
   /** Stored within seconds. */
