@@ -296,7 +296,7 @@ export class Ruler implements RulerClient {
   }
 
   /** Repeating another ruler's evaluations would send alerts as they were then. */
-  async #restartOvertaken(isChecked = (_: GroupRunner): boolean => true): Promise<void> {
+  async #restartOvertaken(isChecked: (one: GroupRunner) => boolean = () => true): Promise<void> {
     if (!this.groups.some(isChecked)) return;
     const progress = await this.#deps.state.readProgress(this.#stopped.signal);
     this.#supersede(this.groups.filter((one) => isChecked(one) && one.isOvertaken(progress)));
