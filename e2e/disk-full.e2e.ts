@@ -1,6 +1,7 @@
 /** The disk runs full while Muninn is being written to: 5xx, nothing acknowledged lost, and no restart needed. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { assertComplete, push, SERIES } from "./harness/completeness.ts";
 import { Muninn } from "./harness/muninn.ts";
 import { pollUntil } from "./harness/poll.ts";
 import { Api } from "./harness/query.ts";
@@ -94,4 +95,19 @@ test("a start on a full disk names the path", { skip: unlessRoot() }, async () =
     Muninn.start({ dataDirectory: `${disk.path}/data` }),
     new RegExp(`ENOSPC.* '${disk.path}/data/.*set -data-dir`),
   );
+});
+
+test("a process starts again on a full disk, and locks it", { skip: unlessRoot() }, async () => {
+  await using disk = await SmallDisk.mount(16);
+  const start = (): Promise<Muninn> => Muninn.start({ dataDirectory: `${disk.path}/data` });
+  await using first = await start();
+  await push({ muninn: first });
+  await first.stop("SIGKILL");
+  for (const signal of ["SIGTERM", "SIGKILL"] as const) {
+    disk.fill();
+    await using muninn = await start();
+    await assertComplete([{ muninn }], SERIES);
+    await assert.rejects(start(), /is in use by/);
+    await muninn.stop(signal);
+  }
 });

@@ -4,6 +4,7 @@ import {
   link,
   mkdir,
   open,
+  readdir,
   readFile,
   realpath,
   rename,
@@ -23,6 +24,8 @@ import { isFileLocked, lockEmptyFile } from "./file-lock.ts";
  *
  * Older releases, and file systems without locks, leave a file without a kernel lock. Its holder is judged by the process id
  * and, on Linux, the boot id and start time, which works only within one PID namespace.
+ *
+ * On a full disk the file stays empty, so that the folder's data can be served. Only the kernel lock then shows its holder.
  *
  * The file appears whole and locked (it is linked from a finished one, which fails if the name exists). Taking over is itself
  * done under a lock of the same kind, so of several processes that see a stale lock only one replaces it.
@@ -75,15 +78,15 @@ async function hold(path: string): Promise<AsyncDisposable> {
     const hasKernelLock = undo.use(lockEmptyFile(prepared)) !== undefined;
     const { pid } = process;
     const mine: Holder = { pid, birth: await birthOf(pid), token, host: hostname(), hasKernelLock };
-    await file.writeFile(JSON.stringify(mine));
-    // Other machines on a network file system must not find it empty.
-    await file.datasync();
+    const isNamed = await nameHolder(file, mine, path);
     while (!(await linkNew(prepared, path))) {
       const holder = await holderOf(path);
       if (holder === undefined) continue;
       if (await isAlive(holder, path)) throw lockedError(path, holder);
       if (await replaceStale(path, holder, prepared)) break;
     }
+    // The stale file may have freed the space.
+    if (!isNamed) await nameHolder(file, mine, path);
   } catch (error) {
     throw withPath(error, path);
   } finally {
@@ -95,11 +98,28 @@ async function hold(path: string): Promise<AsyncDisposable> {
   return undo.move();
 }
 
+/** False if the disk is full and the kernel lock will do. */
+async function nameHolder(file: FileHandle, holder: Holder, path: string): Promise<boolean> {
+  try {
+    await file.write(JSON.stringify(holder), 0);
+    // Other machines on a network file system must not find it empty.
+    await file.datasync();
+    return true;
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (!holder.hasKernelLock || (code !== "ENOSPC" && code !== "EDQUOT")) throw error;
+    // A new folder has nothing to serve.
+    if ((await readdir(dirname(path))).every((name) => name.startsWith(NAME))) throw error;
+    return false;
+  }
+}
+
 /** False if somebody else replaced or removed the stale lock first. */
 async function replaceStale(path: string, stale: Holder, prepared: string): Promise<boolean> {
   await using _takeover = await hold(`${path}.takeover`);
   const now = await holderOf(path);
-  if (now?.token !== stale.token) return false;
+  // Empty files all have the same token.
+  if (now?.token !== stale.token || (await isAlive(now, path))) return false;
   await rename(prepared, path);
   return true;
 }
@@ -109,7 +129,7 @@ async function isStillMine(path: string, file: FileHandle, token: string): Promi
   const named = await unlessMissing(stat(path, { bigint: true }));
   if (named?.ino !== (await file.stat({ bigint: true })).ino) return false;
   const { buffer, bytesRead } = await file.read({ position: 0 });
-  return buffer.subarray(0, bytesRead).includes(token);
+  return bytesRead === 0 || buffer.subarray(0, bytesRead).includes(token);
 }
 
 async function linkNew(from: string, to: string): Promise<boolean> {
@@ -131,11 +151,11 @@ async function unlessMissing<T>(work: Promise<T>): Promise<T | undefined> {
   }
 }
 
-/** Undefined if there is no lock. A file that is none of ours is a holder that is gone. */
+/** Undefined if there is no lock. A file that names nobody has a holder only while it is locked. */
 async function holderOf(path: string): Promise<Holder | undefined> {
   const text = await unlessMissing(readFile(path, "utf8"));
   if (text === undefined) return undefined;
-  const gone: Holder = { pid: 0, birth: "", token: text, host: "", hasKernelLock: false };
+  const unnamed: Holder = { pid: 0, birth: "", token: text, host: "", hasKernelLock: true };
   try {
     const {
       pid,
@@ -145,17 +165,16 @@ async function holderOf(path: string): Promise<Holder | undefined> {
       hasKernelLock = false,
     } = (JSON.parse(text) ?? {}) as Partial<Holder>;
     const isOurs = typeof pid === "number" && Number.isInteger(pid) && pid > 0;
-    if (!isOurs || typeof birth !== "string" || typeof token !== "string") return gone;
+    if (!isOurs || typeof birth !== "string" || typeof token !== "string") return unnamed;
     return { pid, birth, token, host, hasKernelLock };
   } catch (error) {
-    if (error instanceof SyntaxError) return gone;
+    if (error instanceof SyntaxError) return unnamed;
     throw error;
   }
 }
 
 async function isAlive(holder: Holder, path: string): Promise<boolean> {
   if (holder.hasKernelLock) return isFileLocked(path);
-  if (holder.pid === 0) return false;
   try {
     process.kill(holder.pid, 0);
   } catch (error) {
@@ -180,9 +199,10 @@ async function birthOf(pid: number): Promise<string> {
 }
 
 function lockedError(path: string, { pid, host }: Pick<Holder, "pid" | "host">): OpError {
+  const holder = pid === 0 ? "another process" : `process ${pid}`;
   return new OpError(
     "data-dir-locked",
-    `${dirname(path)} is in use by process ${pid}${host === "" ? "" : ` on host ${host}`} (lock file ${path}): stop that process, or give this one another -data-dir`,
+    `${dirname(path)} is in use by ${holder}${host === "" ? "" : ` on host ${host}`} (lock file ${path}): stop that process, or give this one another -data-dir`,
     { path, pid },
   );
 }
