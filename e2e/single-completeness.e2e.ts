@@ -1,6 +1,6 @@
 /** Whatever has cost a single process samples, a result is complete or says that it is not. */
 import assert from "node:assert/strict";
-import { readdir, rm, stat, truncate, writeFile } from "node:fs/promises";
+import { cp, readdir, rm, stat, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Cluster } from "./harness/cluster.ts";
@@ -142,4 +142,39 @@ test("a single process on an empty disk warns of what its last disk had not uplo
       await assertComplete([{ muninn: last }], SERIES);
     });
   }
+});
+
+test("a single process on an older snapshot reads later uploads, and warns of the rest", async () => {
+  await using folder = await temporaryFolder("single");
+  const path = (name: string): string => join(folder.path, name);
+  const flags = [
+    `-blocks-storage.filesystem.dir=${path("bucket")}`,
+    "-validation.create-grace-period=3h",
+  ];
+  const start = (disk: string): Promise<Muninn> =>
+    Muninn.start({ dataDirectory: path(disk), flags });
+  // Queries read a new disk's first 75 minutes from the bucket in any case.
+  const timeMs = Date.now() + 2 * 3_600_000;
+  const ahead = async (muninn: Muninn): Promise<{ count: number; warning: string }> => {
+    const query = `query?query=m&time=${timeMs / 1000}`;
+    const { data, warning } = await get<{ result: unknown[] }>(muninn, query);
+    return { count: data.result.length, warning };
+  };
+  await using first = await start("live");
+  await push({ muninn: first }, timeMs);
+  for (const copy of ["a", "b"]) await cp(path("live"), path(copy), { recursive: true });
+  await push({ muninn: first }, timeMs);
+  await first.flush();
+  await first.stop();
+  await using restored = await start("a");
+  assert.deepEqual(await ahead(restored), { count: 2 * SERIES, warning: "" });
+  await push({ muninn: restored }, timeMs);
+  await restored.stop();
+
+  await using older = await start("b");
+  assert.match((await ahead(older)).warning, /has not uploaded all its samples/);
+  await older.flush();
+  await older.stop();
+  await using again = await start("b");
+  assert.match((await ahead(again)).warning, /has not uploaded all its samples/);
 });

@@ -32,8 +32,11 @@ function encode(type: string, message: object): Uint8Array {
 let pushes = 0;
 
 /** SERIES samples, each with an exemplar, and metadata of as many new metrics. */
-export async function push({ muninn }: { readonly muninn: Muninn }): Promise<void> {
-  const sample = { value: ++pushes, timestamp: Date.now() };
+export async function push(
+  { muninn }: { readonly muninn: Muninn },
+  timestamp = Date.now(),
+): Promise<void> {
+  const sample = { value: ++pushes, timestamp };
   const indexes = Array.from({ length: SERIES }, (_, index) => `${pushes}_${index}`);
   const body = encode("WriteRequest", {
     timeseries: indexes.map((value) => ({

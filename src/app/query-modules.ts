@@ -14,7 +14,12 @@ import type { Config } from "../config/config.ts";
 import { tenantsHook } from "../http/tenancy.ts";
 import { QuerierComponent } from "../querier/component.ts";
 import { ingesterReadMetrics } from "../querier/metrics.ts";
-import { allSamples, gatewaysOfRing, onlyGateway } from "../querier/sources/all-samples.ts";
+import {
+  allSamples,
+  gatewaysOfRing,
+  heldBySingleProcess,
+  onlyGateway,
+} from "../querier/sources/all-samples.ts";
 import { IngesterQueryable } from "../querier/sources/ingesters/ingester-queryable.ts";
 import { RingStatistics } from "../querier/sources/ingesters/ring-statistics.ts";
 import { withoutDeletedTenants } from "../querier/sources/ingesters/without-deleted-tenants.ts";
@@ -87,6 +92,7 @@ export const queryModules: readonly Module<Parts>[] = [
       "bucketIndexes",
       "deletions",
       "deletedTenants",
+      "ingester?",
       "ingesterReads",
       "storeGateway?",
       "sidecarReads",
@@ -94,6 +100,7 @@ export const queryModules: readonly Module<Parts>[] = [
     ({ config, machine, registry }, parts) => {
       const { limits, cluster, rings, rpc, bucketIndexes, deletions, ingesterReads } = parts;
       const { storeGateway, sidecarReads } = parts;
+      const local = cluster.isSingleProcess ? parts.ingester?.ingester : undefined;
       const source = allSamples(
         { ingesterRetentionMs: config.tsdb.retentionPeriodMs, isAlone: cluster.isSingleProcess },
         {
@@ -106,6 +113,15 @@ export const queryModules: readonly Module<Parts>[] = [
                 return incompleteness(planReads(view, retainedSinceMs, minTimeMs), []);
               }
             : undefined,
+          isHeld:
+            local &&
+            heldBySingleProcess(
+              machine.clock.nowMs(),
+              (tenant, ulid) =>
+                local.localData.tenants
+                  .getLive(tenant)
+                  ?.blocks.metas.some((meta) => meta.ulid === ulid) === true,
+            ),
           indexes: bucketIndexes,
           gatewaysFor:
             cluster.isSingleProcess && storeGateway !== undefined

@@ -55,8 +55,8 @@ export class RingMember {
   #onDisk: PersistedTokens | undefined;
   /** The tokens file at the start. */
   earlierTokens: PersistedTokens | undefined;
-  /** The WAL at a start without a tokens file. */
-  unnamedWal: WalIdentity | undefined;
+  /** The WAL before its replay, unless the tokens file already shows it to be short. */
+  earlierWal: WalIdentity | undefined;
   /** The announcement that this instance replaces another. */
   #succession: Promise<unknown> | undefined;
   #notification: Promise<void> = Promise.resolve();
@@ -98,8 +98,8 @@ export class RingMember {
     const { watch, logger, announce } = this.#deps;
     const { id, tokensFile } = this.#options;
     const arrival = await arrive(address, this.#options, this.#deps);
-    if (arrival.persisted === undefined && this.#options.walDirectory !== undefined) {
-      this.unnamedWal = await this.readWal();
+    if (arrival.hasWal !== false && this.#options.walDirectory !== undefined) {
+      this.earlierWal = await this.readWal();
     }
     const earlier = arrival.predecessor ?? watch.descriptor.get(id);
     if (earlier && arrival.isCopy !== true && isOlderThan(arrival.persisted, earlier)) {
@@ -430,7 +430,7 @@ export class RingMember {
 
   #persist(file: PersistedTokens | undefined): void {
     const { tokensFile } = this.#options;
-    if (tokensFile === undefined || isSameFile(file, this.#onDisk)) return;
+    if (tokensFile === undefined || (isSameFile(file, this.#onDisk) && !this.#isUnwritten)) return;
     this.#onDisk = file;
     const { files, logger } = this.#deps;
     const write = async (): Promise<void> => {

@@ -1,5 +1,6 @@
 /** The records that single processes keep in the bucket (docs/formats/bucket-layout.md). writers.ts decides what they say. */
 import { z } from "zod";
+import { OpError } from "../base/errors.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { Writer } from "./state.ts";
 import type { WalIdentity } from "./wal-end.ts";
@@ -21,13 +22,19 @@ const schema = z.object({
   until_ms: z.int().nonnegative(),
   wal_id: z.string().optional(),
   wal_end: z.string().optional(),
+  wal_progress: z.string().optional(),
   volume_id: z.string().optional(),
 });
 
 export interface OpenRecord {
   readonly writer: Writer;
-  /** It has an end only if the process has stopped. */
-  readonly wal: WalIdentity;
+  readonly wal: RecordedWal;
+}
+
+/** It has an end only if the process has stopped. */
+export interface RecordedWal extends WalIdentity {
+  /** Where it ended when the running process wrote the record. */
+  readonly walProgress?: string | undefined;
 }
 
 export interface EndedRecord {
@@ -41,13 +48,14 @@ export function keyOf(epochMs: number): string {
   return `${PREFIX}${epochMs}.json`;
 }
 
-export function recordText(id: string, untilMs: number, wal: WalIdentity): string {
-  const { walId, walEnd, volumeId } = wal;
+export function recordText(id: string, untilMs: number, wal: RecordedWal): string {
+  const { walId, walEnd, walProgress, volumeId } = wal;
   return JSON.stringify({
     id,
     until_ms: untilMs,
     wal_id: walId,
     wal_end: walEnd,
+    wal_progress: walProgress,
     volume_id: volumeId,
   });
 }
@@ -60,6 +68,12 @@ export function isCoveredBy({ wal }: OpenRecord, disk: WalIdentity | undefined):
   if (disk?.walId === undefined || disk.walId !== wal.walId) return false;
   if (wal.walEnd !== undefined) return wal.walEnd <= (disk.walEnd ?? "");
   return wal.volumeId !== undefined && wal.volumeId === disk.volumeId;
+}
+
+/** Whether another copy of the disk wrote the record, with samples that this one lacks. */
+export function isAheadOf({ wal }: OpenRecord, disk: WalIdentity | undefined): boolean {
+  if (disk?.walId === undefined || disk.walId !== wal.walId) return false;
+  return (wal.walEnd ?? wal.walProgress ?? "") > (disk.walEnd ?? "");
 }
 
 export async function readRecords(
@@ -82,28 +96,32 @@ export async function readRecords(
     listed.push({ writer: { epochMs, untilMs, id: "(unknown)" }, wal: {} });
   }
   listed.sort((left, right) => right.writer.untilMs - left.writer.untilMs);
-  const read = await Promise.all(
-    listed.slice(0, RECORDS_MAX).map((one) => readOne(bucket, one, signal)),
-  );
+  // An unreadable record proves no flush. One that has just ended counts as open until a listing shows that.
+  const readOne = async (one: OpenRecord): Promise<OpenRecord> =>
+    (await readRecord(bucket, one.writer.epochMs, signal).catch(() => undefined)) ?? one;
+  const read = await Promise.all(listed.slice(0, RECORDS_MAX).map(readOne));
   signal.throwIfAborted();
   return { open: [...read, ...listed.slice(RECORDS_MAX)], ended };
 }
 
-async function readOne(
+/** Undefined if it is missing, has ended or is corrupt. Rejects if the bucket fails. */
+export async function readRecord(
   bucket: Bucket,
-  listed: OpenRecord,
+  epochMs: number,
   signal: AbortSignal,
-): Promise<OpenRecord> {
-  const { epochMs } = listed.writer;
+): Promise<OpenRecord | undefined> {
   try {
     const bytes = await bucket.get(keyOf(epochMs), RECORD_BYTES_MAX, signal);
-    const record = schema.parse(JSON.parse(new TextDecoder().decode(bytes)));
+    const { data: record } = schema.safeParse(JSON.parse(new TextDecoder().decode(bytes)));
+    if (record === undefined) return undefined;
+    const { wal_id: walId, wal_end: walEnd, wal_progress: walProgress } = record;
     return {
       writer: { epochMs, untilMs: record.until_ms, id: record.id },
-      wal: { walId: record.wal_id, walEnd: record.wal_end, volumeId: record.volume_id },
+      wal: { walId, walEnd, volumeId: record.volume_id, ...(walProgress && { walProgress }) },
     };
-  } catch {
-    // An unreadable record proves no flush. One that has just ended counts as open until a listing shows that.
-    return listed;
+  } catch (error) {
+    const isTooLarge = error instanceof OpError && error.code === "object-too-large";
+    if (isTooLarge || error instanceof SyntaxError) return undefined;
+    throw error;
   }
 }

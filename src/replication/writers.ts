@@ -18,10 +18,13 @@ import {
   type EndedRecord,
   FLUSHED,
   HANDED_OVER,
+  isAheadOf,
   isCoveredBy,
   keyOf,
+  type OpenRecord,
   PREFIX,
   REFRESH_MS,
+  readRecord,
   readRecords,
   recordText,
 } from "./writer-record.ts";
@@ -36,6 +39,8 @@ const WAIT_MS = 2_000;
 const ENDING_WAIT_MS = 10_000;
 /** The same for a push, well below the distributor's timeout. */
 const PUSH_WAIT_MS = 500;
+/** From the first push after a start until the record shows that the WAL has grown. */
+const FIRST_PROGRESS_MS = 1_000;
 
 export function absentWritersWarning(
   members: readonly Member[],
@@ -50,7 +55,7 @@ export function absentWritersWarning(
   }
   const writer = absentWritersOf(members).find(({ untilMs }) => minTimeMs <= untilMs);
   if (writer === undefined) return undefined;
-  return `samples may be missing: the single process ${writer.id} wrote to this bucket and has not uploaded all its samples; flush it (POST /ingester/flush) or start it as a member of a cluster on this bucket, or, if its data directory is gone, overwrite ${keyOf(writer.epochMs)} in the bucket with an empty object`;
+  return `samples may be missing: the single process ${writer.id} wrote to this bucket and has not uploaded all its samples; flush it (POST /ingester/flush) or start it as a member of a cluster on this bucket, or, if its data directory is gone or was restored from a snapshot, overwrite ${keyOf(writer.epochMs)} in the bucket with an empty object`;
 }
 
 export function absentWritersOf(members: readonly Member[]): Writer[] {
@@ -83,8 +88,8 @@ export interface WriterRecordsDependencies {
   readonly member: {
     readonly instance: Instance | undefined;
     readonly earlierTokens?: Pick<PersistedTokens, "writerEpochMs" | "hasOtherWriters"> | undefined;
-    /** At a start without a tokens file. */
-    readonly unnamedWal?: WalIdentity | undefined;
+    /** Before its replay. */
+    readonly earlierWal?: WalIdentity | undefined;
     readWal?(): Promise<WalIdentity>;
     publishState(changes: ReplicaState): Promise<void>;
   };
@@ -113,6 +118,11 @@ export class WriterRecords {
   /** The record has ended or was never written; undefined: unknown. Ending it again would look like a flush. */
   #hasEnded: boolean | undefined;
   #hasEndedEarlier = false;
+  #hasGivenUpEarlier = false;
+  /** The furthest that this process has stated in a record. */
+  #stated: WalIdentity | undefined;
+  #hasReadOwn = false;
+  #progressTimer: Timer | undefined;
   /** The records of disks outside the ring at the last listing. */
   #lastSeen: readonly Pick<Writer, "epochMs" | "untilMs">[] = [];
   /** The latest time of one that was deleted. What its process had uploaded is on no ingester either. */
@@ -148,6 +158,22 @@ export class WriterRecords {
     await this.#listing.run(isBucketDown?.() ? 0 : WAIT_MS);
   }
 
+  /** The record that the tokens file named at the start, unless it has turned out to be a copy's. */
+  get #earlierEpochMs(): number | undefined {
+    return this.#hasGivenUpEarlier ? undefined : this.#deps.member.earlierTokens?.writerEpochMs;
+  }
+
+  /** The WAL at a start without a tokens file. */
+  get #unnamedWal(): WalIdentity | undefined {
+    const { earlierTokens, earlierWal } = this.#deps.member;
+    return earlierTokens === undefined ? earlierWal : undefined;
+  }
+
+  /** No record that was written from this disk states more. */
+  get #reached(): WalIdentity | undefined {
+    return this.#stated ?? this.#deps.member.earlierWal;
+  }
+
   /** Only then does a ring account for this disk while it is down. */
   get #isKnownToPeer(): boolean {
     const { member, ring } = this.#deps;
@@ -172,7 +198,9 @@ export class WriterRecords {
 
   /** Call it in the tick that stores a push, whose response waits for the result. */
   notePush(): Promise<void> | undefined {
-    if (this.#deps.isSingleProcess && !this.#hasOwnRecord) {
+    if (!this.#deps.isSingleProcess) return undefined;
+    this.#progressTimer ??= this.#deps.clock.after(FIRST_PROGRESS_MS, () => void this.refresh());
+    if (!this.#hasOwnRecord) {
       this.#hasOwnRecord = true;
       this.#firstPush = this.#recording.run(PUSH_WAIT_MS).then(() => {
         this.#firstPush = undefined;
@@ -186,6 +214,7 @@ export class WriterRecords {
     if (this.#isStopping) return;
     this.#isStopping = true;
     this.#watch?.cancel();
+    this.#progressTimer?.cancel();
     const { isSingleProcess } = this.#deps;
     // A bucket that hangs delays the stop only if the record would be left to warn of nothing.
     const mayWait = this.#ownTask.isIdle || this.#isOutdated;
@@ -196,7 +225,14 @@ export class WriterRecords {
   }
 
   async #record(): Promise<number> {
-    const { member, isFlushed, clock } = this.#deps;
+    const { bucket, member, isFlushed, clock } = this.#deps;
+    // The first write would destroy the evidence of a restore.
+    if (!this.#hasReadOwn && this.#earlierEpochMs !== undefined) {
+      await this.#giveUpIfAhead(
+        await readRecord(bucket, this.#earlierEpochMs, this.#stopped.signal),
+      );
+    }
+    this.#hasReadOwn = true;
     const own = member.instance;
     // A new ingester's epoch is final only when it has become ACTIVE.
     if (own?.hasData !== true) return POLL_MS;
@@ -209,8 +245,12 @@ export class WriterRecords {
     if (!isDone) {
       const untilMs = Math.ceil(clock.nowMs()) + AHEAD_MS + (this.#isStopping ? 0 : REFRESH_MS);
       this.#hasEnded = false;
-      const walEnd = this.#isStopping ? wal?.walEnd : undefined;
-      await this.#put(writerEpochMs, recordText(own.id, untilMs, { ...wal, walEnd }));
+      const isFurther = (wal?.walEnd ?? "") >= (this.#reached?.walEnd ?? "");
+      if (isFurther || wal?.walId !== this.#reached?.walId) this.#stated = wal;
+      const stated = this.#isStopping
+        ? { ...wal }
+        : { ...wal, walEnd: undefined, walProgress: wal?.walEnd };
+      await this.#put(writerEpochMs, recordText(own.id, untilMs, stated));
     } else if (!this.#hasEnded) await this.#put(writerEpochMs, FLUSHED);
     this.#hasEnded = isDone;
     // The new record covers an earlier one, which this disk has failed to end as a member, or has lost the name of.
@@ -221,25 +261,41 @@ export class WriterRecords {
     return REFRESH_MS;
   }
 
+  /** A record that is further than this disk is that of a later life or a copy, so it counts as another writer's from now on. */
+  async #giveUpIfAhead(record: OpenRecord | undefined): Promise<void> {
+    if (record === undefined || !isAheadOf(record, this.#reached)) return;
+    const { isSingleProcess, member, clock, logger } = this.#deps;
+    const { epochMs } = record.writer;
+    if (epochMs === this.#earlierEpochMs) this.#hasGivenUpEarlier = true;
+    if (member.instance === undefined || !isDiskOf(member.instance, record.writer)) return;
+    logger.warn(
+      { record: keyOf(epochMs) },
+      "the data directory is older than its record in the bucket, as after a restore: queries warn until that record ends",
+    );
+    const nextMs = Math.max(Math.ceil(clock.nowMs()), epochMs + 1);
+    await member.publishState({ writerEpochMs: isSingleProcess ? nextMs : undefined });
+    // So that queries warn at once.
+    if (this.#listing.isIdle) void this.#listing.run(0);
+  }
+
   async #earlierEpochs(): Promise<number[]> {
-    const { bucket, member } = this.#deps;
-    const namedMs = member.earlierTokens?.writerEpochMs;
-    if (namedMs !== undefined) return [namedMs];
-    if (member.unnamedWal?.walId === undefined) return [];
-    const { open } = await readRecords(bucket, this.#stopped.signal);
+    if (this.#earlierEpochMs !== undefined) return [this.#earlierEpochMs];
+    if (this.#unnamedWal?.walId === undefined) return [];
+    const { open } = await readRecords(this.#deps.bucket, this.#stopped.signal);
     return open
-      .filter((one) => isCoveredBy(one, member.unnamedWal))
+      .filter((one) => isCoveredBy(one, this.#unnamedWal))
       .map(({ writer }) => writer.epochMs);
   }
 
   async #publishAbsent(): Promise<number> {
     const { isSingleProcess, bucket, member, ring, isFlushed, clock } = this.#deps;
     const { open, ended } = await readRecords(bucket, this.#stopped.signal);
+    for (const one of open) await this.#giveUpIfAhead(one);
     const own = member.instance;
     if (own === undefined) return POLL_MS;
     const isNamed = (one: Pick<Writer, "epochMs">): boolean =>
-      isDiskOf(own, one) || one.epochMs === member.earlierTokens?.writerEpochMs;
-    const owned = open.filter((one) => isNamed(one.writer) || isCoveredBy(one, member.unnamedWal));
+      isDiskOf(own, one) || one.epochMs === this.#earlierEpochMs;
+    const owned = open.filter((one) => isNamed(one.writer) || isCoveredBy(one, this.#unnamedWal));
     for (const { writer } of isSingleProcess ? [] : owned) {
       const mayEnd = this.#isKnownToPeer || (this.#isStopping && isFlushed());
       if (mayEnd) await this.#put(writer.epochMs, this.#isKnownToPeer ? HANDED_OVER : FLUSHED);

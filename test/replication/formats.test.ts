@@ -124,6 +124,23 @@ test("the writer record of a stopped process", async () => {
   );
 });
 
+test("the writer record of a running process", async () => {
+  const wal = {
+    walId: "0123456789abcdef",
+    walEnd: undefined,
+    walProgress: "00000002/000000004096",
+    volumeId: "boot/1/2",
+  };
+  const bucket = new MemoryBucket();
+  await bucket.put(keyOf(WRITER.epochMs), golden("writer-record-running"));
+  const { open } = await readRecords(bucket, new AbortController().signal);
+  assert.deepEqual(open, [{ writer: WRITER, wal }]);
+  assert.equal(
+    recordText(WRITER.id, WRITER.untilMs, wal),
+    golden("writer-record-running").toString(),
+  );
+});
+
 test("a tokens file that names a writer record", async () => {
   const files = await diskWith("/d/tokens", "tokens-writer");
   const file = await readTokenFile(files, "/d/tokens");

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { watchBucketChanges } from "../../src/replication/bucket-changes.ts";
 import { entryOf } from "../../src/replication/identity.ts";
 import { type ReplicaState, stateOf, withState } from "../../src/replication/state.ts";
-import { isCoveredBy, readRecords } from "../../src/replication/writer-record.ts";
+import { isCoveredBy, readRecords, recordText } from "../../src/replication/writer-record.ts";
 import { absentWritersWarning, WriterRecords } from "../../src/replication/writers.ts";
 import type { Instance } from "../../src/ring/instance.ts";
 import { instance } from "../ring/fixture.ts";
@@ -249,5 +249,44 @@ test("the blocks of a writer are still read after its record is deleted", async 
     await settle();
     assert.notEqual(expectedMs, undefined);
     assert.deepEqual([state.absentWriters, state.writerFlushedMs], [[], expectedMs]);
+  }
+});
+
+test("a disk gives up its record if a later life or a copy has written it", async () => {
+  for (const [walProgress, when] of [
+    ["5", "never"],
+    ["6", "before the listing"],
+    ["6", "at the start"],
+    ["6", "while it runs"],
+  ] as const) {
+    const [bucket, clock] = [new MemoryBucket(), new TestClock(100)];
+    const text = recordText("copy", 1000, { walId: "w", walProgress });
+    const wal = { walId: "w", walEnd: "5" };
+    const own = { ...FORMER };
+    const records = new WriterRecords({
+      isSingleProcess: true,
+      bucket,
+      member: {
+        instance: own,
+        earlierTokens: { writerEpochMs: 7 },
+        earlierWal: wal,
+        readWal: async () => wal,
+        publishState: async (changes) => void (own.metadata = withState(own.metadata, changes)),
+      },
+      ring: { view: { members: [] }, onChange: () => ({ cancel: () => {} }) },
+      isFlushed: () => false,
+      clock,
+      logger: new MemoryLogger(),
+    });
+    if (when !== "while it runs") await bucket.put(KEY, Buffer.from(text));
+    if (when !== "before the listing") await records.start();
+    await records.refresh();
+    if (when === "while it runs") await bucket.put(KEY, Buffer.from(text));
+    await clock.advance(60_000);
+    await settle();
+    const { open } = await readRecords(bucket, new AbortController().signal);
+    const found = [open.map(({ writer }) => writer.id).sort(), stateOf(own).absentWriters];
+    const givenUp = [["a", "copy"], [{ ...WRITER, id: "copy" }]];
+    assert.deepEqual(found, when === "never" ? [["a"], undefined] : givenUp, when);
   }
 });

@@ -3,6 +3,7 @@ import type { Registry } from "prom-client";
 import type { Clock } from "../../base/clock.ts";
 import type { BlockOwners } from "../../blocks/block-owners.ts";
 import type { BucketChangesView } from "../../replication/losses.ts";
+import { AHEAD_MS } from "../../replication/write-quorums.ts";
 import type { Member } from "../../ring/ring-view.ts";
 import type { StoreGatewayClient } from "../../rpc/store-gateway.ts";
 import type { Queryable } from "../../storage/queryable.ts";
@@ -15,7 +16,7 @@ import { completeSinceMs, shortestRetentionMs } from "./ingesters/complete-since
 import { TieredQueryable } from "./tiered-queryable.ts";
 
 export interface AllSamplesDependencies
-  extends Pick<BlocksReaderDependencies, "indexes" | "gatewaysFor"> {
+  extends Pick<BlocksReaderDependencies, "indexes" | "gatewaysFor" | "isHeld"> {
   readonly ingesters: Queryable;
   readonly ingesterRing: { readonly view: BucketChangesView };
   readonly lossWarning?: CompleteQueryableDependencies["lossWarning"];
@@ -58,6 +59,18 @@ export function allSamples(
     lossWarning,
     extraAheadMs,
   });
+}
+
+/**
+ * No ring outlives a single process, so nothing shows that its disk is not an older snapshot or a copy. It vouches only for the
+ * blocks on that disk, and for what was compacted from the time since its start.
+ */
+export function heldBySingleProcess(
+  startMs: number,
+  hasBlock: (tenant: string, ulid: string) => boolean,
+): AllSamplesDependencies["isHeld"] {
+  return (tenant, { ulid, compactionLevel, minTimeMs }) =>
+    hasBlock(tenant, ulid) || (compactionLevel > 1 && minTimeMs > startMs + AHEAD_MS);
 }
 
 /** The in-process store-gateway, which owns all blocks. */

@@ -4,7 +4,7 @@
  */
 import { OpError } from "../../../base/errors.ts";
 import { perform } from "../../../base/work.ts";
-import type { BucketIndex } from "../../../blocks/bucket-index.ts";
+import type { BucketIndex, IndexedBlock } from "../../../blocks/bucket-index.ts";
 import type { ChosenRange } from "../../../blocks/choose-blocks.ts";
 import { blocksView } from "../../../blocks/views.ts";
 import type { BlocksResponse, StoreGatewayClient } from "../../../rpc/store-gateway.ts";
@@ -61,6 +61,8 @@ export interface BlocksReaderDependencies {
   };
   /** The block's owners, preferred first. */
   readonly gatewaysFor: (tenant: string, ulid: string) => readonly StoreGateway[];
+  /** Whether the ingesters have the recent samples of a block with the ingestion stamp. Absent: the ring vouches for that. */
+  readonly isHeld?: ((tenant: string, block: IndexedBlock) => boolean) | undefined;
   readonly metrics: BlocksReadMetrics;
 }
 
@@ -115,7 +117,7 @@ export class BlocksReader {
     const index = await this.#deps.indexes.getSoon(tenant);
     if (index === undefined) return undefined;
     reportView?.(blocksView(tenant, index, range));
-    const plan = onlyUploads(planBlocks(index, range, RAW));
+    const plan = this.#onlyUploads(tenant, planBlocks(index, range, RAW));
     return { tenant, range, choice: RAW, isUploads: true, plan, reportView };
   }
 
@@ -244,7 +246,11 @@ export class BlocksReader {
     const leaving = leavingBlocks(index);
     const gone = missing.filter(({ ulid, isGone }) => isGone && leaving.has(ulid));
     const plan = planBlocks(index, range, choice, new Set(gone.map(({ ulid }) => ulid)));
-    return onlyBlocksOf(isUploads ? onlyUploads(plan) : plan, shard);
+    return onlyBlocksOf(isUploads ? this.#onlyUploads(tenant, plan) : plan, shard);
+  }
+
+  #onlyUploads(tenant: string, plan: BlocksPlan): BlocksPlan {
+    return onlyUploads(plan, (block) => this.#deps.isHeld?.(tenant, block) ?? true);
   }
 }
 

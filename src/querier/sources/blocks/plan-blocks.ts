@@ -129,8 +129,14 @@ export function onlyBlocksOf(plan: BlocksPlan, shard: SeriesShard | undefined): 
 }
 
 /** Drops the blocks whose recent samples our ingesters are proved to have. */
-export function onlyUploads(plan: BlocksPlan): BlocksPlan {
-  return { ...plan, blocks: plan.blocks.filter(({ block }) => block.isIngested !== true) };
+export function onlyUploads(
+  plan: BlocksPlan,
+  isHeld: (block: IndexedBlock) => boolean,
+): BlocksPlan {
+  return {
+    ...plan,
+    blocks: plan.blocks.filter(({ block }) => !(block.isIngested && isHeld(block))),
+  };
 }
 
 /** Whether mixing the two plans could count both raw samples and their aggregates. */
