@@ -18,6 +18,7 @@ import type {
 } from "./bucket-index.ts";
 import { withTombstones } from "./bucket-tombstones.ts";
 import { type Effort, type MeasuredBlocks, measureBlocks } from "./chunk-times.ts";
+import { contentOf } from "./content.ts";
 import { copyOf } from "./copy-of.ts";
 import { type DeletionMark, readDeletionMark } from "./deletion-mark.ts";
 import { readStamp, stampOf } from "./ingested.ts";
@@ -161,7 +162,8 @@ async function readDescent(
   signal: AbortSignal | undefined,
 ): Promise<Descent | undefined> {
   try {
-    return await readListedMeta(bucket, tenant, block, signal);
+    const meta = await readListedMeta(bucket, tenant, block, signal);
+    return meta && { ...meta, content: contentOf(meta, block.files) };
   } catch (error) {
     if (error instanceof CorruptionError) return undefined;
     throw error;

@@ -11,6 +11,7 @@ import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import type { IndexedBlock } from "./bucket-index.ts";
 import { tombstonesId } from "./bucket-tombstones.ts";
 import { groupOf } from "./choose-blocks.ts";
+import { isOfOtherContent } from "./content.ts";
 import { EDIT_HINT, mayBeCut } from "./copy-of.ts";
 import { type History, keepsTombstoned, withTombstonesHint } from "./cuts.ts";
 
@@ -19,7 +20,7 @@ const COMPARISONS_MAX = 32;
 /** Thanos' rewrite tool replaces a block's sources by its own ULID. */
 const REWRITTEN_BY_THANOS = "bucket.rewrite";
 
-export type Descent = Pick<BlockMeta, "compaction" | "origin">;
+export type Descent = Pick<BlockMeta, "compaction" | "origin" | "content">;
 
 interface Pair {
   readonly fine: IndexedBlock;
@@ -115,7 +116,10 @@ async function relationOf(
   coarseMeta: Descent,
   sourcesBeside: (pair: Pair) => Promise<Set<string>>,
 ): Promise<Relation> {
-  if (isCopy({ fine, coarse })) return mayBeCut(coarseMeta, fineMeta) ? "lacks" : "covers";
+  if (isCopy({ fine, coarse })) {
+    const isChanged = isOfOtherContent(coarseMeta, { ...fineMeta, ulid: fine.ulid });
+    return isChanged || mayBeCut(coarseMeta, fineMeta) ? "lacks" : "covers";
+  }
   // A rewrite keeps the time range. A copy that names its raw block needs no such guess.
   if (haveSameRange(fine, coarse) && coarse.copyOf === undefined) {
     if (fine.source === REWRITTEN_BY_THANOS) return "lacks";

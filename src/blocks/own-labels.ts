@@ -1,9 +1,27 @@
 import { withoutEmpty } from "../storage/external-labels.ts";
 import type { SeriesShard } from "../storage/series-shard.ts";
+import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 
 /** Of a block that the compactor has split by series: "1_of_4". */
 export const SHARD_LABEL = "__compactor_shard_id__";
 export const OUT_OF_ORDER_LABEL = "__out_of_order__";
+
+/** Labels that say how a block came to be, not what it holds. The last three are of early versions of Cortex and Mimir. */
+const OWN_LABELS: ReadonlySet<string> = new Set([
+  SHARD_LABEL,
+  "__out_of_order__",
+  "__org_id__",
+  "__ingester_id__",
+  "__shard_id__",
+]);
+
+/** Labels of all series of the block that are not in its index, sorted by name. */
+export function externalLabels({ thanos }: BlockMeta): Record<string, string> {
+  const entries = Object.entries(withoutEmpty(thanos?.labels ?? {})).filter(
+    ([name]) => !OWN_LABELS.has(name),
+  );
+  return Object.fromEntries(entries.sort(([left], [right]) => (left < right ? -1 : 1)));
+}
 
 /** Labels such as `__compactor_shard_id__` say something of the block, not of its series. An empty label is none. */
 export function withoutOwnLabels(

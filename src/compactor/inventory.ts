@@ -15,6 +15,7 @@ import { buildBucketIndex, readListedMeta } from "../blocks/bucket-index-builder
 import { readBucketIndex } from "../blocks/bucket-index-json.ts";
 import { tombstonesId } from "../blocks/bucket-tombstones.ts";
 import { type Effort, widened } from "../blocks/chunk-times.ts";
+import { contentOf } from "../blocks/content.ts";
 import { withTombstonesHint } from "../blocks/cuts.ts";
 import { type DeletionMark, readDeletionMark } from "../blocks/deletion-mark.ts";
 import {
@@ -30,7 +31,6 @@ import {
 import { type NoCompactReason, whyNotToCompact } from "../blocks/marks.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
-import { contentOf } from "./plan/content.ts";
 import { withoutBlindEdits } from "./plan/hints.ts";
 
 const REQUESTS_MAX = 32;

@@ -2,13 +2,14 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { folderFor } from "../../src/blocks/layout.ts";
+import { planBlocks } from "../../src/querier/sources/blocks/plan-blocks.ts";
 import type { BlockMeta } from "../../src/tsdb/block/block-meta.ts";
 import { text } from "../blocks/bucket-fixture.ts";
 import { cutChunks } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
 import { deleteSeries } from "./observed-round.ts";
-import { compactAndClean, uploadHours } from "./small-day.ts";
+import { compactAndClean, DAY, listing, uploadHours } from "./small-day.ts";
 import { A, B, editMeta, liveCounts, putAll, saved, settle } from "./stored-data.ts";
 
 const C = "__name__=up,job=c";
@@ -121,6 +122,21 @@ async function downsampled(): Promise<{ tenant: TestTenant; raw: string }> {
   return { tenant, raw };
 }
 
+/** The number of series that a query of 1 h data returns. */
+async function queriedSeries(tenant: TestTenant): Promise<number> {
+  const { index } = await listing(tenant);
+  const { blocks } = planBlocks(index, DAY, { resolutionMaxMs: HOUR_MS });
+  const metas = await tenant.blocks({ withMarked: true });
+  const read = metas.filter(({ ulid }) => blocks.some(({ block }) => block.ulid === ulid));
+  return Math.max(...read.map(({ stats }) => stats.numSeries));
+}
+
+test("queries prefer a block whose files were replaced to its old copies", async () => {
+  const { tenant, raw } = await downsampled();
+  await replaceFiles(tenant, raw, ["a", "b", "c"]);
+  assert.equal(await queriedSeries(tenant), 3);
+});
+
 for (const [when, expiring] of [
   ["before it expires", []],
   ["after it has expired", [0]],
@@ -134,14 +150,13 @@ for (const [when, expiring] of [
     if (expiring.length > 0) await compactAndClean(tenant);
     for (const resolutionMs of expiring) assert.deepEqual(await blocksAt(tenant, resolutionMs), []);
     await replaceFiles(tenant, raw, ["a", "b", "c"]);
+    await compactAndClean(tenant);
+    assert.equal(await queriedSeries(tenant), 3);
     await settle(tenant, 18);
+    assert.equal(await queriedSeries(tenant), 3);
     assert.deepEqual(await seriesCountsAt(tenant, 0), []);
     assert.deepEqual(await seriesCountsAt(tenant, FIVE_MINUTES_MS), keeps5m ? [3] : []);
-    // A copy that an expired block rests on is not replaced.
-    assert.deepEqual(
-      (await seriesCountsAt(tenant, HOUR_MS)).sort((a, b) => a - b),
-      keeps5m ? [3] : [2, 3],
-    );
+    assert.deepEqual(await seriesCountsAt(tenant, HOUR_MS), [3]);
   });
 }
 

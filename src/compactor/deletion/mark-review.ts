@@ -1,11 +1,11 @@
 /** Checks each deletion mark against the bucket and the settings as they are now. A mark is only as good as its proof today. */
 
 import { filesId } from "../../blocks/block-listing.ts";
+import { isChangedSince } from "../../blocks/content.ts";
 import type { MarkCause } from "../../blocks/deletion-mark.ts";
 import { META_FILE } from "../../blocks/layout.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import type { Inventory } from "../inventory.ts";
-import { isChangedSince } from "../plan/content.ts";
 import { type Wishes, withdrawnEdit } from "../plan/edits.ts";
 import { isExpiryInForce } from "../plan/expiry.ts";
 import { hasOwnExpiry, ownDeletions } from "../plan/hints.ts";

@@ -5,13 +5,13 @@
 import { maxOf, minOf, pushAll } from "../../base/arrays.ts";
 import { filesId, type ListedBlock, type TenantListing } from "../../blocks/block-listing.ts";
 import type { EmptiedBlock, PartialBlock } from "../../blocks/bucket-index.ts";
+import { contentsOf } from "../../blocks/content.ts";
 import { type Expiration, NO_EDITS_APPLIED } from "../../blocks/deletion-mark.ts";
 import type { SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
 import { DELETION_MARK_FILE, META_FILE } from "../../blocks/layout.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import type { Inventory, StoredMark } from "../inventory.ts";
 import type { CompactorOptions } from "../options.ts";
-import { contentsOf } from "../plan/content.ts";
 import { editsOf, isTouchedBy, lossesOf, type Wishes } from "../plan/edits.ts";
 import { expiryTimesMs } from "../plan/expiry.ts";
 import { hasBeenThrough } from "../plan/hints.ts";

@@ -2,6 +2,7 @@ import { CorruptionError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import { type ListedFile, type ListedFiles, listBlockFiles } from "../../blocks/block-listing.ts";
 import { listedTombstones, tombstonesId } from "../../blocks/bucket-tombstones.ts";
+import { contentOf } from "../../blocks/content.ts";
 import {
   blockDirectory,
   blockFolders,
@@ -15,7 +16,6 @@ import { missing, unavailable } from "../../objstore/errors.ts";
 import { TOMBSTONES_FILE } from "../../tsdb/block/block-files.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../../tsdb/block/block-meta-json.ts";
-import { contentOf } from "../plan/content.ts";
 import { resolutionOf } from "../plan/stream.ts";
 
 /** The files of a block that never change; marks and foreign files are not needed. */

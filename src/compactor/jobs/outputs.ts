@@ -1,5 +1,6 @@
 import { maxOf } from "../../base/arrays.ts";
 import { compactedSource } from "../../blocks/block-source.ts";
+import { contentsOf } from "../../blocks/content.ts";
 import { copyOfHint } from "../../blocks/copy-of.ts";
 import { cutsOf, limitCuts, withTombstonesHint } from "../../blocks/cuts.ts";
 import { commonStamp, withStamp } from "../../blocks/ingested.ts";
@@ -7,7 +8,6 @@ import { SHARD_LABEL } from "../../blocks/own-labels.ts";
 import type { SeriesShard } from "../../storage/series-shard.ts";
 import type { BlockMeta, BlockOrigin, Contents } from "../../tsdb/block/block-meta.ts";
 import type { BlockDescription } from "../../tsdb/block/block-writer.ts";
-import { contentsOf } from "../plan/content.ts";
 import { type BlockEdits, lossesOf, NO_EDITS } from "../plan/edits.ts";
 import { expiryId } from "../plan/expiry.ts";
 import { hintsAfter } from "../plan/hints.ts";

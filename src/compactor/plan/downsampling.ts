@@ -2,6 +2,7 @@
  * Which blocks to downsample: raw ones to 5 minutes, those to an hour. A block's turn comes when its day is over and merged, however long
  * the block is, so that short ones (the beginning of a cluster, an outage) are not forgotten.
  */
+import { isOfOtherContent } from "../../blocks/content.ts";
 import { copyOf } from "../../blocks/copy-of.ts";
 import { keepsTombstoned, keepsTombstonedOfAncestors } from "../../blocks/cuts.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
@@ -68,10 +69,11 @@ export function planDownsampling(
         : undefined;
     };
     const copies = successors.olderCopies(block, resolutionMs);
-    // Only this job replaces a copy with deleted samples, so it waits until that copy's expired parent is gone.
+    // Only this job replaces a copy with deleted samples or old content, so it waits until that copy's expired parent is gone.
     const isHeld = (copy: BlockMeta): boolean => {
       const owner = ownerOf(copy);
-      return owner !== undefined && !staying.has(owner) && keepsTombstoned(copy, block);
+      const isStale = keepsTombstoned(copy, block) || isOfOtherContent(copy, block);
+      return owner !== undefined && !staying.has(owner) && isStale;
     };
     if (copies.some(isHeld)) return [];
     // A restored block from before tombstones must not replace the copy that knows of them, unless they were removed.

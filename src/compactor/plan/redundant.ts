@@ -2,11 +2,12 @@
  * Blocks that a job would have marked, had it not been interrupted, repeated or undone. Only `origin` records count. A raw block
  * beside its successor is not listed here: the two are merged again, which also proves that the successor is readable.
  */
+
+import { isChangedSince } from "../../blocks/content.ts";
 import { copyOf } from "../../blocks/copy-of.ts";
 import { NO_EDITS_APPLIED } from "../../blocks/deletion-mark.ts";
 import { withStamp } from "../../blocks/ingested.ts";
 import type { AppliedEdits, BlockMeta } from "../../tsdb/block/block-meta.ts";
-import { isChangedSince } from "./content.ts";
 import { lostBy, type Wishes, withdrawnEdit } from "./edits.ts";
 import { resolutionOf, seriesKey, streamKey } from "./stream.ts";
 

@@ -2,30 +2,14 @@
  * Which blocks belong together. A stream is what one writer, or one set of replicas, has written at one resolution: only its blocks are
  * merged with each other. A big tenant's blocks are split by the hash of their series besides, and each shard is compacted by itself.
  */
-import { SHARD_LABEL, shardNamed } from "../../blocks/own-labels.ts";
-import { withoutEmpty } from "../../storage/external-labels.ts";
+import { externalLabels, SHARD_LABEL, shardNamed } from "../../blocks/own-labels.ts";
 import type { SeriesShard } from "../../storage/series-shard.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 
-/** Labels that say how a block came to be, not what it holds. The last three are of early versions of Cortex and Mimir. */
-const OWN_LABELS: ReadonlySet<string> = new Set([
-  SHARD_LABEL,
-  "__out_of_order__",
-  "__org_id__",
-  "__ingester_id__",
-  "__shard_id__",
-]);
+export { externalLabels };
 
 export function resolutionOf({ thanos }: BlockMeta): number {
   return thanos?.resolutionMs ?? 0;
-}
-
-/** Labels of all series of the block that are not in its index, sorted by name. */
-export function externalLabels({ thanos }: BlockMeta): Record<string, string> {
-  const entries = Object.entries(withoutEmpty(thanos?.labels ?? {})).filter(
-    ([name]) => !OWN_LABELS.has(name),
-  );
-  return Object.fromEntries(entries.sort(([left], [right]) => (left < right ? -1 : 1)));
 }
 
 export function shardOf({ thanos }: BlockMeta): SeriesShard | undefined {

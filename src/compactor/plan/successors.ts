@@ -1,8 +1,9 @@
 /** The coarser copies of blocks: raw samples are downsampled to 5 minutes, those to an hour. */
+
+import { isChangedSince } from "../../blocks/content.ts";
 import { copyOf, mayBeCut } from "../../blocks/copy-of.ts";
 import { editsSince } from "../../blocks/cuts.ts";
 import { type BlockMeta, RESOLUTIONS_MS } from "../../tsdb/block/block-meta.ts";
-import { isChangedSince } from "./content.ts";
 import type { Wishes } from "./edits.ts";
 import { isExpiryInForce } from "./expiry.ts";
 import { hasBeenThrough, hasOwnExpiry, isAsEdited, ownDeletions } from "./hints.ts";

@@ -14,7 +14,7 @@ export interface BlockMeta {
   readonly thanos?: ThanosSection;
   /** Only in blocks that a Muninn compactor made. */
   readonly origin?: BlockOrigin;
-  /** Not in meta.json: the compactor's digest of the external labels and file sizes (compactor/plan/content.ts). */
+  /** Not in meta.json: the compactor's digest of the external labels and file sizes (blocks/content.ts). */
   readonly content?: string;
 }
 

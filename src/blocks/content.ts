@@ -3,11 +3,12 @@
  * and prove nothing of any other (docs/formats/replacements.md).
  */
 import { createHash } from "node:crypto";
-import type { ListedFiles } from "../../blocks/block-listing.ts";
-import { declaredSizes, listedSizes, segmentSizes } from "../../blocks/block-version.ts";
-import { INDEX_FILE } from "../../blocks/layout.ts";
-import type { BlockMeta, Contents } from "../../tsdb/block/block-meta.ts";
-import { externalLabels } from "./stream.ts";
+import type { BlockMeta, Contents } from "../tsdb/block/block-meta.ts";
+import type { ListedFiles } from "./block-listing.ts";
+import { declaredSizes, listedSizes, segmentSizes } from "./block-version.ts";
+import { copyOf } from "./copy-of.ts";
+import { INDEX_FILE } from "./layout.ts";
+import { externalLabels } from "./own-labels.ts";
 
 /**
  * Unlike a block's version, it survives a migration or an upload, which rewrite meta.json. Declared sizes come first: a block that
@@ -31,4 +32,15 @@ export function isChangedSince(
   { ulid, content }: BlockMeta,
 ): boolean {
   return (record?.contents?.[ulid] ?? content) !== content;
+}
+
+/** The copy was made from other content of its raw block than the finer block has, or was made from. */
+export function isOfOtherContent(
+  copy: Pick<BlockMeta, "compaction" | "origin">,
+  finer: Pick<BlockMeta, "ulid" | "origin" | "content">,
+): boolean {
+  const raw = copyOf(copy) ?? "";
+  const before = copy.origin?.contents?.[raw];
+  const now = finer.ulid === raw ? finer.content : finer.origin?.contents?.[raw];
+  return before !== undefined && now !== undefined && before !== now;
 }
