@@ -52,7 +52,9 @@ function factOf(block: IndexedBlock, isMarked: boolean, replaced: ReadonlySet<st
       .join("+"),
   );
   const content = block.version === undefined ? [] : [contentIdOf(block.version)];
-  return { ...rangeOf(block), text: [...parts, isMarked, ...lineage, ...content].join(" ") };
+  const conflicts = block.otherLabels?.filter((other) => !replaced.has(other)) ?? [];
+  const text = [...parts, isMarked, ...lineage, ...content, ...conflicts].join(" ");
+  return { ...rangeOf(block), text };
 }
 
 function rangeOf(range: DamagedBlock["range"]): ChosenRange {

@@ -22,6 +22,7 @@ import { contentOf } from "./content.ts";
 import { copyOf } from "./copy-of.ts";
 import { type DeletionMark, readDeletionMark } from "./deletion-mark.ts";
 import { readStamp, stampOf } from "./ingested.ts";
+import { withLabelConflicts } from "./label-conflicts.ts";
 import {
   blockFile,
   CHUNKS_DIRECTORY,
@@ -128,11 +129,13 @@ export async function buildBucketIndex(
     found.filter((one): one is IndexedBlock => one !== undefined && !("message" in one)),
     { listed, earlier: earlier?.blocks ?? [], effort, signal },
   );
-  const blocks = await withLineage(
-    whole,
-    changedSince(previous?.lacksResolutions ? [] : (previous?.blocks ?? []), whole),
-    (ulid) => readDescent(bucket, tenant, listed.get(ulid) as ListedBlock, signal),
-    comparesAll,
+  const changed = changedSince(previous?.lacksResolutions ? [] : (previous?.blocks ?? []), whole);
+  const descentOf = (ulid: string): Promise<Descent | undefined> =>
+    readDescent(bucket, tenant, listed.get(ulid) as ListedBlock, signal);
+  const blocks = await withLabelConflicts(
+    await withLineage(whole, changed, descentOf, comparesAll),
+    comparesAll ? new Set(listed.keys()) : changed,
+    descentOf,
   );
   const hasDownsampledInRoot = blocks.some(({ ulid, resolutionMs }) => {
     const block = listed.get(ulid);

@@ -41,6 +41,7 @@ const blockSchema = z.object({
   unrelated: z.array(z.string()).optional(),
   lacks: z.array(z.string()).optional(),
   keeps_deleted: z.array(z.string()).optional(),
+  other_labels: z.array(z.string()).optional(),
   ingested: z.boolean().optional(),
   tombstones: z.object({ size_bytes: count, modified_ms: time }).optional(),
   empty_tombstones_ms: time.optional(),
@@ -241,6 +242,7 @@ function blockToJson(block: IndexedBlock): BlockJson {
     ...(block.unrelated && { unrelated: [...block.unrelated] }),
     ...(block.lacks && { lacks: [...block.lacks] }),
     ...(block.keepsDeleted && { keeps_deleted: [...block.keepsDeleted] }),
+    ...(block.otherLabels && { other_labels: [...block.otherLabels] }),
     ...(block.version && { files_version: block.version }),
     ...(chunkTimes && { measured_index: chunkTimes.indexId }),
     ...(chunkTimes?.range && {
@@ -273,6 +275,7 @@ function blockFromJson(json: BlockJson): IndexedBlock {
     ...(json.unrelated && { unrelated: json.unrelated }),
     ...(json.lacks && { lacks: json.lacks }),
     ...(json.keeps_deleted && { keepsDeleted: json.keeps_deleted }),
+    ...(json.other_labels && { otherLabels: json.other_labels }),
     ...(json.files_version && { version: json.files_version }),
     ...(indexId && { chunkTimes: { indexId, ...(range && { range }) } }),
     ...(json.ingested && { isIngested: true }),

@@ -49,6 +49,8 @@ export interface IndexedBlock {
   readonly lacks?: readonly string[];
   /** Of a downsampled block: blocks that are no coarser, and from which tombstones deleted samples after this one was made. */
   readonly keepsDeleted?: readonly string[];
+  /** Blocks that have an ancestor in common with it, and other external labels. */
+  readonly otherLabels?: readonly string[];
   /** Absent: it has none. */
   readonly tombstones?: TombstonesVersion;
   /** The modification time of a tombstones file that was read and deletes nothing. */

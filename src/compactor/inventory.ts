@@ -18,6 +18,7 @@ import { type Effort, widened } from "../blocks/chunk-times.ts";
 import { contentOf } from "../blocks/content.ts";
 import { withTombstonesHint } from "../blocks/cuts.ts";
 import { type DeletionMark, readDeletionMark } from "../blocks/deletion-mark.ts";
+import { labelConflicts } from "../blocks/label-conflicts.ts";
 import {
   bucketIndexFile,
   DELETION_MARK_FILE,
@@ -62,6 +63,8 @@ export interface Inventory {
   readonly unsound: ReadonlyMap<string, string>;
   /** Why each of these blocks may have samples outside its time range. */
   readonly unmeasured: ReadonlyMap<string, string>;
+  /** Unmarked blocks whose samples another has under other external labels, and a message for each. */
+  readonly labelConflicts: ReadonlyMap<string, string>;
   readonly listed: ReadonlyMap<string, ListedBlock>;
   /** Folders that never had a meta.json, or are being deleted. */
   readonly partial: readonly string[];
@@ -191,6 +194,9 @@ export class Inventories {
       rewritable,
       unsound,
       unmeasured: built.unmeasured,
+      labelConflicts: labelConflicts(
+        index.blocks.filter(({ ulid }) => !markedForDeletion.has(ulid)),
+      ),
       listed,
       partial,
       watched: (typeof indexed === "object" && indexed.partialBlocks) || [],

@@ -69,7 +69,14 @@ export type Action =
   | { readonly kind: "expire-usage"; readonly beforeMs: number }
   | { readonly kind: "finish-deletions"; readonly deletions: readonly SeriesDeletion[] };
 
-export const DOUBTS = ["clock", "settings", "series-deletions", "tenant-mark", "block"] as const;
+export const DOUBTS = [
+  "clock",
+  "settings",
+  "series-deletions",
+  "tenant-mark",
+  "block",
+  "labels",
+] as const;
 
 /** Why something is kept that might otherwise be destroyed. */
 export interface Doubt {

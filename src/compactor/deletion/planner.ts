@@ -83,11 +83,12 @@ export function planDeletions(
     // A jump that the bucket's clock confirms may be the correction, so it does not hold up restores.
     doubt: limitsDoubt ?? (times.bucketNowMs === undefined ? times.doubt : undefined),
   });
-  const { unmeasured } = inventory;
+  const { unmeasured, labelConflicts } = inventory;
   const mayMark = (ulid: string): boolean => !unmeasured.has(ulid) && review.isExpired(ulid);
   const compaction = planTenant({ ...inventory, blocks, mayMark }, wishes, times.nowMs);
+  // A rewrite under the wrong labels would count as having applied a deletion by the right ones.
   const jobs = compaction.jobs.filter(
-    (job) => !job.blocks.some(({ ulid }) => unmeasured.has(ulid)),
+    (job) => !job.blocks.some(({ ulid }) => unmeasured.has(ulid) || labelConflicts.has(ulid)),
   );
   const unmarks: UnmarkAction[] = [];
   const marks: MarkAction[] = [];
@@ -236,6 +237,7 @@ function doubtsOf(inventory: Inventory, settings: DeletionSettings, times: Times
       first &&
         `blocks are kept until their time range is checked (${unmeasured.size} left); ${first.join(": ")}`,
     ],
+    ...Array.from(inventory.labelConflicts.values(), (message) => ["labels", message] as const),
     ...inventory.damaged
       .filter(
         ({ ulid }) =>

@@ -37,6 +37,7 @@ import type { BlocksReadMetrics } from "./metrics.ts";
 import {
   damagedBlocksWarnings,
   keptDeletedWarnings,
+  labelConflictWarnings,
   missingBlocksError,
   missingBlocksWarning,
 } from "./missing-blocks.ts";
@@ -223,6 +224,9 @@ export class BlocksReader {
       ),
       ...keptDeletedWarnings(
         [...done.blocks.keys()].filter((ulid) => last.keepingDeleted.has(ulid)),
+      ),
+      ...labelConflictWarnings(
+        [...done.blocks.keys()].flatMap((ulid) => last.labelConflicts.get(ulid) ?? []),
       ),
     ];
     if (missing.length === 0) return { done, warnings };

@@ -46,6 +46,12 @@ export function keptDeletedWarnings(ulids: readonly string[]): string[] {
   ];
 }
 
+export function labelConflictWarnings(conflicts: readonly string[]): string[] {
+  const [first] = conflicts.toSorted();
+  if (first === undefined) return [];
+  return [`series may appear twice: ${first}; correct the labels in meta.json`];
+}
+
 export function describeTimes(ranges: readonly ChosenRange[]): string {
   const texts = joined(ranges).map(
     ({ minTimeMs, maxTimeMs }) => `from ${timeText(minTimeMs)} to ${timeText(maxTimeMs)}`,

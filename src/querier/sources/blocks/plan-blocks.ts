@@ -7,6 +7,7 @@ import {
   chooseBlocks,
   groupOf,
 } from "../../../blocks/choose-blocks.ts";
+import { labelConflicts } from "../../../blocks/label-conflicts.ts";
 import {
   byLineage,
   isUncutCopy,
@@ -25,6 +26,8 @@ export interface BlocksPlan {
   readonly damaged: readonly DamagedBlock[];
   /** ULIDs of downsampled blocks that may have samples which tombstones deleted from another block. */
   readonly keepingDeleted: ReadonlySet<string>;
+  /** By ULID, the blocks whose samples another block has under other external labels. */
+  readonly labelConflicts: ReadonlyMap<string, string>;
   /** The last time for which only downsampled blocks are left; undefined if there is none. */
   readonly lacksRawUntilMs: number | undefined;
   /** The plan covers every block uploaded before this time. */
@@ -81,6 +84,7 @@ export function planBlocks(
     listedAtMs: updatedAtMs,
     leaving,
     keepingDeleted,
+    labelConflicts: labelConflicts(current),
     damaged: damagedBlocks.filter(
       (block) => !leaving.has(block.ulid) && (block.range === undefined || overlaps(block.range)),
     ),
