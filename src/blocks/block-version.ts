@@ -48,6 +48,12 @@ export function blockVersion(metaJson: Uint8Array, meta: BlockMeta, files: Liste
   return `${content}.${listingId(files)}`;
 }
 
+/** Of the index and chunk files as listed. Copying a block does not change it. */
+export function sizesId(files: ListedFiles): string {
+  const sizes = listedSizes(files);
+  return contentId(new Uint8Array(), sizes.get(INDEX_FILE) ?? 0, segmentSizes(sizes));
+}
+
 export function contentIdOf(version: string): string {
   return version.split(".")[0] as string;
 }

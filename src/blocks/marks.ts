@@ -17,13 +17,21 @@ export type NoCompactReason =
   | "critical"
   | "unsupported-chunk-encoding";
 
+interface NewNoCompactMark {
+  readonly nowMs: number;
+  readonly reason: NoCompactReason;
+  readonly details: string;
+  /** The `sizesId` of the files that could not be read. */
+  readonly sizes?: string | undefined;
+}
+
 /** Compactors leave the block as it is; queries read it. */
 export function encodeNoCompactMark(
   id: string,
-  mark: { readonly nowMs: number; readonly reason: NoCompactReason; readonly details: string },
+  { nowMs, reason, details, sizes }: NewNoCompactMark,
 ): Uint8Array {
-  const { nowMs, reason, details } = mark;
-  return encode({ id, version: MARK_VERSION, details, no_compact_time: seconds(nowMs), reason });
+  const mark = { id, version: MARK_VERSION, details, no_compact_time: seconds(nowMs), reason };
+  return encode({ ...mark, ...(sizes && { muninn: { version: 1, sizes } }) });
 }
 
 /** Compactors make no coarser copy of the block. */
@@ -35,22 +43,43 @@ export function encodeNoDownsampleMark(
   return encode({ id, version: MARK_VERSION, details, no_downsample_time: time, reason: "manual" });
 }
 
-/** "REASON: details" of the no-compact mark at `key`. Undefined: the mark is gone. */
-export async function whyNotToCompact(bucket: Bucket, key: string): Promise<string | undefined> {
+export interface NoCompactMark extends Pick<NewNoCompactMark, "sizes"> {
+  /** "REASON: details". */
+  readonly why: string;
+}
+
+/** Undefined: the mark is gone. */
+export async function readNoCompactMark(
+  bucket: Bucket,
+  key: string,
+): Promise<NoCompactMark | undefined> {
   const bytes = await bucket.get(key, MARK_MAX_BYTES);
   if (bytes === undefined) return undefined;
   try {
-    const { reason, details } = noCompactSchema.parse(JSON.parse(new TextDecoder().decode(bytes)));
-    return [reason, details].filter((text) => text !== "").join(": ");
+    const { reason, details, muninn } = noCompactSchema.parse(
+      JSON.parse(new TextDecoder().decode(bytes)),
+    );
+    return {
+      why: [reason, details].filter((text) => text !== "").join(": "),
+      sizes: muninn?.sizes,
+    };
   } catch {
     // It is a mark all the same.
-    return `${key} is not a valid JSON marker`;
+    return { why: `${key} is not a valid JSON marker` };
   }
+}
+
+export async function whyNotToCompact(bucket: Bucket, key: string): Promise<string | undefined> {
+  return (await readNoCompactMark(bucket, key))?.why;
 }
 
 const noCompactSchema = z.object({
   reason: z.string().default(""),
   details: z.string().default(""),
+  muninn: z
+    .object({ version: z.literal(1), sizes: z.string() })
+    .optional()
+    .catch(undefined),
 });
 
 function encode(mark: object): Uint8Array {

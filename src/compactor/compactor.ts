@@ -288,7 +288,13 @@ export class Compactor {
       const migrated =
         this.#oldMembers.length > 0 ? [] : await this.#migrate(tenant, review, tried);
       const done = await mapConcurrently(turn, concurrency, async (job) => {
-        const work = { tenant, job, wishes, plannedAtMs: review.times.nowMs };
+        const work = {
+          tenant,
+          job,
+          wishes,
+          plannedAtMs: review.times.nowMs,
+          listed: review.inventory.listed,
+        };
         const isDone = await this.#desk.run(work, signal);
         if (!isDone) tried.add(`${tenant}/${job.key}`);
         return isDone;

@@ -4,6 +4,7 @@ import type { Clock } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { ListedBlock, ListedFile } from "../blocks/block-listing.ts";
+import { sizesId } from "../blocks/block-version.ts";
 import type {
   BucketIndex,
   DamagedBlock,
@@ -29,7 +30,7 @@ import {
   NO_DOWNSAMPLE_MARK_FILE,
   UPLOADING_META_FILE,
 } from "../blocks/layout.ts";
-import { type NoCompactReason, whyNotToCompact } from "../blocks/marks.ts";
+import { type NoCompactMark, type NoCompactReason, readNoCompactMark } from "../blocks/marks.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { withoutBlindEdits } from "./plan/hints.ts";
@@ -57,6 +58,8 @@ export interface Inventory {
   readonly notToCompact: ReadonlySet<string>;
   /** Those of `notToCompact` that are intact and only cannot be merged. */
   readonly rewritable: ReadonlySet<string>;
+  /** Those that a compactor could not read, and that now have all of their files, with other sizes than then. */
+  readonly repaired: readonly string[];
   readonly notToDownsample: ReadonlySet<string>;
   readonly tombstoned: ReadonlySet<string>;
   /** Why each of these blocks cannot stand in for another. */
@@ -105,7 +108,7 @@ interface Memory {
   /** The bucket index as last read. */
   written?: { readonly etag: string; readonly index: BucketIndex | undefined };
   readonly metas: ObjectCache<BlockMeta | undefined>;
-  readonly reasons: ObjectCache<string | undefined>;
+  readonly reasons: ObjectCache<NoCompactMark | undefined>;
   marks: ObjectCache<DeletionMark | undefined>;
 }
 
@@ -174,9 +177,17 @@ export class Inventories {
     const markedWith = (file: string): string[] =>
       [...listed.values()].filter((block) => block.marks.has(file)).map(({ ulid }) => ulid);
     const noCompact = markedWith(NO_COMPACT_MARK_FILE);
-    const rewritable = await this.#rewritable(noCompact, listed, memory);
+    const reasons = await this.#noCompactMarks(noCompact, listed, memory);
+    const rewritable = new Set(
+      noCompact.filter((ulid) => reasons.get(ulid)?.why.startsWith(UNSUPPORTED)),
+    );
     const frozen = markedWith(DELETION_MARK_FILE).filter((ulid) => !markedForDeletion.has(ulid));
     const unsound = new Map(metas.flatMap((meta) => missingFile(meta, listed)));
+    const repaired = metas.flatMap(({ ulid }) => {
+      const sizes = reasons.get(ulid)?.sizes;
+      const { files } = listed.get(ulid) as ListedBlock;
+      return sizes === undefined || unsound.has(ulid) || sizes === sizesId(files) ? [] : ulid;
+    });
     for (const ulid of noCompact)
       if (!rewritable.has(ulid)) unsound.set(ulid, "is marked no-compact");
     for (const ulid of frozen) rewritable.delete(ulid);
@@ -192,6 +203,7 @@ export class Inventories {
       notToDownsample: new Set(markedWith(NO_DOWNSAMPLE_MARK_FILE)),
       tombstoned: new Set(index.blocks.filter((block) => block.tombstones).map(({ ulid }) => ulid)),
       rewritable,
+      repaired,
       unsound,
       unmeasured: built.unmeasured,
       labelConflicts: labelConflicts(
@@ -240,16 +252,16 @@ export class Inventories {
     }
   }
 
-  async #rewritable(
+  async #noCompactMarks(
     ulids: readonly string[],
     listed: Inventory["listed"],
     { reasons }: Memory,
-  ): Promise<Set<string>> {
+  ): Promise<Map<string, NoCompactMark | undefined>> {
     const found = await mapConcurrently(ulids, REQUESTS_MAX, (ulid) => {
       const mark = listed.get(ulid)?.marks.get(NO_COMPACT_MARK_FILE) as ListedFile;
-      return reasons.get(mark, () => whyNotToCompact(this.#bucket, mark.key));
+      return reasons.get(mark, () => readNoCompactMark(this.#bucket, mark.key));
     });
-    return new Set(ulids.filter((_, i) => found[i]?.startsWith(UNSUPPORTED)));
+    return new Map(ulids.map((ulid, i) => [ulid, found[i]]));
   }
 
   async #readMeta(

@@ -31,11 +31,12 @@ export interface DeleteAction extends OnBlock {
   readonly after: readonly string[];
 }
 
-/** Brings a block's mark and its copy in `markers/` in line. */
+/** Brings a block's marks in line with the block and with each other. */
 export type RepairAction =
   /** Stores a mark that is only in `markers/` beside the block. */
   | (Omit<DeleteAction, "kind" | "after"> & { readonly kind: "copy-mark" })
-  | (OnBlock & { readonly kind: "remove-stray-mark" });
+  | (OnBlock & { readonly kind: "remove-stray-mark" })
+  | (OnBlock & { readonly kind: "allow-compaction" });
 
 export type BlockAction = MarkAction | UnmarkAction | DeleteAction;
 
@@ -56,9 +57,13 @@ export type Action =
   | BlockAction
   | RepairAction
   | TenantAction
-  | (OnBlock & { readonly kind: "no-compact"; readonly reason: NoCompactReason })
+  | (OnBlock & {
+      readonly kind: "no-compact";
+      readonly reason: NoCompactReason;
+      readonly sizes?: string;
+    })
   | (OnBlock & { readonly kind: "no-downsample" })
-  | (OnBlock & { readonly kind: "allow-compaction" | "allow-downsampling" })
+  | (OnBlock & { readonly kind: "allow-downsampling" })
   /** Deletes what a migrated block left in the tenant's own folder. */
   | (OnBlock & { readonly kind: "delete-old-copy" })
   /** Deletes the state and marks of a block upload, and with `hasData` its files too. */

@@ -109,7 +109,8 @@ export class Executor {
         }
         return log("block-gone", "deletion mark removed");
       case "no-compact": {
-        const mark = encodeNoCompactMark(ulid, { nowMs, reason: action.reason, details: evidence });
+        const { reason, sizes } = action;
+        const mark = encodeNoCompactMark(ulid, { nowMs, reason, details: evidence, sizes });
         const isMarked = await this.#writeMark(tenant, ulid, NO_COMPACT_MARK_FILE, mark);
         return isMarked && log(action.reason, "block marked no-compact");
       }

@@ -340,7 +340,7 @@ interface Changes extends Pick<DeletionPlan, "marks" | "unmarks" | "partial"> {
 
 /** When each marked block goes. */
 function schedule(
-  { marks: stored, listed, strayMarks, metas }: Inventory,
+  { marks: stored, listed, strayMarks, repaired, metas }: Inventory,
   { marks: added, unmarks, held, partial }: Changes,
   options: CompactorOptions,
   times: Times,
@@ -373,6 +373,10 @@ function schedule(
   const repairs = strayMarks.map(
     (ulid): RepairAction => ({ kind: "remove-stray-mark", ulid, evidence: "its block is gone" }),
   );
+  for (const ulid of repaired) {
+    const evidence = "its files have changed since they could not be read";
+    repairs.push({ kind: "allow-compaction", ulid, evidence });
+  }
   const pending = new Map<string, PendingDeletion | undefined>();
   const visit = (ulid: string): PendingDeletion | undefined => {
     if (pending.has(ulid)) return pending.get(ulid);

@@ -1,6 +1,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
+import { sizesId } from "../../blocks/block-version.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import { Executor } from "../deletion/executor.ts";
 import { planReplacement } from "../deletion/planner.ts";
@@ -83,12 +84,9 @@ export class JobDesk {
     }
   }
 
-  async #settle(
-    { tenant, job }: TenantJob,
-    outcome: JobOutcome,
-    message: string,
-  ): Promise<boolean> {
+  async #settle(work: TenantJob, outcome: JobOutcome, message: string): Promise<boolean> {
     const { clock, logger, metrics } = this.#deps;
+    const { tenant, job } = work;
     const about = { user: tenant, job: job.key, blocks: job.blocks.map(({ ulid }) => ulid) };
     if (outcome.kind === "done" || outcome.kind === "outdated") {
       this.#retries.succeeded(tenant, job.key);
@@ -110,7 +108,7 @@ export class JobDesk {
       }
     }
     logger.warn({ ...about, reason: message }, "compaction job failed and will be retried");
-    if (outcome.kind === "damaged" && (await this.#setAside(tenant, outcome))) return true;
+    if (outcome.kind === "damaged" && (await this.#setAside(work, outcome))) return true;
     this.#retries.failed(tenant, job.key, clock.nowMs(), message);
     return false;
   }
@@ -137,9 +135,9 @@ export class JobDesk {
     }
   }
 
-  /** True: the block is left as it is from now on, and the others can go on without it. */
+  /** True: the block is left as it is until its files change, and the others can go on without it. */
   async #setAside(
-    tenant: string,
+    { tenant, listed }: TenantJob,
     { ulid, message }: Extract<JobOutcome, { kind: "damaged" }>,
   ): Promise<boolean> {
     const { logger, metrics } = this.#deps;
@@ -148,7 +146,9 @@ export class JobDesk {
       return false;
     }
     const mark = { kind: "no-compact", reason: "critical", evidence: message } as const;
-    await this.#executor.apply(tenant, { ...mark, ulid });
+    // It may be half copied in. The sizes are from before the read, in case the rest has arrived since.
+    const files = listed?.get(ulid)?.files;
+    await this.#executor.apply(tenant, { ...mark, ulid, ...(files && { sizes: sizesId(files) }) });
     metrics.markedNotToCompact.inc({ reason: mark.reason });
     logger.error(
       { user: tenant, block: ulid, reason: message },

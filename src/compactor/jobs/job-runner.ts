@@ -11,6 +11,7 @@ import type { FileSystem } from "../../base/file-system.ts";
 import { type Layout, removeOwnFiles } from "../../base/own-files.ts";
 import type { Random } from "../../base/random.ts";
 import { newUlid } from "../../base/ulid.ts";
+import type { ListedBlock } from "../../blocks/block-listing.ts";
 import { contentOf } from "../../blocks/content.ts";
 import { isTombstones } from "../../blocks/cuts.ts";
 import { type BlockUpload, stageBlock, uploadBlock } from "../../blocks/upload-block.ts";
@@ -204,6 +205,8 @@ export interface TenantJob {
   readonly wishes: Wishes;
   /** Retention is applied as of this time, which has been checked. */
   readonly plannedAtMs: number;
+  /** The listing that it was planned from. */
+  readonly listed?: ReadonlyMap<string, ListedBlock>;
 }
 
 interface JobWork extends TenantJob {
