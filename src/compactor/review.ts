@@ -40,7 +40,7 @@ export type Review =
   /** By `compactor.enabled_tenants` or `disabled_tenants`. */
   | { readonly kind: "excluded" }
   /** A folder with nothing of ours. */
-  | { readonly kind: "foreign"; readonly foreign: readonly string[] }
+  | { readonly kind: "foreign"; readonly foreign: readonly string[]; readonly inventory: Inventory }
   | {
       readonly kind: "deleted";
       readonly mark: StoredTenantDeletion | "unreadable";
@@ -74,7 +74,7 @@ export async function reviewTenant(
     return { kind: "deleted", mark, blocks, plan, foreign: listing.foreign };
   }
   const inventory = await inventories.take(tenant, signal);
-  if (!inventory.isTenant) return { kind: "foreign", foreign: inventory.foreign };
+  if (!inventory.isTenant) return { kind: "foreign", foreign: inventory.foreign, inventory };
   // After the blocks: a request that they were rewritten for must not look abandoned.
   const deletions = await deletionsOf(bucket, tenant, signal);
   const times = await deps.times.read(signal);

@@ -85,7 +85,7 @@ test("the list of tenants says how many blocks are corrupt, until they are marke
   const table = async (): Promise<string> =>
     bucketTenantsTable(await blocks.tenants(), options).text;
   await tenant.bucket.put(`${TENANT}/${ulid}/meta.json`, new TextEncoder().encode("{"));
-  assert.match(await table(), /1 corrupt block is not counted/);
+  assert.match(await table(), /1 unreadable block is not counted/);
   assert.equal((await blocks.tenants())[0]?.blocks?.count, 1);
   const mark = JSON.stringify({ id: ulid, version: 1, deletion_time: START_MS / 1000 });
   await tenant.bucket.put(`${TENANT}/${ulid}/deletion-mark.json`, new TextEncoder().encode(mark));

@@ -133,7 +133,7 @@ export function blockNotices({ blocks, partial, damaged }: TenantBlocks, nowMs: 
   return [
     ...damaged.map(
       ({ ulid, message }) =>
-        html`<section class="notice bad" data-key="${ulid}"><b>Block ${ulid} cannot be read</b>, and is kept; queries over its time warn: ${message}. Restore its meta.json, or give the block up with <code>muninn tool bucket mark --as=deletion</code>.</section>`,
+        html`<section class="notice bad" data-key="${ulid}"><b>Block ${ulid} cannot be read</b>, and is kept; queries over its time warn: ${message}. If its meta.json is corrupt or lost, restore that, or give the block up with <code>muninn tool bucket mark --as=deletion</code>.</section>`,
     ),
     ...(early.length === 0
       ? []

@@ -35,7 +35,7 @@ export function bucketTenantsTable(
 function problemOf({ error, damagedCount }: TenantSummary): string | undefined {
   if (error !== undefined) return `Cannot list its blocks: ${error}`;
   if (damagedCount === undefined) return undefined;
-  return `${formatCount(damagedCount)} corrupt ${damagedCount === 1 ? "block is" : "blocks are"} not counted`;
+  return `${formatCount(damagedCount)} unreadable ${damagedCount === 1 ? "block is" : "blocks are"} not counted`;
 }
 
 function bucketColumns(hrefOf: (tenant: string) => string): Column<TenantSummary>[] {

@@ -24,7 +24,7 @@ const ADVICE: Readonly<Record<string, string>> = {
   "tenant-mark":
     "Request the tenant's deletion again, or remove the mark with muninn tool bucket restore.",
   block:
-    "Restore the block's meta.json or mark. If it can go, run muninn tool bucket mark --as=deletion.",
+    "Restore the block's meta.json or mark. If it can go, run muninn tool bucket mark --as=deletion. For a broken symbolic link, restore its target or remove the link instead.",
   labels:
     "Give these blocks the same external labels in meta.json, or mark those with the wrong ones for deletion. Compaction and series deletions wait for that.",
 };

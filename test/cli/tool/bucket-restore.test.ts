@@ -148,6 +148,15 @@ test("restore names broken symbolic links instead of counting no blocks", async 
   assert.match(err, /unmarked, but/);
   assert.equal(await bucket.attributes(`${TENANT}/markers/tenant-deletion-mark.json`), undefined);
   assert.match((await run("restore", TENANT)).err, link);
+
+  await putMeta(bucket, TENANT, ulid(1));
+  const list = t.mock.method(bucket, "list");
+  const beside = await run("restore", TENANT);
+  assert.match(beside.err, link);
+  assert.equal(beside.code, 1);
+  const listings = list.mock.calls.filter((call) => call.arguments[0] === `${TENANT}/`);
+  assert.equal(listings.length, 1);
+  assert.equal((await run("restore", TENANT, ulid(1))).code, 0);
 });
 
 async function dueTenant() {

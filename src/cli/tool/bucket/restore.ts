@@ -76,7 +76,9 @@ export async function restore(
     out(`${seriesDeletion}: the series deletion is abandoned`);
     found = await look();
   }
-  const { brokenKeys } = await listTenant(storage.bucket, tenant);
+  const brokenKeys = ("inventory" in found ? [...found.inventory.listed.values()] : [])
+    .filter(({ ulid }) => blocks.length === 0 || blocks.includes(ulid))
+    .flatMap(({ brokenLinks = [] }) => brokenLinks);
   for (const key of brokenKeys) err(brokenLinkText(key));
   if (found.kind !== "tenant") {
     return refuse(`${tenant} has no ${brokenKeys.length > 0 ? "readable " : ""}blocks`);
@@ -93,8 +95,9 @@ export async function restore(
     else if (await executor.apply(tenant, { kind: "unmark", ulid, reason, evidence: EVIDENCE }))
       restored.push(ulid);
   }
-  const after = await look();
-  let isComplete = chosen.every((ulid) => listed.get(ulid)?.files.has(META_FILE));
+  const after = restored.length > 0 ? await look() : found;
+  let isComplete =
+    brokenKeys.length === 0 && chosen.every((ulid) => listed.get(ulid)?.files.has(META_FILE));
   for (const ulid of restored) {
     if (after.kind !== "tenant" || !after.inventory.listed.get(ulid)?.files.has(META_FILE)) {
       err(`${ulid}: a compactor deleted it meanwhile`);
