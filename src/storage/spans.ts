@@ -23,7 +23,7 @@ export interface Span {
   incrementMax: number;
 }
 
-const REGULAR_MAX = 1e150;
+export const REGULAR_MAX = 1e150;
 
 export function sampleSpan(timeMs: number, value: number): Span {
   return {

@@ -21,7 +21,7 @@ import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
 import { chunkBytes } from "../../src/storage/opaque-chunks.ts";
 import { AGGREGATES } from "../../src/storage/queryable.ts";
 import { queryWindows } from "../../src/tsdb/downsample/query-windows.ts";
-import { encodedSeries } from "../testkit/encoded-series.ts";
+import { type AnySample, encodedSeries, mixedChunks } from "../testkit/encoded-series.ts";
 import { type ChunkFixture, seriesSet } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";
 import {
@@ -71,13 +71,21 @@ export interface StoreOptions {
   readonly writer?: OtherWriter | undefined;
   /** Other downsampled blocks of the same series, which are read too. */
   readonly beside?: DownsampledStore;
+  /** Those are raw blocks instead. */
+  readonly isBesideRaw?: boolean;
 }
 
 type LabelsOf = (series: number) => Readonly<Record<string, string>>;
 
-export function setOfAll(all: readonly (readonly Sample[])[], labels: LabelsOf): EncodedSeriesSet {
+export function setOfAll(
+  all: readonly (readonly AnySample[])[],
+  labels: LabelsOf,
+): EncodedSeriesSet {
   const series = all.map((samples, i) => {
-    const { timestampsMs, values } = columnsOf(samples);
+    if (samples.some(([, value]) => typeof value === "object")) {
+      return { labels: labels(i), chunks: mixedChunks(samples) };
+    }
+    const { timestampsMs, values } = columnsOf(samples as readonly Sample[]);
     return encodedSeries(labels(i), { times: Float64Array.from(timestampsMs, Number), values });
   });
   return seriesSet(series);
@@ -103,7 +111,7 @@ export async function windowChunks(
 
 /** Series m{i="0"} and so on, raw and at both resolutions, as blocks would have them. */
 export class DownsampledStore {
-  readonly #raw: readonly (readonly Sample[])[];
+  readonly #raw: readonly (readonly AnySample[])[];
   readonly #labels: LabelsOf;
   readonly #sets: ReadonlyMap<number, EncodedSeriesSet>;
   /** Made of the samples before a time alone. */
@@ -114,7 +122,7 @@ export class DownsampledStore {
   resolutionMs = 0;
 
   private constructor(
-    raw: readonly (readonly Sample[])[],
+    raw: readonly (readonly AnySample[])[],
     labels: LabelsOf,
     sets: ReadonlyMap<number, EncodedSeriesSet>,
   ) {
@@ -124,7 +132,7 @@ export class DownsampledStore {
   }
 
   static async of(
-    raw: readonly (readonly Sample[])[],
+    raw: readonly (readonly AnySample[])[],
     labels: LabelsOf = (i) => ({ __name__: "m", i: `${i}` }),
   ): Promise<DownsampledStore> {
     const samples = setOfAll(raw, labels);
@@ -169,7 +177,7 @@ export class DownsampledStore {
 
   async #select(
     { hints, matchers }: SelectorPlan,
-    { rawFromMs, finestMs = 0, writer, deleted, beside }: StoreOptions,
+    { rawFromMs, finestMs = 0, writer, deleted, beside, isBesideRaw }: StoreOptions,
   ): Promise<EncodedSeriesSet> {
     const resolutionMs = Math.max(hints.resolutionMaxMs, finestMs);
     let set = this.#sets.get(resolutionMs) as EncodedSeriesSet;
@@ -186,7 +194,10 @@ export class DownsampledStore {
     }
     if (beside !== undefined) {
       const plan = { hints, matchers } as SelectorPlan;
-      set = inOrder(followedBy(set, await beside.#select(plan, { finestMs, writer })));
+      const other = isBesideRaw
+        ? beside.#sets.get(0)!
+        : await beside.#select(plan, { finestMs, writer });
+      set = inOrder(followedBy(set, other));
     }
     this.chunkBytes += set.data.length;
     // Series of other metrics keep their chunks, at a time that no query reaches.

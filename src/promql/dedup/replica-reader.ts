@@ -7,6 +7,8 @@ import { IdIndex, oncePerId } from "../engine/hash-index.ts";
 import type { LabelMapper, LabelSet } from "../engine/label-table.ts";
 import { SetLabels } from "../engine/set-labels.ts";
 import type { LoadRange, SeriesReader, SetReader } from "../engine/set-reader.ts";
+import { trimToLifetimes } from "../functions/spans/lifetimes.ts";
+import { hasHistograms as hasHistogramChunks, readLayers } from "../functions/spans/read-spans.ts";
 import { type LoadedReplica, setMergedHistograms } from "./histogram-replicas.ts";
 import { mergeInstants } from "./instant-replicas.ts";
 import { withDedupMargin } from "./margin.ts";
@@ -61,22 +63,42 @@ export class ReplicaReader implements SeriesReader {
     if (group.length === 1) return this.#reader.load(kernel, group[0]!, range);
     const nearMs = this.#nearMs;
     const wide = withDedupMargin(range, nearMs);
-    const loaded = this.#columnsOf(kernel, group, wide);
+    const trim = this.#floatTrimmer(kernel, group, wide);
+    const loaded = this.#columnsOf(kernel, group, trim ? { ...wide, lookbackMs: undefined } : wide);
     const hasHistograms = loaded.some(({ histograms }) => histograms !== undefined);
     const replicas = hasHistograms ? loaded.map(splitMarkers) : loaded;
     const [only] = replicas;
     if (only === undefined) return 0;
     const options = { isCounter: range.isCounter === true, nearMs };
-    // Histograms are merged as samples, and a staleness marker among the floats would hide them.
-    const isInstant = range.lookbackMs !== undefined;
-    const windows =
-      replicas.length === 1 || (isInstant && hasHistograms)
-        ? undefined
-        : this.#windowsOf(kernel, loaded, wide);
-    const merged = replicas.length === 1 ? only : mergeFloats(replicas, options, windows, range);
+    const windows = replicas.length === 1 ? undefined : this.#windowsOf(kernel, loaded, wide);
+    const histograms = loaded.flatMap((replica) => replica.histograms?.times ?? []);
+    const floats = trim ? replicas.map((one, i) => trim(one, loaded[i]!.member)) : replicas;
+    const merged =
+      replicas.length === 1 ? only : mergeFloats(floats, options, windows, range, histograms);
     kernel.loadColumns(merged.times, merged.values, merged.times.length);
     if (hasHistograms) setMergedHistograms(kernel.histograms, loaded, options);
     return merged.times.length + kernel.histograms.sampleCount;
+  }
+
+  /**
+   * For an instant selector over downsampled floats and histograms. The floats are trimmed after loading, because the markers that
+   * this adds must not end another replica's histograms.
+   */
+  #floatTrimmer(
+    kernel: QueryKernel,
+    group: readonly number[],
+    range: LoadRange,
+  ): ((floats: ReplicaSamples, member: number) => ReplicaSamples) | undefined {
+    const { set } = this;
+    const { lookbackMs } = range;
+    if (lookbackMs === undefined || this.resolutionMs === 0) return undefined;
+    if (!group.some((member) => hasHistogramChunks(set, member, range))) return undefined;
+    const request = { ...range, needsGrowth: false, endOf: () => Infinity };
+    const layers = new Map(group.map((one) => [one, readLayers(kernel, set, one, request)]));
+    return (floats, member) => {
+      const found = layers.get(member);
+      return found?.length === 1 ? trimToLifetimes(floats, found[0]!, lookbackMs) : floats;
+    };
   }
 
   /** Of those that have samples there. */
@@ -112,11 +134,13 @@ function mergeFloats(
   options: MergeOptions,
   windows: WindowPicks | undefined,
   { lookbackMs }: LoadRange,
+  histogramTimes: readonly Float64Array[],
 ): ReplicaSamples {
   if (windows === undefined || lookbackMs === undefined) {
     return mergeReplicas(replicas, options, windows);
   }
-  return mergeInstants(replicas, mergeReplicas(replicas, options), windows, lookbackMs);
+  const raw = mergeReplicas(replicas, options);
+  return mergeInstants(replicas, raw, windows, lookbackMs, histogramTimes);
 }
 
 function groupsOf({ set, table }: SetReader, replicaLabels: readonly string[]): number[][] {

@@ -16,7 +16,7 @@ export interface LoadRange extends WindowView {
   /** For functions of counters: only growth and resets matter, not the values themselves. */
   readonly isCounter?: boolean;
   /** Of an instant selector. */
-  readonly lookbackMs?: number;
+  readonly lookbackMs?: number | undefined;
   /** The histogram records of the series loaded before stay valid. */
   readonly keepsRecords?: boolean;
 }

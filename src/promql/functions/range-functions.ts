@@ -102,7 +102,7 @@ export function evaluateRangeFunction(
       histograms: row.histograms,
     });
   };
-  if (isDownsampled && use.check === "rate") {
+  if (isDownsampled && use.shown === "counter") {
     overSpans(evaluator, { call, input, grid }, run, emitResult);
     return;
   }
@@ -128,7 +128,7 @@ export function evaluateRangeFunction(
   overColumns(evaluator, input, grid, emitResult, options);
 }
 
-/** `rate` or `increase` where some data is downsampled. Calls `use` with each series' result in the kernel. */
+/** `rate`, `increase` or `irate` where some data is downsampled. Calls `use` with each series' result in the kernel. */
 function overSpans(
   evaluator: EvalContext,
   { call, input, grid }: { call: Call; input: MatrixSelector; grid: Grid },
@@ -142,10 +142,12 @@ function overSpans(
   const sum = plan.shared.has(call) ? undefined : tolerance?.sums.get(call);
   const allowed =
     tolerance && new ErrorBudget(tolerance.share, sum && groupKeys(evaluator.labels, sum));
+  const { name } = call;
+  assert(name === "rate" || name === "increase" || name === "irate", "a function of counters");
   const rate = new SpanRate(kernel, reader, {
     windows: windowsOf(input, grid),
     steps: grid.count,
-    isPerSecond: call.name === "rate",
+    name,
     isBounded: tolerance !== undefined,
     lacksRaw: plan.options.lacksRaw === true,
   });

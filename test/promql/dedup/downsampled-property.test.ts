@@ -2,7 +2,9 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
-import type { Sample } from "../../tsdb/downsample/fixtures.ts";
+import type { TimeSpan } from "../../../src/blocks/deletions/time-spans.ts";
+import type { AnySample } from "../../testkit/encoded-series.ts";
+import { histogram } from "../../testkit/histograms.ts";
 import { DownsampledStore, HOUR, MINUTE, rowsOf } from "../downsampled-fixture.ts";
 
 const START = Date.UTC(2026, 0, 5);
@@ -26,7 +28,8 @@ interface Pair {
   readonly finestMs: number;
   readonly burstMs: number;
   readonly resetMs: number;
-  readonly writer?: "Thanos";
+  readonly writer?: "Thanos" | undefined;
+  readonly deleted?: TimeSpan | undefined;
 }
 
 /** By 1 a second, and by one burst. */
@@ -45,10 +48,15 @@ function scrapesOf({ everyMs, phaseMs, holes }: Replica): number[] {
 
 type Ask = (query: string, stepMs: number, only?: number) => Promise<Row>;
 
+type ValueAt = (ms: number) => AnySample[1];
+
 /** Steps run from 1 h to 11 h. `only`: that replica alone. */
-async function stored(pair: Pair, valueAt = (ms: number) => counterAt(pair, ms)): Promise<Ask> {
+async function stored(pair: Pair, valueAt: ValueAt = (ms) => counterAt(pair, ms)): Promise<Ask> {
   const samples = pair.replicas.map((replica) =>
-    scrapesOf(replica).map((ms): Sample => [START + ms, valueAt(ms) + (replica.offset ?? 0)]),
+    scrapesOf(replica).map((ms): AnySample => {
+      const value = valueAt(ms);
+      return [START + ms, typeof value === "number" ? value + (replica.offset ?? 0) : value];
+    }),
   );
   const labels = (i: number): Record<string, string> => ({ __name__: "m", replica: `${i}` });
   const stores = [await DownsampledStore.of(samples, labels)];
@@ -235,4 +243,120 @@ test("extremes of a pair include those in either replica's hole", async () => {
     }
   });
   await fc.assert(property, { numRuns: RUNS / 2, endOnFailure: true });
+});
+
+async function rawRow(pair: Pair, valueAt: ValueAt, query: string, stepMs: number): Promise<Row> {
+  return await (await stored({ ...pair, finestMs: 0 }, valueAt))(query, stepMs);
+}
+
+/** The first replica is away up to the end of an hour, and the second soon after. The burst is in the first hole. */
+const anyRelay = fc
+  .tuple(anyPair(fc.constant([[], []])), fc.nat(25 * MINUTE), fc.nat(25 * MINUTE))
+  .map(([pair, firstMs, secondMs]): Pair => {
+    const holes: Hole[] = [
+      [5 * HOUR - 4 * MINUTE - firstMs, 5 * HOUR],
+      [5 * HOUR + 2 * MINUTE, 5 * HOUR + 5 * MINUTE + secondMs],
+    ];
+    const replicas = pair.replicas.map((one, i) => ({ ...one, holes: [holes[i]!] }));
+    return { ...pair, replicas, burstMs: 5 * HOUR - 2 * MINUTE, resetMs: Infinity };
+  });
+
+const HISTOGRAM = histogram({ sum: 1, positiveBuckets: [1, 2] });
+const isNear = (ms: number, hours: number): boolean => Math.abs(ms - hours * HOUR) <= MINUTE;
+const DELETED = { minTimeMs: START + 9 * HOUR, maxTimeMs: START + 10 * HOUR - 1 };
+
+for (const [what, valueOf, stores] of [
+  ["histograms", (value, ms) => (ms > 10.5 * HOUR ? HISTOGRAM : value), {}],
+  ["negative values", (value) => value - 20_000, {}],
+  [
+    "a reset to a negative value",
+    (value, ms) => (ms < 9.4 * HOUR ? value : ms / 1000 - 60_000),
+    {},
+  ],
+  ["NaN values", (value, ms) => (isNear(ms, 1.5) || isNear(ms, 10) ? NaN : value), {}],
+  ["a pending deletion", (value) => value, { deleted: DELETED }],
+  ["a pending deletion and no spans", (value) => value, { deleted: DELETED, writer: "Thanos" }],
+] satisfies [string, (value: number, ms: number) => AnySample[1], Partial<Pair>][]) {
+  test(`a pair with ${what} has the raw increase of a complete replica`, async () => {
+    const anyOutages = fc.oneof(anyRelay, anyPair(anyTurns));
+    const property = fc.asyncProperty(anyOutages, async (drawn) => {
+      // Late holes would move the samples that decide about these ranges.
+      const replicas = drawn.replicas.map((one) => ({
+        ...one,
+        holes: one.holes.filter(([, toMs]) => toMs < 7.9 * HOUR),
+      }));
+      const burstMs = Math.min(drawn.burstMs, 6 * HOUR);
+      const pair: Pair = { ...drawn, ...stores, replicas, burstMs, resetMs: Infinity };
+      const valueAt = (ms: number) => valueOf(counterAt(pair, ms), ms);
+      const row = await (await stored(pair, valueAt))("increase(m[11h])", HOUR);
+      const whole = { ...pair, writer: undefined, replicas: [{ ...replicas[0]!, holes: [] }] };
+      const raw = await rawRow(whole, valueAt, "increase(m[11h])", HOUR);
+      for (let step = 7; step <= 10; step++) {
+        const [found, wanted] = [row[step], raw[step]];
+        // Without spans, up to a window's growth is lost where the replica changes.
+        const lost = pair.writer === undefined ? 0 : pair.finestMs / 1000;
+        const slack = 0.005 * Math.abs(wanted!) + 2 * slowestSeconds(pair);
+        if (found! <= wanted! + slack && found! >= wanted! - slack - lost) continue;
+        assert.equal(found, wanted, `at ${step + 1} h`);
+      }
+    });
+    await fc.assert(property, { numRuns: RUNS / 2, endOnFailure: true });
+  });
+}
+
+test("irate of a pair is that of the counter, also where both replicas have a hole", async () => {
+  const anyCommon = fc.tuple(anyTime, anyLength, fc.nat(10 * MINUTE), fc.nat(10 * MINUTE));
+  const anyShared = fc
+    .tuple(anyHoles, anyCommon)
+    .map(([own, [fromMs, ms, early, late]]): Hole[][] => [
+      [...own[0], [fromMs, fromMs + ms]],
+      [...own[1], [fromMs - early, fromMs + ms + late - 5 * MINUTE]],
+    ]);
+  const property = fc.asyncProperty(anyPair(anyShared), fc.nat(10_000), async (drawn, offset) => {
+    const replicas = [drawn.replicas[0]!, { ...drawn.replicas[1]!, offset }];
+    const pair = { ...drawn, replicas, burstMs: Infinity, resetMs: Infinity };
+    const row = await (await stored(pair))("irate(m[3h])", 7 * MINUTE);
+    const raw = await rawRow(pair, (ms) => counterAt(pair, ms), "irate(m[3h])", 7 * MINUTE);
+    assert.equal(row.length, 86);
+    for (const [step, rate] of row.entries()) {
+      if (rate === undefined && raw[step] === undefined) continue;
+      assert.ok(Math.abs(rate! - 1) < 1e-6, `${rate} at ${step}`);
+    }
+  });
+  await fc.assert(property, { numRuns: RUNS / 2, endOnFailure: true });
+});
+
+test("a selector has the floats in a hole, and the histograms, of a pair that has both", async () => {
+  const property = fc.asyncProperty(anyPair(anyTurns), anyTime, async (pair, changeMs) => {
+    const valueAt = (ms: number) => (ms >= changeMs && ms < changeMs + HOUR ? HISTOGRAM : 10);
+    // 1 for a histogram, 10 for a float.
+    const query = "histogram_sum(m) or abs(m)";
+    const row = await (await stored(pair, valueAt))(query, MINUTE);
+    const raw = await rawRow(pair, valueAt, query, MINUTE);
+    assert.equal(row.length, 601);
+    for (const [step, found] of row.entries()) {
+      const ms = HOUR + step * MINUTE;
+      const isChanging = [changeMs, changeMs + HOUR].some((at) => Math.abs(ms - at) < 2 * MINUTE);
+      if (isChanging) assert.notEqual(found, undefined, `at ${ms / MINUTE}`);
+      else assert.equal(found, raw[step], `at ${ms / MINUTE}`);
+    }
+  });
+  const pairOf = (...replicas: [everyMs: number, phaseMs: number, ...holes: Hole[]][]): Pair => ({
+    replicas: replicas.map(([everyMs, phaseMs, ...holes]) => ({ everyMs, phaseMs, holes })),
+    finestMs: 5 * MINUTE,
+    burstMs: Infinity,
+    resetMs: Infinity,
+  });
+  const examples: [Pair, number][] = [
+    // The first replica returns inside a window.
+    [pairOf([30_000, 16_253, [7_412_720, 13_570_067]], [60_000, 8924]), 2 * HOUR + 5],
+    // Only the first has histograms, and the second ends just before them.
+    [pairOf([15_000, 12_573], [30_000, 18_639, [7_526_336, 13_104_018]]), 7_654_960],
+    // The second ends in the window in which the first changes to histograms.
+    [
+      { ...pairOf([60_000, 40_661], [15_000, 7566, [11_329_234, 18_394_585]]), finestMs: HOUR },
+      13_229_302,
+    ],
+  ];
+  await fc.assert(property, { numRuns: RUNS / 2, endOnFailure: true, examples });
 });

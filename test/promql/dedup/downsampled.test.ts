@@ -179,6 +179,25 @@ for (const writer of [undefined, "earlier version"] as const) {
     );
     await fc.assert(property, { numRuns: 15, endOnFailure: true });
   });
+
+  test(`irate has no spike where copies overlap (${writer ?? "with spans"})`, async () => {
+    const times = { startMs: START + 2 * HOUR, endMs: START + 46 * HOUR, stepMs: 5 * MINUTE };
+    const options = { ...OPTIONS, ...times, resolutionMaxMs: 0 };
+    const property = fc.asyncProperty(
+      fc.noBias(fc.tuple(anyHole, anyFinest, fc.boolean())),
+      async ([[fromMs, toMs], finestMs, isBesideRaw]) => {
+        const store = await DownsampledStore.of([steady(MINUTE, 3000, [toMs, Infinity])]);
+        const beside = await DownsampledStore.of([steady(MINUTE, 3000, [0, fromMs])]);
+        const stored = { finestMs, writer, beside, isBesideRaw };
+        const [row] = rowsOf(await store.ask("irate(m[3h])", options, stored));
+        assert.equal(row!.length, 529);
+        // A reset hides up to a scrape's growth, which raw samples show as a rate near 0.
+        for (const rate of row!) assert.ok(rate! > 0 && rate! <= 1.001, `${rate}`);
+        assert.ok(row!.filter((rate) => rate! < 0.95).length <= 12);
+      },
+    );
+    await fc.assert(property, { numRuns: 10, endOnFailure: true });
+  });
 }
 
 test("raw samples that follow a downsampled pair fill the same holes as without it", async () => {

@@ -2,10 +2,11 @@
  * `increase` of a counter that several sources have seen: replicas, or overlapping copies of a block.
  *
  * The growth up to a time is the most that can be added up from stretches that do not overlap, each seen by one source. So nothing
- * counts twice, no source alone has seen more, and the sources need not count from the same value.
+ * counts twice, no source alone has seen more, and the sources need not count from the same value. A reset to a negative value is
+ * negative growth in PromQL. Such losses are added up in the same way, and subtracted.
  */
 import { maxOf } from "../../../base/arrays.ts";
-import { growthOf, resetBetween, type Span } from "../../../storage/spans.ts";
+import { growthOf, REGULAR_MAX, resetBetween, type Span } from "../../../storage/spans.ts";
 import { countBefore } from "../../dedup/track.ts";
 import type { SeriesSpans } from "./read-spans.ts";
 import { extrapolated, SpanIncrease } from "./span-increase.ts";
@@ -22,7 +23,7 @@ interface Knot {
   readonly wasReset: boolean;
   /** The source has a next knot, and no reset before it. */
   goesOn?: boolean;
-  /** The span that begins here, if it has more samples. */
+  /** The span that begins here, if it has more samples and its growth never falls. */
   readonly opens?: Span | undefined;
 }
 
@@ -39,14 +40,19 @@ export class JointIncrease {
     const isKept = (_: number, i: number): boolean =>
       knots[i]!.earliestMs === undefined || knots[i]!.earliestMs !== knots[i + 1]?.earliestMs;
     this.#times = times.filter(isKept);
-    this.#growth = growthAt(knots, times, sources.length).filter(isKept);
+    const growth = growthAt(knots, times, sources.length);
+    if (knots.some(({ gained }) => gained < 0)) {
+      const losses = growthAt(knots.map(lossAt), times, sources.length);
+      for (const [i, lost] of losses.entries()) growth[i]! -= lost;
+    }
+    this.#growth = growth.filter(isKept);
   }
 
-  /** Undefined if the series has values that a counter cannot have. */
+  /** Undefined if some value is NaN, or so large that it would swallow all later growth. */
   static of(sources: readonly SeriesSpans[]): JointIncrease | undefined {
     const knots = sources.flatMap(knotsOf).sort((left, right) => left.timeMs - right.timeMs);
-    const isCounter = knots.every(({ gained }) => gained >= 0 && gained < Infinity);
-    return isCounter ? new JointIncrease(sources, knots) : undefined;
+    const canAdd = knots.every(({ gained }) => Math.abs(gained) <= REGULAR_MAX);
+    return canAdd ? new JointIncrease(sources, knots) : undefined;
   }
 
   /** Over (beginMs, endMs]. Undefined unless some source has two samples there. */
@@ -60,8 +66,10 @@ export class JointIncrease {
     const slope = growth / (lastMs - firstMs);
     // The slowest source may be the only one at an end of the range.
     const intervalMs = maxOf(intervalsMs);
-    const before = Math.min(slope * extrapolated(firstMs - beginMs, intervalMs), first);
-    return growth + Math.max(0, before) + slope * extrapolated(endMs - lastMs, intervalMs);
+    const before = slope * extrapolated(firstMs - beginMs, intervalMs);
+    const after = slope * extrapolated(endMs - lastMs, intervalMs);
+    // A counter is not extrapolated to below zero.
+    return growth + (first >= 0 ? Math.min(before, first) : before) + after;
   }
 
   #at(timeMs: number): number {
@@ -80,16 +88,18 @@ function knotsOf({ spans, guessed }: SeriesSpans, source: number): Knot[] {
     const wasReset = span.first < before;
     const [earliestMs, timeMs] = guessed.get(span) ?? [undefined, span.lastMs];
     const isEstimated = earliestMs !== undefined;
+    const mayFall = span.isIrregular && !isEstimated;
     // Rounding can make it negative.
-    const inside = span.isIrregular && !isEstimated ? NaN : Math.max(0, growthOf(span));
+    const inside = mayFall ? growthOf(span) : Math.max(0, growthOf(span));
     const last = { source, timeMs, earliestMs, value: span.last };
-    const hasReset = span.resets !== 0;
+    const hasReset = span.resets !== 0 || inside < 0;
     // Of an estimated span only the last value is known.
     if (span.count === 1 || (isEstimated && i > 0)) {
       return [{ ...last, gained: gained + inside, wasReset: wasReset || hasReset }];
     }
+    const opens = mayFall && hasReset ? undefined : span;
     return [
-      { source, timeMs: span.firstMs, value: span.first, gained, wasReset, opens: span },
+      { source, timeMs: span.firstMs, value: span.first, gained, wasReset, opens },
       { ...last, gained: inside, wasReset: hasReset },
     ];
   });
@@ -97,9 +107,15 @@ function knotsOf({ spans, guessed }: SeriesSpans, source: number): Knot[] {
   return knots;
 }
 
+function lossAt(knot: Knot): Knot {
+  return { ...knot, gained: -knot.gained, goesOn: false, opens: undefined };
+}
+
 /** The values fall only at resets, so a stretch may also lead from one source's sample to another's. */
 function isOneCounter(knots: readonly Knot[]): boolean {
-  return knots.every(({ value, wasReset }, i) => wasReset || value >= (knots[i - 1]?.value ?? 0));
+  return knots.every(
+    ({ value, wasReset }, i) => wasReset || value >= (knots[i - 1]?.value ?? value),
+  );
 }
 
 function growthAt(knots: readonly Knot[], times: Float64Array, sourceCount: number): Float64Array {
@@ -113,7 +129,7 @@ function growthAt(knots: readonly Knot[], times: Float64Array, sourceCount: numb
     open.delete(source);
     const before = knots[i - 1];
     if (isShared && before?.goesOn === true) reached += Math.max(0, value - before.value);
-    const own = bases[source]! + gained;
+    const own = bases[source]! + Math.max(0, gained);
     reached = Math.max(reached, own);
     // One source can take over from another inside a span, as far as the span's bounds prove growth.
     for (const { span, start } of open.values()) {

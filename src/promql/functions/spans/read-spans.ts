@@ -1,5 +1,6 @@
 /** Reads one series of a set as spans, whether its chunks are downsampled or raw. */
 import { pushAll } from "../../../base/arrays.ts";
+import type { Columns } from "../../../kernel/host/chunk-kernel.ts";
 import type { QueryKernel, Windows } from "../../../kernel/host/query-kernel.ts";
 import {
   CHUNK_ENCODING,
@@ -19,6 +20,8 @@ export interface SpanRequest {
   readonly needsGrowth: boolean;
   /** Where to split raw samples; see `spansOfSamples`. */
   readonly endOf: (timeMs: number) => number;
+  /** Leave out NaN samples, which only raw chunks have. */
+  readonly skipsNaN?: boolean;
 }
 
 export interface SeriesSpans {
@@ -28,6 +31,8 @@ export interface SeriesSpans {
   readonly raw: Set<Span>;
   /** Some chunk stores no spans, so they are a guess and their bounds mean nothing. */
   isEstimated: boolean;
+  /** Some chunk's time range leaves out windows that it has, as after a deletion. */
+  isCut: boolean;
   /** For each guessed span, the times between which its last sample was taken. */
   readonly guessed: Map<Span, readonly [fromMs: number, toMs: number]>;
 }
@@ -44,7 +49,7 @@ export function hasWindows(
 export function hasHistograms(
   { chunkEncodings, chunkOffsets, chunkMinTimesMs, chunkMaxTimesMs }: EncodedSeriesSet,
   series: number,
-  { minTimeMs, maxTimeMs }: SpanRequest,
+  { minTimeMs, maxTimeMs }: Pick<SpanRequest, "minTimeMs" | "maxTimeMs">,
 ): boolean {
   for (let chunk = chunkOffsets[series]!; chunk < chunkOffsets[series + 1]!; chunk++) {
     const isInside = chunkMinTimesMs[chunk]! <= maxTimeMs && chunkMaxTimesMs[chunk]! >= minTimeMs;
@@ -53,20 +58,33 @@ export function hasHistograms(
   return false;
 }
 
-/** As `readLayers`, but also undefined if a downsampled chunk overlaps other data. */
+/** Whether a downsampled chunk overlaps another chunk. */
+export function hasOverlaps(set: EncodedSeriesSet, series: number): boolean {
+  let [anyUntilMs, windowsUntilMs] = [-Infinity, -Infinity];
+  for (let chunk = set.chunkOffsets[series]!; chunk < set.chunkOffsets[series + 1]!; chunk++) {
+    const isWindows = set.chunkEncodings[chunk] === CHUNK_ENCODING.windows;
+    if (set.chunkMinTimesMs[chunk]! <= (isWindows ? anyUntilMs : windowsUntilMs)) return true;
+    anyUntilMs = Math.max(anyUntilMs, set.chunkMaxTimesMs[chunk]!);
+    if (isWindows) windowsUntilMs = set.chunkMaxTimesMs[chunk]!;
+  }
+  return false;
+}
+
+/** As `readLayers`, but also undefined if the series has histograms, or a downsampled chunk is cut or overlaps other data. */
 export function readSpans(
   kernel: QueryKernel,
   set: EncodedSeriesSet,
   series: number,
   request: SpanRequest,
 ): SeriesSpans | undefined {
+  if (hasHistograms(set, series, request)) return undefined;
   const layers = readLayers(kernel, set, series, request);
-  return layers?.length === 1 ? layers[0] : undefined;
+  return layers?.length === 1 && !layers[0]!.isCut ? layers[0] : undefined;
 }
 
 /**
- * One layer, and more where chunks overlap. Undefined if spans cannot describe the series: it has histograms, or part of a downsampled
- * chunk is deleted. Overwrites the kernel's columns.
+ * The float samples in one layer, and more where chunks overlap. Undefined if spans cannot describe a downsampled chunk. Overwrites the
+ * kernel's columns.
  */
 export function readLayers(
   kernel: QueryKernel,
@@ -74,13 +92,13 @@ export function readLayers(
   series: number,
   request: SpanRequest,
 ): SeriesSpans[] | undefined {
-  if (hasHistograms(set, series, request)) return undefined;
   const { chunkEncodings, chunkMinTimesMs, chunkMaxTimesMs } = set;
   const { minTimeMs, maxTimeMs } = request;
   const newLayer = (): SeriesSpans => ({
     spans: [],
     raw: new Set(),
     isEstimated: false,
+    isCut: false,
     guessed: new Map(),
   });
   const layers = [newLayer()];
@@ -88,6 +106,7 @@ export function readLayers(
   for (let chunk = set.chunkOffsets[series]!, next = chunk + 1; chunk < end; chunk = next++) {
     const fromMs = chunkMinTimesMs[chunk]!;
     if (fromMs > maxTimeMs || chunkMaxTimesMs[chunk]! < minTimeMs) continue;
+    if (isHistogramEncoding(chunkEncodings[chunk])) continue;
     // A chunk continues the layer that ends closest before it.
     layers.sort((left, right) => endOfLayer(right) - endOfLayer(left));
     let found = layers.find((layer) => fromMs > endOfLayer(layer));
@@ -98,12 +117,18 @@ export function readLayers(
     }
     while (next < end && chunkEncodings[next] !== CHUNK_ENCODING.windows) next++;
     kernel.load(set, { minTimeMs, maxTimeMs, fromChunk: chunk, toChunk: next, keepStale: false });
-    for (const span of spansOfSamples(kernel.columns(), request.endOf)) {
+    const samples = request.skipsNaN === true ? withoutNaN(kernel.columns()) : kernel.columns();
+    for (const span of spansOfSamples(samples, request.endOf)) {
       found.spans.push(span);
       found.raw.add(span);
     }
   }
   return layers;
+}
+
+function withoutNaN({ times, values }: Columns): Columns {
+  const isNumber = (_: number, i: number): boolean => !Number.isNaN(values[i]);
+  return { times: times.filter(isNumber), values: values.filter(isNumber) };
 }
 
 function endOfLayer({ spans }: SeriesSpans): number {
@@ -124,16 +149,27 @@ function addWindows(
     timing === undefined ? estimateSpans(parts, resolutionMs, leadMs) : decodeSpans(timing, growth);
   const [first, last] = [spans[0], spans.at(-1)];
   if (first === undefined || last === undefined) return false;
-  if (first.firstMs <= (found.spans.at(-1)?.lastMs ?? -Infinity)) return false;
   const startOf = ({ firstMs }: Span): number => windowStart(firstMs, resolutionMs);
   const endOf = (span: Span): number => Math.min(startOf(span) + resolutionMs - 1, last.lastMs);
   const beginMs = endOf(first) - leadMs;
   // Deletions narrow a chunk's time range. That is harmless only outside the query's.
-  if (set.chunkMinTimesMs[chunk]! > Math.max(beginMs, minTimeMs)) return false;
-  if (set.chunkMaxTimesMs[chunk]! < Math.min(last.lastMs, maxTimeMs)) return false;
-  pushAll(found.spans, spans);
+  const [fromMs, toMs] = [set.chunkMinTimesMs[chunk]!, set.chunkMaxTimesMs[chunk]!];
+  const lostHead = fromMs > Math.max(beginMs, minTimeMs);
+  const lostTail = toMs < Math.min(last.lastMs, maxTimeMs);
+  if (lostHead || lostTail) {
+    // Estimated values include the chunk's earlier resets, so the real value at the cut is unknown.
+    if (timing === undefined && last.resets !== 0) return false;
+    found.isCut = true;
+  }
+  const kept = spans.filter((span) => {
+    const [firstMs, lastMs] =
+      timing === undefined ? [endOf(span), endOf(span)] : [span.firstMs, span.lastMs];
+    return !(lostHead && firstMs < fromMs) && !(lostTail && lastMs > toMs);
+  });
+  if ((kept[0]?.firstMs ?? Infinity) <= endOfLayer(found)) return false;
+  pushAll(found.spans, kept);
   if (timing === undefined) {
-    for (const span of spans) found.guessed.set(span, [startOf(span), endOf(span)]);
+    for (const span of kept) found.guessed.set(span, [startOf(span), endOf(span)]);
   }
   return true;
 }

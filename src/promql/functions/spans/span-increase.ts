@@ -24,6 +24,8 @@ export interface Extent {
   readonly intervalMs: number | undefined;
   /** The value of the first. */
   readonly first: number;
+  /** The index of the span that has the last. */
+  readonly lastSpan: number;
 }
 
 interface Ends {
@@ -80,6 +82,7 @@ export class SpanIncrease {
       lastMs: Math.min(tail.lastMs, endMs),
       intervalMs: count.best > 1 ? sampledMs / (count.best - 1) : undefined,
       first: head.first + first.growth.best,
+      lastSpan: this.#to,
     };
   }
 

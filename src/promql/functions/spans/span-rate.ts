@@ -1,4 +1,4 @@
-/** `rate` and `increase` of series that have downsampled chunks. Results go where the kernel puts its own. */
+/** `rate`, `increase` and `irate` of series that have downsampled chunks. Results go where the kernel puts its own. */
 import { maxOf, minOf } from "../../../base/arrays.ts";
 import type { QueryKernel, Windows } from "../../../kernel/host/query-kernel.ts";
 import type { Span } from "../../../storage/spans.ts";
@@ -7,7 +7,10 @@ import { HOLE_INTERVALS } from "../../dedup/scrape-interval.ts";
 import type { SeriesReader } from "../../engine/set-reader.ts";
 import { NeedsFinerData } from "./accuracy.ts";
 import { JointIncrease } from "./joint-increase.ts";
+import { LatestRate } from "./latest-rate.ts";
 import {
+  hasHistograms,
+  hasOverlaps,
   hasWindows,
   rangeSpans,
   readLayers,
@@ -19,7 +22,7 @@ import { SpanIncrease } from "./span-increase.ts";
 export interface SpanRateOptions {
   readonly windows: Windows;
   readonly steps: number;
-  readonly isPerSecond: boolean;
+  readonly name: "rate" | "increase" | "irate";
   /** Throw NeedsFinerData where the error is unknown. */
   readonly isBounded: boolean;
   /** The result is annotated as approximate, so estimated spans will do. */
@@ -41,8 +44,9 @@ export class SpanRate {
     this.#kernel = kernel;
     this.#reader = reader;
     this.#options = options;
-    this.#request = rangeSpans(options.windows, options.steps);
-    this.#divisor = options.isPerSecond ? options.windows.rangeMs / 1000 : 1;
+    const request = rangeSpans(options.windows, options.steps);
+    this.#request = options.name === "irate" ? { ...request, endOf: (timeMs) => timeMs } : request;
+    this.#divisor = options.name === "rate" ? options.windows.rangeMs / 1000 : 1;
     this.errors = new Float64Array(options.steps);
   }
 
@@ -51,30 +55,57 @@ export class SpanRate {
     const { set } = this.#reader;
     const members = this.#reader.members(series);
     this.errors.fill(0);
-    if (!members.some((member) => hasWindows(set, member))) {
+    const isLatest = this.#options.name === "irate";
+    const suitsKernel = isLatest && members.length === 1 && !hasOverlaps(set, members[0]!);
+    if (suitsKernel || !members.some((member) => hasWindows(set, member))) {
       runKernel();
       return;
     }
     const request =
       members.length === 1 ? this.#request : withDedupMargin(this.#request, RAW_NEAR_MS);
-    const replicas = members.map((member) => readLayers(this.#kernel, set, member, request));
-    const isKnown = !replicas.includes(undefined);
-    const sources = replicas.flatMap((layers) => layers ?? []);
-    const isPlain = isKnown && sources.length === members.length;
-    if (isPlain && (members.length === 1 || isFirstComplete(sources, this.#request))) {
-      this.#evaluate(sources[0]!);
-      return;
+    const sources = this.#read(members, request);
+    const isMixed = members.some((member) => hasHistograms(set, member, request));
+    const isPlain =
+      !isLatest &&
+      sources?.length === members.length &&
+      (members.length === 1 || isFirstComplete(sources, this.#request));
+    if (this.#options.isBounded && (!isPlain || isMixed || sources.some(({ isCut }) => isCut))) {
+      throw new NeedsFinerData("spans do not describe the series");
     }
-    if (this.#options.isBounded) throw new NeedsFinerData("spans do not describe the series");
-    const joint = isKnown ? JointIncrease.of(sources) : undefined;
-    if (joint === undefined) runKernel();
-    else this.#evaluateJointly(joint, sources, runKernel);
+    const joint = sources && !isPlain ? this.#join(sources, members, request) : undefined;
+    const hasRaw = sources?.some(({ raw }) => raw.size > 0) === true;
+    // This also loads the histograms, whose ranges the caller corrects.
+    if (isMixed || (!isPlain && (hasRaw || joint === undefined))) runKernel();
+    else {
+      this.#kernel.histograms.clear();
+      this.#kernel.presence.fill(0);
+    }
+    if (isPlain) this.#evaluate(sources[0]!);
+    else if (joint !== undefined) {
+      this.#evaluateJointly(joint, hasRaw ? lastWindowMs(sources!) : Infinity);
+    }
+  }
+
+  #read(members: readonly number[], request: SpanRequest): SeriesSpans[] | undefined {
+    const { set } = this.#reader;
+    const replicas = members.map((member) => readLayers(this.#kernel, set, member, request));
+    return replicas.includes(undefined) ? undefined : replicas.flatMap((layers) => layers ?? []);
+  }
+
+  #join(
+    sources: readonly SeriesSpans[],
+    members: readonly number[],
+    request: SpanRequest,
+  ): JointIncrease | LatestRate | undefined {
+    if (this.#options.name === "irate") return new LatestRate(sources);
+    const mayHaveNaN = sources.some(({ raw }) => raw.values().some((span) => span.isIrregular));
+    const numbers = mayHaveNaN ? this.#read(members, { ...request, skipsNaN: true }) : sources;
+    return numbers && JointIncrease.of(numbers);
   }
 
   #evaluate({ spans, isEstimated }: SeriesSpans): void {
     const { windows, steps, isBounded, lacksRaw } = this.#options;
     if (isBounded && isEstimated && !lacksRaw) throw new NeedsFinerData("there are no spans");
-    this.#kernel.histograms.clear();
     const { values, presence } = this.#kernel;
     const increases = new SpanIncrease(spans);
     for (let s = 0; s < steps; s++) {
@@ -90,30 +121,26 @@ export class SpanRate {
     }
   }
 
-  /** Ranges after the last downsampled window keep the kernel's exact result. */
-  #evaluateJointly(
-    joint: JointIncrease,
-    sources: readonly SeriesSpans[],
-    runKernel: () => void,
-  ): void {
+  /** The kernel's result stands for ranges from `untilMs` on, and for those that begin or end with a NaN sample. */
+  #evaluateJointly(joint: JointIncrease | LatestRate, untilMs: number): void {
     const { windows, steps } = this.#options;
-    const hasRaw = sources.some(({ raw }) => raw.size > 0);
-    if (hasRaw) runKernel();
-    else this.#kernel.histograms.clear();
     const { values, presence } = this.#kernel;
-    const untilMs = maxOf(
-      sources.map(
-        ({ spans, raw }) => spans.findLast((span) => !raw.has(span))?.lastMs ?? -Infinity,
-      ),
-    );
     for (let s = 0; s < steps; s++) {
       const endMs = windows.firstEndMs + s * windows.endStepMs;
-      if (hasRaw && endMs - windows.rangeMs >= untilMs) return;
-      const increase = joint.over(endMs - windows.rangeMs, endMs);
-      presence[s] = increase === undefined ? 0 : 1;
-      if (increase !== undefined) values[s] = increase / this.#divisor;
+      if (endMs - windows.rangeMs >= untilMs) return;
+      if (presence[s] === 1 && Number.isNaN(values[s])) continue;
+      const result = joint.over(endMs - windows.rangeMs, endMs);
+      presence[s] = result === undefined ? 0 : 1;
+      if (result !== undefined) values[s] = result / this.#divisor;
     }
   }
+}
+
+/** The time of the last downsampled sample. */
+function lastWindowMs(sources: readonly SeriesSpans[]): number {
+  return maxOf(
+    sources.map(({ spans, raw }) => spans.findLast((span) => !raw.has(span))?.lastMs ?? -Infinity),
+  );
 }
 
 /** The preferred replica has no hole, so deduplicating the raw samples would take nothing from the others. */
