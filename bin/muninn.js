@@ -34,9 +34,10 @@ if (Number(process.versions.node.split(".")[0]) >= NODE_MAJOR_MIN) {
  * would mark it anew for every query that brings some megabytes of chunks (a fifth of a large query's CPU).
  */
 async function start() {
-  const { enableCompileCache, registerHooks } = await import("module");
+  const { enableCompileCache, getCompileCacheDir, registerHooks } = await import("module");
   const { setFlagsFromString } = await import("v8");
-  const { directory } = enableCompileCache();
+  enableCompileCache();
+  const directory = getCompileCacheDir();
   if (directory !== undefined) process.env.NODE_COMPILE_CACHE = dirname(directory);
   setFlagsFromString("--heap-growing-percent=400");
   registerHooks({ resolve: resolveOwnModule });

@@ -94,6 +94,23 @@ test("-print.config reads the file; its warnings are not in the YAML", async () 
   assert.doesNotMatch(out, /expand-env|MIMIR_AWS/);
 });
 
+test("worker threads are given the folder of the main thread's compile cache", async (context) => {
+  const path = installation(
+    context,
+    "process.stdout.write(process.env.NODE_COMPILE_CACHE);",
+    false,
+  );
+  const temporary = join(path, "../..");
+  const given = join(temporary, "given");
+  for (const [setting, folder] of [
+    ["", join(temporary, "node-compile-cache")],
+    [given, given],
+  ]) {
+    const env = { ...process.env, TMPDIR: temporary, NODE_COMPILE_CACHE: setting };
+    assert.equal((await ended(spawn(process.execPath, [path], { env }))).out, folder);
+  }
+});
+
 test("an old Node hands over to the one that is installed: arguments and exit code pass", async (context) => {
   const program = "process.stdout.write(process.argv.slice(2).join('|')); process.exitCode = 7;";
   const path = installation(context, program, true);
