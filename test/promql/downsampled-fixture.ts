@@ -1,6 +1,6 @@
 import { must } from "../../src/base/assert.ts";
 import { finish } from "../../src/base/work.ts";
-import { withoutCuts } from "../../src/blocks/deletions/cut-series.ts";
+import { cutsThroughWindows, withoutCuts } from "../../src/blocks/deletions/cut-series.ts";
 import type { SeriesCuts } from "../../src/blocks/deletions/series-cuts.ts";
 import type { TimeSpan } from "../../src/blocks/deletions/time-spans.ts";
 import { QueryKernel } from "../../src/kernel/host/query-kernel.ts";
@@ -175,10 +175,8 @@ export class DownsampledStore {
     return sets;
   }
 
-  async #select(
-    { hints, matchers }: SelectorPlan,
-    { rawFromMs, finestMs = 0, writer, deleted, beside, isBesideRaw }: StoreOptions,
-  ): Promise<EncodedSeriesSet> {
+  async #select({ hints, matchers }: SelectorPlan, store: StoreOptions): Promise<EncodedSeriesSet> {
+    const { rawFromMs, finestMs = 0, writer, deleted, beside, isBesideRaw } = store;
     const resolutionMs = Math.max(hints.resolutionMaxMs, finestMs);
     let set = this.#sets.get(resolutionMs) as EncodedSeriesSet;
     if (rawFromMs !== undefined && resolutionMs > 0) {
@@ -207,11 +205,15 @@ export class DownsampledStore {
       if (this.#labels(i)["__name__"] !== name)
         chunkMinTimesMs.fill(Infinity, set.chunkOffsets[i], set.chunkOffsets[i + 1]);
     }
-    const cuts = { of: () => (deleted === undefined ? [] : [deleted]) };
+    const cuts = { of: () => (deleted === undefined ? [] : [deleted]) } as unknown as SeriesCuts;
     const isFinest = hints.resolutionMaxMs === 0;
-    return finish(
-      withoutCuts({ ...set, chunkMinTimesMs }, cuts as unknown as SeriesCuts, isFinest),
-    );
+    const found = { ...set, chunkMinTimesMs };
+    // As the querier does: a window that is cut would lose all its samples.
+    if (!isFinest && deleted !== undefined && finish(cutsThroughWindows(found, cuts))) {
+      const finest = { ...hints, resolutionMaxMs: 0, isBounded: undefined };
+      return await this.#select({ hints: finest, matchers } as SelectorPlan, store);
+    }
+    return finish(withoutCuts(found, cuts, isFinest));
   }
 
   async #before(timeMs: number): Promise<DownsampledStore> {
