@@ -68,6 +68,8 @@ function spaces(token: string): string {
   return token.replace(/[^\n]/g, " ");
 }
 
+const TOKEN_START = /[/"']/g;
+
 function tokenEnd(text: string, at: number, before: string): number {
   const two = text.slice(at, at + 2);
   if (two === "//") return endOr(text, text.indexOf("\n", at));
@@ -75,7 +77,8 @@ function tokenEnd(text: string, at: number, before: string): number {
   const first = text[at];
   if (first === '"' || first === "'") return closing(text, at, first);
   if (first === "/" && mayStartRegularExpression(before)) return regularExpressionEnd(text, at);
-  return at + 1;
+  TOKEN_START.lastIndex = at + 1;
+  return TOKEN_START.exec(text)?.index ?? text.length;
 }
 
 function endOr(text: string, index: number, extra = 0): number {
