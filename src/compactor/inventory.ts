@@ -165,7 +165,7 @@ export class Inventories {
         );
         if (meta === undefined) return undefined;
         const found: BlockMeta = { ...widened(meta, block), content: contentOf(meta, files) };
-        return withTombstonesHint(found, tombstonesId(tombstones));
+        return withTombstonesHint(withoutBlindEdits(found), tombstonesId(tombstones));
       } catch (error) {
         if (!isCorruption(error)) throw error;
         damaged.push({ ulid, message: errorMessage(error), range: { minTimeMs, maxTimeMs } });
@@ -275,11 +275,11 @@ export class Inventories {
     const thanos = meta.thanos ?? { labels: {}, resolutionMs: 0, source: "", files: [] };
     // Without a source, no later copy would be compared with those made of this block.
     const sources = meta.compaction.sources.length > 0 ? meta.compaction.sources : [ulid];
-    return withoutBlindEdits({
+    return {
       ...meta,
       compaction: { ...meta.compaction, sources },
       thanos: { ...thanos, uploadedAtMs },
-    });
+    };
   }
 }
 

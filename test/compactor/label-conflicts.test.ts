@@ -6,18 +6,7 @@ import type { BlockMeta } from "../../src/tsdb/block/block-meta.ts";
 import { blocksQueryable, DAY_MS, HOUR_MS, TENANT, TestTenant } from "./fixture.ts";
 import { deleteSeries } from "./observed-round.ts";
 import { DAY, sampleCounts, uploadHours } from "./small-day.ts";
-import { editMeta, settle } from "./stored-data.ts";
-
-function relabel(tenant: TestTenant, { ulid, thanos }: BlockMeta, env: string): Promise<void> {
-  return editMeta(tenant, thanos?.resolutionMs ? `downsampled/${ulid}` : ulid, (meta) => {
-    meta.thanos.labels = { env };
-  });
-}
-
-async function relabelAll(tenant: TestTenant, env: string): Promise<void> {
-  await tenant.clock.advance(1000);
-  for (const block of await tenant.blocks({ withMarked: true })) await relabel(tenant, block, env);
-}
+import { relabel, relabelAll, settle } from "./stored-data.ts";
 
 /** Two marked sources, their merged block and its two copies. */
 async function compacted(): Promise<TestTenant> {

@@ -1,6 +1,7 @@
 /** Looks at a tenant's objects, and changes them as an operator or another program would. */
 import assert from "node:assert/strict";
 import type { Compactor } from "../../src/compactor/compactor.ts";
+import type { BlockMeta } from "../../src/tsdb/block/block-meta.ts";
 import { text } from "../blocks/bucket-fixture.ts";
 import { DAY_MS, TENANT, type TestTenant } from "./fixture.ts";
 
@@ -63,4 +64,15 @@ export async function editMeta(
   const meta = JSON.parse(new TextDecoder().decode(await bucket.get(key, 2 ** 20))) as MetaJson;
   edit(meta);
   await bucket.put(key, text(JSON.stringify(meta)));
+}
+
+export function relabel(tenant: TestTenant, { ulid, thanos }: BlockMeta, env: string): Promise<void> {
+  return editMeta(tenant, thanos?.resolutionMs ? `downsampled/${ulid}` : ulid, (meta) => {
+    meta.thanos.labels = { env };
+  });
+}
+
+export async function relabelAll(tenant: TestTenant, env: string): Promise<void> {
+  await tenant.clock.advance(1000);
+  for (const block of await tenant.blocks({ withMarked: true })) await relabel(tenant, block, env);
 }

@@ -126,7 +126,11 @@ export class JobRunner {
     const keepsEmpty = job.kind === "downsample" || (hasCopies && origin.cuts?.some(isTombstones));
     const made = answer.blocks
       .filter(({ stats }) => keepsEmpty || stats.numSeries > 0)
-      .map((meta) => ({ ...meta, origin, content: contentOf(meta) }));
+      .map((meta) => {
+        const content = contentOf(meta);
+        const contents = { ...origin.contents, [meta.ulid]: content };
+        return { ...meta, origin: { ...origin, contents }, content };
+      });
     const uploads = made.map((meta) => uploadOf(tenant, outputs, meta));
     for (const upload of uploads) await stageBlock(upload, this.#deps, signal);
     // That may have taken hours, and a block cannot be taken back once it is visible.

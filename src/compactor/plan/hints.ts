@@ -1,4 +1,5 @@
 /** What a block says in `compaction.hints` of what was left out of it: an id for each wish. */
+import { isChangedSince } from "../../blocks/content.ts";
 import { EDIT_HINT as HINT } from "../../blocks/copy-of.ts";
 import { isUlid } from "../../blocks/layout.ts";
 import { withoutOwnLabels } from "../../blocks/own-labels.ts";
@@ -38,11 +39,15 @@ export function ownDeletions({ compaction }: BlockMeta, other: BlockMeta): strin
     .filter(isUlid);
 }
 
-/** Earlier releases matched selectors without external labels, so their edits of such a block are done again. */
+/**
+ * Edits are done again unless their selectors saw the series that the block has now. Its external labels or files may have changed
+ * since, and earlier releases matched without external labels.
+ */
 export function withoutBlindEdits(block: BlockMeta): BlockMeta {
   const { origin, thanos, compaction } = block;
   const hasLabels = Object.keys(withoutOwnLabels(thanos?.labels ?? {})).length > 0;
-  if (origin !== undefined || !hasLabels || compaction.hints === undefined) return block;
+  const isBlind = origin === undefined ? hasLabels : isChangedSince(origin, block);
+  if (!isBlind || compaction.hints === undefined) return block;
   const hints = compaction.hints.filter(
     (hint) => !hint.startsWith(HINT) || hint.startsWith(`${HINT}tombstones-`),
   );

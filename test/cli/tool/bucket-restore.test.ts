@@ -19,7 +19,7 @@ import { putMeta, ulid } from "../../blocks/bucket-fixture.ts";
 import { DAY_MS, HOUR_MS, TENANT, TestTenant } from "../../compactor/fixture.ts";
 import { deleteSeries } from "../../compactor/observed-round.ts";
 import { compactAndClean, uploadHours } from "../../compactor/small-day.ts";
-import { A, B, liveCounts, saved, settle } from "../../compactor/stored-data.ts";
+import { A, B, liveCounts, relabelAll, saved, settle } from "../../compactor/stored-data.ts";
 import { SILENT } from "../../testkit/loggers.ts";
 import { writeTenantDeletion } from "../../testkit/marks.ts";
 import { MemoryFileSystem } from "../../testkit/memory-file-system.ts";
@@ -201,6 +201,19 @@ test("abandoning a series deletion fails if the original block is already delete
   const { code, err } = await run("restore", TENANT, `--series-deletion=${"0".repeat(26)}`);
   assert.deepEqual([code, await liveCounts(tenant)], [1, { [B]: 120 }]);
   assert.match(err, /2026-01-01T00:00:00.000Z to 2026-01-01T02:00:00.000Z cannot be brought back/);
+});
+
+test("abandoning a series deletion still names its losses after a label was corrected", async () => {
+  const { tenant, run } = await fixture();
+  await deleteSeries(tenant, '{job="a"}', 0, DAY_MS);
+  await compactAndClean(tenant);
+  await tenant.clock.advance(13 * HOUR_MS);
+  await compactAndClean(tenant);
+  await relabelAll(tenant, "prod");
+  await compactAndClean(tenant);
+  const { code, err } = await run("restore", TENANT, `--series-deletion=${"0".repeat(26)}`);
+  assert.deepEqual([code, await liveCounts(tenant)], [1, { [B]: 120 }]);
+  assert.match(err, /cannot be brought back/);
 });
 
 test("abandoning a series deletion fails if a block that it emptied is already deleted", async () => {

@@ -159,7 +159,9 @@ function finalLosses(
     const gone = inputs
       .map((input) => input.split(" ")[0] as string)
       .find((ulid) => !present.has(ulid));
-    if (gone === undefined || !hasBeenThrough(meta, id)) return [];
+    // A block whose labels have changed is read without its hints.
+    const isCut = hasBeenThrough(meta, id) || meta.origin?.edits.deletions.includes(id);
+    if (gone === undefined || !isCut) return [];
     return lossText(meta, `its input ${gone} is gone`);
   });
   return [...new Set(ofEmptied), ...ofRewritten];
