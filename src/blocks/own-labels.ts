@@ -17,20 +17,16 @@ const OWN_LABELS: ReadonlySet<string> = new Set([
 
 /** Labels of all series of the block that are not in its index, sorted by name. */
 export function externalLabels({ thanos }: BlockMeta): Record<string, string> {
-  const entries = Object.entries(withoutEmpty(thanos?.labels ?? {})).filter(
-    ([name]) => !OWN_LABELS.has(name),
-  );
+  const entries = Object.entries(withoutOwnLabels(thanos?.labels ?? {}));
   return Object.fromEntries(entries.sort(([left], [right]) => (left < right ? -1 : 1)));
 }
 
-/** Labels such as `__compactor_shard_id__` say something of the block, not of its series. An empty label is none. */
+/** An empty label is none. Other names in underscores stay: `__replica__` is a common external label. */
 export function withoutOwnLabels(
   labels: Readonly<Record<string, string>>,
 ): Readonly<Record<string, string>> {
   return Object.fromEntries(
-    Object.entries(withoutEmpty(labels)).filter(
-      ([name]) => !(name.startsWith("__") && name.endsWith("__")),
-    ),
+    Object.entries(withoutEmpty(labels)).filter(([name]) => !OWN_LABELS.has(name)),
   );
 }
 
