@@ -60,7 +60,9 @@ export function labelConflicts(blocks: readonly IndexedBlock[]): ReadonlyMap<str
     conflicting.flatMap(({ ulid, otherLabels }): [string, string][] => {
       const other = otherLabels?.find((one) => present.has(one));
       if (other === undefined) return [];
-      return [[ulid, `block ${ulid} has samples of block ${other} under other external labels`]];
+      // Not "the same samples": two shards have none in common, and deleting either would lose its series.
+      const message = `block ${ulid} shares an ancestor with block ${other}, but has other external labels`;
+      return [[ulid, message]];
     }),
   );
 }
