@@ -21,17 +21,20 @@ async function withLateFile(path: string, keptBytes: number | undefined, declare
     await compactAndClean(tenant, compactor);
     await tenant.clock.advance(HOUR_MS);
   }
-  return { tenant, compactor, late };
+  return { tenant, compactor, ulid, late };
 }
 
 for (const path of ["chunks/000001", "index"]) {
   for (const [what, keptBytes, declaresSizes] of [
     ["absent", undefined, true],
+    ["absent and undeclared", undefined, false],
     ["incomplete", 20, true],
     ["incomplete and of unknown size", 20, false],
   ] as const) {
-    test(`a block is merged once its ${path}, which was ${what}, has arrived`, async () => {
-      const { tenant, compactor, late } = await withLateFile(path, keptBytes, declaresSizes);
+    test(`a block is set aside, and merged once its ${path}, which was ${what}, has arrived`, async () => {
+      const { tenant, compactor, ulid, late } = await withLateFile(path, keptBytes, declaresSizes);
+      const { notToCompact, jobs } = await compactor.plannedJobs(TENANT);
+      assert.deepEqual([notToCompact, jobs], [[ulid], []]);
       await putAll(tenant, late);
       await settle(tenant, 2, compactor);
       assert.equal((await tenant.blocks({ withMarked: true })).length, 1);

@@ -9,6 +9,7 @@ import {
   CHUNKS_DIRECTORY,
   DELETION_MARK_FILE,
   folderFor,
+  INDEX_FILE,
   META_FILE,
 } from "../../blocks/layout.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
@@ -30,7 +31,7 @@ export interface BlockDownload {
 
 /**
  * Resolves with the id of the tombstones that it found.
- * Rejects with a CorruptionError if an object is not as long as the block says, with OpError "object-missing" if the block was deleted
+ * Rejects with a CorruptionError if the index is missing or an object is not as long as the block says, with OpError "object-missing" if the block was deleted
  * meanwhile, "object-storage-unavailable" if its content has changed, and with what the bucket and the disk throw.
  */
 export async function downloadBlock(
@@ -41,6 +42,10 @@ export async function downloadBlock(
 ): Promise<string> {
   await files.makeDirectory(`${directory}/${CHUNKS_DIRECTORY}`);
   const objects = await filesOf(bucket, { tenant, meta }, signal);
+  const { key } = objects.get(META_FILE) as ListedFile;
+  if (!objects.has(INDEX_FILE)) {
+    throw new CorruptionError("the block has no index", { file: key, offsetBytes: 0 });
+  }
   const tombstones = await tombstonesIn(bucket, objects, signal);
   const sizes = new Map(meta.thanos?.files.map(({ path, sizeBytes }) => [path, sizeBytes]));
   for (const [path, object] of objects) {
@@ -49,7 +54,6 @@ export async function downloadBlock(
     await downloadFile(bucket, files, { key: object.key, path: `${directory}/${path}` }, signal);
   }
   // Selectors match the downloaded labels, and the outputs get the planned ones and record the planned content.
-  const { key } = objects.get(META_FILE) as ListedFile;
   const found = parseBlockMeta(await files.readFile(`${directory}/${META_FILE}`), key);
   if (contentOf(found, objects) !== (meta.content ?? contentOf(meta, objects))) {
     const reason = new Error("its files or external labels have changed since the job was planned");

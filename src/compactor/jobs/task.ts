@@ -75,7 +75,7 @@ export async function runTask(files: FileSystem, task: Task | VerifyTask): Promi
       contained: await containedCopies(files, task),
     };
   } catch (error) {
-    return failureOf(error, "verify" in task ? [] : task.inputs);
+    return await failureOf(files, error, "verify" in task ? [] : task.inputs);
   }
 }
 
@@ -164,7 +164,11 @@ function mergeSource(block: Block): SeriesSource {
   };
 }
 
-function failureOf(error: unknown, inputs: readonly TaskInput[]): TaskFailure {
+async function failureOf(
+  files: FileSystem,
+  error: unknown,
+  inputs: readonly TaskInput[],
+): Promise<TaskFailure> {
   const message = errorMessage(error);
   const code = errorCode(error);
   if (error instanceof UnsupportedChunksError) {
@@ -172,8 +176,30 @@ function failureOf(error: unknown, inputs: readonly TaskInput[]): TaskFailure {
   }
   if (!(error instanceof CorruptionError)) return { ok: false, code, message };
   const file = String(error.data["file"]);
-  const damaged = inputs.find(({ directory }) => file.startsWith(`${directory}/`));
+  const damaged =
+    inputs.find(({ directory }) => file.startsWith(`${directory}/`)) ??
+    (await firstCorrupt(files, inputs));
   return { ok: false, code, message, ...(damaged === undefined ? {} : { damaged: damaged.ulid }) };
+}
+
+/** Not every error names its block: that of a missing chunk file does not. */
+async function firstCorrupt(
+  files: FileSystem,
+  inputs: readonly TaskInput[],
+): Promise<TaskInput | undefined> {
+  for (const input of inputs) {
+    try {
+      const local = await openLocalBlock(files, input.directory);
+      try {
+        for await (const _ of local.block.scan());
+      } finally {
+        await local.close();
+      }
+    } catch (error) {
+      if (error instanceof CorruptionError) return input;
+    }
+  }
+  return undefined;
 }
 
 export function errorCode(error: unknown): string {
