@@ -66,7 +66,11 @@ export async function editMeta(
   await bucket.put(key, text(JSON.stringify(meta)));
 }
 
-export function relabel(tenant: TestTenant, { ulid, thanos }: BlockMeta, env: string): Promise<void> {
+export function relabel(
+  tenant: TestTenant,
+  { ulid, thanos }: BlockMeta,
+  env: string,
+): Promise<void> {
   return editMeta(tenant, thanos?.resolutionMs ? `downsampled/${ulid}` : ulid, (meta) => {
     meta.thanos.labels = { env };
   });
