@@ -26,7 +26,7 @@ const ADVICE: Readonly<Record<string, string>> = {
   block:
     "Restore the block's meta.json or mark. If it can go, run muninn tool bucket mark --as=deletion. For a broken symbolic link, restore its target or remove the link instead.",
   labels:
-    "Give these blocks the same external labels in meta.json, or mark those with the wrong ones for deletion. Compaction and series deletions wait for that.",
+    "Give these blocks the same external labels in meta.json; compaction and series deletions wait for that. Mark one for deletion instead only if corrected blocks have all of its samples.",
 };
 
 /** Undefined: nothing is paused. */
