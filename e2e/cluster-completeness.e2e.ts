@@ -340,16 +340,43 @@ test("a zero at a start time is stored only where no replica has a later sample"
   }
 });
 
-test("all members roll onto empty disks with a flush on shutdown, without a warning", async () => {
+test("members on empty disks warn only of what the last ones had not uploaded", async (t) => {
   await using bucket = await temporaryFolder("bucket");
   const flags = [FLUSH_ON_SHUTDOWN, `-blocks-storage.filesystem.dir=${bucket.path}`];
   await using cluster = await Cluster.start({ all: 3, flags });
-  for (const [index, node] of cluster.nodes.entries()) {
-    await push(node);
-    await node.stop();
-    await wipe(node);
-    await node.start();
+  const { nodes } = cluster;
+  const [a] = three(cluster);
+  const replaceAll = async (end: "stop" | "kill"): Promise<void> => {
+    await push(a);
+    await Promise.all(nodes.map((node) => node[end]()));
+    await Promise.all(nodes.map(wipe));
+    await Promise.all(nodes.map((node) => node.start()));
     await cluster.settled();
-    await assertComplete(cluster.nodes, (index + 1) * SERIES);
-  }
+  };
+
+  await t.test("in turn, with a flush on shutdown", async () => {
+    for (const [index, node] of nodes.entries()) {
+      await push(node);
+      await node.stop();
+      await wipe(node);
+      await node.start();
+      await cluster.settled();
+      await assertComplete(nodes, (index + 1) * SERIES);
+    }
+  });
+
+  await t.test("all at once, with a flush on shutdown", async () => {
+    await replaceAll("stop");
+    await assertComplete(nodes, 4 * SERIES);
+  });
+
+  await t.test("all at once, after a kill", async () => {
+    await replaceAll("kill");
+    for (const { muninn } of nodes) {
+      const { count, warning } = await samples(muninn);
+      assert.equal(count, 4 * SERIES);
+      assert.match(warning, /another cluster, .* has not uploaded all its samples/);
+    }
+    assert.equal((await remoteRead(a.muninn)).status, 503);
+  });
 });

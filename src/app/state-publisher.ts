@@ -43,13 +43,19 @@ export function statePublisher(context: Context, parts: PublisherParts): Replica
 }
 
 export function writerRecords(
-  { machine: { clock, logger } }: Context,
+  context: Context,
   { rings, member, ingester, isSingleProcess }: PublisherParts,
   bucket: Bucket,
   isBucketDown = (): boolean => false,
 ): WriterRecords {
+  const { clock, logger } = context.machine;
   const deps = { isSingleProcess, bucket, member, ring: rings.ingester, clock, logger };
-  return new WriterRecords({ ...deps, isBucketDown, isFlushed: () => isFlushed(ingester) });
+  return new WriterRecords({
+    ...deps,
+    sharesBucket: sharesBucket(context),
+    isBucketDown,
+    isFlushed: () => isFlushed(ingester),
+  });
 }
 
 /** Whether the bucket has every sample of this ingester. */

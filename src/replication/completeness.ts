@@ -17,6 +17,7 @@ import {
   START_MORE,
   servesReads,
 } from "../ring/ring-view.ts";
+import { absentWritersWarning } from "./absent-writers.ts";
 import { isUnadmitted } from "./admission.ts";
 import { type PastQuorum, type Quorum, stateOf } from "./state.ts";
 import { mayHoldTenant } from "./tenant-filter.ts";
@@ -28,7 +29,6 @@ import {
   quorumsOf,
   quorumsSince,
 } from "./write-quorums.ts";
-import { absentWritersWarning } from "./writers.ts";
 
 type Replica = Pick<Instance, "id" | "zone">;
 

@@ -14,7 +14,14 @@ import {
   statedGoneBeforeMs,
   unrepairedBeforeMs,
 } from "./losses.ts";
-import { parseQuorums, type Quorum, type ReplicaState, stateOf, withState } from "./state.ts";
+import {
+  clusterEpochOf,
+  parseQuorums,
+  type Quorum,
+  type ReplicaState,
+  stateOf,
+  withState,
+} from "./state.ts";
 import { displacedProgressMs, hasEnded } from "./succession.ts";
 import { ANY_TENANT } from "./tenant-filter.ts";
 import { isOlderThan, type PersistedTokens } from "./token-file.ts";
@@ -306,6 +313,8 @@ function joiningState(
   const admission = !wasAdmitted ? "new" : hasEnded(predecessor, address) ? "renamed" : "successor";
   return {
     admission: member?.hasData === true ? stateOf(member).admission : admission,
+    clusterEpochMs:
+      stateOf(predecessor ?? member ?? {}).clusterEpochMs ?? clusterEpochOf(ring.values()),
     unheardSeeds: startMs === 0 ? undefined : unheardSeeds(startMs, seeds),
   };
 }

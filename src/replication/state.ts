@@ -2,6 +2,7 @@
  * What a ring member states about itself in the metadata of its entry (docs/formats/ring.md). Only this file knows the keys and
  * their encodings. Unknown keys are forwarded unchanged, and a value that does not parse counts as absent.
  */
+import { minOf } from "../base/arrays.ts";
 import type { Instance } from "../ring/instance.ts";
 
 /** The least number of instances, and of zones, that have an acknowledged sample. */
@@ -25,8 +26,9 @@ export interface RepairState {
   readonly detail: string;
 }
 
-/** A single process whose samples may be on its disk only (writers.ts). */
+/** A single process or a cluster whose samples may be on its disks only (writers.ts). */
 export interface Writer {
+  readonly isCluster?: true;
   readonly epochMs: number;
   readonly untilMs: number;
   readonly id: string;
@@ -72,12 +74,16 @@ interface Fields {
   absentWriters: readonly Writer[];
   /** A digest of the ended records of other disks. */
   endedWriters: string;
-  /** When a single process whose disk is not in the ring last flushed or was given up. */
+  /** When a writer outside the ring last flushed or was given up. */
   writerFlushedMs: number;
   /** Names the writer record of this disk. */
   writerEpochMs: number;
   /** Its start, until it has read the writer records. */
   writersUnreadSinceMs: number;
+  /** Names the writer record of its cluster (cluster-record.ts). */
+  clusterEpochMs: number;
+  /** Since then the bucket has all its samples. */
+  flushedSinceMs: number;
 
   repair: RepairState;
   /** Marks of the losses and requests since which it has compared everything with every peer. */
@@ -156,6 +162,8 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   writerFlushedMs: number("writer_flushed_ms"),
   writerEpochMs: number("writer_epoch_ms"),
   writersUnreadSinceMs: number("writers_unread_since_ms"),
+  clusterEpochMs: number("cluster_epoch_ms"),
+  flushedSinceMs: number("flushed_since_ms"),
   repair: { key: "repair_state", parse: parseRepair, format: repairText },
   copied: list("repair_copied"),
   closed: list("repair_closed"),
@@ -206,6 +214,12 @@ export function withState(metadata: Metadata, changes: ReplicaState): Metadata {
     else changed[key] = formatted;
   }
   return changed ?? metadata;
+}
+
+/** Founders may choose different ones, and then all take the earliest. */
+export function clusterEpochOf(entries: Iterable<Instance>): number | undefined {
+  const epochMs = minOf(Array.from(entries, (one) => stateOf(one).clusterEpochMs ?? Infinity));
+  return Number.isFinite(epochMs) ? epochMs : undefined;
 }
 
 /** Software versions by component, for display: the keys without an underscore. */
@@ -267,7 +281,9 @@ function repairText({ phase, percent, detail }: RepairState): string {
 }
 
 function parseWriters(value: string): Writer[] {
-  return Array.from(value.matchAll(/(\d+) (\d+) ([^,]*)/g), ([, epoch, until, id = ""]) => ({
+  const matches = value.matchAll(/(cluster-)?(\d+) (\d+) ([^,]*)/g);
+  return Array.from(matches, ([, cluster, epoch, until, id = ""]) => ({
+    ...(cluster !== undefined && { isCluster: true as const }),
     epochMs: Number(epoch),
     untilMs: Number(until),
     id,
@@ -275,9 +291,9 @@ function parseWriters(value: string): Writer[] {
 }
 
 function writersText(writers: readonly Writer[]): string | undefined {
-  const parts = writers.slice(0, NAMES_MAX).map(({ epochMs, untilMs, id }) => {
+  const parts = writers.slice(0, NAMES_MAX).map(({ isCluster, epochMs, untilMs, id }) => {
     const name = id.slice(0, NAME_LENGTH_MAX).toWellFormed().replaceAll(",", "_");
-    return `${epochMs} ${untilMs} ${name}`;
+    return `${isCluster ? "cluster-" : ""}${epochMs} ${untilMs} ${name}`;
   });
   return parts.join() || undefined;
 }

@@ -1,4 +1,4 @@
-/** The records that single processes keep in the bucket (docs/formats/bucket-layout.md). writers.ts decides what they say. */
+/** The records that single processes and clusters keep in the bucket (docs/formats/bucket-layout.md). writers.ts decides what they say. */
 import { z } from "zod";
 import { OpError } from "../base/errors.ts";
 import type { Bucket } from "../objstore/bucket.ts";
@@ -16,6 +16,10 @@ const RECORDS_MAX = 16;
 export const FLUSHED = "";
 /** A cluster or a later record accounts for the disk. */
 export const HANDED_OVER = "{}";
+const STATE_BY_SIZE = new Map<number, ListedRecord["state"]>([
+  [FLUSHED.length, "flushed"],
+  [HANDED_OVER.length, "handed over"],
+]);
 
 const schema = z.object({
   id: z.string(),
@@ -37,15 +41,16 @@ export interface RecordedWal extends WalIdentity {
   readonly walProgress?: string | undefined;
 }
 
-export interface EndedRecord {
-  readonly epochMs: number;
+export type RecordName = Pick<Writer, "epochMs" | "isCluster">;
+
+export interface ListedRecord extends RecordName {
   /** By the bucket's clock. */
   readonly modifiedMs: number;
-  readonly isFlushed: boolean;
+  readonly state: "open" | "flushed" | "handed over";
 }
 
-export function keyOf(epochMs: number): string {
-  return `${PREFIX}${epochMs}.json`;
+export function keyOf({ epochMs, isCluster }: RecordName): string {
+  return `${PREFIX}${isCluster ? "cluster-" : ""}${epochMs}.json`;
 }
 
 export function recordText(id: string, untilMs: number, wal: RecordedWal): string {
@@ -76,47 +81,58 @@ export function isAheadOf({ wal }: OpenRecord, disk: WalIdentity | undefined): b
   return (wal.walEnd ?? wal.walProgress ?? "") > (disk.walEnd ?? "");
 }
 
+export interface Records {
+  readonly open: OpenRecord[];
+  readonly ended: ListedRecord[];
+  /** Those of the reader's cluster, which are only listed. */
+  readonly ofCluster: ListedRecord[];
+}
+
 export async function readRecords(
   bucket: Bucket,
   signal: AbortSignal,
-): Promise<{ readonly open: OpenRecord[]; readonly ended: EndedRecord[] }> {
+  isOwnCluster = (_epochMs: number): boolean => false,
+): Promise<Records> {
   const listed: OpenRecord[] = [];
-  const ended: EndedRecord[] = [];
+  const ended: ListedRecord[] = [];
+  const ofCluster: ListedRecord[] = [];
   for await (const { key, attributes } of bucket.list(PREFIX, { signal })) {
-    const epoch = /^(\d{1,15})\.json$/.exec(key.slice(PREFIX.length))?.[1];
+    const [, cluster, epoch] = /^(cluster-)?(\d{1,15})\.json$/.exec(key.slice(PREFIX.length)) ?? [];
     if (epoch === undefined || attributes === undefined) continue;
-    const [epochMs, modifiedMs] = [Number(epoch), Math.ceil(attributes.modifiedMs)];
-    const isFlushed = attributes.sizeBytes === FLUSHED.length;
-    if (isFlushed || attributes.sizeBytes === HANDED_OVER.length) {
-      ended.push({ epochMs, modifiedMs, isFlushed });
+    const name: RecordName = { epochMs: Number(epoch), ...(cluster && { isCluster: true }) };
+    const modifiedMs = Math.ceil(attributes.modifiedMs);
+    const state = STATE_BY_SIZE.get(attributes.sizeBytes) ?? "open";
+    const isOwn = name.isCluster === true && isOwnCluster(name.epochMs);
+    if (isOwn || state !== "open") {
+      (isOwn ? ofCluster : ended).push({ ...name, modifiedMs, state });
       continue;
     }
     // The most that a record of that age can state.
     const untilMs = modifiedMs + AHEAD_MS + REFRESH_MS;
-    listed.push({ writer: { epochMs, untilMs, id: "(unknown)" }, wal: {} });
+    listed.push({ writer: { ...name, untilMs, id: "(unknown)" }, wal: {} });
   }
   listed.sort((left, right) => right.writer.untilMs - left.writer.untilMs);
   // An unreadable record proves no flush. One that has just ended counts as open until a listing shows that.
   const readOne = async (one: OpenRecord): Promise<OpenRecord> =>
-    (await readRecord(bucket, one.writer.epochMs, signal).catch(() => undefined)) ?? one;
+    (await readRecord(bucket, one.writer, signal).catch(() => undefined)) ?? one;
   const read = await Promise.all(listed.slice(0, RECORDS_MAX).map(readOne));
   signal.throwIfAborted();
-  return { open: [...read, ...listed.slice(RECORDS_MAX)], ended };
+  return { open: [...read, ...listed.slice(RECORDS_MAX)], ended, ofCluster };
 }
 
 /** Undefined if it is missing, has ended or is corrupt. Rejects if the bucket fails. */
 export async function readRecord(
   bucket: Bucket,
-  epochMs: number,
+  name: RecordName,
   signal: AbortSignal,
 ): Promise<OpenRecord | undefined> {
   try {
-    const bytes = await bucket.get(keyOf(epochMs), RECORD_BYTES_MAX, signal);
+    const bytes = await bucket.get(keyOf(name), RECORD_BYTES_MAX, signal);
     const { data: record } = schema.safeParse(JSON.parse(new TextDecoder().decode(bytes)));
     if (record === undefined) return undefined;
     const { wal_id: walId, wal_end: walEnd, wal_progress: walProgress } = record;
     return {
-      writer: { epochMs, untilMs: record.until_ms, id: record.id },
+      writer: { ...name, untilMs: record.until_ms, id: record.id },
       wal: { walId, walEnd, volumeId: record.volume_id, ...(walProgress && { walProgress }) },
     };
   } catch (error) {

@@ -1,6 +1,7 @@
 /**
  * A single process is in no cluster's ring, so it leaves a record in the bucket while its disk may hold samples that the bucket
- * lacks (docs/formats/bucket-layout.md). Every ingester publishes the records of other disks, and queries warn.
+ * lacks (docs/formats/bucket-layout.md). So does a cluster (cluster-record.ts). Every ingester publishes the records of other disks,
+ * and queries warn.
  */
 import { maxOf } from "../base/arrays.ts";
 import type { Clock, Timer } from "../base/clock.ts";
@@ -9,21 +10,24 @@ import type { Watch } from "../gossip/kv/watchers.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { hashText } from "../ring/hash-text.ts";
 import type { Instance } from "../ring/instance.ts";
-import { type Member, servesReads } from "../ring/ring-view.ts";
+import { type Member, type RingView, servesReads } from "../ring/ring-view.ts";
+import { isDiskOf } from "./absent-writers.ts";
+import { ClusterRecord } from "./cluster-record.ts";
 import { type ReplicaState, stateOf, type Writer } from "./state.ts";
 import type { PersistedTokens } from "./token-file.ts";
 import type { WalIdentity } from "./wal-end.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
 import {
-  type EndedRecord,
   FLUSHED,
   HANDED_OVER,
   isAheadOf,
   isCoveredBy,
   keyOf,
+  type ListedRecord,
   type OpenRecord,
   PREFIX,
   REFRESH_MS,
+  type RecordName,
   readRecord,
   readRecords,
   recordText,
@@ -42,46 +46,16 @@ const PUSH_WAIT_MS = 500;
 /** From the first push after a start until the record shows that the WAL has grown. */
 const FIRST_PROGRESS_MS = 1_000;
 
-export function absentWritersWarning(
-  members: readonly Member[],
-  minTimeMs: number,
-): string | undefined {
-  // The entry of a stopped member says nothing of what its disk has taken as a single process since.
-  const live = members.filter(servesReads);
-  const isUnread = ({ instance }: Member): boolean =>
-    stateOf(instance).writersUnreadSinceMs !== undefined;
-  if (live.length > 0 && live.every(isUnread)) {
-    return `samples may be missing: no ingester has been able to read ${PREFIX} in the bucket, which tells whether a single process has samples that it has not uploaded; see the ingesters' logs`;
-  }
-  const writer = absentWritersOf(members).find(({ untilMs }) => minTimeMs <= untilMs);
-  if (writer === undefined) return undefined;
-  return `samples may be missing: the single process ${writer.id} wrote to this bucket and has not uploaded all its samples; flush it (POST /ingester/flush) or start it as a member of a cluster on this bucket, or, if its data directory is gone or was restored from a snapshot, overwrite ${keyOf(writer.epochMs)} in the bucket with an empty object`;
-}
-
-export function absentWritersOf(members: readonly Member[]): Writer[] {
-  const live = members.filter(servesReads);
-  return live
-    .flatMap(({ instance }) => stateOf(instance).absentWriters ?? [])
-    .filter((one) => !live.some(({ instance }) => isDiskOf(instance, one)));
-}
-
-/** The last flush of a single process outside the ring: no ingester has its samples, and the bucket lacks its exemplars. */
-export function writerFlushedMs(members: readonly Member[]): number {
-  return maxOf(members.map(({ instance }) => stateOf(instance).writerFlushedMs ?? -Infinity));
-}
-
 /** Differs after every end of a record, whatever the clocks say. */
-function digestOf(ended: readonly EndedRecord[]): string | undefined {
+function digestOf(ended: readonly ListedRecord[]): string | undefined {
   const parts = ended.map(({ epochMs, modifiedMs }) => `${epochMs}@${modifiedMs}`);
   return parts.length === 0 ? undefined : hashText(parts.sort().join()).toString(36);
 }
 
-function isDiskOf(instance: Instance, { epochMs }: Pick<Writer, "epochMs">): boolean {
-  return stateOf(instance).writerEpochMs === epochMs;
-}
-
 export interface WriterRecordsDependencies {
   readonly isSingleProcess: boolean;
+  /** False for a member whose bucket is on its own disk. */
+  readonly sharesBucket?: boolean;
   readonly bucket: Bucket;
   /** Whether its check at the start has failed, so that waiting again is useless. */
   readonly isBucketDown?: () => boolean;
@@ -94,7 +68,8 @@ export interface WriterRecordsDependencies {
     publishState(changes: ReplicaState): Promise<void>;
   };
   readonly ring: {
-    readonly view: { readonly members: readonly Member[] };
+    readonly view: RingView;
+    readonly retainedSinceMs: number;
     onChange(listener: () => void): Watch;
   };
   /** Whether the bucket has every sample of this ingester. */
@@ -109,6 +84,7 @@ export class WriterRecords {
   /** Apart, so that a listing that hangs does not hold up the record. */
   readonly #listing: BucketTask;
   readonly #recording: BucketTask;
+  readonly #cluster: ClusterRecord | undefined;
   #isStopping = false;
   #watch: Watch | undefined;
   /** The record of this disk is in the bucket or on its way. */
@@ -124,7 +100,7 @@ export class WriterRecords {
   #hasReadOwn = false;
   #progressTimer: Timer | undefined;
   /** The records of disks outside the ring at the last listing. */
-  #lastSeen: readonly Pick<Writer, "epochMs" | "untilMs">[] = [];
+  #lastSeen: readonly Omit<Writer, "id">[] = [];
   /** The latest time of one that was deleted. What its process had uploaded is on no ingester either. */
   #deletedMs = Number.NEGATIVE_INFINITY;
 
@@ -139,6 +115,10 @@ export class WriterRecords {
     };
     this.#listing = new BucketTask(deps.clock, () => this.#publishAbsent().catch(onError));
     this.#recording = new BucketTask(deps.clock, () => this.#record().catch(onError));
+    if (deps.isSingleProcess || deps.sharesBucket !== true) return;
+    const put = (epochMs: number, text: string): Promise<void> =>
+      this.#put({ epochMs, isCluster: true }, text);
+    this.#cluster = new ClusterRecord({ ...deps, put });
   }
 
   /** Before the ingester serves queries. */
@@ -182,7 +162,7 @@ export class WriterRecords {
     return own?.state === "ACTIVE" && ring.view.members.some(isPeer);
   }
 
-  /** The one that changes the record of this disk. A member can only end it. */
+  /** The one that changes the record of this disk. A member can only end it, and keeps that of its cluster. */
   get #ownTask(): BucketTask {
     return this.#deps.isSingleProcess ? this.#recording : this.#listing;
   }
@@ -193,12 +173,12 @@ export class WriterRecords {
   }
 
   get #isOutdated(): boolean {
-    return this.#hasOwnRecord && this.#deps.isFlushed();
+    return (this.#hasOwnRecord || this.#cluster?.isOpen === true) && this.#deps.isFlushed();
   }
 
   /** Call it in the tick that stores a push, whose response waits for the result. */
   notePush(): Promise<void> | undefined {
-    if (!this.#deps.isSingleProcess) return undefined;
+    if (!this.#deps.isSingleProcess) return this.#noteMemberPush();
     this.#progressTimer ??= this.#deps.clock.after(FIRST_PROGRESS_MS, () => void this.refresh());
     if (!this.#hasOwnRecord) {
       this.#hasOwnRecord = true;
@@ -206,6 +186,19 @@ export class WriterRecords {
         this.#firstPush = undefined;
       });
     }
+    return this.#firstPush;
+  }
+
+  #noteMemberPush(): Promise<void> | undefined {
+    const cluster = this.#cluster;
+    if (cluster === undefined || cluster.hasPush) return this.#firstPush;
+    cluster.hasPush = true;
+    // After the push is stored: one that is rejected must cost no request to the bucket.
+    this.#firstPush = Promise.resolve().then(async () => {
+      const announced = cluster.announce();
+      await Promise.all([announced, cluster.hasPush && this.#listing.run(PUSH_WAIT_MS)]);
+      this.#firstPush = undefined;
+    });
     return this.#firstPush;
   }
 
@@ -218,7 +211,8 @@ export class WriterRecords {
     const { isSingleProcess } = this.#deps;
     // A bucket that hangs delays the stop only if the record would be left to warn of nothing.
     const mayWait = this.#ownTask.isIdle || this.#isOutdated;
-    if ((isSingleProcess || this.#hasOwnRecord) && mayWait) await this.refresh();
+    const isLast = this.#cluster?.leave() === true;
+    if ((isSingleProcess || this.#hasOwnRecord || isLast) && mayWait) await this.refresh();
     this.#listing.stop();
     this.#recording.stop();
     this.#stopped.abort();
@@ -229,7 +223,7 @@ export class WriterRecords {
     // The first write would destroy the evidence of a restore.
     if (!this.#hasReadOwn && this.#earlierEpochMs !== undefined) {
       await this.#giveUpIfAhead(
-        await readRecord(bucket, this.#earlierEpochMs, this.#stopped.signal),
+        await readRecord(bucket, { epochMs: this.#earlierEpochMs }, this.#stopped.signal),
       );
     }
     this.#hasReadOwn = true;
@@ -250,12 +244,12 @@ export class WriterRecords {
       const stated = this.#isStopping
         ? { ...wal }
         : { ...wal, walEnd: undefined, walProgress: wal?.walEnd };
-      await this.#put(writerEpochMs, recordText(own.id, untilMs, stated));
-    } else if (!this.#hasEnded) await this.#put(writerEpochMs, FLUSHED);
+      await this.#put({ epochMs: writerEpochMs }, recordText(own.id, untilMs, stated));
+    } else if (!this.#hasEnded) await this.#put({ epochMs: writerEpochMs }, FLUSHED);
     this.#hasEnded = isDone;
     // The new record covers an earlier one, which this disk has failed to end as a member, or has lost the name of.
     for (const epochMs of this.#hasEndedEarlier ? [] : await this.#earlierEpochs()) {
-      if (epochMs !== writerEpochMs) await this.#put(epochMs, HANDED_OVER);
+      if (epochMs !== writerEpochMs) await this.#put({ epochMs }, HANDED_OVER);
     }
     this.#hasEndedEarlier = true;
     return REFRESH_MS;
@@ -269,7 +263,7 @@ export class WriterRecords {
     if (epochMs === this.#earlierEpochMs) this.#hasGivenUpEarlier = true;
     if (member.instance === undefined || !isDiskOf(member.instance, record.writer)) return;
     logger.warn(
-      { record: keyOf(epochMs) },
+      { record: keyOf(record.writer) },
       "the data directory is older than its record in the bucket, as after a restore: queries warn until that record ends",
     );
     const nextMs = Math.max(Math.ceil(clock.nowMs()), epochMs + 1);
@@ -289,16 +283,17 @@ export class WriterRecords {
 
   async #publishAbsent(): Promise<number> {
     const { isSingleProcess, bucket, member, ring, isFlushed, clock } = this.#deps;
-    const { open, ended } = await readRecords(bucket, this.#stopped.signal);
+    const isOwn = (epochMs: number): boolean => this.#cluster?.isOwn(epochMs) === true;
+    const { open, ended, ofCluster } = await readRecords(bucket, this.#stopped.signal, isOwn);
     for (const one of open) await this.#giveUpIfAhead(one);
     const own = member.instance;
     if (own === undefined) return POLL_MS;
-    const isNamed = (one: Pick<Writer, "epochMs">): boolean =>
-      isDiskOf(own, one) || one.epochMs === this.#earlierEpochMs;
+    const isNamed = (one: RecordName): boolean =>
+      !one.isCluster && (isDiskOf(own, one) || one.epochMs === this.#earlierEpochMs);
     const owned = open.filter((one) => isNamed(one.writer) || isCoveredBy(one, this.#unnamedWal));
     for (const { writer } of isSingleProcess ? [] : owned) {
       const mayEnd = this.#isKnownToPeer || (this.#isStopping && isFlushed());
-      if (mayEnd) await this.#put(writer.epochMs, this.#isKnownToPeer ? HANDED_OVER : FLUSHED);
+      if (mayEnd) await this.#put(writer, this.#isKnownToPeer ? HANDED_OVER : FLUSHED);
       this.#hasOwnRecord = !mayEnd;
     }
     this.#hasEnded ??= owned.length === 0;
@@ -313,14 +308,14 @@ export class WriterRecords {
       .sort((left, right) => right.untilMs - left.untilMs);
     const others = ended.filter((one) => !isNamed(one));
     const listed = new Set(
-      [...open.map(({ writer }) => writer), ...ended].map(({ epochMs }) => epochMs),
+      [...open.map(({ writer }) => writer), ...ended, ...ofCluster].map(keyOf),
     );
-    const isOutside = (one: Pick<Writer, "epochMs">): boolean =>
+    const isOutside = (one: RecordName): boolean =>
       !ring.view.members.some(({ instance }) => isDiskOf(instance, one));
     const flushed = others
-      .filter((one) => one.isFlushed && isOutside(one))
-      .map(({ epochMs, modifiedMs }) => ({ epochMs, untilMs: modifiedMs }));
-    for (const { untilMs } of this.#lastSeen.filter(({ epochMs }) => !listed.has(epochMs))) {
+      .filter((one) => one.state === "flushed" && isOutside(one))
+      .map((one) => ({ ...one, untilMs: one.modifiedMs }));
+    for (const { untilMs } of this.#lastSeen.filter((one) => !listed.has(keyOf(one)))) {
       this.#deletedMs = Math.max(this.#deletedMs, Math.min(untilMs, Math.ceil(clock.nowMs())));
     }
     this.#lastSeen = [...absent, ...flushed];
@@ -332,12 +327,13 @@ export class WriterRecords {
       writerFlushedMs: flushedMs < 0 ? undefined : flushedMs,
       writersUnreadSinceMs: undefined,
     });
+    await this.#cluster?.sync(ofCluster);
     return isSingleProcess && absent.length === 0 ? QUIET_POLL_MS : POLL_MS;
   }
 
-  #put(epochMs: number, text: string): Promise<void> {
+  #put(name: RecordName, text: string): Promise<void> {
     const body = new TextEncoder().encode(text);
-    return this.#deps.bucket.put(keyOf(epochMs), body, this.#stopped.signal);
+    return this.#deps.bucket.put(keyOf(name), body, this.#stopped.signal);
   }
 }
 

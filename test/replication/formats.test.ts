@@ -9,7 +9,7 @@ import { keyOf, readRecords, recordText } from "../../src/replication/writer-rec
 import { WriterRecords } from "../../src/replication/writers.ts";
 import { decodeRing, encodeRing } from "../../src/ring/codec.ts";
 import { ringOf } from "../../src/ring/descriptor.ts";
-import { instance } from "../ring/fixture.ts";
+import { instance, viewOf } from "../ring/fixture.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
@@ -96,7 +96,7 @@ test("a writer record", async () => {
         instance: instance(WRITER.id, { registeredAtMs, firstDataAtMs: 0, hasData: true }),
         publishState: async (changes) => void (published = changes),
       },
-      ring: { view: { members: [] }, onChange: () => ({ cancel: () => {} }) },
+      ring: { view: viewOf([]), retainedSinceMs: 0, onChange: () => ({ cancel: () => {} }) },
       isFlushed: () => false,
       clock: new TestClock(1_700_000_000_000),
       logger: new MemoryLogger(),
@@ -115,7 +115,7 @@ test("a writer record", async () => {
 test("the writer record of a stopped process", async () => {
   const wal = { walId: "0123456789abcdef", walEnd: "00000002/000000004096", volumeId: "boot/1/2" };
   const bucket = new MemoryBucket();
-  await bucket.put(keyOf(WRITER.epochMs), golden("writer-record-stopped"));
+  await bucket.put(keyOf(WRITER), golden("writer-record-stopped"));
   const { open } = await readRecords(bucket, new AbortController().signal);
   assert.deepEqual(open, [{ writer: WRITER, wal }]);
   assert.equal(
@@ -132,7 +132,7 @@ test("the writer record of a running process", async () => {
     volumeId: "boot/1/2",
   };
   const bucket = new MemoryBucket();
-  await bucket.put(keyOf(WRITER.epochMs), golden("writer-record-running"));
+  await bucket.put(keyOf(WRITER), golden("writer-record-running"));
   const { open } = await readRecords(bucket, new AbortController().signal);
   assert.deepEqual(open, [{ writer: WRITER, wal }]);
   assert.equal(

@@ -1,13 +1,14 @@
 /** The record of a single process lasts until a cluster accounts for its disk. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { absentWritersWarning } from "../../src/replication/absent-writers.ts";
 import { watchBucketChanges } from "../../src/replication/bucket-changes.ts";
 import { entryOf } from "../../src/replication/identity.ts";
 import { type ReplicaState, stateOf, withState } from "../../src/replication/state.ts";
 import { isCoveredBy, readRecords, recordText } from "../../src/replication/writer-record.ts";
-import { absentWritersWarning, WriterRecords } from "../../src/replication/writers.ts";
+import { WriterRecords } from "../../src/replication/writers.ts";
 import type { Instance } from "../../src/ring/instance.ts";
-import { instance } from "../ring/fixture.ts";
+import { instance, viewOf } from "../ring/fixture.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { settle, TestClock } from "../testkit/test-clock.ts";
@@ -41,7 +42,10 @@ async function member(
       },
     },
     ring: {
-      view: { members },
+      get view() {
+        return viewOf(members);
+      },
+      retainedSinceMs: 0,
       onChange: (listener) => {
         seen.notify = listener;
         return { cancel: () => {} };
@@ -184,7 +188,7 @@ test("a disk that runs alone again ends its earlier record once it has written t
     isSingleProcess: true,
     bucket,
     member: { instance: own, earlierTokens: { writerEpochMs: 7 }, publishState: async () => {} },
-    ring: { view: { members: [] }, onChange: () => ({ cancel: () => {} }) },
+    ring: { view: viewOf([]), retainedSinceMs: 0, onChange: () => ({ cancel: () => {} }) },
     isFlushed: () => false,
     clock,
     logger: new MemoryLogger(),
@@ -224,8 +228,8 @@ test("a record that a cluster has taken over is no flush", async () => {
   const { bucket } = await member(FORMER, [PEER]);
   const { ended } = await readRecords(bucket, new AbortController().signal);
   assert.deepEqual(
-    ended.map(({ isFlushed }) => isFlushed),
-    [false],
+    ended.map(({ state }) => state),
+    ["handed over"],
   );
 });
 
@@ -273,7 +277,7 @@ test("a disk gives up its record if a later life or a copy has written it", asyn
         readWal: async () => wal,
         publishState: async (changes) => void (own.metadata = withState(own.metadata, changes)),
       },
-      ring: { view: { members: [] }, onChange: () => ({ cancel: () => {} }) },
+      ring: { view: viewOf([]), retainedSinceMs: 0, onChange: () => ({ cancel: () => {} }) },
       isFlushed: () => false,
       clock,
       logger: new MemoryLogger(),

@@ -3,10 +3,10 @@
  * versions. So every ingester of the tenant's shard is read, and each one that is absent or has lost its data is named in a warning.
  */
 import type { Clock } from "../../../base/clock.ts";
+import { writerFlushedMs } from "../../../replication/absent-writers.ts";
 import { hasCapability } from "../../../replication/capabilities.ts";
 import { nonMemberWarnings, planReads, type ReadPlan } from "../../../replication/completeness.ts";
 import { type CatchUp, readIngestersOnly } from "../../../replication/read.ts";
-import { writerFlushedMs } from "../../../replication/writers.ts";
 import type { Loss, Member, RingView } from "../../../ring/ring-view.ts";
 import type { ExemplarMetadataReads } from "../../../rpc/exemplars-metadata.ts";
 import type { ExtrasSource } from "./extras-source.ts";
@@ -55,7 +55,7 @@ export function lossWarnings(view: RingView, losses: readonly Loss[], sinceMs: n
   const outside = nonMemberWarnings(view.members, sinceMs);
   if (writerFlushedMs(view.members) > sinceMs) {
     outside.push(
-      `${MAY_BE_MISSING}: a single process with another data directory has written to this bucket, which takes only samples`,
+      `${MAY_BE_MISSING}: a single process or a cluster with other data directories has written to this bucket, which takes only samples`,
     );
   }
   if (ids.length === 0) return outside;

@@ -1,8 +1,8 @@
 /** The time from which ingesters hold every acknowledged sample. */
 
 import { maxOf, minOf } from "../../../base/arrays.ts";
+import { writerFlushedMs } from "../../../replication/absent-writers.ts";
 import { stateOf } from "../../../replication/state.ts";
-import { writerFlushedMs } from "../../../replication/writers.ts";
 import type { RingView } from "../../../ring/ring-view.ts";
 import { RESOLUTIONS_MS } from "../../../tsdb/block/block-meta.ts";
 

@@ -3,6 +3,7 @@ import { maxOf } from "../../../base/arrays.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { answerFor } from "../../../http/errors.ts";
 import type { LimitsSource } from "../../../model/limits.ts";
+import { absentWritersOf } from "../../../replication/absent-writers.ts";
 import { planReads, type ReadPlan } from "../../../replication/completeness.ts";
 import { LatencyTracker } from "../../../replication/latency-tracker.ts";
 import { flushedLosses } from "../../../replication/losses.ts";
@@ -13,7 +14,6 @@ import {
   readQuorum,
 } from "../../../replication/read.ts";
 import { extraAheadMs } from "../../../replication/write-quorums.ts";
-import { absentWritersOf } from "../../../replication/writers.ts";
 import type { Member, RingView } from "../../../ring/ring-view.ts";
 import type { ShardRequest } from "../../../ring/shuffle-shard.ts";
 import type { IngesterReads } from "../../../rpc/ingester.ts";

@@ -1,0 +1,43 @@
+/** What queries conclude from the writer records that the ingesters have published (writers.ts). Pure. */
+import { maxOf } from "../base/arrays.ts";
+import type { Instance } from "../ring/instance.ts";
+import { type Member, servesReads } from "../ring/ring-view.ts";
+import { stateOf, type Writer } from "./state.ts";
+import { keyOf, PREFIX, type RecordName } from "./writer-record.ts";
+
+export function absentWritersWarning(
+  members: readonly Member[],
+  minTimeMs: number,
+): string | undefined {
+  // The entry of a stopped member says nothing of what its disk has taken as a single process since.
+  const live = members.filter(servesReads);
+  const isUnread = ({ instance }: Member): boolean =>
+    stateOf(instance).writersUnreadSinceMs !== undefined;
+  if (live.length > 0 && live.every(isUnread)) {
+    return `samples may be missing: no ingester has been able to read ${PREFIX} in the bucket, which tells whether a single process or another cluster has samples that it has not uploaded; see the ingesters' logs`;
+  }
+  const writer = absentWritersOf(members).find(({ untilMs }) => minTimeMs <= untilMs);
+  if (writer === undefined) return undefined;
+  const giveUp = `overwrite ${keyOf(writer)} in the bucket with an empty object`;
+  if (writer.isCluster) {
+    return `samples may be missing: another cluster, or this one before it lost its disks, wrote to this bucket and has not uploaded all its samples; start its ingesters (one was ${writer.id}) on their data directories and flush each (POST /ingester/flush), or, if those are gone, ${giveUp}`;
+  }
+  return `samples may be missing: the single process ${writer.id} wrote to this bucket and has not uploaded all its samples; flush it (POST /ingester/flush) or start it as a member of a cluster on this bucket, or, if its data directory is gone or was restored from a snapshot, ${giveUp}`;
+}
+
+export function absentWritersOf(members: readonly Member[]): Writer[] {
+  const live = members.filter(servesReads);
+  return live
+    .flatMap(({ instance }) => stateOf(instance).absentWriters ?? [])
+    .filter((one) => !live.some(({ instance }) => isDiskOf(instance, one)));
+}
+
+/** The last flush of a writer outside the ring: no ingester has its samples, and the bucket lacks its exemplars. */
+export function writerFlushedMs(members: readonly Member[]): number {
+  return maxOf(members.map(({ instance }) => stateOf(instance).writerFlushedMs ?? -Infinity));
+}
+
+/** Whether the record stands for that instance's disk. */
+export function isDiskOf(instance: Instance, { epochMs, isCluster }: RecordName): boolean {
+  return stateOf(instance)[isCluster ? "clusterEpochMs" : "writerEpochMs"] === epochMs;
+}

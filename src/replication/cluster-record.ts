@@ -1,0 +1,142 @@
+/**
+ * A ring accounts for the disks of its members, but is lost with them. So the members share one record in the bucket while any
+ * of them has samples that the bucket lacks (docs/formats/bucket-layout.md). Whoever is outside that ring warns (writers.ts).
+ */
+import { minOf } from "../base/arrays.ts";
+import type { Clock } from "../base/clock.ts";
+import type { Instance } from "../ring/instance.ts";
+import { type Member, type RingView, servesReads } from "../ring/ring-view.ts";
+import { incompleteness, planReads } from "./completeness.ts";
+import { clusterEpochOf, type ReplicaState, stateOf } from "./state.ts";
+import { AHEAD_MS } from "./write-quorums.ts";
+import {
+  FLUSHED,
+  HANDED_OVER,
+  type ListedRecord,
+  REFRESH_MS,
+  recordText,
+} from "./writer-record.ts";
+
+/** Whether the bucket has every acknowledged sample: the disks that may have more are too few to have been a quorum. */
+function isUploaded(view: RingView, sinceMs: number): boolean {
+  const isFlushed = ({ instance, isAlive }: Member): boolean => {
+    const state = stateOf(instance);
+    if (state.flushedGoneBeforeMs !== undefined) return true;
+    // A silent member may have taken pushes since.
+    return state.flushedSinceMs !== undefined && (isAlive || !instance.serving);
+  };
+  const missing = view.members.filter((one) => one.instance.hasData && !isFlushed(one));
+  const plan = { ...planReads(view, sinceMs), missing };
+  return (
+    !missing.some(servesReads) &&
+    view.countUnits(missing) <= plan.tolerated &&
+    incompleteness(plan, []) === undefined
+  );
+}
+
+export interface ClusterRecordDependencies {
+  readonly member: {
+    readonly instance: Instance | undefined;
+    publishState(changes: ReplicaState): Promise<void>;
+  };
+  readonly ring: { readonly view: RingView; readonly retainedSinceMs: number };
+  /** Whether the bucket has every sample of this ingester. */
+  readonly isFlushed: () => boolean;
+  readonly put: (epochMs: number, text: string) => Promise<void>;
+  readonly clock: Clock;
+}
+
+export class ClusterRecord {
+  readonly #deps: ClusterRecordDependencies;
+  /** The record's modification at the last listing, unless it had ended. */
+  #modifiedMs: number | undefined;
+  /** When it last changed, by the monotonic clock: that of the bucket may differ from ours. */
+  #changedAtMs = Number.NEGATIVE_INFINITY;
+  #hasListed = false;
+  /** Once for each time that it had samples, so that a member with an outdated ring does not keep ending the record. */
+  #mayEnd = false;
+  /** It has stored a push since its start or last flush. */
+  hasPush = false;
+
+  constructor(deps: ClusterRecordDependencies) {
+    this.#deps = deps;
+  }
+
+  /** As far as this member knows. */
+  get isOpen(): boolean {
+    return this.#modifiedMs !== undefined || this.hasPush;
+  }
+
+  get #entries(): Instance[] {
+    const { member, ring } = this.#deps;
+    const entries = ring.view.members.map(({ instance }) => instance);
+    return member.instance === undefined ? entries : [member.instance, ...entries];
+  }
+
+  /** A record is named after a founder, whose entry still tells that after earlier releases have dropped the key. */
+  isOwn(epochMs: number): boolean {
+    return this.#entries.some(
+      (one) => stateOf(one).clusterEpochMs === epochMs || one.firstDataAtMs === epochMs,
+    );
+  }
+
+  /** Call it after the final heartbeat. Whether the record is left to this member to end. */
+  leave(): boolean {
+    this.#mayEnd = clusterEpochOf(this.#entries) !== undefined;
+    return this.#mayEnd && this.#isUploaded;
+  }
+
+  get #isUploaded(): boolean {
+    return isUploaded(this.#deps.ring.view, this.#deps.ring.retainedSinceMs);
+  }
+
+  /** Tells the ring whether this disk has samples that the bucket lacks. */
+  announce(): Promise<void> {
+    const { member, clock } = this.#deps;
+    const isFlushed = this.#deps.isFlushed();
+    const { flushedSinceMs = Math.ceil(clock.nowMs()) } = stateOf(member.instance ?? {});
+    if (isFlushed) this.hasPush = false;
+    else this.#mayEnd = true;
+    return member.publishState({ flushedSinceMs: isFlushed ? flushedSinceMs : undefined });
+  }
+
+  /** Call it after each listing, with the records for which `isOwn` holds. Rejects if the bucket fails. */
+  async sync(listed: readonly ListedRecord[]): Promise<void> {
+    const { member, isFlushed, put, clock } = this.#deps;
+    const isFirst = !this.#hasListed;
+    this.#hasListed = true;
+    await this.announce();
+    const own = member.instance;
+    if (own === undefined || own.firstDataAtMs === 0) return;
+    // A former single process keeps its own record until it has a peer.
+    const hasPeer = this.#entries.some(({ id, hasData }) => hasData && id !== own.id);
+    const isNeeded = !isFlushed() && (this.hasPush || hasPeer);
+    const knownMs = clusterEpochOf(this.#entries);
+    if (knownMs === undefined && !isNeeded && listed.length === 0) return;
+    const epochMs = knownMs ?? minOf(this.#entries.map((one) => one.firstDataAtMs || Infinity));
+    // The ring first, or a crash could leave a record that no ring claims. An earlier name stays until its record has ended.
+    if (stateOf(own).clusterEpochMs === undefined) {
+      await member.publishState({ clusterEpochMs: epochMs });
+    }
+    const open = listed.find((one) => one.epochMs === epochMs && one.state === "open");
+    const others = listed.filter((one) => one.epochMs !== epochMs && one.state !== "handed over");
+    // The age of the one at the first listing is unknown.
+    if (!isFirst && open?.modifiedMs !== this.#modifiedMs) {
+      this.#changedAtMs = clock.monotonicMs();
+    }
+    this.#modifiedMs = open?.modifiedMs;
+    // No leader: the first member that finds it due writes it, and the others see that.
+    const isDue = open === undefined || clock.monotonicMs() - this.#changedAtMs >= REFRESH_MS;
+    if ((isNeeded && isDue) || others.some(({ state }) => state === "open")) {
+      const untilMs = Math.ceil(clock.nowMs()) + AHEAD_MS + REFRESH_MS;
+      await put(epochMs, recordText(own.id, untilMs, {}));
+      this.#changedAtMs = clock.monotonicMs();
+    } else if (this.#mayEnd && isFlushed() && this.#isUploaded) {
+      if (open !== undefined) await put(epochMs, FLUSHED);
+      this.#modifiedMs = undefined;
+      this.#mayEnd = !isFlushed();
+    }
+    for (const other of others) await put(other.epochMs, HANDED_OVER);
+    await member.publishState({ clusterEpochMs: epochMs });
+  }
+}

@@ -1,0 +1,203 @@
+/** The record of a cluster is open while its disks may have samples that the bucket lacks, and warns only outside its ring. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { absentWritersWarning } from "../../src/replication/absent-writers.ts";
+import { entryOf } from "../../src/replication/identity.ts";
+import { lossesOf } from "../../src/replication/losses.ts";
+import { type ReplicaState, stateOf, withState } from "../../src/replication/state.ts";
+import { WriterRecords } from "../../src/replication/writers.ts";
+import { ringOf, tombstone } from "../../src/ring/descriptor.ts";
+import { type Instance, isMember } from "../../src/ring/instance.ts";
+import { RingView } from "../../src/ring/ring-view.ts";
+import { alive, instance } from "../ring/fixture.ts";
+import { MemoryLogger } from "../testkit/loggers.ts";
+import { MemoryBucket } from "../testkit/memory-bucket.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+
+const WARNING = /another cluster, .* overwrite (\S+) in the bucket with an empty object/;
+const OPTIONS = { replicationFactor: 3, zoneAware: false };
+const NAMES = ["a", "b", "c"];
+
+function newSite() {
+  const clock = new TestClock();
+  const bucket = new MemoryBucket(clock);
+  const newRing = (entries = new Map<string, Instance>()) => {
+    const ring = {
+      get view() {
+        const members = alive(...entries.values().filter(isMember));
+        return new RingView(members, OPTIONS, { losses: lossesOf(entries) });
+      },
+      retainedSinceMs: 0,
+      onChange: () => ({ cancel: () => {} }),
+    };
+    const start = async (id: string, isSingleProcess = false) => {
+      await clock.advance(1);
+      const nowMs = clock.nowMs();
+      const earlier = entries.get(id) ?? { registeredAtMs: nowMs, firstDataAtMs: nowMs };
+      entries.set(id, instance(id, { ...earlier, serving: true }));
+      const set = (state: ReplicaState, changes: Partial<Instance> = {}): void => {
+        const own = entries.get(id)!;
+        entries.set(id, { ...own, metadata: withState(own.metadata, state), ...changes });
+      };
+      let isFlushed = true;
+      const records = new WriterRecords({
+        isSingleProcess,
+        sharesBucket: true,
+        bucket,
+        member: {
+          get instance() {
+            return entries.get(id);
+          },
+          publishState: async (changes) => set(changes),
+        },
+        ring,
+        isFlushed: () => isFlushed,
+        clock,
+        logger: new MemoryLogger(),
+      });
+      await records.start();
+      return {
+        rejectPush: () => records.notePush(),
+        push: () => {
+          const recorded = records.notePush();
+          isFlushed = false;
+          return recorded;
+        },
+        flush: () => {
+          isFlushed = true;
+          return records.refresh();
+        },
+        stop: (how: "flushed" | "unflushed" | "removed" | "evicted") => {
+          isFlushed ||= how === "flushed" || how === "removed";
+          set({ flushedGoneBeforeMs: isFlushed ? 0 : undefined }, { serving: false });
+          if (how === "removed" || how === "evicted") set({}, tombstone(entries.get(id)!, nowMs));
+          return records.stop();
+        },
+      };
+    };
+    const startAll = async (ids = NAMES) => {
+      const members = [];
+      for (const id of ids) members.push(await start(id));
+      return members;
+    };
+    const warning = (minTimeMs = 0) => absentWritersWarning(ring.view.members, minTimeMs) ?? "";
+    return { entries, start, startAll, warning };
+  };
+  const outsideWarning = async (minTimeMs = 0): Promise<string> => {
+    const ring = newRing();
+    const single = await ring.start("single", true);
+    const warning = ring.warning(minTimeMs);
+    await single.stop("flushed");
+    return warning;
+  };
+  return { clock, bucket, newRing, outsideWarning };
+}
+
+test("a new ring warns of an earlier one until the record is emptied", async () => {
+  const { clock, bucket, newRing } = newSite();
+  const first = newRing();
+  for (const member of await first.startAll()) {
+    await member.push();
+    await member.stop("unflushed");
+  }
+  const second = newRing();
+  for (const member of await second.startAll()) await member.push();
+  const key = WARNING.exec(second.warning())?.[1] ?? "";
+  assert.equal(key, "__mimir_cluster/muninn-writers/cluster-1700000000001.json");
+  const golden = readFileSync(new URL("testdata/writer-record-cluster", import.meta.url));
+  assert.deepEqual(Buffer.from((await bucket.get(key, 4096)) ?? []), golden);
+  assert.equal(second.warning(clock.nowMs() + 26 * 60_000), "");
+  await bucket.put(key, new Uint8Array());
+  await clock.advance(10_000);
+  assert.equal(second.warning(), "");
+});
+
+for (const [stops, isOpen] of [
+  [["flushed", "flushed", "flushed"], false],
+  [["removed", "removed", "removed"], false],
+  [["unflushed", "flushed", "flushed"], false],
+  [["evicted", "flushed", "removed"], false],
+  [["flushed", "flushed"], true],
+  [["unflushed", "unflushed", "flushed"], true],
+  [["evicted", "unflushed", "flushed"], true],
+  [["evicted", "evicted", "flushed"], true],
+] as const) {
+  test(`the record ${isOpen ? "stays" : "ends"} after these stops: ${stops.join()}`, async () => {
+    const { newRing, outsideWarning } = newSite();
+    const members = await newRing().startAll();
+    for (const member of members) await member.push();
+    for (const [at, how] of stops.entries()) await members[at]?.stop(how);
+    assert.match(await outsideWarning(), isOpen ? WARNING : /^$/);
+  });
+}
+
+test("the last flush ends the record, and the next push opens it", async () => {
+  const { newRing, outsideWarning } = newSite();
+  const ring = newRing();
+  const members = await ring.startAll();
+  for (let round = 0; round < 2; round++) {
+    assert.equal(await outsideWarning(), "");
+    for (const member of members) await member.push();
+    for (const member of members) {
+      assert.match(await outsideWarning(), WARNING);
+      await member.flush();
+      assert.equal(ring.warning(), "");
+    }
+  }
+});
+
+test("a cluster keeps one record current, and reads none of its own", async () => {
+  const { clock, bucket, newRing, outsideWarning } = newSite();
+  const members = await newRing().startAll(Array.from({ length: 5 }, (_, at) => `i-${at}`));
+  const counts: Record<string, number> = {};
+  bucket.before = ({ operation }) => void (counts[operation] = (counts[operation] ?? 0) + 1);
+  for (const member of members) await member.rejectPush();
+  assert.deepEqual({ ...counts }, {});
+  for (const member of members) await member.push();
+  await clock.advance(25 * 60_000);
+  assert.deepEqual(counts, { list: 5 * (1 + 25 * 6), put: 3 });
+  assert.match(await outsideWarning(clock.nowMs() + 15 * 60_000), WARNING);
+});
+
+test("a ring knows its record after earlier releases have dropped its keys", async () => {
+  const { newRing } = newSite();
+  const first = newRing();
+  for (const member of await first.startAll()) {
+    await member.push();
+    await member.stop("unflushed");
+  }
+  const second = newRing(
+    new Map(ringOf(first.entries.values().map((one) => ({ ...one, metadata: {} })))),
+  );
+  await second.startAll();
+  assert.equal(second.warning(), "");
+});
+
+test("rings that merge keep one record", async () => {
+  const { clock, bucket, newRing, outsideWarning } = newSite();
+  const [left, right] = [newRing(), newRing()];
+  const members = [...(await left.startAll()), ...(await right.startAll(["d", "e"]))];
+  for (const member of members) await member.push();
+  for (const [id, one] of right.entries) left.entries.set(id, one);
+  for (const [id, one] of left.entries) right.entries.set(id, one);
+  await clock.advance(10_000);
+  const sizes = await Array.fromAsync(bucket.list(""), (one) => one.attributes?.sizeBytes);
+  assert.deepEqual(
+    sizes.map((size = 0) => size > 2),
+    [true, false],
+  );
+  assert.deepEqual([left.warning(), right.warning()], ["", ""]);
+  assert.equal(stateOf(right.entries.get("d")!).clusterEpochMs, 1_700_000_000_001);
+  assert.match(await outsideWarning(), WARNING);
+});
+
+test("a member on an empty disk takes the ring's record, and a single process does not", () => {
+  const metadata = withState({}, { clusterEpochMs: 7 });
+  const ring = ringOf([tombstone(instance("old", { metadata }), 50)]);
+  const epochOf = (seeds?: string[]) => {
+    const arrival = { address: "a:1", quorum: { copies: 2, zones: 1 }, seeds };
+    return stateOf(entryOf(ring, instance("new"), 50, arrival).instance).clusterEpochMs;
+  };
+  assert.deepEqual([epochOf(["old"]), epochOf()], [7, undefined]);
+});
