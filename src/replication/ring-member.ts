@@ -17,7 +17,7 @@ import { unrepairedBeforeMs } from "./losses.ts";
 import { quorumsText, type ReplicaState, stateOf, withState } from "./state.ts";
 import { replacedBy } from "./succession.ts";
 import { isOlderThan, type PersistedTokens, writeTokenFile } from "./token-file.ts";
-import { ANY_SEGMENT, readWalEnd, readWalId, type WalIdentity } from "./wal-end.ts";
+import { ANY_SEGMENT, readWalEnd, readWalId, syncWalEnd, type WalIdentity } from "./wal-end.ts";
 import { AHEAD_MS, SINGLE_COPY } from "./write-quorums.ts";
 
 /** From a single process's first push until its WAL has a segment. */
@@ -57,6 +57,8 @@ export class RingMember {
   earlierTokens: PersistedTokens | undefined;
   /** The WAL before its replay, unless the tokens file already shows it to be short. */
   earlierWal: WalIdentity | undefined;
+  /** What the disk's writer record must be compared with, until it has been: samples taken meanwhile would hide a restore. */
+  #uncheckedWalEnd: string | undefined;
   /** The announcement that this instance replaces another. */
   #succession: Promise<unknown> | undefined;
   #notification: Promise<void> = Promise.resolve();
@@ -99,7 +101,10 @@ export class RingMember {
     const { id, tokensFile } = this.#options;
     const arrival = await arrive(address, this.#options, this.#deps);
     if (arrival.hasWal !== false && this.#options.walDirectory !== undefined) {
-      this.earlierWal = await this.readWal();
+      const wal = await this.#readWal();
+      const { uncheckedWalEnd: walEnd = wal.walEnd, writerEpochMs } = arrival.persisted ?? {};
+      this.earlierWal = { ...wal, walEnd };
+      if (writerEpochMs !== undefined) this.#uncheckedWalEnd = walEnd ?? ANY_SEGMENT;
     }
     const earlier = arrival.predecessor ?? watch.descriptor.get(id);
     if (earlier && arrival.isCopy !== true && isOlderThan(arrival.persisted, earlier)) {
@@ -141,7 +146,22 @@ export class RingMember {
     this.#step();
   }
 
+  /** For a writer record, which must state nothing that a power cut can take back. */
   async readWal(): Promise<WalIdentity> {
+    const { walDirectory } = this.#options;
+    const wal = await this.#readWal();
+    if (walDirectory && wal.walEnd) await syncWalEnd(this.#deps.files, walDirectory, wal.walEnd);
+    return wal;
+  }
+
+  /** The disk has been compared with its writer record. Resolves when that is persisted. */
+  async noteRecordChecked(): Promise<void> {
+    this.#uncheckedWalEnd = undefined;
+    if (this.instance !== undefined) this.#persistTokens(this.instance);
+    await this.#writing;
+  }
+
+  async #readWal(): Promise<WalIdentity> {
     const { files, volumeId } = this.#deps;
     const { walDirectory } = this.#options;
     const walId = await readWalId(files, walDirectory);
@@ -418,6 +438,7 @@ export class RingMember {
       tokens,
       registeredAtMs,
       writerEpochMs: stateOf(instance).writerEpochMs,
+      uncheckedWalEnd: this.#uncheckedWalEnd,
       quorums: quorums && quorumsText(quorums),
       progressMs: this.#progressMs,
       damagedAtMs,

@@ -36,6 +36,8 @@ export interface PersistedTokens {
   readonly aloneSinceMs?: number | undefined;
   /** Names the record that this disk last wrote as a single process (writers.ts). */
   readonly writerEpochMs?: number | undefined;
+  /** The end of the WAL at the first start since which that record has not been read. */
+  readonly uncheckedWalEnd?: string | undefined;
   /** The bucket had a record of another disk, or could not be listed. */
   readonly hasOtherWriters?: true | undefined;
 }
@@ -79,6 +81,7 @@ export async function writeTokenFile(
     has_peers: file.hasPeers,
     alone_since_ms: file.aloneSinceMs,
     writer_epoch_ms: file.writerEpochMs,
+    unchecked_wal_end: file.uncheckedWalEnd,
     has_other_writers: file.hasOtherWriters,
   });
   await files.writeFileAtomic(path, new TextEncoder().encode(text));
@@ -119,6 +122,7 @@ function parseTokens(text: string, path: string): PersistedTokens {
     volume_id: volumeId,
     wal_end: walEnd,
     wal_id: walId,
+    unchecked_wal_end: uncheckedWalEnd,
     flushed,
     has_peers: hasPeers,
     has_other_writers: hasOtherWriters,
@@ -134,6 +138,7 @@ function parseTokens(text: string, path: string): PersistedTokens {
     ...(typeof volumeId === "string" && { volumeId }),
     ...(typeof walEnd === "string" && { walEnd }),
     ...(typeof walId === "string" && { walId }),
+    ...(typeof uncheckedWalEnd === "string" && { uncheckedWalEnd }),
     ...(flushed === true && { isFlushed: true }),
     ...(hasPeers === true && { hasPeers }),
     ...(hasOtherWriters === true && { hasOtherWriters }),

@@ -41,6 +41,20 @@ export async function readWalId(
   return new TextDecoder().decode(bytes?.subarray(0, ID_LENGTH)) || undefined;
 }
 
+/** Makes the WAL durable up to an end that `readWalEnd` has returned. The WAL itself reports a disk that fails. */
+export async function syncWalEnd(files: FileSystem, directory: string, end: string): Promise<void> {
+  try {
+    const segment = await files.open(`${directory}/${end.slice(0, -SIZE_DIGITS - 1)}`, "read");
+    try {
+      await segment.sync();
+    } finally {
+      await segment.close();
+    }
+  } catch {
+    // A checkpoint may have removed the segment.
+  }
+}
+
 /** The last segment and its size, as text that sorts in the WAL's order. Undefined if there is none or it cannot be read. */
 export async function readWalEnd(
   files: FileSystem,

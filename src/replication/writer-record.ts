@@ -53,6 +53,11 @@ export function keyOf({ epochMs, isCluster }: RecordName): string {
   return `${PREFIX}${isCluster ? "cluster-" : ""}${epochMs}.json`;
 }
 
+/** A flush empties the record, so its last content goes here. Only the disk that it names reads it. */
+export function flushKeyOf({ epochMs }: RecordName): string {
+  return `${PREFIX}${epochMs}.flushed`;
+}
+
 export function recordText(id: string, untilMs: number, wal: RecordedWal): string {
   const { walId, walEnd, walProgress, volumeId } = wal;
   return JSON.stringify({
@@ -125,9 +130,10 @@ export async function readRecord(
   bucket: Bucket,
   name: RecordName,
   signal: AbortSignal,
+  key = keyOf(name),
 ): Promise<OpenRecord | undefined> {
   try {
-    const bytes = await bucket.get(keyOf(name), RECORD_BYTES_MAX, signal);
+    const bytes = await bucket.get(key, RECORD_BYTES_MAX, signal);
     const { data: record } = schema.safeParse(JSON.parse(new TextDecoder().decode(bytes)));
     if (record === undefined) return undefined;
     const { wal_id: walId, wal_end: walEnd, wal_progress: walProgress } = record;

@@ -19,6 +19,7 @@ import type { WalIdentity } from "./wal-end.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
 import {
   FLUSHED,
+  flushKeyOf,
   HANDED_OVER,
   isAheadOf,
   isCoveredBy,
@@ -65,6 +66,7 @@ export interface WriterRecordsDependencies {
     /** Before its replay. */
     readonly earlierWal?: WalIdentity | undefined;
     readWal?(): Promise<WalIdentity>;
+    noteRecordChecked?(): Promise<void>;
     publishState(changes: ReplicaState): Promise<void>;
   };
   readonly ring: {
@@ -219,14 +221,8 @@ export class WriterRecords {
   }
 
   async #record(): Promise<number> {
-    const { bucket, member, isFlushed, clock } = this.#deps;
-    // The first write would destroy the evidence of a restore.
-    if (!this.#hasReadOwn && this.#earlierEpochMs !== undefined) {
-      await this.#giveUpIfAhead(
-        await readRecord(bucket, { epochMs: this.#earlierEpochMs }, this.#stopped.signal),
-      );
-    }
-    this.#hasReadOwn = true;
+    const { member, isFlushed, clock } = this.#deps;
+    await this.#checkOwn();
     const own = member.instance;
     // A new ingester's epoch is final only when it has become ACTIVE.
     if (own?.hasData !== true) return POLL_MS;
@@ -239,13 +235,12 @@ export class WriterRecords {
     if (!isDone) {
       const untilMs = Math.ceil(clock.nowMs()) + AHEAD_MS + (this.#isStopping ? 0 : REFRESH_MS);
       this.#hasEnded = false;
-      const isFurther = (wal?.walEnd ?? "") >= (this.#reached?.walEnd ?? "");
-      if (isFurther || wal?.walId !== this.#reached?.walId) this.#stated = wal;
+      this.#noteStated(wal);
       const stated = this.#isStopping
         ? { ...wal }
         : { ...wal, walEnd: undefined, walProgress: wal?.walEnd };
       await this.#put({ epochMs: writerEpochMs }, recordText(own.id, untilMs, stated));
-    } else if (!this.#hasEnded) await this.#put({ epochMs: writerEpochMs }, FLUSHED);
+    } else if (!this.#hasEnded) await this.#endFlushed({ epochMs: writerEpochMs }, own.id, wal);
     this.#hasEnded = isDone;
     // The new record covers an earlier one, which this disk has failed to end as a member, or has lost the name of.
     for (const epochMs of this.#hasEndedEarlier ? [] : await this.#earlierEpochs()) {
@@ -253,6 +248,33 @@ export class WriterRecords {
     }
     this.#hasEndedEarlier = true;
     return REFRESH_MS;
+  }
+
+  #noteStated(wal: WalIdentity | undefined): void {
+    const isFurther = (wal?.walEnd ?? "") >= (this.#reached?.walEnd ?? "");
+    if (isFurther || wal?.walId !== this.#reached?.walId) this.#stated = wal;
+  }
+
+  /** An older snapshot of this disk lacks the exemplars and metadata up to here, and must be able to tell. */
+  async #endFlushed(name: RecordName, id: string, wal: WalIdentity | undefined): Promise<void> {
+    this.#noteStated(wal);
+    const text = recordText(id, Math.ceil(this.#deps.clock.nowMs()), wal ?? {});
+    await this.#put(name, text, flushKeyOf(name));
+    await this.#put(name, FLUSHED);
+  }
+
+  /** Before the first write, which would destroy the evidence of a restore. */
+  async #checkOwn(): Promise<void> {
+    if (this.#hasReadOwn) return;
+    const { bucket, member } = this.#deps;
+    const epochMs = this.#earlierEpochMs;
+    if (epochMs !== undefined) {
+      const read = (key?: string): Promise<OpenRecord | undefined> =>
+        readRecord(bucket, { epochMs }, this.#stopped.signal, key);
+      await this.#giveUpIfAhead((await read()) ?? (await read(flushKeyOf({ epochMs }))));
+    }
+    await member.noteRecordChecked?.();
+    this.#hasReadOwn = true;
   }
 
   /** A record that is further than this disk is that of a later life or a copy, so it counts as another writer's from now on. */
@@ -264,7 +286,7 @@ export class WriterRecords {
     if (member.instance === undefined || !isDiskOf(member.instance, record.writer)) return;
     logger.warn(
       { record: keyOf(record.writer) },
-      "the data directory is older than its record in the bucket, as after a restore: queries warn until that record ends",
+      "the data directory is older than its record in the bucket, as after a restore: queries warn of what it lacks",
     );
     const nextMs = Math.max(Math.ceil(clock.nowMs()), epochMs + 1);
     await member.publishState({ writerEpochMs: isSingleProcess ? nextMs : undefined });
@@ -283,6 +305,7 @@ export class WriterRecords {
 
   async #publishAbsent(): Promise<number> {
     const { isSingleProcess, bucket, member, ring, isFlushed, clock } = this.#deps;
+    await this.#checkOwn();
     const isOwn = (epochMs: number): boolean => this.#cluster?.isOwn(epochMs) === true;
     const { open, ended, ofCluster } = await readRecords(bucket, this.#stopped.signal, isOwn);
     for (const one of open) await this.#giveUpIfAhead(one);
@@ -293,7 +316,8 @@ export class WriterRecords {
     const owned = open.filter((one) => isNamed(one.writer) || isCoveredBy(one, this.#unnamedWal));
     for (const { writer } of isSingleProcess ? [] : owned) {
       const mayEnd = this.#isKnownToPeer || (this.#isStopping && isFlushed());
-      if (mayEnd) await this.#put(writer, this.#isKnownToPeer ? HANDED_OVER : FLUSHED);
+      if (this.#isKnownToPeer) await this.#put(writer, HANDED_OVER);
+      else if (mayEnd) await this.#endFlushed(writer, own.id, await member.readWal?.());
       this.#hasOwnRecord = !mayEnd;
     }
     this.#hasEnded ??= owned.length === 0;
@@ -331,9 +355,9 @@ export class WriterRecords {
     return isSingleProcess && absent.length === 0 ? QUIET_POLL_MS : POLL_MS;
   }
 
-  #put(name: RecordName, text: string): Promise<void> {
+  #put(name: RecordName, text: string, key = keyOf(name)): Promise<void> {
     const body = new TextEncoder().encode(text);
-    return this.#deps.bucket.put(keyOf(name), body, this.#stopped.signal);
+    return this.#deps.bucket.put(key, body, this.#stopped.signal);
   }
 }
 

@@ -14,14 +14,14 @@ const UNFLUSHED =
   /has not uploaded all its samples; flush it .* overwrite (\S+) in the bucket with an empty object/;
 const UNREAD = /no ingester has been able to read/;
 
-function newSite() {
+function newSite(ingester = defaultConfig().ingester) {
   const clock = new TestClock();
   const bucket = new MemoryBucket(clock);
   const start = async (disk = new MemoryFileSystem()) => {
     await clock.advance(1000);
     const { app, server } = newApp({
       disk,
-      config: { storage: { ...defaultConfig().storage, backend: "s3" } },
+      config: { ingester, storage: { ...defaultConfig().storage, backend: "s3" } },
       machine: { clock, openS3: () => bucket },
     });
     await during(clock, app.start());
@@ -149,6 +149,74 @@ test("a new disk warns of the exemplars and metadata of a flushed one, while the
   assert.equal(await second.warning("metadata"), "");
 });
 
+for (const isFlushed of [false, true]) {
+  test(`${isFlushed ? "a flushed" : "an unflushed"} snapshot warns of the exemplars of a later life that has flushed`, async () => {
+    const { clock, start } = newSite();
+    const first = await start();
+    await first.push();
+    if (isFlushed) await first.flush();
+    const snapshot = first.disk.copy();
+    await clock.advance(1000);
+    await first.push();
+    await first.flush();
+    await first.stop();
+    const original = await start(first.disk);
+    assert.equal(await original.warning("metadata"), "");
+    await original.stop();
+    for (let restart = 0; restart < 2; restart++) {
+      const restored = await start(snapshot);
+      assert.deepEqual([await restored.sampleCount(), await restored.warning()], [2, ""]);
+      assert.match(await restored.warning("metadata"), /exemplars or metadata may be missing/);
+      await restored.stop();
+    }
+  });
+}
+
+for (const isRestored of [true, false]) {
+  test(`${isRestored ? "a snapshot warns" : "the latest disk does not warn"} after it has restarted without the bucket`, async () => {
+    const { clock, bucket, start, breakRecords } = newSite();
+    const first = await start();
+    await first.push();
+    const snapshot = first.disk.copy();
+    await clock.advance(1000);
+    await first.push();
+    await first.stop();
+    const disk = isRestored ? snapshot : first.disk;
+    breakRecords("fails");
+    const cutOff = await start(disk);
+    await cutOff.push();
+    await cutOff.stop();
+    bucket.before = () => undefined;
+    for (let restart = 0; restart < 2; restart++) {
+      const again = await start(disk);
+      assert.match(await again.warning(), isRestored ? UNFLUSHED : /^$/);
+      await again.push();
+      await again.stop();
+    }
+  });
+}
+
+test("a power cut just after a write of the record loses nothing that it states", async () => {
+  const { ingester } = defaultConfig();
+  const { clock, bucket, start } = newSite({
+    ...ingester,
+    wal: { ...ingester.wal, syncIntervalMs: 3_600_000 },
+  });
+  const first = await start();
+  const disks: MemoryFileSystem[] = [];
+  await first.push();
+  await clock.advance(60_000);
+  await first.push();
+  bucket.before = ({ operation, key }) => {
+    if (operation !== "put" || !key.startsWith(PREFIX)) return;
+    disks.push(first.disk.crash({ float: () => 0, uint32: () => 0 }));
+  };
+  await clock.advance(10 * 60_000);
+  assert.equal(disks.length, 1);
+  const again = await start(disks[0]);
+  assert.deepEqual([await again.sampleCount(), await again.warning()], [2, ""]);
+});
+
 const TOKENS = `${defaultConfig().dataDir}/tokens`;
 
 test("a disk without its tokens file takes over its record", async () => {
@@ -205,7 +273,10 @@ test("a flush ends the record before it responds, also on a slow bucket", async 
     return new Promise<void>((resolve) => void clock.after(5000, resolve));
   };
   await first.flush();
-  const sizes = await Array.fromAsync(bucket.list(PREFIX), (one) => one.attributes?.sizeBytes);
+  const records = (await Array.fromAsync(bucket.list(PREFIX))).filter(({ key }) =>
+    key.endsWith(".json"),
+  );
+  const sizes = records.map((one) => one.attributes?.sizeBytes);
   assert.deepEqual(sizes, [0]);
 });
 

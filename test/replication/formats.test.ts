@@ -158,3 +158,25 @@ test("a ring entry with the keys of writer records", () => {
   const again = encodeRing(ringOf([{ ...entry, metadata: withState({}, state) }]));
   assert.deepEqual(Buffer.from(again), golden("tokens-writer.ring"));
 });
+
+test("a tokens file whose writer record is unchecked", async () => {
+  const files = await diskWith("/d/tokens", "tokens-unchecked");
+  const file = await readTokenFile(files, "/d/tokens");
+  assert.equal(file?.uncheckedWalEnd, "00000002/000000004096");
+  await writeTokenFile(files, "/d/again", file);
+  assert.deepEqual(Buffer.from(await files.readFile("/d/again")), golden("tokens-unchecked"));
+});
+
+test("the ring keys of a cluster's record", () => {
+  const metadata = {
+    absent_writers: "cluster-7 9 a,8 9 b",
+    cluster_epoch_ms: "5",
+    flushed_since_ms: "6",
+  };
+  const absentWriters = [
+    { isCluster: true, epochMs: 7, untilMs: 9, id: "a" },
+    { epochMs: 8, untilMs: 9, id: "b" },
+  ] as const;
+  const state = { absentWriters, clusterEpochMs: 5, flushedSinceMs: 6 };
+  assert.deepEqual([stateOf({ metadata }), withState({}, state)], [state, metadata]);
+});
