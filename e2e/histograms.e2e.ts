@@ -130,7 +130,12 @@ test("native histograms, exemplars and metadata of a real Prometheus, by both pr
     await exemplarsAgree();
   });
   await t.test("after compaction, from the bucket alone", async () => {
-    await Promise.all(cluster.nodes.map((node) => node.kill()));
+    // Prometheus goes on sending `up` to the first node, and queries would warn of what is not flushed.
+    await first.stop();
+    for (const node of cluster.nodes.filter((one) => one !== first)) {
+      await node.muninn.flush();
+      await node.kill();
+    }
     const dataDirectory = join(folder.path, "alone");
     {
       const flags = [bucket, ...compactAtOnce()];
