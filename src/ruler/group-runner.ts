@@ -5,6 +5,9 @@
  * Progress is recorded only once the alerts of that time are stored, and a new owner reads progress
  * before alerts. So it has the alerts as of where it continues. Repeating an evaluation writes the
  * same samples and sends the same alerts, which is why two owners do no harm.
+ *
+ * Nothing is stored before the state has been read. A run without it is provisional: once the state
+ * can be read, the group is taken over again from there.
  */
 import { maxOf, minOf } from "../base/arrays.ts";
 import { every } from "../base/clock.ts";
@@ -12,19 +15,19 @@ import type { GroupProgress } from "../rpc/ruler.ts";
 import { Gaps } from "./eval/gaps.ts";
 import { type Attempt, CATCH_UP_BUDGET_MS, GroupEvaluator } from "./eval/group-evaluator.ts";
 import { gapsByName, type RuleState } from "./eval/rule-state.ts";
-import { outageOf, type Takeover } from "./eval/stored-alerts.ts";
+import { outageOf } from "./eval/stored-alerts.ts";
 import { type GroupCounts, newGroupCounts } from "./metrics.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
 import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
-import { REWRITE_MS, SharedAlerts } from "./shared-alerts.ts";
+import { SharedAlerts } from "./shared-alerts.ts";
+import type { Found } from "./state-reader.ts";
 import type { Progress } from "./store/state-format.ts";
 import { CLOCK_BEHIND_MS_MAX } from "./store/state-store.ts";
+import { allowForUnread, mayHaveAlertState, takeOver } from "./takeover.ts";
 
 /** How long after its time a failed rule is retried while the group's other rules wait. */
 const RETRY_BUDGET_MS = 15_000;
 const RETRY_MS = 1_000;
-/** Longer than a takeover and the age of stored progress together. */
-const OUTAGE_MS = 45_000;
 /** Old progress is deleted, so a group with a long interval renews its own. */
 const RENEW_PROGRESS_MS = 30 * 60_000;
 /** A group with a long interval does not wait for its next evaluation to repeat a failed write. */
@@ -54,8 +57,12 @@ export class GroupRunner {
   /** What a next owner is told. */
   #progressMs = -Infinity;
   #progressLimit = 0;
-  /** The last owner may have evaluated, and sent, up to its `timeMs` without storing it. */
-  #takeover: Takeover = { timeMs: -Infinity, reachedMs: -Infinity, resumedMs: -Infinity };
+  /** The last owner may have evaluated, and sent, up to this time without storing it. */
+  #takenOverMs = -Infinity;
+  /** Until the first evaluation after a takeover. */
+  #isResuming = true;
+  /** While it runs without the whole state. `found`: that has been read meanwhile. */
+  #provisional: { found?: Found } | undefined;
   #wake: (() => void) | undefined;
   #isRestored = false;
 
@@ -144,10 +151,20 @@ export class GroupRunner {
 
   async #run(progress: Promise<Progress>): Promise<void> {
     const { clock } = this.#deps;
-    await this.#restore(await progress);
-    while (!this.#stopped.signal.aborted) {
+    const { signal } = this.#stopped;
+    const startMs = clock.monotonicMs();
+    const readAlerts = async (read: Progress) =>
+      mayHaveAlertState(this.#plan, read, clock.nowMs())
+        ? await this.#shared.read()
+        : { state: undefined };
+    const found = await this.#deps.reader.read(progress, readAlerts, signal);
+    signal.throwIfAborted();
+    this.counts.restoreMs = clock.monotonicMs() - startMs;
+    this.#restore(found, startMs);
+    while (!signal.aborted) {
       await this.#deps.pauses.check();
-      if (this.#stopped.signal.aborted) return;
+      if (signal.aborted) return;
+      if (this.#provisional?.found !== undefined) this.#restore(this.#provisional.found, startMs);
       const nowMs = clock.nowMs();
       this.#applyPlan(nowMs);
       this.#renewProgress(nowMs);
@@ -169,75 +186,33 @@ export class GroupRunner {
     }
   }
 
-  async #restore(progress: Progress): Promise<void> {
+  /** `startMs`: when it got the group, on the monotonic clock. */
+  #restore(found: Found, startMs: number): void {
     const { clock } = this.#deps;
-    const { forOutageToleranceMs } = this.#options;
-    const { signal } = this.#stopped;
-    const { plan } = this.evaluator;
-    const { id } = plan.stored;
-    const startMs = clock.monotonicMs();
-    const reached = progress.get(id);
-    const reachedMs = reached?.timeMs;
-    let progressMs = reachedMs && evaluationTimeMs(plan, reachedMs);
-    // Recording rules alone have state only in a write outage, which holds their progress back.
-    const isBehind = clock.nowMs() - (progressMs ?? Infinity) > plan.intervalMs + OUTAGE_MS;
-    const mayHaveState = isBehind || plan.rules.some(({ kind }) => kind === "alert");
-    const alerts = mayHaveState ? await this.#shared.read() : undefined;
-    signal.throwIfAborted();
+    const { evaluator } = this;
+    const { plan } = evaluator;
     const nowMs = clock.nowMs();
-    const storedMs = alerts?.evaluatedAtMs ?? -Infinity;
-    const storedIntervalMs = Math.max(alerts?.intervalMs ?? 0, plan.intervalMs);
-    if (storedIntervalMs > plan.intervalMs && (reachedMs ?? storedMs) >= storedMs) {
-      // The interval was shortened. Nothing was missed before the next time of the old schedule.
-      const idleMs = evaluationTimeMs(plan, Math.min(nowMs, storedMs + storedIntervalMs - 1));
-      progressMs = Math.max(progressMs ?? idleMs, idleMs);
-    }
-    const knownMs = Math.max(progressMs ?? -Infinity, storedMs);
-    const lastMs = knownMs > nowMs + CLOCK_BEHIND_MS_MAX ? nowMs : knownMs;
-    const outageMs = nowMs - lastMs - plan.intervalMs;
-    const isCurrent =
-      outageMs <= forOutageToleranceMs && lastMs - storedMs <= REWRITE_MS + storedIntervalMs;
-    // Some rules may be further back than the alerts.
-    const doneMs = Math.min(progressMs ?? lastMs, lastMs);
-    // Without stored alerts, the series ALERTS_FOR_STATE has the last word: the read may have failed.
-    if (isCurrent) this.evaluator.restore(alerts, lastMs);
+    const times = { nowMs, ownedMs: nowMs - Math.ceil(clock.monotonicMs() - startMs) };
+    const knownMs = takeOver(evaluator, found, times, this.#options);
+    if (!this.#isRestored) this.#doneMs = allowForUnread(evaluator, found, times, knownMs);
     this.#isRestored = true;
-    this.#progressLimit = reached?.limit ?? plan.limit;
-    this.#takeover = {
-      timeMs: evaluationTimeMs(plan, nowMs),
-      reachedMs: lastMs,
-      resumedMs: evaluationTimeMs(plan, lastMs === -Infinity ? this.#doneMs : doneMs),
-    };
-    this.counts.restoreMs = clock.monotonicMs() - startMs;
-    // Nothing is made up, so readers must not take what is missing for absent.
-    if (lastMs === -Infinity && progress.isPartial === true) {
-      const { timeMs } = this.#takeover;
-      for (const { gaps } of this.evaluator.rules) gaps.takeOver(timeMs + plan.intervalMs, timeMs);
+    this.#provisional = found.whole && {};
+    void found.whole?.then((whole) => {
+      this.#provisional = { found: whole };
+      return this.#wake?.();
+    });
+    this.#progressLimit = found.progress.get(plan.stored.id)?.limit ?? plan.limit;
+    this.#takenOverMs = evaluationTimeMs(plan, nowMs);
+    if (knownMs === undefined) {
+      // What a provisional run has evaluated is entered once its alerts are stored.
+      if (this.counts.iterations > 0) this.#retryStoreAtMs = clock.monotonicMs();
+      else this.#setProgress(this.#doneMs);
+      return;
     }
-    if (lastMs === -Infinity) return this.#setProgress(this.#doneMs);
-    this.#doneMs = this.#progressMs = doneMs;
-    // Senders may not have delivered either. Rules would take the samples that they hold for absent.
-    const sinceMs = doneMs + plan.intervalMs;
-    const isOutage = nowMs - sinceMs > plan.offsetMs + OUTAGE_MS;
-    // If a ruler has run the group without the outage meanwhile, a cut-off one has stored it.
-    const soundMs = reached?.isInOutage === true ? -Infinity : (reachedMs ?? -Infinity);
-    const isForeign =
-      soundMs >= Math.max(alerts?.outage?.sinceMs ?? 0, storedMs - plan.intervalMs - OUTAGE_MS);
-    const outage = isCurrent && !isForeign ? alerts?.outage : undefined;
-    const dueMs = nowMs + this.#options.forGracePeriodMs;
-    const inherited = { timeMs: evaluationTimeMs(plan, doneMs), limit: this.#progressLimit };
-    // A gap that a wrong clock has put into the future would hold alerts until then.
-    const gaps = reached?.gaps.filter(({ missedMs }) => missedMs <= nowMs + CLOCK_BEHIND_MS_MAX);
-    const gapOf = new Map(gaps?.map(({ name, missedMs }) => [name, missedMs]));
-    for (const one of this.evaluator.rules) {
-      one.inherited = inherited;
-      const missedMs = gapOf.get(one.rule.name) ?? gapOf.get(undefined) ?? -Infinity;
-      one.gaps.takeOver(inherited.timeMs + plan.intervalMs, missedMs);
-      // If writes have recovered, only the wait for senders is left.
-      const kind = outage?.isUnwritable === true ? "unwritable" : "unreadable";
-      if (outage !== undefined || isOutage)
-        one.backlog.inherit(kind, outage?.sinceMs ?? sinceMs, dueMs);
-    }
+    this.#doneMs = this.#progressMs = knownMs;
+    this.#isResuming = true;
+    this.#behindSinceMs = undefined;
+    this.#retryStoreAtMs = Infinity;
     this.#notify();
   }
 
@@ -268,8 +243,9 @@ export class GroupRunner {
       // The clock was set back.
       this.#doneMs = nowMs;
       this.#countedMs.late = this.#countedMs.missed = -Infinity;
-      this.#takeover = { timeMs: latestMs, reachedMs: latestMs, resumedMs: latestMs };
+      this.#takenOverMs = latestMs;
       for (const state of rules) {
+        state.replayTo(Infinity);
         state.alertsAtMs = -Infinity;
         state.gaps = new Gaps();
       }
@@ -292,13 +268,13 @@ export class GroupRunner {
       this.evaluator.giveUp(state, nextMs, this.#doneMs, isHopeless ? "slow" : "old");
     }
     // A slow group is late, not down: its pending alerts must still come to fire.
-    if (!isHopeless && this.counts.iterations === 0) {
-      this.#takeover = { ...this.#takeover, resumedMs: this.#doneMs };
+    if (!isHopeless && this.#isResuming) {
       for (const { alerts, alertsAtMs } of rules) {
         alerts.skip(Math.max(0, Math.min(skippedMs, this.#doneMs - alertsAtMs)));
       }
     }
     const missed = skippedMs / intervalMs;
+    this.#isResuming = false;
     this.counts.iterations += missed;
     this.counts.missed += missed;
     this.#deps.logger.warn({ ...this.#names, missed }, "rule group has missed evaluations");
@@ -312,6 +288,7 @@ export class GroupRunner {
     await this.#keepingAlertsAlive(this.evaluator.evaluate(attempt));
     const durationMs = clock.monotonicMs() - startMs;
     this.#doneMs = timeMs;
+    this.#isResuming = false;
     this.counts.iterations++;
     this.counts.last = { timeMs, durationMs };
     metrics.groupDuration.observe({ user: this.#plan.stored.tenant }, durationMs / 1000);
@@ -336,9 +313,13 @@ export class GroupRunner {
     const periodMs = Math.max(this.#plan.intervalMs, this.#options.resendDelayMs);
     const timer = every(this.#deps.clock, periodMs / 2, async () => {
       await this.#deps.pauses.check();
-      if (await this.#shared.refresh(this.#takeover)) this.#notify("repeats");
+      if (await this.#refresh()) this.#notify("repeats");
     });
     return work.finally(() => timer.cancel());
+  }
+
+  #refresh(): Promise<boolean> | boolean {
+    return this.#provisional !== undefined || this.#shared.refresh();
   }
 
   #attempt(timeMs: number): Attempt {
@@ -356,15 +337,16 @@ export class GroupRunner {
   /** Progress stays before every backlog, so that a next owner makes it up too. */
   async #publish(timeMs: number): Promise<void> {
     await this.#deps.pauses.check();
-    const mayRepeat = await this.#shared.refresh(this.#takeover);
-    const { plan } = this.evaluator;
+    const mayRepeat = await this.#refresh();
+    const { plan, rules } = this.evaluator;
+    for (const one of rules) one.replayTo(one.alertsAtMs);
     if (this.#shared.isFollowing) {
       this.#retryStoreAtMs = Infinity;
       return this.#notify("all", mayRepeat);
     }
     const { owedMs } = this;
     const progressMs = owedMs > timeMs ? timeMs : evaluationTimeMs(plan, owedMs - 1);
-    const isStored = await this.#shared.store(progressMs);
+    const isStored = this.#provisional === undefined && (await this.#shared.store(progressMs));
     if (isStored && progressMs !== this.#progressMs) this.#progressLimit = plan.limit;
     if (isStored) this.#setProgress(progressMs);
     this.#retryStoreAtMs = isStored ? Infinity : this.#deps.clock.monotonicMs() + STORE_RETRY_MS;
@@ -373,6 +355,7 @@ export class GroupRunner {
   }
 
   #setProgress(timeMs: number): void {
+    if (this.#provisional !== undefined) return;
     this.#progressMs = timeMs;
     const { id } = this.#plan.stored;
     const { rules } = this.evaluator;
@@ -401,12 +384,13 @@ export class GroupRunner {
     const validUntilMs = timeMs + Math.max(4 * periodMs, 2 * periodMs + CLOCK_BEHIND_MS_MAX);
     const delivery = { timeMs, nowMs, validUntilMs };
     const delayMs = mayRepeat ? resendDelayMs : Infinity;
-    for (const { rule, alerts, alertsAtMs, isNotifying } of rules) {
+    const all = rules.flatMap((state) => state.outgoing.map((one) => [state, one] as const));
+    for (const [{ rule, isNotifying, provisional }, { alerts, alertsAtMs }] of all) {
       const isTooOld = timeMs - alertsAtMs > alertsLastMs;
-      // Or a longer interval would revive them.
-      if (isTooOld) alerts.letExpire();
+      // Or a longer interval, or the end of a replay, would revive them.
+      if (isTooOld || (!isNotifying && provisional !== undefined)) alerts.letExpire();
       // Until then, an alert that is resolved here may be firing again in Alertmanager.
-      const isCaughtUp = alertsAtMs >= Math.min(this.#takeover.timeMs, timeMs);
+      const isCaughtUp = alertsAtMs >= Math.min(this.#takenOverMs, timeMs);
       const sending = which === "all" && !isCaughtUp ? "firing" : which;
       const due = isNotifying && !isTooOld ? alerts.takeDue(delivery, delayMs, sending) : [];
       if (due.length === 0) continue;

@@ -23,6 +23,7 @@ import { type GroupPlan, planGroup } from "./plan.ts";
 import { Retirement, type RetirementDependencies } from "./retirement.ts";
 import { ownersOf } from "./ruler-ring.ts";
 import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
+import { StateReader } from "./state-reader.ts";
 import { groupStatus, isSelected } from "./status.ts";
 import { type StoredGroup, versionOf } from "./store/source.ts";
 import type { Progress } from "./store/state-format.ts";
@@ -36,7 +37,7 @@ export interface RulerOptions extends RunnerOptions {
 }
 
 export interface RulerDependencies
-  extends Omit<RunnerDependencies, "inputsOf" | "exists" | "onRemoved" | "pauses">,
+  extends Omit<RunnerDependencies, "inputsOf" | "exists" | "onRemoved" | "pauses" | "reader">,
     Pick<InputWatchDependencies, "progressOf">,
     Pick<RetirementDependencies, "outputsOf">,
     Pick<CatalogDependencies, "source" | "deletedTenants"> {
@@ -69,6 +70,7 @@ export class Ruler implements RulerClient {
   readonly #inputs: InputWatch;
   readonly #retirement: Retirement;
   readonly #pauses: PauseWatch;
+  readonly #reader: StateReader;
   /** Another ruler has run their group, so their state is outdated. */
   readonly #superseded = new WeakSet<GroupRunner>();
   readonly #ending = new Set<Promise<unknown>>();
@@ -93,6 +95,7 @@ export class Ruler implements RulerClient {
     this.#pauses = new PauseWatch(deps.clock, () =>
       Promise.all([this.#catalog.reloadMissed(), this.#restartOvertaken()]),
     );
+    this.#reader = new StateReader(deps.state, deps.clock, this.#stopped.signal);
     this.#inputs = new InputWatch(options.id, {
       ...deps,
       assignmentOf: (tenant) => this.#assignments.get(tenant),
@@ -369,6 +372,7 @@ export class Ruler implements RulerClient {
           runner = new GroupRunner(this.#planOf(stored), progress, this.#options, {
             ...this.#deps,
             pauses: this.#pauses,
+            reader: this.#reader,
             inputsOf: (reader, plan, evaluation) => this.#inputs.inputsOf(reader, plan, evaluation),
             exists: (rule, plan) => this.#inputs.exists(rule, plan),
             onRemoved: (removed) => this.#retirement.retireNow(removed),

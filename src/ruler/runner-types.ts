@@ -7,6 +7,7 @@ import type { TenantMetrics } from "./metrics.ts";
 import type { Notifier } from "./notify/types.ts";
 import type { PauseWatch } from "./pause-watch.ts";
 import type { GroupPlan } from "./plan.ts";
+import type { StateReader } from "./state-reader.ts";
 import type { StateStore } from "./store/state-store.ts";
 
 export interface RunnerOptions {
@@ -24,6 +25,7 @@ export interface RunnerDependencies
   readonly io: RuleIo;
   readonly pauses: PauseWatch;
   readonly state: StateStore;
+  readonly reader: StateReader;
   readonly notifier: Pick<Notifier, "send">;
   readonly clock: Clock;
   readonly logger: Logger;

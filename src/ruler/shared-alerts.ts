@@ -8,16 +8,14 @@
 import { maxOf } from "../base/arrays.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import type { RuleState } from "./eval/rule-state.ts";
-import { alertStateOf, type Takeover, takeNewerAlerts } from "./eval/stored-alerts.ts";
+import { alertStateOf, takeNewerAlerts } from "./eval/stored-alerts.ts";
 import { evaluationTimeMs } from "./plan.ts";
 import type { RunnerDependencies } from "./runner-types.ts";
 import type { AlertState } from "./store/state-format.ts";
-import { CLOCK_BEHIND_MS_MAX } from "./store/state-store.ts";
+import { CLOCK_BEHIND_MS_MAX, type StoredAlerts } from "./store/state-store.ts";
 
 /** Rewriting unchanged alerts repairs what an earlier owner's late write has replaced. */
 export const REWRITE_MS: number = 5 * 60_000;
-/** Without the progress, a next owner counts `for` only up to the time of the stored alerts. */
-const REWRITE_PENDING_MS = 60_000;
 /** A notification waits for the read. */
 const REFRESH_TIMEOUT_MS = 5_000;
 /** Another ruler evaluates at the same times. Reading as it stores, this one could send the older alert last. */
@@ -34,7 +32,7 @@ export class SharedAlerts {
   readonly #evaluator: GroupEvaluator;
   readonly #deps: Dependencies;
   readonly #signal: AbortSignal;
-  #stored = { version: "", atMs: -Infinity, hasAlerts: false, hasPending: false };
+  #stored = { version: "", atMs: -Infinity, hasAlerts: false };
   /** The times of the object that was last read or written here. Undefined: none was. */
   #knownTimes: string | undefined;
   /** The evaluation time and alerts of the last refresh. Nothing more is due until one changes. */
@@ -63,18 +61,18 @@ export class SharedAlerts {
     return rules.every(({ completeAtMs }) => completeAtMs <= this.#taken.evaluatedAtMs);
   }
 
-  /** What the last owner has left. */
-  async read(): Promise<AlertState | undefined> {
+  /** What the last owner has left. Undefined: the read failed. */
+  async read(): Promise<StoredAlerts | undefined> {
     const { state, clock } = this.#deps;
     const { stored, rules } = this.#evaluator.plan;
     const read = await state.readAlerts(stored.id, this.#signal);
-    // What could not be read must still be replaced, or a later owner would revive it.
-    this.#stored.hasAlerts = read === undefined || read.state !== undefined;
-    this.#knownTimes = read && timesOf(read.state);
+    if (read === undefined) return undefined;
+    this.#stored.hasAlerts = read.exists;
+    this.#knownTimes = timesOf(read.state);
     // A cut-off ruler may have missed the deletion, and still have the old group's alerts.
     const isRecreated = state.wasRemoved(stored.id) && rules.some(({ kind }) => kind === "alert");
-    if (isRecreated || read?.state?.rules.length) this.#hadAlertsAtMs = clock.monotonicMs();
-    return read?.state;
+    if (isRecreated || read.state?.rules.length) this.#hadAlertsAtMs = clock.monotonicMs();
+    return read;
   }
 
   /**
@@ -82,7 +80,7 @@ export class SharedAlerts {
    * than none. False: the read is put off, and repeats must wait for it. No alert expires in that
    * time, which is at most the backoff and an interval.
    */
-  async refresh(takeover: Takeover): Promise<boolean> {
+  async refresh(): Promise<boolean> {
     const { clock, state } = this.#deps;
     const evaluator = this.#evaluator;
     const timeMs = evaluationTimeMs(evaluator.plan, clock.nowMs());
@@ -104,8 +102,7 @@ export class SharedAlerts {
     const tookMs = Math.min(clock.monotonicMs() - startMs, REFRESH_TIMEOUT_MS);
     this.#refreshAtMs = clock.monotonicMs() + BACKOFF * tookMs;
     this.#refreshed = { timeMs, version };
-    if (read?.state !== undefined) this.#take(read.state, takeover);
-    else if (read !== undefined) this.#knownTimes ??= timesOf(undefined);
+    if (read?.state !== undefined) this.#take(read.state);
     return true;
   }
 
@@ -122,10 +119,9 @@ export class SharedAlerts {
     });
   }
 
-  #take(state: AlertState, takeover: Takeover): void {
+  #take(state: AlertState): void {
     const times = timesOf(state);
     if (times === this.#knownTimes) return;
-    const isConcurrent = this.#knownTimes !== undefined || state.evaluatedAtMs > takeover.timeMs;
     this.#knownTimes = times;
     this.#stored.hasAlerts = true;
     const { clock } = this.#deps;
@@ -135,8 +131,7 @@ export class SharedAlerts {
     // This ruler must not wait for the time of a clock that is far ahead.
     const isFar = state.evaluatedAtMs > nowMs + CLOCK_BEHIND_MS_MAX;
     const latestMs = isFar ? evaluationTimeMs(plan, nowMs) : state.evaluatedAtMs;
-    const bounds = { isConcurrent, oldestMs: nowMs - alertsLastMs, latestMs };
-    if (!takeNewerAlerts(rules, state, takeover, bounds) || !isConcurrent) return;
+    if (!takeNewerAlerts(rules, state, { oldestMs: nowMs - alertsLastMs, latestMs })) return;
     this.#taken = { monotonicMs: clock.monotonicMs(), evaluatedAtMs: latestMs };
   }
 
@@ -149,15 +144,10 @@ export class SharedAlerts {
     // A rule that has caught up must not stay stored with its old time.
     const version = `${alertsVersion}/${rules.map(({ alertsAtMs }) => alertsAtMs < timeMs).join()}`;
     const before = this.#stored;
-    const rewriteMs = before.hasPending ? REWRITE_PENDING_MS : REWRITE_MS;
-    if (version === before.version && timeMs - before.atMs < rewriteMs) return true;
+    if (version === before.version && timeMs - before.atMs < REWRITE_MS) return true;
     const { clock } = this.#deps;
     const startMs = clock.monotonicMs();
     if (startMs < this.#storeAtMs) return false;
-    // What it could not read yet is worth more than the state of rules without a result.
-    const awaitsState = ({ rule, adoption, isNotifying }: RuleState): boolean =>
-      rule.kind === "alert" && isNotifying && adoption !== undefined;
-    if (this.#knownTimes === undefined && rules.some(awaitsState)) return false;
     const state = { ...alertStateOf(rules, timeMs), intervalMs: plan.intervalMs };
     if (state.rules.some(({ alerts }) => alerts.length > 0)) this.#hadAlertsAtMs = startMs;
     const isKept =
@@ -177,10 +167,7 @@ export class SharedAlerts {
       }
       this.#knownTimes = timesOf(alerts);
     }
-    const hasPending = state.rules.some((rule) =>
-      rule.alerts.some(({ firedAtMs }) => firedAtMs === undefined),
-    );
-    this.#stored = { version, atMs: timeMs, hasAlerts: alerts !== undefined, hasPending };
+    this.#stored = { version, atMs: timeMs, hasAlerts: alerts !== undefined };
     return true;
   }
 }

@@ -122,6 +122,7 @@ test("rules run while the bucket is down, and a failed listing unloads none", as
     { record: "r", expr: "up" },
     { alert: "A", expr: "up" },
   ]);
+  await world.until(1);
   world.bucket.before = () => Promise.reject(UNAVAILABLE);
   await world.until(200);
   assert.deepEqual(secondsOf(world, "r"), everyTen(10, 200));
@@ -133,9 +134,10 @@ test("rules run while the bucket is down, and a failed listing unloads none", as
   assert.deepEqual(startsOf(world), [10]);
 });
 
-test("an alert that ended under an owner who could not read its state is not revived", async () => {
+test("an alert that ended under an owner who could not read its state is resolved by the next", async () => {
   const world = await withRules([{ alert: "A", expr: "brief" }]);
   world.scripts.set("brief", (second) => (second <= 20 ? [sample({})] : []));
+  await world.until(1);
   world.bucket.before = ({ operation, key }) =>
     operation === "get" && key.includes("/alerts/") ? Promise.reject(UNAVAILABLE) : undefined;
   await world.until(25);
@@ -146,10 +148,9 @@ test("an alert that ended under an owner who could not read its state is not rev
   await world.stop("b");
   await world.start("c");
   await world.until(90);
-  assert.deepEqual(
-    world.sent.map(({ second }) => second),
-    [10],
-  );
+  assert.deepEqual(startsOf(world), [10]);
+  assert.deepEqual(resolved(world), world.sent.slice(-1));
+  assert.equal(secondOf(world.sent.at(-1)?.endsAtMs ?? 0), 30);
 });
 
 test("a ruler that cannot read the rules owns none until it can", async () => {

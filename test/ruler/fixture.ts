@@ -145,6 +145,29 @@ export class World {
     }
   }
 
+  /** Answers the queries by which a new owner continues the alerts of a rule without stored state. */
+  scriptForState(alertname: string, series: readonly Record<string, string>[] = [{}]): void {
+    const read =
+      (isFiring: boolean): Script =>
+      (at, _, lookbackMs = 0) => {
+        const valueOf = (labels: Record<string, string>): number | undefined => {
+          const samples = this.samples(formatLabels(labelsOfRecord({ ...labels, alertname })));
+          const [second = -Infinity, value] = samples.findLast(([one]) => one <= at) ?? [];
+          return at - second < lookbackMs / 1000 && typeof value === "number" ? value : undefined;
+        };
+        return series.flatMap((labels) => {
+          const value = valueOf({ ...labels, __name__: "ALERTS_FOR_STATE" });
+          const firing = valueOf({ ...labels, __name__: "ALERTS", alertstate: "firing" });
+          const isFound = value !== undefined && (!isFiring || firing !== undefined);
+          return isFound ? sample({ ...labels, alertname }, value) : [];
+        });
+      };
+    const all = `ALERTS_FOR_STATE{alertname="${alertname}"}`;
+    const firing = `ALERTS{alertname="${alertname}", alertstate="firing"}`;
+    this.scripts.set(all, read(false));
+    this.scripts.set(`${all} and ignoring (alertstate) ${firing}`, read(true));
+  }
+
   /** Its timers never run again, and nothing is flushed. It stays in the ring. */
   kill(id: string): void {
     must(this.processes.get(id), "it was started").isKilled = true;

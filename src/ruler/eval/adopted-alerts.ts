@@ -2,6 +2,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
+import type { Sample } from "../../promql/engine/result-vector.ts";
 import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
 import type { StoredAlert } from "../store/state-format.ts";
 import type { Match } from "./alerts.ts";
@@ -20,29 +21,59 @@ interface AdoptionDependencies {
 /** After this, alerts start anew rather than wait for ALERTS_FOR_STATE. */
 const FAILING_MS_MAX = 60_000;
 
+interface Evaluation {
+  readonly timeMs: number;
+  readonly signal: AbortSignal;
+  readonly warnings: string[];
+}
+
 /** Rejects if storage fails and it is worth trying again. */
-export async function adoptedAlerts(
-  { io, clock, options }: AdoptionDependencies,
+export async function adoptAlerts(
+  deps: AdoptionDependencies,
   plan: GroupPlan,
-  { rule, adoption }: RuleState,
+  state: RuleState,
   matches: readonly Match[],
-  { timeMs, signal, warnings }: { timeMs: number; signal: AbortSignal; warnings: string[] },
-): Promise<StoredAlert[]> {
-  if (adoption === undefined || matches.length === 0) return [];
+  evaluation: Evaluation,
+): Promise<void> {
+  const { adoption, alerts, rule } = state;
+  if (adoption === undefined) return;
+  const { timeMs } = evaluation;
+  const known = new Set(alerts.continued(matches));
+  const unknown = matches.filter((match) => !known.has(match));
+  const found = unknown.length === 0 ? [] : await readForState(deps, plan, state, evaluation);
+  alerts.restore(alertsOf(found ?? [], unknown, plan, rule.forMs, timeMs));
+  adoption.hasResult = true;
+  // An alert that an incomplete result lacks may be in a later one.
+  const mayLack = adoption.isProvisional && !state.isComplete(timeMs, plan.offsetMs, false);
+  if (mayLack !== true || found === undefined) state.adoption = undefined;
+}
+
+/** Undefined: it has given up. */
+async function readForState(
+  { io, clock, options }: AdoptionDependencies,
+  { stored, offsetMs, intervalMs }: GroupPlan,
+  { rule, adoption }: RuleState,
+  { timeMs, signal, warnings }: Evaluation,
+): Promise<readonly Sample[] | undefined> {
   // The rule has written nothing while it failed.
-  const failedMs = Math.max(0, timeMs - adoption.firstMs);
-  if (failedMs > options.forOutageToleranceMs) return [];
-  const { stored, offsetMs, intervalMs } = plan;
-  const { name, forMs } = rule;
-  const request = {
-    query: `ALERTS_FOR_STATE{${matcherText("alertname", name)}}`,
-    timeMs: timeMs - offsetMs,
-    lookbackMs: Math.max(LOOKBACK_MS, 2 * intervalMs) + failedMs,
-    // A rule may set such a label itself.
-    replicaLabels: [],
-  };
+  const failedMs = Math.max(0, timeMs - (adoption?.firstMs ?? 0));
+  if (adoption === undefined || failedMs > options.forOutageToleranceMs) return undefined;
   const own = { ...stored, group: { ...stored.group, sourceTenants: [] } };
-  const found = await io.query(own, request, signal).catch((error: unknown) => {
+  const read = async (query: string, lookbackMs: number): Promise<readonly Sample[]> => {
+    // A rule may set a replica label itself.
+    const request = { query, timeMs: timeMs - offsetMs, lookbackMs, replicaLabels: [] };
+    return (await io.query(own, request, signal)).samples;
+  };
+  const name = matcherText("alertname", rule.name);
+  const all = `ALERTS_FOR_STATE{${name}}`;
+  const recentMs = Math.max(LOOKBACK_MS, 2 * intervalMs) + failedMs;
+  try {
+    const recent = await read(all, recentMs);
+    if (adoption.isProvisional !== true || options.forOutageToleranceMs <= recentMs) return recent;
+    // Not the pending ones, or the downtime would count towards `for`.
+    const firing = `${all} and ignoring (alertstate) ALERTS{${name}, alertstate="firing"}`;
+    return (await read(firing, options.forOutageToleranceMs)).concat(recent);
+  } catch (error) {
     adoption.failedAtMs ??= clock.monotonicMs();
     const isRecent = clock.monotonicMs() - adoption.failedAtMs < FAILING_MS_MAX;
     // After a timeout, the next attempt is the next evaluation.
@@ -52,9 +83,19 @@ export async function adoptedAlerts(
       `alerts start anew, because ALERTS_FOR_STATE cannot be read: ${errorMessage(error)}`,
     );
     return undefined;
-  });
+  }
+}
+
+function alertsOf(
+  samples: readonly Sample[],
+  matches: readonly Match[],
+  plan: GroupPlan,
+  forMs: number,
+  timeMs: number,
+): StoredAlert[] {
+  const { intervalMs } = plan;
   const seconds = new Map(
-    found?.samples.map(({ labels, value }) => [
+    samples.map(({ labels, value }) => [
       labelsKey(labels.filter((label) => label.name !== METRIC_NAME)),
       value,
     ]),

@@ -79,6 +79,23 @@ export class Alerts {
     this.version++;
   }
 
+  /** After a replay: no alert begins later than the run before it has found, and none that it ended is revived. */
+  reconcile(before: Alerts): void {
+    for (const [key, other] of before.#alerts) {
+      const own = this.#alerts.get(key);
+      if (own === undefined || other.activeAtMs > (own.resolvedAtMs ?? Infinity)) {
+        this.#add(key, other);
+      } else if (own.activeAtMs <= (other.resolvedAtMs ?? Infinity)) {
+        own.activeAtMs = Math.min(own.activeAtMs, other.activeAtMs);
+        for (const field of ["firedAtMs", "resolvedAtMs"] as const) {
+          const timeMs = Math.min(own[field] ?? Infinity, other[field] ?? Infinity);
+          if (timeMs < Infinity) this.#set(own, field, timeMs);
+        }
+      }
+      this.version++;
+    }
+  }
+
   /** Time that was not evaluated does not count towards `for`. */
   skip(durationMs: number): void {
     for (const alert of this.#alerts.values()) {

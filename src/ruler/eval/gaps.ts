@@ -15,10 +15,12 @@ export class Gaps {
   #leftOut = { fromMs: 0, toMs: 0 };
   /** The last time of a run that is not bridged. */
   #leftOutMs = -Infinity;
+  /** A gap that may exist, because the rule went on after `resumedMs` without its stored progress. */
+  assumed: { readonly resumedMs: number; readonly lastMs: number } | undefined;
 
   /** The last time for which the rule's own series may lack samples. */
   get outputMs(): number {
-    return Math.max(this.inputMs, this.#leftOutMs);
+    return Math.max(this.inputMs, this.#leftOutMs, this.assumed?.lastMs ?? -Infinity);
   }
 
   lackInput(timeMs: number): void {
@@ -29,7 +31,8 @@ export class Gaps {
   leaveOut(firstMs: number, lastMs: number, intervalMs: number): void {
     const fromMs = this.#leftOut.toMs === firstMs ? this.#leftOut.fromMs : firstMs;
     this.#leftOut = { fromMs, toMs: lastMs + intervalMs };
-    if (lastMs + intervalMs - fromMs > BRIDGED_MS) this.#leftOutMs = lastMs;
+    if (lastMs + intervalMs - fromMs > BRIDGED_MS)
+      this.#leftOutMs = Math.max(this.#leftOutMs, lastMs);
   }
 
   /**
@@ -37,7 +40,7 @@ export class Gaps {
    * `outputMs`: that of the last owner.
    */
   takeOver(firstMs: number, outputMs: number): void {
-    this.#leftOutMs = outputMs;
+    this.#leftOutMs = Math.max(this.#leftOutMs, outputMs);
     this.#leftOut = { fromMs: -Infinity, toMs: firstMs };
   }
 

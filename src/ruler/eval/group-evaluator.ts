@@ -9,7 +9,7 @@ import type { RuleProgress } from "../../rpc/ruler.ts";
 import { evaluationTimeMs, type GroupPlan, sourcesOf } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import type { AlertState } from "../store/state-format.ts";
-import { adoptedAlerts } from "./adopted-alerts.ts";
+import { adoptAlerts } from "./adopted-alerts.ts";
 import { matchAlerts } from "./alert-templates.ts";
 import type { Match } from "./alerts.ts";
 import { doubtOf } from "./backlog.ts";
@@ -386,6 +386,7 @@ export class GroupEvaluator {
       if (limit > 0 && output.size > limit) throw overLimit(limit, output.size, "series");
       return await this.#write(state, output, attempt, step);
     }
+    state.replayTo(timeMs);
     // The invariant: only a complete evaluation ends alerts, unless none was for the whole tolerance.
     const isHeldTooLong =
       clock.nowMs() - (state.heldSinceMs ?? Infinity) > options.forOutageToleranceMs;
@@ -483,8 +484,7 @@ export class GroupEvaluator {
       { clock: this.#deps.clock, tenant: stored.tenant, signal, warnings: step.warnings },
     );
     const evaluation = { timeMs, signal, warnings: step.warnings };
-    state.alerts.restore(await adoptedAlerts(this.#deps, this.#plan, state, matches, evaluation));
-    state.adoption = undefined;
+    await adoptAlerts(this.#deps, this.#plan, state, matches, evaluation);
     signal.throwIfAborted();
     // `absent` would fire on recorded series that are only beginning again.
     const { gaps, hasInputs, alerts } = state;

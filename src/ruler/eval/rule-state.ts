@@ -22,12 +22,20 @@ export interface Outcome {
   readonly error: string | undefined;
 }
 
-/** Lasts from the start of a rule without stored state to its first result. */
+/** Lasts from the start of a rule without stored state to its first result: in a provisional run, its first complete one. */
 interface Adoption {
   /** The first evaluation time that it has attempted. */
   firstMs: number;
   /** When storage first failed the query for ALERTS_FOR_STATE, on the monotonic clock. */
   failedAtMs?: number;
+  /** There may be stored state, which could not be read. */
+  readonly isProvisional?: true;
+  hasResult?: true;
+}
+
+interface Provisional extends Pick<RuleState, "alerts" | "alertsAtMs" | "series"> {
+  /** It has had no complete result, so it may lack stored alerts that still fire. */
+  readonly isPartial: boolean;
 }
 
 const QUICK_MS = 1_000;
@@ -37,7 +45,9 @@ export class RuleState {
   /** Its labels include the group's. */
   rule: Rule;
   /** Empty for a recording rule. */
-  readonly alerts = new Alerts();
+  alerts: Alerts = new Alerts();
+  /** What a run without the stored state has come to. It is sent until the replay has come as far. */
+  provisional: Provisional | undefined;
   readonly backlog = new Backlog();
   gaps: Gaps = new Gaps();
   /** Whether it reads the series of any rule. */
@@ -91,6 +101,35 @@ export class RuleState {
   isComplete(timeMs: number, offsetMs: number, hasWriteFailed: boolean): boolean {
     const isDelivered = timeMs - offsetMs < (this.backlog.unwritableSinceMs ?? Infinity);
     return isDelivered && !hasWriteFailed && !this.gaps.affect(timeMs);
+  }
+
+  /** The alerts to send. A replay passes through alerts that have ended since. */
+  get outgoing(): readonly Pick<RuleState, "alerts" | "alertsAtMs">[] {
+    if (this.provisional === undefined) return [this];
+    return this.provisional.isPartial ? [this, this.provisional] : [this.provisional];
+  }
+
+  /** Before it continues from stored state. The outages that it knows of remain, and so do gaps in what it has recorded. */
+  rewind(): void {
+    this.backlog.owedMs = undefined;
+    if (this.rule.kind !== "alert") return;
+    const { alerts, alertsAtMs, series } = this;
+    const isPartial = this.adoption !== undefined;
+    if (!isPartial || this.adoption?.hasResult === true)
+      this.provisional = { alerts, alertsAtMs, series, isPartial };
+    this.alerts = new Alerts();
+    this.alertsAtMs = -Infinity;
+    this.gaps = new Gaps();
+    this.adoption = { firstMs: Infinity };
+    this.heldSinceMs = this.heldAfterMs = undefined;
+  }
+
+  /** The replay has come to `timeMs`. It may have had to leave out the times at which provisional alerts began. */
+  replayTo(timeMs: number): void {
+    if (this.provisional === undefined || timeMs < this.provisional.alertsAtMs) return;
+    this.alerts.reconcile(this.provisional.alerts);
+    this.series = new Map([...this.provisional.series, ...this.series]);
+    this.provisional = undefined;
   }
 
   /** From the result of the `inherited` evaluation. One that the rule failed on was not written. */

@@ -81,33 +81,14 @@ function seriesOf({ alerts }: RuleState): RuleState["series"] {
   return new Map(alerts.samples().map(({ labels }) => [labelsKey(labels), labels]));
 }
 
-/** Where a runner began, in evaluation times. */
-export interface Takeover {
-  /** The last time that had come. */
-  readonly timeMs: number;
-  /** How far earlier owners are known to have come. */
-  readonly reachedMs: number;
-  /** The runner evaluates the times after this. */
-  readonly resumedMs: number;
-}
-
 /**
- * Gives each rule the stored alerts if they are newer than its own. No time is set beyond `latestMs`.
- * Returns whether any were.
- *
- * `isConcurrent`: they were stored after the takeover, by a ruler that sees the same times. Then the
- * later complete evaluation wins, or else the later one. Earlier alerts are only restored late, and
- * replace no later evaluation. Times that nobody has evaluated do not count towards `for`.
+ * Gives each rule the stored alerts if they are newer than its own: from a later complete evaluation,
+ * or else from a later one. No time is set beyond `latestMs`. Returns whether any were.
  */
 export function takeNewerAlerts(
   states: readonly RuleState[],
   state: AlertState,
-  takeover: Takeover,
-  {
-    isConcurrent,
-    oldestMs,
-    latestMs,
-  }: { isConcurrent: boolean; oldestMs: number; latestMs: number },
+  { oldestMs, latestMs }: { readonly oldestMs: number; readonly latestMs: number },
 ): boolean {
   const all = storedRules(states, state);
   let hasTaken = false;
@@ -116,11 +97,9 @@ export function takeNewerAlerts(
     if (stored === undefined) continue;
     const { evaluatedAtMs = state.evaluatedAtMs } = stored;
     const completeAtMs = heldAfterOf(stored, Infinity) ?? evaluatedAtMs;
-    const completeLeadMs = isConcurrent ? completeAtMs - Math.max(0, one.completeAtMs) : 0;
-    const leadMs = completeLeadMs || evaluatedAtMs - one.alertsAtMs;
+    const leadMs = completeAtMs - Math.max(0, one.completeAtMs) || evaluatedAtMs - one.alertsAtMs;
     if (leadMs <= 0 || evaluatedAtMs < oldestMs) continue;
     one.alerts.replace(stored.alerts, evaluatedAtMs);
-    one.alerts.skip(Math.max(0, takeover.resumedMs - Math.max(takeover.reachedMs, evaluatedAtMs)));
     one.series = seriesOf(one);
     one.alertsAtMs = Math.min(latestMs, evaluatedAtMs);
     one.heldAfterMs = heldAfterOf(stored, latestMs);

@@ -53,8 +53,13 @@ export interface Reached {
   readonly isInOutage?: true;
 }
 
-/** By group id. `isPartial`: not all could be read, so a group that it lacks may have run before. */
-export type Progress = ReadonlyMap<string, Reached> & { readonly isPartial?: boolean };
+/** By group id. */
+export type Progress = ReadonlyMap<string, Reached> & {
+  /** An object is invalid, so a group that this lacks may have run before. */
+  readonly isPartial?: boolean;
+  /** The bucket has failed a request, so a later read may find more. */
+  readonly hasFailed?: boolean;
+};
 
 const labels = z.array(z.object({ name: z.string(), value: z.string() }));
 const time = z.int();

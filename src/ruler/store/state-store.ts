@@ -25,6 +25,12 @@ export interface StateStoreDependencies {
   readonly onFailure: () => void;
 }
 
+export interface StoredAlerts {
+  /** Undefined: there is no object, or an invalid one. */
+  readonly state: AlertState | undefined;
+  readonly exists: boolean;
+}
+
 /** A clock that is behind the last evaluation by up to this waits for it. Further back, times are repeated. */
 export const CLOCK_BEHIND_MS_MAX: number = 2 * 60_000;
 
@@ -69,15 +75,17 @@ export class StateStore {
     this.#keptMs = keptMs;
   }
 
-  /** Undefined: it cannot be read. */
+  /** Undefined: the bucket has failed. */
   readAlerts(
     id: string,
     signal: AbortSignal,
     timeoutMs: number = READ_TIMEOUT_MS,
-  ): Promise<{ readonly state: AlertState | undefined } | undefined> {
+  ): Promise<StoredAlerts | undefined> {
     return this.#call(`read the alerts of ${id}`, timeoutMs, signal, async (limited) => {
-      const bytes = await this.#deps.bucket.get(`${ALERTS}${id}.json`, OBJECT_BYTES_MAX, limited);
-      return { state: bytes && decodeAlertState(bytes) };
+      const key = `${ALERTS}${id}.json`;
+      const bytes = await this.#deps.bucket.get(key, OBJECT_BYTES_MAX, limited);
+      const state = bytes && this.#decode(key, bytes, decodeAlertState);
+      return { state, exists: bytes !== undefined };
     });
   }
 
@@ -111,11 +119,14 @@ export class StateStore {
       return listed.map(({ key }) => key);
     });
     const latest = new Map(this.#progress);
+    let isPartial = false;
     const read = await mapConcurrently(keys ?? [], CONCURRENCY, (key) =>
       this.#call(`read ${key}`, READ_TIMEOUT_MS, signal, async (limited) => {
         const bytes = await bucket.get(key, OBJECT_BYTES_MAX, limited);
         const isInherited = key === this.#ownKey && !this.#isOwnRead;
-        for (const [id, reached] of bytes === undefined ? [] : decodeProgress(bytes)) {
+        const stored = bytes === undefined ? [] : this.#decode(key, bytes, decodeProgress);
+        isPartial ||= stored === undefined;
+        for (const [id, reached] of stored ?? []) {
           if (reached.timeMs <= (this.#removedMs.get(id) ?? -Infinity)) continue;
           const known = latest.get(id);
           if (known === undefined || rank(reached) > rank(known)) latest.set(id, reached);
@@ -124,8 +135,31 @@ export class StateStore {
         return true;
       }),
     );
-    this.#isOwnRead = true;
-    return Object.assign(latest, { isPartial: keys === undefined || read.includes(undefined) });
+    const hasFailed = keys === undefined || read.includes(undefined);
+    this.#isOwnRead ||= !hasFailed;
+    return Object.assign(latest, { isPartial, hasFailed });
+  }
+
+  /** Waiting does not repair an invalid object, so it does not fail the read. */
+  #decode<Value>(
+    key: string,
+    bytes: Uint8Array,
+    decode: (bytes: Uint8Array) => Value,
+  ): Value | undefined {
+    try {
+      return decode(bytes);
+    } catch (err) {
+      this.#report(err, `decode ${key}`);
+      return undefined;
+    }
+  }
+
+  #report(err: unknown, what: string): void {
+    const { clock, logger, onFailure } = this.#deps;
+    onFailure();
+    if (clock.monotonicMs() - this.#loggedMs < LOG_PERIOD_MS) return;
+    this.#loggedMs = clock.monotonicMs();
+    logger.warn({ err }, `cannot ${what}; a failover may delay rules and reset alerts`);
   }
 
   /** Stored within seconds. */
@@ -210,7 +244,7 @@ export class StateStore {
     signal: AbortSignal | undefined,
     run: (signal: AbortSignal) => Promise<Result>,
   ): Promise<Result | undefined> {
-    const { clock, logger, onFailure } = this.#deps;
+    const { clock } = this.#deps;
     if (signal?.aborted === true) return undefined;
     const limit = new AbortController();
     const ended = Promise.withResolvers<never>();
@@ -227,11 +261,7 @@ export class StateStore {
     try {
       return await Promise.race([gated(), ended.promise]);
     } catch (err) {
-      if (signal?.aborted) return undefined;
-      onFailure();
-      if (clock.monotonicMs() - this.#loggedMs < LOG_PERIOD_MS) return undefined;
-      this.#loggedMs = clock.monotonicMs();
-      logger.warn({ err }, `cannot ${what}; rules are evaluated, but a failover may reset alerts`);
+      if (!signal?.aborted) this.#report(err, what);
       return undefined;
     } finally {
       timer.cancel();

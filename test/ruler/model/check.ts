@@ -8,15 +8,10 @@ import { drawFaults, drawSetup } from "./scenario.ts";
 const SETUPS = 64;
 const faultless = new Map<number, World>();
 
-/**
- * What went wrong, followed by the faults. Empty if nothing did.
- *
- * `hasBucketOutages`: the state may be unreadable across restarts. The comparison allows for none of
- * the losses that this causes (docs/ruler.md#failures), so many seeds fail.
- */
-export async function check(seed: number, hasBucketOutages = false): Promise<string[]> {
+/** What went wrong, followed by the faults. Empty if nothing did. */
+export async function check(seed: number): Promise<string[]> {
   const setup = drawSetup(seed % SETUPS);
-  const faults = { ...drawFaults(seed), ...(!hasBucketOutages && { unreadable: [] }) };
+  const faults = drawFaults(seed);
   const none = { rulers: ["a"], outages: [], events: [], unreadable: [] };
   const expected = faultless.get(seed % SETUPS) ?? (await run(setup, none));
   faultless.set(seed % SETUPS, expected);

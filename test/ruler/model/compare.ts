@@ -2,6 +2,7 @@
 import { labelValue } from "../../../src/model/labels.ts";
 import { START_MS, secondOf, type World } from "../fixture.ts";
 import { type Definition, END, type Faults, type Setup, type Span } from "./scenario.ts";
+import { SLOW_RETRY, type Takeover, takeoversWithoutState } from "./unread-state.ts";
 
 /** A reader that is on time may see another group's series this late, or a late one this early. */
 const SLACK: Readonly<Record<string, number>> = { Direct: 0, Same: 0, Other: 180, Chained: 360 };
@@ -69,10 +70,12 @@ function historiesOf(world: World): Map<string, History> {
 }
 
 /** The outages in which evaluations are given up, or made without their inputs. */
-function lossesOf({ maxCatchUp }: Setup, { outages, events }: Faults, rule: string): Span[] {
+function lossesOf({ maxCatchUp }: Setup, faults: Faults, rule: string): Span[] {
+  const { outages, events } = faults;
+  const takeovers = takeoversWithoutState(faults);
   const isAlert = rule in SLACK;
   const readsOtherGroup = ["Other", "Chained", "m"].includes(rule);
-  return outages.flatMap((outage) => {
+  const lost = outages.flatMap((outage) => {
     const { kind, from, to } = outage;
     const isLong = to - from > maxCatchUp - 300;
     const isLoss = {
@@ -89,12 +92,31 @@ function lossesOf({ maxCatchUp }: Setup, { outages, events }: Faults, rule: stri
     }[kind];
     // A hand-over may delay an evaluation into the outage.
     const isMoving = events.some((one) => one.from <= from && from <= one.from + HAND_OVER);
-    return isLoss ? { from: isMoving ? from - HAND_OVER : from, to } : [];
+    // So may the wait for the state, and for senders after it.
+    const waiting = takeovers.find(
+      ({ at, readAt, runsAt, unstored }) =>
+        at <= from && from <= (unstored ? readAt + 120 : runsAt),
+    );
+    const first = Math.min(from, waiting?.at ?? from) - (isMoving || waiting ? HAND_OVER : 0);
+    return isLoss ? { from: first, to } : [];
   });
+  // A provisional run cannot know what an outage has left to make up, and a head takes no sample
+  // before its last.
+  return lost.concat(
+    takeovers.flatMap(({ isProvisional, outage }) => (isProvisional && outage) || []),
+  );
+}
+
+/** Whether it has neither the stored alerts nor a result that tells which alerts to send. */
+function isSilent({ at, readAt, isProvisional, outage }: Takeover, time: number): boolean {
+  if (outage === undefined || time < at) return false;
+  return time <= (isProvisional ? recoveredAt(outage, 0) : readAt);
 }
 
 function alertFaults(setup: Setup, faults: Faults, expected: World, actual: World): string[] {
   const found: string[] = [];
+  const takeovers = takeoversWithoutState(faults);
+  const provisional = takeovers.filter(({ isProvisional }) => isProvisional);
   const [wanted, seen] = [historiesOf(expected), historiesOf(actual)];
   for (const key of seen.keys()) if (!wanted.has(key)) found.push(`false alert: ${key}`);
   for (const [key, want] of wanted) {
@@ -105,14 +127,38 @@ function alertFaults(setup: Setup, faults: Faults, expected: World, actual: Worl
     const losses = lossesOf(setup, faults, name);
     const lossIn = (first: number, last: number): Span | undefined =>
       losses.findLast((one) => one.from <= last + slack && first <= recoveredAt(one, offset));
+    const outages = faults.outages
+      .filter(({ kind }) => name !== "Direct" || !["input", "timeout", "crawl"].includes(kind))
+      .map((one) => ({ from: one.from, to: recoveredAt(one, offset) }));
+    // A new owner waits for its state, and for senders if that shows an outage or looks like one.
+    const waits = takeovers.flatMap(({ at, runsAt, readAt, isProvisional, unstored, outage }) => [
+      { from: at, to: runsAt + 5 },
+      ...(unstored ? [{ from: at, to: recoveredAt(unstored, offset) }] : []),
+      ...(isProvisional && outage
+        ? [{ from: readAt - SLOW_RETRY, to: recoveredAt({ ...outage, to: readAt }, offset) }]
+        : []),
+    ]);
+    // A provisional run cannot rule out an outage or a gap before it, so it holds alerts.
+    const holds = provisional.map(({ at, runsAt }) => ({
+      from: at - HAND_OVER,
+      to: runsAt + 300 + offset + INTERVAL,
+    }));
     // An outage that begins before the last one is overcome prolongs the wait.
-    const dueAt = (time: number, timer: number): number =>
-      faults.outages
-        .filter(({ kind }) => name !== "Direct" || !["input", "timeout", "crawl"].includes(kind))
+    const dueAt = (time: number, timer: number, more: readonly Span[] = []): number =>
+      [...outages, ...more]
+        .map(({ from, to }) => ({ from, to: to + timer }))
+        .concat(waits)
+        .sort((a, b) => a.from - b.from)
         .reduce(
-          (at, one) => (one.from <= at ? Math.max(at, recoveredAt(one, offset) + timer) : at),
+          (at, one) => (one.from <= at ? Math.max(at, one.to) : at),
           time + slack + HAND_OVER,
         );
+    // Only the state has an alert that no query returns any more. It expires, and is resolved later.
+    const unseen = provisional.filter(
+      ({ at, runsAt, unstored }) =>
+        (unstored?.from ?? at) <= dueAt(end, kept, holds) &&
+        end - kept - slack <= runsAt + INTERVAL,
+    );
     const got = seen.get(key);
     const report = (kind: string, text: unknown) => found.push(`${kind}: ${key}, ${String(text)}`);
     const firingDue = dueAt(start, pending);
@@ -124,32 +170,48 @@ function alertFaults(setup: Setup, faults: Faults, expected: World, actual: Worl
     if ((got.firedAt ?? END) > firingDue) report("fired late", `${got.firedAt} for ${start}`);
     const differs = (times: Set<number>, time: number): boolean =>
       [...times].some((one) => Math.abs(one - time) > slack);
-    if (got.starts.size > 1) report("started twice", [...got.starts]);
+    // The replay corrects a start that a provisional run could not know.
+    const isCorrected =
+      lossIn(active, start) !== undefined &&
+      provisional.some(({ at, readAt }) => at <= firingDue && active <= readAt);
+    if (got.starts.size > 1 && !isCorrected) report("started twice", [...got.starts]);
     // Evaluations that a new owner cannot make up do not count towards `for`.
     const mayShift = faults.outages.some(
       ({ from, to }) => to - from > setup.maxCatchUp - 300 && active <= to && from <= start + slack,
     );
-    if (got.actives.size > 1 && !mayShift) report("became active twice", [...got.actives]);
+    // That also goes for a replay, whose ALERTS_FOR_STATE may show it.
+    const isReplayShort = provisional.some(
+      ({ at, readAt }) =>
+        readAt - at > setup.maxCatchUp - 300 && active <= readAt && at - HAND_OVER <= start + slack,
+    );
+    const actives = isReplayShort ? new Set([Math.min(...got.actives)]) : got.actives;
+    if (actives.size > 1 && !mayShift && !isCorrected) report("became active twice", [...actives]);
     if (lossIn(active, start) === undefined) {
       if (differs(got.starts, start)) report("startsAt", `${[...got.starts].join()} for ${start}`);
-      if (differs(got.actives, active))
-        report("activeAt", `${[...got.actives].join()} for ${active}`);
+      if (differs(actives, active)) report("activeAt", `${[...actives].join()} for ${active}`);
     }
     const early = [...got.ends].find((one) => one < end - slack);
     if (early !== undefined) report("false resolve", `${early} for ${end}`);
     const isDown = (at: number): boolean =>
       faults.outages.some(({ kind, from, to }) => kind === "down" && from <= at && at <= to);
-    const expiry = got.expiries.find((at) => at < end && !isDown(at));
+    const isUnknown = (time: number): boolean =>
+      takeovers.some((one) => isSilent(one, time)) || unseen.some(({ at }) => at <= time);
+    const expiry = got.expiries.find((at) => at < end && !isDown(at) && !isUnknown(at));
     if (expiry !== undefined) report("expired", expiry);
     if (end === Infinity) {
       if (!key.endsWith(" always")) report("never ends without faults", start);
       if (!((got.validUntil ?? 0) > END)) report("not firing", got.validUntil);
       continue;
     }
-    if (lossIn(end - kept, end) === undefined && differs(got.ends, end)) {
+    const isHeld = holds.some(({ from, to }) => from <= end + slack && end - kept <= to);
+    if (lossIn(end - kept, end) === undefined && !isHeld && differs(got.ends, end)) {
       report("endsAt", `${[...got.ends].join()} for ${end}`);
     }
-    const due = dueAt(end, kept);
+    const replays = unseen.map(({ at, readAt }) => ({
+      from: at - HAND_OVER,
+      to: readAt + 120 + INTERVAL,
+    }));
+    const due = dueAt(end, kept, [...holds, ...replays]);
     if ((got.resolvedAt ?? END) > due) report("resolved late", `${got.resolvedAt} for ${end}`);
   }
   return found;
@@ -176,7 +238,14 @@ function recordFaults(setup: Setup, faults: Faults, expected: World, actual: Wor
       );
     const got = actual.written.get(series);
     // A rule whose input has a gap records the gap, with a stale marker.
-    const mayLack = (at: number): boolean => isLost(at) && (series[0] === "m" || !got?.has(at));
+    // So does a provisional run, which does not know for how long senders have been failing.
+    const isUnaware = (at: number): boolean =>
+      takeoversWithoutState(faults).some(
+        ({ isProvisional, outage }) =>
+          isProvisional && outage && outage.from <= at && at <= outage.to + INTERVAL,
+      );
+    const mayLack = (at: number): boolean =>
+      isLost(at) && (series[0] === "m" || !got?.has(at) || isUnaware(at));
     const wrong = [...samples].find(
       ([at, value]) =>
         at > 300 && at < END - 300 && got?.get(at) !== value && !isProbe(at) && !mayLack(at),

@@ -42,24 +42,16 @@ function script(world: World, { series, range }: Setup, { outages }: Faults): vo
   }
 }
 
-/** What a new owner restores alerts from if it cannot read the stored ones. */
-function scriptForState(world: World, { series }: Setup, name: string): void {
-  world.scripts.set(`ALERTS_FOR_STATE{alertname="${name}"}`, (at, _, lookbackMs = 0) => {
-    return [...series.keys()].flatMap((i) => {
-      const samples = world.samples(`ALERTS_FOR_STATE{alertname="${name}", i="${i}"}`);
-      const [second = -Infinity, value] = samples.findLast(([one]) => one <= at) ?? [];
-      const isFound = at - second < lookbackMs / 1000 && typeof value === "number";
-      return isFound ? sample({ alertname: name, i }, value) : [];
-    });
-  });
-}
-
 export async function run(setup: Setup, faults: Faults): Promise<World> {
   const world = new World();
   world.dropsOutOfOrder = true;
   script(world, setup, faults);
   for (const { alert } of setup.groups.flatMap(({ rules }) => rules)) {
-    if (alert !== undefined) scriptForState(world, setup, String(alert));
+    if (alert !== undefined)
+      world.scriptForState(
+        String(alert),
+        [...setup.series.keys()].map((i) => ({ i })),
+      );
   }
   const now = (): number => secondOf(world.clock.nowMs());
   for (const { from, to, prefix } of faults.unreadable) {

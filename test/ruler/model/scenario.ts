@@ -125,7 +125,7 @@ export function drawFaults(seed: number): Faults {
     .filter(() => between(0, 1) === 0)
     .map(({ to }) => ({
       from: to - 0.5,
-      to: to + oneOf([between(5, 40), between(40, 200)]),
+      to: to + oneOf([between(5, 55), between(55, 200), between(200, 900)]),
       prefix: oneOf(["", "", "alerts/", "progress/"] as const),
     }));
   return { rulers, outages, events, unreadable };

@@ -1,0 +1,110 @@
+/** Where a group continues, by the state that its last owner has left (docs/ruler.md#failures). */
+import type { GroupEvaluator } from "./eval/group-evaluator.ts";
+import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
+import type { RunnerOptions } from "./runner-types.ts";
+import { REWRITE_MS } from "./shared-alerts.ts";
+import type { Found } from "./state-reader.ts";
+import type { Progress } from "./store/state-format.ts";
+import { CLOCK_BEHIND_MS_MAX } from "./store/state-store.ts";
+
+/** Longer than a takeover and the age of stored progress together. */
+const OUTAGE_MS = 45_000;
+
+interface Times {
+  readonly nowMs: number;
+  /** When this ruler got the group. */
+  readonly ownedMs: number;
+}
+
+/** Recording rules alone have alert state only in a write outage, which holds their progress back. */
+export function mayHaveAlertState(plan: GroupPlan, progress: Progress, nowMs: number): boolean {
+  const reachedMs = progress.get(plan.stored.id)?.timeMs;
+  const progressMs = reachedMs && evaluationTimeMs(plan, reachedMs);
+  const isBehind = nowMs - (progressMs ?? Infinity) > plan.intervalMs + OUTAGE_MS;
+  return isBehind || plan.rules.some(({ kind }) => kind === "alert");
+}
+
+/** Gives the rules the stored state. Returns the time after which they continue, if the group has run before. */
+export function takeOver(
+  evaluator: GroupEvaluator,
+  { progress, alerts, whole }: Found,
+  { nowMs, ownedMs }: Times,
+  { forOutageToleranceMs, forGracePeriodMs }: RunnerOptions,
+): number | undefined {
+  const { plan } = evaluator;
+  const reached = progress.get(plan.stored.id);
+  const reachedMs = reached?.timeMs;
+  let progressMs = reachedMs && evaluationTimeMs(plan, reachedMs);
+  const storedMs = alerts?.evaluatedAtMs ?? -Infinity;
+  const storedIntervalMs = Math.max(alerts?.intervalMs ?? 0, plan.intervalMs);
+  if (storedIntervalMs > plan.intervalMs && (reachedMs ?? storedMs) >= storedMs) {
+    // The interval was shortened. Nothing was missed before the next time of the old schedule.
+    const idleMs = evaluationTimeMs(plan, Math.min(nowMs, storedMs + storedIntervalMs - 1));
+    progressMs = Math.max(progressMs ?? idleMs, idleMs);
+  }
+  const knownMs = Math.max(progressMs ?? -Infinity, storedMs);
+  if (knownMs === -Infinity) return undefined;
+  const lastMs = knownMs > nowMs + CLOCK_BEHIND_MS_MAX ? nowMs : knownMs;
+  const outageMs = nowMs - lastMs - plan.intervalMs;
+  const isCurrent =
+    outageMs <= forOutageToleranceMs && lastMs - storedMs <= REWRITE_MS + storedIntervalMs;
+  // Some rules may be further back than the alerts.
+  const doneMs = Math.min(progressMs ?? lastMs, lastMs);
+  for (const one of evaluator.rules) one.rewind();
+  // Without stored alerts, the series ALERTS_FOR_STATE has the last word.
+  if (isCurrent) evaluator.restore(alerts, lastMs);
+  // Senders may not have delivered either. Rules would take the samples that they hold for absent.
+  const sinceMs = doneMs + plan.intervalMs;
+  const isOutage = ownedMs - sinceMs > plan.offsetMs + OUTAGE_MS;
+  // If a ruler has run the group without the outage meanwhile, a cut-off one has stored it.
+  const soundMs = reached?.isInOutage === true ? -Infinity : (reachedMs ?? -Infinity);
+  const isForeign =
+    soundMs >= Math.max(alerts?.outage?.sinceMs ?? 0, storedMs - plan.intervalMs - OUTAGE_MS);
+  const outage = isCurrent && !isForeign ? alerts?.outage : undefined;
+  // Without the alerts it could not keep them alive meanwhile.
+  const waitsForSenders = isOutage && (whole === undefined || alerts !== undefined);
+  const inherited = { timeMs: evaluationTimeMs(plan, doneMs), limit: reached?.limit ?? plan.limit };
+  // A gap that a wrong clock has put into the future would hold alerts until then.
+  const gaps = reached?.gaps.filter(({ missedMs }) => missedMs <= nowMs + CLOCK_BEHIND_MS_MAX);
+  const gapOf = new Map(gaps?.map(({ name, missedMs }) => [name, missedMs]));
+  for (const one of evaluator.rules) {
+    one.inherited = inherited;
+    const missedMs = gapOf.get(one.rule.name) ?? gapOf.get(undefined) ?? -Infinity;
+    one.gaps.takeOver(inherited.timeMs + plan.intervalMs, missedMs);
+    const { assumed } = one.gaps;
+    const isUnbroken =
+      outage === undefined && !isOutage && sinceMs > (assumed?.resumedMs ?? Infinity);
+    if (isUnbroken) one.gaps.assumed = undefined;
+    // If writes have recovered, only the wait for senders is left.
+    const kind = outage?.isUnwritable === true ? "unwritable" : "unreadable";
+    if (outage !== undefined || waitsForSenders)
+      one.backlog.inherit(kind, outage?.sinceMs ?? sinceMs, nowMs + forGracePeriodMs);
+  }
+  return doneMs;
+}
+
+/**
+ * Assumes the worst of what could not be read: an outage or a gap up to now. Returns the time after
+ * which the rules continue. `knownMs`: that of `takeOver`.
+ */
+export function allowForUnread(
+  { plan, rules }: GroupEvaluator,
+  { progress, alerts, whole }: Found,
+  { nowMs, ownedMs }: Times,
+  knownMs: number | undefined,
+): number {
+  const isUnknown = knownMs === undefined && progress.isPartial === true;
+  // A head takes no sample before its last, so the times of a hand-over are recorded now or never.
+  const doneMs = knownMs ?? (progress.hasFailed === true ? ownedMs - OUTAGE_MS : ownedMs);
+  const lastMs = evaluationTimeMs(plan, ownedMs);
+  for (const one of rules) {
+    // Readers must not take what is missing for absent.
+    if (isUnknown || whole !== undefined) one.gaps.assumed = { resumedMs: doneMs, lastMs };
+    if (whole === undefined || alerts !== undefined || one.rule.kind !== "alert") continue;
+    one.gaps.lackInput(nowMs);
+    one.adoption = { firstMs: Infinity, isProvisional: true };
+    // Repeating a time without its alerts would revive those that have ended since.
+    one.alertsAtMs = lastMs;
+  }
+  return doneMs;
+}
