@@ -61,8 +61,8 @@ export function takeOver(
   const isForeign =
     soundMs >= Math.max(alerts?.outage?.sinceMs ?? 0, storedMs - plan.intervalMs - OUTAGE_MS);
   const outage = isCurrent && !isForeign ? alerts?.outage : undefined;
-  // Without the alerts it could not keep them alive meanwhile.
-  const waitsForSenders = isOutage && (whole === undefined || alerts !== undefined);
+  // A provisional run has waited for its state instead, and holds its alerts.
+  const waitsForSenders = isOutage && whole === undefined;
   const inherited = { timeMs: evaluationTimeMs(plan, doneMs), limit: reached?.limit ?? plan.limit };
   // A gap that a wrong clock has put into the future would hold alerts until then.
   const gaps = reached?.gaps.filter(({ missedMs }) => missedMs <= nowMs + CLOCK_BEHIND_MS_MAX);
@@ -76,7 +76,8 @@ export function takeOver(
       outage === undefined && !isOutage && sinceMs > (assumed?.resumedMs ?? Infinity);
     if (isUnbroken) one.gaps.assumed = undefined;
     // If writes have recovered, only the wait for senders is left.
-    const kind = outage?.isUnwritable === true ? "unwritable" : "unreadable";
+    const isUnwritable = outage?.isUnwritable === true || one.backlog.outage?.kind === "unwritable";
+    const kind = isUnwritable ? "unwritable" : "unreadable";
     if (outage !== undefined || waitsForSenders)
       one.backlog.inherit(kind, outage?.sinceMs ?? sinceMs, nowMs + forGracePeriodMs);
   }
@@ -100,8 +101,9 @@ export function allowForUnread(
   for (const one of rules) {
     // Readers must not take what is missing for absent.
     if (isUnknown || whole !== undefined) one.gaps.assumed = { resumedMs: doneMs, lastMs };
-    if (whole === undefined || alerts !== undefined || one.rule.kind !== "alert") continue;
+    if (whole === undefined || one.rule.kind !== "alert") continue;
     one.gaps.lackInput(nowMs);
+    if (alerts !== undefined) continue;
     one.adoption = { firstMs: Infinity, isProvisional: true };
     // Repeating a time without its alerts would revive those that have ended since.
     one.alertsAtMs = lastMs;
