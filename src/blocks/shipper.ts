@@ -2,6 +2,7 @@
  * Uploads the blocks of one directory, oldest first. What is in the bucket is kept in `thanos.shipper.json` beside them, in the
  * format of Thanos, so that Prometheus (`--storage.tsdb.delay-compact-file.path`) and Thanos can read it.
  */
+import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
@@ -10,8 +11,10 @@ import type { BlockFile, BlockMeta, ThanosSection } from "../tsdb/block/block-me
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
 import { formatBlockMeta } from "../tsdb/block/format-block-meta.ts";
 import { INGESTER } from "./block-source.ts";
+import { readListedMeta } from "./bucket-index-builder.ts";
 import { ensureStamp, withStamp } from "./ingested.ts";
 import { CHUNKS_DIRECTORY, INDEX_FILE, isUlid, META_FILE } from "./layout.ts";
+import { withoutOwnLabels } from "./own-labels.ts";
 import { TombstoneShipper } from "./tombstone-shipper.ts";
 import { uploadBlock } from "./upload-block.ts";
 
@@ -63,7 +66,10 @@ export class Shipper {
   constructor(options: ShipperOptions, deps: ShipperDependencies) {
     this.#options = options;
     this.#deps = deps;
-    this.#tombstones = new TombstoneShipper(options, deps);
+    this.#tombstones = new TombstoneShipper(
+      { ...options, hasSameLabels: (ulid, signal) => this.#hasSameLabels(ulid, signal) },
+      deps,
+    );
   }
 
   /** False also as long as nothing was shipped since the start. */
@@ -128,6 +134,23 @@ export class Shipper {
     const { shipsTombstonesOf = () => true } = this.#options;
     await this.#tombstones.ship(new Set([...kept].filter(shipsTombstonesOf)), signal);
     return { uploaded };
+  }
+
+  /** A cloned Prometheus has blocks that the original uploaded. Ingesters add no labels, and share no blocks. */
+  async #hasSameLabels(ulid: string, signal: AbortSignal | undefined): Promise<boolean> {
+    const { tenant, labels } = this.#options;
+    if (labels === undefined) return true;
+    const local = await this.#readMeta(ulid);
+    const stored = await readListedMeta(
+      this.#deps.bucket,
+      tenant,
+      { ulid, folder: tenant },
+      signal,
+    );
+    return isDeepStrictEqual(
+      withoutOwnLabels({ ...labels, ...local?.thanos?.labels }),
+      withoutOwnLabels(stored?.thanos?.labels ?? {}),
+    );
   }
 
   async #inOrder(ulids: readonly string[]): Promise<readonly string[]> {

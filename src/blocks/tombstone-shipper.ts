@@ -12,6 +12,8 @@ import { blockFile, DELETION_MARK_FILE, META_FILE } from "./layout.ts";
 interface Options {
   readonly tenant: string;
   readonly directory: string;
+  /** Whether the bucket's block of this ULID has the series of the local one. */
+  readonly hasSameLabels: (ulid: string, signal: AbortSignal | undefined) => Promise<boolean>;
 }
 
 interface Dependencies {
@@ -69,6 +71,12 @@ export class TombstoneShipper {
       after.set(ref, joinedRanges([...(after.get(ref) ?? []), ...ranges]));
     }
     if (isDeepStrictEqual(before, after)) return;
+    if (!(await this.#options.hasSameLabels(ulid, signal))) {
+      return logger.warn(
+        { user: tenant, block: ulid },
+        "samples deleted from this local block remain in the bucket, where it has other external labels and may belong to another Prometheus: if they should go, delete them with /prometheus/api/v1/admin/tsdb/delete_series",
+      );
+    }
     await bucket.put(blockFile(tenant, ulid, TOMBSTONES_FILE), formatTombstones(after), signal);
     logger.info({ user: tenant, block: ulid }, "uploaded the tombstones of a block");
   }

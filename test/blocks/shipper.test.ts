@@ -184,6 +184,26 @@ test("tombstones go up before meta.json and whenever they change; where they can
   assert.equal(JSON.stringify(port.logger.lines).match(/may remain in the bucket/g)?.length, 1);
 });
 
+for (const isRecorded of [true, false]) {
+  test(`a clone ${isRecorded ? "with" : "without"} the list of uploads deletes nothing from the original's block`, async () => {
+    const port = new Port();
+    await port.write(1, { labels: { own: "1" } });
+    const shipAs = (replica: string) => port.shipper({ labels: { replica } }).ship();
+    await shipAs("a");
+    if (!isRecorded) await port.files.writeFileAtomic(SHIPPED, new Uint8Array());
+    const tombstones = new Map([[1, [{ minTimeMs: 1, maxTimeMs: 1 }]]]);
+    await port.files.writeFileAtomic(
+      `${DIRECTORY}/${ulid(1)}/tombstones`,
+      formatTombstones(tombstones),
+    );
+    await shipAs("b");
+    assert.deepEqual(await port.keys(), filesOf(1));
+    assert.match(JSON.stringify(port.logger.lines), /other external labels/);
+    await shipAs("a");
+    assert.deepEqual((await readTombstones(port.bucket, "t", ulid(1)))?.tombstones, tombstones);
+  });
+}
+
 test("tombstones that are truncated to the size of an empty list go up with their block", async () => {
   const empty = formatTombstones(new Map());
   const whole = formatTombstones(new Map([[1, [{ minTimeMs: 1, maxTimeMs: 1 }]]]));
