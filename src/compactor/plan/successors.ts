@@ -26,8 +26,16 @@ export class Successors {
   readonly #groups = new Map<string, Map<number, BlockMeta[]>>();
   readonly #isExpiryInForce: (copy: BlockMeta) => boolean;
   readonly #pendingDeletions: ReadonlySet<string>;
+  readonly #isDamaged: (ulid: string) => boolean;
 
-  constructor(blocks: readonly BlockMeta[], { retention, deletions }: Wishes, nowMs: number) {
+  /** A damaged copy can be replaced, but stands in for no block. */
+  constructor(
+    blocks: readonly BlockMeta[],
+    { retention, deletions }: Wishes,
+    nowMs: number,
+    isDamaged: (ulid: string) => boolean = () => false,
+  ) {
+    this.#isDamaged = isDamaged;
     this.#pendingDeletions = new Set(deletions.map(({ id }) => id));
     this.#isExpiryInForce = (block) => isExpiryInForce(block, retention, nowMs);
     const coarse = blocks.filter((block) => resolutionOf(block) > 0);
@@ -135,7 +143,9 @@ export class Successors {
 
   #ofSameTime(block: BlockMeta, resolutionMs: number): BlockMeta[] {
     const copies = this.#groups.get(successorKey(block, resolutionMs))?.get(block.minTimeMs) ?? [];
-    return copies.filter(({ maxTimeMs }) => maxTimeMs === block.maxTimeMs);
+    return copies.filter(
+      ({ ulid, maxTimeMs }) => maxTimeMs === block.maxTimeMs && !this.#isDamaged(ulid),
+    );
   }
 }
 

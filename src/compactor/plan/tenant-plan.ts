@@ -85,8 +85,8 @@ export function planTenant(
   const leftAlone = new Set([...notToCompact, ...notToDownsample]);
   const marked = new Set([...leftAlone, ...overlapping(kept, leftAlone)]);
   // A copy that has lost a file is made again. One with a no-compact mark is the operator's to deal with.
-  const copies = kept.filter(({ ulid }) => notToCompact.has(ulid) || !unsound?.has(ulid));
-  const successors = new Successors(copies, options, nowMs);
+  const isDamaged = (ulid: string): boolean => isUntrusted(ulid) && !notToCompact.has(ulid);
+  const successors = new Successors(kept, options, nowMs, isDamaged);
   const rewrites = planRewrites(
     editable,
     { planned: compactions, marked, successors },
