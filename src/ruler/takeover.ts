@@ -71,10 +71,6 @@ export function takeOver(
     one.inherited = inherited;
     const missedMs = gapOf.get(one.rule.name) ?? gapOf.get(undefined) ?? -Infinity;
     one.gaps.takeOver(inherited.timeMs + plan.intervalMs, missedMs);
-    const { assumed } = one.gaps;
-    const isUnbroken =
-      outage === undefined && !isOutage && sinceMs > (assumed?.resumedMs ?? Infinity);
-    if (isUnbroken) one.gaps.assumed = undefined;
     // If writes have recovered, only the wait for senders is left.
     const isUnwritable = outage?.isUnwritable === true || one.backlog.outage?.kind === "unwritable";
     const kind = isUnwritable ? "unwritable" : "unreadable";
@@ -100,7 +96,7 @@ export function allowForUnread(
   const lastMs = evaluationTimeMs(plan, ownedMs);
   for (const one of rules) {
     // Readers must not take what is missing for absent.
-    if (isUnknown || whole !== undefined) one.gaps.assumed = { resumedMs: doneMs, lastMs };
+    if (isUnknown || whole !== undefined) one.gaps.assumedMs = lastMs;
     if (whole === undefined || one.rule.kind !== "alert") continue;
     one.gaps.lackInput(nowMs);
     if (alerts !== undefined) continue;

@@ -5,10 +5,11 @@ import { must } from "../../src/base/assert.ts";
 import { OpError } from "../../src/base/errors.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
-import { formatLabels } from "../../src/model/labels.ts";
+import { formatLabels, type Labels, labelValue } from "../../src/model/labels.ts";
 import type { Limits } from "../../src/model/limits.ts";
 import type { Sample } from "../../src/promql/engine/result-vector.ts";
 import type { GroupStatus, RuleFilter } from "../../src/query/rules-service.ts";
+import type { RejectedSamples } from "../../src/rpc/ingester.ts";
 import { AllRulers } from "../../src/ruler/all-rulers.ts";
 import { labelsOfRecord } from "../../src/ruler/eval/label-sets.ts";
 import { LiveIo } from "../../src/ruler/eval/rule-io.ts";
@@ -63,7 +64,7 @@ export class World {
   readonly logger: MemoryLogger = new MemoryLogger();
   readonly rules: BucketRules = new BucketRules(this.bucket, this.clock, 300);
   readonly deletedTenants: DeletedTenants = new DeletedTenants(this);
-  /** By expression. Others return nothing. */
+  /** By expression. Others return nothing, except `{__name__="NAME"}`. */
   readonly scripts = new Map<string, Script>();
   readonly queries: { tenant: string; query: string; second: number; by: string }[] = [];
   /** By series and second. The first write wins, as in a head. */
@@ -80,13 +81,14 @@ export class World {
   readonly unwritable = new Set<string>();
   /** A write is stored at once, and acknowledged this much later. */
   writeDelayMs = 0;
-  /** Drops samples that are older than the last of their series, as a head does. */
+  /** Refuses samples that are older than the last of their series, as a head does. */
   dropsOutOfOrder = false;
   isIncomplete = (): boolean => false;
   /** What storage says while `isIncomplete`. */
   warning = "samples may be missing";
   #limits: Limits = { ...defaultConfig().limits, rulerEvaluationDelayDurationMs: 0 };
   #version = 1;
+  readonly #labels = new Map<string, Labels>();
   readonly #heldTimers = new Map<string, (() => void)[]>();
 
   setLimits(changes: Partial<Limits>): void {
@@ -222,8 +224,8 @@ export class World {
         queries: {
           vector: async (tenant, { query, timeMs, lookbackMs }) => {
             this.queries.push({ tenant, query, second: secondOf(timeMs), by: id });
-            const samples =
-              (await this.scripts.get(query)?.(secondOf(timeMs), tenant, lookbackMs)) ?? [];
+            const script = this.scripts.get(query) ?? this.#selector(query);
+            const samples = await script(secondOf(timeMs), tenant, lookbackMs);
             if (process.isKilled) await new Promise(() => undefined);
             return {
               samples,
@@ -287,19 +289,35 @@ export class World {
     return process;
   }
 
-  #append(series: readonly TypedSeries[]): [] | Promise<[]> {
+  #selector(query: string): Script {
+    const name = /^\{__name__="(\w+)"\}$/.exec(query)?.[1];
+    if (name === undefined) return () => [];
+    return (at, _, lookbackMs = 0) =>
+      [...this.#labels].flatMap(([series, labels]) => {
+        if (labelValue(labels, "__name__") !== name) return [];
+        const [second = -Infinity, value] =
+          this.samples(series).findLast(([one]) => one <= at) ?? [];
+        return at - second < lookbackMs / 1000 && typeof value === "number"
+          ? { labels, value }
+          : [];
+      });
+  }
+
+  #append(series: readonly TypedSeries[]): RejectedSamples[] | Promise<RejectedSamples[]> {
     if (this.writeFault !== undefined) throw this.writeFault;
-    for (const { labels, samples } of series) {
+    const refused: RejectedSamples[] = [];
+    for (const [seriesIndex, { labels, samples }] of series.entries()) {
+      this.#labels.set(formatLabels(labels), labels);
       const stored = this.written.get(formatLabels(labels)) ?? new Map<number, Value>();
       this.written.set(formatLabels(labels), stored);
       for (const { timestampMs, value } of samples) {
         if (this.dropsOutOfOrder && secondOf(timestampMs) < ([...stored.keys()].at(-1) ?? 0))
-          continue;
-        if (!stored.has(secondOf(timestampMs))) stored.set(secondOf(timestampMs), value);
+          refused.push({ reason: "sample-out-of-order", count: 1, seriesIndex, timestampMs });
+        else if (!stored.has(secondOf(timestampMs))) stored.set(secondOf(timestampMs), value);
       }
     }
-    if (this.writeDelayMs === 0) return [];
-    return new Promise((done) => this.clock.after(this.writeDelayMs, () => done([])));
+    if (this.writeDelayMs === 0) return refused;
+    return new Promise((done) => this.clock.after(this.writeDelayMs, () => done(refused)));
   }
 }
 

@@ -264,3 +264,22 @@ for (const maxCatchUpMs of [1_800_000, 60_000]) {
     assert.deepEqual(changesOf(world, "New"), ["start 440"]);
   });
 }
+
+test("a gap that a provisional run has left ends no alert of the next owner", async () => {
+  const rules = [
+    { record: "r", expr: "up" },
+    { alert: "A", expr: "r" },
+  ];
+  const results = { up: () => true, r: () => true };
+  const world = await restarted(rules, results, { startAt: 600, readableAt: 705 });
+  world.scripts.set("r", (at) =>
+    secondsOf(world, "r").some((second) => at - 300 < second && second <= at) ? ONE : [],
+  );
+  await world.until(700);
+  await world.stop("a");
+  await world.until(710);
+  await world.start("a");
+  await world.until(900);
+  assert.deepEqual(secondsOf(world, "r"), [...everyTen(10, 50), ...everyTen(560, 900)]);
+  assert.deepEqual(changesOf(world, "r"), ["start 10"]);
+});

@@ -9,7 +9,7 @@ import type { Match } from "./alerts.ts";
 import { LOOKBACK_MS } from "./gaps.ts";
 import { labelsKey } from "./label-sets.ts";
 import { matcherText } from "./rule-inputs.ts";
-import { isTransient, type RuleIo, reasonOf } from "./rule-io.ts";
+import { isTransient, queryOwn, type RuleIo, reasonOf } from "./rule-io.ts";
 import type { RuleState } from "./rule-state.ts";
 
 interface AdoptionDependencies {
@@ -58,12 +58,8 @@ async function readForState(
   // The rule has written nothing while it failed.
   const failedMs = Math.max(0, timeMs - (adoption?.firstMs ?? 0));
   if (adoption === undefined || failedMs > options.forOutageToleranceMs) return undefined;
-  const own = { ...stored, group: { ...stored.group, sourceTenants: [] } };
-  const read = async (query: string, lookbackMs: number): Promise<readonly Sample[]> => {
-    // A rule may set a replica label itself.
-    const request = { query, timeMs: timeMs - offsetMs, lookbackMs, replicaLabels: [] };
-    return (await io.query(own, request, signal)).samples;
-  };
+  const read = (query: string, lookbackMs: number): Promise<readonly Sample[]> =>
+    queryOwn(io, stored, { query, timeMs: timeMs - offsetMs, lookbackMs }, signal);
   const name = matcherText("alertname", rule.name);
   const all = `ALERTS_FOR_STATE{${name}}`;
   const recentMs = Math.max(LOOKBACK_MS, 2 * intervalMs) + failedMs;

@@ -15,12 +15,12 @@ export class Gaps {
   #leftOut = { fromMs: 0, toMs: 0 };
   /** The last time of a run that is not bridged. */
   #leftOutMs = -Infinity;
-  /** A gap that may exist, because the rule went on after `resumedMs` without its stored progress. */
-  assumed: { readonly resumedMs: number; readonly lastMs: number } | undefined;
+  /** The last time of a gap that may exist, because the rule went on without its stored progress. */
+  assumedMs = -Infinity;
 
   /** The last time for which the rule's own series may lack samples. */
   get outputMs(): number {
-    return Math.max(this.inputMs, this.#leftOutMs, this.assumed?.lastMs ?? -Infinity);
+    return Math.max(this.inputMs, this.#leftOutMs, this.assumedMs);
   }
 
   lackInput(timeMs: number): void {

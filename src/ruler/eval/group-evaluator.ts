@@ -17,9 +17,10 @@ import { BRIDGED_MS } from "./gaps.ts";
 import { labelsKey } from "./label-sets.ts";
 import { Orphans, type Removed, remainsOf } from "./orphans.ts";
 import { pacer } from "./pace.ts";
+import { noteRefusedGap } from "./recorded-series.ts";
 import { readsFrom } from "./rule-inputs.ts";
 import { isTransient, type Point, type RuleIo, type RuleResult, reasonOf } from "./rule-io.ts";
-import { carryOver, type RuleState } from "./rule-state.ts";
+import { carryOver, overLimit, type RuleState } from "./rule-state.ts";
 import { outageOf, restoreAlerts } from "./stored-alerts.ts";
 
 export interface EvaluatorDependencies {
@@ -373,7 +374,7 @@ export class GroupEvaluator {
   }
 
   async #run(state: RuleState, attempt: Attempt, step: Step): Promise<void> {
-    const { clock, options } = this.#deps;
+    const { io, clock, options } = this.#deps;
     const { offsetMs, limit } = this.#plan;
     const { timeMs, signal } = attempt;
     const { rule, alerts } = state;
@@ -384,7 +385,11 @@ export class GroupEvaluator {
       if (state.inherited !== undefined) await this.#recall(state, state.inherited.timeMs, signal);
       const output = await state.record(result.samples, pacer(this.#deps.clock, signal));
       if (limit > 0 && output.size > limit) throw overLimit(limit, output.size, "series");
-      return await this.#write(state, output, attempt, step);
+      await this.#write(state, output, attempt, step);
+      const isRefused = step.warnings.length > result.warnings.length;
+      if (isRefused && timeMs < attempt.latestMs)
+        await noteRefusedGap(io, this.#plan, state, attempt);
+      return;
     }
     state.replayTo(timeMs);
     // The invariant: only a complete evaluation ends alerts, unless none was for the whole tolerance.
@@ -492,8 +497,4 @@ export class GroupEvaluator {
       hasInputs && timeMs < attempt.latestMs && timeMs > gaps.inputMs && gaps.affect(timeMs);
     return isResuming ? alerts.continued(matches) : matches;
   }
-}
-
-function overLimit(limit: number, count: number, what: "series" | "alerts"): OpError {
-  return new OpError("execution", `exceeded limit of ${limit} with ${count} ${what}`);
 }

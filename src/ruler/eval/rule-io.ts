@@ -7,6 +7,7 @@ import { parseTenant } from "../../http/tenancy.ts";
 import type { Histogram } from "../../model/histogram.ts";
 import { formatLabels, type Labels } from "../../model/labels.ts";
 import type { Limits, LimitsSource } from "../../model/limits.ts";
+import type { Sample } from "../../promql/engine/result-vector.ts";
 import { newQueryStats } from "../../query/stats.ts";
 import type { VectorRequest, VectorResult, VectorService } from "../../query/vector-service.ts";
 import type { SeriesAppender, TypedSeries } from "../../write/series.ts";
@@ -25,7 +26,10 @@ export interface RuleResult extends VectorResult {
 /** All that evaluation needs from outside. */
 export interface RuleIo {
   query(group: StoredGroup, request: VectorRequest, signal: AbortSignal): Promise<RuleResult>;
-  /** Returns warnings. Rejects if a point was refused; the others may be stored. */
+  /**
+   * Warns if a series has a sample of this time or a later one. Rejects if a point was refused for
+   * another reason; the others may be stored.
+   */
   write(tenant: string, points: readonly Point[], timeMs: number): Promise<string[]>;
   /** Runs one rule when it is the tenant's turn. `isQuick`: it is expected to end soon. */
   inTurn<Result>(
@@ -176,6 +180,17 @@ export class LiveIo implements RuleIo {
     const isNegative = value.count < 0 || value.zeroCount < 0 || buckets.some((count) => count < 0);
     return isNegative ? "the histogram has a negative count" : undefined;
   }
+}
+
+/** Reads series as the group has written them: in its own tenant, and with any replica label. */
+export async function queryOwn(
+  io: RuleIo,
+  stored: StoredGroup,
+  request: VectorRequest,
+  signal: AbortSignal,
+): Promise<readonly Sample[]> {
+  const own = { ...stored, group: { ...stored.group, sourceTenants: [] } };
+  return (await io.query(own, { ...request, replicaLabels: [] }, signal)).samples;
 }
 
 function labelsFault(labels: Labels, limits: Limits): string | undefined {

@@ -112,6 +112,8 @@ export class RuleState {
   /** Before it continues from stored state. The outages that it knows of remain, and so do gaps in what it has recorded. */
   rewind(): void {
     this.backlog.owedMs = undefined;
+    // The replay finds out.
+    this.gaps.assumedMs = -Infinity;
     if (this.rule.kind !== "alert") return;
     const { alerts, alertsAtMs, series } = this;
     const isPartial = this.adoption !== undefined;
@@ -156,6 +158,10 @@ export class RuleState {
     const text = "vector contains metrics with the same labelset after applying rule labels";
     throw new OpError("execution", text);
   }
+}
+
+export function overLimit(limit: number, count: number, what: "series" | "alerts"): OpError {
+  return new OpError("execution", `exceeded limit of ${limit} with ${count} ${what}`);
 }
 
 /** Readers know their inputs by name alone. An outage leaves the same gap in all rules, which is listed once. */
