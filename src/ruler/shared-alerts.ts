@@ -142,14 +142,16 @@ export class SharedAlerts {
     // not take alerts that are far behind the progress for outdated.
     const timeMs = Math.max(progressMs, maxOf(rules.map(({ alertsAtMs }) => alertsAtMs)));
     // A rule that has caught up must not stay stored with its old time.
-    const version = `${alertsVersion}/${rules.map(({ alertsAtMs }) => alertsAtMs < timeMs).join()}`;
+    const behindOf = (one: RuleState) => [one.alertsAtMs < timeMs, one.provisional !== undefined];
+    const version = `${alertsVersion}/${rules.map(behindOf).join()}`;
     const before = this.#stored;
     if (version === before.version && timeMs - before.atMs < REWRITE_MS) return true;
     const { clock } = this.#deps;
     const startMs = clock.monotonicMs();
     if (startMs < this.#storeAtMs) return false;
     const state = { ...alertStateOf(rules, timeMs), intervalMs: plan.intervalMs };
-    if (state.rules.some(({ alerts }) => alerts.length > 0)) this.#hadAlertsAtMs = startMs;
+    const all = state.rules.flatMap((one) => [one, one.provisional ?? one]);
+    if (all.some(({ alerts }) => alerts.length > 0)) this.#hadAlertsAtMs = startMs;
     const isKept =
       // A missing object does not tell a cut-off ruler that the alerts which it repeats have ended.
       startMs - this.#hadAlertsAtMs <= alertsLastMs + REWRITE_MS ||

@@ -1,5 +1,6 @@
 /** Where a group continues, by the state that its last owner has left (docs/ruler.md#failures). */
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
+import { restoreProvisional } from "./eval/stored-alerts.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
 import type { RunnerOptions } from "./runner-types.ts";
 import { REWRITE_MS } from "./shared-alerts.ts";
@@ -53,6 +54,8 @@ export function takeOver(
   for (const one of evaluator.rules) one.rewind();
   // Without stored alerts, the series ALERTS_FOR_STATE has the last word.
   if (isCurrent) evaluator.restore(alerts, lastMs);
+  const oldestMs = nowMs - evaluator.alertsLastMs;
+  restoreProvisional(evaluator.rules, alerts, { oldestMs, latestMs: nowMs });
   // Senders may not have delivered either. Rules would take the samples that they hold for absent.
   const sinceMs = doneMs + plan.intervalMs;
   const isOutage = ownedMs - sinceMs > plan.offsetMs + OUTAGE_MS;

@@ -283,3 +283,18 @@ test("a gap that a provisional run has left ends no alert of the next owner", as
   assert.deepEqual(secondsOf(world, "r"), [...everyTen(10, 50), ...everyTen(560, 900)]);
   assert.deepEqual(changesOf(world, "r"), ["start 10"]);
 });
+
+test("a next owner continues the provisional alerts of a replay that storage holds up", async () => {
+  const New = (at: number, now: number): boolean => {
+    if (now > 205 && now < 700) throw UNAVAILABLE;
+    return at >= 150;
+  };
+  const world = await restarted([{ alert: "New", expr: "New" }], { New }, { readableAt: 206 });
+  await world.until(300);
+  await world.stop("a");
+  await world.start("b", { maxCatchUpMs: 300_000 });
+  await world.until(690);
+  assert.ok(secondOf(world.sent.at(-1)?.endsAtMs ?? 0) > 690, "it has not expired");
+  await world.until(900);
+  assert.deepEqual(changesOf(world, "New"), ["start 150"]);
+});

@@ -1,6 +1,7 @@
 /** Converts between the rules of a running group and the state that a next owner reads. */
 import { minOf } from "../../base/arrays.ts";
 import type { AlertState } from "../store/state-format.ts";
+import { Alerts } from "./alerts.ts";
 import { labelsKey } from "./label-sets.ts";
 import { predecessors, type RuleState } from "./rule-state.ts";
 
@@ -18,18 +19,36 @@ export function outageOf(states: readonly RuleState[]): AlertState["outage"] {
 export function alertStateOf(states: readonly RuleState[], evaluatedAtMs: number): AlertState {
   const rules = states
     .filter(({ rule }) => rule.kind === "alert")
-    .map(({ rule, alerts, alertsAtMs, gaps, heldSinceMs, heldAfterMs, completeAtMs }) => ({
-      name: rule.name,
-      labels: rule.labels,
-      expr: rule.expr,
-      alerts: alerts.stored,
-      ...(alertsAtMs < evaluatedAtMs && { evaluatedAtMs: Math.max(0, alertsAtMs) }),
-      ...(gaps.affect(Math.max(0, alertsAtMs)) && { gapMs: gaps.inputMs }),
-      heldSinceMs,
-      ...((heldSinceMs ?? heldAfterMs) !== undefined && {
-        completeAtMs: Math.max(0, completeAtMs),
+    .map(
+      ({
+        rule,
+        alerts,
+        alertsAtMs,
+        gaps,
+        heldSinceMs,
+        heldAfterMs,
+        completeAtMs,
+        provisional,
+      }) => ({
+        name: rule.name,
+        labels: rule.labels,
+        expr: rule.expr,
+        alerts: alerts.stored,
+        ...(alertsAtMs < evaluatedAtMs && { evaluatedAtMs: Math.max(0, alertsAtMs) }),
+        ...(gaps.affect(Math.max(0, alertsAtMs)) && { gapMs: gaps.inputMs }),
+        heldSinceMs,
+        ...((heldSinceMs ?? heldAfterMs) !== undefined && {
+          completeAtMs: Math.max(0, completeAtMs),
+        }),
+        ...(provisional !== undefined && {
+          provisional: {
+            evaluatedAtMs: Math.max(0, provisional.alertsAtMs),
+            isPartial: provisional.isPartial,
+            alerts: provisional.alerts.stored,
+          },
+        }),
       }),
-    }));
+    );
   return { evaluatedAtMs, outage: outageOf(states), rules };
 }
 
@@ -66,6 +85,30 @@ export function restoreAlerts(
   }
 }
 
+/** Continues a replay that the last owner has not ended. No time is set beyond `latestMs`. */
+export function restoreProvisional(
+  states: readonly RuleState[],
+  state: AlertState | undefined,
+  { oldestMs, latestMs }: { readonly oldestMs: number; readonly latestMs: number },
+): void {
+  const all = storedRules(states, state);
+  for (const [at, one] of states.entries()) {
+    const stored = all[at]?.provisional;
+    if (stored === undefined || stored.evaluatedAtMs < oldestMs) continue;
+    const alerts = new Alerts();
+    alerts.restore(stored.alerts);
+    const alertsAtMs = Math.min(latestMs, stored.evaluatedAtMs);
+    if (one.provisional !== undefined) one.provisional.alerts.reconcile(alerts);
+    else
+      one.provisional = {
+        alerts,
+        alertsAtMs,
+        series: seriesOf({ alerts }),
+        isPartial: stored.isPartial,
+      };
+  }
+}
+
 function storedRules(states: readonly RuleState[], state: AlertState | undefined) {
   const rules = states.map(({ rule }) => rule);
   return predecessors(rules, state?.rules ?? [], (rule) => ({ ...rule, kind: "alert" }));
@@ -77,7 +120,7 @@ function heldAfterOf(stored: StoredRule | undefined, latestMs: number): number |
   return timeMs && Math.min(latestMs, timeMs);
 }
 
-function seriesOf({ alerts }: RuleState): RuleState["series"] {
+function seriesOf({ alerts }: Pick<RuleState, "alerts">): RuleState["series"] {
   return new Map(alerts.samples().map(({ labels }) => [labelsKey(labels), labels]));
 }
 

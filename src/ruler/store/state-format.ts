@@ -38,7 +38,15 @@ export interface AlertState {
     readonly heldSinceMs?: number | undefined;
     /** The time of its last complete evaluation, if a later one was not. */
     readonly completeAtMs?: number | undefined;
+    /** What a run without the state has come to, until the replay has come as far. */
+    readonly provisional?: StoredProvisional | undefined;
   }[];
+}
+
+interface StoredProvisional {
+  readonly evaluatedAtMs: number;
+  readonly isPartial: boolean;
+  readonly alerts: readonly StoredAlert[];
 }
 
 /** How far a group has come. */
@@ -63,6 +71,19 @@ export type Progress = ReadonlyMap<string, Reached> & {
 
 const labels = z.array(z.object({ name: z.string(), value: z.string() }));
 const time = z.int();
+const alerts = z.array(
+  z.object({
+    labels,
+    annotations: labels,
+    value: z.string(),
+    activeAtMs: time,
+    firedAtMs: time.optional(),
+    resolvedAtMs: time.optional(),
+    keepFiringSinceMs: time.optional(),
+    isHeld: z.literal(true).optional(),
+    expiresAtMs: time.optional(),
+  }),
+);
 
 const alertState = z.object({
   version: z.literal(1),
@@ -74,23 +95,12 @@ const alertState = z.object({
       name: z.string(),
       labels,
       expr: z.string().optional(),
-      alerts: z.array(
-        z.object({
-          labels,
-          annotations: labels,
-          value: z.string(),
-          activeAtMs: time,
-          firedAtMs: time.optional(),
-          resolvedAtMs: time.optional(),
-          keepFiringSinceMs: time.optional(),
-          isHeld: z.literal(true).optional(),
-          expiresAtMs: time.optional(),
-        }),
-      ),
+      alerts,
       evaluatedAtMs: time.optional(),
       gapMs: time.optional(),
       heldSinceMs: time.optional(),
       completeAtMs: time.optional(),
+      provisional: z.object({ evaluatedAtMs: time, isPartial: z.boolean(), alerts }).optional(),
     }),
   ),
 });
