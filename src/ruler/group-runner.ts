@@ -16,6 +16,7 @@ import { Gaps } from "./eval/gaps.ts";
 import { type Attempt, CATCH_UP_BUDGET_MS, GroupEvaluator } from "./eval/group-evaluator.ts";
 import { gapsByName, type RuleState } from "./eval/rule-state.ts";
 import { outageOf } from "./eval/stored-alerts.ts";
+import { followLastOwner } from "./last-owner.ts";
 import { type GroupCounts, newGroupCounts } from "./metrics.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
 import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
@@ -152,7 +153,7 @@ export class GroupRunner {
   async #run(progress: Promise<Progress>): Promise<void> {
     const { clock } = this.#deps;
     const { signal } = this.#stopped;
-    const startMs = clock.monotonicMs();
+    const [startMs, ownedMs] = [clock.monotonicMs(), clock.nowMs()];
     const readAlerts = async (read: Progress) =>
       mayHaveAlertState(this.#plan, read, clock.nowMs())
         ? await this.#shared.read()
@@ -161,6 +162,11 @@ export class GroupRunner {
     signal.throwIfAborted();
     this.counts.restoreMs = clock.monotonicMs() - startMs;
     this.#restore(found, startMs);
+    const context = { ...this.#deps, externalUrl: this.#options.externalUrl, signal };
+    const isProvisional = found.whole !== undefined;
+    const takeover = { doneMs: this.#doneMs, ownedMs, isProvisional };
+    if (found.progress.hasFailed !== true)
+      await this.#keepingAlertsAlive(followLastOwner(context, this.evaluator, takeover));
     while (!signal.aborted) {
       await this.#deps.pauses.check();
       if (signal.aborted) return;
@@ -269,8 +275,12 @@ export class GroupRunner {
     }
     // A slow group is late, not down: its pending alerts must still come to fire.
     if (!isHopeless && this.#isResuming) {
-      for (const { alerts, alertsAtMs } of rules) {
-        alerts.skip(Math.max(0, Math.min(skippedMs, this.#doneMs - alertsAtMs)));
+      for (const state of rules) {
+        for (const { alerts, alertsAtMs } of [state, state.provisional ?? []].flat()) {
+          alerts.skip(Math.max(0, Math.min(skippedMs, this.#doneMs - alertsAtMs)));
+        }
+        // An owner that could not store its alerts may have evaluated these times.
+        state.adoption ??= { firstMs: Infinity };
       }
     }
     const missed = skippedMs / intervalMs;

@@ -25,6 +25,11 @@ export function mayHaveAlertState(plan: GroupPlan, progress: Progress, nowMs: nu
   return isBehind || plan.rules.some(({ kind }) => kind === "alert");
 }
 
+/** Whether a hand-over does not explain the time since the evaluation at `doneMs`. */
+export function isDowntime(plan: GroupPlan, doneMs: number, ownedMs: number): boolean {
+  return ownedMs - doneMs - plan.intervalMs > plan.offsetMs + OUTAGE_MS;
+}
+
 /** Gives the rules the stored state. Returns the time after which they continue, if the group has run before. */
 export function takeOver(
   evaluator: GroupEvaluator,
@@ -58,14 +63,14 @@ export function takeOver(
   restoreProvisional(evaluator.rules, alerts, { oldestMs, latestMs: nowMs });
   // Senders may not have delivered either. Rules would take the samples that they hold for absent.
   const sinceMs = doneMs + plan.intervalMs;
-  const isOutage = ownedMs - sinceMs > plan.offsetMs + OUTAGE_MS;
+  const isOutage = isDowntime(plan, doneMs, ownedMs);
   // If a ruler has run the group without the outage meanwhile, a cut-off one has stored it.
   const soundMs = reached?.isInOutage === true ? -Infinity : (reachedMs ?? -Infinity);
   const isForeign =
     soundMs >= Math.max(alerts?.outage?.sinceMs ?? 0, storedMs - plan.intervalMs - OUTAGE_MS);
   const outage = isCurrent && !isForeign ? alerts?.outage : undefined;
-  // A provisional run has waited for its state instead, and holds its alerts.
-  const waitsForSenders = isOutage && whole === undefined;
+  // The age of the alerts alone says little about an outage.
+  const waitsForSenders = isOutage && progress.hasFailed !== true;
   const inherited = { timeMs: evaluationTimeMs(plan, doneMs), limit: reached?.limit ?? plan.limit };
   // A gap that a wrong clock has put into the future would hold alerts until then.
   const gaps = reached?.gaps.filter(({ missedMs }) => missedMs <= nowMs + CLOCK_BEHIND_MS_MAX);
@@ -77,7 +82,9 @@ export function takeOver(
     // If writes have recovered, only the wait for senders is left.
     const isUnwritable = outage?.isUnwritable === true || one.backlog.outage?.kind === "unwritable";
     const kind = isUnwritable ? "unwritable" : "unreadable";
-    if (outage !== undefined || waitsForSenders)
+    // A provisional run holds its alerts instead, but cannot record a time twice.
+    const waits = waitsForSenders && (whole === undefined || one.rule.kind === "record");
+    if (outage !== undefined || waits)
       one.backlog.inherit(kind, outage?.sinceMs ?? sinceMs, nowMs + forGracePeriodMs);
   }
   return doneMs;
@@ -99,13 +106,13 @@ export function allowForUnread(
   const lastMs = evaluationTimeMs(plan, ownedMs);
   for (const one of rules) {
     // Readers must not take what is missing for absent.
-    if (isUnknown || whole !== undefined) one.gaps.assumedMs = lastMs;
+    if (isUnknown || progress.hasFailed === true) one.gaps.assumedMs = lastMs;
     if (whole === undefined || one.rule.kind !== "alert") continue;
     one.gaps.lackInput(nowMs);
     if (alerts !== undefined) continue;
     one.adoption = { firstMs: Infinity, isProvisional: true };
-    // Repeating a time without its alerts would revive those that have ended since.
-    one.alertsAtMs = lastMs;
+    // Repeating a time before the last without its alerts would revive those that have ended since.
+    one.alertsAtMs = lastMs - plan.intervalMs;
   }
   return doneMs;
 }

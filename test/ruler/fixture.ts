@@ -64,7 +64,7 @@ export class World {
   readonly logger: MemoryLogger = new MemoryLogger();
   readonly rules: BucketRules = new BucketRules(this.bucket, this.clock, 300);
   readonly deletedTenants: DeletedTenants = new DeletedTenants(this);
-  /** By expression. Others return nothing, except `{__name__="NAME"}`. */
+  /** By expression. Others return nothing, except the ruler's own reads of what rules have written. */
   readonly scripts = new Map<string, Script>();
   readonly queries: { tenant: string; query: string; second: number; by: string }[] = [];
   /** By series and second. The first write wins, as in a head. */
@@ -289,18 +289,24 @@ export class World {
     return process;
   }
 
+  /** Reads what rules have written. */
   #selector(query: string): Script {
-    const name = /^\{__name__="(\w+)"\}$/.exec(query)?.[1];
+    const inner = /^max\(timestamp\((.*)\)\)$/.exec(query)?.[1];
+    const pattern = inner === undefined ? /^\{(__name__)="(\w+)"\}$/ : /\{(\w+)="(\w+)"\}$/;
+    const [, name, wanted] = pattern.exec(inner ?? query) ?? [];
     if (name === undefined) return () => [];
-    return (at, _, lookbackMs = 0) =>
-      [...this.#labels].flatMap(([series, labels]) => {
-        if (labelValue(labels, "__name__") !== name) return [];
+    return (at, _, lookbackMs = 0) => {
+      const found = [...this.#labels].flatMap(([series, labels]) => {
+        if (labelValue(labels, name) !== wanted) return [];
         const [second = -Infinity, value] =
           this.samples(series).findLast(([one]) => one <= at) ?? [];
-        return at - second < lookbackMs / 1000 && typeof value === "number"
-          ? { labels, value }
-          : [];
+        // In whole milliseconds, or rounding would decide at the edge of the lookback.
+        const isFound = Math.round((at - second) * 1000) < lookbackMs && typeof value === "number";
+        return isFound ? { labels, value, second } : [];
       });
+      if (inner === undefined || found.length === 0) return found;
+      return [sample({}, START_MS / 1000 + Math.max(...found.map(({ second }) => second)))];
+    };
   }
 
   #append(series: readonly TypedSeries[]): RejectedSamples[] | Promise<RejectedSamples[]> {

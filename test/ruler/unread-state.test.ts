@@ -179,7 +179,7 @@ test("after a minute it runs without its state, stores none, and does not wait a
   assert.deepEqual(secondsOf(world, "r"), everyTen(10, 130));
   await world.put([{ alert: "New", expr: "up" }], { name: "new" });
   await world.until(140);
-  assert.deepEqual(changesOf(world, "up"), ["start 140"]);
+  assert.deepEqual(changesOf(world, "up"), ["start 130"]);
 });
 
 test("it does not overwrite state that it cannot read", async () => {
@@ -195,7 +195,7 @@ test("it does not overwrite state that it cannot read", async () => {
   };
   await world.start("a");
   await world.until(61);
-  assert.deepEqual(changesOf(world, "A"), ["start 10"]);
+  assert.deepEqual(changesOf(world, "A"), ["start 0"]);
   await world.until(150);
   await world.stop("a");
   assert.deepEqual(changed, []);
@@ -297,4 +297,48 @@ test("a next owner continues the provisional alerts of a replay that storage hol
   assert.ok(secondOf(world.sent.at(-1)?.endsAtMs ?? 0) > 690, "it has not expired");
   await world.until(900);
   assert.deepEqual(changesOf(world, "New"), ["start 150"]);
+});
+
+for (const maxCatchUpMs of [1_800_000, 180_000]) {
+  test(`a next owner continues alerts that were never stored: ${maxCatchUpMs} ms are made up`, async () => {
+    const rules = [
+      { alert: "Firing", expr: "Firing" },
+      { alert: "Pending", expr: "Pending", for: "10m" },
+    ];
+    const results = { Firing: (at: number) => at >= 150, Pending: (at: number) => at >= 150 };
+    const world = await restarted(rules, results, { readableAt: 640 });
+    await world.until(505);
+    world.kill("a");
+    await world.until(640);
+    await world.start("a", { maxCatchUpMs });
+    await world.until(690);
+    assert.ok(secondOf(world.sent.at(-1)?.endsAtMs ?? 0) > 800, "it is sent during the wait");
+    await world.until(1000);
+    assert.deepEqual(changesOf(world, "Firing"), ["start 150"]);
+    assert.deepEqual(changesOf(world, "Pending"), ["start 750"]);
+  });
+}
+
+test("a provisional run that has the progress records after the wait for senders", async () => {
+  const world = new World();
+  world.dropsOutOfOrder = true;
+  world.scripts.set("up", (at) => (at < 60 || nowOf(world) > 690 ? ONE : []));
+  await world.put([
+    { record: "r", expr: "up" },
+    { alert: "A", expr: "A" },
+  ]);
+  await world.start("a");
+  await world.until(55);
+  await world.stop("a");
+  await world.until(600);
+  world.failState(() => true, "alerts/");
+  await world.start("a");
+  await world.until(800);
+  assert.deepEqual(secondsOf(world, "r"), everyTen(10, 800));
+});
+
+test("a provisional run starts an alert that began in the hand-over on time", async () => {
+  const world = await restarted([{ alert: "A", expr: "A" }], { A: (at) => at >= 60 }, {});
+  await world.until(130);
+  assert.deepEqual(changesOf(world, "A"), ["start 60"]);
 });

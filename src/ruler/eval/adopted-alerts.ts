@@ -82,7 +82,8 @@ async function readForState(
   }
 }
 
-function alertsOf(
+/** The matches that these samples of ALERTS_FOR_STATE continue. */
+export function alertsOf(
   samples: readonly Sample[],
   matches: readonly Match[],
   plan: GroupPlan,

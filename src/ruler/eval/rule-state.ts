@@ -5,7 +5,7 @@ import { type Labels, METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { hashText } from "../../ring/hash-text.ts";
 import type { Rule } from "../rules/types.ts";
-import type { Reached } from "../store/state-format.ts";
+import type { Reached, StoredAlert } from "../store/state-format.ts";
 import { Alerts } from "./alerts.ts";
 import { Backlog } from "./backlog.ts";
 import { Gaps } from "./gaps.ts";
@@ -126,6 +126,20 @@ export class RuleState {
     this.heldSinceMs = this.heldAfterMs = undefined;
   }
 
+  /** Alerts that an earlier owner had at `timeMs`, which the replay has yet to reach. */
+  addProvisional(stored: readonly StoredAlert[], timeMs: number, isPartial: boolean): void {
+    const alerts = new Alerts();
+    alerts.restore(stored);
+    const before = this.provisional;
+    if (before !== undefined) alerts.reconcile(before.alerts);
+    this.provisional = {
+      alerts,
+      alertsAtMs: Math.max(timeMs, before?.alertsAtMs ?? timeMs),
+      series: new Map([...seriesOf({ alerts }), ...(before?.series ?? [])]),
+      isPartial: before?.isPartial ?? isPartial,
+    };
+  }
+
   /** The replay has come to `timeMs`. It may have had to leave out the times at which provisional alerts began. */
   replayTo(timeMs: number): void {
     if (this.provisional === undefined || timeMs < this.provisional.alertsAtMs) return;
@@ -158,6 +172,10 @@ export class RuleState {
     const text = "vector contains metrics with the same labelset after applying rule labels";
     throw new OpError("execution", text);
   }
+}
+
+export function seriesOf({ alerts }: Pick<RuleState, "alerts">): RuleState["series"] {
+  return new Map(alerts.samples().map(({ labels }) => [labelsKey(labels), labels]));
 }
 
 export function overLimit(limit: number, count: number, what: "series" | "alerts"): OpError {

@@ -1,9 +1,7 @@
 /** Converts between the rules of a running group and the state that a next owner reads. */
 import { minOf } from "../../base/arrays.ts";
 import type { AlertState } from "../store/state-format.ts";
-import { Alerts } from "./alerts.ts";
-import { labelsKey } from "./label-sets.ts";
-import { predecessors, type RuleState } from "./rule-state.ts";
+import { predecessors, type RuleState, seriesOf } from "./rule-state.ts";
 
 type StoredRule = AlertState["rules"][number];
 
@@ -95,17 +93,7 @@ export function restoreProvisional(
   for (const [at, one] of states.entries()) {
     const stored = all[at]?.provisional;
     if (stored === undefined || stored.evaluatedAtMs < oldestMs) continue;
-    const alerts = new Alerts();
-    alerts.restore(stored.alerts);
-    const alertsAtMs = Math.min(latestMs, stored.evaluatedAtMs);
-    if (one.provisional !== undefined) one.provisional.alerts.reconcile(alerts);
-    else
-      one.provisional = {
-        alerts,
-        alertsAtMs,
-        series: seriesOf({ alerts }),
-        isPartial: stored.isPartial,
-      };
+    one.addProvisional(stored.alerts, Math.min(latestMs, stored.evaluatedAtMs), stored.isPartial);
   }
 }
 
@@ -118,10 +106,6 @@ function storedRules(states: readonly RuleState[], state: AlertState | undefined
 function heldAfterOf(stored: StoredRule | undefined, latestMs: number): number | undefined {
   const timeMs = stored?.completeAtMs ?? (stored?.heldSinceMs === undefined ? undefined : 0);
   return timeMs && Math.min(latestMs, timeMs);
-}
-
-function seriesOf({ alerts }: Pick<RuleState, "alerts">): RuleState["series"] {
-  return new Map(alerts.samples().map(({ labels }) => [labelsKey(labels), labels]));
 }
 
 /**
