@@ -55,6 +55,16 @@ export function chooseBlocks<Block extends ChoosableBlock>(
   );
 }
 
+/** What is left of `chosen` outside the times of `others`. */
+export function outside<Block extends ChoosableBlock>(
+  chosen: ChosenBlock<Block>,
+  others: readonly ChoosableBlock[],
+): ChosenBlock<Block>[] {
+  let open: readonly ChosenRange[] = [chosen];
+  for (const other of others) open = open.flatMap((gap) => without(gap, other));
+  return open.map((part) => (part === chosen ? chosen : { ...chosen, ...part, isCut: true }));
+}
+
 export function groupOf({ compactorShardId, labels }: ChoosableBlock): string {
   const sorted = Object.entries(labels).sort(([left], [right]) => (left < right ? -1 : 1));
   return JSON.stringify([compactorShardId, sorted]);

@@ -253,6 +253,29 @@ export function byLineage(blocks: readonly IndexedBlock[]): (readonly IndexedBlo
   return [...new Set(sets.values())];
 }
 
+/**
+ * For each copy, the related raw blocks that are in other sets, as when the copy is unrelated to their own copies. They still hide it,
+ * except where it may be read in place of a raw block of its own set.
+ */
+export function rawBlocksApart(
+  sets: readonly (readonly IndexedBlock[])[],
+): ReadonlyMap<IndexedBlock, readonly IndexedBlock[]> {
+  if (sets.length === 1) return new Map();
+  const setOf = new Map(sets.flatMap((set) => set.map((block) => [block, set] as const)));
+  const related = overlappingPairs(sets.flat()).filter(
+    ({ fine, coarse }) => fine.resolutionMs === 0 && !coarse.unrelated?.includes(fine.ulid),
+  );
+  const apart = new Map<IndexedBlock, IndexedBlock[]>();
+  for (const [copy, pairs] of Map.groupBy(related, ({ coarse }) => coarse)) {
+    const raw = pairs.map(({ fine }) => fine);
+    const own = raw.filter((block) => setOf.get(block) === setOf.get(copy));
+    const isApart = ({ minTimeMs, maxTimeMs }: IndexedBlock): boolean =>
+      own.every((other) => other.maxTimeMs <= minTimeMs || other.minTimeMs >= maxTimeMs);
+    apart.set(copy, raw.filter(isApart));
+  }
+  return apart;
+}
+
 /** Of the same group and different resolutions. `withPeers`: also copies of one resolution, both ways round. */
 function overlappingPairs(blocks: readonly IndexedBlock[], withPeers = false): Pair[] {
   const isPair = (fine: IndexedBlock, { resolutionMs }: IndexedBlock): boolean =>

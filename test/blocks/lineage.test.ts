@@ -185,3 +185,43 @@ test("shorter blocks stand for a merged copy only if they have all of its source
     assert.equal(names.sort().join(), read);
   }
 });
+
+test("raw blocks still hide a copy of Thanos once they have copies of their own", async () => {
+  const halfMs = DAY.maxTimeMs / 2;
+  const withCopies = (raw: ReturnType<typeof block>) => [
+    raw,
+    ...["M", "H"].map((letter) => {
+      const { ulid, resolutionMs } = block(nameOf(raw.ulid).replace("R", letter));
+      return { ...raw, ulid: `X${ulid.slice(1)}`, resolutionMs, copyOf: raw.ulid };
+    }),
+  ];
+  const descentOf = async (ulid: string): Promise<Descent> => ({
+    ...(await sourcesOf(ulid.slice(1))),
+    ...(ulid.startsWith("X") && {
+      origin: { inputs: [], ancestors: [], replaces: [], edits: { deletions: [] } },
+    }),
+  });
+  const first = { ...block("R1"), maxTimeMs: halfMs };
+  const second = { ...block("R2"), minTimeMs: halfMs };
+  const rewritten = { ...block("R9"), source: "bucket.rewrite" };
+  const merged = [block("M12"), block("H12")];
+  for (const [stored, resolutionMaxMs, read] of [
+    [[...withCopies(block("R1")), block("M1")], 0, "R1"],
+    [[...withCopies(rewritten), block("M1"), block("H1")], 0, "R9"],
+    [[...withCopies(rewritten), block("M1"), block("H1")], 3_600_000, "H9"],
+    [[...withCopies(first), ...withCopies(second), ...merged], 0, "R1 R2"],
+    [[first, ...withCopies(second), ...merged], 0, "R1 R2"],
+    // The copy is read for the time that no raw block covers.
+    [[...withCopies(first), block("M12"), { ...second, minTimeMs: halfMs + 9 }], 0, "M12:9 R1 R2"],
+    // R1 is read through the copy, so the copy is needed for all of R1's time.
+    [[block("R1"), ...withCopies(block("R2")), block("M12")], 300_000, "M12 M2"],
+  ] as const) {
+    const blocks = await withLineage(stored, new Set(), descentOf);
+    const index = { blocks, deletionMarks: [], updatedAtMs: 0 };
+    const names = planBlocks(index, DAY, { resolutionMaxMs }).blocks.map((one) => {
+      const name = nameOf(one.block.ulid.slice(1));
+      return one.isCut ? `${name}:${one.maxTimeMs + 1 - one.minTimeMs}` : name;
+    });
+    assert.equal(names.sort().join(" "), read);
+  }
+});

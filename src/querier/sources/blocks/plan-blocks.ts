@@ -6,12 +6,14 @@ import {
   type ChosenRange,
   chooseBlocks,
   groupOf,
+  outside,
 } from "../../../blocks/choose-blocks.ts";
 import { labelConflicts } from "../../../blocks/label-conflicts.ts";
 import {
   byLineage,
   isUncutCopy,
   outdatedCopies,
+  rawBlocksApart,
   withoutStaleCopies,
 } from "../../../blocks/lineage.ts";
 import { shardNamed } from "../../../blocks/own-labels.ts";
@@ -70,10 +72,13 @@ export function planBlocks(
     set,
     outdated: outdatedCopies(set),
   }));
+  const apart = rawBlocksApart(sets.map(({ set }) => set));
   const choose = (prefersRaw: boolean): BlocksPlan["blocks"] =>
-    sets.flatMap(({ set, outdated }) =>
-      chooseBlocks(set, range, resolutionMaxMs, prefersRaw, outdated),
-    );
+    sets
+      .flatMap(({ set, outdated }) =>
+        chooseBlocks(set, range, resolutionMaxMs, prefersRaw, outdated),
+      )
+      .flatMap((one) => outside(one, apart.get(one.block) ?? []));
   const rawFirst = choose(true);
   return {
     blocks:
