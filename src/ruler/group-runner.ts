@@ -162,11 +162,9 @@ export class GroupRunner {
     signal.throwIfAborted();
     this.counts.restoreMs = clock.monotonicMs() - startMs;
     this.#restore(found, startMs);
-    const context = { ...this.#deps, externalUrl: this.#options.externalUrl, signal };
-    const isProvisional = found.whole !== undefined;
-    const takeover = { doneMs: this.#doneMs, ownedMs, isProvisional };
-    if (found.progress.hasFailed !== true)
-      await this.#keepingAlertsAlive(followLastOwner(context, this.evaluator, takeover));
+    const context = { ...this.#deps, options: this.#options, signal };
+    const times = { doneMs: this.#doneMs, ownedMs };
+    await this.#keepingAlertsAlive(followLastOwner(context, this.evaluator, found, times));
     while (!signal.aborted) {
       await this.#deps.pauses.check();
       if (signal.aborted) return;

@@ -1,6 +1,6 @@
 /**
- * Stored state that is old means downtime, or an owner that ran on while it could not store it. The
- * series that the rules write tell the two apart (docs/ruler.md#when-the-state-cannot-be-stored).
+ * How far the last owner came, by the series that its rules wrote. The state may be unreadable, or old
+ * because that owner could not store it (docs/ruler.md#when-the-state-cannot-be-stored).
  */
 import { METRIC_NAME } from "../model/labels.ts";
 import type { Sample } from "../promql/engine/result-vector.ts";
@@ -12,42 +12,52 @@ import { matcherText } from "./eval/rule-inputs.ts";
 import { queryOwn } from "./eval/rule-io.ts";
 import type { RuleState } from "./eval/rule-state.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
-import type { RunnerDependencies } from "./runner-types.ts";
+import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
+import type { Found } from "./state-reader.ts";
 import { isDowntime } from "./takeover.ts";
 
 interface Context extends Pick<RunnerDependencies, "io" | "clock"> {
-  readonly externalUrl: string;
+  readonly options: RunnerOptions;
   readonly signal: AbortSignal;
 }
 
-interface Takeover {
-  /** How far the state goes. */
+interface Times {
+  /** After which the group continues. */
   readonly doneMs: number;
   /** When this ruler got the group. */
   readonly ownedMs: number;
-  readonly isProvisional: boolean;
 }
 
-/** For the rules that are about to wait for senders. After a failure, they go by the state alone. */
+/** After a failure, a rule goes by what was found of the state. */
 export async function followLastOwner(
   context: Context,
   { plan, rules, alertsLastMs }: GroupEvaluator,
-  { doneMs, ownedMs, isProvisional }: Takeover,
+  { progress, whole }: Found,
+  { doneMs, ownedMs }: Times,
 ): Promise<void> {
-  const sinceMs = Math.max(doneMs, ownedMs - alertsLastMs);
+  const { io, clock, options, signal } = context;
+  const isUnread = progress.hasFailed === true;
+  const sinceMs = Math.max(isUnread ? -Infinity : doneMs, ownedMs - alertsLastMs);
   const follow = async (state: RuleState): Promise<void> => {
     const timeMs = await lastWrittenMs(context, plan, state, sinceMs);
     if (timeMs === undefined) return;
-    if (!isProvisional) await addUnstored(context, plan, state, timeMs);
-    else if (!isDowntime(plan, timeMs, ownedMs)) state.backlog.outage = undefined;
+    if (whole === undefined) return await addUnstored(context, plan, state, timeMs);
+    const { backlog } = state;
+    const nextMs = timeMs + plan.intervalMs;
+    // A head takes no sample before its last, so these times are recorded now or never.
+    if (nextMs <= doneMs) backlog.owedMs = nextMs;
+    if (isDowntime(plan, timeMs, ownedMs)) {
+      if (backlog.outage === undefined)
+        backlog.inherit("unreadable", nextMs, clock.nowMs() + options.forGracePeriodMs);
+    } else if (!isUnread) {
+      // The rules that read it have no alerts to send while they wait with it.
+      backlog.outage = undefined;
+    }
   };
+  const kind = whole === undefined ? "alert" : "record";
   for (const state of rules) {
-    // A provisional run has no alerts to send while it waits, so it must not wait needlessly.
-    const kind = isProvisional ? "record" : "alert";
-    if (state.rule.kind !== kind || state.backlog.outage === undefined) continue;
-    await context.io
-      .inTurn(plan.stored.tenant, context.signal, () => follow(state), false)
-      .catch(() => undefined);
+    if (state.rule.kind !== kind || (!isUnread && state.backlog.outage === undefined)) continue;
+    await io.inTurn(plan.stored.tenant, signal, () => follow(state), false).catch(() => undefined);
   }
 }
 
@@ -76,7 +86,7 @@ async function lastWrittenMs(
 
 /** Repeats the last owner's evaluation at `timeMs`, since only that gives the annotations. */
 async function addUnstored(
-  { io, clock, externalUrl, signal }: Context,
+  { io, clock, options: { externalUrl }, signal }: Context,
   plan: GroupPlan,
   state: RuleState,
   timeMs: number,

@@ -272,6 +272,8 @@ test("a gap that a provisional run has left ends no alert of the next owner", as
   ];
   const results = { up: () => true, r: () => true };
   const world = await restarted(rules, results, { startAt: 600, readableAt: 705 });
+  // So the provisional run cannot tell where the series end.
+  world.scripts.set('max(timestamp({__name__="r"}))', () => Promise.reject(UNAVAILABLE));
   world.scripts.set("r", (at) =>
     secondsOf(world, "r").some((second) => at - 300 < second && second <= at) ? ONE : [],
   );
@@ -319,23 +321,25 @@ for (const maxCatchUpMs of [1_800_000, 180_000]) {
   });
 }
 
-test("a provisional run that has the progress records after the wait for senders", async () => {
-  const world = new World();
-  world.dropsOutOfOrder = true;
-  world.scripts.set("up", (at) => (at < 60 || nowOf(world) > 690 ? ONE : []));
-  await world.put([
-    { record: "r", expr: "up" },
-    { alert: "A", expr: "A" },
-  ]);
-  await world.start("a");
-  await world.until(55);
-  await world.stop("a");
-  await world.until(600);
-  world.failState(() => true, "alerts/");
-  await world.start("a");
-  await world.until(800);
-  assert.deepEqual(secondsOf(world, "r"), everyTen(10, 800));
-});
+for (const prefix of ["", "alerts/"]) {
+  test(`a provisional run makes up a downtime after the wait for senders: "${prefix}" unreadable`, async () => {
+    const world = new World();
+    world.dropsOutOfOrder = true;
+    world.scripts.set("up", (at) => (at < 60 || nowOf(world) > 690 ? ONE : []));
+    await world.put([
+      { record: "r", expr: "up" },
+      { alert: "A", expr: "A" },
+    ]);
+    await world.start("a");
+    await world.until(55);
+    await world.stop("a");
+    await world.until(600);
+    world.failState(() => true, prefix);
+    await world.start("a");
+    await world.until(800);
+    assert.deepEqual(secondsOf(world, "r"), everyTen(10, 800));
+  });
+}
 
 test("a provisional run starts an alert that began in the hand-over on time", async () => {
   const world = await restarted([{ alert: "A", expr: "A" }], { A: (at) => at >= 60 }, {});
