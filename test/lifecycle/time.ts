@@ -3,8 +3,13 @@ import { setImmediate } from "node:timers/promises";
 import type { Clock, Timer } from "../../src/base/clock.ts";
 import { Violation } from "./steps.ts";
 
-/** Real time, after which work is taken to wait for something that never comes. */
+/** After this much CPU time, work is taken to wait for something that never comes. Real time also passes on a busy machine. */
 const STUCK_MS = 60_000;
+
+function cpuMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
+}
 
 export class Time {
   #nowMs: number;
@@ -34,10 +39,12 @@ export class Time {
     let isOver = false;
     const end = (): void => void (isOver = true);
     work.then(end, end);
-    const beganMs = performance.now();
-    while (!isOver) {
+    let beganMs: number | undefined;
+    for (let turns = 1; !isOver; turns++) {
       await this.leap(0);
-      if (performance.now() - beganMs > STUCK_MS) throw new Violation("stuck", "work never ends");
+      if (turns % 1000 > 0) continue;
+      beganMs ??= cpuMs();
+      if (cpuMs() - beganMs > STUCK_MS) throw new Violation("stuck", "work never ends");
     }
     return await work;
   }
