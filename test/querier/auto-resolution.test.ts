@@ -196,3 +196,28 @@ test("a backfill into a day whose raw data has expired neither hides that day no
     }
   }
 });
+
+test("a raw block wins the windows of a copy that is read beside it, wherever the query starts and ends", async () => {
+  const { blocks } = await index();
+  const unrelated = blocks.filter(({ resolutionMs }) => resolutionMs === 0).map(({ ulid }) => ulid);
+  const startMs = START_MS + DAY_MS + 67 * 60_000;
+  for (const resolutionMs of [300_000, HOUR_MS]) {
+    for (const query of ["requests_total", "count_over_time(requests_total[7m])"]) {
+      for (const endMs of [startMs, startMs + 2 * HOUR_MS]) {
+        const question = { query, startMs, endMs, stepMs: HOUR_MS, resolutionMaxMs: 0 };
+        edit = (block) => [block];
+        const { answer: raw } = await ask(fixture.querier, question);
+        edit = (block) => {
+          const { copyOf: _, ...copy } = block;
+          if (block.resolutionMs === 0) return [block];
+          return block.resolutionMs === resolutionMs ? [{ ...copy, unrelated }] : [];
+        };
+        const stats = newQueryStats();
+        const { answer } = await ask(fixture.querier, question, stats);
+        assert.equal(resolutionTexts(stats).length, 2);
+        assert.ok(raw?.json.includes("metric"));
+        assert.equal(answer?.json, raw?.json, query);
+      }
+    }
+  }
+});

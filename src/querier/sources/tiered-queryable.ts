@@ -34,7 +34,12 @@ import type {
 import type { BlocksReader, BlocksScope } from "./blocks/blocks-reader.ts";
 import { clipSeriesSet } from "./blocks/clip.ts";
 import { damagedBlocksWarnings, describeTimes } from "./blocks/missing-blocks.ts";
-import { aggregatesUntilMs, RAW, type ResolutionChoice } from "./blocks/plan-blocks.ts";
+import {
+  aggregatesUntilMs,
+  RAW,
+  type ResolutionChoice,
+  withContestedWindows,
+} from "./blocks/plan-blocks.ts";
 import { sourceRead } from "./source-read.ts";
 
 export interface TieredDependencies {
@@ -80,6 +85,21 @@ export class TieredQueryable implements Queryable {
       ? { resolutionMaxMs, copiesUntilMs: this.#deps.completeSinceMs() }
       : { resolutionMaxMs };
     const tiers = await this.#planTiers(tenant, request, choice);
+    const range = tiers.scope ? withContestedWindows(tiers.scope.plan, request) : request;
+    if (range.minTimeMs === request.minTimeMs && range.maxTimeMs === request.maxTimeMs) {
+      return await this.#select(tenant, request, tiers);
+    }
+    // The newest sample may lie after the range that was asked for.
+    const hints = request.hints && { ...request.hints, newestOnly: undefined };
+    const wider = { ...request, ...range, ...(hints && { hints }) };
+    return await this.#select(tenant, wider, await this.#planTiers(tenant, wider, choice));
+  }
+
+  async #select(
+    tenant: string,
+    request: SelectRequest,
+    tiers: TierPlan,
+  ): Promise<EncodedSeriesSet> {
     const { scope, recent } = tiers;
     if (scope === undefined && tiers.warnings.length === 0) {
       // No merge follows, so the ingesters may drop labels.

@@ -8,6 +8,7 @@ import {
   groupOf,
   outside,
 } from "../../../blocks/choose-blocks.ts";
+import { wholeWindows } from "../../../blocks/deletions/time-spans.ts";
 import { labelConflicts } from "../../../blocks/label-conflicts.ts";
 import {
   byLineage,
@@ -167,4 +168,23 @@ export function aggregatesUntilMs({ blocks }: Pick<BlocksPlan, "blocks">): numbe
     .filter(({ block }) => block.resolutionMs > 0)
     .map(({ maxTimeMs }) => maxTimeMs);
   return ends.length === 0 ? undefined : maxOf(ends);
+}
+
+/**
+ * Raw samples and a downsampled window that are read for the same time compete by their number. An end of `range` that cuts such a
+ * window is moved outwards, or the raw samples would lose there for being incomplete.
+ */
+export function withContestedWindows({ blocks }: BlocksPlan, range: ChosenRange): ChosenRange {
+  const windowAt = (timeMs: number): ChosenRange => {
+    const moment = { minTimeMs: timeMs, maxTimeMs: timeMs };
+    const resolutionsMs = blocks
+      .filter(({ minTimeMs, maxTimeMs }) => minTimeMs <= timeMs && timeMs <= maxTimeMs)
+      .map(({ block }) => block.resolutionMs);
+    const coarsestMs = resolutionsMs.includes(0) ? maxOf(resolutionsMs) : 0;
+    return coarsestMs === 0 ? moment : wholeWindows(moment, coarsestMs);
+  };
+  return {
+    minTimeMs: windowAt(range.minTimeMs).minTimeMs,
+    maxTimeMs: windowAt(range.maxTimeMs).maxTimeMs,
+  };
 }
