@@ -149,25 +149,30 @@ async function relationOf(
   return !hasSameSources || isEdited || isLikely ? relation : "unrelated";
 }
 
-/** Reads, once, the sources of all blocks that overlap a pair's copy and have the resolution of its finer block. */
+/**
+ * The sources of all blocks that overlap a pair's copy and have the resolution of its finer block. One that ends inside the finer
+ * block does not count: it expires first, and its samples would then stay hidden in the copy.
+ */
 function finerSources(
   pairs: readonly Pair[],
   descentOf: (ulid: string) => Promise<Descent | undefined>,
 ): (pair: Pair) => Promise<Set<string>> {
   const keyOf = ({ fine, coarse }: Pair): string => `${coarse.ulid} ${fine.resolutionMs}`;
   const peers = Map.groupBy(pairs, keyOf);
-  const known = new Map<string, Promise<Set<string>>>();
-  const read = async (key: string): Promise<Set<string>> => {
-    const sources: (readonly string[])[] = [];
-    for (const { fine } of peers.get(key) ?? []) {
-      sources.push((await descentOf(fine.ulid))?.compaction.sources ?? []);
-    }
-    return new Set(sources.flat());
+  const known = new Map<string, Promise<readonly string[]>>();
+  const sourcesOf = ({ ulid }: IndexedBlock): Promise<readonly string[]> => {
+    const sources =
+      known.get(ulid) ?? descentOf(ulid).then((meta) => meta?.compaction.sources ?? []);
+    known.set(ulid, sources);
+    return sources;
   };
-  return (pair) => {
-    const key = keyOf(pair);
-    const sources = known.get(key) ?? read(key);
-    known.set(key, sources);
+  return async (pair) => {
+    const { minTimeMs, maxTimeMs } = pair.fine;
+    const sources = new Set<string>();
+    for (const { fine } of peers.get(keyOf(pair)) ?? []) {
+      if (fine.maxTimeMs > minTimeMs && fine.maxTimeMs < maxTimeMs) continue;
+      for (const source of await sourcesOf(fine)) sources.add(source);
+    }
     return sources;
   };
 }

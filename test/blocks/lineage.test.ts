@@ -225,3 +225,12 @@ test("raw blocks still hide a copy of Thanos once they have copies of their own"
     assert.equal(names.sort().join(" "), read);
   }
 });
+
+test("a raw block does not hide a merged copy on behalf of an overlapping one that expires first", async () => {
+  const stored = [{ ...block("R1"), maxTimeMs: DAY.maxTimeMs / 2 }, block("R2"), block("M12")];
+  const compared = await withLineage(stored, new Set(), sourcesOf);
+  const blocks = await withLineage(compared.slice(1), new Set(), sourcesOf);
+  const index = { blocks, deletionMarks: [], updatedAtMs: 0 };
+  const plan = planBlocks(index, { minTimeMs: 0, maxTimeMs: 1000 }, { resolutionMaxMs: 0 });
+  assert.deepEqual(plan.blocks.map((one) => nameOf(one.block.ulid)).sort(), ["M12", "R2"]);
+});
