@@ -221,3 +221,19 @@ test("a raw block wins the windows of a copy that is read beside it, wherever th
     }
   }
 });
+
+test("the choice of a replica does not depend on the query's range where raw data has expired", async () => {
+  edit = (block) => (block.resolutionMs === HOUR_MS ? [block] : []);
+  const atMs = START_MS + DAY_MS + 210 * 60_000;
+  const valueAt = async (query: string, marginMs: number): Promise<unknown> => {
+    const range = { startMs: atMs - marginMs, endMs: atMs + marginMs, stepMs: HOUR_MS };
+    const { answer } = await ask(fixture.querier, { query, ...range, replicaLabels: ["pod"] });
+    return answer?.json.match(new RegExp(`\\[${atMs / 1000},"(.*?)"`))?.[1];
+  };
+  for (const name of ["min_over_time", "max_over_time", "sum_over_time", "irate"]) {
+    const query = `${name}(requests_total[3m])`;
+    const inside = await valueAt(query, 6 * HOUR_MS);
+    assert.ok(inside !== undefined, query);
+    assert.equal(await valueAt(query, 0), inside, query);
+  }
+});

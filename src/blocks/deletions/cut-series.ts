@@ -55,6 +55,17 @@ export function* cutsThroughWindows(set: EncodedSeriesSet, cuts: SeriesCuts): Wo
   return false;
 }
 
+/** Whether a series that some deletion selects has a downsampled chunk, at whatever time. */
+export function* hasSelectedWindows(set: EncodedSeriesSet, cuts: SeriesCuts): Work<boolean> {
+  const { chunkEncodings, chunkOffsets } = set;
+  for (let series = 0; series < set.seriesCount; series++) {
+    if ((series + 1) % STEP_SERIES === 0) yield;
+    const encodings = chunkEncodings.subarray(chunkOffsets[series], chunkOffsets[series + 1]);
+    if (encodings.includes(CHUNK_ENCODING.windows) && cuts.of(set, series).length > 0) return true;
+  }
+  return false;
+}
+
 /** The aggregates of a window would still show its deleted samples, so it goes whole, as in a rewrite. */
 function cutsIn(
   set: EncodedSeriesSet,

@@ -28,3 +28,9 @@ export function wholeWindows({ minTimeMs, maxTimeMs }: TimeSpan, resolutionMs: n
     maxTimeMs: (Math.floor(maxTimeMs / resolutionMs) + 1) * resolutionMs - 1,
   };
 }
+
+/** The most that a read of downsampled data may be widened to: whole windows, and one more at each end. */
+export function withNeighbourWindows(span: TimeSpan, resolutionMs: number): TimeSpan {
+  const { minTimeMs, maxTimeMs } = wholeWindows(span, resolutionMs);
+  return { minTimeMs: minTimeMs - resolutionMs, maxTimeMs: maxTimeMs + resolutionMs };
+}

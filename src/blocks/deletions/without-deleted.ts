@@ -1,18 +1,19 @@
 import { perform } from "../../base/work.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
-import type {
-  LabelsRequest,
-  MatchRequest,
-  Queryable,
-  SelectRequest,
-  SeriesRequest,
+import {
+  type LabelsRequest,
+  type MatchRequest,
+  type Queryable,
+  type SelectRequest,
+  type SeriesRequest,
+  UNKNOWN_VIEW,
 } from "../../storage/queryable.ts";
 import { RESOLUTIONS_MS } from "../../tsdb/block/block-meta.ts";
 import { deletionsView } from "../views.ts";
-import { cutsThroughWindows, withoutCuts, withoutLost } from "./cut-series.ts";
+import { cutsThroughWindows, hasSelectedWindows, withoutCuts, withoutLost } from "./cut-series.ts";
 import type { KnownDeletions } from "./known-deletions.ts";
 import type { SeriesCuts } from "./series-cuts.ts";
-import { wholeWindows } from "./time-spans.ts";
+import { withNeighbourWindows } from "./time-spans.ts";
 
 /**
  * A source of series without what its tenants have deleted. Names and values of labels may still be those of deleted series until their blocks are
@@ -30,33 +31,37 @@ export class WithoutDeleted implements Queryable {
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
     const { cuts, version, warning } = await this.#deletions.of(tenant);
     request.reportView?.(deletionsView(tenant, version));
-    // A downsampled window at either end also has samples from outside the request.
-    const reach = wholeWindows(request, RESOLUTIONS_MS.hour);
-    const set = await this.#select(tenant, request, cuts.within(reach));
+    const set = await this.#select(tenant, request, cuts);
     return warning === undefined ? set : { ...set, warnings: [...(set.warnings ?? []), warning] };
   }
 
   async #select(
     tenant: string,
     request: SelectRequest,
-    cuts: SeriesCuts,
+    all: SeriesCuts,
   ): Promise<EncodedSeriesSet> {
-    if (cuts.areNone) return await this.#source.select(tenant, request);
-    const { labelsWanted, hints } = request;
+    if (all.areNone) return await this.#source.select(tenant, request);
+    // Downsampled data is also read around the request.
+    const cuts = all.within(withNeighbourWindows(request, RESOLUTIONS_MS.hour));
+    const { labelsWanted, hints, reportView, share } = request;
     const wanted = {
       ...request,
       // What deletions select by has to be there too.
-      ...(labelsWanted && { labelsWanted: cuts.labelsWith(labelsWanted) }),
+      ...(labelsWanted && { labelsWanted: (reportView ? all : cuts).labelsWith(labelsWanted) }),
       // The newest sample may be a deleted one.
-      ...(hints && { hints: { ...hints, newestOnly: undefined } }),
+      ...(hints && !all.within(request).areNone && { hints: { ...hints, newestOnly: undefined } }),
     };
     const set = await this.#source.select(tenant, wanted);
+    // One cut chunk can change how all of a series is read, so the result depends on whether the query's range includes it.
+    if (reportView && (await perform(hasSelectedWindows(set, all), share)))
+      reportView(UNKNOWN_VIEW);
+    if (cuts.areNone) return set;
     // A window that is cut loses all its samples, so the finest data is read instead.
-    if (hints?.resolutionMaxMs && (await perform(cutsThroughWindows(set, cuts), request.share))) {
+    if (hints?.resolutionMaxMs && (await perform(cutsThroughWindows(set, cuts), share))) {
       const finest = { ...hints, resolutionMaxMs: 0, isBounded: undefined };
-      return await this.#select(tenant, { ...request, hints: finest }, cuts);
+      return await this.#select(tenant, { ...request, hints: finest }, all);
     }
-    return await perform(withoutCuts(set, cuts, !hints?.resolutionMaxMs), request.share);
+    return await perform(withoutCuts(set, cuts, !hints?.resolutionMaxMs), share);
   }
 
   async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {

@@ -38,7 +38,7 @@ import {
   aggregatesUntilMs,
   RAW,
   type ResolutionChoice,
-  withContestedWindows,
+  withWindowMargins,
 } from "./blocks/plan-blocks.ts";
 import { sourceRead } from "./source-read.ts";
 
@@ -85,7 +85,9 @@ export class TieredQueryable implements Queryable {
       ? { resolutionMaxMs, copiesUntilMs: this.#deps.completeSinceMs() }
       : { resolutionMaxMs };
     const tiers = await this.#planTiers(tenant, request, choice);
-    const range = tiers.scope ? withContestedWindows(tiers.scope.plan, request) : request;
+    const range = tiers.scope
+      ? withWindowMargins(tiers.scope.plan, request, resolutionMaxMs)
+      : request;
     if (range.minTimeMs === request.minTimeMs && range.maxTimeMs === request.maxTimeMs) {
       return await this.#select(tenant, request, tiers);
     }

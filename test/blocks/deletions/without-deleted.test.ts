@@ -11,7 +11,7 @@ import { WithoutDeleted } from "../../../src/blocks/deletions/without-deleted.ts
 import { defaultConfig } from "../../../src/config/defaults.ts";
 import { readAggregates } from "../../../src/storage/aggregate-parts.ts";
 import { chunkBytes } from "../../../src/storage/opaque-chunks.ts";
-import type { SelectRequest } from "../../../src/storage/queryable.ts";
+import { type SelectRequest, UNKNOWN_VIEW } from "../../../src/storage/queryable.ts";
 import { decodeSpans } from "../../../src/storage/span-codec.ts";
 import { queryWindows } from "../../../src/tsdb/downsample/query-windows.ts";
 import { HOUR, MINUTE, windowChunks } from "../../promql/downsampled-fixture.ts";
@@ -19,8 +19,9 @@ import { MemoryLogger } from "../../testkit/loggers.ts";
 import { MemoryBucket } from "../../testkit/memory-bucket.ts";
 import { labelsOf, MemoryQueryable, type TestSeries } from "../../testkit/memory-queryable.ts";
 import { readSeriesSet } from "../../testkit/read-series-set.ts";
-import { seriesSet } from "../../testkit/series-set.ts";
+import { cutChunks, seriesSet } from "../../testkit/series-set.ts";
 import { TestClock } from "../../testkit/test-clock.ts";
+import { columnsOf } from "../../testkit/xor.ts";
 import { downsampled, setOf } from "../../tsdb/downsample/fixtures.ts";
 
 const NO_LIMITS = { seriesMax: 0, chunksMax: 0, chunkBytesMax: 0 };
@@ -110,7 +111,7 @@ test("labels that deletions select by are fetched, whatever the query wants", as
   const queryable = without(source, [{ ...deletion, selectors: ['{zone="x"}'] }]);
   const request = { matchers: [], limits: NO_LIMITS, labelsWanted: ["job"] };
   await queryable.select("t", { ...request, ...EVERYTHING });
-  await queryable.select("t", { ...request, minTimeMs: HOUR, maxTimeMs: HOUR + 1 });
+  await queryable.select("t", { ...request, minTimeMs: 2 * HOUR, maxTimeMs: 3 * HOUR });
   const wanted = source.selects.map(({ labelsWanted }) => labelsWanted);
   assert.deepEqual(wanted, [["job", "zone"], ["job"]]);
 });
@@ -221,3 +222,30 @@ for (const aggregate of ["counter", "sum"] as const) {
     assert.deepEqual(starts, [[1], [36]]);
   });
 }
+
+test("downsampled data of a series with a pending deletion is not cacheable, whatever its time", async (t) => {
+  const samples = Array.from({ length: 15 }, (_, i) => [i * MINUTE, i] as const);
+  const windows = await windowChunks(samples, false);
+  for (const [selector, chunks, fromMs, isCacheable] of [
+    ["m", windows, 8 * MINUTE, false],
+    ["m", windows, 9 * HOUR, false],
+    ["other", windows, 8 * MINUTE, true],
+    ["m", cutChunks(columnsOf(samples)), 8 * MINUTE, true],
+  ] as const) {
+    const source = new MemoryQueryable({ t: [] });
+    t.mock.method(source, "select", async () => seriesSet([{ labels: { __name__: "m" }, chunks }]));
+    const span = { minTimeMs: fromMs, maxTimeMs: fromMs + MINUTE };
+    const views: string[] = [];
+    await without(source, [{ id: "1", selectors: [selector], ...span, requestedAtMs: 0 }]).select(
+      "t",
+      {
+        matchers: [],
+        limits: NO_LIMITS,
+        minTimeMs: 0,
+        maxTimeMs: HOUR,
+        reportView: (view) => void views.push(view),
+      },
+    );
+    assert.equal(!views.includes(UNKNOWN_VIEW), isCacheable, `${selector} ${fromMs}`);
+  }
+});

@@ -8,7 +8,7 @@ import {
   groupOf,
   outside,
 } from "../../../blocks/choose-blocks.ts";
-import { wholeWindows } from "../../../blocks/deletions/time-spans.ts";
+import { withNeighbourWindows } from "../../../blocks/deletions/time-spans.ts";
 import { labelConflicts } from "../../../blocks/label-conflicts.ts";
 import {
   byLineage,
@@ -171,20 +171,25 @@ export function aggregatesUntilMs({ blocks }: Pick<BlocksPlan, "blocks">): numbe
 }
 
 /**
- * Raw samples and a downsampled window that are read for the same time compete by their number. An end of `range` that cuts such a
- * window is moved outwards, or the raw samples would lose there for being incomplete.
+ * Moves an end of `range` outwards where it lies in windows that are longer than the query has allowed for, or that compete with raw
+ * samples. Sources and replicas are chosen by their samples in and around a window, and would look incomplete at the ends.
  */
-export function withContestedWindows({ blocks }: BlocksPlan, range: ChosenRange): ChosenRange {
-  const windowAt = (timeMs: number): ChosenRange => {
+export function withWindowMargins(
+  { blocks }: BlocksPlan,
+  range: ChosenRange,
+  resolutionMaxMs: number,
+): ChosenRange {
+  const around = (timeMs: number): ChosenRange => {
     const moment = { minTimeMs: timeMs, maxTimeMs: timeMs };
     const resolutionsMs = blocks
       .filter(({ minTimeMs, maxTimeMs }) => minTimeMs <= timeMs && timeMs <= maxTimeMs)
       .map(({ block }) => block.resolutionMs);
-    const coarsestMs = resolutionsMs.includes(0) ? maxOf(resolutionsMs) : 0;
-    return coarsestMs === 0 ? moment : wholeWindows(moment, coarsestMs);
+    const coarsestMs = maxOf([0, ...resolutionsMs]);
+    const expectedMs = resolutionsMs.includes(0) ? 0 : resolutionMaxMs;
+    return coarsestMs > expectedMs ? withNeighbourWindows(moment, coarsestMs) : moment;
   };
   return {
-    minTimeMs: windowAt(range.minTimeMs).minTimeMs,
-    maxTimeMs: windowAt(range.maxTimeMs).maxTimeMs,
+    minTimeMs: around(range.minTimeMs).minTimeMs,
+    maxTimeMs: around(range.maxTimeMs).maxTimeMs,
   };
 }
