@@ -42,12 +42,6 @@ export function tenantViews(ring: RingWatch, limits: LimitsSource): (tenant?: st
 export function statisticsRing(rings: Rings, limits: LimitsSource, clock: Clock): IngesterRing {
   return {
     view: tenantViews(rings.ingester, limits),
-    readShard: (tenant) => {
-      const [nowMs, size] = [clock.nowMs(), limits.forTenant(tenant).ingestionTenantShardSize];
-      // Rounded, because shards are cached by it.
-      const lookBackMs = Math.round((nowMs - rings.ingester.retainedSinceMs) / 1000) * 1000;
-      return rings.ingester.shard({ tenant, size, lookBack: { nowMs, lookBackMs } });
-    },
     clock,
     retainedSinceMs: () => rings.ingester.retainedSinceMs,
     losses: () => allLosses(rings.ingester.descriptor),

@@ -7,7 +7,6 @@ import {
   type RingUserStats,
 } from "../../src/querier/sources/ingesters/user-stats.ts";
 import { withState } from "../../src/replication/state.ts";
-import { tenantFilter } from "../../src/replication/tenant-filter.ts";
 import { RingView } from "../../src/ring/ring-view.ts";
 import type { UserStats } from "../../src/storage/label-statistics.ts";
 import { alive, grow, NOW_MS, viewOf } from "../ring/fixture.ts";
@@ -172,23 +171,4 @@ test("with more ingesters than replicas, a repaired loss leaves estimates for th
   assert.match(await warnings(ringOf({}, {}, {}, {}), 99), /estimates and may be too low: .* i-0/);
   assert.equal(await warnings(ringOf({}, {}, {}, {}), 100), "");
   assert.equal(await warnings(ringOf({}, {}, {}), 99), "");
-});
-
-test("a tenant is warned only of ingesters that may have had its series", async () => {
-  const { members, options } = viewOf(alive(...grow({ count: 6, tokenCount: 4 })));
-  const warning = async (id: string, tenants?: string[]): Promise<string> => {
-    const metadata = withState({}, { tenantFilter: tenants && tenantFilter(new Set(tenants)) });
-    const losses = [{ id, zone: "", lostDataAtMs: NOW_MS, metadata }];
-    const view = new RingView(members, options, { losses });
-    const readShard = () => view.subset(members.slice(0, 3));
-    const ring = { view: () => view, readShard, losses: () => losses, clock: ringOf().clock };
-    const client = () => ({ allUserStats: async () => [] });
-    return (await allUserStats(ring, client, undefined, "a")).warnings.join();
-  };
-  assert.equal(await warning("i-005"), "");
-  assert.equal(await warning("gone", ["b"]), "");
-  // An empty disk no longer publishes the tenant.
-  assert.match(await warning("i-000", []), /i-000 lost/);
-  assert.match(await warning("gone", ["a"]), /gone lost/);
-  assert.match(await warning("gone"), /gone lost/);
 });

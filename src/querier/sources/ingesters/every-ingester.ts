@@ -2,8 +2,6 @@
 import type { Clock } from "../../../base/clock.ts";
 import { nonMemberWarnings, planReads, type ReadPlan } from "../../../replication/completeness.ts";
 import { type CatchUp, readIngestersOnly } from "../../../replication/read.ts";
-import { stateOf } from "../../../replication/state.ts";
-import { mayHoldTenant } from "../../../replication/tenant-filter.ts";
 import {
   type Loss,
   type Member,
@@ -17,8 +15,6 @@ const STRAGGLER_WAIT_MS = 3000;
 export interface IngesterRing {
   /** The whole ring, or the shard that a tenant is written to. */
   readonly view: (tenant?: string) => RingView;
-  /** The ingesters that a query of the tenant reads. Absent: all. */
-  readonly readShard?: (tenant: string) => RingView;
   readonly clock: Clock;
   /** Start of the ingesters' retention. Absent: losses of any age cause a warning. */
   readonly retainedSinceMs?: (() => number) | undefined;
@@ -35,20 +31,15 @@ export interface IngesterResults<Result> {
   readonly warnings: readonly string[];
 }
 
-/**
- * Tolerates as many failures as a query does; with more, some series would be missing. `tenant`: only the gaps and losses of
- * ingesters that may have had its series cause a warning.
- */
+/** Tolerates as many failures as a query does; with more, some series would be missing. */
 export async function queryAllIngesters<Result>(
   ring: IngesterRing,
   call: (member: Member, signal: AbortSignal) => Promise<Result>,
   signal?: AbortSignal,
-  tenant?: string,
 ): Promise<IngesterResults<Result>> {
   const sinceMs = ring.retainedSinceMs?.() ?? 0;
   const plan = (): ReadPlan => {
-    const whole = planReads(ring.view(), sinceMs);
-    const strict = { ...whole, gaps: whole.gaps.filter(mayHaveHeld(ring, tenant)) };
+    const strict = planReads(ring.view(), sinceMs);
     // A ring that is too small for writes still has figures to show.
     return strict.missing.length === 0 ? { ...strict, fault: undefined } : strict;
   };
@@ -64,35 +55,18 @@ export async function queryAllIngesters<Result>(
   const { replicationFactor } = view.options;
   const answered = new Set(results.keys().map(({ instance }) => instance.id));
   const copies = Math.max(1, Math.min(replicationFactor, results.size));
-  const isHolder = mayHaveHeld(ring, tenant);
-  const losses = (ring.losses?.() ?? []).filter(
-    (one) => one.lostDataAtMs > sinceMs && isHolder(one),
-  );
-  const ask = used.ask.filter(({ instance }) => isHolder(instance));
+  const losses = (ring.losses?.() ?? []).filter(({ lostDataAtMs }) => lostDataAtMs > sinceMs);
   return {
     results: [...results.values()],
-    copies: (name) => (absent === undefined ? copies : copiesAmong(ring.view(name), answered)),
+    copies: (tenant) => (absent === undefined ? copies : copiesAmong(ring.view(tenant), answered)),
     warnings: [
       absent && `these figures are estimates, not every ingester responded - ${absent}`,
       stale,
       results.size > 0 ? planReads(view, sinceMs).fault : undefined,
-      incomplete ?? miscount({ ...used, ask }, losses, replicationFactor),
+      incomplete ?? miscount(used, losses, replicationFactor),
       ...nonMemberWarnings(view.members, sinceMs),
     ].filter((warning) => warning !== undefined),
   };
-}
-
-/** A member counts if it is in the tenant's shard. One that has left is in no shard, so the tenants that it last published decide. */
-function mayHaveHeld(ring: IngesterRing, tenant?: string): (one: { id: string }) => boolean {
-  if (tenant === undefined || ring.readShard === undefined) return () => true;
-  const { members, losses } = ring.view();
-  const shard = new Set(ring.readShard(tenant).members.map(({ instance }) => instance.id));
-  const outside = new Set(members.map(({ instance }) => instance.id));
-  for (const loss of ring.losses?.() ?? losses) {
-    const { tenantFilter } = stateOf(loss);
-    if (tenantFilter !== undefined && !mayHoldTenant(tenantFilter, tenant)) outside.add(loss.id);
-  }
-  return ({ id }) => shard.has(id) || !outside.has(id);
 }
 
 /**

@@ -22,7 +22,7 @@ export class RingStatistics implements TenantStatistics {
   }
 
   async userStats(tenant: string, signal: AbortSignal): Promise<WithWarnings<UserStats>> {
-    const { stats, warnings } = await allUserStats(this.#ring, this.#clientFor, signal, tenant);
+    const { stats, warnings } = await allUserStats(this.#ring, this.#clientFor, signal);
     const own = stats.find((one) => one.tenant === tenant);
     return { tenant, seriesCount: 0, samplesPerSecond: 0, ...own, warnings };
   }
@@ -35,7 +35,6 @@ export class RingStatistics implements TenantStatistics {
       this.#ring,
       (member, signal) => this.#clientFor(member).labelStatistics(tenant, { ...request, signal }),
       request.signal,
-      tenant,
     );
     const merged = await perform(mergeLabelStatistics(results, copies(tenant)), request.share);
     return { ...merged, warnings };

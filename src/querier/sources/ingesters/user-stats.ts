@@ -19,13 +19,11 @@ export async function allUserStats(
   ring: IngesterRing,
   clientFor: (member: Member) => Pick<IngesterClient, "allUserStats">,
   signal?: AbortSignal,
-  warnedTenant?: string,
 ): Promise<RingUserStats> {
   const { results, copies, warnings } = await queryAllIngesters(
     ring,
     (member, either) => clientFor(member).allUserStats(either),
     signal,
-    warnedTenant,
   );
   return { stats: summed(results.flat(), copies), copies: Math.round(copies()), warnings };
 }
