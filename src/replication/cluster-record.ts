@@ -17,9 +17,13 @@ import {
   recordText,
 } from "./writer-record.ts";
 
-/** Whether the bucket has every acknowledged sample: the disks that may have more are too few to have been a quorum. */
-function isUploaded(view: RingView, sinceMs: number): boolean {
+/**
+ * Whether the bucket has every acknowledged sample: the disks that may have more are too few to have been a quorum. A member
+ * that stopped before `knownSinceMs` may have run again.
+ */
+function isUploaded(view: RingView, sinceMs: number, knownSinceMs: number): boolean {
   const isFlushed = ({ instance, isAlive }: Member): boolean => {
+    if (!instance.serving && instance.heartbeatMs < knownSinceMs) return false;
     const state = stateOf(instance);
     if (state.flushedGoneBeforeMs !== undefined) return true;
     // A silent member may have taken pushes since.
@@ -48,6 +52,7 @@ export interface ClusterRecordDependencies {
 
 export class ClusterRecord {
   readonly #deps: ClusterRecordDependencies;
+  readonly #startMs: number;
   /** The record's modification at the last listing, unless it had ended. */
   #modifiedMs: number | undefined;
   /** When it last changed, by the monotonic clock: that of the bucket may differ from ours. */
@@ -60,6 +65,7 @@ export class ClusterRecord {
 
   constructor(deps: ClusterRecordDependencies) {
     this.#deps = deps;
+    this.#startMs = deps.clock.nowMs();
   }
 
   /** As far as this member knows. */
@@ -87,7 +93,10 @@ export class ClusterRecord {
   }
 
   get #isUploaded(): boolean {
-    return isUploaded(this.#deps.ring.view, this.#deps.ring.retainedSinceMs);
+    const { member, ring } = this.#deps;
+    // Nobody has confirmed the ring with which an unverified member started.
+    const isConfirmed = stateOf(member.instance ?? {}).unverifiedMs === undefined;
+    return isUploaded(ring.view, ring.retainedSinceMs, isConfirmed ? 0 : this.#startMs);
   }
 
   /** Tells the ring whether this disk has samples that the bucket lacks. */

@@ -38,8 +38,10 @@ function newSite() {
       entries.set(id, instance(id, { ...earlier, serving: true }));
       const set = (state: ReplicaState, changes: Partial<Instance> = {}): void => {
         const own = entries.get(id)!;
-        entries.set(id, { ...own, metadata: withState(own.metadata, state), ...changes });
+        const metadata = withState(own.metadata, state);
+        entries.set(id, { ...own, metadata, heartbeatMs: clock.nowMs(), ...changes });
       };
+      set({ flushedGoneBeforeMs: undefined });
       let isFlushed = true;
       const records = new WriterRecords({
         isSingleProcess,
@@ -58,6 +60,7 @@ function newSite() {
       });
       await records.start();
       return {
+        markUnverified: () => set({ unverifiedMs: nowMs }),
         rejectPush: () => records.notePush(),
         push: () => {
           const recorded = records.notePush();
@@ -131,6 +134,38 @@ for (const [stops, isOpen] of [
     assert.match(await outsideWarning(), isOpen ? WARNING : /^$/);
   });
 }
+
+for (const how of ["flushed", "unflushed"] as const) {
+  test(`a member that stopped ${how} and returns alone does not trust earlier flushes`, async () => {
+    const { newRing, outsideWarning } = newSite();
+    const ring = newRing();
+    const members = await ring.startAll();
+    for (const member of members) await member.push();
+    for (const member of members.slice(1)) await member.stop("flushed");
+    await members[0]?.stop(how);
+    const outdated = newRing(new Map(ring.entries));
+    for (const member of await ring.startAll(["b", "c"])) {
+      await member.push();
+      await member.stop("unflushed");
+    }
+    const alone = await outdated.start("a");
+    alone.markUnverified();
+    if (how === "unflushed") await alone.push();
+    await alone.stop("flushed");
+    assert.match(await outsideWarning(), WARNING);
+  });
+}
+
+test("unverified members that flush together end the record", async () => {
+  const { newRing, outsideWarning } = newSite();
+  const members = await newRing().startAll();
+  for (const member of members) {
+    member.markUnverified();
+    await member.push();
+  }
+  for (const member of members) await member.stop("flushed");
+  assert.equal(await outsideWarning(), "");
+});
 
 test("the last flush ends the record, and the next push opens it", async () => {
   const { newRing, outsideWarning } = newSite();
