@@ -81,6 +81,6 @@ export interface StatusResponse {
   readonly groups: readonly { readonly id: string; readonly status: GroupStatus }[];
   /** All of the tenant's groups that the filter selects, whoever evaluates them. */
   readonly ids: readonly string[];
-  /** Files and groups that cannot be loaded. */
+  /** Files and groups that cannot be loaded, and stored alerts that cannot be read. */
   readonly problems: readonly string[];
 }

@@ -66,6 +66,8 @@ export class AllRulers implements RulesService {
     if (first.response.ids.some((id) => !found.has(id))) {
       const rest = await first.client.status(tenant, { filter, known: [...found.keys()] }, signal);
       for (const { id, status } of rest.groups) found.set(id, status);
+      for (const problem of new Set(rest.problems).difference(new Set(warnings)))
+        warnings.push(problem);
       if (failures.length > 0) {
         const text = `${rest.groups.length} rule groups are shown as they were last stored, because rulers do not respond`;
         warnings.push(`${text}: ${failures.join("; ")}`);

@@ -7,7 +7,7 @@
  * same samples and sends the same alerts, which is why two owners do no harm.
  *
  * Nothing is stored before the state has been read. A run without it is provisional: once the state
- * can be read, the group is taken over again from there.
+ * can be read, it is merged into what the run has found.
  */
 import { maxOf, minOf } from "../base/arrays.ts";
 import { every } from "../base/clock.ts";
@@ -24,7 +24,7 @@ import { SharedAlerts } from "./shared-alerts.ts";
 import type { Found } from "./state-reader.ts";
 import type { Progress } from "./store/state-format.ts";
 import { CLOCK_BEHIND_MS_MAX } from "./store/state-store.ts";
-import { allowForUnread, mayHaveAlertState, takeOver } from "./takeover.ts";
+import { allowForUnread, endProvisionalRun, mayHaveAlertState, takeOver } from "./takeover.ts";
 
 /** How long after its time a failed rule is retried while the group's other rules wait. */
 const RETRY_BUDGET_MS = 15_000;
@@ -168,7 +168,7 @@ export class GroupRunner {
     while (!signal.aborted) {
       await this.#deps.pauses.check();
       if (signal.aborted) return;
-      if (this.#provisional?.found !== undefined) this.#restore(this.#provisional.found, startMs);
+      if (this.#provisional?.found !== undefined) this.#recover(this.#provisional.found, startMs);
       const nowMs = clock.nowMs();
       this.#applyPlan(nowMs);
       this.#renewProgress(nowMs);
@@ -191,14 +191,18 @@ export class GroupRunner {
   }
 
   /** `startMs`: when it got the group, on the monotonic clock. */
-  #restore(found: Found, startMs: number): void {
+  #timesSince(startMs: number): { nowMs: number; ownedMs: number } {
     const { clock } = this.#deps;
+    const nowMs = clock.nowMs();
+    return { nowMs, ownedMs: nowMs - Math.ceil(clock.monotonicMs() - startMs) };
+  }
+
+  #restore(found: Found, startMs: number): void {
     const { evaluator } = this;
     const { plan } = evaluator;
-    const nowMs = clock.nowMs();
-    const times = { nowMs, ownedMs: nowMs - Math.ceil(clock.monotonicMs() - startMs) };
+    const times = this.#timesSince(startMs);
     const knownMs = takeOver(evaluator, found, times, this.#options);
-    if (!this.#isRestored) this.#doneMs = allowForUnread(evaluator, found, times, knownMs);
+    this.#doneMs = allowForUnread(evaluator, found, times, knownMs);
     this.#isRestored = true;
     this.#provisional = found.whole && {};
     void found.whole?.then((whole) => {
@@ -206,17 +210,22 @@ export class GroupRunner {
       return this.#wake?.();
     });
     this.#progressLimit = found.progress.get(plan.stored.id)?.limit ?? plan.limit;
-    this.#takenOverMs = evaluationTimeMs(plan, nowMs);
-    if (knownMs === undefined) {
-      // What a provisional run has evaluated is entered once its alerts are stored.
-      if (this.counts.iterations > 0) this.#retryStoreAtMs = clock.monotonicMs();
-      else this.#setProgress(this.#doneMs);
-      return;
-    }
-    this.#doneMs = this.#progressMs = knownMs;
-    this.#isResuming = true;
-    this.#behindSinceMs = undefined;
-    this.#retryStoreAtMs = Infinity;
+    this.#takenOverMs = evaluationTimeMs(plan, times.nowMs);
+    if (knownMs === undefined) return this.#setProgress(this.#doneMs);
+    this.#progressMs = knownMs;
+    this.#notify();
+  }
+
+  #recover(found: Found, startMs: number): void {
+    const { plan } = this.evaluator;
+    const times = { ...this.#timesSince(startMs), doneMs: this.#doneMs };
+    const knownMs = endProvisionalRun(this.evaluator, found, times, this.#options);
+    this.#provisional = undefined;
+    this.#progressLimit = found.progress.get(plan.stored.id)?.limit ?? plan.limit;
+    this.#takenOverMs = evaluationTimeMs(plan, times.nowMs);
+    this.#progressMs = knownMs ?? this.#progressMs;
+    // What the run has evaluated is entered once its alerts are stored.
+    this.#retryStoreAtMs = this.#deps.clock.monotonicMs();
     this.#notify();
   }
 
@@ -272,15 +281,7 @@ export class GroupRunner {
       this.evaluator.giveUp(state, nextMs, this.#doneMs, isHopeless ? "slow" : "old");
     }
     // A slow group is late, not down: its pending alerts must still come to fire.
-    if (!isHopeless && this.#isResuming) {
-      for (const state of rules) {
-        for (const { alerts, alertsAtMs } of [state, state.provisional ?? []].flat()) {
-          alerts.skip(Math.max(0, Math.min(skippedMs, this.#doneMs - alertsAtMs)));
-        }
-        // An owner that could not store its alerts may have evaluated these times.
-        state.adoption ??= { firstMs: Infinity };
-      }
-    }
+    if (!isHopeless && this.#isResuming) for (const one of rules) one.skip(skippedMs, this.#doneMs);
     const missed = skippedMs / intervalMs;
     this.#isResuming = false;
     this.counts.iterations += missed;

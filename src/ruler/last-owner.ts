@@ -44,6 +44,10 @@ export async function followLastOwner(
     if (whole === undefined) return await addUnstored(context, plan, state, timeMs);
     const { backlog } = state;
     const nextMs = timeMs + plan.intervalMs;
+    state.inherited ??= {
+      timeMs: Math.min(timeMs, evaluationTimeMs(plan, doneMs)),
+      limit: plan.limit,
+    };
     // A head takes no sample before its last, so these times are recorded now or never.
     if (nextMs <= doneMs) backlog.owedMs = nextMs;
     if (isDowntime(plan, timeMs, ownedMs)) {

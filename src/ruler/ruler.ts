@@ -4,7 +4,7 @@ import { every, type Timer } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { LimitsSource } from "../model/limits.ts";
-import type { Alertmanagers, GroupStatus } from "../query/rules-service.ts";
+import type { Alertmanagers } from "../query/rules-service.ts";
 import type {
   GroupOutput,
   GroupProgress,
@@ -14,6 +14,7 @@ import type {
 } from "../rpc/ruler.ts";
 import { Catalog, type CatalogDependencies } from "./catalog.ts";
 import { GroupEvaluator } from "./eval/group-evaluator.ts";
+import { restoreAlerts } from "./eval/stored-alerts.ts";
 import { GroupRunner } from "./group-runner.ts";
 import { type Assignment, InputWatch, type InputWatchDependencies } from "./input-watch.ts";
 import { registerRulerMetrics } from "./metrics.ts";
@@ -27,6 +28,9 @@ import { StateReader } from "./state-reader.ts";
 import { groupStatus, isSelected } from "./status.ts";
 import { type StoredGroup, versionOf } from "./store/source.ts";
 import type { Progress } from "./store/state-format.ts";
+
+/** How long a request for the status waits for the stored alerts of all its groups. */
+const STORED_STATUS_MS = 5_000;
 
 export interface RulerOptions extends RunnerOptions {
   readonly id: string;
@@ -214,6 +218,8 @@ export class Ruler implements RulerClient {
     }
     const selected = this.#groupsOf(tenant).filter((stored) => isSelected(stored, filter));
     const skipped = new Set(known);
+    const deadlineMs = this.#deps.clock.monotonicMs() + STORED_STATUS_MS;
+    let unread = 0;
     const groups = await mapConcurrently(selected, 16, async (stored) => {
       const { id } = stored;
       const runner = this.#runners.get(tenant)?.get(id);
@@ -221,30 +227,33 @@ export class Ruler implements RulerClient {
       if (runner?.isRestored === true) {
         return [{ id, status: groupStatus(runner.evaluator, runner.counts.last, filter) }];
       }
-      return known === undefined
-        ? []
-        : [{ id, status: await this.#storedStatus(stored, filter, signal) }];
+      if (known === undefined) return [];
+      const { evaluator, isRead } = await this.#readStored(stored, deadlineMs, signal);
+      if (!isRead) unread++;
+      return [{ id, status: groupStatus(evaluator, undefined, filter) }];
     });
-    return {
-      groups: groups.flat(),
-      ids: selected.map(({ id }) => id),
-      problems: (tenants.get(tenant)?.problems ?? []).map(({ message }) => message),
-    };
+    const problems = (tenants.get(tenant)?.problems ?? []).map(({ message }) => message);
+    if (unread > 0)
+      problems.push(`the alerts of ${unread} rule groups are missing: their state cannot be read`);
+    return { groups: groups.flat(), ids: selected.map(({ id }) => id), problems };
   }
 
-  /** For a group whose owner does not respond: its definition and its stored alerts. */
-  async #storedStatus(
+  /** For a group that no ruler reports: its definition and its stored alerts. */
+  async #readStored(
     stored: StoredGroup,
-    filter: StatusRequest["filter"],
+    deadlineMs: number,
     signal: AbortSignal,
-  ): Promise<GroupStatus> {
+  ): Promise<{ evaluator: GroupEvaluator; isRead: boolean }> {
+    const { clock, state } = this.#deps;
     const ignore = (): void => undefined;
     const deps = { ...this.#deps, options: this.#options, onRule: ignore, onBehind: ignore };
     const evaluator = new GroupEvaluator(this.#planOf(stored), deps);
-    if (evaluator.rules.some(({ rule }) => rule.kind === "alert")) {
-      evaluator.restore((await this.#deps.state.readAlerts(stored.id, signal))?.state, 0);
-    }
-    return groupStatus(evaluator, undefined, filter);
+    const { rules, alertsLastMs } = evaluator;
+    if (rules.every(({ rule }) => rule.kind !== "alert")) return { evaluator, isRead: true };
+    const leftMs = deadlineMs - clock.monotonicMs();
+    const read = leftMs > 0 ? await state.readAlerts(stored.id, signal, leftMs) : undefined;
+    restoreAlerts(rules, read?.state, 0, alertsLastMs);
+    return { evaluator, isRead: read !== undefined };
   }
 
   #groupsOf(tenant: string): readonly StoredGroup[] {

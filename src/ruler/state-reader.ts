@@ -3,8 +3,10 @@ import type { Clock, Timer } from "../base/clock.ts";
 import type { AlertState, Progress } from "./store/state-format.ts";
 import type { StateStore } from "./store/state-store.ts";
 
-/** An alert is valid for 2 more minutes when it is due again, and the takeover needs part of them. */
-const WAIT_MS = 60_000;
+/** An alert is valid for 2 more minutes when it is due again, which must last for two takeovers in a row. */
+const WAIT_MS = 30_000;
+/** Failed attempts this far apart belong to one outage. */
+const OUTAGE_GAP_MS = 60_000;
 /** The bucket may have just recovered. */
 const WAIT_MS_MIN = 2_000;
 const RETRY_MS = 2_000;
@@ -88,7 +90,7 @@ export class StateReader {
 
   #failingSinceMs(atMs: number): number {
     const failing = this.#failing;
-    return failing !== undefined && atMs - failing.lastMs <= WAIT_MS ? failing.sinceMs : atMs;
+    return failing !== undefined && atMs - failing.lastMs <= OUTAGE_GAP_MS ? failing.sinceMs : atMs;
   }
 
   #progressAgain(): Promise<Progress> {

@@ -1,6 +1,8 @@
 /** Where a group continues, by the state that its last owner has left (docs/ruler.md#failures). */
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
-import { restoreProvisional } from "./eval/stored-alerts.ts";
+import { mergeStored } from "./eval/provisional-run.ts";
+import { RuleState } from "./eval/rule-state.ts";
+import { restoreAlerts, restoreProvisional } from "./eval/stored-alerts.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
 import type { RunnerOptions } from "./runner-types.ts";
 import { REWRITE_MS } from "./shared-alerts.ts";
@@ -32,7 +34,7 @@ export function isDowntime(plan: GroupPlan, doneMs: number, ownedMs: number): bo
 
 /** Gives the rules the stored state. Returns the time after which they continue, if the group has run before. */
 export function takeOver(
-  evaluator: GroupEvaluator,
+  evaluator: Pick<GroupEvaluator, "plan" | "rules" | "alertsLastMs">,
   { progress, alerts, whole }: Found,
   { nowMs, ownedMs }: Times,
   { forOutageToleranceMs, forGracePeriodMs }: RunnerOptions,
@@ -58,7 +60,7 @@ export function takeOver(
   const doneMs = Math.min(progressMs ?? lastMs, lastMs);
   for (const one of evaluator.rules) one.rewind();
   // Without stored alerts, the series ALERTS_FOR_STATE has the last word.
-  if (isCurrent) evaluator.restore(alerts, lastMs);
+  if (isCurrent) restoreAlerts(evaluator.rules, alerts, lastMs, evaluator.alertsLastMs);
   const oldestMs = nowMs - evaluator.alertsLastMs;
   restoreProvisional(evaluator.rules, alerts, { oldestMs, latestMs: nowMs });
   // Senders may not have delivered either. Rules would take the samples that they hold for absent.
@@ -105,6 +107,7 @@ export function allowForUnread(
   const doneMs = knownMs ?? (progress.hasFailed === true ? ownedMs - OUTAGE_MS : ownedMs);
   const lastMs = evaluationTimeMs(plan, ownedMs);
   for (const one of rules) {
+    if (whole !== undefined) one.run = { storedMs: alerts?.evaluatedAtMs };
     // Readers must not take what is missing for absent.
     if (isUnknown || progress.hasFailed === true) one.gaps.assumedMs = lastMs;
     if (whole === undefined || one.rule.kind !== "alert") continue;
@@ -115,4 +118,61 @@ export function allowForUnread(
     one.alertsAtMs = lastMs - plan.intervalMs;
   }
   return doneMs;
+}
+
+/**
+ * Ends a provisional run that has come to `doneMs`. Returns what `takeOver` does.
+ *
+ * A time that a rule has evaluated is never evaluated again: rules and data may have changed since,
+ * and ingesters would overwrite the samples. So only a rule that has evaluated nothing goes back.
+ */
+export function endProvisionalRun(
+  evaluator: GroupEvaluator,
+  found: Found,
+  times: Times & { readonly doneMs: number },
+  options: RunnerOptions,
+): number | undefined {
+  const { plan, rules, alertsLastMs } = evaluator;
+  const { intervalMs } = plan;
+  const restored = rules.map((one) =>
+    one.run !== undefined && one.run.firstMs === undefined ? one : new RuleState(one.rule),
+  );
+  const knownMs = takeOver({ plan, rules: restored, alertsLastMs }, found, times, options);
+  for (const [at, one] of rules.entries()) {
+    const [{ run }, stored] = [one, restored[at]];
+    one.run = undefined;
+    if (knownMs === undefined || run === undefined || stored === undefined) continue;
+    if (run.firstMs === undefined) {
+      const reachMs = Math.floor(options.maxCatchUpMs / intervalMs) * intervalMs;
+      const nextMs = evaluationTimeMs(plan, knownMs) + intervalMs;
+      const firstMs = Math.max(nextMs, evaluationTimeMs(plan, times.nowMs) - reachMs);
+      if (firstMs > nextMs) skipDowntime(evaluator, one, nextMs, firstMs - intervalMs);
+      if (firstMs <= times.doneMs) one.backlog.owedMs = firstMs;
+      continue;
+    }
+    if (run.storedMs === found.alerts?.evaluatedAtMs) continue;
+    // A rule with nothing to write does not notice a write outage, and senders need time after one.
+    const { outage } = stored.backlog;
+    const graceMs = outage?.kind === "unwritable" ? options.forGracePeriodMs : 0;
+    const mayLast = outage !== undefined && times.nowMs < evaluator.firstWriteMs + graceMs;
+    if (mayLast) {
+      const kind = one.backlog.outage?.kind === "unwritable" ? "unwritable" : outage.kind;
+      one.backlog.inherit(kind, outage.sinceMs, times.nowMs + options.forGracePeriodMs);
+    }
+    if (one.rule.kind !== "alert") continue;
+    const isDown = isDowntime(plan, stored.alertsAtMs, run.firstMs);
+    const downtimeMs = isDown ? run.firstMs - intervalMs - stored.alertsAtMs : 0;
+    mergeStored(one, run, stored, { downtimeMs, mayLackSamples: mayLast });
+  }
+  return knownMs;
+}
+
+function skipDowntime(
+  evaluator: GroupEvaluator,
+  state: RuleState,
+  firstMs: number,
+  lastMs: number,
+): void {
+  evaluator.giveUp(state, firstMs, lastMs, "old");
+  state.skip(lastMs + evaluator.plan.intervalMs - firstMs, lastMs);
 }

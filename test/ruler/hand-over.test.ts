@@ -74,9 +74,10 @@ test("a queued resolution that could not be stored is still sent", async () => {
   assert.deepEqual(states, ["firing 10", "resolved 10"]);
 });
 
-test("so is a firing alert, long before the next owner's first evaluation", async () => {
+test("so is a firing alert", async () => {
   const states = await received(() => true, "moves", { interval: "100s", isBucketDown: true });
-  assert.deepEqual(states, ["firing 100"]);
+  // One from the last owner's queue, and one from the next owner after its wait for the state.
+  assert.deepEqual(states, ["firing 100", "firing 100"]);
 });
 
 for (const [what, isActive, last] of [

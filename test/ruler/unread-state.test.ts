@@ -165,15 +165,15 @@ test("it waits for its state, and then makes up what it has missed", async () =>
     { alert: "A", expr: "A" },
   ];
   const results = { up: () => true, A: (at: number) => at < 80 };
-  const world = await restarted(rules, results, { startAt: 90, readableAt: 140 });
-  await world.until(139);
+  const world = await restarted(rules, results, { startAt: 90, readableAt: 116 });
+  await world.until(115);
   assert.deepEqual(secondsOf(world, "r"), everyTen(10, 50));
   await world.until(150);
   assert.deepEqual(secondsOf(world, "r"), everyTen(10, 150));
   assert.deepEqual(changesOf(world, "A"), ["start 10", "end 80"]);
 });
 
-test("after a minute it runs without its state, stores none, and does not wait again", async () => {
+test("after 30 s it runs without its state, stores none, and does not wait again", async () => {
   const world = await restarted([{ record: "r", expr: "up" }], { up: () => true }, {});
   await world.until(130);
   assert.deepEqual(secondsOf(world, "r"), everyTen(10, 130));
@@ -194,7 +194,7 @@ test("it does not overwrite state that it cannot read", async () => {
     return void changed.push(key);
   };
   await world.start("a");
-  await world.until(61);
+  await world.until(31);
   assert.deepEqual(changesOf(world, "A"), ["start 0"]);
   await world.until(150);
   await world.stop("a");
@@ -242,7 +242,7 @@ test("a provisional run resolves no alert while senders may be behind", async ()
 });
 
 for (const maxCatchUpMs of [1_800_000, 60_000]) {
-  test(`the replay revives and restarts no alert: ${maxCatchUpMs} ms are made up`, async () => {
+  test(`reading the state revives and restarts no alert: ${maxCatchUpMs} ms are made up`, async () => {
     const rules = [
       { alert: "Ended", expr: "Ended" },
       { alert: "New", expr: "New", for: "4m" },
@@ -286,7 +286,7 @@ test("a gap that a provisional run has left ends no alert of the next owner", as
   assert.deepEqual(changesOf(world, "r"), ["start 10"]);
 });
 
-test("a next owner continues the provisional alerts of a replay that storage holds up", async () => {
+test("a next owner continues the alerts of a provisional run that storage fails", async () => {
   const New = (at: number, now: number): boolean => {
     if (now > 205 && now < 700) throw UNAVAILABLE;
     return at >= 150;

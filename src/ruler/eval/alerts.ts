@@ -79,7 +79,7 @@ export class Alerts {
     this.version++;
   }
 
-  /** After a replay: no alert begins later than the run before it has found, and none that it ended is revived. */
+  /** After a replay: no alert begins later than the earlier owner has found, and none that it ended is revived. */
   reconcile(before: Alerts): void {
     for (const [key, other] of before.#alerts) {
       const own = this.#alerts.get(key);
@@ -94,6 +94,23 @@ export class Alerts {
       }
       this.version++;
     }
+  }
+
+  /** One of its alerts turns out to have begun earlier. */
+  backdate(alert: StoredAlert, activeAtMs: number, firedAtMs: number | undefined): void {
+    alert.activeAtMs = activeAtMs;
+    this.#set(alert, "firedAtMs", firedAtMs);
+    this.version++;
+  }
+
+  /** An alert from before its own. One with the same labels stays, and the end is sent unless that has fired. */
+  addEarlier(alert: StoredAlert): void {
+    const key = labelsKey(alert.labels);
+    const own = this.#alerts.get(key);
+    if (own === undefined) this.#alerts.set(key, alert);
+    else if (own.firedAtMs === undefined && alert.resolvedAtMs !== undefined)
+      this.#replaced.set(key, this.#replaced.get(key) ?? alert);
+    this.version++;
   }
 
   /** Time that was not evaluated does not count towards `for`. */

@@ -8,7 +8,6 @@ import { quoteGo } from "../../promql/syntax/go-text.ts";
 import type { RuleProgress } from "../../rpc/ruler.ts";
 import { evaluationTimeMs, type GroupPlan, sourcesOf } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
-import type { AlertState } from "../store/state-format.ts";
 import { adoptAlerts } from "./adopted-alerts.ts";
 import { matchAlerts } from "./alert-templates.ts";
 import type { Match } from "./alerts.ts";
@@ -21,7 +20,7 @@ import { noteRefusedGap } from "./recorded-series.ts";
 import { readsFrom } from "./rule-inputs.ts";
 import { isTransient, type Point, type RuleIo, type RuleResult, reasonOf } from "./rule-io.ts";
 import { carryOver, overLimit, type RuleState } from "./rule-state.ts";
-import { outageOf, restoreAlerts } from "./stored-alerts.ts";
+import { outageOf } from "./stored-alerts.ts";
 
 export interface EvaluatorDependencies {
   readonly io: RuleIo;
@@ -84,6 +83,8 @@ export class GroupEvaluator {
   #changes = 0;
   /** Whether the last write of any of its rules succeeded. */
   #isWritable = false;
+  /** When a write of any of its rules first succeeded. */
+  firstWriteMs = Infinity;
   /** The sample time of its latest evaluation, or of a write that was stopped before that ended. */
   #lastSampleMs = -Infinity;
 
@@ -144,10 +145,6 @@ export class GroupEvaluator {
     this.#orphans.add(removed, edited, (some) => remainsOf(some, this.#plan, this.#lastSampleMs));
     this.#plan = plan;
     this.#changes++;
-  }
-
-  restore(state: AlertState | undefined, timeMs: number): void {
-    restoreAlerts(this.#rules, state, timeMs, this.alertsLastMs);
   }
 
   /** Gives up the times from `firstMs` to `lastMs`: the group is too slow, or they are too old. */
@@ -287,6 +284,7 @@ export class GroupEvaluator {
       return false;
     }
     if (timeMs < latestMs) onBehind(timeMs, "late");
+    state.noteEvaluated(timeMs);
     return true;
   }
 
@@ -459,7 +457,9 @@ export class GroupEvaluator {
     try {
       for (const warning of await io.write(stored.tenant, points, timeMs - offsetMs))
         step.warnings.push(warning);
-      if (points.length > 0) this.#isWritable = true;
+      if (points.length === 0) return;
+      this.#isWritable = true;
+      this.firstWriteMs = Math.min(this.firstWriteMs, this.#deps.clock.nowMs());
     } catch (error) {
       this.#isWritable = !isTransient(error);
       // Some samples may be stored, and some stale markers not.

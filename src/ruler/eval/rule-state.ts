@@ -33,8 +33,18 @@ interface Adoption {
   hasResult?: true;
 }
 
+/** What a rule has done since a takeover without the whole state. */
+export interface ProvisionalRun {
+  /** The first time that it has evaluated. */
+  firstMs?: number;
+  /** With the alerts that it had then, which show their end even after the rule has forgotten them. */
+  firstComplete?: { readonly timeMs: number; readonly alerts: readonly StoredAlert[] };
+  /** The time of the stored alerts that it began with, if it could read them. */
+  readonly storedMs: number | undefined;
+}
+
 interface Provisional extends Pick<RuleState, "alerts" | "alertsAtMs" | "series"> {
-  /** It has had no complete result, so it may lack stored alerts that still fire. */
+  /** It may lack stored alerts that still fire. */
   readonly isPartial: boolean;
 }
 
@@ -46,7 +56,9 @@ export class RuleState {
   rule: Rule;
   /** Empty for a recording rule. */
   alerts: Alerts = new Alerts();
-  /** What a run without the stored state has come to. It is sent until the replay has come as far. */
+  /** Until the whole state has been read. A rule that is added meanwhile has none. */
+  run: ProvisionalRun | undefined;
+  /** What an earlier owner had but could not store. It is sent until the replay has come as far. */
   provisional: Provisional | undefined;
   readonly backlog = new Backlog();
   gaps: Gaps = new Gaps();
@@ -109,21 +121,34 @@ export class RuleState {
     return this.provisional.isPartial ? [this, this.provisional] : [this.provisional];
   }
 
-  /** Before it continues from stored state. The outages that it knows of remain, and so do gaps in what it has recorded. */
+  /** After each evaluation that will not be repeated. */
+  noteEvaluated(timeMs: number): void {
+    if (this.run === undefined) return;
+    this.run.firstMs ??= timeMs;
+    if (this.completeAtMs === timeMs)
+      this.run.firstComplete ??= { timeMs, alerts: this.alerts.all };
+  }
+
+  /** Before a rule that has evaluated nothing continues from stored state. The outages that it knows of remain. */
   rewind(): void {
     this.backlog.owedMs = undefined;
-    // The replay finds out.
+    // Its evaluations will find out.
     this.gaps.assumedMs = -Infinity;
     if (this.rule.kind !== "alert") return;
-    const { alerts, alertsAtMs, series } = this;
-    const isPartial = this.adoption !== undefined;
-    if (!isPartial || this.adoption?.hasResult === true)
-      this.provisional = { alerts, alertsAtMs, series, isPartial };
     this.alerts = new Alerts();
     this.alertsAtMs = -Infinity;
     this.gaps = new Gaps();
     this.adoption = { firstMs: Infinity };
     this.heldSinceMs = this.heldAfterMs = undefined;
+  }
+
+  /** A new owner leaves out `durationMs` up to `lastMs`, which does not count towards `for`. */
+  skip(durationMs: number, lastMs: number): void {
+    for (const { alerts, alertsAtMs } of [this, this.provisional ?? []].flat()) {
+      alerts.skip(Math.max(0, Math.min(durationMs, lastMs - alertsAtMs)));
+    }
+    // An owner that could not store its alerts may have evaluated these times.
+    this.adoption ??= { firstMs: Infinity };
   }
 
   /** Alerts that an earlier owner had at `timeMs`, which the replay has yet to reach. */

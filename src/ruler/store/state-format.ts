@@ -38,7 +38,7 @@ export interface AlertState {
     readonly heldSinceMs?: number | undefined;
     /** The time of its last complete evaluation, if a later one was not. */
     readonly completeAtMs?: number | undefined;
-    /** What a run without the state has come to, until the replay has come as far. */
+    /** What an earlier owner had but could not store, until the replay has come as far. */
     readonly provisional?: StoredProvisional | undefined;
   }[];
 }

@@ -170,7 +170,7 @@ function alertFaults(setup: Setup, faults: Faults, expected: World, actual: Worl
     if ((got.firedAt ?? END) > firingDue) report("fired late", `${got.firedAt} for ${start}`);
     const differs = (times: Set<number>, time: number): boolean =>
       [...times].some((one) => Math.abs(one - time) > slack);
-    // The replay corrects a start that a provisional run could not know.
+    // The state corrects a start that a provisional run could not know.
     const isCorrected =
       lossIn(active, start) !== undefined &&
       provisional.some(({ at, readAt }) => at <= firingDue && active <= readAt);
@@ -179,12 +179,7 @@ function alertFaults(setup: Setup, faults: Faults, expected: World, actual: Worl
     const mayShift = faults.outages.some(
       ({ from, to }) => to - from > setup.maxCatchUp - 300 && active <= to && from <= start + slack,
     );
-    // That also goes for a replay, whose ALERTS_FOR_STATE may show it.
-    const isReplayShort = provisional.some(
-      ({ at, readAt }) =>
-        readAt - at > setup.maxCatchUp - 300 && active <= readAt && at - HAND_OVER <= start + slack,
-    );
-    const actives = isReplayShort ? new Set([Math.min(...got.actives)]) : got.actives;
+    const { actives } = got;
     if (actives.size > 1 && !mayShift && !isCorrected) report("became active twice", [...actives]);
     if (lossIn(active, start) === undefined) {
       if (differs(got.starts, start)) report("startsAt", `${[...got.starts].join()} for ${start}`);
@@ -207,11 +202,11 @@ function alertFaults(setup: Setup, faults: Faults, expected: World, actual: Worl
     if (lossIn(end - kept, end) === undefined && !isHeld && differs(got.ends, end)) {
       report("endsAt", `${[...got.ends].join()} for ${end}`);
     }
-    const replays = unseen.map(({ at, readAt }) => ({
+    const unread = unseen.map(({ at, readAt }) => ({
       from: at - HAND_OVER,
       to: readAt + 120 + INTERVAL,
     }));
-    const due = dueAt(end, kept, [...holds, ...replays]);
+    const due = dueAt(end, kept, [...holds, ...unread]);
     if ((got.resolvedAt ?? END) > due) report("resolved late", `${got.resolvedAt} for ${end}`);
   }
   return found;
