@@ -112,5 +112,5 @@ async function addUnstored(
   const unstored = alertsOf(samples, matches, plan, rule.forMs, timeMs).filter(
     ({ labels }) => !known.has(labelsKey(labels)),
   );
-  if (unstored.length > 0) state.addProvisional(unstored, timeMs, true);
+  if (unstored.length > 0) state.addProvisional(unstored, timeMs);
 }

@@ -42,13 +42,16 @@ test("edits do not apply to the times that it has evaluated", async () => {
   const world = await restarted({}, () => false, { readableAt: 300 });
   world.scripts.set("edited", () => [sample({}, 100)]);
   await world.until(245);
-  const before = world.samples("r");
   await world.put([
     { record: "r", expr: "edited" },
     { alert: "Added", expr: "up", for: "2m" },
   ]);
   await world.until(400);
-  assert.deepEqual(world.samples("r").slice(0, before.length), before);
+  const edited = world.queries.filter(({ query }) => query === "edited");
+  assert.deepEqual(
+    edited.map(({ second }) => second),
+    everyTen(250, 400),
+  );
   assert.deepEqual(changesOf(world), ["start 370"]);
 });
 

@@ -43,9 +43,10 @@ export interface ProvisionalRun {
   readonly storedMs: number | undefined;
 }
 
-interface Provisional extends Pick<RuleState, "alerts" | "alertsAtMs" | "series"> {
-  /** It may lack stored alerts that still fire. */
-  readonly isPartial: boolean;
+interface AlertsAt {
+  readonly alerts: Alerts;
+  readonly alertsAtMs: number;
+  readonly series: ReadonlyMap<string, Labels>;
 }
 
 const QUICK_MS = 1_000;
@@ -59,7 +60,7 @@ export class RuleState {
   /** Until the whole state has been read. A rule that is added meanwhile has none. */
   run: ProvisionalRun | undefined;
   /** What an earlier owner had but could not store. It is sent until the replay has come as far. */
-  provisional: Provisional | undefined;
+  provisional: AlertsAt | undefined;
   readonly backlog = new Backlog();
   gaps: Gaps = new Gaps();
   /** Whether it reads the series of any rule. */
@@ -115,10 +116,9 @@ export class RuleState {
     return isDelivered && !hasWriteFailed && !this.gaps.affect(timeMs);
   }
 
-  /** The alerts to send. A replay passes through alerts that have ended since. */
-  get outgoing(): readonly Pick<RuleState, "alerts" | "alertsAtMs">[] {
-    if (this.provisional === undefined) return [this];
-    return this.provisional.isPartial ? [this, this.provisional] : [this.provisional];
+  /** The alerts to send. */
+  get outgoing(): readonly AlertsAt[] {
+    return this.provisional === undefined ? [this] : [this, this.provisional];
   }
 
   /** After each evaluation that will not be repeated. */
@@ -144,7 +144,7 @@ export class RuleState {
 
   /** A new owner leaves out `durationMs` up to `lastMs`, which does not count towards `for`. */
   skip(durationMs: number, lastMs: number): void {
-    for (const { alerts, alertsAtMs } of [this, this.provisional ?? []].flat()) {
+    for (const { alerts, alertsAtMs } of this.outgoing) {
       alerts.skip(Math.max(0, Math.min(durationMs, lastMs - alertsAtMs)));
     }
     // An owner that could not store its alerts may have evaluated these times.
@@ -152,7 +152,7 @@ export class RuleState {
   }
 
   /** Alerts that an earlier owner had at `timeMs`, which the replay has yet to reach. */
-  addProvisional(stored: readonly StoredAlert[], timeMs: number, isPartial: boolean): void {
+  addProvisional(stored: readonly StoredAlert[], timeMs: number): void {
     const alerts = new Alerts();
     alerts.restore(stored);
     const before = this.provisional;
@@ -161,7 +161,6 @@ export class RuleState {
       alerts,
       alertsAtMs: Math.max(timeMs, before?.alertsAtMs ?? timeMs),
       series: new Map([...seriesOf({ alerts }), ...(before?.series ?? [])]),
-      isPartial: before?.isPartial ?? isPartial,
     };
   }
 

@@ -41,7 +41,6 @@ export function alertStateOf(states: readonly RuleState[], evaluatedAtMs: number
         ...(provisional !== undefined && {
           provisional: {
             evaluatedAtMs: Math.max(0, provisional.alertsAtMs),
-            isPartial: provisional.isPartial,
             alerts: provisional.alerts.stored,
           },
         }),
@@ -93,7 +92,7 @@ export function restoreProvisional(
   for (const [at, one] of states.entries()) {
     const stored = all[at]?.provisional;
     if (stored === undefined || stored.evaluatedAtMs < oldestMs) continue;
-    one.addProvisional(stored.alerts, Math.min(latestMs, stored.evaluatedAtMs), stored.isPartial);
+    one.addProvisional(stored.alerts, Math.min(latestMs, stored.evaluatedAtMs));
   }
 }
 

@@ -45,7 +45,6 @@ export interface AlertState {
 
 interface StoredProvisional {
   readonly evaluatedAtMs: number;
-  readonly isPartial: boolean;
   readonly alerts: readonly StoredAlert[];
 }
 
@@ -100,7 +99,7 @@ const alertState = z.object({
       gapMs: time.optional(),
       heldSinceMs: time.optional(),
       completeAtMs: time.optional(),
-      provisional: z.object({ evaluatedAtMs: time, isPartial: z.boolean(), alerts }).optional(),
+      provisional: z.object({ evaluatedAtMs: time, alerts }).optional(),
     }),
   ),
 });
