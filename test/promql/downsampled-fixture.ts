@@ -73,6 +73,8 @@ export interface StoreOptions {
   readonly beside?: DownsampledStore;
   /** Those are raw blocks instead. */
   readonly isBesideRaw?: boolean;
+  /** As a store does, leave out the chunks outside a selector's time. */
+  readonly omitsUnreadChunks?: boolean;
 }
 
 type LabelsOf = (series: number) => Readonly<Record<string, string>>;
@@ -175,7 +177,8 @@ export class DownsampledStore {
     return sets;
   }
 
-  async #select({ hints, matchers }: SelectorPlan, store: StoreOptions): Promise<EncodedSeriesSet> {
+  async #select(selector: SelectorPlan, store: StoreOptions): Promise<EncodedSeriesSet> {
+    const { hints, matchers } = selector;
     const { rawFromMs, finestMs = 0, writer, deleted, beside, isBesideRaw } = store;
     const resolutionMs = Math.max(hints.resolutionMaxMs, finestMs);
     let set = this.#sets.get(resolutionMs) as EncodedSeriesSet;
@@ -197,6 +200,7 @@ export class DownsampledStore {
         : await beside.#select(plan, { finestMs, writer });
       set = inOrder(followedBy(set, other));
     }
+    if (store.omitsUnreadChunks === true) set = within(set, selector);
     this.chunkBytes += set.data.length;
     // Series of other metrics keep their chunks, at a time that no query reaches.
     const name = matchers.find((matcher) => matcher.name === "__name__")?.value;
@@ -211,7 +215,7 @@ export class DownsampledStore {
     // As the querier does: a window that is cut would lose all its samples.
     if (!isFinest && deleted !== undefined && finish(cutsThroughWindows(found, cuts))) {
       const finest = { ...hints, resolutionMaxMs: 0, isBounded: undefined };
-      return await this.#select({ hints: finest, matchers } as SelectorPlan, store);
+      return await this.#select({ ...selector, hints: finest }, store);
     }
     return finish(withoutCuts(found, cuts, isFinest));
   }
@@ -250,6 +254,22 @@ function followedBy(first: EncodedSeriesSet, second: EncodedSeriesSet): EncodedS
     ),
     chunkByteLengths: Uint32Array.from(places, ({ from, chunk }) => from.chunkByteLengths[chunk]!),
     data: Uint8Array.from(Buffer.concat([first.data, second.data])),
+  };
+}
+
+function within(set: EncodedSeriesSet, { minTimeMs, maxTimeMs }: TimeSpan): EncodedSeriesSet {
+  const isRead = (_: number, chunk: number): boolean =>
+    set.chunkMinTimesMs[chunk]! <= maxTimeMs && set.chunkMaxTimesMs[chunk]! >= minTimeMs;
+  return {
+    ...set,
+    chunkOffsets: set.chunkOffsets.map(
+      (end) => set.chunkEncodings.slice(0, end).filter(isRead).length,
+    ),
+    chunkMinTimesMs: set.chunkMinTimesMs.filter(isRead),
+    chunkMaxTimesMs: set.chunkMaxTimesMs.filter(isRead),
+    chunkEncodings: set.chunkEncodings.filter(isRead),
+    chunkByteOffsets: set.chunkByteOffsets.filter(isRead),
+    chunkByteLengths: set.chunkByteLengths.filter(isRead),
   };
 }
 

@@ -121,7 +121,7 @@ export class ReplicaReader implements SeriesReader {
     range: LoadRange,
   ): WindowPicks | undefined {
     const { set, resolutionMs } = this;
-    if (resolutionMs === 0) return undefined;
+    if (resolutionMs === 0 || range.rawAfterMs !== undefined) return undefined;
     const replicas = loaded.map(({ member }) =>
       readCoverage(kernel, set, member, { ...range, resolutionMs }),
     );

@@ -19,6 +19,8 @@ export interface LoadRange extends WindowView {
   readonly lookbackMs?: number | undefined;
   /** The histogram records of the series loaded before stay valid. */
   readonly keepsRecords?: boolean;
+  /** The series' downsampled chunks end by this time, and only what follows is loaded. */
+  readonly rawAfterMs?: number;
 }
 
 /** The series that a selector has found. */
@@ -94,7 +96,12 @@ export class SetReader implements SeriesReader {
 
   #load(kernel: QueryKernel, series: number, range: LoadRange): number {
     const { chunkOffsets } = this.set;
-    return kernel.loadChunks(this.set, chunkOffsets[series]!, chunkOffsets[series + 1]!, range);
+    const { minTimeMs, rawAfterMs } = range;
+    const part =
+      rawAfterMs === undefined
+        ? range
+        : { ...range, minTimeMs: Math.max(minTimeMs, rawAfterMs + 1) };
+    return kernel.loadChunks(this.set, chunkOffsets[series]!, chunkOffsets[series + 1]!, part);
   }
 
   labels(series: number): LabelSet {

@@ -150,13 +150,17 @@ function overSpans(
     name,
     isBounded: tolerance !== undefined,
     lacksRaw: plan.options.lacksRaw === true,
+    checkStop: () => {
+      evaluator.budget.checkStop();
+    },
   });
   const range = loadRange(input, grid, { isCounter: true, windowUse: windowUse(call.name) });
   kernel.prepare(grid.count);
   for (let i = 0; i < reader.seriesCount; i++) {
     evaluator.budget.checkStop();
-    rate.run(i, () => {
-      if (reader.load(kernel, i, range) === 0 || run() === 0) kernel.presence.fill(0);
+    rate.run(i, (rawAfterMs) => {
+      const part = rawAfterMs === undefined ? range : { ...range, rawAfterMs };
+      if (reader.load(kernel, i, part) === 0 || run() === 0) kernel.presence.fill(0);
     });
     if (!kernel.presence.includes(1) && kernel.histograms.sampleCount === 0) continue;
     const labels = reader.labels(i);

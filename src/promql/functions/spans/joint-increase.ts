@@ -27,32 +27,51 @@ interface Knot {
   readonly opens?: Span | undefined;
 }
 
+interface OpenSpan {
+  readonly span: Span;
+  /** The growth at its first sample. */
+  readonly start: number;
+}
+
 /** For ranges that move forward in time. */
 export class JointIncrease {
   readonly #sources: readonly SpanIncrease[];
   readonly #times: Float64Array;
   readonly #growth: Float64Array;
 
-  private constructor(sources: readonly SeriesSpans[], knots: readonly Knot[]) {
+  private constructor(sources: readonly SeriesSpans[], knots: readonly Knot[], isShared: boolean) {
     this.#sources = sources.map(({ spans }) => new SpanIncrease(spans));
     const times = Float64Array.from(knots, ({ timeMs }) => timeMs);
     // A guessed knot may lag behind the other sources, so only the last one of a window shapes the line.
     const isKept = (_: number, i: number): boolean =>
       knots[i]!.earliestMs === undefined || knots[i]!.earliestMs !== knots[i + 1]?.earliestMs;
     this.#times = times.filter(isKept);
-    const growth = growthAt(knots, times, sources.length);
+    const growth = growthAt(knots, times, sources.length, isShared);
     if (knots.some(({ gained }) => gained < 0)) {
-      const losses = growthAt(knots.map(lossAt), times, sources.length);
+      const losses = growthAt(knots.map(lossAt), times, sources.length, isShared);
       for (const [i, lost] of losses.entries()) growth[i]! -= lost;
     }
     this.#growth = growth.filter(isKept);
   }
 
-  /** Undefined if some value is NaN, or so large that it would swallow all later growth. */
-  static of(sources: readonly SeriesSpans[]): JointIncrease | undefined {
-    const knots = sources.flatMap(knotsOf).sort((left, right) => left.timeMs - right.timeMs);
+  /**
+   * Undefined if some value is NaN, or so large that it would swallow all later growth. `around` has the sources over a longer time,
+   * to tell whether they count from the same value, and go on without a reset.
+   */
+  static of(
+    sources: readonly SeriesSpans[],
+    around: readonly SeriesSpans[],
+  ): JointIncrease | undefined {
+    const knots = knotsOfAll(sources);
     const canAdd = knots.every(({ gained }) => Math.abs(gained) <= REGULAR_MAX);
-    return canAdd ? new JointIncrease(sources, knots) : undefined;
+    if (!canAdd) return undefined;
+    const wider = knotsOfAll(around);
+    for (const knot of knots) {
+      knot.goesOn ??= wider.some(
+        (one) => one.goesOn === true && one.timeMs === knot.timeMs && one.value === knot.value,
+      );
+    }
+    return new JointIncrease(sources, knots, isOneCounter(wider));
   }
 
   /** Over (beginMs, endMs]. Undefined unless some source has two samples there. */
@@ -79,6 +98,10 @@ export class JointIncrease {
     const share = (timeMs - times[next - 1]!) / (times[next]! - times[next - 1]!);
     return growth[next - 1]! + share * (growth[next]! - growth[next - 1]!);
   }
+}
+
+function knotsOfAll(sources: readonly SeriesSpans[]): Knot[] {
+  return sources.flatMap(knotsOf).sort((left, right) => left.timeMs - right.timeMs);
 }
 
 function knotsOf({ spans, guessed }: SeriesSpans, source: number): Knot[] {
@@ -118,15 +141,23 @@ function isOneCounter(knots: readonly Knot[]): boolean {
   );
 }
 
-function growthAt(knots: readonly Knot[], times: Float64Array, sourceCount: number): Float64Array {
+function growthAt(
+  knots: readonly Knot[],
+  times: Float64Array,
+  sourceCount: number,
+  isShared: boolean,
+): Float64Array {
   const growth = new Float64Array(knots.length);
   /** By source: what it will have reached at its next knot is at least `base` plus that knot's gain. */
   const bases = new Float64Array(sourceCount).fill(-Infinity);
-  const open = new Map<number, { readonly span: Span; readonly start: number }>();
+  const open = new Map<number, OpenSpan>();
+  /** By source: the span of another source inside which it begins. */
+  const hosts = new Map<number, OpenSpan>();
   let reached = 0;
-  const isShared = isOneCounter(knots);
   for (const [i, { source, timeMs, earliestMs, value, gained, opens }] of knots.entries()) {
     open.delete(source);
+    const host = bases[source] === -Infinity ? open.values().next().value : undefined;
+    if (host !== undefined) hosts.set(source, host);
     const before = knots[i - 1];
     if (isShared && before?.goesOn === true) reached += Math.max(0, value - before.value);
     const own = bases[source]! + Math.max(0, gained);
@@ -147,11 +178,37 @@ function growthAt(knots: readonly Knot[], times: Float64Array, sourceCount: numb
     if (opens === undefined || (isShared && opens.resets === 0)) continue;
     open.set(source, { span: opens, start: reached });
   }
+  raiseLateStarts(growth, knots, hosts);
   // Knots of one time share a value.
   for (let i = knots.length - 2; i >= 0; i--) {
     if (knots[i]!.timeMs === knots[i + 1]!.timeMs) growth[i] = growth[i + 1]!;
   }
   return growth;
+}
+
+/**
+ * A source that begins inside another's span starts from a lower bound, which a hole in that span makes far too low. Its knots there
+ * are counted back from its next one, or else put on the span's line.
+ */
+function raiseLateStarts(
+  growth: Float64Array,
+  knots: readonly Knot[],
+  hosts: ReadonlyMap<number, OpenSpan>,
+): void {
+  const later = new Map<number, number>();
+  for (let i = knots.length - 1; i >= 0; i--) {
+    const { source, timeMs } = knots[i]!;
+    const [host, next] = [hosts.get(source), later.get(source)];
+    later.set(source, i);
+    if (host === undefined || timeMs >= host.span.lastMs) continue;
+    if (knots[next ?? i]!.earliestMs !== undefined) continue;
+    const { span, start } = host;
+    const implied =
+      next === undefined
+        ? start + (growthOf(span) * (timeMs - span.firstMs)) / (span.lastMs - span.firstMs)
+        : growth[next]! - Math.max(0, knots[next]!.gained);
+    growth[i] = Math.max(growth[i]!, Math.min(growth[i + 1]!, implied));
+  }
 }
 
 /** In the first or the last `lengthMs` of a span. */

@@ -3,8 +3,9 @@
  * sources, which may have levelled out other resets, are never compared.
  */
 import { maxOf, minOf } from "../../../base/arrays.ts";
-import { growthOf, type Span } from "../../../storage/spans.ts";
+import { growthOf } from "../../../storage/spans.ts";
 import { HOLE_INTERVALS } from "../../dedup/scrape-interval.ts";
+import { gapIn } from "./range-layers.ts";
 import type { SeriesSpans } from "./read-spans.ts";
 import { SpanIncrease } from "./span-increase.ts";
 
@@ -31,7 +32,7 @@ export class LatestRate {
     const seen = this.#sources.flatMap((source) => {
       const extent = source.ranges.extent(beginMs, endMs);
       if (extent?.intervalMs === undefined) return [];
-      const stretch = stretchTo(source, extent.lastSpan);
+      const stretch = stretchTo(source, extent.lastSpan, beginMs);
       return stretch === undefined ? [] : [{ ...stretch, lastMs: extent.lastMs }];
     });
     const latestMs = maxOf(seen.map(({ lastMs }) => lastMs));
@@ -41,26 +42,27 @@ export class LatestRate {
   }
 }
 
-/** From the last sample of the span before, unless that lies beyond a hole and the span has a rate of its own. */
-function stretchTo({ spans, guessed }: SeriesSpans, index: number): Stretch | undefined {
+/** From the last sample of the span before, unless that lies outside the range, or beyond a hole and the span has a rate of its own. */
+function stretchTo(
+  { spans, guessed }: SeriesSpans,
+  index: number,
+  beginMs: number,
+): Stretch | undefined {
   const [before, span] = [spans[index - 1], spans[index]!];
-  const gapIn = (one: Span): number => {
-    const window = guessed.get(one);
-    if (window === undefined) return one.intervalMaxMs;
-    return window[1] - window[0] - (one.count - 1) * one.intervalMinMs;
-  };
   const lengthMs = span.lastMs - span.firstMs;
   // Rounding can make it negative.
   const inside = span.first < 0 || span.last < 0 ? growthOf(span) : Math.max(0, growthOf(span));
   const own =
-    lengthMs > 0 ? { perSecond: inside / (lengthMs / 1000), gapMs: gapIn(span) } : undefined;
-  if (before === undefined) return own;
+    lengthMs > 0
+      ? { perSecond: inside / (lengthMs / 1000), gapMs: gapIn(span, guessed) }
+      : undefined;
+  if (before === undefined || before.lastMs <= beginMs) return own;
   const linkMs = span.firstMs - before.lastMs;
   if (own !== undefined && linkMs > HOLE_INTERVALS * span.intervalMaxMs) return own;
   const gained = span.first < before.last ? span.first : span.first - before.last;
   return {
     perSecond: (gained + inside) / ((linkMs + lengthMs) / 1000),
     // A guessed time is only as good as its window is full.
-    gapMs: Math.max(linkMs, gapIn(span), guessed.has(before) ? gapIn(before) : 0),
+    gapMs: Math.max(linkMs, gapIn(span, guessed), guessed.has(before) ? gapIn(before, guessed) : 0),
   };
 }

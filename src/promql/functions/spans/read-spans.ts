@@ -35,6 +35,19 @@ export interface SeriesSpans {
   isCut: boolean;
   /** For each guessed span, the times between which its last sample was taken. */
   readonly guessed: Map<Span, readonly [fromMs: number, toMs: number]>;
+  /** The downsampled chunks: their times, and their spans as indexes [from, to). */
+  readonly chunks: { fromMs: number; toMs: number; from: number; to: number }[];
+}
+
+export function newLayer(): SeriesSpans {
+  return {
+    spans: [],
+    raw: new Set(),
+    isEstimated: false,
+    isCut: false,
+    guessed: new Map(),
+    chunks: [],
+  };
 }
 
 export function hasWindows(
@@ -70,6 +83,16 @@ export function hasOverlaps(set: EncodedSeriesSet, series: number): boolean {
   return false;
 }
 
+/** The first and last times of each downsampled chunk. */
+export function windowTimes(set: EncodedSeriesSet, series: number): [number, number][] {
+  const times: [number, number][] = [];
+  for (let chunk = set.chunkOffsets[series]!; chunk < set.chunkOffsets[series + 1]!; chunk++) {
+    if (set.chunkEncodings[chunk] !== CHUNK_ENCODING.windows) continue;
+    times.push([set.chunkMinTimesMs[chunk]!, set.chunkMaxTimesMs[chunk]!]);
+  }
+  return times;
+}
+
 /** As `readLayers`, but also undefined if the series has histograms, or a downsampled chunk is cut or overlaps other data. */
 export function readSpans(
   kernel: QueryKernel,
@@ -94,13 +117,6 @@ export function readLayers(
 ): SeriesSpans[] | undefined {
   const { chunkEncodings, chunkMinTimesMs, chunkMaxTimesMs } = set;
   const { minTimeMs, maxTimeMs } = request;
-  const newLayer = (): SeriesSpans => ({
-    spans: [],
-    raw: new Set(),
-    isEstimated: false,
-    isCut: false,
-    guessed: new Map(),
-  });
   const layers = [newLayer()];
   const end = set.chunkOffsets[series + 1]!;
   for (let chunk = set.chunkOffsets[series]!, next = chunk + 1; chunk < end; chunk = next++) {
@@ -167,6 +183,8 @@ function addWindows(
     return !(lostHead && firstMs < fromMs) && !(lostTail && lastMs > toMs);
   });
   if ((kept[0]?.firstMs ?? Infinity) <= endOfLayer(found)) return false;
+  const from = found.spans.length;
+  found.chunks.push({ fromMs, toMs, from, to: from + kept.length });
   pushAll(found.spans, kept);
   if (timing === undefined) {
     for (const span of kept) found.guessed.set(span, [startOf(span), endOf(span)]);
@@ -189,4 +207,17 @@ export function rangeSpans(
     needsGrowth: true,
     endOf: (timeMs) => Math.min(nextOf(firstEndMs, timeMs), nextOf(firstEndMs - rangeMs, timeMs)),
   };
+}
+
+/** Like the `endOf` of `rangeSpans`, but as if the steps went on in both directions, so that a piece of a query splits alike. */
+export function endOnEndlessGrid({
+  firstEndMs,
+  endStepMs,
+  rangeMs,
+}: Windows): SpanRequest["endOf"] {
+  const nextOf = (firstMs: number, timeMs: number): number => {
+    if (endStepMs === 0) return timeMs <= firstMs ? firstMs : Infinity;
+    return firstMs + Math.ceil((timeMs - firstMs) / endStepMs) * endStepMs;
+  };
+  return (timeMs) => Math.min(nextOf(firstEndMs, timeMs), nextOf(firstEndMs - rangeMs, timeMs));
 }

@@ -8,7 +8,9 @@ import type { SeriesReader } from "../../engine/set-reader.ts";
 import { NeedsFinerData } from "./accuracy.ts";
 import { JointIncrease } from "./joint-increase.ts";
 import { LatestRate } from "./latest-rate.ts";
+import { firstWithoutHole, layersIn } from "./range-layers.ts";
 import {
+  endOnEndlessGrid,
   hasHistograms,
   hasOverlaps,
   hasWindows,
@@ -16,6 +18,7 @@ import {
   readLayers,
   type SeriesSpans,
   type SpanRequest,
+  windowTimes,
 } from "./read-spans.ts";
 import { SpanIncrease } from "./span-increase.ts";
 
@@ -27,9 +30,26 @@ export interface SpanRateOptions {
   readonly isBounded: boolean;
   /** The result is annotated as approximate, so estimated spans will do. */
   readonly lacksRaw: boolean;
+  /** Throws if the query is to stop. */
+  readonly checkStop: () => void;
 }
 
 const RAW_NEAR_MS = dedupMarginMs({ resolutionMaxMs: 0 });
+
+/** Spans on each side of a range that help to tell whether its sources count from the same value. */
+const NEIGHBOURS = 6;
+
+/** With `rawAfterMs`, the end of the downsampled chunks, it loads only what follows. */
+type RunKernel = (rawAfterMs?: number) => void;
+
+/** The layers of each replica, in the order of preference. */
+type Replicas = readonly (readonly SeriesSpans[])[];
+
+/** Of one step. The kernel's result stands instead always, or if it is NaN, or never. */
+interface StepResult {
+  readonly value?: number | undefined;
+  readonly kernel?: "always" | "ifNaN" | undefined;
+}
 
 export class SpanRate {
   readonly #kernel: QueryKernel;
@@ -44,63 +64,117 @@ export class SpanRate {
     this.#kernel = kernel;
     this.#reader = reader;
     this.#options = options;
-    const request = rangeSpans(options.windows, options.steps);
-    this.#request = options.name === "irate" ? { ...request, endOf: (timeMs) => timeMs } : request;
+    this.#request = rangeSpans(options.windows, options.steps);
     this.#divisor = options.name === "rate" ? options.windows.rangeMs / 1000 : 1;
     this.errors = new Float64Array(options.steps);
   }
 
   /** `runKernel` evaluates the series as samples, which is exact for raw chunks and a rough fallback for others. */
-  run(series: number, runKernel: () => void): void {
+  run(series: number, runKernel: RunKernel): void {
     const { set } = this.#reader;
     const members = this.#reader.members(series);
     this.errors.fill(0);
-    const isLatest = this.#options.name === "irate";
-    const suitsKernel = isLatest && members.length === 1 && !hasOverlaps(set, members[0]!);
-    if (suitsKernel || !members.some((member) => hasWindows(set, member))) {
+    if (!members.some((member) => hasWindows(set, member))) {
       runKernel();
       return;
     }
+    const { name, isBounded } = this.#options;
+    const isSingle = members.length === 1 && !hasOverlaps(set, members[0]!);
+    if (isBounded || (isSingle && name !== "irate")) this.#runOnFirst(members, runKernel);
+    else this.#runByStep(members, runKernel);
+  }
+
+  /** One source serves all steps: the only one or, for a bounded result, a complete preferred replica. */
+  #runOnFirst(members: readonly number[], runKernel: () => void): void {
     const request =
       members.length === 1 ? this.#request : withDedupMargin(this.#request, RAW_NEAR_MS);
-    const sources = this.#read(members, request);
-    const isMixed = members.some((member) => hasHistograms(set, member, request));
+    const sources = this.#read(members, request)?.flat();
+    const isMixed = members.some((member) => hasHistograms(this.#reader.set, member, request));
     const isPlain =
-      !isLatest &&
       sources?.length === members.length &&
       (members.length === 1 || isFirstComplete(sources, this.#request));
     if (this.#options.isBounded && (!isPlain || isMixed || sources.some(({ isCut }) => isCut))) {
       throw new NeedsFinerData("spans do not describe the series");
     }
-    const joint = sources && !isPlain ? this.#join(sources, members, request) : undefined;
-    const hasRaw = sources?.some(({ raw }) => raw.size > 0) === true;
-    // This also loads the histograms, whose ranges the caller corrects.
-    if (isMixed || (!isPlain && (hasRaw || joint === undefined))) runKernel();
+    this.#prepare(isMixed || !isPlain, runKernel);
+    if (isPlain) this.#evaluate(sources[0]!);
+  }
+
+  /** Each step chooses its estimator by the data in its own range, so splitting a query changes no value. */
+  #runByStep(members: readonly number[], runKernel: RunKernel): void {
+    const { windows, steps, name, checkStop } = this.#options;
+    const { set } = this.#reader;
+    const chunks = members.flatMap((member) => windowTimes(set, member));
+    const rawAfterMs = maxOf(chunks.map(([, toMs]) => toMs));
+    const maxTimeMs = Math.min(this.#request.maxTimeMs, rawAfterMs + windows.rangeMs);
+    const endOf = name === "irate" ? (timeMs: number) => timeMs : endOnEndlessGrid(windows);
+    const estimate = this.#estimator(members, { ...this.#request, maxTimeMs, endOf }, chunks);
+    const results: StepResult[] = [];
+    for (let s = 0; s < steps; s++) {
+      checkStop();
+      const endMs = windows.firstEndMs + s * windows.endStepMs;
+      if (endMs - windows.rangeMs >= rawAfterMs) break;
+      results.push(estimate(endMs - windows.rangeMs, endMs));
+    }
+    const isMixed = members.some((member) => hasHistograms(set, member, this.#request));
+    const needsKernel = isMixed || results.some(({ kernel }) => kernel !== undefined);
+    // The later steps have raw samples only, which windows before them must not displace or lift.
+    this.#prepare(results.length < steps, () => {
+      runKernel(rawAfterMs);
+    });
+    if (needsKernel) {
+      const { values, presence } = this.#kernel;
+      for (let s = results.length; s < steps; s++) {
+        results.push({ value: presence[s] === 1 ? values[s]! * this.#divisor : undefined });
+      }
+      runKernel();
+    }
+    const { values, presence } = this.#kernel;
+    for (const [s, { value, kernel }] of results.entries()) {
+      if (kernel === "always") continue;
+      if (kernel === "ifNaN" && presence[s] === 1 && Number.isNaN(values[s])) continue;
+      presence[s] = value === undefined ? 0 : 1;
+      if (value !== undefined) values[s] = value / this.#divisor;
+    }
+  }
+
+  /** For ranges (beginMs, endMs] that move forward in time. `chunks`: the times of the downsampled ones. */
+  #estimator(
+    members: readonly number[],
+    request: SpanRequest,
+    chunks: readonly (readonly [number, number])[],
+  ): (beginMs: number, endMs: number) => StepResult {
+    const replicas = this.#read(members, request);
+    const mayHaveNaN = replicas?.flat().some(hasIrregularRaw) === true;
+    const numbers = mayHaveNaN ? this.#read(members, { ...request, skipsNaN: true }) : replicas;
+    if (replicas === undefined || numbers === undefined) return () => ({ kernel: "always" });
+    const isLatest = this.#options.name === "irate";
+    if (isLatest && replicas.flat().length === 1 && !mayHaveNaN) {
+      const only = new LatestRate(replicas.flat());
+      return (beginMs, endMs) => ({ value: only.over(beginMs, endMs) });
+    }
+    return (beginMs, endMs) => {
+      const sources = sourcesIn(replicas, beginMs, endMs);
+      const isRaw = !chunks.some(([fromMs, toMs]) => fromMs <= endMs && toMs > beginMs);
+      if (isRaw && sources.length > 1) return { kernel: "always" };
+      if (!isLatest) return increaseIn(sources, numbers, beginMs, endMs);
+      return { value: new LatestRate(sources).over(beginMs, endMs), kernel: nanRule(sources) };
+    };
+  }
+
+  /** Running the kernel also loads the histograms, whose ranges the caller corrects. */
+  #prepare(needsKernel: boolean, runKernel: () => void): void {
+    if (needsKernel) runKernel();
     else {
       this.#kernel.histograms.clear();
       this.#kernel.presence.fill(0);
     }
-    if (isPlain) this.#evaluate(sources[0]!);
-    else if (joint !== undefined) {
-      this.#evaluateJointly(joint, hasRaw ? lastWindowMs(sources!) : Infinity);
-    }
   }
 
-  #read(members: readonly number[], request: SpanRequest): SeriesSpans[] | undefined {
+  #read(members: readonly number[], request: SpanRequest): Replicas | undefined {
     const { set } = this.#reader;
     const replicas = members.map((member) => readLayers(this.#kernel, set, member, request));
-    return replicas.includes(undefined) ? undefined : replicas.flatMap((layers) => layers ?? []);
-  }
-
-  #join(
-    sources: readonly SeriesSpans[],
-    members: readonly number[],
-    request: SpanRequest,
-  ): JointIncrease | LatestRate | undefined {
-    if (this.#options.name === "irate") return new LatestRate(sources);
-    const mayHaveNaN = sources.some(({ raw }) => raw.values().some((span) => span.isIrregular));
-    const numbers = mayHaveNaN ? this.#read(members, { ...request, skipsNaN: true }) : sources;
-    return numbers && JointIncrease.of(numbers);
+    return replicas.every((layers) => layers !== undefined) ? replicas : undefined;
   }
 
   #evaluate({ spans, isEstimated }: SeriesSpans): void {
@@ -120,27 +194,44 @@ export class SpanRate {
       if (!Number.isFinite(this.errors[s])) throw new NeedsFinerData("the error is unknown");
     }
   }
-
-  /** The kernel's result stands for ranges from `untilMs` on, and for those that begin or end with a NaN sample. */
-  #evaluateJointly(joint: JointIncrease | LatestRate, untilMs: number): void {
-    const { windows, steps } = this.#options;
-    const { values, presence } = this.#kernel;
-    for (let s = 0; s < steps; s++) {
-      const endMs = windows.firstEndMs + s * windows.endStepMs;
-      if (endMs - windows.rangeMs >= untilMs) return;
-      if (presence[s] === 1 && Number.isNaN(values[s])) continue;
-      const result = joint.over(endMs - windows.rangeMs, endMs);
-      presence[s] = result === undefined ? 0 : 1;
-      if (result !== undefined) values[s] = result / this.#divisor;
-    }
-  }
 }
 
-/** The time of the last downsampled sample. */
-function lastWindowMs(sources: readonly SeriesSpans[]): number {
-  return maxOf(
-    sources.map(({ spans, raw }) => spans.findLast((span) => !raw.has(span))?.lastMs ?? -Infinity),
+/** Over (beginMs, endMs]. `numbers` has no NaN samples, and is not narrowed to the range as `sources` are. */
+function increaseIn(
+  sources: readonly SeriesSpans[],
+  numbers: Replicas,
+  beginMs: number,
+  endMs: number,
+): StepResult {
+  if (sources.length === 0) return {};
+  const whole = sources.length === 1 ? sources[0] : firstWithoutHole(sources, beginMs, endMs);
+  const increase = whole && new SpanIncrease(whole.spans).over(beginMs, endMs);
+  if (increase !== undefined && increase.count.best >= 2) return { value: increase.best };
+  if (sources.length === 1) return {};
+  const joint = JointIncrease.of(
+    sourcesIn(numbers, beginMs, endMs),
+    sourcesIn(numbers, beginMs, endMs, NEIGHBOURS),
   );
+  if (joint === undefined) return { kernel: "always" };
+  return { value: joint.over(beginMs, endMs), kernel: nanRule(sources) };
+}
+
+function sourcesIn(
+  replicas: Replicas,
+  beginMs: number,
+  endMs: number,
+  neighbours = 0,
+): SeriesSpans[] {
+  return replicas.flatMap((layers) => layersIn(layers, beginMs, endMs, neighbours));
+}
+
+/** Only the kernel knows whether a range begins or ends with a NaN sample. */
+function nanRule(sources: readonly SeriesSpans[]): StepResult["kernel"] {
+  return sources.some(hasIrregularRaw) ? "ifNaN" : undefined;
+}
+
+function hasIrregularRaw({ raw }: SeriesSpans): boolean {
+  return raw.values().some((span) => span.isIrregular);
 }
 
 /** The preferred replica has no hole, so deduplicating the raw samples would take nothing from the others. */
