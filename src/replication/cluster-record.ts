@@ -6,7 +6,7 @@ import { minOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Instance } from "../ring/instance.ts";
 import { type Member, type RingView, servesReads } from "../ring/ring-view.ts";
-import { incompleteness, planReads } from "./completeness.ts";
+import { type Gap, incompleteness, planReads } from "./completeness.ts";
 import { clusterEpochOf, type ReplicaState, stateOf } from "./state.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
 import {
@@ -19,7 +19,7 @@ import {
 
 /**
  * Whether the bucket has every acknowledged sample: the disks that may have more are too few to have been a quorum. A member
- * that stopped before `knownSinceMs` may have run again.
+ * that stopped or left the ring before `knownSinceMs` may have run again.
  */
 function isUploaded(view: RingView, sinceMs: number, knownSinceMs: number): boolean {
   const isFlushed = ({ instance, isAlive }: Member): boolean => {
@@ -30,12 +30,27 @@ function isUploaded(view: RingView, sinceMs: number, knownSinceMs: number): bool
     return state.flushedSinceMs !== undefined && (isAlive || !instance.serving);
   };
   const missing = view.members.filter((one) => one.instance.hasData && !isFlushed(one));
-  const plan = { ...planReads(view, sinceMs), missing };
+  const departed = view.losses
+    .filter(({ id }) => !view.members.some(({ instance }) => instance.id === id))
+    .filter(({ lostDataAtMs }) => lostDataAtMs < knownSinceMs)
+    .map(({ id, zone }): Gap => ({ id, zone, untilMs: knownSinceMs, cause: "lost" }));
+  const reads = planReads(view, sinceMs);
+  const plan = { ...reads, missing, gaps: [...reads.gaps, ...departed] };
   return (
     !missing.some(servesReads) &&
     view.countUnits(missing) <= plan.tolerated &&
     incompleteness(plan, []) === undefined
   );
+}
+
+/** Whether as many ingesters as a write needs have been in the ring since `startMs`. Fewer cannot know of the last writes. */
+function hasHadQuorum({ members, losses, minSuccess }: RingView, startMs: number): boolean {
+  const holders = members.map(({ instance }) => instance).filter(({ hasData }) => hasData);
+  const heard = [
+    ...holders.filter(({ heartbeatMs }) => heartbeatMs >= startMs),
+    ...losses.filter(({ lostDataAtMs }) => lostDataAtMs >= startMs),
+  ];
+  return new Set(heard.map(({ id }) => id)).size >= minSuccess;
 }
 
 export interface ClusterRecordDependencies {
@@ -58,6 +73,8 @@ export class ClusterRecord {
   /** When it last changed, by the monotonic clock: that of the bucket may differ from ours. */
   #changedAtMs = Number.NEGATIVE_INFINITY;
   #hasListed = false;
+  /** The first listing found the record open although the ring knew of no reason, so others may have run without it. */
+  #isRingOutdated = false;
   /** Once for each time that it had samples, so that a member with an outdated ring does not keep ending the record. */
   #mayEnd = false;
   /** It has stored a push since its start or last flush. */
@@ -95,8 +112,12 @@ export class ClusterRecord {
   get #isUploaded(): boolean {
     const { member, ring } = this.#deps;
     // Nobody has confirmed the ring with which an unverified member started.
-    const isConfirmed = stateOf(member.instance ?? {}).unverifiedMs === undefined;
-    return isUploaded(ring.view, ring.retainedSinceMs, isConfirmed ? 0 : this.#startMs);
+    const isUnverified = stateOf(member.instance ?? {}).unverifiedMs !== undefined;
+    const knownSinceMs = isUnverified || this.#isRingOutdated ? this.#startMs : 0;
+    return (
+      hasHadQuorum(ring.view, this.#startMs) &&
+      isUploaded(ring.view, ring.retainedSinceMs, knownSinceMs)
+    );
   }
 
   /** Tells the ring whether this disk has samples that the bucket lacks. */
@@ -111,10 +132,13 @@ export class ClusterRecord {
 
   /** Call it after each listing, with the records for which `isOwn` holds. Rejects if the bucket fails. */
   async sync(listed: readonly ListedRecord[]): Promise<void> {
-    const { member, isFlushed, put, clock } = this.#deps;
+    const { member, ring, isFlushed, put, clock } = this.#deps;
     const isFirst = !this.#hasListed;
     this.#hasListed = true;
     await this.announce();
+    if (isFirst && listed.some(({ state }) => state === "open")) {
+      this.#isRingOutdated = isUploaded(ring.view, ring.retainedSinceMs, 0);
+    }
     const own = member.instance;
     if (own === undefined || own.firstDataAtMs === 0) return;
     // A former single process keeps its own record until it has a peer.

@@ -34,7 +34,9 @@ function newSite() {
     const start = async (id: string, isSingleProcess = false) => {
       await clock.advance(1);
       const nowMs = clock.nowMs();
-      const earlier = entries.get(id) ?? { registeredAtMs: nowMs, firstDataAtMs: nowMs };
+      const known = entries.get(id) ?? { registeredAtMs: nowMs, firstDataAtMs: nowMs };
+      // One that was removed with a flush has no loss when it returns.
+      const earlier = { ...known, state: "ACTIVE", hasData: true, lostDataAtMs: 0 } as const;
       entries.set(id, instance(id, { ...earlier, serving: true }));
       const set = (state: ReplicaState, changes: Partial<Instance> = {}): void => {
         const own = entries.get(id)!;
@@ -155,6 +157,41 @@ for (const how of ["flushed", "unflushed"] as const) {
     assert.match(await outsideWarning(), WARNING);
   });
 }
+
+for (const [name, ids, returning, isEarly, isExpired] of [
+  ["alone", NAMES, ["a"], false, false],
+  ["alone, before the others", NAMES, ["a"], true, false],
+  ["alone, after the tombstones have expired", NAMES, ["a"], false, true],
+  ["with one that knows no more", [...NAMES, "d"], ["a", "d"], false, false],
+] as const) {
+  test(`an unregistered member does not end the record if it returns ${name}`, async () => {
+    const { clock, newRing, outsideWarning } = newSite();
+    const ring = newRing();
+    const members = await ring.startAll([...ids]);
+    for (const member of members) await member.push();
+    for (const member of members) await member.stop("removed");
+    await clock.advance(1000);
+    const outdated = newRing(new Map([...ring.entries].filter(([id]) => !isExpired || id === "a")));
+    const early = isEarly ? await outdated.startAll([...returning]) : undefined;
+    const peers = await ring.startAll(["b", "c"]);
+    for (const peer of peers) await peer.push();
+    for (const peer of peers) await peer.stop("unflushed");
+    for (const one of early ?? (await outdated.startAll([...returning]))) await one.stop("removed");
+    assert.match(await outsideWarning(), WARNING);
+  });
+}
+
+test("unregistered members that return as a smaller cluster end the record", async () => {
+  const { clock, newRing, outsideWarning } = newSite();
+  const ring = newRing();
+  for (const ids of [[...NAMES, "d", "e"], NAMES]) {
+    const members = await ring.startAll(ids);
+    for (const member of members) await member.push();
+    for (const member of members) await member.stop("removed");
+    assert.equal(await outsideWarning(), "");
+    await clock.advance(1000);
+  }
+});
 
 test("unverified members that flush together end the record", async () => {
   const { newRing, outsideWarning } = newSite();
