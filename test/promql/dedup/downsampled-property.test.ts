@@ -168,7 +168,20 @@ test("the rate of a pair is as steady as that of a complete replica, also where 
     assert.equal(row.length, 86);
     for (const rate of row) assert.ok(Math.abs(rate! - 1) < 0.001, `${rate}`);
   });
-  await fc.assert(property, { numRuns: RUNS, endOnFailure: true });
+  // One replica is away while a range cuts a window of the other that has a hole.
+  const replicas: Replica[] = [
+    {
+      everyMs: 60_000,
+      phaseMs: 213_815,
+      holes: [
+        [7_877_047, 11_041_279],
+        [16_153_743, 17_308_296],
+      ],
+    },
+    { everyMs: 15_000, phaseMs: 105_792, holes: [[11_901_448, 15_881_762]] },
+  ];
+  const examples: [Pair][] = [[{ replicas, finestMs: HOUR, burstMs: 0, resetMs: 0 }]];
+  await fc.assert(property, { numRuns: RUNS, endOnFailure: true, examples });
 });
 
 test("without spans, a complete replica makes up for the holes of the other", async () => {

@@ -3,6 +3,7 @@
  * their number and the resets between them. Whole spans supply these exactly, so only the two spans at the ends add uncertainty.
  */
 import { growthOf, resetBetween, type Span } from "../../../storage/spans.ts";
+import { HOLE_INTERVALS } from "../../dedup/scrape-interval.ts";
 
 /** The true value lies in [low, high]. */
 export interface Estimate {
@@ -123,8 +124,8 @@ export class SpanIncrease {
       // A counter is not extrapolated to below zero. After a reset in the head span, it may start as low as that.
       const mayBeReset = side === "low" && head.resets !== 0 && first.index.high > 0;
       const value = mayBeReset ? 0 : head.first + first.growth[side];
-      const before = slope * extension(toStartMs, average, side);
-      const after = slope * extension(toEndMs, average, side);
+      const before = slope * extension(toStartMs, average, side, mayCutHole(head, beginMs));
+      const after = slope * extension(toEndMs, average, side, mayCutHole(tail, endMs));
       if (!Number.isFinite(slope)) return slope;
       return growth[side] + (slope > 0 && value >= 0 ? Math.min(before, value) : before) + after;
     };
@@ -153,11 +154,21 @@ export function extrapolated(distance: number, interval: number): number {
   return distance >= interval * 1.1 ? interval / 2 : distance;
 }
 
-/** Seconds of extrapolation. */
-function extension(distanceMs: Estimate, average: (side: Side) => number, side: Side): number {
+function mayCutHole(span: Span, timeMs: number): boolean {
+  const hasHole = span.intervalMaxMs > HOLE_INTERVALS * span.intervalMinMs;
+  return hasHole && span.firstMs <= timeMs && timeMs < span.lastMs;
+}
+
+/** Seconds of extrapolation. `isGuess`: a hole spreads the estimated samples, so their distance does not mean that the series ends. */
+function extension(
+  distanceMs: Estimate,
+  average: (side: Side) => number,
+  side: Side,
+  isGuess: boolean,
+): number {
   const whole = distanceMs[side] / 1000;
   const half = average(side) / 2;
-  if (side === "best") return extrapolated(whole, average(side));
+  if (side === "best") return isGuess ? whole : extrapolated(whole, average(side));
   if (distanceMs.low / 1000 >= average("high") * 1.1) return half;
   if (distanceMs.high / 1000 < average("low") * 1.1) return whole;
   return side === "low" ? Math.min(whole, half) : average(side) * 1.1;
