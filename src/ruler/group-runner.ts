@@ -211,6 +211,7 @@ export class GroupRunner {
     });
     this.#progressLimit = found.progress.get(plan.stored.id)?.limit ?? plan.limit;
     this.#takenOverMs = evaluationTimeMs(plan, times.nowMs);
+    for (const one of evaluator.rules) one.repeatsUntilMs = this.#takenOverMs;
     if (knownMs === undefined) return this.#setProgress(this.#doneMs);
     this.#progressMs = knownMs;
     this.#notify();

@@ -2,13 +2,12 @@
  * How far the last owner came, by the series that its rules wrote. The state may be unreadable, or old
  * because that owner could not store it (docs/ruler.md#when-the-state-cannot-be-stored).
  */
-import { METRIC_NAME } from "../model/labels.ts";
 import type { Sample } from "../promql/engine/result-vector.ts";
 import { alertsOf } from "./eval/adopted-alerts.ts";
 import { matchAlerts } from "./eval/alert-templates.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { labelsKey } from "./eval/label-sets.ts";
-import { matcherText } from "./eval/rule-inputs.ts";
+import { selectorOf } from "./eval/recorded-series.ts";
 import { queryOwn } from "./eval/rule-io.ts";
 import type { RuleState } from "./eval/rule-state.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
@@ -48,7 +47,7 @@ export async function followLastOwner(
       timeMs: Math.min(timeMs, evaluationTimeMs(plan, doneMs)),
       limit: plan.limit,
     };
-    // A head takes no sample before its last, so these times are recorded now or never.
+    // A head may refuse samples before its last, so these times are recorded now or never.
     if (nextMs <= doneMs) backlog.owedMs = nextMs;
     if (isDowntime(plan, timeMs, ownedMs)) {
       if (backlog.outage === undefined)
@@ -65,12 +64,6 @@ export async function followLastOwner(
   }
 }
 
-function selectorOf({ rule }: RuleState): string {
-  return rule.kind === "record"
-    ? `{${matcherText(METRIC_NAME, rule.name)}}`
-    : `ALERTS_FOR_STATE{${matcherText("alertname", rule.name)}}`;
-}
-
 /** The last evaluation time that has left a sample, if it lies after `sinceMs` and the known alerts. */
 async function lastWrittenMs(
   { io, clock, signal }: Context,
@@ -81,7 +74,7 @@ async function lastWrittenMs(
   const nowMs = clock.nowMs();
   const knownMs = Math.max(sinceMs, state.alertsAtMs, state.provisional?.alertsAtMs ?? sinceMs);
   if (nowMs <= knownMs) return undefined;
-  const query = `max(timestamp(${selectorOf(state)}))`;
+  const query = `max(timestamp(${selectorOf(state.rule)}))`;
   const request = { query, timeMs: nowMs - plan.offsetMs, lookbackMs: nowMs - knownMs };
   const [last] = await queryOwn(io, plan.stored, request, signal);
   if (typeof last?.value !== "number") return undefined;
@@ -105,7 +98,7 @@ async function addUnstored(
     { externalLabels, externalUrl, timeMs, query: (expr) => read(expr, timeMs) },
     { clock, tenant: stored.tenant, signal, warnings: [] },
   );
-  const request = { query: selectorOf(state), timeMs: timeMs - offsetMs, lookbackMs: intervalMs };
+  const request = { query: selectorOf(rule), timeMs: timeMs - offsetMs, lookbackMs: intervalMs };
   const samples = await queryOwn(io, stored, request, signal);
   const firing = alerts.active.filter(({ firedAtMs }) => firedAtMs !== undefined);
   const known = new Set(firing.map(({ labels }) => labelsKey(labels)));

@@ -4,7 +4,7 @@ import { printLine } from "../promql/syntax/printer.ts";
 import { parsedQuery } from "../query/planning.ts";
 import type { AlertStatus, GroupStatus, RuleFilter, RuleStatus } from "../query/rules-service.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
-import { recordOfLabels } from "./eval/label-sets.ts";
+import { labelsKey, recordOfLabels } from "./eval/label-sets.ts";
 import type { RuleState } from "./eval/rule-state.ts";
 import type { GroupCounts } from "./metrics.ts";
 import type { GroupPlan } from "./plan.ts";
@@ -45,7 +45,7 @@ export function groupStatus(
 }
 
 function ruleStatus(
-  { rule, last, alerts }: RuleState,
+  { rule, last, outgoing }: RuleState,
   plan: GroupPlan,
   filter: RuleFilter,
 ): RuleStatus {
@@ -62,7 +62,12 @@ function ruleStatus(
     ...(hasSelector && last?.fetchedSeries === 0 && { matchesNoSeries: true as const }),
   } as const;
   if (rule.kind === "record") return { ...common, type: "recording" };
-  const { active } = alerts;
+  const all = outgoing.flatMap(({ alerts }) => alerts.active);
+  // While evaluations are repeated, the alerts that the last owner could not store are the newer ones.
+  const active =
+    outgoing.length === 1
+      ? all
+      : [...new Map(all.map((one) => [labelsKey(one.labels), one])).values()];
   const idle = last === undefined ? "unknown" : "inactive";
   const isFiring = active.some(({ firedAtMs }) => firedAtMs !== undefined);
   return {

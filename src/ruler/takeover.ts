@@ -103,7 +103,7 @@ export function allowForUnread(
   knownMs: number | undefined,
 ): number {
   const isUnknown = knownMs === undefined && progress.isPartial === true;
-  // A head takes no sample before its last, so the times of a hand-over are recorded now or never.
+  // A head may refuse samples before its last, so a hand-over is recorded now or never.
   const doneMs = knownMs ?? (progress.hasFailed === true ? ownedMs - OUTAGE_MS : ownedMs);
   const lastMs = evaluationTimeMs(plan, ownedMs);
   for (const one of rules) {

@@ -83,6 +83,10 @@ export class World {
   writeDelayMs = 0;
   /** Refuses samples that are older than the last of their series, as a head does. */
   dropsOutOfOrder = false;
+  /** The last write wins, as it may within the out-of-order window. */
+  overwrites = false;
+  /** Selectors of ALERTS_FOR_STATE need no script. */
+  readsForState = false;
   isIncomplete = (): boolean => false;
   /** What storage says while `isIncomplete`. */
   warning = "samples may be missing";
@@ -292,12 +296,14 @@ export class World {
   /** Reads what rules have written. */
   #selector(query: string): Script {
     const inner = /^max\(timestamp\((.*)\)\)$/.exec(query)?.[1];
-    const pattern = inner === undefined ? /^\{(__name__)="(\w+)"\}$/ : /\{(\w+)="(\w+)"\}$/;
-    const [, name, wanted] = pattern.exec(inner ?? query) ?? [];
-    if (name === undefined) return () => [];
+    const [, metric, text] = /^(ALERTS_FOR_STATE)?\{(.*)\}$/.exec(inner ?? query) ?? [];
+    if (text === undefined || (metric !== undefined && inner === undefined && !this.readsForState))
+      return () => [];
+    const all = metric === undefined ? text : `__name__="${metric}",${text}`;
+    const matchers = [...all.matchAll(/(\w+)="(\w*)"/g)];
     return (at, _, lookbackMs = 0) => {
       const found = [...this.#labels].flatMap(([series, labels]) => {
-        if (labelValue(labels, name) !== wanted) return [];
+        if (matchers.some(([, name = "", value]) => labelValue(labels, name) !== value)) return [];
         const [second = -Infinity, value] =
           this.samples(series).findLast(([one]) => one <= at) ?? [];
         // In whole milliseconds, or rounding would decide at the edge of the lookback.
@@ -319,7 +325,8 @@ export class World {
       for (const { timestampMs, value } of samples) {
         if (this.dropsOutOfOrder && secondOf(timestampMs) < ([...stored.keys()].at(-1) ?? 0))
           refused.push({ reason: "sample-out-of-order", count: 1, seriesIndex, timestampMs });
-        else if (!stored.has(secondOf(timestampMs))) stored.set(secondOf(timestampMs), value);
+        else if (this.overwrites || !stored.has(secondOf(timestampMs)))
+          stored.set(secondOf(timestampMs), value);
       }
     }
     if (this.writeDelayMs === 0) return refused;

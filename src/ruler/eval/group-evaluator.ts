@@ -16,7 +16,7 @@ import { BRIDGED_MS } from "./gaps.ts";
 import { labelsKey } from "./label-sets.ts";
 import { Orphans, type Removed, remainsOf } from "./orphans.ts";
 import { pacer } from "./pace.ts";
-import { noteRefusedGap } from "./recorded-series.ts";
+import { keepRecorded, noteRefusedGap } from "./recorded-series.ts";
 import { readsFrom } from "./rule-inputs.ts";
 import { isTransient, type Point, type RuleIo, type RuleResult, reasonOf } from "./rule-io.ts";
 import { carryOver, overLimit, type RuleState } from "./rule-state.ts";
@@ -383,10 +383,10 @@ export class GroupEvaluator {
       if (state.inherited !== undefined) await this.#recall(state, state.inherited.timeMs, signal);
       const output = await state.record(result.samples, pacer(this.#deps.clock, signal));
       if (limit > 0 && output.size > limit) throw overLimit(limit, output.size, "series");
+      await keepRecorded(io, this.#plan, state, output, attempt);
       await this.#write(state, output, attempt, step);
       const isRefused = step.warnings.length > result.warnings.length;
-      if (isRefused && timeMs < attempt.latestMs)
-        await noteRefusedGap(io, this.#plan, state, attempt);
+      if (isRefused) await noteRefusedGap(io, this.#plan, state, attempt);
       return;
     }
     state.replayTo(timeMs);

@@ -67,6 +67,8 @@ export class RuleState {
   hasInputs = false;
   /** The last evaluation of the last owner, until `series` has what it wrote. */
   inherited: { readonly timeMs: number; readonly limit: number } | undefined;
+  /** The last owner may have recorded the times up to this one. */
+  repeatsUntilMs = -Infinity;
   /** Written by the last successful evaluation, by `labelsKey`. */
   series: ReadonlyMap<string, Labels> = new Map();
   /** The sample time of its last evaluation with its present expression and sources. 0: none. */
