@@ -5,11 +5,11 @@
  * counts twice, no source alone has seen more, and the sources need not count from the same value. A reset to a negative value is
  * negative growth in PromQL. Such losses are added up in the same way, and subtracted.
  */
-import { maxOf } from "../../../base/arrays.ts";
+import { maxOf, minOf } from "../../../base/arrays.ts";
 import { growthOf, REGULAR_MAX, resetBetween, type Span } from "../../../storage/spans.ts";
 import { countBefore } from "../../dedup/track.ts";
 import type { SeriesSpans } from "./read-spans.ts";
-import { extrapolated, SpanIncrease } from "./span-increase.ts";
+import { type Extent, extrapolated, SpanIncrease } from "./span-increase.ts";
 
 /** The first or last sample of a span. */
 interface Knot {
@@ -31,6 +31,38 @@ interface OpenSpan {
   readonly span: Span;
   /** The growth at its first sample. */
   readonly start: number;
+}
+
+/** A part of a range. */
+export interface Piece {
+  readonly growth: number;
+  /** The samples of each source in and next to it. */
+  readonly seen: readonly Extent[];
+}
+
+/** Over (beginMs, endMs], which the pieces make up. Undefined unless some source has two samples there. */
+export function increaseOf(
+  pieces: readonly Piece[],
+  beginMs: number,
+  endMs: number,
+): number | undefined {
+  // The slowest source may be the only one at an end of the range. A hole inflates the interval of its piece.
+  const intervalMs = minOf(
+    pieces.flatMap(({ seen }) => {
+      const intervalsMs = seen.flatMap((one) => one.intervalMs ?? []);
+      return intervalsMs.length === 0 ? [] : maxOf(intervalsMs);
+    }),
+  );
+  if (intervalMs === Infinity) return undefined;
+  const seen = pieces.flatMap((piece) => piece.seen);
+  const { firstMs, first } = seen.reduce((a, b) => (b.firstMs < a.firstMs ? b : a));
+  const lastMs = maxOf(seen.map((one) => one.lastMs));
+  const growth = pieces.reduce((sum, piece) => sum + piece.growth, 0);
+  const slope = growth / (lastMs - firstMs);
+  const before = slope * extrapolated(firstMs - beginMs, intervalMs);
+  const after = slope * extrapolated(endMs - lastMs, intervalMs);
+  // A counter is not extrapolated to below zero.
+  return growth + (first >= 0 ? Math.min(before, first) : before) + after;
 }
 
 /** For ranges that move forward in time. */
@@ -74,21 +106,13 @@ export class JointIncrease {
     return new JointIncrease(sources, knots, isOneCounter(wider));
   }
 
-  /** Over (beginMs, endMs]. Undefined unless some source has two samples there. */
-  over(beginMs: number, endMs: number): number | undefined {
+  /** The part (fromMs, toMs] of what the sources have seen in (beginMs, endMs]. */
+  piece(beginMs: number, endMs: number, fromMs: number, toMs: number): Piece {
     const seen = this.#sources.flatMap((source) => source.extent(beginMs, endMs) ?? []);
-    const intervalsMs = seen.flatMap(({ intervalMs }) => intervalMs ?? []);
-    if (intervalsMs.length === 0) return undefined;
-    const { firstMs, first } = seen.reduce((a, b) => (b.firstMs < a.firstMs ? b : a));
-    const lastMs = maxOf(seen.map((one) => one.lastMs));
-    const growth = this.#at(lastMs) - this.#at(firstMs);
-    const slope = growth / (lastMs - firstMs);
-    // The slowest source may be the only one at an end of the range.
-    const intervalMs = maxOf(intervalsMs);
-    const before = slope * extrapolated(firstMs - beginMs, intervalMs);
-    const after = slope * extrapolated(endMs - lastMs, intervalMs);
-    // A counter is not extrapolated to below zero.
-    return growth + (first >= 0 ? Math.min(before, first) : before) + after;
+    if (seen.length === 0) return { growth: 0, seen };
+    const firstMs = Math.max(fromMs, minOf(seen.map((one) => one.firstMs)));
+    const lastMs = Math.min(toMs, maxOf(seen.map((one) => one.lastMs)));
+    return { growth: this.#at(lastMs) - this.#at(firstMs), seen };
   }
 
   #at(timeMs: number): number {

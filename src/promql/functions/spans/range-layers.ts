@@ -6,15 +6,28 @@ import { newLayer, type SeriesSpans } from "./read-spans.ts";
 
 const GUESSED_LEAD = 2;
 
+/** The layers of each replica, in the order of preference. */
+export type Replicas = readonly (readonly SeriesSpans[])[];
+
+/** The `layersIn` of all replicas. */
+export function sourcesIn(
+  replicas: Replicas,
+  beginMs: number,
+  endMs: number,
+  neighbours = 0,
+): SeriesSpans[] {
+  return replicas.flatMap((layers) => layersIn(layers, beginMs, endMs, neighbours));
+}
+
 /**
  * The part of a replica's layers that reaches into (beginMs, endMs], in an order and grouping that the rest does not affect.
  * `neighbours`: so many more spans on each side, but only of chunks that reach into the range, since a query need not read others.
  */
-export function layersIn(
+function layersIn(
   layers: readonly SeriesSpans[],
   beginMs: number,
   endMs: number,
-  neighbours = 0,
+  neighbours: number,
 ): SeriesSpans[] {
   const parts = layers.flatMap((layer) => {
     const head = countWhile(layer.spans, ({ lastMs }) => lastMs <= beginMs);
@@ -40,6 +53,7 @@ export function layersIn(
     let into = found.find((one) => one.spans.at(-1)!.lastMs < spans[0]!.firstMs);
     if (into === undefined) found.push((into = newLayer()));
     pushAll(into.spans, spans);
+    if (layer.raw.size === 0 && layer.guessed.size === 0) continue;
     for (const span of spans) {
       if (layer.raw.has(span)) into.raw.add(span);
       const window = layer.guessed.get(span);

@@ -6,9 +6,9 @@ import { dedupMarginMs, withDedupMargin } from "../../dedup/margin.ts";
 import { HOLE_INTERVALS } from "../../dedup/scrape-interval.ts";
 import type { SeriesReader } from "../../engine/set-reader.ts";
 import { NeedsFinerData } from "./accuracy.ts";
-import { JointIncrease } from "./joint-increase.ts";
 import { LatestRate } from "./latest-rate.ts";
-import { firstWithoutHole, layersIn } from "./range-layers.ts";
+import { nextSeamMs, PiecewiseIncrease } from "./piecewise-increase.ts";
+import { firstWithoutHole, type Replicas, sourcesIn } from "./range-layers.ts";
 import {
   endOnEndlessGrid,
   hasHistograms,
@@ -36,14 +36,8 @@ export interface SpanRateOptions {
 
 const RAW_NEAR_MS = dedupMarginMs({ resolutionMaxMs: 0 });
 
-/** Spans on each side of a range that help to tell whether its sources count from the same value. */
-const NEIGHBOURS = 6;
-
 /** With `rawAfterMs`, the end of the downsampled chunks, it loads only what follows. */
 type RunKernel = (rawAfterMs?: number) => void;
-
-/** The layers of each replica, in the order of preference. */
-type Replicas = readonly (readonly SeriesSpans[])[];
 
 /** Of one step. The kernel's result stands instead always, or if it is NaN, or never. */
 interface StepResult {
@@ -107,7 +101,9 @@ export class SpanRate {
     const chunks = members.flatMap((member) => windowTimes(set, member));
     const rawAfterMs = maxOf(chunks.map(([, toMs]) => toMs));
     const maxTimeMs = Math.min(this.#request.maxTimeMs, rawAfterMs + windows.rangeMs);
-    const endOf = name === "irate" ? (timeMs: number) => timeMs : endOnEndlessGrid(windows);
+    const endOfStep = endOnEndlessGrid(windows);
+    const endOf = (timeMs: number): number =>
+      name === "irate" ? timeMs : Math.min(endOfStep(timeMs), nextSeamMs(timeMs, windows.rangeMs));
     const estimate = this.#estimator(members, { ...this.#request, maxTimeMs, endOf }, chunks);
     const results: StepResult[] = [];
     for (let s = 0; s < steps; s++) {
@@ -153,11 +149,12 @@ export class SpanRate {
       const only = new LatestRate(replicas.flat());
       return (beginMs, endMs) => ({ value: only.over(beginMs, endMs) });
     }
+    const joint = new PiecewiseIncrease(numbers);
     return (beginMs, endMs) => {
       const sources = sourcesIn(replicas, beginMs, endMs);
       const isRaw = !chunks.some(([fromMs, toMs]) => fromMs <= endMs && toMs > beginMs);
       if (isRaw && sources.length > 1) return { kernel: "always" };
-      if (!isLatest) return increaseIn(sources, numbers, beginMs, endMs);
+      if (!isLatest) return increaseIn(sources, joint, beginMs, endMs);
       return { value: new LatestRate(sources).over(beginMs, endMs), kernel: nanRule(sources) };
     };
   }
@@ -196,10 +193,10 @@ export class SpanRate {
   }
 }
 
-/** Over (beginMs, endMs]. `numbers` has no NaN samples, and is not narrowed to the range as `sources` are. */
+/** Over (beginMs, endMs]. `sources` are narrowed to that range. */
 function increaseIn(
   sources: readonly SeriesSpans[],
-  numbers: Replicas,
+  joint: PiecewiseIncrease,
   beginMs: number,
   endMs: number,
 ): StepResult {
@@ -208,21 +205,8 @@ function increaseIn(
   const increase = whole && new SpanIncrease(whole.spans).over(beginMs, endMs);
   if (increase !== undefined && increase.count.best >= 2) return { value: increase.best };
   if (sources.length === 1) return {};
-  const joint = JointIncrease.of(
-    sourcesIn(numbers, beginMs, endMs),
-    sourcesIn(numbers, beginMs, endMs, NEIGHBOURS),
-  );
-  if (joint === undefined) return { kernel: "always" };
-  return { value: joint.over(beginMs, endMs), kernel: nanRule(sources) };
-}
-
-function sourcesIn(
-  replicas: Replicas,
-  beginMs: number,
-  endMs: number,
-  neighbours = 0,
-): SeriesSpans[] {
-  return replicas.flatMap((layers) => layersIn(layers, beginMs, endMs, neighbours));
+  const found = joint.over(beginMs, endMs);
+  return found === undefined ? { kernel: "always" } : { ...found, kernel: nanRule(sources) };
 }
 
 /** Only the kernel knows whether a range begins or ends with a NaN sample. */
