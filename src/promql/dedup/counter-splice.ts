@@ -15,6 +15,7 @@ interface CounterAround {
   readonly value: number;
   /** The other one may count the same. */
   readonly isSame: boolean;
+  readonly wasReset: boolean;
 }
 
 /** What a counter does from one sample to the next: it goes on as the samples say, it was reset, or it gained so much. */
@@ -75,11 +76,14 @@ export class CounterSplice {
       const other = lineGrowth(this.#tracks[last.replica]!, last.timeMs, next.timeMs);
       return (other.spaceMs < own.spaceMs ? other : own).gained;
     }
-    const byNext = this.#around(next.replica, last);
-    const byLast = byNext === undefined ? this.#around(last.replica, next) : undefined;
+    // An outage of the target leaves the same hole in every replica.
+    const spaceMaxMs = this.#nearMs + next.timeMs - last.timeMs;
+    const byNext = this.#around(next.replica, last, spaceMaxMs);
+    const byLast = byNext === undefined ? this.#around(last.replica, next, spaceMaxMs) : undefined;
     const seen = byNext ?? byLast;
     // Neither of the two has seen it grow.
     if (seen === undefined) return 0;
+    if (byNext?.wasReset === true && next.value < last.value) return "reset";
     if (seen.isSame) return next.value < last.value ? "reset" : "as-sampled";
     const gained = byNext === undefined ? seen.value - last.value : next.value - seen.value;
     return Math.max(0, gained);
@@ -92,13 +96,13 @@ export class CounterSplice {
   }
 
   /** What the replica's counter was when another one had a sample, on the line between two of its own. undefined: it has none near. */
-  #around(replica: number, { timeMs, value }: Pick): CounterAround | undefined {
+  #around(replica: number, { timeMs, value }: Pick, spaceMaxMs: number): CounterAround | undefined {
     const { times, values } = this.#tracks[replica]!;
     const after = countBefore(times, timeMs);
     const before = times[after] === timeMs ? after : after - 1;
     if (before < 0 || after === times.length) return undefined;
     const spaceMs = times[after]! - times[before]!;
-    if (spaceMs > this.#nearMs) return undefined;
+    if (spaceMs > spaceMaxMs) return undefined;
     const first = values[before]!;
     const second = values[after]!;
     const share = spaceMs === 0 ? 0 : (timeMs - times[before]!) / spaceMs;
@@ -107,6 +111,7 @@ export class CounterSplice {
     return {
       value: first + (second - first) * share,
       isSame: value >= minOf(around) && value <= maxOf(around),
+      wasReset: second < first,
     };
   }
 }

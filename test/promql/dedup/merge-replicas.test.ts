@@ -102,6 +102,26 @@ test("a true reset stays one", () => {
   assert.equal(falls.length, 1);
 });
 
+test("growth during an outage of the target counts, whichever replica scrapes first after it", () => {
+  const cases = [
+    { offset: 0, resetMs: Infinity, wanted: 2985 },
+    { offset: 1_000_000, resetMs: Infinity, wanted: 2985 },
+    { offset: -50_000, resetMs: Infinity, wanted: 2985 },
+    // What grew between the last scrape and the reset is unknown.
+    { offset: 0, resetMs: 900_000, wanted: 2685 },
+  ];
+  for (const { offset, resetMs, wanted } of cases) {
+    for (let endMs = 1_800_000; endMs < 1_800_000 + SCRAPE_MS; endMs += 1000) {
+      const replica = (phaseMs: number, start: number): Samples =>
+        timesOf(scrapes(200, phaseMs))
+          .filter((ms) => ms <= 600_000 || ms >= endMs)
+          .map((ms) => [ms, ms < resetMs ? start + ms / 1000 : (ms - resetMs) / 1000]);
+      const found = growth(merged([replica(0, 100_000), replica(6000, 100_000 + offset)], true));
+      assert.ok(Math.abs(found - wanted) < 1e-6, `${offset}, until ${endMs}: ${found}`);
+    }
+  }
+});
+
 test("a label with very many values may tell replicas apart", () => {
   const count = 70_000;
   const replicas = Array.from({ length: count }, (_, i): Samples => {
