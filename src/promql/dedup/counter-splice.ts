@@ -1,4 +1,3 @@
-import { maxOf, minOf } from "../../base/arrays.ts";
 import { resetBetween } from "../../storage/spans.ts";
 import { countBefore, type Picks, type Track } from "./track.ts";
 import type { WindowPicks } from "./window-picks.ts";
@@ -15,7 +14,9 @@ interface CounterAround {
   readonly value: number;
   /** The other one may count the same. */
   readonly isSame: boolean;
-  readonly wasReset: boolean;
+  /** The places of the two samples. */
+  readonly before: number;
+  readonly after: number;
 }
 
 /** What a counter does from one sample to the next: it goes on as the samples say, it was reset, or it gained so much. */
@@ -83,8 +84,15 @@ export class CounterSplice {
     const seen = byNext ?? byLast;
     // Neither of the two has seen it grow.
     if (seen === undefined) return 0;
-    if (byNext?.wasReset === true && next.value < last.value) return "reset";
-    if (seen.isSame) return next.value < last.value ? "reset" : "as-sampled";
+    if (next.value < last.value) {
+      // A false reset would add the counter's whole value, so a replica must have seen one itself.
+      const isReset =
+        byNext === undefined
+          ? this.#isReset(last.replica, last.place, seen.after) &&
+            next.value <= this.#tracks[last.replica]!.values[seen.after]!
+          : this.#isReset(next.replica, seen.before, next.place);
+      if (isReset) return "reset";
+    } else if (seen.isSame) return "as-sampled";
     const gained = byNext === undefined ? seen.value - last.value : next.value - seen.value;
     return Math.max(0, gained);
   }
@@ -107,11 +115,15 @@ export class CounterSplice {
     const second = values[after]!;
     const share = spaceMs === 0 ? 0 : (timeMs - times[before]!) / spaceMs;
     // Replicas look at a counter a little earlier or later than they say.
-    const around = values.subarray(Math.max(0, before - 1), after + 2);
+    const nearby = (place: number): number | undefined =>
+      Math.abs((times[place] ?? Infinity) - timeMs) <= this.#nearMs ? values[place] : undefined;
+    const low = second < first ? -Infinity : Math.min(first, nearby(before - 1) ?? first);
+    const high = Math.max(second, nearby(after + 1) ?? second);
     return {
       value: first + (second - first) * share,
-      isSame: value >= minOf(around) && value <= maxOf(around),
-      wasReset: second < first,
+      isSame: value >= low && value <= high,
+      before,
+      after,
     };
   }
 }

@@ -122,6 +122,45 @@ test("growth during an outage of the target counts, whichever replica scrapes fi
   }
 });
 
+/** Scrapes for 50 minutes, but for the hole. */
+function scrapedBut(
+  phaseMs: number,
+  [fromMs, toMs]: readonly [number, number],
+  valueAt: (seconds: number) => number,
+): Samples {
+  return timesOf(scrapes(200, phaseMs))
+    .filter((ms) => ms <= fromMs || ms >= toMs)
+    .map((ms) => [ms, valueAt(ms / 1000)]);
+}
+
+function assertGrowth(replicas: readonly Samples[], wanted: number): void {
+  const found = growth(merged(replicas, true));
+  assert.ok(Math.abs(found - wanted) < 1e-6, `${found}, not ${wanted}`);
+}
+
+test("replicas that count from nearby values make no reset and no jump next to an outage", () => {
+  const first = scrapedBut(0, [600_000, 1_830_000], (s) => 100_000 + s);
+  for (const offset of [-300, 300]) {
+    const second = scrapedBut(6000, [610_000, 1_820_000], (s) => 100_000 + offset + s);
+    assertGrowth([first, second], 2985);
+  }
+  const higher = scrapedBut(6000, [590_000, 1_820_000], (s) => 100_300 + s);
+  assertGrowth([first.filter(([ms]) => ms > 600_000), higher], 2979);
+});
+
+test("a burst that is larger than the difference between replicas makes no reset", () => {
+  const bursty = (s: number): number => 100_000 + s + (s > 610 ? 5000 : 0);
+  const second = scrapedBut(6000, [0, 0], (s) => bursty(s) + 300);
+  assertGrowth([scrapedBut(0, [-1, 630_000], bursty), second], 7979);
+});
+
+test("a replica that restarts next to a switch does not pass for the same counter", () => {
+  // Both count for themselves, and are restarted a scrape apart.
+  const first = scrapedBut(0, [600_000, 720_000], (s) => (s <= 600 ? 1000 + s : s - 700));
+  const second = scrapedBut(8000, [610_000, 720_000], (s) => (s <= 610 ? 100_000 + s : s - 700));
+  assertGrowth([first, second], 608 + 2285);
+});
+
 test("a label with very many values may tell replicas apart", () => {
   const count = 70_000;
   const replicas = Array.from({ length: count }, (_, i): Samples => {
