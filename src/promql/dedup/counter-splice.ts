@@ -1,4 +1,5 @@
 import { resetBetween } from "../../storage/spans.ts";
+import { type Counter, judgeSwitch } from "./replica-switch.ts";
 import { countBefore, type Picks, type Track } from "./track.ts";
 import type { WindowPicks } from "./window-picks.ts";
 
@@ -8,15 +9,6 @@ interface Pick {
   readonly place: number;
   readonly timeMs: number;
   readonly value: number;
-}
-
-interface CounterAround {
-  readonly value: number;
-  /** The other one may count the same. */
-  readonly isSame: boolean;
-  /** The places of the two samples. */
-  readonly before: number;
-  readonly after: number;
 }
 
 /** What a counter does from one sample to the next: it goes on as the samples say, it was reset, or it gained so much. */
@@ -32,12 +24,14 @@ type Growth = "as-sampled" | "reset" | number;
  */
 export class CounterSplice {
   readonly #tracks: readonly Track[];
+  readonly #counters: readonly Counter[];
   readonly #nearMs: number;
   readonly #windows: WindowPicks | undefined;
 
   constructor(tracks: readonly Track[], nearMs: number, windows?: WindowPicks) {
     this.#windows = windows;
     this.#tracks = tracks;
+    this.#counters = tracks.map(counterOf);
     this.#nearMs = nearMs;
   }
 
@@ -69,7 +63,9 @@ export class CounterSplice {
 
   #growth(last: Pick, next: Pick): Growth {
     if (last.replica === next.replica) {
-      return this.#isReset(next.replica, last.place, next.place) ? "reset" : "as-sampled";
+      return this.#counters[next.replica]!.hasReset(last.place, next.place)
+        ? "reset"
+        : "as-sampled";
     }
     if (this.#windows?.isDownsampled(last.timeMs) || this.#windows?.isDownsampled(next.timeMs)) {
       // Each replica has levelled out other resets, so their values cannot be compared.
@@ -77,55 +73,25 @@ export class CounterSplice {
       const other = lineGrowth(this.#tracks[last.replica]!, last.timeMs, next.timeMs);
       return (other.spaceMs < own.spaceMs ? other : own).gained;
     }
-    // An outage of the target leaves the same hole in every replica.
-    const spaceMaxMs = this.#nearMs + next.timeMs - last.timeMs;
-    const byNext = this.#around(next.replica, last, spaceMaxMs);
-    const byLast = byNext === undefined ? this.#around(last.replica, next, spaceMaxMs) : undefined;
-    const seen = byNext ?? byLast;
-    // Neither of the two has seen it grow.
-    if (seen === undefined) return 0;
-    if (next.value < last.value) {
-      // A false reset would add the counter's whole value, so a replica must have seen one itself.
-      const isReset =
-        byNext === undefined
-          ? this.#isReset(last.replica, last.place, seen.after) &&
-            next.value <= this.#tracks[last.replica]!.values[seen.after]!
-          : this.#isReset(next.replica, seen.before, next.place);
-      if (isReset) return "reset";
-    } else if (seen.isSame) return "as-sampled";
-    const gained = byNext === undefined ? seen.value - last.value : next.value - seen.value;
-    return Math.max(0, gained);
+    const sides = {
+      last: { counter: this.#counters[last.replica]!, place: last.place },
+      next: { counter: this.#counters[next.replica]!, place: next.place },
+    };
+    const { kind, side, from, to, share } = judgeSwitch(sides.last, sides.next, this.#nearMs);
+    const hasFallen = next.value < last.value;
+    if (kind !== "otherCounter" && !hasFallen) return "as-sampled";
+    if (kind === "mayReset") return "reset";
+    const { values } = sides[side].counter;
+    return share * (values[to]! - values[from]!);
   }
+}
 
-  #isReset(replica: number, from: number, to: number): boolean {
-    const { values } = this.#tracks[replica]!;
+function counterOf({ times, values }: Track): Counter {
+  const hasReset = (from: number, to: number): boolean => {
     for (let i = from + 1; i <= to; i++) if (values[i]! < values[i - 1]!) return true;
     return false;
-  }
-
-  /** What the replica's counter was when another one had a sample, on the line between two of its own. undefined: it has none near. */
-  #around(replica: number, { timeMs, value }: Pick, spaceMaxMs: number): CounterAround | undefined {
-    const { times, values } = this.#tracks[replica]!;
-    const after = countBefore(times, timeMs);
-    const before = times[after] === timeMs ? after : after - 1;
-    if (before < 0 || after === times.length) return undefined;
-    const spaceMs = times[after]! - times[before]!;
-    if (spaceMs > spaceMaxMs) return undefined;
-    const first = values[before]!;
-    const second = values[after]!;
-    const share = spaceMs === 0 ? 0 : (timeMs - times[before]!) / spaceMs;
-    // Replicas look at a counter a little earlier or later than they say.
-    const nearby = (place: number): number | undefined =>
-      Math.abs((times[place] ?? Infinity) - timeMs) <= this.#nearMs ? values[place] : undefined;
-    const low = second < first ? -Infinity : Math.min(first, nearby(before - 1) ?? first);
-    const high = Math.max(second, nearby(after + 1) ?? second);
-    return {
-      value: first + (second - first) * share,
-      isSame: value >= low && value <= high,
-      before,
-      after,
-    };
-  }
+  };
+  return { times, values, hasReset };
 }
 
 /** Growth along the line through a replica's samples, and the longest space between those. Infinite: the line does not cover the time. */

@@ -3,7 +3,8 @@
  * and no jump. The kernel does the arithmetic (`spliceSamples` in src/kernel/assembly/query/float-histogram-samples.ts).
  */
 import type { HistogramEntries } from "../../kernel/host/query-histograms.ts";
-import { countBefore, type Picks } from "./track.ts";
+import { type Counter, judgeSwitch } from "./replica-switch.ts";
+import type { Picks } from "./track.ts";
 
 export interface CounterTrack extends HistogramEntries {
   readonly counts: Float64Array;
@@ -48,31 +49,15 @@ function switchStep(
   nextPlace: number,
   nearMs: number,
 ): number[] {
-  const lastMs = last.times[lastPlace]!;
-  const nextMs = next.times[nextPlace]!;
-  /** By two samples of one replica that enclose the switch. `count` is that of the other replica's sample. */
-  const seenBy = (track: CounterTrack, from: number, to: number, count: number) => {
-    const { times, offsets, counts, resets } = track;
-    const spanMs = times[to]! - times[from]!;
-    if (!(spanMs <= nearMs + nextMs - lastMs)) return undefined;
-    // Replicas look at a counter a little earlier or later than they say.
-    const isSame =
-      count >= (counts[from - 1] ?? counts[from]!) && count <= (counts[to + 1] ?? counts[to]!);
-    const step = isSame ? STEP.sameCounter : STEP.otherCounter;
-    const hasReset = resets[to] !== resets[from];
-    return [
-      hasReset ? STEP.mayReset : step,
-      offsets[from]!,
-      offsets[to]!,
-      (nextMs - lastMs) / spanMs,
-    ];
-  };
-  const before = countBefore(next.times, lastMs + 1) - 1;
-  const byNext = seenBy(next, before, nextPlace, last.counts[lastPlace]!);
-  const byLast = seenBy(last, lastPlace, countBefore(last.times, nextMs), next.counts[nextPlace]!);
-  // The larger share belongs to the closer samples.
-  const closer = (byLast?.[3] ?? 0) > (byNext?.[3] ?? 0) ? byLast : byNext;
-  const offset = next.offsets[nextPlace]!;
-  // Without either, no replica has seen it grow.
-  return closer ?? [STEP.otherCounter, offset, offset, 0];
+  const { kind, side, from, to, share } = judgeSwitch(
+    { counter: counterOf(last), place: lastPlace },
+    { counter: counterOf(next), place: nextPlace },
+    nearMs,
+  );
+  const { offsets } = side === "last" ? last : next;
+  return [STEP[kind], offsets[from]!, offsets[to]!, share];
+}
+
+function counterOf({ times, counts, resets }: CounterTrack): Counter {
+  return { times, values: counts, hasReset: (from, to) => resets[to] !== resets[from] };
 }

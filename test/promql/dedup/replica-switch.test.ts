@@ -1,0 +1,65 @@
+/** What a counter gains at a switch of replica, as floats and as native histograms. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type AnySample, mixedChunks } from "../../testkit/encoded-series.ts";
+import { histogram } from "../../testkit/histograms.ts";
+import { pointsOf, run } from "../histogram-fixture.ts";
+
+const END_SECONDS = 3000;
+
+interface Replica {
+  readonly phase: number;
+  /** It has no samples between these two, in seconds. */
+  readonly gap?: readonly [number, number];
+  readonly valueAt: (seconds: number) => number;
+}
+
+/** Scrapes every 15 seconds. */
+function samplesOf({ phase, gap = [0, 0], valueAt }: Replica, isHistogram: boolean): AnySample[] {
+  return Array.from({ length: END_SECONDS / 15 }, (_, i) => 15 * i + phase)
+    .filter((seconds) => seconds <= gap[0] || seconds >= gap[1])
+    .map((seconds): AnySample => {
+      const value = valueAt(seconds);
+      return [seconds * 1000, isHistogram ? histogram({ positiveBuckets: [value] }) : value];
+    });
+}
+
+/** Every replica's counter grows by 1 a second. */
+const CASES: Readonly<Record<string, readonly Replica[]>> = {
+  "a replica restarts while the other one goes on": [
+    { phase: 0, gap: [600, 900], valueAt: (s) => (s <= 600 ? 100_000 + s : s - 700) },
+    { phase: 4, valueAt: (s) => 500_000 + s },
+  ],
+  "a replica is away for as long as it takes to grow by the difference": [
+    { phase: 0, gap: [600, 900], valueAt: (s) => 100_200 + s },
+    { phase: 4, valueAt: (s) => 100_000 + s },
+  ],
+  "the replicas differ by less than they grow in a shared gap": [
+    { phase: 0, gap: [600, 1830], valueAt: (s) => 100_300 + s },
+    { phase: 6, gap: [591, 1821], valueAt: (s) => 100_000 + s },
+  ],
+  "a replica restarts in a gap that the other one mostly shares": [
+    { phase: 0, gap: [600, 780], valueAt: (s) => (s <= 600 ? 100_000 + s : s - 700) },
+    { phase: 6, gap: [411, 711], valueAt: (s) => 500_000 + s },
+  ],
+  "the replica that restarts is the one that counted higher": [
+    { phase: 0, gap: [600, 780], valueAt: (s) => (s <= 600 ? 500_000 + s : s - 700) },
+    { phase: 6, gap: [411, 711], valueAt: (s) => 100_000 + s },
+  ],
+};
+
+for (const [name, replicas] of Object.entries(CASES)) {
+  for (const isHistogram of [false, true]) {
+    test(`the rate of ${isHistogram ? "histograms" : "floats"} stays the same if ${name}`, () => {
+      const series = replicas.map((replica, i) => ({
+        labels: { __name__: "m", replica: `${i}` },
+        chunks: mixedChunks(samplesOf(replica, isHistogram), 30),
+      }));
+      const query = isHistogram ? "histogram_count(rate(m[45m]))" : "rate(m[45m])";
+      const times = { startMs: 2_900_000, endMs: 2_900_000, stepMs: 1000 };
+      const points = pointsOf(run({ query, ...times, replicaLabels: ["replica"] }, series));
+      const rate = [...points.values()][0]?.[0] ?? NaN;
+      assert.ok(Math.abs(rate - 1) < 1e-9, String(rate));
+    });
+  }
+}
