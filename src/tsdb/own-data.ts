@@ -5,8 +5,9 @@
 import { CorruptionError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import { beginsWith, unlessMissing } from "../base/own-files.ts";
-import { META_FILE } from "./block/block-files.ts";
+import { META_FILE, TOMBSTONES_FILE } from "./block/block-files.ts";
 import { parseBlockMeta } from "./block/block-meta-json.ts";
+import { formatTombstones } from "./block/tombstones.ts";
 import { MAGIC as HEAD_CHUNKS_MAGIC, parseFileName } from "./head-chunks/format.ts";
 
 export const HEAD_CHUNKS_DIRECTORY = "chunks_head";
@@ -59,8 +60,27 @@ export async function blockOrigin(
       Object.keys(thanos.labels).every((name) => name === "__out_of_order__");
     return isLocal && named === ulid && compaction.level === 1 ? "own" : "foreign";
   } catch (error) {
-    if (error instanceof CorruptionError) return "unreadable";
-    throw error;
+    if (!(error instanceof CorruptionError)) throw error;
+    return (await mayBeOwnBlock(files, directory, bytes)) ? "unreadable" : "foreign";
+  }
+}
+
+/** For a meta.json that does not parse. A corrupt block of ours counts as a loss, and another program's must not. */
+async function mayBeOwnBlock(
+  files: FileSystem,
+  directory: string,
+  meta: Uint8Array,
+): Promise<boolean> {
+  // Prometheus, Thanos and Mimir write this file for every block, and we only with entries.
+  const tombstones = await unlessMissing(files.stat(`${directory}/${TOMBSTONES_FILE}`));
+  if (tombstones?.sizeBytes === formatTombstones(new Map()).length) return false;
+  try {
+    const json = JSON.parse(new TextDecoder().decode(meta)) as {
+      thanos?: { source?: unknown };
+    } | null;
+    return json?.thanos?.source === "receive";
+  } catch {
+    return true;
   }
 }
 

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
+import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
 import { SILENT } from "../testkit/loggers.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
@@ -67,6 +68,11 @@ async function foreignDisk(): Promise<MemoryFileSystem> {
   const thanos = { labels: { site: "eu" }, downsample: { resolution: 0 }, source: "receive" };
   await plantBlock(files, `${TSDB}/t/${ulid(5)}`, ulid(5), { thanos });
   await plantBlock(files, `${TSDB}/bucket/t/${ulid(6)}`, ulid(6), { thanos });
+  // These do not parse, and still are no corrupt blocks of ours.
+  await plantBlock(files, `${TSDB}/t/${ulid(7)}`, ulid(7), { version: 2 });
+  await plant(files, [`${TSDB}/t/${ulid(8)}/index`]);
+  await files.writeFileAtomic(`${TSDB}/t/${ulid(8)}/meta.json`, new Uint8Array(0));
+  await files.writeFileAtomic(`${TSDB}/t/${ulid(8)}/tombstones`, formatTombstones(new Map()));
   return files;
 }
 
