@@ -158,6 +158,28 @@ test("another program's WAL is refused, and not quarantined", async () => {
   assert.deepEqual(await files.list("/data/wal"), ["00000001", "00000002"]);
 });
 
+for (const [what, path, text] of [
+  ["a short file", "20240131", "notes"],
+  ["a file", "00000009", "more text than a segment's header has bytes"],
+  ["a folder", "20240131/00000001", "a backup"],
+] as const) {
+  test(`${what} that only has the name of a WAL segment is refused, and stays`, async () => {
+    const fixture = await IngesterFixture.start({ clock: new TestClock(START) });
+    await fixture.push("t", series("m", START - HOUR, 3));
+    await fixture.ingester.stop();
+    const { files } = fixture;
+    await plant(files, [`/data/wal/${path}`]);
+    await files.writeFileAtomic(`/data/wal/${path}`, Buffer.from(text));
+    const before = await files.list("/data/wal");
+    await assert.rejects(
+      IngesterFixture.start({ files, wal: { onCorruption: "quarantine" } }),
+      new RegExp(`${path.slice(0, 8)}.*move the files away`),
+    );
+    assert.deepEqual(await files.list("/data/wal"), before);
+    assert.equal(Buffer.from(await files.readFile(`/data/wal/${path}`)).toString(), text);
+  });
+}
+
 test("a block that lost a file is kept; one whose removal was interrupted is removed", async () => {
   const fixture = await IngesterFixture.start({ clock: new TestClock(START) });
   await fixture.push("t", series("m", START - 6 * HOUR, 1080));

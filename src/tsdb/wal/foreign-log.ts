@@ -3,23 +3,49 @@ import type { FileSystem } from "../../base/file-system.ts";
 import { MAGIC, parseSegmentName } from "./format.ts";
 
 /**
- * Prometheus and Mimir name their WAL segments as we do. A replay would take theirs for corrupt or torn ones, and quarantine or
- * remove them. The folder is ours if any segment has at least half of our magic, or none has anything but zeros there.
+ * Prometheus and Mimir name their WAL segments as we do, and a date is such a name too. A replay would take these for corrupt or
+ * torn segments, and quarantine or remove them. A run of consecutive numbers is ours if any of its files has at least half of our
+ * magic, or none has anything but zeros there.
  */
 export async function mustNotBeForeignLog(files: FileSystem, directory: string): Promise<void> {
-  let foreign: string | undefined;
-  for (const name of await files.list(directory)) {
-    if (parseSegmentName(name)?.isCorrupt !== false) continue;
-    const bytes = await readStart(files, `${directory}/${name}`);
-    if (bytes.every((byte) => byte === 0)) continue;
-    if (2 * bytes.filter((byte, index) => byte === MAGIC[index]).length >= bytes.length) return;
-    foreign ??= name;
+  for (const run of consecutiveRuns(await files.list(directory))) {
+    const file = await findForeign(
+      files,
+      run.map((name) => `${directory}/${name}`),
+    );
+    if (file === undefined) continue;
+    throw new CorruptionError(
+      "this is not a write-ahead log (wrong magic), and no other segment here is Muninn's and consecutive with it: move the files away, or change -ingester.wal.dir",
+      { file, offsetBytes: 0 },
+    );
   }
-  if (foreign === undefined) return;
-  throw new CorruptionError(
-    "this is not a write-ahead log (wrong magic), and no other segment here is Muninn's: move the files away, or change -ingester.wal.dir",
-    { file: `${directory}/${foreign}`, offsetBytes: 0 },
-  );
+}
+
+/** Names of segments. A quarantined one only joins its neighbours. */
+function consecutiveRuns(names: readonly string[]): string[][] {
+  const runs: string[][] = [];
+  let previous = -Infinity;
+  for (const name of names.toSorted()) {
+    const parsed = parseSegmentName(name);
+    if (parsed === undefined) continue;
+    if (parsed.segment > previous + 1) runs.push([]);
+    previous = parsed.segment;
+    if (!parsed.isCorrupt) runs.at(-1)?.push(name);
+  }
+  return runs;
+}
+
+async function findForeign(files: FileSystem, run: readonly string[]): Promise<string | undefined> {
+  let foreign: string | undefined;
+  for (const path of run) {
+    if ((await files.stat(path)).isDirectory) return path;
+    const bytes = await readStart(files, path);
+    if (bytes.every((byte) => byte === 0)) continue;
+    const matching = bytes.filter((byte, index) => byte === MAGIC[index]).length;
+    if (2 * matching >= bytes.length) return undefined;
+    foreign ??= path;
+  }
+  return foreign;
 }
 
 async function readStart(files: FileSystem, path: string): Promise<Uint8Array> {
