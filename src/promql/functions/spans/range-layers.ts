@@ -1,5 +1,5 @@
 /** Narrows the layers of a series to one range, so that an estimate for it is the same in every query that has this step. */
-import { maxOf, minOf, pushAll } from "../../../base/arrays.ts";
+import { lowerBound, maxOf, minOf, pushAll } from "../../../base/arrays.ts";
 import type { Span } from "../../../storage/spans.ts";
 import { HOLE_INTERVALS } from "../../dedup/scrape-interval.ts";
 import { newLayer, type SeriesSpans } from "./read-spans.ts";
@@ -30,8 +30,8 @@ function layersIn(
   neighbours: number,
 ): SeriesSpans[] {
   const parts = layers.flatMap((layer) => {
-    const head = countWhile(layer.spans, ({ lastMs }) => lastMs <= beginMs);
-    const tail = countWhile(layer.spans, ({ firstMs }) => firstMs <= endMs);
+    const head = lowerBound(layer.spans, ({ lastMs }) => lastMs <= beginMs);
+    const tail = lowerBound(layer.spans, ({ firstMs }) => firstMs <= endMs);
     let [from, to] = [head, tail];
     for (const chunk of layer.chunks) {
       if (chunk.fromMs > endMs || chunk.toMs <= beginMs) continue;
@@ -119,14 +119,4 @@ export function gapIn(span: Span, guessed: SeriesSpans["guessed"]): number {
   const window = guessed.get(span);
   if (window === undefined) return span.intervalMaxMs;
   return window[1] - window[0] - (span.count - 1) * span.intervalMinMs;
-}
-
-function countWhile(spans: readonly Span[], holds: (span: Span) => boolean): number {
-  let [low, high] = [0, spans.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (holds(spans[middle]!)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
