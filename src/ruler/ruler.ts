@@ -233,8 +233,12 @@ export class Ruler implements RulerClient {
       return [{ id, status: groupStatus(evaluator, undefined, filter) }];
     });
     const problems = (tenants.get(tenant)?.problems ?? []).map(({ message }) => message);
-    if (unread > 0)
-      problems.push(`the alerts of ${unread} rule groups are missing: their state cannot be read`);
+    if (unread > 0) {
+      const which = unread === 1 ? "1 rule group" : `${unread} rule groups`;
+      problems.push(
+        `the alerts of ${which} are missing: the stored state cannot be read from the bucket; see the ruler's log`,
+      );
+    }
     return { groups: groups.flat(), ids: selected.map(({ id }) => id), problems };
   }
 
