@@ -47,6 +47,9 @@ export interface KeyStatus {
 
 type Origin = "own" | "received" | "received-state";
 
+/** For each gossip interval; further ones are only gossiped. */
+const DIRECT_REMOVALS_MAX = 64;
+
 export class KvStore implements GossipUser {
   readonly #options: KvOptions;
   readonly #clock: Clock;
@@ -60,6 +63,8 @@ export class KvStore implements GossipUser {
   #isTold = false;
   /** Own changes that are not told as often as they will be. */
   #ownPending = 0;
+  /** Own removals that wait for `directBroadcast`. */
+  readonly #removals: Uint8Array[] = [];
   readonly #sentWaiters = new Set<() => void>();
 
   constructor(
@@ -190,6 +195,11 @@ export class KvStore implements GossipUser {
     return messages.length === 0 ? undefined : joinMessages(messages);
   }
 
+  directBroadcast(): Uint8Array | undefined {
+    const messages = this.#removals.splice(0);
+    return messages.length === 0 ? undefined : joinMessages(messages);
+  }
+
   localState(): Uint8Array {
     for (const key of this.#entries.keys()) this.#dropOldTombstones(key);
     const state = encodePairs(this.#pairs());
@@ -295,6 +305,11 @@ export class KvStore implements GossipUser {
         finished: () => this.#broadcastEnds(origin),
       };
       this.#queue.add(broadcast);
+      // No heartbeat repeats a removal, so a member that gossip misses would wait for a push/pull.
+      const isOwnRemoval = origin === "own" && type.tombstoneCount(piece) > 0;
+      if (isOwnRemoval && this.#removals.length < DIRECT_REMOVALS_MAX) {
+        this.#removals.push(broadcast.message);
+      }
     }
   }
 

@@ -12,7 +12,7 @@ import { Agenda } from "./agenda.ts";
 import { Awareness } from "./awareness.ts";
 import { BroadcastQueue } from "./broadcast-queue.ts";
 import type { Effect } from "./events.ts";
-import { addressOf, type MemberRecord, protocolMax } from "./member.ts";
+import { addressOf, isGone, type MemberRecord, protocolMax } from "./member.ts";
 import { MemberTable } from "./member-table.ts";
 import type { MembershipOptions } from "./options.ts";
 import { PROTOCOL_CRC } from "./versions.ts";
@@ -23,6 +23,8 @@ export interface Application {
   broadcasts(overheadBytes: number, limitBytes: number, memberCount: number): Uint8Array[];
   /** One message that is larger than `limitBytes`, to be sent over TCP; asked once for each receiver. */
   largeBroadcast(limitBytes: number, memberCount: number): Uint8Array | undefined;
+  /** One message for every live member; asked once each gossip interval. */
+  directBroadcast?(): Uint8Array | undefined;
   /** All that waits to be sent; absent: nobody knows. */
   readonly waitingBytes?: number;
 }
@@ -145,13 +147,31 @@ export class Core {
       const messages = this.#takeBroadcasts(this.#packetRoomBytes(), isAudience);
       if (messages.length > 0) this.sendExactly(receiver, messages);
     }
-    const limitBytes = this.#packetRoomBytes() - COMPOUND_OVERHEAD_BYTES - 1;
+    const limitBytes = this.#payloadBytesMax();
     for (const receiver of receivers.slice(0, this.options.gossipNodes)) {
       if (receiver.status !== "alive") continue;
       const payload = this.#application.largeBroadcast(limitBytes, this.members.count);
       if (payload === undefined) break;
       this.emit({ type: "send-user-stream", to: addressOf(receiver), payload });
     }
+  }
+
+  sendDirectBroadcast(): void {
+    const payload = this.#application.directBroadcast?.();
+    if (payload === undefined) return;
+    for (const member of this.members.all) {
+      if (member.name === this.self.name || isGone(member)) continue;
+      if (payload.length <= this.#payloadBytesMax()) {
+        this.sendExactly(member, [userMessage(payload)]);
+      } else if (member.status === "alive") {
+        this.emit({ type: "send-user-stream", to: addressOf(member), payload });
+      }
+    }
+  }
+
+  /** The largest message of the application that fits a packet. */
+  #payloadBytesMax(): number {
+    return this.#packetRoomBytes() - COMPOUND_OVERHEAD_BYTES - 1;
   }
 
   /** What a packet has for messages, their compound overhead included. */

@@ -164,6 +164,7 @@ export class Membership {
 
   #gossip(): void {
     const { members, receiversWanted } = this.#core;
+    this.#core.sendDirectBroadcast();
     this.#core.gossipTo(members.pick(receiversWanted, (member) => this.#hearsGossip(member)));
   }
 

@@ -199,3 +199,21 @@ async function live({ seed, lossRate, partitions, writes: planned }: Life): Prom
   assert.ok(tookMs !== undefined, "they agree on the newest");
   await cluster.stopAll();
 }
+
+test("a removal reaches every member at once, although gossip is wasted on undetected dead ones", async () => {
+  for (let seed = 1; seed <= 40; seed++) {
+    const stores: KvStore[] = [];
+    const cluster = new SimCluster({
+      seed,
+      userOf: (index, { clock }) => (stores[index] = newStore(clock)),
+    });
+    await cluster.grow(6);
+    await cluster.clock.advance(1000);
+    for (const node of cluster.nodes.slice(4)) await cluster.kill(node);
+    write(stores[0] as KvStore, "a", { atMs: cluster.clock.nowMs(), text: undefined });
+    await cluster.clock.advance(3000);
+    const informed = stores.filter((kv) => kv.get(KEY, LAST_WRITE_MAP).has("a"));
+    assert.equal(informed.length, 4, `seed ${seed}`);
+    await cluster.stopAll();
+  }
+});
