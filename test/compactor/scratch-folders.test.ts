@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { SeededRandom } from "../../src/base/random.ts";
 import { JobRunner, type JobRunnerDependencies } from "../../src/compactor/jobs/job-runner.ts";
 import { Scratch } from "../../src/compactor/upload/scratch.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
@@ -20,7 +21,12 @@ test("uploads remove their own files, and nothing else", async () => {
   const files = new MemoryFileSystem();
   const foreign = ["/uploads/1/report.pdf", `/uploads/a/${ULID}/index`];
   await plant(files, [...foreign, "/uploads/2/file", "/uploads/3/chunks/000001"]);
-  const scratch = new Scratch("/uploads", files, { freeBytes: async () => 100 });
+  const scratch = new Scratch(
+    "/uploads",
+    files,
+    { freeBytes: async () => 100 },
+    new SeededRandom(1),
+  );
   await scratch.clear();
   await scratch.use(1, (folder) => plant(files, [`${folder}/file`]));
   await scratch.use(1, (folder) => plant(files, [`${folder}/meta.json`]));

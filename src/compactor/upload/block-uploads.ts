@@ -11,6 +11,7 @@ import { errorMessage, OpError } from "../../base/errors.ts";
 import { openFileSource } from "../../base/file-source.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { Random } from "../../base/random.ts";
 import { Serial } from "../../base/serial.ts";
 import { type ListedBlock, listBlockFiles } from "../../blocks/block-listing.ts";
 import { readBucketIndex } from "../../blocks/bucket-index-json.ts";
@@ -24,13 +25,13 @@ import {
 import type { LimitsSource } from "../../model/limits.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import { missing } from "../../objstore/errors.ts";
-import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
+import type { BlockFile, BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { formatBlockMeta } from "../../tsdb/block/format-block-meta.ts";
 import { Executor } from "../deletion/executor.ts";
 import { readTenantDeletion } from "../deletion/tenant-mark.ts";
 import { downloadBlock } from "../jobs/download-block.ts";
 import type { Workshop } from "../jobs/workshop.ts";
-import { checkExistingBlock, checkUnmarked } from "./existing-block.ts";
+import { checkExistingBlock, checkExistingFile, checkUnmarked } from "./existing-block.ts";
 import type { UploadMetrics } from "./metrics.ts";
 import { Scratch, spool } from "./scratch.ts";
 import {
@@ -62,6 +63,7 @@ export interface BlockUploadsDependencies {
   readonly limits: LimitsSource;
   readonly clock: Clock;
   readonly files: FileSystem;
+  readonly random: Random;
   readonly logger: Logger;
   readonly metrics: UploadMetrics;
   /** With a thread for each validation. */
@@ -96,6 +98,8 @@ export class BlockUploads {
   /** By tenant and block. */
   readonly #validations = new Map<string, Promise<void>>();
   #filesUnderWay = 0;
+  /** Files that are being written to the bucket. */
+  readonly #writes = new Map<Promise<void>, UploadId>();
   /** Of blocks that are stored already. */
   readonly #checks = new Serial();
   #checksWaiting = 0;
@@ -104,7 +108,7 @@ export class BlockUploads {
     this.#options = options;
     this.#deps = deps;
     this.#executor = new Executor({ bucket: deps.bucket, clock: deps.clock, logger: deps.logger });
-    this.#scratch = new Scratch(options.directory, deps.files, deps.workshop);
+    this.#scratch = new Scratch(options.directory, deps.files, deps.workshop, deps.random);
   }
 
   async start(): Promise<void> {
@@ -139,33 +143,18 @@ export class BlockUploads {
   }
 
   async putFile(id: UploadId, { path, sizeBytes: announced, body }: UploadedFile): Promise<void> {
-    const { bucket, files } = this.#deps;
-    const wanted = filesToUpload(await this.#uploading(id)).find((file) => file.path === path);
-    if (wanted === undefined) {
-      throw invalidUpload(
-        `unexpected file: path must be an index or chunk file that meta.json lists, not ${quoted(path)}`,
-      );
-    }
-    const { sizeBytes } = wanted;
-    const wrongSize = invalidUpload(
-      `file size doesn't match meta.json, by which ${path} has ${sizeBytes} bytes`,
-    );
-    if (announced !== undefined && announced !== sizeBytes) throw wrongSize;
+    const sizeBytes = await this.#wantedSize(id, path, announced);
     if (this.#filesUnderWay >= FILES_AT_ONCE_MAX)
       throw busy("block file uploads", FILES_AT_ONCE_MAX);
     this.#filesUnderWay++;
     try {
       // Through the disk, because the bucket reads a part again when it has to retry.
       await this.#scratch.use(sizeBytes, async (folder) => {
-        if ((await spool(files, `${folder}/file`, body, sizeBytes)) !== sizeBytes) throw wrongSize;
-        // Another request may have finished the block meanwhile.
-        await this.#uploading(id);
-        const source = await openFileSource(files, `${folder}/file`);
-        try {
-          await bucket.put(blockFile(id.tenant, id.ulid, path), source, this.#stopped.signal);
-        } finally {
-          await source.close();
-        }
+        const file = `${folder}/file`;
+        const received = await spool(this.#deps.files, file, body, sizeBytes);
+        const write = this.#write(id, { path, sizeBytes: received }, file);
+        this.#writes.set(write, id);
+        await write.finally(() => this.#writes.delete(write));
       });
     } finally {
       this.#filesUnderWay--;
@@ -207,6 +196,40 @@ export class BlockUploads {
     const state = await this.#state(id);
     if (state.kind === "uploading" || state.kind === "interrupted") return state.meta;
     throw refusalIn(state);
+  }
+
+  /** Throws unless the upload wants this file. Its size is all that tells it from a file of another block with this ID. */
+  async #wantedSize(id: UploadId, path: string, sizeBytes: number | undefined): Promise<number> {
+    const state = await this.#state(id);
+    // No block has an empty file.
+    if (state.kind === "complete" && sizeBytes !== 0) {
+      const storedBytes = await checkExistingFile(this.#deps.bucket, id, path, sizeBytes);
+      // A body without Content-Length has to be read first.
+      if (sizeBytes === undefined) return storedBytes;
+    }
+    if (state.kind !== "uploading" && state.kind !== "interrupted") throw refusalIn(state);
+    const wanted = filesToUpload(state.meta).find((file) => file.path === path);
+    if (wanted === undefined) {
+      throw invalidUpload(
+        `unexpected file: path must be an index or chunk file that meta.json lists, not ${quoted(path)}`,
+      );
+    }
+    if (sizeBytes === undefined || sizeBytes === wanted.sizeBytes) return wanted.sizeBytes;
+    throw invalidUpload(
+      `file size doesn't match meta.json, by which ${path} has ${wanted.sizeBytes} bytes`,
+    );
+  }
+
+  async #write(id: UploadId, { path, sizeBytes }: BlockFile, file: string): Promise<void> {
+    const { bucket, files } = this.#deps;
+    // Another client may have finished the upload meanwhile, or started it again.
+    await this.#wantedSize(id, path, sizeBytes);
+    const source = await openFileSource(files, file);
+    try {
+      await bucket.put(blockFile(id.tenant, id.ulid, path), source, this.#stopped.signal);
+    } finally {
+      await source.close();
+    }
   }
 
   async #checkExisting(id: UploadId, sent: BlockMeta): Promise<void> {
@@ -331,6 +354,10 @@ export class BlockUploads {
   }
 
   async #mustHaveFiles({ tenant, ulid }: UploadId, meta: BlockMeta): Promise<void> {
+    // A write that is still in flight would change the block after it was checked.
+    for (const [write, of] of [...this.#writes]) {
+      if (of.tenant === tenant && of.ulid === ulid) await write.catch(() => undefined);
+    }
     const stored = await listBlockFiles(this.#deps.bucket, tenant, ulid);
     for (const { path, sizeBytes } of filesToUpload(meta)) {
       if (stored.get(path)?.sizeBytes !== sizeBytes)

@@ -1,5 +1,5 @@
 /** Clients take "already exists" for success and may remove their copy, so it is said only of samples that stay and can be read. */
-import { CorruptionError } from "../../base/errors.ts";
+import { CorruptionError, type OpError } from "../../base/errors.ts";
 import { type ListedBlock, listBlock } from "../../blocks/block-listing.ts";
 import { declaredSizes, listedSizes } from "../../blocks/block-version.ts";
 import { readListedMeta } from "../../blocks/bucket-index-builder.ts";
@@ -9,7 +9,7 @@ import { type NoCompactReason, whyNotToCompact } from "../../blocks/marks.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { missingFile } from "../inventory.ts";
-import { invalidUpload } from "./upload-meta.ts";
+import { invalidUpload, quoted } from "./upload-meta.ts";
 import type { UploadId } from "./upload-state.ts";
 
 const CORRUPT: NoCompactReason = "critical";
@@ -26,8 +26,7 @@ export async function checkExistingBlock(
 ): Promise<void> {
   const holders = new Map([[ulid, await listBlock(bucket, tenant, ulid)]]);
   for (const [holder, block] of holders) {
-    if (block === undefined)
-      throw invalidUpload("the block has just been deleted; upload it again");
+    if (block === undefined) throw justDeleted();
     const successor = holder === ulid ? undefined : `block ${holder}, which has replaced it,`;
     const mark = await readDeletionMark(bucket, block);
     const cause = typeof mark === "object" ? mark.cause : undefined;
@@ -52,23 +51,45 @@ export async function checkExistingBlock(
         : `${successor} ${fault}; keep your copy, and mark that block no-compact to restore its sources`,
     );
   }
-  await checkSameFiles(bucket, tenant, holders.get(ulid) as ListedBlock, sent);
+  const stored = await storedSizes(bucket, tenant, holders.get(ulid) as ListedBlock);
+  for (const { path, sizeBytes } of sent.thanos?.files ?? []) {
+    if (isDataFile(path) && sizeBytes !== undefined) checkSize(stored, path, sizeBytes);
+  }
 }
 
-async function checkSameFiles(
+/** For a file that arrives after another client has completed the block. Resolves with the stored size. */
+export async function checkExistingFile(
   bucket: Bucket,
-  tenant: string,
-  block: ListedBlock,
-  sent: BlockMeta,
-): Promise<void> {
+  { tenant, ulid }: UploadId,
+  path: string,
+  sizeBytes: number | undefined,
+): Promise<number> {
+  const block = await listBlock(bucket, tenant, ulid);
+  if (block === undefined) throw justDeleted();
+  return checkSize(await storedSizes(bucket, tenant, block), path, sizeBytes);
+}
+
+type Sizes = ReadonlyMap<string, number | undefined>;
+
+async function storedSizes(bucket: Bucket, tenant: string, block: ListedBlock): Promise<Sizes> {
   const meta = await intactMeta(bucket, tenant, block);
-  const stored = (meta && declaredSizes(meta)) ?? listedSizes(block.files);
-  for (const { path, sizeBytes } of sent.thanos?.files ?? []) {
-    if (!isDataFile(path) || sizeBytes === undefined || sizeBytes === stored.get(path)) continue;
-    throw invalidUpload(
-      `another block is stored under this ID: its ${path} has ${stored.get(path) ?? 0} bytes, not ${sizeBytes}; keep your copy, and upload it under a new ID`,
-    );
-  }
+  return (meta && declaredSizes(meta)) ?? listedSizes(block.files);
+}
+
+function checkSize(stored: Sizes, path: string, sizeBytes: number | undefined): number {
+  const storedBytes = stored.get(path);
+  if (storedBytes !== undefined && storedBytes === (sizeBytes ?? storedBytes)) return storedBytes;
+  const difference =
+    storedBytes === undefined
+      ? `it has no file ${quoted(path)}`
+      : `its ${path} has ${storedBytes} bytes, not ${sizeBytes}`;
+  throw invalidUpload(
+    `another block is stored under this ID: ${difference}; keep your copy, and upload it under a new ID`,
+  );
+}
+
+function justDeleted(): OpError {
+  return invalidUpload("the block has just been deleted; upload it again");
 }
 
 async function intactMeta(

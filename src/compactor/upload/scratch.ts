@@ -2,6 +2,7 @@
 import { OpError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import { type Layout, removeOwnFiles } from "../../base/own-files.ts";
+import type { Random } from "../../base/random.ts";
 import { BLOCK_LAYOUT } from "../../tsdb/block/block-files.ts";
 import type { Workshop } from "../jobs/workshop.ts";
 
@@ -12,13 +13,19 @@ export class Scratch {
   readonly #directory: string;
   readonly #files: FileSystem;
   readonly #disk: Pick<Workshop, "freeBytes">;
+  readonly #random: Random;
   #reservedBytes = 0;
-  #folders = 0;
 
-  constructor(directory: string, files: FileSystem, disk: Pick<Workshop, "freeBytes">) {
+  constructor(
+    directory: string,
+    files: FileSystem,
+    disk: Pick<Workshop, "freeBytes">,
+    random: Random,
+  ) {
     this.#directory = directory;
     this.#files = files;
     this.#disk = disk;
+    this.#random = random;
   }
 
   async clear(): Promise<void> {
@@ -27,7 +34,8 @@ export class Scratch {
 
   /** Lends an empty folder with room for so many bytes. The disk may be the write-ahead log's too, so a client must not fill it. */
   async use<Result>(sizeBytes: number, work: (folder: string) => Promise<Result>): Promise<Result> {
-    const folder = `${this.#directory}/${++this.#folders}`;
+    // Not a counter: the directory is not locked, and another compactor may have it too.
+    const folder = `${this.#directory}/${this.#random.uint32()}${this.#random.uint32()}`;
     await this.#files.makeDirectory(folder);
     this.#reservedBytes += sizeBytes;
     try {

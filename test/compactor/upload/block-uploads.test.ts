@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
-import { Readable } from "node:stream";
+import { PassThrough, Readable } from "node:stream";
 import { test } from "node:test";
 import { Registry } from "prom-client";
+import { SeededRandom } from "../../../src/base/random.ts";
 import type { Workshop } from "../../../src/compactor/jobs/workshop.ts";
 import { BlockUploads } from "../../../src/compactor/upload/block-uploads.ts";
 import { uploadMetrics } from "../../../src/compactor/upload/metrics.ts";
@@ -63,17 +64,20 @@ function metaJson(changes: object = {}, thanos: object = {}): string {
   });
 }
 
+const random = new SeededRandom(1);
+
 interface Setting {
   readonly limits?: Partial<Limits>;
   readonly workshop?: Partial<Workshop>;
   readonly bucket?: MemoryBucket;
+  readonly files?: MemoryFileSystem;
   readonly nowMs?: number;
 }
 
 function compactor(setting: Setting = {}) {
   const clock = new TestClock(setting.nowMs ?? START_MS);
-  const { bucket = new MemoryBucket(clock) } = setting;
-  const [files, registry] = [new MemoryFileSystem(), new Registry()];
+  const { bucket = new MemoryBucket(clock), files = new MemoryFileSystem() } = setting;
+  const registry = new Registry();
   const limits = {
     ...defaultConfig().limits,
     compactorBlockUploadEnabled: true,
@@ -82,7 +86,7 @@ function compactor(setting: Setting = {}) {
   const uploads = new BlockUploads(
     { directory: "uploads", validationsMax: 1 },
     {
-      ...{ bucket, clock, files, logger: SILENT, metrics: uploadMetrics(registry) },
+      ...{ bucket, clock, files, random, logger: SILENT, metrics: uploadMetrics(registry) },
       announce: async () => undefined,
       limits: { forTenant: () => limits, version: 1 },
       workshop: { ...workshopOn(files), ...setting.workshop },
@@ -388,4 +392,76 @@ test("an upload lists only its own block", async (t) => {
     arguments: [prefix],
   } of list.mock.calls)
     assert.match(prefix, new RegExp(ULID));
+});
+
+const INDEX = FILES.get("index") as Buffer;
+/** Of another block under the same ID. */
+const LONGER_INDEX = Buffer.alloc(INDEX.length + 1);
+const LONGER_META = metaJson(
+  {},
+  { files: LISTED.with(0, { rel_path: "index", size_bytes: LONGER_INDEX.length }) },
+);
+
+test("a file of another block under the same ID is neither stored nor said to exist", async () => {
+  const { call, send, outcome } = compactor();
+  assert.equal(await call("start", LONGER_META), "200");
+  const [early, late] = [new PassThrough(), new PassThrough()];
+  const [first, second] = [early, late].map((body) => call("files?path=index", body));
+  await settle();
+  await send();
+  early.end(LONGER_INDEX);
+  assert.match((await first) ?? "", /^400 file size doesn't match/);
+  assert.equal(await call("finish"), "200");
+  assert.equal(await outcome(), COMPLETE);
+  late.end(LONGER_INDEX);
+  assert.match((await second) ?? "", /^400 another block is stored under this ID/);
+  assert.match(await call("files?path=index", LONGER_INDEX), /^400 another block is stored/);
+  assert.match(await call("files?path=chunks/000002", INDEX), /^400 another block is stored/);
+  assert.match(await call("files?path=index", Readable.from([LONGER_INDEX])), /^400/);
+  assert.match(await call("files?path=index", INDEX), /^409/);
+  assert.match(await call("files?path=index", Readable.from([INDEX])), /^409/);
+});
+
+for (const compactorBlockUploadValidationEnabled of [true, false]) {
+  test(`a slow write of an earlier upload does not reach a complete block (validation: ${compactorBlockUploadValidationEnabled})`, async (t) => {
+    const { call, send, outcome, stored, bucket } = compactor({
+      limits: { compactorBlockUploadValidationEnabled },
+    });
+    assert.equal(await call("start", LONGER_META), "200");
+    const put = bucket.put.bind(bucket);
+    const [begun, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    t.mock.method(bucket, "put").mock.mockImplementationOnce(async (...words) => {
+      begun.resolve();
+      await resumed.promise;
+      return await put(...words);
+    });
+    const slow = call("files?path=index", LONGER_INDEX);
+    await begun.promise;
+    await send();
+    const finished = call("finish");
+    for (let i = 0; i < 20; i++) await settle();
+    resumed.resolve();
+    await slow;
+    assert.match(`${await finished} ${await outcome()}`, /index was not uploaded/);
+    assert.ok(!(await stored()).includes("meta.json"));
+  });
+}
+
+test("compactors with one data_dir do not mix the files of their uploads", async () => {
+  const files = new MemoryFileSystem();
+  const uploads = [INDEX, Buffer.alloc(INDEX.length, 1)].map((bytes) => {
+    return { ...compactor({ files }), bytes, body: new PassThrough() };
+  });
+  const answers: Promise<string>[] = [];
+  for (const { call, body, bytes } of uploads) {
+    assert.equal(await call("start", metaJson()), "200");
+    answers.push(call("files?path=index", body));
+    body.write(bytes.subarray(0, -1));
+    await settle();
+  }
+  for (const [i, { bucket, body, bytes }] of uploads.entries()) {
+    body.end(bytes.subarray(-1));
+    assert.equal(await answers[i], "200");
+    assert.deepEqual(Buffer.from((await bucket.get(`t/${ULID}/index`, 9999)) ?? []), bytes);
+  }
 });
