@@ -162,6 +162,8 @@ for (const [what, path, text] of [
   ["a short file", "20240131", "notes"],
   ["a file", "00000009", "more text than a segment's header has bytes"],
   ["a folder", "20240131/00000001", "a backup"],
+  ["an empty file", "20240131", ""],
+  ["a file that begins with zeros", "00000009", `${"\0".repeat(512)}a disk image`],
 ] as const) {
   test(`${what} that only has the name of a WAL segment is refused, and stays`, async () => {
     const fixture = await IngesterFixture.start({ clock: new TestClock(START) });

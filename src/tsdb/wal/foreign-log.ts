@@ -5,13 +5,15 @@ import { MAGIC, parseSegmentName } from "./format.ts";
 /**
  * Prometheus and Mimir name their WAL segments as we do, and a date is such a name too. A replay would take these for corrupt or
  * torn segments, and quarantine or remove them. A run of consecutive numbers is ours if any of its files has at least half of our
- * magic, or none has anything but zeros there.
+ * magic. A crash can leave only zeros there, so a run of such files is ours too, but only if there is no other.
  */
 export async function mustNotBeForeignLog(files: FileSystem, directory: string): Promise<void> {
-  for (const run of consecutiveRuns(await files.list(directory))) {
+  const runs = consecutiveRuns(await files.list(directory)).filter((run) => run.length > 0);
+  for (const run of runs) {
     const file = await findForeign(
       files,
       run.map((name) => `${directory}/${name}`),
+      runs.length === 1,
     );
     if (file === undefined) continue;
     throw new CorruptionError(
@@ -35,14 +37,19 @@ function consecutiveRuns(names: readonly string[]): string[][] {
   return runs;
 }
 
-async function findForeign(files: FileSystem, run: readonly string[]): Promise<string | undefined> {
+async function findForeign(
+  files: FileSystem,
+  run: readonly string[],
+  mayBeBlank: boolean,
+): Promise<string | undefined> {
   let foreign: string | undefined;
   for (const path of run) {
     if ((await files.stat(path)).isDirectory) return path;
     const bytes = await readStart(files, path);
-    if (bytes.every((byte) => byte === 0)) continue;
+    const isBlank = bytes.every((byte) => byte === 0);
+    if (isBlank && mayBeBlank) continue;
     const matching = bytes.filter((byte, index) => byte === MAGIC[index]).length;
-    if (2 * matching >= bytes.length) return undefined;
+    if (!isBlank && 2 * matching >= bytes.length) return undefined;
     foreign ??= path;
   }
   return foreign;
