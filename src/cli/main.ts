@@ -7,7 +7,7 @@ import { helpText } from "../config/help.ts";
 import { type Loaded, loadConfig } from "../config/load.ts";
 import { printConfig } from "../config/print.ts";
 import { NodeFileSystem } from "../sys/node-file-system.ts";
-import { realPath } from "../sys/real-path.ts";
+import { linksIn, realPath } from "../sys/real-path.ts";
 import { isCommand, runCommand } from "./commands.ts";
 import { versionText } from "./version.ts";
 
@@ -27,6 +27,7 @@ async function main(): Promise<void> {
     readFile: async (path) => decodeText(await fileSystem.readFile(path)),
     env: process.env,
     realPath,
+    linksIn,
   });
   if ("errors" in loaded) {
     process.stderr.write(lines(loaded.errors));

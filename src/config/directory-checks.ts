@@ -28,13 +28,32 @@ interface Directory {
   readonly path: string;
 }
 
+interface RealDirectory extends Directory {
+  readonly real: string;
+}
+
 export async function realDirectoryFaults(
   config: Config,
   realPath: (path: string) => Promise<string>,
+  linksIn: (directory: string) => Promise<readonly string[]> = async () => [],
 ): Promise<Fault[]> {
-  const directories = await Promise.all(
-    directoriesInUse(config).map(async (one) => ({ ...one, real: await realPath(one.path) })),
-  );
+  const resolve = async (one: Directory): Promise<RealDirectory> => ({
+    ...one,
+    real: await realPath(one.path),
+  });
+  const directories = await Promise.all(directoriesInUse(config).map(resolve));
+  const faults = overlaps(directories);
+  const stores = directories.filter(({ name }) => name === "tsdb" || name === "bucket");
+  if (faults.length > 0 || stores.length < 2) return faults;
+  // A tenant's folder may be a link. If it were the same in both, local retention would delete the only copy.
+  const folders = [...stores];
+  for (const store of stores) {
+    for (const path of await linksIn(store.path)) folders.push(await resolve({ ...store, path }));
+  }
+  return overlaps(folders);
+}
+
+function overlaps(directories: readonly RealDirectory[]): Fault[] {
   return directories.flatMap((inner, index) =>
     directories.flatMap((outer, outerIndex) => {
       const isSame = inner.real === outer.real;

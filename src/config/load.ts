@@ -34,6 +34,7 @@ export interface LoadInput {
   readonly env: Environment;
   /** Resolves a path on the machine that will run the configuration. Absent: directories are compared as text. */
   readonly realPath?: (path: string) => Promise<string>;
+  readonly linksIn?: (directory: string) => Promise<readonly string[]>;
 }
 
 export interface Loaded {
@@ -87,7 +88,7 @@ export async function loadConfig(input: LoadInput): Promise<LoadResult> {
   const isSet = (yaml: string): boolean => byYaml.has(yaml);
   let faults = configFaults(config, isSet);
   if (faults.length === 0 && input.realPath !== undefined) {
-    faults = await realDirectoryFaults(config, input.realPath);
+    faults = await realDirectoryFaults(config, input.realPath, input.linksIn);
   }
   const errors = faults.map((fault) => faultText(fault, byYaml));
   if (errors.length > 0) return { errors, classified, partial: config };

@@ -1,4 +1,4 @@
-import { readlink, realpath } from "node:fs/promises";
+import { readdir, readlink, realpath } from "node:fs/promises";
 import { basename, dirname, isAbsolute, join, sep } from "node:path";
 
 /** As in Linux. */
@@ -17,4 +17,12 @@ export async function realPath(path: string, linksLeft = LINKS_MAX): Promise<str
   const target = linksLeft > 0 ? await readlink(joined).catch(() => undefined) : undefined;
   if (target === undefined) return joined;
   return await realPath(isAbsolute(target) ? target : parent + sep + target, linksLeft - 1);
+}
+
+/** The paths of the symbolic links directly in a folder. One that cannot be read is reported by the component that uses it. */
+export async function linksIn(directory: string): Promise<string[]> {
+  const entries = await readdir(directory, { withFileTypes: true }).catch(() => []);
+  return entries
+    .filter((entry) => entry.isSymbolicLink())
+    .map(({ name }) => directory + sep + name);
 }

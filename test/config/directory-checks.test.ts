@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { isAbsolute, join } from "node:path";
 import { after, test } from "node:test";
 import { loadConfig } from "../../src/config/load.ts";
-import { realPath } from "../../src/sys/real-path.ts";
+import { linksIn, realPath } from "../../src/sys/real-path.ts";
 
 const root = await mkdtemp(join(tmpdir(), "muninn-directories-"));
 after(() => rm(root, { recursive: true }));
@@ -13,6 +13,14 @@ await symlink("store", `${root}/link`);
 await symlink(`${root}/store/deep`, `${root}/deep-link`);
 await symlink("later/heads", `${root}/dangling`);
 await symlink("loop", `${root}/loop`);
+for (const [name, target] of [
+  ["to-store", "store/a"],
+  ["to-disk", "disk/a"],
+  ["to-same-disk", "disk/a"],
+]) {
+  await mkdir(`${root}/${name}`);
+  await symlink(`${root}/${target}`, `${root}/${name}/a`);
+}
 
 const TSDB = "-blocks-storage.tsdb.dir";
 const BUCKET = "-blocks-storage.filesystem.dir";
@@ -27,6 +35,7 @@ async function errorsOf(flags: string): Promise<readonly string[]> {
     readFile: async () => "",
     env: {},
     realPath: (path) => realPath(isAbsolute(path) ? path : `${root}/${path}`),
+    linksIn: (path) => linksIn(isAbsolute(path) ? path : `${root}/${path}`),
   });
   return "errors" in loaded ? loaded.errors : [];
 }
@@ -42,6 +51,9 @@ for (const flags of [
   `${TSDB}=@/dangling ${BUCKET}=@/later/heads/bucket`,
   `${TSDB}=./store/heads ${BUCKET}=@/store`,
   `${TSDB}=./store/a/heads ${BUCKET}=@/store -blocks-storage.storage-prefix=a`,
+  `${TSDB}=@/to-store ${BUCKET}=@/store`,
+  `${TSDB}=@/store ${BUCKET}=@/to-store`,
+  `${TSDB}=@/to-disk ${BUCKET}=@/to-same-disk`,
   `${WAL}=./store/wal ${BUCKET}=@/link`,
   `${SYNC}=@/link ${BUCKET}=@/store`,
   `${SYNC}=@/store ${TSDB}=@/store`,
@@ -59,6 +71,7 @@ for (const flags of [
 for (const flags of [
   `${TSDB}=./store ${BUCKET}=@/store2`,
   `${TSDB}=@/loop`,
+  `${TSDB}=@/to-disk ${BUCKET}=@/to-store`,
   `${TSDB}=./store/heads ${BUCKET}=@/store -blocks-storage.storage-prefix=a`,
   `${TSDB}=./store ${BUCKET}=@/store/bucket -target=querier`,
   `${WAL}=./store ${BUCKET}=@/store/bucket`,

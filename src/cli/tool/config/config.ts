@@ -7,7 +7,7 @@ import type { Config } from "../../../config/config.ts";
 import { loadConfig } from "../../../config/load.ts";
 import { type NamedText, readRuntimeFiles, runtimeDefaults } from "../../../config/runtime-file.ts";
 import { parseCredentials } from "../../../http/auth/credentials-file.ts";
-import { realPath } from "../../../sys/real-path.ts";
+import { linksIn, realPath } from "../../../sys/real-path.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 
 export const CONFIG_HELP: string = `Usage: muninn tool config check [FILE] [flags of the server]
@@ -41,7 +41,7 @@ export async function configTool(
   const argv = first.startsWith("-") ? words : [`-config.file=${first}`, ...flags];
   const readFile = async (path: string): Promise<string> =>
     decodeText(await machine.fileSystem.readFile(path));
-  const loaded = await loadConfig({ argv, readFile, env: machine.env, realPath });
+  const loaded = await loadConfig({ argv, readFile, env: machine.env, realPath, linksIn });
   const isLoaded = "config" in loaded;
   if (isLoaded && loaded.command.kind !== "run") {
     throw new CommandError(`-version, -help-all and -print.config check nothing\n\n${CONFIG_HELP}`);
