@@ -59,6 +59,8 @@ export class RingMember {
   earlierWal: WalIdentity | undefined;
   /** What the disk's writer record must be compared with, until it has been: samples taken meanwhile would hide a restore. */
   #uncheckedWalEnd: string | undefined;
+  /** The same for the record of a member, unless the ring has shown the disk to be lost. */
+  uncheckedProgressMs: number | undefined;
   /** The announcement that this instance replaces another. */
   #succession: Promise<unknown> | undefined;
   #notification: Promise<void> = Promise.resolve();
@@ -89,6 +91,11 @@ export class RingMember {
 
   get instance(): Instance | undefined {
     return this.#lifecycle.instance;
+  }
+
+  /** Known once it is ready. */
+  get walId(): string | undefined {
+    return this.#disk.walId;
   }
 
   get #own(): Instance {
@@ -128,6 +135,9 @@ export class RingMember {
     this.earlierTokens = arrival.persisted;
     const disk = identify(watch.descriptor, id, arrival).kind;
     this.#isWalShort = arrival.hasWal === false && this.#onDisk !== undefined && disk !== "lost";
+    if (disk !== "lost" && this.#options.seeds !== undefined) {
+      this.uncheckedProgressMs = this.#onDisk?.uncheckedProgressMs ?? this.#onDisk?.progressMs;
+    }
     const entry = entryOf(watch.descriptor, this.#options, nowMs, arrival);
     const instance = this.#lifecycle.enter(watch.descriptor, nowMs, entry);
     logger.info(
@@ -157,6 +167,7 @@ export class RingMember {
   /** The disk has been compared with its writer record. Resolves when that is persisted. */
   async noteRecordChecked(): Promise<void> {
     this.#uncheckedWalEnd = undefined;
+    this.uncheckedProgressMs = undefined;
     if (this.instance !== undefined) this.#persistTokens(this.instance);
     await this.#writing;
   }
@@ -439,6 +450,7 @@ export class RingMember {
       registeredAtMs,
       writerEpochMs: stateOf(instance).writerEpochMs,
       uncheckedWalEnd: this.#uncheckedWalEnd,
+      uncheckedProgressMs: this.uncheckedProgressMs,
       quorums: quorums && quorumsText(quorums),
       progressMs: this.#progressMs,
       damagedAtMs,

@@ -38,6 +38,8 @@ export interface PersistedTokens {
   readonly writerEpochMs?: number | undefined;
   /** The end of the WAL at the first start since which that record has not been read. */
   readonly uncheckedWalEnd?: string | undefined;
+  /** The same for a member's record (member-record.ts): its `progressMs` at that start. */
+  readonly uncheckedProgressMs?: number | undefined;
   /** The bucket had a record of another disk, or could not be listed. */
   readonly hasOtherWriters?: true | undefined;
 }
@@ -82,6 +84,7 @@ export async function writeTokenFile(
     alone_since_ms: file.aloneSinceMs,
     writer_epoch_ms: file.writerEpochMs,
     unchecked_wal_end: file.uncheckedWalEnd,
+    unchecked_progress_ms: file.uncheckedProgressMs,
     has_other_writers: file.hasOtherWriters,
   });
   await files.writeFileAtomic(path, new TextEncoder().encode(text));
@@ -116,6 +119,7 @@ function parseTokens(text: string, path: string): PersistedTokens {
   const damagedAtMs = timeOf("damaged_at_ms");
   const uploadedDamageAtMs = timeOf("uploaded_damage_at_ms");
   const writerEpochMs = timeOf("writer_epoch_ms");
+  const uncheckedProgressMs = timeOf("unchecked_progress_ms");
   const aloneSinceMs = timeOf("alone_since_ms");
   const {
     write_quorums: quorums,
@@ -139,6 +143,7 @@ function parseTokens(text: string, path: string): PersistedTokens {
     ...(typeof walEnd === "string" && { walEnd }),
     ...(typeof walId === "string" && { walId }),
     ...(typeof uncheckedWalEnd === "string" && { uncheckedWalEnd }),
+    ...(uncheckedProgressMs !== undefined && { uncheckedProgressMs }),
     ...(flushed === true && { isFlushed: true }),
     ...(hasPeers === true && { hasPeers }),
     ...(hasOtherWriters === true && { hasOtherWriters }),

@@ -101,7 +101,7 @@ export async function readRecords(
   const listed: OpenRecord[] = [];
   const ended: ListedRecord[] = [];
   const ofCluster: ListedRecord[] = [];
-  for await (const { key, attributes } of bucket.list(PREFIX, { signal })) {
+  for await (const { key, attributes } of bucket.list(PREFIX, { delimiter: "/", signal })) {
     const [, cluster, epoch] = /^(cluster-)?(\d{1,15})\.json$/.exec(key.slice(PREFIX.length)) ?? [];
     if (epoch === undefined || attributes === undefined) continue;
     const name: RecordName = { epochMs: Number(epoch), ...(cluster && { isCluster: true }) };
@@ -132,15 +132,25 @@ export async function readRecord(
   signal: AbortSignal,
   key = keyOf(name),
 ): Promise<OpenRecord | undefined> {
+  const record = await readJson(bucket, key, schema, signal);
+  if (record === undefined) return undefined;
+  const { wal_id: walId, wal_end: walEnd, wal_progress: walProgress } = record;
+  return {
+    writer: { ...name, untilMs: record.until_ms, id: record.id },
+    wal: { walId, walEnd, volumeId: record.volume_id, ...(walProgress && { walProgress }) },
+  };
+}
+
+/** Undefined if it is missing or corrupt. Rejects if the bucket fails. */
+export async function readJson<Value>(
+  bucket: Bucket,
+  key: string,
+  shape: z.ZodType<Value>,
+  signal: AbortSignal,
+): Promise<Value | undefined> {
   try {
     const bytes = await bucket.get(key, RECORD_BYTES_MAX, signal);
-    const { data: record } = schema.safeParse(JSON.parse(new TextDecoder().decode(bytes)));
-    if (record === undefined) return undefined;
-    const { wal_id: walId, wal_end: walEnd, wal_progress: walProgress } = record;
-    return {
-      writer: { ...name, untilMs: record.until_ms, id: record.id },
-      wal: { walId, walEnd, volumeId: record.volume_id, ...(walProgress && { walProgress }) },
-    };
+    return shape.safeParse(JSON.parse(new TextDecoder().decode(bytes))).data;
   } catch (error) {
     const isTooLarge = error instanceof OpError && error.code === "object-too-large";
     if (isTooLarge || error instanceof SyntaxError) return undefined;

@@ -9,12 +9,11 @@ import type { Logger } from "../base/logger.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { hashText } from "../ring/hash-text.ts";
-import type { Instance } from "../ring/instance.ts";
 import { type Member, type RingView, servesReads } from "../ring/ring-view.ts";
 import { isDiskOf } from "./absent-writers.ts";
 import { ClusterRecord } from "./cluster-record.ts";
+import { MemberRecord, type MemberRecordDependencies } from "./member-record.ts";
 import { type ReplicaState, stateOf, type Writer } from "./state.ts";
-import type { PersistedTokens } from "./token-file.ts";
 import type { WalIdentity } from "./wal-end.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
 import {
@@ -46,6 +45,8 @@ const ENDING_WAIT_MS = 10_000;
 const PUSH_WAIT_MS = 500;
 /** From the first push after a start until the record shows that the WAL has grown. */
 const FIRST_PROGRESS_MS = 1_000;
+/** A member states its progress this often, which bounds how recent a snapshot can be and still be noticed after a crash. */
+const MEMBER_PROGRESS_MS = 60_000;
 
 /** Differs after every end of a record, whatever the clocks say. */
 function digestOf(ended: readonly ListedRecord[]): string | undefined {
@@ -60,9 +61,7 @@ export interface WriterRecordsDependencies {
   readonly bucket: Bucket;
   /** Whether its check at the start has failed, so that waiting again is useless. */
   readonly isBucketDown?: () => boolean;
-  readonly member: {
-    readonly instance: Instance | undefined;
-    readonly earlierTokens?: Pick<PersistedTokens, "writerEpochMs" | "hasOtherWriters"> | undefined;
+  readonly member: MemberRecordDependencies["member"] & {
     /** Before its replay. */
     readonly earlierWal?: WalIdentity | undefined;
     readWal?(): Promise<WalIdentity>;
@@ -87,6 +86,7 @@ export class WriterRecords {
   readonly #listing: BucketTask;
   readonly #recording: BucketTask;
   readonly #cluster: ClusterRecord | undefined;
+  readonly #memberRecord: MemberRecord | undefined;
   #isStopping = false;
   #watch: Watch | undefined;
   /** The record of this disk is in the bucket or on its way. */
@@ -116,11 +116,14 @@ export class WriterRecords {
       return POLL_MS;
     };
     this.#listing = new BucketTask(deps.clock, () => this.#publishAbsent().catch(onError));
-    this.#recording = new BucketTask(deps.clock, () => this.#record().catch(onError));
+    const record = (): Promise<number> =>
+      deps.isSingleProcess ? this.#record() : this.#recordMember();
+    this.#recording = new BucketTask(deps.clock, () => record().catch(onError));
     if (deps.isSingleProcess || deps.sharesBucket !== true) return;
     const put = (epochMs: number, text: string): Promise<void> =>
       this.#put({ epochMs, isCluster: true }, text);
     this.#cluster = new ClusterRecord({ ...deps, put });
+    this.#memberRecord = new MemberRecord({ ...deps, signal: this.#stopped.signal });
   }
 
   /** Before the ingester serves queries. */
@@ -170,8 +173,13 @@ export class WriterRecords {
   }
 
   /** Call it when the ingester has become ACTIVE, and after a flush. Never rejects. */
-  refresh(): Promise<void> {
-    return this.#ownTask.run(this.#isOutdated ? ENDING_WAIT_MS : WAIT_MS);
+  async refresh(): Promise<void> {
+    const waitMs = this.#isOutdated ? ENDING_WAIT_MS : WAIT_MS;
+    await Promise.all([this.#ownTask.run(waitMs), this.#refreshMember()]);
+  }
+
+  async #refreshMember(): Promise<void> {
+    if (this.#memberRecord !== undefined) await this.#recording.run(WAIT_MS);
   }
 
   get #isOutdated(): boolean {
@@ -215,9 +223,17 @@ export class WriterRecords {
     const mayWait = this.#ownTask.isIdle || this.#isOutdated;
     const isLast = this.#cluster?.leave() === true;
     if ((isSingleProcess || this.#hasOwnRecord || isLast) && mayWait) await this.refresh();
+    else await this.#refreshMember();
     this.#listing.stop();
     this.#recording.stop();
     this.#stopped.abort();
+  }
+
+  async #recordMember(): Promise<number> {
+    // The listing reads it first.
+    if (!this.#hasReadOwn) return POLL_MS;
+    await this.#memberRecord?.write();
+    return MEMBER_PROGRESS_MS;
   }
 
   async #record(): Promise<number> {
@@ -273,6 +289,7 @@ export class WriterRecords {
         readRecord(bucket, { epochMs }, this.#stopped.signal, key);
       await this.#giveUpIfAhead((await read()) ?? (await read(flushKeyOf({ epochMs }))));
     }
+    await this.#memberRecord?.check();
     await member.noteRecordChecked?.();
     this.#hasReadOwn = true;
   }

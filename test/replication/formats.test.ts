@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { MemberRecord } from "../../src/replication/member-record.ts";
 import { RepairStateFile } from "../../src/replication/repair/repair-state.ts";
 import { type ReplicaState, stateOf, withState } from "../../src/replication/state.ts";
 import { readTokenFile, writeTokenFile } from "../../src/replication/token-file.ts";
@@ -179,4 +180,38 @@ test("the ring keys of a cluster's record", () => {
   ] as const;
   const state = { absentWriters, clusterEpochMs: 5, flushedSinceMs: 6 };
   assert.deepEqual([stateOf({ metadata }), withState({}, state)], [state, metadata]);
+});
+
+test("the record of a member", async (t) => {
+  const bucket = new MemoryBucket();
+  const [walId, tokens] = ["0123456789abcdef", Uint32Array.of(5, 9)];
+  const metadata = withState({}, { progressMs: 1_700_000_060_000, flushedGoneBeforeMs: 0 });
+  const reportLoss = t.mock.fn(async (_isInBucket: boolean) => {});
+  const record = new MemberRecord({
+    bucket,
+    member: {
+      instance: instance(WRITER.id, { metadata, tokens }),
+      walId,
+      earlierTokens: { walId, tokens },
+      uncheckedProgressMs: 1_700_000_030_000,
+      reportLoss,
+    },
+    ring: { retainedSinceMs: 0 },
+    signal: new AbortController().signal,
+    logger: new MemoryLogger(),
+  });
+  await record.write();
+  const key = "__mimir_cluster/muninn-writers/members/disk-0123456789abcdef-5.json";
+  assert.deepEqual(Buffer.from((await bucket.get(key, 4096)) ?? []), golden("member-record"));
+  await record.check();
+  assert.deepEqual(reportLoss.mock.calls[0]?.arguments, [true]);
+});
+
+test("a tokens file whose member record is unchecked", async () => {
+  const files = await diskWith("/d/tokens", "tokens-unchecked-member");
+  const file = await readTokenFile(files, "/d/tokens");
+  assert.equal(file?.uncheckedProgressMs, 1_700_000_030_000);
+  await writeTokenFile(files, "/d/again", file);
+  const again = Buffer.from(await files.readFile("/d/again"));
+  assert.deepEqual(again, golden("tokens-unchecked-member"));
 });

@@ -1,0 +1,77 @@
+/**
+ * Only peers can tell a member that its disk is an older snapshot, and they may have been restored too. So each member also
+ * states in the bucket how far its disk has come (docs/formats/bucket-layout.md). Nobody else writes that record.
+ */
+import { z } from "zod";
+import type { Logger } from "../base/logger.ts";
+import type { Bucket } from "../objstore/bucket.ts";
+import type { Instance } from "../ring/instance.ts";
+import { stateOf } from "./state.ts";
+import type { PersistedTokens } from "./token-file.ts";
+import { PREFIX, readJson } from "./writer-record.ts";
+
+const schema = z.object({
+  id: z.string(),
+  progress_ms: z.int().nonnegative(),
+  left_gone_ms: z.number().nonnegative().optional(),
+});
+
+/** A copy of a running disk has its WAL's ID, but takes new tokens. A new name changes neither. */
+function diskKey({ walId, tokens }: Partial<PersistedTokens>): string | undefined {
+  if (walId === undefined || tokens?.[0] === undefined) return undefined;
+  return `${PREFIX}members/disk-${encodeURIComponent(walId)}-${tokens[0]}.json`;
+}
+
+export interface MemberRecordDependencies {
+  readonly bucket: Bucket;
+  readonly member: {
+    readonly instance: Instance | undefined;
+    readonly earlierTokens?: Partial<PersistedTokens> | undefined;
+    readonly uncheckedProgressMs?: number | undefined;
+    readonly walId?: string | undefined;
+    reportLoss?(isInBucket: boolean): Promise<void>;
+  };
+  readonly ring: { readonly retainedSinceMs: number };
+  readonly signal: AbortSignal;
+  readonly logger: Logger;
+}
+
+export class MemberRecord {
+  readonly #deps: MemberRecordDependencies;
+  #written: string | undefined;
+
+  constructor(deps: MemberRecordDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Call it before the first `write`, which destroys the evidence. Rejects if the bucket fails. */
+  async check(): Promise<void> {
+    const { bucket, member, ring, signal, logger } = this.#deps;
+    const { uncheckedProgressMs, earlierTokens = {} } = member;
+    const key = diskKey(earlierTokens);
+    if (key === undefined || uncheckedProgressMs === undefined) return;
+    const record = await readJson(bucket, key, schema, signal);
+    if (record === undefined || record.progress_ms <= uncheckedProgressMs) return;
+    logger.warn(
+      { record: key },
+      "the data directory is older than its record in the bucket, as after a restore: counting it as a lost disk",
+    );
+    const { left_gone_ms: goneBeforeMs = Infinity } = record;
+    await member.reportLoss?.(goneBeforeMs <= Math.max(0, ring.retainedSinceMs));
+  }
+
+  /** States only what the ring entry does, which is durable on the disk. Rejects if the bucket fails. */
+  async write(): Promise<void> {
+    const { bucket, member, signal } = this.#deps;
+    const { instance: own, walId } = member;
+    if (own === undefined) return;
+    const { progressMs, flushedGoneBeforeMs } = stateOf(own);
+    const key = diskKey({ walId, tokens: own.tokens });
+    if (key === undefined || progressMs === undefined) return;
+    const record = { id: own.id, progress_ms: progressMs, left_gone_ms: flushedGoneBeforeMs };
+    const text = JSON.stringify(record);
+    if (text === this.#written) return;
+    await bucket.put(key, new TextEncoder().encode(text), signal);
+    this.#written = text;
+  }
+}

@@ -1,0 +1,165 @@
+/** What the bucket knows of a member outlives all disks and rings. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SeededRandom } from "../../src/base/random.ts";
+import { incompleteness, planReads } from "../../src/replication/completeness.ts";
+import { WriterRecords } from "../../src/replication/writers.ts";
+import { during } from "../app/app-fixture.ts";
+import { RingNode } from "../ring/member-fixture.ts";
+import { MemoryBucket } from "../testkit/memory-bucket.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+
+const NAMES = ["a", "b", "c"];
+const LOST = /a, b, c left the ring or lost the disk/;
+
+interface Life {
+  readonly disks: readonly MemoryFileSystem[];
+  readonly ring: Uint8Array | undefined;
+}
+
+function newSite() {
+  const bucket = new MemoryBucket();
+  let nowMs = 1_700_000_000_000;
+  let walCount = 0;
+  const newDisk = async () => {
+    const disk = new MemoryFileSystem();
+    await disk.makeDirectory("/wal");
+    await disk.syncDirectory("/");
+    await disk.writeFileAtomic("/wal/~wal-id", Buffer.from(`${++walCount}`.padStart(16, "0")));
+    return disk;
+  };
+  /** Each life has its own clock, so that the next one kills it. */
+  const start = async (earlier?: Life, { names = NAMES, pauseMs = 3_600_000 } = {}) => {
+    nowMs += pauseMs;
+    const clock = new TestClock(nowMs);
+    const nodes: RingNode[] = [];
+    for (const [at, id] of names.entries()) {
+      const disk = earlier?.disks[at]?.copy() ?? (await newDisk());
+      const member = { seeds: [], walDirectory: "/wal", observePeriodMs: 1 };
+      const node = new RingNode(id, { clock, disk, member });
+      if (earlier?.ring) node.store.mergeRemoteState(earlier.ring);
+      for (const other of [...NAMES, ...names]) node.reaches.add(other);
+      nodes.push(node);
+    }
+    const gossip = async (ms = 0) => {
+      await clock.advance(ms);
+      for (const from of nodes) {
+        for (const to of nodes) to.store.mergeRemoteState(from.store.localState());
+      }
+      await clock.advance(0);
+    };
+    const members: { node: RingNode; records: WriterRecords }[] = [];
+    for (const [at, node] of nodes.entries()) {
+      const records = new WriterRecords({
+        isSingleProcess: false,
+        sharesBucket: true,
+        bucket,
+        member: node.member,
+        ring: node.watch,
+        isFlushed: () => false,
+        clock,
+        logger: node.logger,
+      });
+      const run = async () => {
+        await node.member.enter(`10.0.0.${at}:9095`);
+        await records.start();
+        await node.member.ready();
+        await records.refresh();
+      };
+      await during(clock, run());
+      await gossip();
+      members.push({ node, records });
+    }
+    const [first] = nodes as [RingNode];
+    return {
+      push: async (seconds: number) => {
+        for (let at = 0; at < seconds; at += 5) {
+          for (const { member } of nodes) member.noteWrite();
+          await gossip(5000);
+        }
+      },
+      stop: async ({ flush = false } = {}) => {
+        for (const { node, records } of members) {
+          await node.member.leave({ unregister: false, drain: async () => flush });
+          await records.stop();
+          await gossip();
+        }
+      },
+      snapshot: (of = (disk: MemoryFileSystem) => disk.copy()): Life => ({
+        disks: nodes.map(({ disk }) => of(disk)),
+        ring: first.store.localState(),
+      }),
+      gaps: () => planReads(first.watch.view).gaps.filter(({ cause }) => cause !== "unverified"),
+      warning: () => incompleteness(planReads(first.watch.view), []) ?? "",
+    };
+  };
+  return { bucket, start };
+}
+
+type Cluster = Awaited<ReturnType<ReturnType<typeof newSite>["start"]>>;
+
+for (const [since, happen] of Object.entries({
+  "a push and a stop": (cluster: Cluster) => cluster.push(5).then(() => cluster.stop()),
+  "a minute of pushes and a kill": (cluster: Cluster) => cluster.push(65),
+})) {
+  test(`snapshots of all members from before ${since} are lost disks`, async () => {
+    const { start } = newSite();
+    const first = await start();
+    await first.push(5);
+    const snapshot = first.snapshot();
+    await happen(first);
+    const restored = await start(snapshot);
+    assert.match(restored.warning(), LOST);
+    await restored.stop();
+    const again = await start(restored.snapshot());
+    assert.deepEqual(again.gaps(), restored.gaps(), "the next restart is no new loss");
+  });
+}
+
+test("a restore is noticed under new names, with a clock that has gone back, and after empty disks", async () => {
+  const { start } = newSite();
+  const first = await start();
+  await first.stop();
+  const snapshot = first.snapshot();
+  await start(snapshot, { names: ["x", "y", "z"], pauseMs: -3_600_000 });
+  await start();
+  assert.match((await start(snapshot)).warning(), LOST);
+});
+
+test("after a flush, queries find in the bucket what the snapshots lack", async () => {
+  const { start } = newSite();
+  const first = await start();
+  const snapshot = first.snapshot();
+  await first.push(5);
+  await first.stop({ flush: true });
+  const restored = await start(snapshot);
+  const causes = restored.gaps().map(({ cause }) => cause);
+  assert.deepEqual([causes, restored.warning()], [["flushed", "flushed", "flushed"], ""]);
+});
+
+test("a start that cannot read the bucket does not hide the restore from the next", async () => {
+  const { bucket, start } = newSite();
+  const first = await start();
+  const snapshot = first.snapshot();
+  await first.stop();
+  bucket.before = () => Promise.reject(new Error("the bucket is down"));
+  const blind = await start(snapshot);
+  await blind.push(5);
+  await blind.stop();
+  bucket.before = () => undefined;
+  assert.match((await start(blind.snapshot())).warning(), LOST);
+});
+
+test("stops, kills and power cuts of all members are no loss, whatever the clock does", async () => {
+  const { start } = newSite();
+  const random = new SeededRandom(1);
+  let cluster = await start();
+  for (let round = 0; round < 6; round++) {
+    await cluster.push(round < 3 ? 5 : 60);
+    if (round % 3 === 0) await cluster.stop();
+    const life = cluster.snapshot(round % 3 === 1 ? (disk) => disk.crash(random) : undefined);
+    cluster = await start(life, { pauseMs: round % 2 === 0 ? 3_600_000 : -600_000 });
+    assert.deepEqual(cluster.gaps(), [], `round ${round}`);
+  }
+});
