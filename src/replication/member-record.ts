@@ -1,12 +1,14 @@
 /**
  * Only peers can tell a member that its disk is an older snapshot, and they may have been restored too. So each member also
  * states in the bucket how far its disk has come (docs/formats/bucket-layout.md). Nobody else writes that record.
+ * A copy under its name tells an empty disk whether the one before it was flushed, if the ring that knows is out of reach.
  */
 import { z } from "zod";
 import type { Logger } from "../base/logger.ts";
 import type { Bucket } from "../objstore/bucket.ts";
-import type { Instance } from "../ring/instance.ts";
-import { stateOf } from "./state.ts";
+import { hashText } from "../ring/hash-text.ts";
+import { type Instance, lossAtMs } from "../ring/instance.ts";
+import { type ReplicaState, stateOf } from "./state.ts";
 import type { PersistedTokens } from "./token-file.ts";
 import { PREFIX, readJson } from "./writer-record.ts";
 
@@ -22,6 +24,10 @@ function diskKey({ walId, tokens }: Partial<PersistedTokens>): string | undefine
   return `${PREFIX}members/disk-${encodeURIComponent(walId)}-${tokens[0]}.json`;
 }
 
+function nameKey(id: string): string {
+  return `${PREFIX}members/name-${hashText(id)}.json`;
+}
+
 export interface MemberRecordDependencies {
   readonly bucket: Bucket;
   readonly member: {
@@ -30,6 +36,7 @@ export interface MemberRecordDependencies {
     readonly uncheckedProgressMs?: number | undefined;
     readonly walId?: string | undefined;
     reportLoss?(isInBucket: boolean): Promise<void>;
+    publishState(changes: ReplicaState): Promise<void>;
   };
   readonly ring: { readonly retainedSinceMs: number };
   readonly signal: AbortSignal;
@@ -47,7 +54,8 @@ export class MemberRecord {
   /** Call it before the first `write`, which destroys the evidence. Rejects if the bucket fails. */
   async check(): Promise<void> {
     const { bucket, member, ring, signal, logger } = this.#deps;
-    const { uncheckedProgressMs, earlierTokens = {} } = member;
+    const { uncheckedProgressMs, earlierTokens } = member;
+    if (earlierTokens === undefined) return await this.#inheritFlush();
     const key = diskKey(earlierTokens);
     if (key === undefined || uncheckedProgressMs === undefined) return;
     const record = await readJson(bucket, key, schema, signal);
@@ -58,6 +66,20 @@ export class MemberRecord {
     );
     const { left_gone_ms: goneBeforeMs = Infinity } = record;
     await member.reportLoss?.(goneBeforeMs <= Math.max(0, ring.retainedSinceMs));
+  }
+
+  /** A member that has kept the old ring may join later. Its entry of this name then turns into a loss (`lossAtMs`). */
+  async #inheritFlush(): Promise<void> {
+    const { member } = this.#deps;
+    if (member.instance === undefined) return;
+    const goneBeforeMs = (await this.#readName(member.instance.id))?.left_gone_ms;
+    if (goneBeforeMs === undefined || lossAtMs(member.instance) > 0) return;
+    await member.publishState({ goneBeforeMs });
+  }
+
+  async #readName(id: string): Promise<z.infer<typeof schema> | undefined> {
+    const record = await readJson(this.#deps.bucket, nameKey(id), schema, this.#deps.signal);
+    return record?.id === id ? record : undefined;
   }
 
   /** States only what the ring entry does, which is durable on the disk. Rejects if the bucket fails. */
@@ -71,7 +93,10 @@ export class MemberRecord {
     const record = { id: own.id, progress_ms: progressMs, left_gone_ms: flushedGoneBeforeMs };
     const text = JSON.stringify(record);
     if (text === this.#written) return;
-    await bucket.put(key, new TextEncoder().encode(text), signal);
+    const body = new TextEncoder().encode(text);
+    const isStartOrFlush = this.#written === undefined || flushedGoneBeforeMs !== undefined;
+    if (isStartOrFlush) await bucket.put(nameKey(own.id), body, signal);
+    await bucket.put(key, body, signal);
     this.#written = text;
   }
 }

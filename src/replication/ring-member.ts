@@ -221,7 +221,10 @@ export class RingMember {
 
   /** Of this instance's losses, only samples before this are neither in the bucket nor repaired. */
   get #goneBeforeMs(): number {
-    return unrepairedBeforeMs(this.#own, this.#deps.watch.descriptor);
+    const { descriptor } = this.#deps.watch;
+    // A ring that has merged since the start may know of an earlier disk.
+    const firstDataAtMs = descriptor.get(this.#own.id)?.firstDataAtMs ?? this.#own.firstDataAtMs;
+    return unrepairedBeforeMs({ ...this.#own, firstDataAtMs }, descriptor);
   }
 
   /** Only after the replay, which refuses a start whose WAL volume is merely not mounted. The evidence lasts until it serves. */

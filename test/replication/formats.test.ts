@@ -195,14 +195,17 @@ test("the record of a member", async (t) => {
       earlierTokens: { walId, tokens },
       uncheckedProgressMs: 1_700_000_030_000,
       reportLoss,
+      publishState: async () => {},
     },
     ring: { retainedSinceMs: 0 },
     signal: new AbortController().signal,
     logger: new MemoryLogger(),
   });
   await record.write();
-  const key = "__mimir_cluster/muninn-writers/members/disk-0123456789abcdef-5.json";
-  assert.deepEqual(Buffer.from((await bucket.get(key, 4096)) ?? []), golden("member-record"));
+  for (const name of ["disk-0123456789abcdef-5", "name-583044982"]) {
+    const bytes = await bucket.get(`__mimir_cluster/muninn-writers/members/${name}.json`, 4096);
+    assert.deepEqual(Buffer.from(bytes ?? []), golden("member-record"));
+  }
   await record.check();
   assert.deepEqual(reportLoss.mock.calls[0]?.arguments, [true]);
 });

@@ -90,6 +90,11 @@ function newSite() {
         disks: nodes.map(({ disk }) => of(disk)),
         ring: first.store.localState(),
       }),
+      /** A member without an ingester has kept the ring of that life. */
+      meet: async ({ ring }: Life) => {
+        if (ring) first.store.mergeRemoteState(ring);
+        await gossip(1000);
+      },
       gaps: () => planReads(first.watch.view).gaps.filter(({ cause }) => cause !== "unverified"),
       warning: () => incompleteness(planReads(first.watch.view), []) ?? "",
     };
@@ -162,4 +167,40 @@ test("stops, kills and power cuts of all members are no loss, whatever the clock
     cluster = await start(life, { pauseMs: round % 2 === 0 ? 3_600_000 : -600_000 });
     assert.deepEqual(cluster.gaps(), [], `round ${round}`);
   }
+});
+
+for (const [last, isLost] of [
+  ["a flush", false],
+  ["a stop", true],
+  ["a flush, a restart and a kill", true],
+  ["a flush and a kill on other disks", true],
+] as const) {
+  test(`empty disks that meet the old ring after ${last} ${isLost ? "warn" : "do not warn"}`, async () => {
+    const { start } = newSite();
+    let old = await start();
+    await old.stop({ flush: last !== "a stop" });
+    if (last.includes("kill"))
+      old = await start(last.includes("restart") ? old.snapshot() : undefined);
+    for (let round = 0; round < 2; round++) {
+      const empty = await start();
+      await empty.meet(old.snapshot());
+      assert.match(empty.warning(), isLost ? LOST : /^$/, `round ${round}`);
+      assert.equal(empty.gaps().length, 3, "queries read the bucket");
+      await empty.stop({ flush: true });
+      const again = await start(empty.snapshot());
+      assert.match(again.warning(), isLost ? LOST : /^$/, `restart in round ${round}`);
+      await again.stop({ flush: true });
+      old = again;
+    }
+  });
+}
+
+test("a flush does not hide a loss that the members learned of from the old ring", async () => {
+  const { start } = newSite();
+  const old = await start();
+  const empty = await start();
+  await empty.meet(old.snapshot());
+  await empty.stop({ flush: true });
+  const next = await start({ ...empty.snapshot(), disks: [] });
+  assert.match(next.warning(), LOST);
 });
