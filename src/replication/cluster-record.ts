@@ -6,7 +6,7 @@ import { minOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Instance } from "../ring/instance.ts";
 import { type Member, type RingView, servesReads } from "../ring/ring-view.ts";
-import { type Gap, incompleteness, planReads } from "./completeness.ts";
+import { incompleteness, planReads } from "./completeness.ts";
 import { clusterEpochOf, type ReplicaState, stateOf } from "./state.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
 import {
@@ -17,40 +17,29 @@ import {
   recordText,
 } from "./writer-record.ts";
 
-/**
- * Whether the bucket has every acknowledged sample: the disks that may have more are too few to have been a quorum. A member
- * that stopped or left the ring before `knownSinceMs` may have run again.
- */
-function isUploaded(view: RingView, sinceMs: number, knownSinceMs: number): boolean {
+/** Whether the bucket has every acknowledged sample that this ring knows of: the disks that may have more were no quorum. */
+function isUploaded(view: RingView, sinceMs: number): boolean {
   const isFlushed = ({ instance, isAlive }: Member): boolean => {
-    if (!instance.serving && instance.heartbeatMs < knownSinceMs) return false;
     const state = stateOf(instance);
     if (state.flushedGoneBeforeMs !== undefined) return true;
     // A silent member may have taken pushes since.
     return state.flushedSinceMs !== undefined && (isAlive || !instance.serving);
   };
   const missing = view.members.filter((one) => one.instance.hasData && !isFlushed(one));
-  const departed = view.losses
-    .filter(({ id }) => !view.members.some(({ instance }) => instance.id === id))
-    .filter(({ lostDataAtMs }) => lostDataAtMs < knownSinceMs)
-    .map(({ id, zone }): Gap => ({ id, zone, untilMs: knownSinceMs, cause: "lost" }));
-  const reads = planReads(view, sinceMs);
-  const plan = { ...reads, missing, gaps: [...reads.gaps, ...departed] };
+  const plan = { ...planReads(view, sinceMs), missing };
   return (
+    // Fewer than a write needs cannot be the whole ring.
+    holderIds(view).length >= view.minSuccess &&
     !missing.some(servesReads) &&
     view.countUnits(missing) <= plan.tolerated &&
     incompleteness(plan, []) === undefined
   );
 }
 
-/** Whether as many ingesters as a write needs have been in the ring since `startMs`. Fewer cannot know of the last writes. */
-function hasHadQuorum({ members, losses, minSuccess }: RingView, startMs: number): boolean {
+/** Of the ingesters that have or had samples. */
+function holderIds({ members, losses }: RingView): string[] {
   const holders = members.map(({ instance }) => instance).filter(({ hasData }) => hasData);
-  const heard = [
-    ...holders.filter(({ heartbeatMs }) => heartbeatMs >= startMs),
-    ...losses.filter(({ lostDataAtMs }) => lostDataAtMs >= startMs),
-  ];
-  return new Set(heard.map(({ id }) => id)).size >= minSuccess;
+  return [...new Set([...holders, ...losses].map(({ id }) => id))];
 }
 
 export interface ClusterRecordDependencies {
@@ -61,20 +50,19 @@ export interface ClusterRecordDependencies {
   readonly ring: { readonly view: RingView; readonly retainedSinceMs: number };
   /** Whether the bucket has every sample of this ingester. */
   readonly isFlushed: () => boolean;
+  /** Whether one of these ingesters has run since its entry in our ring (member-record.ts). */
+  readonly hasAnyRunSince: (ids: readonly string[]) => Promise<boolean>;
   readonly put: (epochMs: number, text: string) => Promise<void>;
   readonly clock: Clock;
 }
 
 export class ClusterRecord {
   readonly #deps: ClusterRecordDependencies;
-  readonly #startMs: number;
   /** The record's modification at the last listing, unless it had ended. */
   #modifiedMs: number | undefined;
   /** When it last changed, by the monotonic clock: that of the bucket may differ from ours. */
   #changedAtMs = Number.NEGATIVE_INFINITY;
   #hasListed = false;
-  /** The first listing found the record open although the ring knew of no reason, so others may have run without it. */
-  #isRingOutdated = false;
   /** Once for each time that it had samples, so that a member with an outdated ring does not keep ending the record. */
   #mayEnd = false;
   /** It has stored a push since its start or last flush. */
@@ -82,7 +70,6 @@ export class ClusterRecord {
 
   constructor(deps: ClusterRecordDependencies) {
     this.#deps = deps;
-    this.#startMs = deps.clock.nowMs();
   }
 
   /** As far as this member knows. */
@@ -110,14 +97,8 @@ export class ClusterRecord {
   }
 
   get #isUploaded(): boolean {
-    const { member, ring } = this.#deps;
-    // Nobody has confirmed the ring with which an unverified member started.
-    const isUnverified = stateOf(member.instance ?? {}).unverifiedMs !== undefined;
-    const knownSinceMs = isUnverified || this.#isRingOutdated ? this.#startMs : 0;
-    return (
-      hasHadQuorum(ring.view, this.#startMs) &&
-      isUploaded(ring.view, ring.retainedSinceMs, knownSinceMs)
-    );
+    const { ring } = this.#deps;
+    return isUploaded(ring.view, ring.retainedSinceMs);
   }
 
   /** Tells the ring whether this disk has samples that the bucket lacks. */
@@ -132,13 +113,10 @@ export class ClusterRecord {
 
   /** Call it after each listing, with the records for which `isOwn` holds. Rejects if the bucket fails. */
   async sync(listed: readonly ListedRecord[]): Promise<void> {
-    const { member, ring, isFlushed, put, clock } = this.#deps;
+    const { member, ring, isFlushed, hasAnyRunSince, put, clock } = this.#deps;
     const isFirst = !this.#hasListed;
     this.#hasListed = true;
     await this.announce();
-    if (isFirst && listed.some(({ state }) => state === "open")) {
-      this.#isRingOutdated = isUploaded(ring.view, ring.retainedSinceMs, 0);
-    }
     const own = member.instance;
     if (own === undefined || own.firstDataAtMs === 0) return;
     // A former single process keeps its own record until it has a peer.
@@ -160,11 +138,15 @@ export class ClusterRecord {
     this.#modifiedMs = open?.modifiedMs;
     // No leader: the first member that finds it due writes it, and the others see that.
     const isDue = open === undefined || clock.monotonicMs() - this.#changedAtMs >= REFRESH_MS;
+    const mayEnd = (): boolean => this.#mayEnd && isFlushed() && this.#isUploaded;
     if ((isNeeded && isDue) || others.some(({ state }) => state === "open")) {
       const untilMs = Math.ceil(clock.nowMs()) + AHEAD_MS + REFRESH_MS;
       await put(epochMs, recordText(own.id, untilMs, {}));
       this.#changedAtMs = clock.monotonicMs();
-    } else if (this.#mayEnd && isFlushed() && this.#isUploaded) {
+    } else if (
+      mayEnd() &&
+      (open === undefined || (!(await hasAnyRunSince(holderIds(ring.view))) && mayEnd()))
+    ) {
       if (open !== undefined) await put(epochMs, FLUSHED);
       this.#modifiedMs = undefined;
       this.#mayEnd = !isFlushed();

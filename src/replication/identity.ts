@@ -311,10 +311,13 @@ function joiningState(
   const startMs = seedWaitStartMs(ring, hasData, nowMs);
   const wasAdmitted = predecessor?.hasData === true && !isUnadmitted(predecessor);
   const admission = !wasAdmitted ? "new" : hasEnded(predecessor, address) ? "renamed" : "successor";
+  const earlier = stateOf(predecessor ?? member ?? {});
   return {
+    // So that it notices records that were deleted (writers.ts).
+    absentWriters: earlier.absentWriters,
+    writerFlushedMs: earlier.writerFlushedMs,
     admission: member?.hasData === true ? stateOf(member).admission : admission,
-    clusterEpochMs:
-      stateOf(predecessor ?? member ?? {}).clusterEpochMs ?? clusterEpochOf(ring.values()),
+    clusterEpochMs: earlier.clusterEpochMs ?? clusterEpochOf(ring.values()),
     unheardSeeds: startMs === 0 ? undefined : unheardSeeds(startMs, seeds),
   };
 }

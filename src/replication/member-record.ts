@@ -1,16 +1,20 @@
 /**
  * Only peers can tell a member that its disk is an older snapshot, and they may have been restored too. So each member also
  * states in the bucket how far its disk has come (docs/formats/bucket-layout.md). Nobody else writes that record.
- * A copy under its name tells an empty disk whether the one before it was flushed, if the ring that knows is out of reach.
+ * A copy under its name tells what became of that name to those whose ring does not know.
  */
 import { z } from "zod";
 import type { Logger } from "../base/logger.ts";
+import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { Bucket } from "../objstore/bucket.ts";
+import type { RingDescriptor } from "../ring/descriptor.ts";
 import { hashText } from "../ring/hash-text.ts";
 import { type Instance, lossAtMs } from "../ring/instance.ts";
 import { type ReplicaState, stateOf } from "./state.ts";
 import type { PersistedTokens } from "./token-file.ts";
 import { PREFIX, readJson } from "./writer-record.ts";
+
+const READS_MAX = 16;
 
 const schema = z.object({
   id: z.string(),
@@ -38,7 +42,7 @@ export interface MemberRecordDependencies {
     reportLoss?(isInBucket: boolean): Promise<void>;
     publishState(changes: ReplicaState): Promise<void>;
   };
-  readonly ring: { readonly retainedSinceMs: number };
+  readonly ring: { readonly retainedSinceMs: number; readonly descriptor?: RingDescriptor };
   readonly signal: AbortSignal;
   readonly logger: Logger;
 }
@@ -75,6 +79,17 @@ export class MemberRecord {
     const goneBeforeMs = (await this.#readName(member.instance.id))?.left_gone_ms;
     if (goneBeforeMs === undefined || lossAtMs(member.instance) > 0) return;
     await member.publishState({ goneBeforeMs });
+  }
+
+  /** Whether one of these ingesters has come further than its entry in our ring, as in a group that we cannot reach. */
+  async hasAnyRunSince(ids: readonly string[]): Promise<boolean> {
+    const isAhead = async (id: string): Promise<boolean> => {
+      const recordedMs = (await this.#readName(id))?.progress_ms ?? 0;
+      // The entry of an earlier release has none.
+      const { progressMs = Infinity } = stateOf(this.#deps.ring.descriptor?.get(id) ?? {});
+      return recordedMs > progressMs;
+    };
+    return (await mapConcurrently(ids, READS_MAX, isAhead)).includes(true);
   }
 
   async #readName(id: string): Promise<z.infer<typeof schema> | undefined> {

@@ -318,6 +318,8 @@ export class RingMember {
       this.#progressMs = Math.max(
         Math.floor(this.#deps.watch.nowMs()),
         (this.#progressMs ?? 0) + 1,
+        // Beyond an earlier disk of this name, whatever its clock was.
+        instance.registeredAtMs,
       );
       this.#persistTokens(instance);
     }

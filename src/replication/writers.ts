@@ -67,9 +67,8 @@ export interface WriterRecordsDependencies {
     readWal?(): Promise<WalIdentity>;
     noteRecordChecked?(): Promise<void>;
   };
-  readonly ring: {
+  readonly ring: MemberRecordDependencies["ring"] & {
     readonly view: RingView;
-    readonly retainedSinceMs: number;
     onChange(listener: () => void): Watch;
   };
   /** Whether the bucket has every sample of this ingester. */
@@ -100,8 +99,8 @@ export class WriterRecords {
   #stated: WalIdentity | undefined;
   #hasReadOwn = false;
   #progressTimer: Timer | undefined;
-  /** The records of disks outside the ring at the last listing. */
-  #lastSeen: readonly Omit<Writer, "id">[] = [];
+  /** The records of disks outside the ring at the last listing; before the first, the ring entry tells. */
+  #lastSeen: readonly Omit<Writer, "id">[] | undefined;
   /** The latest time of one that was deleted. What its process had uploaded is on no ingester either. */
   #deletedMs = Number.NEGATIVE_INFINITY;
 
@@ -121,8 +120,10 @@ export class WriterRecords {
     if (deps.isSingleProcess || deps.sharesBucket !== true) return;
     const put = (epochMs: number, text: string): Promise<void> =>
       this.#put({ epochMs, isCluster: true }, text);
-    this.#cluster = new ClusterRecord({ ...deps, put });
-    this.#memberRecord = new MemberRecord({ ...deps, signal: this.#stopped.signal });
+    const memberRecord = new MemberRecord({ ...deps, signal: this.#stopped.signal });
+    const hasAnyRunSince = memberRecord.hasAnyRunSince.bind(memberRecord);
+    this.#memberRecord = memberRecord;
+    this.#cluster = new ClusterRecord({ ...deps, hasAnyRunSince, put });
   }
 
   /** Before the ingester serves queries. */
@@ -355,6 +356,12 @@ export class WriterRecords {
     const flushed = others
       .filter((one) => one.state === "flushed" && isOutside(one))
       .map((one) => ({ ...one, untilMs: one.modifiedMs }));
+    if (this.#lastSeen === undefined) {
+      const { absentWriters = [], writerFlushedMs = -Infinity } = stateOf(own);
+      this.#lastSeen = absentWriters;
+      const isListed = [...ended, ...ofCluster].some((one) => one.modifiedMs === writerFlushedMs);
+      if (!isListed) this.#deletedMs = writerFlushedMs;
+    }
     for (const { untilMs } of this.#lastSeen.filter((one) => !listed.has(keyOf(one)))) {
       this.#deletedMs = Math.max(this.#deletedMs, Math.min(untilMs, Math.ceil(clock.nowMs())));
     }

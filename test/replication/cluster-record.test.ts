@@ -6,6 +6,7 @@ import { absentWritersWarning } from "../../src/replication/absent-writers.ts";
 import { entryOf } from "../../src/replication/identity.ts";
 import { lossesOf } from "../../src/replication/losses.ts";
 import { type ReplicaState, stateOf, withState } from "../../src/replication/state.ts";
+import { PREFIX } from "../../src/replication/writer-record.ts";
 import { WriterRecords } from "../../src/replication/writers.ts";
 import { ringOf, tombstone } from "../../src/ring/descriptor.ts";
 import { type Instance, isMember } from "../../src/ring/instance.ts";
@@ -28,6 +29,7 @@ function newSite() {
         const members = alive(...entries.values().filter(isMember));
         return new RingView(members, OPTIONS, { losses: lossesOf(entries) });
       },
+      descriptor: entries,
       retainedSinceMs: 0,
       onChange: () => ({ cancel: () => {} }),
     };
@@ -43,7 +45,7 @@ function newSite() {
         const metadata = withState(own.metadata, state);
         entries.set(id, { ...own, metadata, heartbeatMs: clock.nowMs(), ...changes });
       };
-      set({ flushedGoneBeforeMs: undefined });
+      set({ flushedGoneBeforeMs: undefined, progressMs: nowMs }, { tokens: Uint32Array.of(1) });
       let isFlushed = true;
       const records = new WriterRecords({
         isSingleProcess,
@@ -53,6 +55,7 @@ function newSite() {
           get instance() {
             return entries.get(id);
           },
+          walId: id,
           publishState: async (changes) => set(changes),
         },
         ring,
@@ -61,6 +64,7 @@ function newSite() {
         logger: new MemoryLogger(),
       });
       await records.start();
+      await records.refresh();
       return {
         markUnverified: () => set({ unverifiedMs: nowMs }),
         rejectPush: () => records.notePush(),
@@ -181,6 +185,40 @@ for (const [name, ids, returning, isEarly, isExpired] of [
   });
 }
 
+for (const aheadMs of [0, 3_600_000]) {
+  test(`a group does not end the record of another that it cannot reach, ${aheadMs} ms ahead`, async () => {
+    const { clock, newRing, outsideWarning } = newSite();
+    const ring = newRing();
+    const members = await ring.startAll([...NAMES, "d"]);
+    for (const member of members) await member.push();
+    for (const member of members) await member.stop("removed");
+    await clock.advance(1000);
+    const ahead = [...ring.entries.values()].map((one) => ({
+      ...one,
+      lostDataAtMs: one.lostDataAtMs + aheadMs,
+    }));
+    const early = await newRing(new Map(ringOf(ahead))).startAll(aheadMs ? ["a"] : ["a", "d"]);
+    const peers = await ring.startAll(["b", "c"]);
+    for (const peer of peers) await peer.push();
+    for (const peer of peers) await peer.stop("unflushed");
+    for (const one of early) await one.push();
+    for (const one of early) await one.stop("removed");
+    assert.match(await outsideWarning(), WARNING);
+  });
+}
+
+test("a member that has restarted alone ends the record if the others have not run since", async () => {
+  const { newRing, outsideWarning } = newSite();
+  const ring = newRing();
+  const members = await ring.startAll();
+  for (const member of members) await member.push();
+  for (const member of members.slice(1)) await member.stop("flushed");
+  const alone = await ring.start("a");
+  alone.markUnverified();
+  await alone.stop("flushed");
+  assert.equal(await outsideWarning(), "");
+});
+
 test("unregistered members that return as a smaller cluster end the record", async () => {
   const { clock, newRing, outsideWarning } = newSite();
   const ring = newRing();
@@ -254,7 +292,10 @@ test("rings that merge keep one record", async () => {
   for (const [id, one] of right.entries) left.entries.set(id, one);
   for (const [id, one] of left.entries) right.entries.set(id, one);
   await clock.advance(10_000);
-  const sizes = await Array.fromAsync(bucket.list(""), (one) => one.attributes?.sizeBytes);
+  const sizes = await Array.fromAsync(
+    bucket.list(`${PREFIX}cluster-`),
+    (one) => one.attributes?.sizeBytes,
+  );
   assert.deepEqual(
     sizes.map((size = 0) => size > 2),
     [true, false],

@@ -2,7 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
+import { writerFlushedMs } from "../../src/replication/absent-writers.ts";
 import { incompleteness, planReads } from "../../src/replication/completeness.ts";
+import { PREFIX } from "../../src/replication/writer-record.ts";
 import { WriterRecords } from "../../src/replication/writers.ts";
 import { during } from "../app/app-fixture.ts";
 import { RingNode } from "../ring/member-fixture.ts";
@@ -19,8 +21,8 @@ interface Life {
 }
 
 function newSite() {
-  const bucket = new MemoryBucket();
   let nowMs = 1_700_000_000_000;
+  const bucket = new MemoryBucket({ nowMs: () => nowMs });
   let walCount = 0;
   const newDisk = async () => {
     const disk = new MemoryFileSystem();
@@ -95,6 +97,7 @@ function newSite() {
         if (ring) first.store.mergeRemoteState(ring);
         await gossip(1000);
       },
+      writerFlushedMs: () => writerFlushedMs(first.watch.view.members),
       gaps: () => planReads(first.watch.view).gaps.filter(({ cause }) => cause !== "unverified"),
       warning: () => incompleteness(planReads(first.watch.view), []) ?? "",
     };
@@ -204,3 +207,21 @@ test("a flush does not hide a loss that the members learned of from the old ring
   const next = await start({ ...empty.snapshot(), disks: [] });
   assert.match(next.warning(), LOST);
 });
+
+for (const text of ["", '{"id":"single","until_ms":1700000000000}']) {
+  for (const when of ["run", "are down"]) {
+    test(`members remember ${text ? "an open" : "an ended"} record that is deleted while they ${when}`, async () => {
+      const { bucket, start } = newSite();
+      const key = `${PREFIX}7.json`;
+      await bucket.put(key, Buffer.from(text));
+      let cluster = await start();
+      if (when === "run") await bucket.delete(key).then(() => cluster.push(15));
+      for (let round = 0; round < 2; round++) {
+        await cluster.stop();
+        await bucket.delete(key);
+        cluster = await start(cluster.snapshot());
+        assert.equal(cluster.writerFlushedMs(), 1_700_000_000_000);
+      }
+    });
+  }
+}
