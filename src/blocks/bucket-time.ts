@@ -1,7 +1,11 @@
+import type { Clock } from "../base/clock.ts";
+import type { Logger } from "../base/logger.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { missing } from "../objstore/errors.ts";
 
 const KEY = "__mimir_cluster/muninn-clock";
+/** S3 gives times in whole seconds. */
+const CLOCK_TOLERANCE_MS = 2_000;
 
 /** The time on the bucket's own clock: the modification time that it gives to an empty object. Rejects with what the bucket threw. */
 export async function readBucketTimeMs(bucket: Bucket, signal?: AbortSignal): Promise<number> {
@@ -9,4 +13,24 @@ export async function readBucketTimeMs(bucket: Bucket, signal?: AbortSignal): Pr
   const attributes = await bucket.attributes(KEY, signal);
   if (attributes === undefined) throw missing(bucket.name, KEY);
   return attributes.modifiedMs;
+}
+
+/** The bucket's time, which all processes share. Ours is used if it agrees, since it has milliseconds. */
+export async function checkedNowMs({
+  bucket,
+  clock,
+  logger,
+}: {
+  readonly bucket: Bucket;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}): Promise<number> {
+  const nowMs = clock.nowMs();
+  const startMs = clock.monotonicMs();
+  const bucketMs = Math.floor(await readBucketTimeMs(bucket));
+  const aheadMs = nowMs - bucketMs;
+  const tookMs = clock.monotonicMs() - startMs;
+  if (aheadMs <= CLOCK_TOLERANCE_MS && -aheadMs <= CLOCK_TOLERANCE_MS + tookMs) return nowMs;
+  logger.warn({ aheadMs }, "the clock differs from the bucket's; deleting by the bucket's time");
+  return bucketMs;
 }

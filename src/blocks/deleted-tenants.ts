@@ -6,6 +6,7 @@ import { type Clock, every, type Timer } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import { SharedWork } from "../base/shared-work.ts";
 import type { Bucket } from "../objstore/bucket.ts";
+import { readBucketTimeMs } from "./bucket-time.ts";
 import { tenantDeletionMark } from "./layout.ts";
 
 const PREFIX = "__mimir_cluster/muninn-deleted-tenants/";
@@ -63,6 +64,18 @@ export class DeletedTenants {
       deletion.isFinished = mark === undefined;
       return !deletion.isFinished;
     });
+  }
+
+  /** Whether the bucket's clock shows that this deletion was requested after a time of our monotonic clock. */
+  async wasDeletedSince(tenant: string, atMs: number, monotonicMs: number): Promise<boolean> {
+    const { bucket, clock } = this.#deps;
+    const { signal } = this.#stopped;
+    const record = await bucket.attributes(`${PREFIX}${tenant}@${atMs}`, signal);
+    const elapsedMs = clock.monotonicMs() - monotonicMs;
+    const nowMs = await readBucketTimeMs(bucket, signal);
+    if (record === undefined || record.modifiedMs >= nowMs) return false;
+    // Either can be too late: the name by a wrong clock, the modification time by a restore from a backup.
+    return Math.min(atMs, record.modifiedMs) >= nowMs - elapsedMs;
   }
 
   /** `listener` runs after each listing and each `record`. */

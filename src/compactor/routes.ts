@@ -5,6 +5,7 @@ import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { listTenant } from "../blocks/block-listing.ts";
+import { checkedNowMs } from "../blocks/bucket-time.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { namesText } from "../replication/state.ts";
@@ -36,10 +37,12 @@ export function registerCompactorRoutes(
       if (old.length > 0) throw upgradeIncomplete(old);
       // Asked again, it is still the first wish.
       const earlier = await readTenantDeletion(bucket, tenant);
-      // Later than any earlier deletion whatever our clock says, or other processes would ignore it. The mark has whole seconds.
+      // Later than any earlier deletion whatever the clock says, or other processes would ignore it. The mark has whole seconds.
       const afterMs = (deletedTenants?.deletedAtMs(tenant) ?? -Infinity) + 1000;
       const requestedAtMs =
-        typeof earlier === "object" ? earlier.requestedAtMs : Math.max(clock.nowMs(), afterMs);
+        typeof earlier === "object"
+          ? earlier.requestedAtMs
+          : Math.max(await checkedNowMs({ bucket, clock, logger }), afterMs);
       if (typeof earlier !== "object") {
         const action = {
           kind: "mark-tenant",

@@ -1,7 +1,7 @@
 /** While a tenant's deletion mark is in the bucket the compactor deletes whatever is uploaded, so the ingester keeps nothing of it. */
 import { OpError } from "../base/errors.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
-import type { Tenants } from "./tenants.ts";
+import { expire, type Tenants } from "./tenants.ts";
 
 export async function mustNotBeDeleting(
   name: string,
@@ -14,10 +14,12 @@ export async function mustNotBeDeleting(
   );
 }
 
-/** Extends a deletion to a head that was opened after the request, before this process could learn of it. */
+/** Extends a deletion to a head that was opened after the request, before this process could learn of it, and dates those opened in an outage. */
 export async function expireMarked(tenants: Tenants, deleted: DeletedTenants): Promise<void> {
   for (const tenant of tenants.allLive()) {
-    if (deleted.deletedAtMs(tenant.name) === undefined) continue;
-    if (await deleted.isDeleting(tenant.name)) tenant.createdAtMs = 0;
+    const deletedAtMs = deleted.deletedAtMs(tenant.name);
+    if (deletedAtMs === undefined) continue;
+    if (await deleted.isDeleting(tenant.name)) expire(tenant);
+    else await tenants.date(tenant, deletedAtMs);
   }
 }

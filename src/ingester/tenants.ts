@@ -62,10 +62,18 @@ export interface Tenant {
   readonly blocks: LocalBlocks;
   /** A deletion requested at or after this time applies to this data; 0: any deletion does. */
   createdAtMs: number;
+  /** When it was created, by the monotonic clock, if the bucket could not be listed then. `createdAtMs` is a guess while this is set. */
+  undatedSinceMs: number | undefined;
   /** When the last push came, by the monotonic clock: a wall clock that jumps makes no tenant idle. */
   lastPushMs: number;
   /** Samples stored, a second. */
   readonly rate: EwmaRate;
+}
+
+/** Makes the tenant's deletion apply to this data. */
+export function expire(tenant: Tenant): void {
+  tenant.createdAtMs = 0;
+  tenant.undatedSinceMs = undefined;
 }
 
 /**
@@ -114,7 +122,8 @@ export class Tenants {
   }
 
   /** Whether the data is deleted and only waits to be removed: it must not be read, added to or uploaded. */
-  isDeleted({ name, createdAtMs }: Tenant): boolean {
+  isDeleted({ name, createdAtMs, undatedSinceMs }: Tenant): boolean {
+    if (undatedSinceMs !== undefined) return false;
     return createdAtMs <= (this.#deps.deletedTenants?.deletedAtMs(name) ?? -1);
   }
 
@@ -241,7 +250,9 @@ export class Tenants {
   }
 
   async #openHead(name: string): Promise<Tenant> {
-    const openedAtMs = this.#creationTimeMs(name);
+    const knownMs = this.#creationTimeMs(name);
+    const openedAtMs = knownMs ?? this.#deps.clock.nowMs();
+    const sinceMs = this.#deps.clock.monotonicMs();
     await this.#removing.get(name);
     const { files, clock, logger, chunkMetrics } = this.#deps;
     const directory = `${this.#options.tsdbDirectory}/${name}`;
@@ -249,7 +260,10 @@ export class Tenants {
     await files.syncDirectory(this.#options.tsdbDirectory);
     const found = await readTenantFolder(files, directory);
     this.#remover.reportKept(found.foreign, name);
-    const createdAtMs = await this.#loadCreationTime(directory, found, openedAtMs);
+    const storedMs = await this.#storedCreationTime(directory, found);
+    const createdAtMs = storedMs ?? openedAtMs;
+    if (storedMs === undefined && createdAtMs !== 0)
+      await this.#storeCreationTime(name, createdAtMs);
     const chunkFiles = await HeadChunkFiles.open(
       `${directory}/${HEAD_CHUNKS_DIRECTORY}`,
       headChunkOptions(this.#options.headChunkWriteBufferBytes),
@@ -279,6 +293,7 @@ export class Tenants {
       head,
       blocks,
       createdAtMs,
+      undatedSinceMs: (storedMs ?? knownMs) === undefined ? sinceMs : undefined,
       lastPushMs: clock.monotonicMs(),
       rate: new EwmaRate(),
     };
@@ -305,21 +320,17 @@ export class Tenants {
     }
   }
 
-  /** 0 in the usual case, which needs no file: the tenant is known never to have been deleted. */
-  #creationTimeMs(name: string): number {
-    const { deletedTenants, clock } = this.#deps;
+  /** 0 in the usual case, which needs no file: the tenant is known never to have been deleted. Undefined: its deletions are unknown. */
+  #creationTimeMs(name: string): number | undefined {
+    const { deletedTenants } = this.#deps;
     const deletedAtMs = deletedTenants?.deletedAtMs(name);
     // Another machine's clock dated the deletion.
     if (deletedAtMs !== undefined) return deletedAtMs + 1;
-    return deletedTenants?.isCurrent === false ? clock.nowMs() : 0;
+    return deletedTenants?.isCurrent === false ? undefined : 0;
   }
 
-  /** Reads the time of a folder in use, and gives `ifNewMs` to a new one. */
-  async #loadCreationTime(
-    directory: string,
-    found: TenantFolder,
-    ifNewMs: number,
-  ): Promise<number> {
+  /** Undefined: the folder is new. */
+  async #storedCreationTime(directory: string, found: TenantFolder): Promise<number | undefined> {
     const { files } = this.#deps;
     const file = `${directory}/${CREATED_AT_FILE}`;
     const names = await files.list(directory);
@@ -330,9 +341,33 @@ export class Tenants {
     }
     // Until the replay is over, the WAL may have samples for a folder without any. Later, only foreign files can be left in one.
     const isInUse = this.#isRecovered ? hasSamples(found) : names.length > 0;
-    if (isInUse || ifNewMs === 0) return 0;
-    await files.writeFileAtomic(file, new TextEncoder().encode(`${ifNewMs}\n`));
-    return ifNewMs;
+    return isInUse ? 0 : undefined;
+  }
+
+  async #storeCreationTime(name: string, atMs: number): Promise<void> {
+    const file = `${this.#options.tsdbDirectory}/${name}/${CREATED_AT_FILE}`;
+    await this.#deps.files.writeFileAtomic(file, new TextEncoder().encode(`${atMs}\n`));
+  }
+
+  /** Puts undated data before or after its tenant's deletion. Never rejects: the data stays until another attempt succeeds. */
+  async date(tenant: Tenant, deletedAtMs: number): Promise<void> {
+    const { deletedTenants, logger } = this.#deps;
+    const { name, undatedSinceMs } = tenant;
+    if (undatedSinceMs === undefined) return;
+    try {
+      if (await deletedTenants?.wasDeletedSince(name, deletedAtMs, undatedSinceMs)) {
+        return expire(tenant);
+      }
+      await this.#storeCreationTime(name, deletedAtMs + 1);
+      if (tenant.undatedSinceMs === undefined) return;
+      tenant.createdAtMs = deletedAtMs + 1;
+      tenant.undatedSinceMs = undefined;
+    } catch (err) {
+      logger.warn(
+        { err, user: name },
+        "cannot tell whether the tenant's deletion applies to its local data; keeping it",
+      );
+    }
   }
 
   /** For a tenant without series and blocks. */

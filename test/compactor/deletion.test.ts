@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
+import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import { changeDeletions, readDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import {
   KNOWN_DELETIONS_DEFAULTS,
@@ -14,6 +15,7 @@ import { SILENT } from "../testkit/loggers.ts";
 import { MemoryQueryable, testSeries } from "../testkit/memory-queryable.ts";
 import { readSeriesSet } from "../testkit/read-series-set.ts";
 import { cutChunks } from "../testkit/series-set.ts";
+import { TestClock } from "../testkit/test-clock.ts";
 import { columnsOf } from "../testkit/xor.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
 
@@ -154,6 +156,20 @@ test("a tenant is not deleted while a ring has a member of the first release", a
   assert.equal(status, 409);
   assert.match(body, /ingester i-1/);
   assert.deepEqual(await tenant.keys(), keys);
+});
+
+test("a tenant deletion is dated by the bucket's clock", async () => {
+  const { bucket } = new TestTenant();
+  const clock = new TestClock(START_MS + 365 * DAY_MS);
+  const deletedTenants = new DeletedTenants({ bucket, clock, logger: SILENT });
+  const { server: ahead } = newHttpFixture();
+  ahead.routes((app) =>
+    registerCompactorRoutes(app, { bucket, clock, logger: SILENT, deletedTenants }),
+  );
+  const headers = { "x-scope-orgid": TENANT };
+  await ahead.app.inject({ method: "POST", url: "/compactor/delete_tenant", headers });
+  await ahead.app.close();
+  assert.equal(deletedTenants.deletedAtMs(TENANT), START_MS);
 });
 
 test("a deleted tenant leaves nothing behind", async () => {

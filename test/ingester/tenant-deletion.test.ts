@@ -148,6 +148,50 @@ for (const isFinished of [true, false]) {
   });
 }
 
+const YEAR_MS = 365 * 86_400_000;
+
+for (const [what, requestedAtMs, bucketAtMs] of [
+  ["a deletion was dated by a clock that was ahead", START + YEAR_MS, START],
+  ["the ingester's clock is behind", START + YEAR_MS, START + YEAR_MS],
+] as const) {
+  test(`samples taken while the bucket was down survive an earlier deletion if ${what}`, async () => {
+    const bucketClock = new TestClock(bucketAtMs);
+    const bucket = new MemoryBucket(bucketClock);
+    await deleteTenant(bucket, undefined, requestedAtMs);
+    await bucket.delete(MARK);
+    await bucketClock.advance(86_400_000);
+    const restore = outage(bucket);
+    const node = await start(bucket);
+    await node.push("gone", "newer");
+    restore();
+    await node.clock.advance(5_000);
+    assert.deepEqual(await node.names("gone"), ["newer"]);
+    await node.fixture.during(node.fixture.ingester.stop());
+
+    const again = await start(bucket, node.files);
+    assert.deepEqual(await again.names("gone"), ["newer"]);
+    await deleteTenant(bucket, again.deletedTenants, requestedAtMs + 1000);
+    assert.deepEqual(await again.names("gone"), []);
+  });
+}
+
+test("samples taken while the bucket was down go with a later deletion that finished in that time", async () => {
+  // The ingester's clock is ahead.
+  const bucketClock = new TestClock(START - YEAR_MS);
+  const bucket = new MemoryBucket(bucketClock);
+  outage(bucket);
+  const node = await start(bucket);
+  await node.push("gone", "older");
+  await node.clock.advance(10_000);
+  await bucketClock.advance(10_000);
+  outage(bucket)();
+  await deleteTenant(bucket, undefined, bucketClock.nowMs());
+  await bucket.delete(MARK);
+  await bucketClock.advance(5_000);
+  await node.clock.advance(5_000);
+  assert.deepEqual(await node.names("gone"), []);
+});
+
 test("after a checkpoint without tenants, a new tenant's closed chunks survive a restart", async () => {
   const bucket = new MemoryBucket();
   const node = await start(bucket);

@@ -11,15 +11,13 @@ import type { Limits } from "../../model/limits.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import { quoteGo } from "../../promql/syntax/go-text.ts";
 import { parseSeriesSelector } from "../../promql/syntax/series-selector.ts";
-import { readBucketTimeMs } from "../bucket-time.ts";
+import { checkedNowMs } from "../bucket-time.ts";
 import { changeDeletions } from "./deletions-store.ts";
 import type { KnownDeletions } from "./known-deletions.ts";
 import type { SeriesDeletion } from "./series-deletions.ts";
 
 /** Each is looked at by every query of the tenant that touches its time. */
 const PENDING_MAX = 1000;
-/** S3 gives times in whole seconds. */
-const CLOCK_TOLERANCE_MS = 2_000;
 
 export interface DeletionRoutesOptions {
   /** "/prometheus" */
@@ -85,22 +83,6 @@ async function deleteSeries(
     { user: tenant, deletion: wish.id, selectors: wish.selectors },
     "series marked for deletion",
   );
-}
-
-/** The bucket's time, which all processes share. Ours is used if it agrees, since it has milliseconds. */
-async function checkedNowMs({
-  bucket,
-  clock,
-  logger,
-}: DeletionRoutesDependencies): Promise<number> {
-  const nowMs = clock.nowMs();
-  const startMs = clock.monotonicMs();
-  const bucketMs = Math.floor(await readBucketTimeMs(bucket));
-  const aheadMs = nowMs - bucketMs;
-  const tookMs = clock.monotonicMs() - startMs;
-  if (aheadMs <= CLOCK_TOLERANCE_MS && -aheadMs <= CLOCK_TOLERANCE_MS + tookMs) return nowMs;
-  logger.warn({ aheadMs }, "the clock differs from the bucket's; deleting by the bucket's time");
-  return bucketMs;
 }
 
 type Wish = Pick<SeriesDeletion, "selectors" | "minTimeMs" | "maxTimeMs">;
