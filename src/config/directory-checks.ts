@@ -2,7 +2,7 @@
  * Directory settings that lead into each other, however they are spelled: relative and absolute, or through symbolic links.
  * checks.ts refuses overlaps that show in the text. Here only those are refused in which one component could destroy another's data.
  */
-import { sep } from "node:path";
+import { dirname } from "node:path";
 import { inside } from "./defaults.ts";
 import type { Fault } from "./fault.ts";
 import type { Config } from "./schema.ts";
@@ -54,10 +54,16 @@ export async function realDirectoryFaults(
 }
 
 function overlaps(directories: readonly RealDirectory[]): Fault[] {
+  // Every tenant may have a link, so there are too many to compare in pairs.
+  const byPath = Map.groupBy(directories.entries(), ([, { real }]) => real);
+  const around = (path: string): [number, RealDirectory][] => [
+    ...(dirname(path) === path ? [] : around(dirname(path))),
+    ...(byPath.get(path) ?? []),
+  ];
   return directories.flatMap((inner, index) =>
-    directories.flatMap((outer, outerIndex) => {
+    around(inner.real).flatMap(([outerIndex, outer]) => {
       const isSame = inner.real === outer.real;
-      if (isSame ? index <= outerIndex : !isBelow(inner.real, outer.real)) return [];
+      if (isSame && index <= outerIndex) return [];
       const isHarmful = isSame
         ? clash(inner, outer) || clash(outer, inner)
         : endangers(outer, inner);
@@ -77,10 +83,6 @@ function clash(one: Directory, other: Directory): boolean {
   return (
     endangers(one, other) || (one.name === "sync" && MUST_DIFFER_FROM_SYNC.includes(other.name))
   );
-}
-
-function isBelow(path: string, directory: string): boolean {
-  return path.startsWith(directory.endsWith(sep) ? directory : directory + sep);
 }
 
 function directoriesInUse(config: Config): Directory[] {
