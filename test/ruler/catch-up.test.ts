@@ -85,8 +85,8 @@ test("a catch-up that takes over a minute skips to the present, and counts what 
   await world.until(750);
   const { ruler } = await world.start("a");
   await world.until(990);
-  assert.deepEqual(times(world), [60, 120, 180, 240, 300, 360, 420, 480, 840, 900, 960]);
-  assert.equal(ruler.groups[0]?.counts.missed, 5);
+  assert.deepEqual(times(world), [60, 120, 180, 240, 300, 360, 420, 480, 540, 840, 900, 960]);
+  assert.equal(ruler.groups[0]?.counts.missed, 4);
 });
 
 for (const [when, failsAt, gap] of [

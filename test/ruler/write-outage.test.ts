@@ -1,7 +1,7 @@
 /** When the hold of a write outage begins and ends, if reads fail too. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+import { everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
 /**
  * A firing alert. Writes fail from second 150, and later samples are missing until `deliveredAt`.
@@ -44,3 +44,38 @@ test("the wait for senders is that of the whole write outage, though reads faile
   world.writeFault = undefined;
   await assertUninterrupted(world, 1140);
 });
+
+/** A rule records 1. Writes fail from second 55 to 700, and senders deliver that time at second 790. */
+async function recording(): Promise<World> {
+  const world = new World();
+  world.dropsOutOfOrder = true;
+  world.scripts.set("up", (at) => {
+    const now = secondOf(world.clock.nowMs());
+    return at < 55 || now >= 790 ? [sample({})] : [];
+  });
+  await world.put([{ record: "r", expr: "up" }]);
+  await world.start("a");
+  await world.until(55);
+  world.writeFault = UNAVAILABLE;
+  return world;
+}
+
+for (const owner of ["the same owner", "a new owner", "a provisional run"]) {
+  test(`the wait for senders begins when writes succeed again: ${owner}`, async () => {
+    const world = await recording();
+    if (owner !== "the same owner") {
+      await world.stop("a");
+      await world.until(600);
+      world.failState(() => owner === "a provisional run");
+      await world.start("a");
+    }
+    await world.until(700);
+    assert.match((await world.status())[0]?.rules[0]?.lastError ?? "", /unhealthy/);
+    world.writeFault = undefined;
+    await world.until(900);
+    assert.deepEqual(
+      world.samples("r"),
+      everyTen(10, 900).map((second) => [second, 1]),
+    );
+  });
+}

@@ -16,7 +16,7 @@ import { BRIDGED_MS } from "./gaps.ts";
 import { labelsKey } from "./label-sets.ts";
 import { Orphans, type Removed, remainsOf } from "./orphans.ts";
 import { pacer } from "./pace.ts";
-import { keepRecorded, noteRefusedGap } from "./recorded-series.ts";
+import { keepRecorded, noteRefusedGap, recordedAt } from "./recorded-series.ts";
 import { readsFrom } from "./rule-inputs.ts";
 import { isTransient, type Point, type RuleIo, type RuleResult, reasonOf } from "./rule-io.ts";
 import { carryOver, overLimit, type RuleState } from "./rule-state.ts";
@@ -167,8 +167,44 @@ export class GroupEvaluator {
     }
   }
 
+  /**
+   * Whether an outage is over. Senders can only begin to deliver once writes succeed, so a recording
+   * rule tests those too. It writes its last samples again: a new result could lack what senders hold.
+   */
+  async #probe(state: RuleState, attempt: Attempt): Promise<Outcome> {
+    const { io, onRule } = this.#deps;
+    const { stored, offsetMs } = this.#plan;
+    const { signal } = attempt;
+    const wasUnreadable = state.backlog.outage?.kind === "unreadable";
+    if (wasUnreadable && !(await this.#isReadable(state, attempt))) return "unreadable";
+    const sampleMs = state.inherited ? state.inherited.timeMs - offsetMs : state.writtenMs;
+    const unknown = wasUnreadable ? "done" : "untried";
+    if (state.rule.kind !== "record" || sampleMs === undefined) return unknown;
+    const rewrite = async (): Promise<Outcome> => {
+      const samples = await recordedAt(io, stored, state.rule, sampleMs, signal);
+      if (samples.length > 0) await this.#recall(state, signal);
+      const own = samples.filter(({ labels }) => state.series.has(labelsKey(labels)));
+      if (own.length === 0) return unknown;
+      await this.#append(own, sampleMs);
+      return "done";
+    };
+    try {
+      return await io.inTurn(stored.tenant, signal, rewrite, state.isQuick);
+    } catch (error) {
+      signal.throwIfAborted();
+      // Only ingesters that work refuse a sample.
+      if (!isTransient(error)) return "done";
+      state.failUnevaluated(attempt.timeMs, errorMessage(error));
+      onRule(state, "operator");
+      return "unwritable";
+    }
+  }
+
   /** Learns which series the last owner wrote, so that they can be marked stale. */
-  async #recall(state: RuleState, timeMs: number, signal: AbortSignal): Promise<void> {
+  async #recall(state: RuleState, signal: AbortSignal): Promise<void> {
+    if (state.inherited === undefined) return;
+    const { timeMs } = state.inherited;
+    state.writtenMs = timeMs - this.#plan.offsetMs;
     // After a failure they end with the lookback instead.
     const result = await this.#query(state, timeMs, signal).catch(() => undefined);
     await state.recall(result?.samples ?? [], pacer(this.#deps.clock, signal));
@@ -246,14 +282,18 @@ export class GroupEvaluator {
     const { timeMs, latestMs } = attempt;
     if (rule.kind === "alert" && timeMs <= state.alertsAtMs) return true;
     const endOutage = () => backlog.endOutage(clock, this.#plan.offsetMs, options.forGracePeriodMs);
+    const retryAtMs = (): number =>
+      clock.monotonicMs() + Math.min(this.#plan.intervalMs, HELD_RETRY_MS);
     const isPaused = (): boolean => clock.monotonicMs() < backlog.resumeAtMs;
     if (isPaused()) return false;
     // Before it waits for its inputs, so that they all wait for senders at the same time.
-    if (backlog.outage?.kind === "unreadable" && (await this.#isReadable(state, attempt)))
-      endOutage();
+    const probe = backlog.outage && (await this.#probe(state, attempt));
+    if (probe === "done") endOutage();
+    if (probe === "unwritable") {
+      backlog.fail(probe, timeMs, latestMs);
+      backlog.resumeAtMs = retryAtMs();
+    }
     if (isPaused()) return false;
-    const retryAtMs = (): number =>
-      clock.monotonicMs() + Math.min(this.#plan.intervalMs, HELD_RETRY_MS);
     if (this.#waitsForInput(state, attempt, held)) {
       if (backlog.outage?.kind === "unreadable") backlog.resumeAtMs = retryAtMs();
       return false;
@@ -319,14 +359,7 @@ export class GroupEvaluator {
     }
     if (own !== undefined) backlog.waitFor(own.backlog);
     const error = `waits for ${quoteGo(input.name)}, which has evaluations to make up`;
-    state.last = {
-      timeMs,
-      durationMs: 0,
-      samples: 0,
-      fetchedSeries: undefined,
-      warnings: [],
-      error,
-    };
+    state.failUnevaluated(timeMs, error);
     return true;
   }
 
@@ -380,7 +413,7 @@ export class GroupEvaluator {
     step.fetchedSeries = result.fetchedSeries;
     for (const warning of result.warnings) step.warnings.push(warning);
     if (rule.kind === "record") {
-      if (state.inherited !== undefined) await this.#recall(state, state.inherited.timeMs, signal);
+      await this.#recall(state, signal);
       const output = await state.record(result.samples, pacer(this.#deps.clock, signal));
       if (limit > 0 && output.size > limit) throw overLimit(limit, output.size, "series");
       await keepRecorded(io, this.#plan, state, output, attempt);
@@ -442,8 +475,7 @@ export class GroupEvaluator {
     { timeMs, signal }: Attempt,
     step: Step,
   ): Promise<void> {
-    const { io } = this.#deps;
-    const { stored, offsetMs } = this.#plan;
+    const sampleMs = timeMs - this.#plan.offsetMs;
     step.isRead = true;
     step.samples = output.size;
     const points: Point[] = [...output.values()];
@@ -455,18 +487,27 @@ export class GroupEvaluator {
     signal.throwIfAborted();
     this.#reach(timeMs);
     try {
-      for (const warning of await io.write(stored.tenant, points, timeMs - offsetMs))
-        step.warnings.push(warning);
-      if (points.length === 0) return;
-      this.#isWritable = true;
-      this.firstWriteMs = Math.min(this.firstWriteMs, this.#deps.clock.nowMs());
+      for (const warning of await this.#append(points, sampleMs)) step.warnings.push(warning);
+      state.writtenMs = sampleMs;
     } catch (error) {
-      this.#isWritable = !isTransient(error);
       // Some samples may be stored, and some stale markers not.
       if (isTransient(error)) for (const [key, labels] of state.series) series.set(key, labels);
       throw error;
     } finally {
       state.series = series;
+    }
+  }
+
+  async #append(points: readonly Point[], sampleMs: number): Promise<string[]> {
+    if (points.length === 0) return [];
+    try {
+      const warnings = await this.#deps.io.write(this.#plan.stored.tenant, points, sampleMs);
+      this.#isWritable = true;
+      this.firstWriteMs = Math.min(this.firstWriteMs, this.#deps.clock.nowMs());
+      return warnings;
+    } catch (error) {
+      this.#isWritable = !isTransient(error);
+      throw error;
     }
   }
 

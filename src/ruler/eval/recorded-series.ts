@@ -3,6 +3,7 @@ import { METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
+import type { StoredGroup } from "../store/source.ts";
 import { BRIDGED_MS } from "./gaps.ts";
 import { labelsKey } from "./label-sets.ts";
 import { matcherText } from "./rule-inputs.ts";
@@ -25,6 +26,18 @@ export function selectorOf({ kind, name, labels }: Rule): string {
   return `${metric}{${matchers.map((one) => matcherText(one.name, one.value)).join()}}`;
 }
 
+/** The samples of exactly this time that the rule may have written. None if the query fails. */
+export function recordedAt(
+  io: RuleIo,
+  stored: StoredGroup,
+  rule: Rule,
+  sampleMs: number,
+  signal: AbortSignal,
+): Promise<readonly Sample[]> {
+  const request = { query: selectorOf(rule), timeMs: sampleMs, lookbackMs: 1 };
+  return queryOwn(io, stored, request, signal).catch(() => []);
+}
+
 /**
  * Gives `output` the values that the last owner has recorded for this time. The rule may have been
  * edited or read its own series, and ingesters may overwrite samples in the out-of-order window.
@@ -38,8 +51,7 @@ export async function keepRecorded(
   { timeMs, signal }: Evaluation,
 ): Promise<void> {
   if (timeMs > state.repeatsUntilMs || output.size + state.series.size === 0) return;
-  const request = { query: selectorOf(state.rule), timeMs: timeMs - plan.offsetMs, lookbackMs: 1 };
-  const samples = await queryOwn(io, plan.stored, request, signal).catch(() => []);
+  const samples = await recordedAt(io, plan.stored, state.rule, timeMs - plan.offsetMs, signal);
   if (samples.length === 0) state.repeatsUntilMs = -Infinity;
   for (const sample of samples) {
     const key = labelsKey(sample.labels);

@@ -71,6 +71,8 @@ export class RuleState {
   repeatsUntilMs = -Infinity;
   /** Written by the last successful evaluation, by `labelsKey`. */
   series: ReadonlyMap<string, Labels> = new Map();
+  /** The sample time of its last acknowledged write. */
+  writtenMs: number | undefined;
   /** The sample time of its last evaluation with its present expression and sources. 0: none. */
   lastSampleMs = 0;
   /** Undefined before the first evaluation. */
@@ -121,6 +123,18 @@ export class RuleState {
   /** The alerts to send. */
   get outgoing(): readonly AlertsAt[] {
     return this.provisional === undefined ? [this] : [this, this.provisional];
+  }
+
+  /** Shows why the evaluation at `timeMs` has not begun. */
+  failUnevaluated(timeMs: number, error: string): void {
+    this.last = {
+      timeMs,
+      durationMs: 0,
+      samples: 0,
+      fetchedSeries: undefined,
+      warnings: [],
+      error,
+    };
   }
 
   /** After each evaluation that will not be repeated. */
