@@ -111,6 +111,15 @@ export class InputWatch {
     );
   }
 
+  /** The tenant's other rules of this kind and name. */
+  namesakesOf(rule: Rule, of: GroupPlan): Rule[] {
+    const plans = this.#deps.assignmentOf(of.stored.tenant)?.plans() ?? [];
+    // The group may have been edited since `of`.
+    return [of, ...plans.filter(({ stored }) => stored.id !== of.stored.id)].flatMap(({ rules }) =>
+      rules.filter((one) => one !== rule && one.kind === rule.kind && one.name === rule.name),
+    );
+  }
+
   /** Drops the reports that no rule asks for any more. */
   sweep(): void {
     const beforeMs = this.#deps.clock.monotonicMs() - REPORT_KEPT_MS;

@@ -7,12 +7,13 @@
  */
 import type { Clock } from "../base/clock.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
-import { type Label, type Labels, labelValue } from "../model/labels.ts";
+import type { Labels } from "../model/labels.ts";
 import { hashText } from "../ring/hash-text.ts";
 import type { GroupOutput } from "../rpc/ruler.ts";
 import { labelsKey } from "./eval/label-sets.ts";
 import type { Removed } from "./eval/orphans.ts";
 import { type Pace, pacer } from "./eval/pace.ts";
+import { mayWrite } from "./eval/recorded-series.ts";
 import { isTransient, type Point, type RuleIo } from "./eval/rule-io.ts";
 import type { Assignment } from "./input-watch.ts";
 import type { Rule } from "./rules/types.ts";
@@ -199,10 +200,4 @@ async function sorted(
     (mayGoOn === true ? open : ended).push(one);
   }
   return { ended, open };
-}
-
-function mayWrite({ kind, labels: own }: Rule, labels: Labels): boolean {
-  const isOpen = ({ name, value }: Label): boolean =>
-    kind === "alert" && (value.includes("{{") || name === "alertname" || name === "alertstate");
-  return own.every((label) => labelValue(labels, label.name) === label.value || isOpen(label));
 }

@@ -41,7 +41,10 @@ export interface RulerOptions extends RunnerOptions {
 }
 
 export interface RulerDependencies
-  extends Omit<RunnerDependencies, "inputsOf" | "exists" | "onRemoved" | "pauses" | "reader">,
+  extends Omit<
+      RunnerDependencies,
+      "inputsOf" | "exists" | "namesakesOf" | "onRemoved" | "pauses" | "reader"
+    >,
     Pick<InputWatchDependencies, "progressOf">,
     Pick<RetirementDependencies, "outputsOf">,
     Pick<CatalogDependencies, "source" | "deletedTenants"> {
@@ -388,6 +391,7 @@ export class Ruler implements RulerClient {
             reader: this.#reader,
             inputsOf: (reader, plan, evaluation) => this.#inputs.inputsOf(reader, plan, evaluation),
             exists: (rule, plan) => this.#inputs.exists(rule, plan),
+            namesakesOf: (rule, plan) => this.#inputs.namesakesOf(rule, plan),
             onRemoved: (removed) => this.#retirement.retireNow(removed),
           });
         } else if (runner.plan.stored !== stored || runner.plan.limits !== own) {

@@ -21,7 +21,9 @@ export interface RunnerOptions {
 }
 
 export interface RunnerDependencies
-  extends Required<Pick<EvaluatorDependencies, "inputsOf" | "exists" | "onRemoved">> {
+  extends Required<
+    Pick<EvaluatorDependencies, "inputsOf" | "exists" | "namesakesOf" | "onRemoved">
+  > {
   readonly io: RuleIo;
   readonly pauses: PauseWatch;
   readonly state: StateStore;

@@ -38,6 +38,8 @@ export interface EvaluatorDependencies {
   readonly inputsOf?: InputsOf;
   /** Whether any group of the tenant has the same rule, with a source of this plan. */
   readonly exists?: (rule: Rule, plan: GroupPlan) => boolean;
+  /** The tenant's other rules of this kind and name. */
+  readonly namesakesOf?: (rule: Rule, plan: GroupPlan) => readonly Rule[];
   /** After the first evaluation without these rules. */
   readonly onRemoved?: (removed: Removed) => void;
 }
@@ -416,7 +418,7 @@ export class GroupEvaluator {
       await this.#recall(state, signal);
       const output = await state.record(result.samples, pacer(this.#deps.clock, signal));
       if (limit > 0 && output.size > limit) throw overLimit(limit, output.size, "series");
-      await keepRecorded(io, this.#plan, state, output, attempt);
+      if (!(await keepRecorded(this.#deps, this.#plan, state, output, attempt))) return;
       await this.#write(state, output, attempt, step);
       const isRefused = step.warnings.length > result.warnings.length;
       if (isRefused) await noteRefusedGap(io, this.#plan, state, attempt);

@@ -1,5 +1,5 @@
 /** What a rule learns from storage about the work of earlier owners. */
-import { METRIC_NAME } from "../../model/labels.ts";
+import { type Label, type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
@@ -9,6 +9,11 @@ import { labelsKey } from "./label-sets.ts";
 import { matcherText } from "./rule-inputs.ts";
 import { queryOwn, type RuleIo } from "./rule-io.ts";
 import type { RuleState } from "./rule-state.ts";
+
+interface Dependencies {
+  readonly io: RuleIo;
+  readonly namesakesOf?: (rule: Rule, plan: GroupPlan) => readonly Rule[];
+}
 
 interface Evaluation {
   readonly timeMs: number;
@@ -24,6 +29,13 @@ export function selectorOf({ kind, name, labels }: Rule): string {
   );
   const matchers = [{ name: key, value: name }, ...fixed];
   return `${metric}{${matchers.map((one) => matcherText(one.name, one.value)).join()}}`;
+}
+
+/** By the labels of a series with the rule's name. */
+export function mayWrite({ kind, labels: own }: Rule, labels: Labels): boolean {
+  const isOpen = ({ name, value }: Label): boolean =>
+    kind === "alert" && (value.includes("{{") || name === "alertname" || name === "alertstate");
+  return own.every((label) => labelValue(labels, label.name) === label.value || isOpen(label));
 }
 
 /** The samples of exactly this time that the rule may have written. None if the query fails. */
@@ -42,21 +54,39 @@ export function recordedAt(
  * Gives `output` the values that the last owner has recorded for this time. The rule may have been
  * edited or read its own series, and ingesters may overwrite samples in the out-of-order window.
  * They are written again, because that owner's write may have reached only some replicas.
+ *
+ * False: that owner has recorded the time as other series, so `output` would count it twice. The rule
+ * takes those over instead, and ends them at its first time of its own.
  */
 export async function keepRecorded(
-  io: RuleIo,
+  { io, namesakesOf }: Dependencies,
   plan: GroupPlan,
   state: RuleState,
   output: Map<string, Sample>,
   { timeMs, signal }: Evaluation,
-): Promise<void> {
-  if (timeMs > state.repeatsUntilMs || output.size + state.series.size === 0) return;
-  const samples = await recordedAt(io, plan.stored, state.rule, timeMs - plan.offsetMs, signal);
+): Promise<boolean> {
+  if (timeMs > state.repeatsUntilMs || output.size + state.series.size === 0) return true;
+  const { rule } = state;
+  const read = (which: Rule, atMs: number): Promise<readonly Sample[]> =>
+    recordedAt(io, plan.stored, which, atMs - plan.offsetMs, signal);
+  const isOwn = ({ labels }: Sample): boolean => output.has(labelsKey(labels));
+  const samples = await read(rule, timeMs);
+  if (output.size > 0 && !samples.some(isOwn)) {
+    const named = rule.labels.length === 0 ? samples : await read({ ...rule, labels: [] }, timeMs);
+    const others = named.length === 0 ? [] : (namesakesOf?.(rule, plan) ?? []);
+    const former = named.filter(({ labels }) => !others.some((one) => mayWrite(one, labels)));
+    // A rule that continues its series was not edited. The others are then a removed rule's, or a sender's.
+    if (former.length > 0 && !(await read(rule, timeMs - plan.intervalMs)).some(isOwn)) {
+      state.series = new Map(former.map(({ labels }) => [labelsKey(labels), labels]));
+      return false;
+    }
+  }
   if (samples.length === 0) state.repeatsUntilMs = -Infinity;
   for (const sample of samples) {
     const key = labelsKey(sample.labels);
     if (output.has(key) || state.series.has(key)) output.set(key, sample);
   }
+  return true;
 }
 
 /**
