@@ -295,7 +295,7 @@ export class World {
 
   /** Reads what rules have written. */
   #selector(query: string): Script {
-    const inner = /^max\(timestamp\((.*)\)\)$/.exec(query)?.[1];
+    const inner = /^(?:max\()?timestamp\((.*?)\)+$/.exec(query)?.[1];
     const [, metric, text] = /^(ALERTS_FOR_STATE)?\{(.*)\}$/.exec(inner ?? query) ?? [];
     if (text === undefined || (metric !== undefined && inner === undefined && !this.readsForState))
       return () => [];
@@ -311,6 +311,12 @@ export class World {
         return isFound ? { labels, value, second } : [];
       });
       if (inner === undefined || found.length === 0) return found;
+      if (!query.startsWith("max(")) {
+        return found.map(({ labels, second }) => ({
+          labels: labels.filter(({ name }) => name !== "__name__"),
+          value: START_MS / 1000 + second,
+        }));
+      }
       return [sample({}, START_MS / 1000 + Math.max(...found.map(({ second }) => second)))];
     };
   }

@@ -36,6 +36,64 @@ for (const how of ["killed", "unstored", "unreadable"] as const) {
   });
 }
 
+for (const how of ["killed", "unstored", "unreadable"] as const) {
+  test(`a rule with new labels adds no series to the times of the last owner: ${how}`, async () => {
+    const world = await repeated(how);
+    await world.put([{ record: "r", expr: "before", labels: { env: "x" } }]);
+    await world.start("a");
+    await world.until(150);
+    const ones = (from: number, to: number) => everyTen(from, to).map((second) => [second, 1]);
+    assert.deepEqual(world.samples('r{i="a"}'), [...ones(10, 100), [110, "stale"]]);
+    assert.deepEqual(world.samples('r{env="x", i="a"}'), ones(110, 150));
+  });
+}
+
+test("a rule that has lost a label adds no series to the times of the last owner", async () => {
+  const world = new World();
+  world.scripts.set("up", () => [sample({})]);
+  const other = { record: "r", expr: "up", labels: { env: "y" } };
+  await world.put([other, { record: "r", expr: "up", labels: { env: "x" } }]);
+  await world.start("a");
+  await world.until(100);
+  world.kill("a");
+  await world.put([other, { record: "r", expr: "up" }]);
+  await world.start("a");
+  await world.until(120);
+  assert.deepEqual(world.samples("r"), [
+    [110, 1],
+    [120, 1],
+  ]);
+  assert.deepEqual(world.samples('r{env="x"}').at(-1), [110, "stale"]);
+  assert.deepEqual(world.samples('r{env="y"}').at(-1), [120, 1]);
+});
+
+for (const [other, from] of [
+  ["stays", 60],
+  ["is removed", 10],
+] as const) {
+  test(`a rule that was behind another with its name is made up if that ${other}`, async () => {
+    const world = new World();
+    world.scripts.set("ahead", () => [sample({ i: "a" })]);
+    world.scripts.set("behind", (at) => {
+      const now = secondOf(world.clock.nowMs());
+      if (now > 45 && now < 105) throw UNAVAILABLE;
+      return at >= from ? [sample({ i: "b" })] : [];
+    });
+    const rules = ["ahead", "behind"].map((expr) => ({ record: "r", expr }));
+    await world.put(rules);
+    await world.start("a");
+    await world.until(105);
+    await world.stop("a");
+    await world.put(rules.slice(other === "stays" ? 0 : 1));
+    await world.start("a");
+    await world.until(150);
+    assert.deepEqual(
+      world.samples('r{i="b"}').map(([second]) => second),
+      everyTen(from, 150),
+    );
+  });
+}
+
 test("a series that the last owner has not written is made up", async () => {
   const world = await repeated("unstored");
   world.written.get('r{i="b"}')?.delete(100);
@@ -68,35 +126,38 @@ test("evaluations are made up if the series cannot be read back", async () => {
   );
 });
 
-test("a rule continues from its own last sample, not that of another with its name", async () => {
-  const world = new World();
-  world.scripts.set("up", () => [sample({})]);
-  await world.put([{ record: "r", expr: "up", labels: { g: "a" } }], { name: "a" });
-  const late = { name: "b", query_offset: "2m" };
-  await world.put([{ record: "r", expr: "up", labels: { g: "b" } }], late);
-  await world.start("a");
-  await world.until(205);
-  await world.stop("a");
-  await world.until(305);
-  world.failState(() => true);
-  await world.start("a");
-  await world.until(400);
-  assert.deepEqual(
-    world.samples('r{g="b"}').map(([second]) => second),
-    everyTen(-110, 280),
-  );
-});
+for (const by of ["labels", "results"]) {
+  test(`a rule continues from its own last sample, not that of another with other ${by}`, async () => {
+    const world = new World();
+    const rule = (g: string) => {
+      world.scripts.set(g, () => [sample(by === "labels" ? {} : { g })]);
+      return { record: "r", expr: g, labels: by === "labels" ? { g } : {} };
+    };
+    await world.put([rule("a")], { name: "a" });
+    await world.put([rule("b")], { name: "b", query_offset: "2m" });
+    await world.start("a");
+    await world.until(205);
+    await world.stop("a");
+    await world.until(305);
+    world.failState(() => true);
+    await world.start("a");
+    await world.until(400);
+    assert.deepEqual(
+      world.samples('r{g="b"}').map(([second]) => second),
+      everyTen(-110, 280),
+    );
+  });
+}
 
 /** Its alerts begin at second 100, after the bucket has failed. The next owner waits for senders. */
-async function withUnstoredAlerts(): Promise<World> {
+async function withUnstoredAlerts(by = "labels"): Promise<World> {
   const world = new World();
   world.readsForState = true;
-  world.scripts.set("A", (at) => (at >= 100 ? [sample({ i: "x" })] : []));
-  const rule = (severity: string) => ({
-    alert: "A",
-    expr: "A",
-    labels: { severity, host: "{{ $labels.i }}" },
-  });
+  const rule = (severity: string) => {
+    const [fixed, found] = by === "labels" ? [{ severity }, {}] : [{}, { severity }];
+    world.scripts.set(severity, (at) => (at >= 100 ? [sample({ i: "x", ...found })] : []));
+    return { alert: "A", expr: severity, labels: { ...fixed, host: "{{ $labels.i }}" } };
+  };
   await world.put([rule("warning")], { name: "a" });
   await world.put([rule("critical")], { name: "b", query_offset: "30s" });
   await world.start("a");
@@ -112,11 +173,15 @@ async function withUnstoredAlerts(): Promise<World> {
   return world;
 }
 
-test("unstored alerts are found beside those of another rule with their name", async () => {
-  const { sent } = await withUnstoredAlerts();
-  const starts = sent.filter(({ second }) => second >= 300).map((one) => secondOf(one.startsAtMs));
-  assert.deepEqual(new Set(starts), new Set([100, 130]));
-});
+for (const by of ["labels", "results"]) {
+  test(`unstored alerts are found beside those of a rule with their name and other ${by}`, async () => {
+    const { sent } = await withUnstoredAlerts(by);
+    const starts = sent
+      .filter(({ second }) => second >= 300)
+      .map((one) => secondOf(one.startsAtMs));
+    assert.deepEqual(new Set(starts), new Set([100, 130]));
+  });
+}
 
 test("the API lists the unstored alerts that are sent", async () => {
   const world = await withUnstoredAlerts();
