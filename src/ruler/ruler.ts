@@ -60,6 +60,7 @@ export interface RulerDependencies
 const CHECK_PERIOD_MS = 500;
 /** With the 5 s between the retries of a rule, this stays within the 15 s of a takeover. */
 const WAITING_PERIOD_MS = 4_000;
+const STATE_RETRY_PERIOD_MS = 15_000;
 const CLEANUP_PERIOD_MS = 3_600_000;
 /** For so long after the start, the API waits for the rules instead of failing. */
 const FIRST_LOAD_WAIT_MS = 2_000;
@@ -159,7 +160,7 @@ export class Ruler implements RulerClient {
 
   /** Does not wait for rule storage, which must not hold up pushes and queries. */
   start(): void {
-    const { clock } = this.#deps;
+    const { clock, state } = this.#deps;
     const waited = Promise.withResolvers<void>();
     const timer = clock.after(FIRST_LOAD_WAIT_MS, waited.resolve);
     this.#timers.add(timer);
@@ -167,6 +168,7 @@ export class Ruler implements RulerClient {
     this.#firstLoad = Promise.race([loaded, waited.promise]);
     this.#timers.add(every(clock, CHECK_PERIOD_MS, () => this.#check()));
     this.#timers.add(every(clock, WAITING_PERIOD_MS, () => this.#checkWaiting()));
+    this.#timers.add(every(clock, STATE_RETRY_PERIOD_MS, () => state.retry(this.#stopped.signal)));
     this.#timers.add(every(clock, CLEANUP_PERIOD_MS, () => this.#cleanUp()));
   }
 
@@ -426,8 +428,7 @@ export class Ruler implements RulerClient {
     const { stored, rules } = runner.plan;
     await runner.stop();
     state.removeProgress(stored.id);
-    if (rules.some(({ kind }) => kind === "alert"))
-      await state.writeAlerts(stored.id, undefined, signal);
+    if (rules.some(({ kind }) => kind === "alert")) await state.removeAlerts(stored.id, signal);
     for (const removed of runner.evaluator.remains) this.#retirement.retireLater(removed);
   }
 

@@ -275,3 +275,38 @@ test("an alert on a recorded series does not resolve when its rule moves to anot
   assert.deepEqual([...new Set(world.sent.map(({ startsAtMs }) => secondOf(startsAtMs)))], [10]);
   assert.ok(world.sent.every(({ endsAtMs, second }) => secondOf(endsAtMs) > second));
 });
+
+for (const [when, createdAt, restarts] of [
+  ["in the outage", 150, false],
+  ["as the bucket recovers", 201, false],
+  ["after a restart", 300, true],
+] as const) {
+  test(`a group that is deleted in a bucket outage starts anew if it is created ${when}`, async () => {
+    const world = new World();
+    const now = (): number => secondOf(world.clock.nowMs());
+    world.scripts.set("up", () => [sample({})]);
+    const rules = [
+      { record: "r", expr: "up" },
+      { alert: "A", expr: "up", for: "2m" },
+    ];
+    world.failState(() => now() > 135 && now() < 200);
+    await world.put(rules);
+    await world.start("a");
+    await world.until(136);
+    await world.rules.remove("t", "ns", "g");
+    await world.all.sync("t");
+    await world.until(createdAt);
+    if (restarts) {
+      await world.stop("a");
+      await world.start("a");
+    }
+    await world.put(rules);
+    await world.until(500);
+    const later = world.sent.filter(({ second }) => second > 136);
+    const [start = 0, ...others] = new Set(later.map(({ startsAtMs }) => secondOf(startsAtMs)));
+    assert.deepEqual(others, []);
+    assert.ok(Math.abs(start - createdAt - 120) <= 10, `it fires at ${start}`);
+    const madeUp = world.samples("r").filter(([second]) => second > 140 && second < createdAt);
+    assert.deepEqual(madeUp, []);
+  });
+}

@@ -26,7 +26,7 @@ export interface StateStoreDependencies {
 }
 
 export interface StoredAlerts {
-  /** Undefined: there is no object, or an invalid one. */
+  /** Undefined: there is no object, an invalid one, or that of a deleted group. */
   readonly state: AlertState | undefined;
   readonly exists: boolean;
 }
@@ -61,8 +61,11 @@ export class StateStore {
   });
   /** Includes groups that have moved on, until their next owner has surely read it. */
   readonly #progress = new Map<string, Reached>();
-  /** When groups were removed, oldest first. Earlier owners may still have their progress. */
+  /** When groups were removed, oldest first. The bucket may still have their state. */
   readonly #removedMs = new Map<string, number>();
+  /** Those of them whose alerts it has failed to delete. */
+  readonly #undeleted = new Set<string>();
+  #hasFlushFailed = false;
   readonly #flushes = new Serial();
   #flush: { readonly timer: Timer; readonly delayMs: number } | undefined;
   #isOwnRead = false;
@@ -85,7 +88,8 @@ export class StateStore {
       const key = `${ALERTS}${id}.json`;
       const bytes = await this.#deps.bucket.get(key, OBJECT_BYTES_MAX, limited);
       const state = bytes && this.#decode(key, bytes, decodeAlertState);
-      return { state, exists: bytes !== undefined };
+      const isLeftOver = state !== undefined && this.#isOfRemoved(id, state.evaluatedAtMs);
+      return { state: isLeftOver ? undefined : state, exists: bytes !== undefined };
     });
   }
 
@@ -127,7 +131,7 @@ export class StateStore {
         const stored = bytes === undefined ? [] : this.#decode(key, bytes, decodeProgress);
         isPartial ||= stored === undefined;
         for (const [id, reached] of stored ?? []) {
-          if (reached.timeMs <= (this.#removedMs.get(id) ?? -Infinity)) continue;
+          if (this.#isOfRemoved(id, reached.timeMs)) continue;
           const known = latest.get(id);
           if (known === undefined || rank(reached) > rank(known)) latest.set(id, reached);
           if (isInherited && !this.#progress.has(id)) this.#progress.set(id, reached);
@@ -176,10 +180,34 @@ export class StateStore {
       // By then `removeOrphans` has deleted what a dead ruler left.
       if (timeMs > nowMs - 3 * this.#keptMs) break;
       this.#removedMs.delete(other);
+      this.#undeleted.delete(other);
     }
     this.#removedMs.delete(id);
     this.#removedMs.set(id, nowMs);
     if (this.#progress.delete(id)) this.#flushWithin(FLUSH_MS);
+  }
+
+  /** After `removeProgress`. */
+  async removeAlerts(id: string, signal: AbortSignal): Promise<void> {
+    if (!(await this.writeAlerts(id, undefined, signal))) this.#undeleted.add(id);
+  }
+
+  /** Repeats the failed writes that no running group would. */
+  async retry(signal: AbortSignal): Promise<void> {
+    if (this.#hasFlushFailed) this.#flushWithin(FLUSH_MS);
+    for (const id of this.#undeleted) {
+      // The group may have been created again, on any ruler.
+      const read = await this.readAlerts(id, signal);
+      if (read === undefined) return;
+      const isLeftOver = read.exists && read.state === undefined;
+      if (isLeftOver && !(await this.writeAlerts(id, undefined, signal))) return;
+      this.#undeleted.delete(id);
+    }
+  }
+
+  /** State from before a deletion does not belong to a new group with the same name. */
+  #isOfRemoved(id: string, timeMs: number): boolean {
+    return timeMs <= (this.#removedMs.get(id) ?? -Infinity);
   }
 
   /** Whether this ruler has seen the group deleted in the last hours. */
@@ -198,14 +226,21 @@ export class StateStore {
     if (this.#flush === undefined) return this.#flushes.idle;
     this.#flush.timer.cancel();
     this.#flush = undefined;
-    return this.#flushes.run(() =>
-      this.#call("store progress", WRITE_TIMEOUT_MS, undefined, async (limited) => {
-        for (const [id, { timeMs }] of this.#progress) {
-          if (timeMs < clock.nowMs() - this.#keptMs) this.#progress.delete(id);
-        }
-        await bucket.put(this.#ownKey, encodeProgress(this.#progress), limited);
-      }),
-    );
+    return this.#flushes.run(async () => {
+      const isStored = await this.#call(
+        "store progress",
+        WRITE_TIMEOUT_MS,
+        undefined,
+        async (limited) => {
+          for (const [id, { timeMs }] of this.#progress) {
+            if (timeMs < clock.nowMs() - this.#keptMs) this.#progress.delete(id);
+          }
+          await bucket.put(this.#ownKey, encodeProgress(this.#progress), limited);
+          return true;
+        },
+      );
+      this.#hasFlushFailed = isStored === undefined;
+    });
   }
 
   /** Deletes the alert state of a tenant that is being deleted. */
