@@ -1,4 +1,5 @@
 /** Where a group continues, by the state that its last owner has left (docs/ruler.md#failures). */
+import { alertsOf } from "./eval/adopted-alerts.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { mergeStored } from "./eval/provisional-run.ts";
 import { RuleState } from "./eval/rule-state.ts";
@@ -73,14 +74,19 @@ export function takeOver(
   const outage = isCurrent && !isForeign ? alerts?.outage : undefined;
   // The age of the alerts alone says little about an outage.
   const waitsForSenders = isOutage && progress.hasFailed !== true;
-  const inherited = { timeMs: evaluationTimeMs(plan, doneMs), limit: reached?.limit ?? plan.limit };
+  // In a long write outage, progress passes the times that are given up.
+  const writtenMs = Math.min(doneMs, outage?.isUnwritable === true ? outage.sinceMs - 1 : doneMs);
+  const inherited = {
+    timeMs: evaluationTimeMs(plan, writtenMs),
+    limit: reached?.limit ?? plan.limit,
+  };
   // A gap that a wrong clock has put into the future would hold alerts until then.
   const gaps = reached?.gaps.filter(({ missedMs }) => missedMs <= nowMs + CLOCK_BEHIND_MS_MAX);
   const gapOf = new Map(gaps?.map(({ name, missedMs }) => [name, missedMs]));
   for (const one of evaluator.rules) {
     one.inherited = inherited;
     const missedMs = gapOf.get(one.rule.name) ?? gapOf.get(undefined) ?? -Infinity;
-    one.gaps.takeOver(inherited.timeMs + plan.intervalMs, missedMs);
+    one.gaps.takeOver(evaluationTimeMs(plan, doneMs) + plan.intervalMs, missedMs);
     // If writes have recovered, only the wait for senders is left.
     const isUnwritable = outage?.isUnwritable === true || one.backlog.outage?.kind === "unwritable";
     const kind = isUnwritable ? "unwritable" : "unreadable";
@@ -160,6 +166,11 @@ export function endProvisionalRun(
       one.backlog.inherit(kind, outage.sinceMs, times.nowMs + options.forGracePeriodMs);
     }
     if (one.rule.kind !== "alert") continue;
+    if (stored.alertsAtMs < run.firstMs) {
+      // The last owner may have sent alerts that it had stored as pending. They must be resolved.
+      const pending = stored.alerts.active.filter(({ firedAtMs }) => firedAtMs === undefined);
+      stored.alerts.restore(alertsOf(run.firing ?? [], pending, plan, one.rule.forMs, run.firstMs));
+    }
     const isDown = isDowntime(plan, stored.alertsAtMs, run.firstMs);
     const downtimeMs = isDown ? run.firstMs - intervalMs - stored.alertsAtMs : 0;
     mergeStored(one, run, stored, { downtimeMs, mayLackSamples: mayLast });

@@ -157,3 +157,12 @@ test("no alert expires if its group moves twice in a bucket outage", async () =>
     assert.ok(secondOf(sent.at(-1)?.endsAtMs ?? 0) > 600);
   }
 });
+
+test("an alert that is stored as pending and fired in an earlier provisional run is resolved", async () => {
+  const world = await restarted({ for: "2m" }, (at) => at < 200, { readableAt: 400 });
+  await world.until(305);
+  await world.stop("a");
+  await world.start("a");
+  await world.until(700);
+  assert.match(changesOf(world).join(), /^start 130,end \d+$/);
+});

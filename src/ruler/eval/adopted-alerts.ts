@@ -40,7 +40,9 @@ export async function adoptAlerts(
   const { timeMs } = evaluation;
   const known = new Set(alerts.continued(matches));
   const unknown = matches.filter((match) => !known.has(match));
-  const found = unknown.length === 0 ? [] : await readForState(deps, plan, state, evaluation);
+  // A provisional run must also learn which alerts fire that no query returns any more.
+  const isNeeded = unknown.length > 0 || (adoption.isProvisional && !adoption.hasResult);
+  const found = isNeeded ? await readForState(deps, plan, state, evaluation) : [];
   alerts.restore(alertsOf(found ?? [], unknown, plan, rule.forMs, timeMs));
   adoption.hasResult = true;
   // An alert that an incomplete result lacks may be in a later one.
@@ -52,7 +54,7 @@ export async function adoptAlerts(
 async function readForState(
   { io, clock, options }: AdoptionDependencies,
   { stored, offsetMs, intervalMs }: GroupPlan,
-  { rule, adoption }: RuleState,
+  { rule, adoption, run }: RuleState,
   { timeMs, signal, warnings }: Evaluation,
 ): Promise<readonly Sample[] | undefined> {
   // The rule has written nothing while it failed.
@@ -67,8 +69,10 @@ async function readForState(
     const recent = await read(all, recentMs);
     if (adoption.isProvisional !== true || options.forOutageToleranceMs <= recentMs) return recent;
     // Not the pending ones, or the downtime would count towards `for`.
-    const firing = `${all} and ignoring (alertstate) ALERTS{${name}, alertstate="firing"}`;
-    return (await read(firing, options.forOutageToleranceMs)).concat(recent);
+    const query = `${all} and ignoring (alertstate) ALERTS{${name}, alertstate="firing"}`;
+    const firing = await read(query, options.forOutageToleranceMs);
+    if (run !== undefined) run.firing ??= firing;
+    return firing.concat(recent);
   } catch (error) {
     adoption.failedAtMs ??= clock.monotonicMs();
     const isRecent = clock.monotonicMs() - adoption.failedAtMs < FAILING_MS_MAX;

@@ -39,6 +39,8 @@ export interface ProvisionalRun {
   firstMs?: number;
   /** With the alerts that it had then, which show their end even after the rule has forgotten them. */
   firstComplete?: { readonly timeMs: number; readonly alerts: readonly StoredAlert[] };
+  /** The samples of ALERTS_FOR_STATE of the alerts that were firing when it began. */
+  firing?: readonly Sample[];
   /** The time of the stored alerts that it began with, if it could read them. */
   readonly storedMs: number | undefined;
 }
