@@ -2,7 +2,7 @@
 import { labelValue } from "../../../src/model/labels.ts";
 import { START_MS, secondOf, type World } from "../fixture.ts";
 import { type Definition, END, type Faults, type Setup, type Span } from "./scenario.ts";
-import { SLOW_RETRY, type Takeover, takeoversWithoutState } from "./unread-state.ts";
+import { type Takeover, takeoversWithoutState } from "./unread-state.ts";
 
 /** A reader that is on time may see another group's series this late, or a late one this early. */
 const SLACK: Readonly<Record<string, number>> = { Direct: 0, Same: 0, Other: 180, Chained: 360 };
@@ -77,7 +77,8 @@ function lossesOf({ maxCatchUp }: Setup, faults: Faults, rule: string): Span[] {
   const readsOtherGroup = ["Other", "Chained", "m"].includes(rule);
   const lost = outages.flatMap((outage) => {
     const { kind, from, to } = outage;
-    const isLong = to - from > maxCatchUp - 300;
+    // The waits for senders and inputs add to it.
+    const isLong = to - from > maxCatchUp - 120 - 120;
     const isLoss = {
       reads: isLong,
       down: isLong,
@@ -92,13 +93,7 @@ function lossesOf({ maxCatchUp }: Setup, faults: Faults, rule: string): Span[] {
     }[kind];
     // A hand-over may delay an evaluation into the outage.
     const isMoving = events.some((one) => one.from <= from && from <= one.from + HAND_OVER);
-    // So may the wait for the state, and for senders after it.
-    const waiting = takeovers.find(
-      ({ at, readAt, runsAt, unstored }) =>
-        at <= from && from <= (unstored ? readAt + 120 : runsAt),
-    );
-    const first = Math.min(from, waiting?.at ?? from) - (isMoving || waiting ? HAND_OVER : 0);
-    return isLoss ? { from: first, to } : [];
+    return isLoss ? { from: from - (isMoving ? HAND_OVER : 0), to } : [];
   });
   // A provisional run cannot know what an outage has left to make up, and a head takes no sample
   // before its last.
@@ -110,7 +105,7 @@ function lossesOf({ maxCatchUp }: Setup, faults: Faults, rule: string): Span[] {
 /** Whether it has neither the stored alerts nor a result that tells which alerts to send. */
 function isSilent({ at, readAt, isProvisional, outage }: Takeover, time: number): boolean {
   if (outage === undefined || time < at) return false;
-  return time <= (isProvisional ? recoveredAt(outage, 0) : readAt);
+  return time <= (isProvisional ? outage.to + 120 + 120 + INTERVAL : readAt);
 }
 
 function alertFaults(setup: Setup, faults: Faults, expected: World, actual: World): string[] {
@@ -130,14 +125,8 @@ function alertFaults(setup: Setup, faults: Faults, expected: World, actual: Worl
     const outages = faults.outages
       .filter(({ kind }) => name !== "Direct" || !["input", "timeout", "crawl"].includes(kind))
       .map((one) => ({ from: one.from, to: recoveredAt(one, offset) }));
-    // A new owner waits for its state, and for senders if that shows an outage or looks like one.
-    const waits = takeovers.flatMap(({ at, runsAt, readAt, isProvisional, unstored, outage }) => [
-      { from: at, to: runsAt + 5 },
-      ...(unstored ? [{ from: at, to: recoveredAt(unstored, offset) }] : []),
-      ...(isProvisional && outage
-        ? [{ from: readAt - SLOW_RETRY, to: recoveredAt({ ...outage, to: readAt }, offset) }]
-        : []),
-    ]);
+    // A new owner waits for its state.
+    const waits = takeovers.map(({ at, runsAt }) => ({ from: at, to: runsAt + 5 }));
     // A provisional run cannot rule out an outage or a gap before it, so it holds alerts.
     const holds = provisional.map(({ at, runsAt }) => ({
       from: at - HAND_OVER,
@@ -153,11 +142,9 @@ function alertFaults(setup: Setup, faults: Faults, expected: World, actual: Worl
           (at, one) => (one.from <= at ? Math.max(at, one.to) : at),
           time + slack + HAND_OVER,
         );
-    // Only the state has an alert that no query returns any more. It expires, and is resolved later.
+    // Only the state has an alert that no query returns any more. It is resolved once that is read.
     const unseen = provisional.filter(
-      ({ at, runsAt, unstored }) =>
-        (unstored?.from ?? at) <= dueAt(end, kept, holds) &&
-        end - kept - slack <= runsAt + INTERVAL,
+      ({ at, runsAt }) => at <= dueAt(end, kept, holds) && end - kept - slack <= runsAt + INTERVAL,
     );
     const got = seen.get(key);
     const report = (kind: string, text: unknown) => found.push(`${kind}: ${key}, ${String(text)}`);
@@ -170,17 +157,16 @@ function alertFaults(setup: Setup, faults: Faults, expected: World, actual: Worl
     if ((got.firedAt ?? END) > firingDue) report("fired late", `${got.firedAt} for ${start}`);
     const differs = (times: Set<number>, time: number): boolean =>
       [...times].some((one) => Math.abs(one - time) > slack);
-    // The state corrects a start that a provisional run could not know.
-    const isCorrected =
-      lossIn(active, start) !== undefined &&
-      provisional.some(({ at, readAt }) => at <= firingDue && active <= readAt);
-    if (got.starts.size > 1 && !isCorrected) report("started twice", [...got.starts]);
+    // Without the state, only the alert's series tell its start, and an outage has left a gap in them.
+    const unaided = provisional.filter(({ at }) => active <= at && at <= firingDue);
+    const startsMax = 1 + (lossIn(active, start) === undefined ? 0 : unaided.length);
+    if (got.starts.size > startsMax) report("started twice", [...got.starts]);
     // Evaluations that a new owner cannot make up do not count towards `for`.
     const mayShift = faults.outages.some(
-      ({ from, to }) => to - from > setup.maxCatchUp - 300 && active <= to && from <= start + slack,
+      ({ from, to }) => to - from > setup.maxCatchUp - 180 && active <= to && from <= start + slack,
     );
     const { actives } = got;
-    if (actives.size > 1 && !mayShift && !isCorrected) report("became active twice", [...actives]);
+    if (actives.size > startsMax && !mayShift) report("became active twice", [...actives]);
     if (lossIn(active, start) === undefined) {
       if (differs(got.starts, start)) report("startsAt", `${[...got.starts].join()} for ${start}`);
       if (differs(actives, active)) report("activeAt", `${[...actives].join()} for ${active}`);
@@ -189,8 +175,7 @@ function alertFaults(setup: Setup, faults: Faults, expected: World, actual: Worl
     if (early !== undefined) report("false resolve", `${early} for ${end}`);
     const isDown = (at: number): boolean =>
       faults.outages.some(({ kind, from, to }) => kind === "down" && from <= at && at <= to);
-    const isUnknown = (time: number): boolean =>
-      takeovers.some((one) => isSilent(one, time)) || unseen.some(({ at }) => at <= time);
+    const isUnknown = (time: number): boolean => takeovers.some((one) => isSilent(one, time));
     const expiry = got.expiries.find((at) => at < end && !isDown(at) && !isUnknown(at));
     if (expiry !== undefined) report("expired", expiry);
     if (end === Infinity) {
@@ -204,6 +189,7 @@ function alertFaults(setup: Setup, faults: Faults, expected: World, actual: Worl
     }
     const unread = unseen.map(({ at, readAt }) => ({
       from: at - HAND_OVER,
+      // The state may look like an outage, after which it waits for senders.
       to: readAt + 120 + INTERVAL,
     }));
     const due = dueAt(end, kept, [...holds, ...unread]);
@@ -217,15 +203,7 @@ function recordFaults(setup: Setup, faults: Faults, expected: World, actual: Wor
   return [...expected.written].flatMap(([series, samples]) => {
     if (!series.startsWith("r{") && series !== 'm{i="always"}') return [];
     const losses = lossesOf(setup, faults, series[0] ?? "");
-    const { offset, interval } = timesOf(setup, series[0] ?? "");
-    // The oldest evaluation that is owed tests whether writes work, so it does not wait for senders.
-    const isProbe = (at: number): boolean =>
-      faults.outages.some(({ kind, from, to }) => {
-        const oldest = to - setup.maxCatchUp;
-        const isOldest = Math.abs(at + offset - oldest) <= interval + HAND_OVER;
-        const isFirst = at + offset <= from + interval;
-        return (kind === "writes" || kind === "both") && from <= at && (isFirst || isOldest);
-      });
+    const { offset } = timesOf(setup, series[0] ?? "");
     const isLost = (at: number): boolean =>
       losses.some(
         ({ from, to }) =>
@@ -233,17 +211,9 @@ function recordFaults(setup: Setup, faults: Faults, expected: World, actual: Wor
       );
     const got = actual.written.get(series);
     // A rule whose input has a gap records the gap, with a stale marker.
-    // So does a provisional run, which does not know for how long senders have been failing.
-    const isUnaware = (at: number): boolean =>
-      takeoversWithoutState(faults).some(
-        ({ isProvisional, outage }) =>
-          isProvisional && outage && outage.from <= at && at <= outage.to + INTERVAL,
-      );
-    const mayLack = (at: number): boolean =>
-      isLost(at) && (series[0] === "m" || !got?.has(at) || isUnaware(at));
+    const mayLack = (at: number): boolean => isLost(at) && (series[0] === "m" || !got?.has(at));
     const wrong = [...samples].find(
-      ([at, value]) =>
-        at > 300 && at < END - 300 && got?.get(at) !== value && !isProbe(at) && !mayLack(at),
+      ([at, value]) => at < END - INTERVAL && got?.get(at) !== value && !mayLack(at),
     );
     if (wrong === undefined) return [];
     return `gap: ${series} has ${JSON.stringify(got?.get(wrong[0]))} for ${JSON.stringify(wrong)}`;

@@ -3,10 +3,8 @@ import type { Faults, Span } from "./scenario.ts";
 
 /** How long a new owner waits for its state, and the time between its attempts meanwhile. */
 const [WAIT, RETRY] = [30, 2];
-/** State that is older than this looks like downtime. */
-const OUTDATED = 60;
 /** The time between later attempts. */
-export const SLOW_RETRY = 15;
+const SLOW_RETRY = 15;
 /** An owner waits for senders for up to 2 minutes, and catches up for one. */
 const RECOVERY = 180;
 
@@ -18,8 +16,6 @@ export interface Takeover {
   readonly readAt: number;
   /** It evaluates before that. */
   readonly isProvisional: boolean;
-  /** The time that the last owner could not store, which looks like downtime. */
-  readonly unstored: Span | undefined;
   /** An outage that was not overcome when the bucket failed. Only the state says what it has left. */
   readonly outage: Span | undefined;
 }
@@ -42,11 +38,10 @@ export function takeoversWithoutState({ outages, events, unreadable }: Faults): 
       if (!isLong && at >= span.to) return [];
       const readAt = span.to + (isLong ? SLOW_RETRY : RETRY);
       const runsAt = Math.min(at + WAIT, readAt);
-      const unstored = at - span.from > OUTDATED ? { from: span.from, to: readAt } : undefined;
       const open = outages.filter(({ from, to }) => from <= runsAt && span.from <= to + RECOVERY);
       const [first, last] = [open[0], open.at(-1)];
       const outage = first && last && { from: first.from, to: last.to };
-      return { at, runsAt, readAt, isProvisional: isLong, unstored, outage };
+      return { at, runsAt, readAt, isProvisional: isLong, outage };
     });
 }
 
