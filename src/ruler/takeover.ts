@@ -160,7 +160,7 @@ export function endProvisionalRun(
     // A rule with nothing to write does not notice a write outage, and senders need time after one.
     const { outage } = stored.backlog;
     const graceMs = outage?.kind === "unwritable" ? options.forGracePeriodMs : 0;
-    const mayLast = outage !== undefined && times.nowMs < evaluator.firstWriteMs + graceMs;
+    const mayLast = outage !== undefined && times.nowMs < evaluator.writer.firstWriteMs + graceMs;
     if (mayLast) {
       const kind = one.backlog.outage?.kind === "unwritable" ? "unwritable" : outage.kind;
       one.backlog.inherit(kind, outage.sinceMs, times.nowMs + options.forGracePeriodMs);

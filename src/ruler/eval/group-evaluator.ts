@@ -2,10 +2,8 @@
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { pause } from "../../base/turns.ts";
-import type { Labels } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { quoteGo } from "../../promql/syntax/go-text.ts";
-import type { RuleProgress } from "../../rpc/ruler.ts";
 import { evaluationTimeMs, type GroupPlan, sourcesOf } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import { adoptAlerts } from "./adopted-alerts.ts";
@@ -13,12 +11,13 @@ import { matchAlerts } from "./alert-templates.ts";
 import type { Match } from "./alerts.ts";
 import { doubtOf } from "./backlog.ts";
 import { BRIDGED_MS } from "./gaps.ts";
+import { GroupWriter } from "./group-writer.ts";
 import { labelsKey } from "./label-sets.ts";
 import { Orphans, type Removed, remainsOf } from "./orphans.ts";
 import { pacer } from "./pace.ts";
 import { keepRecorded, noteRefusedGap, recordedAt } from "./recorded-series.ts";
-import { readsFrom } from "./rule-inputs.ts";
-import { isTransient, type Point, type RuleIo, type RuleResult, reasonOf } from "./rule-io.ts";
+import { type InputsOf, readsFrom } from "./rule-inputs.ts";
+import { isTransient, type RuleIo, type RuleResult, reasonOf } from "./rule-io.ts";
 import { carryOver, overLimit, type RuleState } from "./rule-state.ts";
 import { outageOf } from "./stored-alerts.ts";
 
@@ -43,13 +42,6 @@ export interface EvaluatorDependencies {
   /** After the first evaluation without these rules. */
   readonly onRemoved?: (removed: Removed) => void;
 }
-
-/** The rules whose series a rule may read, in any group, with their times as the reader's. */
-type InputsOf = (
-  reader: Rule,
-  plan: GroupPlan,
-  evaluation: { readonly timeMs: number; readonly isLate: boolean },
-) => readonly RuleProgress[];
 
 export interface Attempt {
   readonly timeMs: number;
@@ -83,16 +75,12 @@ export class GroupEvaluator {
   readonly #deps: EvaluatorDependencies;
   readonly #orphans = new Orphans();
   #changes = 0;
-  /** Whether the last write of any of its rules succeeded. */
-  #isWritable = false;
-  /** When a write of any of its rules first succeeded. */
-  firstWriteMs = Infinity;
-  /** The sample time of its latest evaluation, or of a write that was stopped before that ended. */
-  #lastSampleMs = -Infinity;
+  readonly writer: GroupWriter;
 
   constructor(plan: GroupPlan, deps: EvaluatorDependencies) {
     this.#plan = plan;
     this.#deps = deps;
+    this.writer = new GroupWriter(plan.stored.tenant, deps);
     this.update(plan);
     for (const state of this.#rules) state.adoption = { firstMs: Infinity };
   }
@@ -125,7 +113,7 @@ export class GroupEvaluator {
 
   /** What the group leaves behind if it is removed now. */
   get remains(): Removed[] {
-    return [remainsOf(this.#rules, this.#plan, this.#lastSampleMs), ...this.orphans];
+    return [remainsOf(this.#rules, this.#plan, this.writer.lastSampleMs), ...this.orphans];
   }
 
   /** Of removed rules, until the next evaluation. */
@@ -133,18 +121,14 @@ export class GroupEvaluator {
     return this.#orphans.all;
   }
 
-  #reach(timeMs: number): void {
-    // The clock may have been set back.
-    const beforeMs = Math.min(this.#lastSampleMs, this.#deps.clock.nowMs());
-    this.#lastSampleMs = Math.max(beforeMs, timeMs - this.#plan.offsetMs);
-  }
-
   /** Not during an evaluation. */
   update(plan: GroupPlan): void {
     const hasOtherSources = sourcesOf(plan).symmetricDifference(sourcesOf(this.#plan)).size > 0;
     const { states, removed, edited } = carryOver(this.#rules, plan.rules, hasOtherSources);
     this.#rules = states;
-    this.#orphans.add(removed, edited, (some) => remainsOf(some, this.#plan, this.#lastSampleMs));
+    this.#orphans.add(removed, edited, (some) =>
+      remainsOf(some, this.#plan, this.writer.lastSampleMs),
+    );
     this.#plan = plan;
     this.#changes++;
   }
@@ -187,7 +171,7 @@ export class GroupEvaluator {
       if (samples.length > 0) await this.#recall(state, signal);
       const own = samples.filter(({ labels }) => state.series.has(labelsKey(labels)));
       if (own.length === 0) return unknown;
-      await this.#append(own, sampleMs);
+      await this.writer.append(own, sampleMs);
       return "done";
     };
     try {
@@ -234,8 +218,8 @@ export class GroupEvaluator {
       state.isNotifying ||= attempt.timeMs - state.alertsAtMs <= 2 * this.#plan.intervalMs;
     }
     await this.makeUp(attempt);
-    this.#reach(attempt.timeMs);
     const sampleMs = attempt.timeMs - this.#plan.offsetMs;
+    this.writer.reach(sampleMs);
     for (const removed of this.#orphans.take(sampleMs)) this.#deps.onRemoved?.(removed);
   }
 
@@ -400,7 +384,7 @@ export class GroupEvaluator {
       // A timeout is not made up, and is no verdict of the rule either.
       if (reason === "operator") state.gaps.leaveOut(timeMs, timeMs, this.#plan.intervalMs);
       // Only a write shows that writes succeed again, and so that alerts may resolve.
-      const isUntried = !this.#isWritable && (state.rule.kind === "record" || !step.isRead);
+      const isUntried = !this.writer.isWritable && (state.rule.kind === "record" || !step.isRead);
       const unwritableMs = timeMs - (state.backlog.unwritableSinceMs ?? -Infinity);
       return isUntried && unwritableMs <= options.forOutageToleranceMs ? "untried" : "done";
     }
@@ -470,47 +454,17 @@ export class GroupEvaluator {
     throw overLimit(this.#plan.limit, count, "alerts");
   }
 
-  /** Also marks the series stale that the rule no longer has. */
   async #write(
     state: RuleState,
     output: ReadonlyMap<string, Sample>,
     { timeMs, signal }: Attempt,
     step: Step,
   ): Promise<void> {
-    const sampleMs = timeMs - this.#plan.offsetMs;
     step.isRead = true;
     step.samples = output.size;
-    const points: Point[] = [...output.values()];
-    for (const [key, labels] of state.series) {
-      if (!output.has(key)) points.push({ labels, value: "stale" });
-    }
-    const series = new Map<string, Labels>();
-    for (const [key, { labels }] of output) series.set(key, labels);
     signal.throwIfAborted();
-    this.#reach(timeMs);
-    try {
-      for (const warning of await this.#append(points, sampleMs)) step.warnings.push(warning);
-      state.writtenMs = sampleMs;
-    } catch (error) {
-      // Some samples may be stored, and some stale markers not.
-      if (isTransient(error)) for (const [key, labels] of state.series) series.set(key, labels);
-      throw error;
-    } finally {
-      state.series = series;
-    }
-  }
-
-  async #append(points: readonly Point[], sampleMs: number): Promise<string[]> {
-    if (points.length === 0) return [];
-    try {
-      const warnings = await this.#deps.io.write(this.#plan.stored.tenant, points, sampleMs);
-      this.#isWritable = true;
-      this.firstWriteMs = Math.min(this.firstWriteMs, this.#deps.clock.nowMs());
-      return warnings;
-    } catch (error) {
-      this.#isWritable = !isTransient(error);
-      throw error;
-    }
+    for (const warning of await this.writer.write(state, output, timeMs - this.#plan.offsetMs))
+      step.warnings.push(warning);
   }
 
   async #match(

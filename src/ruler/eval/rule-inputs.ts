@@ -6,9 +6,18 @@ import type { Matcher } from "../../model/matchers.ts";
 import { inputsOf } from "../../promql/syntax/ast.ts";
 import { selectorText } from "../../promql/syntax/printer.ts";
 import { parsedQuery } from "../../query/planning.ts";
+import type { RuleProgress } from "../../rpc/ruler.ts";
+import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 
 export type Selectors = readonly (readonly Matcher[])[];
+
+/** The rules whose series a rule may read, in any group, with their times as the reader's. */
+export type InputsOf = (
+  reader: Rule,
+  plan: GroupPlan,
+  evaluation: { readonly timeMs: number; readonly isLate: boolean },
+) => readonly RuleProgress[];
 
 /** One equality matcher as PromQL. */
 export function matcherText(name: string, value: string): string {

@@ -1,0 +1,72 @@
+/** Writes the results of a group's rules, and knows how its writes have fared. */
+import type { Clock } from "../../base/clock.ts";
+import type { Labels } from "../../model/labels.ts";
+import type { Sample } from "../../promql/engine/result-vector.ts";
+import { isTransient, type Point, type RuleIo } from "./rule-io.ts";
+import type { RuleState } from "./rule-state.ts";
+
+interface Dependencies {
+  readonly io: RuleIo;
+  readonly clock: Clock;
+}
+
+export class GroupWriter {
+  /** Whether the last write of any rule succeeded. */
+  isWritable = false;
+  /** When a write of any rule first succeeded. */
+  firstWriteMs = Infinity;
+  /** The sample time of the latest evaluation, or of a write that was stopped before that ended. */
+  lastSampleMs = -Infinity;
+  readonly #tenant: string;
+  readonly #deps: Dependencies;
+
+  constructor(tenant: string, deps: Dependencies) {
+    this.#tenant = tenant;
+    this.#deps = deps;
+  }
+
+  reach(sampleMs: number): void {
+    // The clock may have been set back.
+    const beforeMs = Math.min(this.lastSampleMs, this.#deps.clock.nowMs());
+    this.lastSampleMs = Math.max(beforeMs, sampleMs);
+  }
+
+  /** Also marks the series stale that the rule no longer has. Returns warnings. */
+  async write(
+    state: RuleState,
+    output: ReadonlyMap<string, Sample>,
+    sampleMs: number,
+  ): Promise<string[]> {
+    const points: Point[] = [...output.values()];
+    for (const [key, labels] of state.series) {
+      if (!output.has(key)) points.push({ labels, value: "stale" });
+    }
+    const series = new Map<string, Labels>();
+    for (const [key, { labels }] of output) series.set(key, labels);
+    this.reach(sampleMs);
+    try {
+      const warnings = await this.append(points, sampleMs);
+      state.writtenMs = sampleMs;
+      return warnings;
+    } catch (error) {
+      // Some samples may be stored, and some stale markers not.
+      if (isTransient(error)) for (const [key, labels] of state.series) series.set(key, labels);
+      throw error;
+    } finally {
+      state.series = series;
+    }
+  }
+
+  async append(points: readonly Point[], sampleMs: number): Promise<string[]> {
+    if (points.length === 0) return [];
+    try {
+      const warnings = await this.#deps.io.write(this.#tenant, points, sampleMs);
+      this.isWritable = true;
+      this.firstWriteMs = Math.min(this.firstWriteMs, this.#deps.clock.nowMs());
+      return warnings;
+    } catch (error) {
+      this.isWritable = !isTransient(error);
+      throw error;
+    }
+  }
+}
