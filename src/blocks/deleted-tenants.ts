@@ -23,6 +23,8 @@ export interface DeletedTenantsDependencies {
 export class DeletedTenants {
   readonly #deps: DeletedTenantsDependencies;
   readonly #latest = new Map<string, { readonly atMs: number; isFinished: boolean }>();
+  /** Tenants whose mark could not be read last time, so that this is logged once. */
+  readonly #unreadable = new Set<string>();
   readonly #markChecks = new SharedWork<boolean>();
   readonly #listeners: (() => Promise<void>)[] = [];
   readonly #stopped = new AbortController();
@@ -64,6 +66,27 @@ export class DeletedTenants {
       deletion.isFinished = mark === undefined;
       return !deletion.isFinished;
     });
+  }
+
+  /** As `isDeleting`, for loops over tenants, which one tenant must not stop. Undefined: the mark cannot be read. */
+  async tryIsDeleting(tenant: string): Promise<boolean | undefined> {
+    try {
+      const isDeleting = await this.isDeleting(tenant);
+      this.#unreadable.delete(tenant);
+      return isDeleting;
+    } catch (err) {
+      if (!this.#unreadable.has(tenant) && !this.#stopped.signal.aborted) {
+        this.#deps.logger.warn({ err, user: tenant }, "cannot check the tenant's deletion mark");
+      }
+      this.#unreadable.add(tenant);
+      return undefined;
+    }
+  }
+
+  /** A time for data that is created now: after every known deletion, or 0 if there is none. A guess unless `isCurrent`. */
+  creationTimeMs(tenant: string): number {
+    const afterMs = (this.deletedAtMs(tenant) ?? -1) + 1;
+    return this.isCurrent ? afterMs : Math.max(afterMs, this.#deps.clock.nowMs());
   }
 
   /** Whether the bucket's clock shows that this deletion was requested after a time of our monotonic clock. */

@@ -4,18 +4,23 @@ import type { Logger } from "../base/logger.ts";
 import { Serial } from "../base/serial.ts";
 import { SteadyClock } from "../base/steady-clock.ts";
 import { pause } from "../base/turns.ts";
+import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { Wal } from "../tsdb/wal/wal.ts";
 import type { BlockCutter } from "./block-cutter.ts";
 import type { Checkpoint } from "./checkpoint.ts";
 import type { IngesterMetrics } from "./metrics.ts";
 import type { IngesterOptions } from "./options.ts";
 import { RECORD } from "./record-types.ts";
+import { mayHaveLaterSamples } from "./tenant-deletion.ts";
 import type { Tenant, Tenants } from "./tenants.ts";
 
 interface MaintenanceDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: IngesterMetrics;
+  readonly deletedTenants?: DeletedTenants;
+  /** Awaited before acknowledged samples are dropped. */
+  readonly onDataLoss?: () => Promise<void>;
   /** How long the block has been in the bucket; 0 while queries need it here. */
   readonly foundForMs: (tenant: string, ulid: string) => number;
   /** Resolves when the uploads under way have ended. */
@@ -95,12 +100,29 @@ export class Maintenance {
   async #removeDeleted(): Promise<void> {
     const deleted = [...this.#tenants.all()].filter((tenant) => this.#tenants.isDeleted(tenant));
     if (deleted.length === 0) return;
+    const removable: Tenant[] = [];
+    for (const tenant of deleted) {
+      await this.#try("reporting lost samples", undefined, async () => {
+        await this.#reportLaterSamples(tenant);
+        removable.push(tenant);
+      });
+    }
     await this.#deps.uploadsFinished();
     await this.#serial.run(async () => {
-      for (const tenant of deleted) {
+      for (const tenant of removable) {
         await this.#try("removing a deleted tenant", undefined, () => this.#remove(tenant));
       }
     });
+  }
+
+  async #reportLaterSamples(tenant: Tenant): Promise<void> {
+    const { deletedTenants, clock, logger, onDataLoss } = this.#deps;
+    if (!(await mayHaveLaterSamples(tenant, deletedTenants, clock))) return;
+    logger.error(
+      { user: tenant.name },
+      "learned of the tenant's deletion only after it ended; samples accepted since then are dropped with the older ones and count as lost",
+    );
+    await onDataLoss?.();
   }
 
   async #remove(tenant: Tenant): Promise<void> {

@@ -1,7 +1,11 @@
 /** While a tenant's deletion mark is in the bucket the compactor deletes whatever is uploaded, so the ingester keeps nothing of it. */
+import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
-import { expire, type Tenants } from "./tenants.ts";
+import { expire, type Tenant, type Tenants } from "./tenants.ts";
+
+/** An ingester that can reach the bucket learns of a deletion within this time. */
+const NOTICE_MS = 10_000;
 
 export async function mustNotBeDeleting(
   name: string,
@@ -19,7 +23,25 @@ export async function expireMarked(tenants: Tenants, deleted: DeletedTenants): P
   for (const tenant of tenants.allLive()) {
     const deletedAtMs = deleted.deletedAtMs(tenant.name);
     if (deletedAtMs === undefined) continue;
-    if (await deleted.isDeleting(tenant.name)) expire(tenant);
-    else await tenants.date(tenant, deletedAtMs);
+    const isDeleting = await deleted.tryIsDeleting(tenant.name);
+    if (isDeleting) expire(tenant);
+    else if (isDeleting === false) await tenants.date(tenant, deletedAtMs);
   }
+}
+
+/**
+ * Whether deleted data may include samples that were acknowledged after the deletion had ended, by an ingester that was cut off
+ * from the bucket. They cannot be told from the older ones.
+ */
+export async function mayHaveLaterSamples(
+  { name, head, blocks, openSinceMs, lastPushMs }: Tenant,
+  deleted: DeletedTenants | undefined,
+  clock: Clock,
+): Promise<boolean> {
+  const hasPushed = lastPushMs > openSinceMs;
+  const pushedAtMs = hasPushed ? clock.nowMs() - (clock.monotonicMs() - lastPushMs) : 0;
+  // After a restart only the timestamps are left.
+  const writtenAtMs = Math.max(pushedAtMs, head.maxTimeMs ?? 0, blocks.endMs);
+  if (writtenAtMs <= (deleted?.deletedAtMs(name) ?? Infinity) + NOTICE_MS) return false;
+  return !(await deleted?.tryIsDeleting(name));
 }

@@ -66,6 +66,8 @@ export interface Tenant {
   undatedSinceMs: number | undefined;
   /** When the last push came, by the monotonic clock: a wall clock that jumps makes no tenant idle. */
   lastPushMs: number;
+  /** `lastPushMs` until the first push. */
+  readonly openSinceMs: number;
   /** Samples stored, a second. */
   readonly rate: EwmaRate;
 }
@@ -250,8 +252,8 @@ export class Tenants {
   }
 
   async #openHead(name: string): Promise<Tenant> {
-    const knownMs = this.#creationTimeMs(name);
-    const openedAtMs = knownMs ?? this.#deps.clock.nowMs();
+    const openedAtMs = this.#deps.deletedTenants?.creationTimeMs(name) ?? 0;
+    const isGuess = this.#deps.deletedTenants?.isCurrent === false;
     const sinceMs = this.#deps.clock.monotonicMs();
     await this.#removing.get(name);
     const { files, clock, logger, chunkMetrics } = this.#deps;
@@ -288,13 +290,15 @@ export class Tenants {
       inventory: this.#inventory,
       onDataLoss: this.#deps.onDataLoss,
     });
+    const openSinceMs = clock.monotonicMs();
     const tenant = {
       name,
       head,
       blocks,
       createdAtMs,
-      undatedSinceMs: (storedMs ?? knownMs) === undefined ? sinceMs : undefined,
-      lastPushMs: clock.monotonicMs(),
+      undatedSinceMs: storedMs === undefined && isGuess ? sinceMs : undefined,
+      lastPushMs: openSinceMs,
+      openSinceMs,
       rate: new EwmaRate(),
     };
     this.#open.set(name, tenant);
@@ -318,15 +322,6 @@ export class Tenants {
       logger.error({ err, tenants: this.#open.size }, "no memory for the head of another tenant");
       return undefined;
     }
-  }
-
-  /** 0 in the usual case, which needs no file: the tenant is known never to have been deleted. Undefined: its deletions are unknown. */
-  #creationTimeMs(name: string): number | undefined {
-    const { deletedTenants } = this.#deps;
-    const deletedAtMs = deletedTenants?.deletedAtMs(name);
-    // Another machine's clock dated the deletion.
-    if (deletedAtMs !== undefined) return deletedAtMs + 1;
-    return deletedTenants?.isCurrent === false ? undefined : 0;
   }
 
   /** Undefined: the folder is new. */

@@ -19,15 +19,17 @@ async function start(bucket: MemoryBucket, files = new MemoryFileSystem()) {
   const clock = new TestClock(START + 1000 * ++starts);
   const deletedTenants = new DeletedTenants({ bucket, clock, logger: SILENT });
   await deletedTenants.start();
-  const deps = { deletedTenants };
+  const losses: unknown[] = [];
+  const deps = { deletedTenants, onDataLoss: async () => void losses.push(clock.nowMs()) };
   const fixture = await IngesterFixture.start({ bucket, clock, files, deps, seed: starts });
   return {
     fixture,
     clock,
     files,
     deletedTenants,
-    push: (tenant: string, name: string) =>
-      fixture.push(tenant, [{ labels: { __name__: name }, samples: [[clock.nowMs(), 1]] }]),
+    losses,
+    push: (tenant: string, name: string, atMs = clock.nowMs()) =>
+      fixture.push(tenant, [{ labels: { __name__: name }, samples: [[atMs, 1]] }]),
     names: (tenant: string) =>
       fixture.ingester.labelValues(tenant, "__name__", { ...FOREVER, matcherSets: [], limit: 0 }),
   };
@@ -191,6 +193,72 @@ test("samples taken while the bucket was down go with a later deletion that fini
   await node.clock.advance(5_000);
   assert.deepEqual(await node.names("gone"), []);
 });
+
+test("samples taken while the bucket was down survive a second deletion that had ended before", async () => {
+  const bucketClock = new TestClock(START);
+  const bucket = new MemoryBucket(bucketClock);
+  await deleteTenant(bucket);
+  await bucket.delete(MARK);
+  const node = await start(bucket);
+  assert.equal(await node.deletedTenants.isDeleting("gone"), false);
+  await deleteTenant(bucket, undefined, START + 1000);
+  await bucket.delete(MARK);
+  const restore = outage(bucket);
+  await node.clock.advance(5_000);
+  await node.push("gone", "newer");
+  await bucketClock.advance(60_000);
+  restore();
+  await node.clock.advance(5_000);
+  assert.deepEqual(await node.names("gone"), ["newer"]);
+});
+
+test("one tenant's unreadable mark does not hold up the deletion of another", async () => {
+  const bucket = new MemoryBucket();
+  await new DeletedTenants({ bucket, clock: new TestClock(), logger: SILENT }).record("a", START);
+  const first = await start(bucket);
+  await first.push("a", "kept");
+  await first.fixture.during(first.fixture.ingester.stop());
+  bucket.before = ({ key }) => {
+    if (key.startsWith("a/")) throw new OpError("object-storage-unavailable", "a broken link");
+  };
+  const node = await start(bucket, first.files);
+  await node.clock.advance(5_000);
+  await node.push("gone", "older");
+  await deleteTenant(bucket, undefined, node.clock.nowMs());
+  await node.clock.advance(5_000);
+  assert.deepEqual([await node.names("a"), await node.names("gone")], [["kept"], []]);
+  assert.ok(node.deletedTenants.isCurrent);
+});
+
+for (const [what, losses] of [
+  ["took no push", 0],
+  ["took a push while it lasts", 0],
+  ["took a push after its end", 1],
+  ["took an old sample after its end", 1],
+  ["took a push after its end and restarted", 1],
+  ["took a push after its end, flushed and restarted", 1],
+] as const) {
+  test(`an ingester that missed a deletion and ${what} reports ${losses ? "a" : "no"} loss`, async () => {
+    const bucket = new MemoryBucket();
+    let node = await start(bucket);
+    const requestedAtMs = node.clock.nowMs();
+    await node.push("gone", "older");
+    await deleteTenant(bucket, undefined, requestedAtMs);
+    if (!what.includes("lasts")) await bucket.delete(MARK);
+    const restore = outage(bucket);
+    await node.clock.advance(20_000);
+    if (what.includes("a push")) await node.push("gone", "newer");
+    if (what.includes("old sample")) await node.push("gone", "newer", requestedAtMs);
+    if (what.includes("flushed") || losses === 0) await assert.rejects(node.fixture.flush());
+    if (what.includes("restarted")) await node.fixture.during(node.fixture.ingester.stop());
+    restore();
+    if (what.includes("restarted")) node = await start(bucket, node.files);
+    await node.clock.advance(5_000);
+    await node.fixture.maintain();
+    assert.equal(node.fixture.ingester.gauges.tenants, 0);
+    assert.equal(node.losses.length, losses);
+  });
+}
 
 test("after a checkpoint without tenants, a new tenant's closed chunks survive a restart", async () => {
   const bucket = new MemoryBucket();

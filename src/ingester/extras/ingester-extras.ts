@@ -336,12 +336,9 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
 
   /** A new tenant is dated like a head (docs/formats/deleted-tenants.md). */
   #open(name: string): TenantExtras {
-    const known = this.#live(name);
-    if (known !== undefined) return known;
-    const { deletedTenants, clock } = this.#deps;
-    const deletedAtMs = deletedTenants?.deletedAtMs(name);
-    if (deletedAtMs !== undefined) return this.#add(name, deletedAtMs + 1);
-    return this.#add(name, deletedTenants?.isCurrent === false ? clock.nowMs() : 0);
+    return (
+      this.#live(name) ?? this.#add(name, this.#deps.deletedTenants?.creationTimeMs(name) ?? 0)
+    );
   }
 
   #add(name: string, createdAtMs: number): TenantExtras {
@@ -363,7 +360,7 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
     for (const name of [...this.#tenants.keys()]) {
       const tenant = this.#live(name);
       if (tenant === undefined || deletedTenants?.deletedAtMs(name) === undefined) continue;
-      const isDeleting = await deletedTenants.isDeleting(name);
+      const isDeleting = await deletedTenants.tryIsDeleting(name);
       if (isDeleting && this.#tenants.get(name) === tenant) this.#remove(tenant);
     }
     if (this.#mustPurge) void this.maintain();
