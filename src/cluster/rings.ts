@@ -4,6 +4,7 @@ import { minOf } from "../base/arrays.ts";
 import type { Logger } from "../base/logger.ts";
 import { addressText, type NetworkAddress } from "../base/network.ts";
 import type { Config } from "../config/config.ts";
+import type { Watch } from "../gossip/kv/watchers.ts";
 import type { LimitsSource } from "../model/limits.ts";
 import { membersLacking, OWN_CAPABILITIES } from "../replication/capabilities.ts";
 import {
@@ -11,6 +12,7 @@ import {
   type PeerSamplesDependencies,
   peerSamples,
 } from "../replication/peer-samples.ts";
+import { publishReplacedEntries } from "../replication/replaced-entries.ts";
 import { RingCatchUp } from "../replication/ring-digest.ts";
 import { RingMember, type RingMemberOptions } from "../replication/ring-member.ts";
 import { REPLICA_RULES } from "../replication/rules.ts";
@@ -56,6 +58,7 @@ export class Rings {
   readonly #metrics: RingMetrics;
   #lacking: { readonly version: number; readonly members: readonly string[] } | undefined;
   #seedWatch: SeedWatch | undefined;
+  #replacedWatch: Watch | undefined;
   #weakest: { readonly version: number; readonly quorum: Quorum } | undefined;
 
   constructor(context: Context, cluster: Cluster) {
@@ -162,10 +165,12 @@ export class Rings {
 
   start(): void {
     for (const ring of this.all) ring.start();
+    this.#replacedWatch = publishReplacedEntries(this.#cluster.store, RING_KEYS.ingester);
   }
 
   stop(): void {
     this.#seedWatch?.stop();
+    this.#replacedWatch?.cancel();
     for (const ring of this.all) ring.stop();
   }
 

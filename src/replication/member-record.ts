@@ -9,8 +9,8 @@ import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { RingDescriptor } from "../ring/descriptor.ts";
 import { hashText } from "../ring/hash-text.ts";
-import { type Instance, lossAtMs } from "../ring/instance.ts";
-import { type ReplicaState, stateOf } from "./state.ts";
+import type { Instance } from "../ring/instance.ts";
+import { stateOf } from "./state.ts";
 import type { PersistedTokens } from "./token-file.ts";
 import { PREFIX, readJson } from "./writer-record.ts";
 
@@ -40,7 +40,7 @@ export interface MemberRecordDependencies {
     readonly uncheckedProgressMs?: number | undefined;
     readonly walId?: string | undefined;
     reportLoss?(isInBucket: boolean): Promise<void>;
-    publishState(changes: ReplicaState): Promise<void>;
+    inheritFlush?(goneBeforeMs: number): void;
   };
   readonly ring: { readonly retainedSinceMs: number; readonly descriptor?: RingDescriptor };
   readonly signal: AbortSignal;
@@ -77,8 +77,7 @@ export class MemberRecord {
     const { member } = this.#deps;
     if (member.instance === undefined) return;
     const goneBeforeMs = (await this.#readName(member.instance.id))?.left_gone_ms;
-    if (goneBeforeMs === undefined || lossAtMs(member.instance) > 0) return;
-    await member.publishState({ goneBeforeMs });
+    if (goneBeforeMs !== undefined) member.inheritFlush?.(goneBeforeMs);
   }
 
   /** Whether one of these ingesters has come further than its entry in our ring, as in a group that we cannot reach. */

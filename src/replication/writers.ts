@@ -13,7 +13,7 @@ import { type Member, type RingView, servesReads } from "../ring/ring-view.ts";
 import { isDiskOf } from "./absent-writers.ts";
 import { ClusterRecord } from "./cluster-record.ts";
 import { MemberRecord, type MemberRecordDependencies } from "./member-record.ts";
-import { stateOf, type Writer } from "./state.ts";
+import { type ReplicaState, stateOf, type Writer } from "./state.ts";
 import type { WalIdentity } from "./wal-end.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
 import {
@@ -66,6 +66,7 @@ export interface WriterRecordsDependencies {
     readonly earlierWal?: WalIdentity | undefined;
     readWal?(): Promise<WalIdentity>;
     noteRecordChecked?(): Promise<void>;
+    publishState(changes: ReplicaState): Promise<void>;
   };
   readonly ring: MemberRecordDependencies["ring"] & {
     readonly view: RingView;

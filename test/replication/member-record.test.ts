@@ -4,10 +4,11 @@ import { test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
 import { writerFlushedMs } from "../../src/replication/absent-writers.ts";
 import { incompleteness, planReads } from "../../src/replication/completeness.ts";
+import { publishReplacedEntries } from "../../src/replication/replaced-entries.ts";
 import { PREFIX } from "../../src/replication/writer-record.ts";
 import { WriterRecords } from "../../src/replication/writers.ts";
 import { during } from "../app/app-fixture.ts";
-import { RingNode } from "../ring/member-fixture.ts";
+import { KEY, RingNode } from "../ring/member-fixture.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { TestClock } from "../testkit/test-clock.ts";
@@ -93,8 +94,13 @@ function newSite() {
         ring: first.store.localState(),
       }),
       /** A member without an ingester has kept the ring of that life. */
-      meet: async ({ ring }: Life) => {
-        if (ring) first.store.mergeRemoteState(ring);
+      meet: async ({ ring }: Life, { isRelease = false } = {}) => {
+        const { store } = new RingNode("distributor", { clock });
+        if (ring) store.mergeRemoteState(ring);
+        if (!isRelease) publishReplacedEntries(store, KEY);
+        store.mergeRemoteState(first.store.localState());
+        first.store.mergeRemoteState(store.localState());
+        await gossip();
         await gossip(1000);
       },
       writerFlushedMs: () => writerFlushedMs(first.watch.view.members),
@@ -197,6 +203,48 @@ for (const [last, isLost] of [
     }
   });
 }
+
+for (const isRelease of [false, true]) {
+  for (const disks of ["the same", "other"]) {
+    test(`a flush does not cover a later run on ${disks} disks without the bucket${isRelease ? ", known to a release" : ""}`, async () => {
+      const { bucket, start } = newSite();
+      const first = await start();
+      await first.stop({ flush: true });
+      const flushed = await start();
+      await flushed.meet(first.snapshot());
+      await flushed.stop({ flush: true });
+      bucket.before = () => Promise.reject(new Error("the bucket is down"));
+      const blind = await start({ ...flushed.snapshot(), ...(disks === "other" && { disks: [] }) });
+      await blind.push(5);
+      bucket.before = () => undefined;
+      const empty = await start();
+      await empty.meet(blind.snapshot(), { isRelease });
+      assert.match(empty.warning(), LOST);
+    });
+  }
+}
+
+test("a flush does not cover disks of the same names that its ring never knew", async () => {
+  const { start } = newSite();
+  const killed = await start();
+  await (await start()).stop({ flush: true });
+  const empty = await start();
+  await empty.meet(killed.snapshot());
+  assert.match(empty.warning(), LOST);
+});
+
+test("a flush counts if the bucket can be read only after the rings have met", async () => {
+  const { bucket, start } = newSite();
+  const old = await start();
+  await old.stop({ flush: true });
+  bucket.before = () => Promise.reject(new Error("the bucket is down"));
+  const empty = await start();
+  await empty.meet(old.snapshot());
+  assert.match(empty.warning(), LOST);
+  bucket.before = () => undefined;
+  await empty.push(15);
+  assert.equal(empty.warning(), "");
+});
 
 test("a flush does not hide a loss that the members learned of from the old ring", async () => {
   const { start } = newSite();

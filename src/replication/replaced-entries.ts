@@ -1,0 +1,62 @@
+/**
+ * Ingesters on empty disks may found a ring before they meet a member that has kept the old one. The merge overwrites the old
+ * entries, and with them the proof that those disks were flushed. So whoever sees that happen gossips what the entry said, under
+ * a key beside the ring's (docs/formats/ring.md).
+ */
+import type { KvStore } from "../gossip/kv/kv-store.ts";
+import type { Watch } from "../gossip/kv/watchers.ts";
+import { ringOf, tombstone, withoutTokens } from "../ring/descriptor.ts";
+import { type Instance, isMember } from "../ring/instance.ts";
+import { RING_VALUE } from "../ring/ring-value.ts";
+import { stateOf, withState } from "./state.ts";
+
+function replacedKey(ringKey: string): string {
+  return `${ringKey}-replaced`;
+}
+
+export function publishReplacedEntries(store: KvStore, ringKey: string): Watch {
+  let last = store.get(ringKey, RING_VALUE);
+  return store.watchKey(ringKey, RING_VALUE, (ring) => {
+    const notes: Instance[] = [];
+    for (const entry of ring.values()) {
+      const old = last.get(entry.id);
+      if (old !== undefined && isUnawareOf(entry, old)) notes.push(noteOf(old, entry));
+    }
+    last = ring;
+    if (notes.length > 0) store.update(replacedKey(ringKey), RING_VALUE, () => ringOf(notes));
+  });
+}
+
+/** A new epoch that knew of the old one would state a loss. */
+function isUnawareOf(entry: Instance, old: Instance): boolean {
+  const hadData = isMember(old) ? old.hasData : old.lostDataAtMs > 0;
+  return hadData && entry.lostDataAtMs === 0 && entry.registeredAtMs > old.registeredAtMs;
+}
+
+/** A tombstone, so that it expires. If members disagree about the flush, the one that knows of none wins. */
+function noteOf(old: Instance, { registeredAtMs }: Instance): Instance {
+  const { flushedGoneBeforeMs } = stateOf(old);
+  return {
+    ...withoutTokens(tombstone(old, registeredAtMs)),
+    heartbeatMs: registeredAtMs + (flushedGoneBeforeMs === undefined ? 1 : 0),
+    metadata: withState({}, { flushedGoneBeforeMs }),
+  };
+}
+
+/** Calls with the `flushedGoneBeforeMs` of the entry that `first`, the first entry of a process, has overwritten. */
+export function watchReplacedEntry(
+  store: KvStore,
+  ringKey: string,
+  first: Pick<Instance, "id" | "registeredAtMs">,
+  listener: (flushedGoneBeforeMs: number | undefined) => void,
+): Watch {
+  const key = replacedKey(ringKey);
+  const notify = (): void => {
+    const note = store.get(key, RING_VALUE).get(first.id);
+    // An older one is about an earlier replacement.
+    if (note === undefined || note.heartbeatMs < first.registeredAtMs) return;
+    listener(stateOf(note).flushedGoneBeforeMs);
+  };
+  notify();
+  return store.watchKey(key, RING_VALUE, notify);
+}
