@@ -37,9 +37,9 @@ export interface Gap extends Replica {
   readonly untilMs: number;
   /**
    * "lost": samples are known to be gone. "unverified": nothing proves that the disk has them all. "flushed": they are in the
-   * bucket, which vouches in its place.
+   * bucket, which vouches in its place. "unchecked": see `uncheckedGaps`.
    */
-  readonly cause: "lost" | "unverified" | "flushed";
+  readonly cause: "lost" | "unverified" | "flushed" | "unchecked";
   /** Of a loss: the quorums under which its samples were written. */
   readonly quorums?: readonly Quorum[];
 }
@@ -100,7 +100,29 @@ function gapsOf(view: RingView, sinceMs: number): Gap[] {
     const untilMs = stateOf(entry).unverifiedMs ?? 0;
     gaps.push({ id: entry.id, zone: entry.zone, untilMs, cause: "unverified" });
   }
+  gaps.push(...uncheckedGaps(members, gaps));
   return gaps.filter(({ untilMs }) => untilMs > Math.max(0, sinceMs));
+}
+
+/**
+ * Members that were restored together each find that out when they read the bucket (member-record.ts). So once one that has read
+ * it has a loss, those that have not may have the same.
+ */
+function uncheckedGaps(members: readonly Member[], gaps: readonly Gap[]): Gap[] {
+  const lost = gaps.filter(({ cause }) => cause !== "unverified");
+  if (lost.length === 0) return [];
+  const holders = members.map(({ instance }) => instance).filter(({ hasData }) => hasData);
+  const isUnread = (one: Instance): boolean => stateOf(one).writersUnreadSinceMs !== undefined;
+  const read = new Set(holders.filter((one) => !isUnread(one)).map(({ id }) => id));
+  const untilMs = maxOf(lost.filter(({ id }) => read.has(id)).map((gap) => gap.untilMs));
+  return holders
+    .filter(isUnread)
+    .map(({ id, zone }) => ({ id, zone, untilMs, cause: "unchecked" }));
+}
+
+/** The members that must read the bucket before a loss can count as the only one. */
+export function uncheckedIds(view: RingView, sinceMs = 0): string[] {
+  return gapsOf(view, sinceMs).flatMap(({ id, cause }) => (cause === "unchecked" ? [id] : []));
 }
 
 function underReplicated(view: RingView, sinceMs: number): UnderReplicated[] {
@@ -146,7 +168,7 @@ export function incompleteness(plan: ReadPlan, unread: Iterable<Member>): string
 }
 
 function lostGaps({ gaps }: ReadPlan): Gap[] {
-  return gaps.filter(({ cause }) => cause === "lost");
+  return gaps.filter(({ cause }) => cause === "lost" || cause === "unchecked");
 }
 
 /** With every replica read, an unverified one hides nothing that any disk still holds. */
@@ -168,9 +190,13 @@ function gapWarning(plan: ReadPlan, absent: readonly Replica[]): string | undefi
   );
   if (gaps === undefined) return undefined;
   const idsOf = (some: readonly Gap[]): string => [...new Set(some.map(({ id }) => id))].join(", ");
+  const known = lost.filter(({ cause }) => cause === "lost");
+  const unchecked = lost.filter(({ cause }) => cause === "unchecked");
   const reasons = [
-    lost.length > 0 &&
-      `${idsOf(lost)} left the ring or lost the disk with what was stored there, or a part of it`,
+    known.length > 0 &&
+      `${idsOf(known)} left the ring or lost the disk with what was stored there, or a part of it`,
+    unchecked.length > 0 &&
+      `${idsOf(unchecked)} restarted and has not been able to check its disk against the bucket`,
     gaps !== lost &&
       `${idsOf(unverified)} restarted and has not been compared with every replica yet`,
     absent.length > 0 && `there is no response from ${[...unitsOf(absent)].join(", ")}`,

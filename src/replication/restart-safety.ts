@@ -2,7 +2,7 @@
 import { type Member, type RingView, shownState, takesWrites } from "../ring/ring-view.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
 import { hasCapability } from "./capabilities.ts";
-import { incompleteness, planReads } from "./completeness.ts";
+import { incompleteness, planReads, uncheckedIds } from "./completeness.ts";
 import { lossMark } from "./losses.ts";
 import { hasCopied, openLosses } from "./repair/marks.ts";
 import { stateOf } from "./state.ts";
@@ -48,6 +48,7 @@ export function restartSafety(ring: SafetyRing, unreachable: ReadonlySet<string>
       .filter((loss) => !members.every(({ instance }) => hasCopied(instance, lossMark(loss))))
       .map(({ id }) => `the samples that ${id} held are being copied again`),
     ...members.flatMap(whyUnderReplicated),
+    ...uncheckedIds(view, ring.retainedSinceMs).map((id) => `${id} has not read the bucket yet`),
   ];
   const reasons = uncopied.length > 0 ? uncopied : whyNeeded(view, ring.retainedSinceMs);
   return { verdict: reasons.length > 0 ? "wait" : "safe", reasons };

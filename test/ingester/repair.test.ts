@@ -4,7 +4,8 @@ import { OpError } from "../../src/base/errors.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { tenantDeletionMark } from "../../src/blocks/layout.ts";
-import { planReads } from "../../src/replication/completeness.ts";
+import { incompleteness, planReads } from "../../src/replication/completeness.ts";
+import { exemplarLosses } from "../../src/replication/losses.ts";
 import { RepairStateFile } from "../../src/replication/repair/repair-state.ts";
 import { histogram } from "../testkit/histograms.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
@@ -111,6 +112,46 @@ test("two disks lost together are refilled, but stay losses", async () => {
   await cluster.untilSafe();
   for (const id of "bc") await assertSame(cluster, id, "a");
   assert.equal(cluster.ring.view.losses.length, 2);
+});
+
+for (const isRestored of [true, false]) {
+  test(`a loss stays open until peers that ${isRestored ? "were" : "were not"} restored have read the bucket`, async () => {
+    const cluster = await RepairCluster.start();
+    const warning = () => incompleteness(planReads(cluster.ring.view), []) ?? "";
+    for (const id of "bc") cluster.member(id).setState({ writersUnreadSinceMs: NOW });
+    cluster.change("a", { lostDataAtMs: cluster.clock.nowMs() });
+    for (const id of "bc") {
+      await cluster.clock.advance(5000);
+      assert.match(warning(), /may be missing: a.* lost the disk/);
+      assert.equal(cluster.safety.verdict, "wait");
+      if (isRestored) cluster.change(id, { lostDataAtMs: cluster.clock.nowMs() });
+      cluster.member(id).setState({ writersUnreadSinceMs: undefined });
+    }
+    await cluster.untilSafe();
+    assert.match(warning(), isRestored ? /a, b, c left the ring or lost the disk/ : /^$/);
+  });
+}
+
+test("flushed members that find their restore in turn do not pass for having all exemplars", async () => {
+  const cluster = await RepairCluster.start();
+  for (const id of "abc") cluster.member(id).setState({ writersUnreadSinceMs: NOW });
+  for (const id of "abc") {
+    cluster.member(id).setState({ goneBeforeMs: 0, writersUnreadSinceMs: undefined });
+    cluster.change(id, { lostDataAtMs: cluster.clock.nowMs() });
+    await cluster.clock.advance(5000);
+  }
+  await cluster.untilSafe();
+  assert.equal(incompleteness(planReads(cluster.ring.view), []), undefined);
+  assert.ok(exemplarLosses(cluster.ring.descriptor).length >= 2, "a write quorum is still named");
+});
+
+test("a lost disk is repaired while no ingester can read the bucket", async () => {
+  const cluster = await RepairCluster.start();
+  await cluster.replaceDisk("a");
+  for (const id of "ab") cluster.member(id).setState({ writersUnreadSinceMs: NOW });
+  assert.equal(incompleteness(planReads(cluster.ring.view), []), undefined);
+  await cluster.untilSafe();
+  assert.deepEqual(cluster.ring.view.losses, []);
 });
 
 for (const [copies, losses] of [

@@ -6,6 +6,7 @@ import { type Loss, type Member, servesReads } from "../../ring/ring-view.ts";
 import type { RingWatch } from "../../ring/ring-watch.ts";
 import type { RepairPeer } from "../../rpc/repair.ts";
 import { hasCapability } from "../capabilities.ts";
+import { uncheckedIds } from "../completeness.ts";
 import { allLosses, isRepaired, lossMark } from "../losses.ts";
 import { restartSafety, type SafetyRing } from "../restart-safety.ts";
 import type { RingMember } from "../ring-member.ts";
@@ -206,6 +207,7 @@ export class ReplicaRepair {
       );
     const canClose =
       !mayHaveCostAllCopies(gone) &&
+      uncheckedIds(view, retainedFromMs).length === 0 &&
       view.countUnits(holders.filter(({ instance }) => !instance.readOnly)) >= view.minSuccess;
     const closing = (canClose ? open : []).filter((loss) =>
       holders.every(({ instance }) =>
