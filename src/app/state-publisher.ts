@@ -53,6 +53,7 @@ export function writerRecords(
   return new WriterRecords({
     ...deps,
     sharesBucket: sharesBucket(context),
+    watchReplaced: rings.watchReplaced,
     isBucketDown,
     isFlushed: () => isFlushed(ingester),
   });

@@ -12,7 +12,11 @@ import {
   type PeerSamplesDependencies,
   peerSamples,
 } from "../replication/peer-samples.ts";
-import { publishReplacedEntries } from "../replication/replaced-entries.ts";
+import {
+  publishReplacedEntries,
+  replacedEntryWatcher,
+  type WatchReplaced,
+} from "../replication/replaced-entries.ts";
 import { RingCatchUp } from "../replication/ring-digest.ts";
 import { RingMember, type RingMemberOptions } from "../replication/ring-member.ts";
 import { REPLICA_RULES } from "../replication/rules.ts";
@@ -161,6 +165,11 @@ export class Rings {
   get storedSinceMs(): number {
     const holders = this.ingester.view.members.filter(({ instance }) => instance.hasData);
     return minOf(holders.map(({ instance }) => instance.firstDataAtMs || instance.registeredAtMs));
+  }
+
+  /** How this process's ingester learns what its entry has overwritten. */
+  get watchReplaced(): WatchReplaced {
+    return replacedEntryWatcher(this.#cluster.store, RING_KEYS.ingester);
   }
 
   start(): void {

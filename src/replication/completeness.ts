@@ -100,8 +100,9 @@ function gapsOf(view: RingView, sinceMs: number): Gap[] {
     const untilMs = stateOf(entry).unverifiedMs ?? 0;
     gaps.push({ id: entry.id, zone: entry.zone, untilMs, cause: "unverified" });
   }
-  gaps.push(...uncheckedGaps(members, gaps));
-  return gaps.filter(({ untilMs }) => untilMs > Math.max(0, sinceMs));
+  return [...gaps, ...uncheckedGaps(members, gaps)].filter(
+    ({ untilMs }) => untilMs > Math.max(0, sinceMs),
+  );
 }
 
 /**

@@ -9,8 +9,9 @@ import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { RingDescriptor } from "../ring/descriptor.ts";
 import { hashText } from "../ring/hash-text.ts";
-import type { Instance } from "../ring/instance.ts";
-import { stateOf } from "./state.ts";
+import { type Instance, lossAtMs } from "../ring/instance.ts";
+import type { WatchReplaced } from "./replaced-entries.ts";
+import { type ReplicaState, stateOf } from "./state.ts";
 import type { PersistedTokens } from "./token-file.ts";
 import { PREFIX, readJson } from "./writer-record.ts";
 
@@ -40,9 +41,10 @@ export interface MemberRecordDependencies {
     readonly uncheckedProgressMs?: number | undefined;
     readonly walId?: string | undefined;
     reportLoss?(isInBucket: boolean): Promise<void>;
-    inheritFlush?(goneBeforeMs: number): void;
+    publishState(changes: ReplicaState): Promise<void>;
   };
   readonly ring: { readonly retainedSinceMs: number; readonly descriptor?: RingDescriptor };
+  readonly watchReplaced?: WatchReplaced | undefined;
   readonly signal: AbortSignal;
   readonly logger: Logger;
 }
@@ -50,6 +52,8 @@ export interface MemberRecordDependencies {
 export class MemberRecord {
   readonly #deps: MemberRecordDependencies;
   #written: string | undefined;
+  /** Before it became ACTIVE, which changes its epoch. */
+  #firstEntry: Instance | undefined;
 
   constructor(deps: MemberRecordDependencies) {
     this.#deps = deps;
@@ -72,12 +76,22 @@ export class MemberRecord {
     await member.reportLoss?.(goneBeforeMs <= Math.max(0, ring.retainedSinceMs));
   }
 
-  /** A member that has kept the old ring may join later. Its entry of this name then turns into a loss (`lossAtMs`). */
+  /**
+   * A member that has kept the old ring may join later. Its entry of this name then turns into a loss (`lossAtMs`). That is a
+   * flush only if both the entry and the record say so: either may have missed a later run.
+   */
   async #inheritFlush(): Promise<void> {
-    const { member } = this.#deps;
-    if (member.instance === undefined) return;
-    const goneBeforeMs = (await this.#readName(member.instance.id))?.left_gone_ms;
-    if (goneBeforeMs !== undefined) member.inheritFlush?.(goneBeforeMs);
+    const { member, watchReplaced, signal } = this.#deps;
+    this.#firstEntry ??= member.instance;
+    if (this.#firstEntry === undefined) return;
+    const recordedMs = (await this.#readName(this.#firstEntry.id))?.left_gone_ms;
+    if (recordedMs === undefined) return;
+    const watch = watchReplaced?.(this.#firstEntry, (goneMs) => {
+      if (member.instance === undefined || lossAtMs(member.instance) > 0) return;
+      const goneBeforeMs = goneMs === undefined ? undefined : Math.max(goneMs, recordedMs);
+      void member.publishState({ goneBeforeMs });
+    });
+    signal.addEventListener("abort", () => watch?.cancel());
   }
 
   /** Whether one of these ingesters has come further than its entry in our ring, as in a group that we cannot reach. */

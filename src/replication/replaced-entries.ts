@@ -44,19 +44,21 @@ function noteOf(old: Instance, { registeredAtMs }: Instance): Instance {
 }
 
 /** Calls with the `flushedGoneBeforeMs` of the entry that `first`, the first entry of a process, has overwritten. */
-export function watchReplacedEntry(
-  store: KvStore,
-  ringKey: string,
+export type WatchReplaced = (
   first: Pick<Instance, "id" | "registeredAtMs">,
   listener: (flushedGoneBeforeMs: number | undefined) => void,
-): Watch {
+) => Watch;
+
+export function replacedEntryWatcher(store: KvStore, ringKey: string): WatchReplaced {
   const key = replacedKey(ringKey);
-  const notify = (): void => {
-    const note = store.get(key, RING_VALUE).get(first.id);
-    // An older one is about an earlier replacement.
-    if (note === undefined || note.heartbeatMs < first.registeredAtMs) return;
-    listener(stateOf(note).flushedGoneBeforeMs);
+  return (first, listener) => {
+    const notify = (): void => {
+      const note = store.get(key, RING_VALUE).get(first.id);
+      // An older one is about an earlier replacement.
+      if (note === undefined || note.heartbeatMs < first.registeredAtMs) return;
+      listener(stateOf(note).flushedGoneBeforeMs);
+    };
+    notify();
+    return store.watchKey(key, RING_VALUE, notify);
   };
-  notify();
-  return store.watchKey(key, RING_VALUE, notify);
 }

@@ -6,7 +6,7 @@ import { OpError } from "../base/errors.ts";
 import type { KvStore } from "../gossip/kv/kv-store.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
 import { ringOf, withoutTokens } from "../ring/descriptor.ts";
-import { type Instance, isMember, lossAtMs, NO_TOKENS } from "../ring/instance.ts";
+import { type Instance, isMember, NO_TOKENS } from "../ring/instance.ts";
 import { type Clearance, Lifecycle, type LifecycleOptions } from "../ring/lifecycle.ts";
 import type { RingMetrics } from "../ring/metrics.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
@@ -14,7 +14,6 @@ import { Admission } from "./admission.ts";
 import { type ArrivalDependencies, type ArrivalOptions, arrive } from "./arrival.ts";
 import { entryOf, identify, lossToPersist, sharedUntilMs } from "./identity.ts";
 import { unrepairedBeforeMs } from "./losses.ts";
-import { watchReplacedEntry } from "./replaced-entries.ts";
 import { quorumsText, type ReplicaState, stateOf, withState } from "./state.ts";
 import { replacedBy } from "./succession.ts";
 import { isOlderThan, type PersistedTokens, writeTokenFile } from "./token-file.ts";
@@ -52,8 +51,6 @@ export class RingMember {
   readonly #activeWaiters = new Set<() => void>();
   #admitting: Admission | undefined;
   #listening: Watch | undefined;
-  #firstEntry: Instance | undefined;
-  #replacedWatch: Watch | undefined;
   #timer: Timer | undefined;
   #onDisk: PersistedTokens | undefined;
   /** The tokens file at the start. */
@@ -143,7 +140,6 @@ export class RingMember {
     }
     const entry = entryOf(watch.descriptor, this.#options, nowMs, arrival);
     const instance = this.#lifecycle.enter(watch.descriptor, nowMs, entry);
-    this.#firstEntry = instance;
     logger.info(
       { ring: watch.name, instance: instance.id, tokens: instance.tokens.length, disk },
       instance.tokens.length > 0
@@ -221,23 +217,6 @@ export class RingMember {
       "unavailable",
       `cannot record lost samples in ${this.#options.tokensFile}: check the space and permissions of its directory (-ingester.ring.tokens-file-path)`,
     );
-  }
-
-  /**
-   * The bucket says that the earlier disk of this name stopped with a flush. A later run may not have written there, so that
-   * counts only once the old ring's entry confirms it.
-   */
-  inheritFlush(recordedGoneBeforeMs: number): void {
-    if (this.#firstEntry === undefined) return;
-    const onEntry = (goneMs: number | undefined): void => {
-      if (lossAtMs(this.#own) > 0) return;
-      const goneBeforeMs =
-        goneMs === undefined ? undefined : Math.max(goneMs, recordedGoneBeforeMs);
-      void this.publishState({ goneBeforeMs });
-    };
-    const { store } = this.#deps;
-    this.#replacedWatch?.cancel();
-    this.#replacedWatch = watchReplacedEntry(store, this.#options.key, this.#firstEntry, onEntry);
   }
 
   /** Of this instance's losses, only samples before this are neither in the bucket nor repaired. */
@@ -385,7 +364,6 @@ export class RingMember {
     this.#admitting?.stop();
     this.#timer?.cancel();
     this.#listening?.cancel();
-    this.#replacedWatch?.cancel();
     const own = this.#own;
     // The tombstone's loss is not that of this disk.
     if (unregister) this.#persistTokens(own);

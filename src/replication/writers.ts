@@ -13,7 +13,7 @@ import { type Member, type RingView, servesReads } from "../ring/ring-view.ts";
 import { isDiskOf } from "./absent-writers.ts";
 import { ClusterRecord } from "./cluster-record.ts";
 import { MemberRecord, type MemberRecordDependencies } from "./member-record.ts";
-import { type ReplicaState, stateOf, type Writer } from "./state.ts";
+import { stateOf, type Writer } from "./state.ts";
 import type { WalIdentity } from "./wal-end.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
 import {
@@ -66,12 +66,12 @@ export interface WriterRecordsDependencies {
     readonly earlierWal?: WalIdentity | undefined;
     readWal?(): Promise<WalIdentity>;
     noteRecordChecked?(): Promise<void>;
-    publishState(changes: ReplicaState): Promise<void>;
   };
   readonly ring: MemberRecordDependencies["ring"] & {
     readonly view: RingView;
     onChange(listener: () => void): Watch;
   };
+  readonly watchReplaced?: MemberRecordDependencies["watchReplaced"];
   /** Whether the bucket has every sample of this ingester. */
   readonly isFlushed: () => boolean;
   readonly clock: Clock;

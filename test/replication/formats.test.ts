@@ -195,6 +195,7 @@ test("the record of a member", async (t) => {
       earlierTokens: { walId, tokens },
       uncheckedProgressMs: 1_700_000_030_000,
       reportLoss,
+      publishState: async () => {},
     },
     ring: { retainedSinceMs: 0 },
     signal: new AbortController().signal,

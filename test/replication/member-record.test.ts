@@ -4,7 +4,10 @@ import { test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
 import { writerFlushedMs } from "../../src/replication/absent-writers.ts";
 import { incompleteness, planReads } from "../../src/replication/completeness.ts";
-import { publishReplacedEntries } from "../../src/replication/replaced-entries.ts";
+import {
+  publishReplacedEntries,
+  replacedEntryWatcher,
+} from "../../src/replication/replaced-entries.ts";
 import { PREFIX } from "../../src/replication/writer-record.ts";
 import { WriterRecords } from "../../src/replication/writers.ts";
 import { during } from "../app/app-fixture.ts";
@@ -60,6 +63,7 @@ function newSite() {
         bucket,
         member: node.member,
         ring: node.watch,
+        watchReplaced: replacedEntryWatcher(node.store, KEY),
         isFlushed: () => false,
         clock,
         logger: node.logger,
