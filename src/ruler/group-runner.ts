@@ -244,7 +244,12 @@ export class GroupRunner {
         state.alertsAtMs = Math.max(state.alertsAtMs, evaluationTimeMs(this.#plan, nowMs));
       }
     }
+    const known = new Set(this.evaluator.rules);
     this.evaluator.update(this.#plan);
+    // A change of labels makes a new rule, whose times the last owner may have recorded too.
+    for (const one of this.evaluator.rules) {
+      if (!known.has(one)) one.repeatsUntilMs = this.#takenOverMs;
+    }
     if (before.intervalMs < this.#plan.intervalMs) this.#notify("repeats");
   }
 

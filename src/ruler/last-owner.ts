@@ -20,7 +20,7 @@ import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
 import type { Found } from "./state-reader.ts";
 import { isDowntime } from "./takeover.ts";
 
-/** Each costs a query. Rules with one name seldom end at more different times. */
+/** Each costs a query. Series with one name seldom end at more different times. */
 const TIMES_TRIED_MAX = 8;
 
 interface Context extends Pick<RunnerDependencies, "io" | "clock" | "namesakesOf"> {
@@ -84,26 +84,30 @@ async function lastWrittenMs(
   const nowMs = clock.nowMs();
   const knownMs = Math.max(sinceMs, state.alertsAtMs, state.provisional?.alertsAtMs ?? sinceMs);
   if (nowMs <= knownMs) return undefined;
-  const isShared = namesakesOf(rule, plan).some((other) => mayShareSelector(rule, other));
-  const each = `timestamp(${selectorOf(rule)})`;
-  const query = isShared ? each : `max(${each})`;
+  const query = `timestamp(${selectorOf(rule)})`;
   const request = { query, timeMs: nowMs - plan.offsetMs, lookbackMs: nowMs - knownMs };
   const lastMs = new Map<string, number>();
+  let scheduledMs: number | undefined;
   for (const { labels, value } of await queryOwn(io, plan.stored, request, signal)) {
     if (typeof value !== "number") continue;
-    lastMs.set(labelsKey(labels), evaluationTimeMs(plan, Math.round(value * 1000) + plan.offsetMs));
+    const writtenMs = Math.round(value * 1000) + plan.offsetMs;
+    const timeMs = evaluationTimeMs(plan, writtenMs);
+    lastMs.set(labelsKey(labels), timeMs);
+    if (timeMs === writtenMs) scheduledMs = Math.max(scheduledMs ?? timeMs, timeMs);
   }
   const times = [...new Set(lastMs.values())].sort((a, b) => b - a);
-  if (!isShared) return times[0];
-  // Only its result tells the rule's series from the others.
+  // Only its result tells the rule's series from those of other rules and of senders.
   for (const timeMs of times.slice(0, TIMES_TRIED_MAX)) {
-    const own = await resultAt(context, plan, state, timeMs);
+    const own = await resultAt(context, plan, state, timeMs).catch(() => undefined);
+    if (own === undefined) break;
     const written = own.flatMap(({ labels }) => {
       return lastMs.get(labelsKey(labels.filter(({ name }) => name !== METRIC_NAME))) ?? [];
     });
     if (written.length > 0) return maxOf(written);
   }
-  return undefined;
+  // The rule fails now, or an edit has replaced its series.
+  const isShared = namesakesOf(rule, plan).some((other) => mayShareSelector(rule, other));
+  return isShared ? undefined : scheduledMs;
 }
 
 /** Whether the selector of `rule` may match series of another rule with its name. */

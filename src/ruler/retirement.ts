@@ -78,8 +78,10 @@ export class Retirement {
     this.#deps = deps;
   }
 
+  /** Or once the time of the markers has come. */
   retireNow(removed: Removed): void {
-    this.#add(removed, 0);
+    const aheadMs = removed.markerMs - this.#deps.clock.nowMs();
+    this.#add(removed, Math.max(0, Math.min(aheadMs, removed.plan.intervalMs)));
   }
 
   /** For a group that this ruler no longer runs. */

@@ -138,6 +138,12 @@ export class World {
     return [...(this.written.get(series) ?? [])].sort(([a], [b]) => a - b);
   }
 
+  /** A sender's samples with the value 1. */
+  push(labels: Record<string, string>, seconds: readonly number[]): void {
+    const samples = seconds.map((second) => ({ timestampMs: START_MS + second * 1000, value: 1 }));
+    void this.#append([{ labels: labelsOfRecord(labels), samples }]);
+  }
+
   /** Calls for the rulers' state below `prefix` fail while `isDown`. */
   failState(isDown: () => boolean, prefix = ""): void {
     const { bucket } = this;
@@ -295,7 +301,7 @@ export class World {
 
   /** Reads what rules have written. */
   #selector(query: string): Script {
-    const inner = /^(?:max\()?timestamp\((.*?)\)+$/.exec(query)?.[1];
+    const inner = /^timestamp\((.*)\)$/.exec(query)?.[1];
     const [, metric, text] = /^(ALERTS_FOR_STATE)?\{(.*)\}$/.exec(inner ?? query) ?? [];
     if (text === undefined || (metric !== undefined && inner === undefined && !this.readsForState))
       return () => [];
@@ -310,14 +316,11 @@ export class World {
         const isFound = Math.round((at - second) * 1000) < lookbackMs && typeof value === "number";
         return isFound ? { labels, value, second } : [];
       });
-      if (inner === undefined || found.length === 0) return found;
-      if (!query.startsWith("max(")) {
-        return found.map(({ labels, second }) => ({
-          labels: labels.filter(({ name }) => name !== "__name__"),
-          value: START_MS / 1000 + second,
-        }));
-      }
-      return [sample({}, START_MS / 1000 + Math.max(...found.map(({ second }) => second)))];
+      if (inner === undefined) return found;
+      return found.map(({ labels, second }) => ({
+        labels: labels.filter(({ name }) => name !== "__name__"),
+        value: START_MS / 1000 + second,
+      }));
     };
   }
 

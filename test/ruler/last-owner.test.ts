@@ -4,13 +4,13 @@ import { test } from "node:test";
 import { everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
 /** A ruler records 1 up to second 100, and ends without storing all of its progress. */
-async function repeated(how: "killed" | "unstored" | "unreadable"): Promise<World> {
+async function repeated(how: "killed" | "unstored" | "unreadable", downAt = 25): Promise<World> {
   const world = new World();
   world.overwrites = true;
   world.scripts.set("before", () => [sample({ i: "a" }), sample({ i: "b" })]);
   await world.put([{ record: "r", expr: "before" }]);
   await world.start("a");
-  await world.until(25);
+  await world.until(downAt);
   let isDown = how === "unstored";
   world.failState(() => isDown);
   await world.until(100);
@@ -47,6 +47,71 @@ for (const how of ["killed", "unstored", "unreadable"] as const) {
     assert.deepEqual(world.samples('r{env="x", i="a"}'), ones(110, 150));
   });
 }
+
+for (const emptyAt of [30, 60]) {
+  test(`a rule with new labels and no result at ${emptyAt} keeps the last owner's samples`, async () => {
+    const world = await repeated("unstored");
+    world.scripts.set("after", (at) => (at === emptyAt ? [] : [sample({ i: "a" })]));
+    await world.put([{ record: "r", expr: "after", labels: { env: "x" } }]);
+    await world.start("a");
+    await world.until(150);
+    const ones = (from: number, to: number) => everyTen(from, to).map((second) => [second, 1]);
+    assert.deepEqual(world.samples('r{i="a"}'), [...ones(10, 100), [110, "stale"]]);
+    assert.deepEqual(world.samples('r{env="x", i="a"}'), ones(110, 150));
+  });
+}
+
+for (const change of ["gets new labels", "is removed"]) {
+  test(`a rule that ${change} while it repeats times keeps the last owner's samples`, async () => {
+    const world = await repeated("unstored", 65);
+    world.writeDelayMs = 700;
+    await world.start("a");
+    await world.until(106);
+    const edited = { record: "r", expr: "before", labels: { env: "x" } };
+    await world.put([change === "is removed" ? { record: "other", expr: "before" } : edited]);
+    await world.until(109);
+    assert.equal(world.samples('r{i="a"}').at(-1)?.[0], 100, "no marker is in the future");
+    await world.until(155);
+    const ones = (from: number, to: number) => everyTen(from, to).map((second) => [second, 1]);
+    assert.deepEqual(world.samples('r{i="a"}'), [...ones(10, 100), [110, "stale"]]);
+    if (change !== "is removed")
+      assert.deepEqual(world.samples('r{env="x", i="a"}'), ones(110, 150));
+  });
+}
+
+test("a rule that gets new labels while the state is read adds no series to repeated times", async () => {
+  const world = await repeated("killed");
+  world.failState(() => secondOf(world.clock.nowMs()) < 108);
+  await world.start("a");
+  await world.put([{ record: "r", expr: "before", labels: { env: "x" } }]);
+  await world.until(150);
+  assert.equal(world.samples('r{env="x", i="a"}')[0]?.[0], 110);
+  assert.deepEqual(world.samples('r{i="a"}').at(-1), [110, "stale"]);
+});
+
+test("an alert that follows its input to new labels is not resolved at the repeated times", async () => {
+  const world = new World();
+  world.scripts.set("up", () => [sample({})]);
+  const put = (env: string) => {
+    const expr = `sum(r{env="${env}"})`;
+    world.scripts.set(expr, (at) =>
+      world.written.get(`r{env="${env}"}`)?.get(at) === 1 ? [sample({})] : [],
+    );
+    return world.put([
+      { record: "r", expr: "up", labels: { env } },
+      { alert: "A", expr, for: "30s" },
+    ]);
+  };
+  await put("x");
+  await world.start("a");
+  await world.until(100);
+  world.kill("a");
+  await put("y");
+  await world.start("a");
+  await world.until(200);
+  assert.deepEqual(new Set(world.sent.map((one) => secondOf(one.startsAtMs))), new Set([40]));
+  assert.ok(world.sent.every(({ endsAtMs, second }) => secondOf(endsAtMs) > second));
+});
 
 test("a rule that has lost a label adds no series to the times of the last owner", async () => {
   const world = new World();

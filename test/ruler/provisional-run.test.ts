@@ -1,6 +1,7 @@
 /** What a provisional run has written and concluded stands when the state can be read again. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { OpError } from "../../src/base/errors.ts";
 import { ALL, everyTen, START_MS, sample, secondOf, World } from "./fixture.ts";
 
 const RECORD = { record: "r", expr: "up" };
@@ -97,6 +98,15 @@ test("alerts that it has started anew get their stored start", async () => {
   assert.deepEqual(changesOf(pending), ["start 310"]);
 });
 
+test("alerts continue from their recent samples if a limit refuses the query for older ones", async () => {
+  const world = await restarted({ for: "30s" }, () => true, {});
+  const query = [...world.scripts.keys()].find((one) => one.includes(" and ignoring ")) ?? "";
+  world.scripts.set(query, () => Promise.reject(new OpError("execution", "too many series")));
+  await world.until(250);
+  assert.ok(world.queries.some((one) => one.query === query));
+  assert.deepEqual(changesOf(world), ["start 40"]);
+});
+
 test("an alert that only the state has is kept firing, and then resolved", async () => {
   const world = await restarted({ keep_firing_for: "10m" }, (at) => at < 40, { readableAt: 500 });
   await world.until(600);
@@ -108,7 +118,7 @@ test("an alert that only the state has is kept firing, and then resolved", async
 test("a series that ended in the hand-over gets its stale marker", async () => {
   const world = new World();
   world.scripts.set("up", (at) => (at < 100 ? [sample({})] : []));
-  world.scripts.set('max(timestamp({__name__="r"}))', () => [sample({}, START_MS / 1000 + 60)]);
+  world.scripts.set('timestamp({__name__="r"})', () => [sample({}, START_MS / 1000 + 60)]);
   await world.put([RECORD], { interval: "1m" });
   await world.start("a");
   await world.until(110);

@@ -273,7 +273,7 @@ test("a gap that a provisional run has left ends no alert of the next owner", as
   const results = { up: () => true, r: () => true };
   const world = await restarted(rules, results, { startAt: 600, readableAt: 705 });
   // So the provisional run cannot tell where the series end.
-  world.scripts.set('max(timestamp({__name__="r"}))', () => Promise.reject(UNAVAILABLE));
+  world.scripts.set('timestamp({__name__="r"})', () => Promise.reject(UNAVAILABLE));
   world.scripts.set("r", (at) =>
     secondsOf(world, "r").some((second) => at - 300 < second && second <= at) ? ONE : [],
   );

@@ -43,30 +43,35 @@ export async function adoptAlerts(
   // A provisional run must also learn which alerts fire that no query returns any more.
   const isNeeded = unknown.length > 0 || (adoption.isProvisional && !adoption.hasResult);
   const found = isNeeded ? await readForState(deps, plan, state, evaluation) : [];
-  alerts.restore(alertsOf(found ?? [], unknown, plan, rule.forMs, timeMs));
+  alerts.restore(alertsOf(found, unknown, plan, rule.forMs, timeMs));
   adoption.hasResult = true;
   // An alert that an incomplete result lacks may be in a later one.
   const mayLack = adoption.isProvisional && !state.isComplete(timeMs, plan.offsetMs, false);
-  if (mayLack !== true || found === undefined) state.adoption = undefined;
+  if (mayLack !== true) state.adoption = undefined;
 }
 
-/** Undefined: it has given up. */
+/** Returns what it could read, and ends the adoption if it gives up. */
 async function readForState(
   { io, clock, options }: AdoptionDependencies,
   { stored, offsetMs, intervalMs }: GroupPlan,
-  { rule, adoption, run }: RuleState,
+  state: RuleState,
   { timeMs, signal, warnings }: Evaluation,
-): Promise<readonly Sample[] | undefined> {
+): Promise<readonly Sample[]> {
+  const { rule, adoption, run } = state;
   // The rule has written nothing while it failed.
   const failedMs = Math.max(0, timeMs - (adoption?.firstMs ?? 0));
-  if (adoption === undefined || failedMs > options.forOutageToleranceMs) return undefined;
+  if (adoption === undefined || failedMs > options.forOutageToleranceMs) {
+    state.adoption = undefined;
+    return [];
+  }
   const read = (query: string, lookbackMs: number): Promise<readonly Sample[]> =>
     queryOwn(io, stored, { query, timeMs: timeMs - offsetMs, lookbackMs }, signal);
   const name = matcherText("alertname", rule.name);
   const all = `ALERTS_FOR_STATE{${name}}`;
   const recentMs = Math.max(LOOKBACK_MS, 2 * intervalMs) + failedMs;
+  let recent: readonly Sample[] | undefined;
   try {
-    const recent = await read(all, recentMs);
+    recent = await read(all, recentMs);
     if (adoption.isProvisional !== true || options.forOutageToleranceMs <= recentMs) return recent;
     // Not the pending ones, or the downtime would count towards `for`.
     const query = `${all} and ignoring (alertstate) ALERTS{${name}, alertstate="firing"}`;
@@ -79,10 +84,13 @@ async function readForState(
     // After a timeout, the next attempt is the next evaluation.
     const isSoon = isTransient(error) || intervalMs <= FAILING_MS_MAX;
     if (isRecent && isSoon && reasonOf(error) === "operator") throw error;
+    const which = recent === undefined ? "alerts" : "alerts without a recent sample";
     warnings.push(
-      `alerts start anew, because ALERTS_FOR_STATE cannot be read: ${errorMessage(error)}`,
+      `${which} start anew, because ALERTS_FOR_STATE cannot be read: ${errorMessage(error)}`,
     );
-    return undefined;
+    // A limit may refuse only the second query, which fetches over twice as many series.
+    if (recent === undefined || reasonOf(error) === "operator") state.adoption = undefined;
+    return recent ?? [];
   }
 }
 

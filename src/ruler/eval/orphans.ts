@@ -15,8 +15,12 @@ export interface Removed {
 export function remainsOf(
   states: readonly RuleState[],
   plan: GroupPlan,
-  lastSampleMs: number,
+  writtenMs: number,
 ): Removed {
+  // A marker must not replace a sample of the last owner.
+  const lastSampleMs = states
+    .filter(({ rule, series }) => rule.kind === "record" && series.size > 0)
+    .reduce((most, one) => Math.max(most, one.repeatsUntilMs - plan.offsetMs), writtenMs);
   const rules = states.map(({ rule: { name }, series }) => ({
     name,
     series: [...series.values()],

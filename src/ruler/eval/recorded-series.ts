@@ -1,4 +1,5 @@
 /** What a rule learns from storage about the work of earlier owners. */
+import type { Clock } from "../../base/clock.ts";
 import { type Label, type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import type { GroupPlan } from "../plan.ts";
@@ -12,6 +13,7 @@ import type { RuleState } from "./rule-state.ts";
 
 interface Dependencies {
   readonly io: RuleIo;
+  readonly clock: Clock;
   readonly namesakesOf?: (rule: Rule, plan: GroupPlan) => readonly Rule[];
 }
 
@@ -59,34 +61,62 @@ export function recordedAt(
  * takes those over instead, and ends them at its first time of its own.
  */
 export async function keepRecorded(
-  { io, namesakesOf }: Dependencies,
+  deps: Dependencies,
   plan: GroupPlan,
   state: RuleState,
   output: Map<string, Sample>,
   { timeMs, signal }: Evaluation,
 ): Promise<boolean> {
   if (timeMs > state.repeatsUntilMs || output.size + state.series.size === 0) return true;
-  const { rule } = state;
-  const read = (which: Rule, atMs: number): Promise<readonly Sample[]> =>
-    recordedAt(io, plan.stored, which, atMs - plan.offsetMs, signal);
+  const read = (atMs: number): Promise<readonly Sample[]> =>
+    recordedAt(deps.io, plan.stored, state.rule, atMs - plan.offsetMs, signal);
   const isOwn = ({ labels }: Sample): boolean => output.has(labelsKey(labels));
-  const samples = await read(rule, timeMs);
-  if (output.size > 0 && !samples.some(isOwn)) {
-    const named = rule.labels.length === 0 ? samples : await read({ ...rule, labels: [] }, timeMs);
-    const others = named.length === 0 ? [] : (namesakesOf?.(rule, plan) ?? []);
-    const former = named.filter(({ labels }) => !others.some((one) => mayWrite(one, labels)));
-    // A rule that continues its series was not edited. The others are then a removed rule's, or a sender's.
-    if (former.length > 0 && !(await read(rule, timeMs - plan.intervalMs)).some(isOwn)) {
-      state.series = new Map(former.map(({ labels }) => [labelsKey(labels), labels]));
-      return false;
-    }
+  const samples = await read(timeMs);
+  const former = samples.some(isOwn)
+    ? []
+    : await formerAt(deps, plan, state, samples, { timeMs, signal });
+  // A rule that continues its series was not edited. The others are then a removed rule's.
+  if (output.size > 0 && former.length > 0 && !(await read(timeMs - plan.intervalMs)).some(isOwn)) {
+    state.series = new Map(former.map(({ labels }) => [labelsKey(labels), labels]));
+    // Readers that were edited with it find no sample of the new series, however far they look back.
+    state.gaps.leaveOut(timeMs - BRIDGED_MS, timeMs, plan.intervalMs);
+    return false;
   }
-  if (samples.length === 0) state.repeatsUntilMs = -Infinity;
-  for (const sample of samples) {
+  if (samples.length + former.length === 0) state.repeatsUntilMs = -Infinity;
+  for (const sample of samples.concat(former)) {
     const key = labelsKey(sample.labels);
     if (output.has(key) || state.series.has(key)) output.set(key, sample);
   }
   return true;
+}
+
+/**
+ * The samples of this time that the rule may have written before an edit: those with its name that
+ * fit no other rule. `selected`: those that have its present labels.
+ */
+async function formerAt(
+  { io, clock, namesakesOf }: Dependencies,
+  plan: GroupPlan,
+  { rule, repeatsUntilMs }: RuleState,
+  selected: readonly Sample[],
+  { timeMs, signal }: Pick<Evaluation, "timeMs" | "signal">,
+): Promise<readonly Sample[]> {
+  const { stored, offsetMs } = plan;
+  const byName = { ...rule, labels: [] };
+  const named =
+    rule.labels.length === 0
+      ? selected
+      : await recordedAt(io, stored, byName, timeMs - offsetMs, signal);
+  const others = named.length === 0 ? [] : (namesakesOf?.(rule, plan) ?? []);
+  const isUnclaimed = ({ labels }: Sample): boolean => !others.some((one) => mayWrite(one, labels));
+  const former = named.filter(isUnclaimed);
+  const nowMs = clock.nowMs();
+  const lookbackMs = nowMs - (repeatsUntilMs - offsetMs);
+  if (former.length === 0 || lookbackMs <= 0) return former;
+  // A sample after the last owner's shows that a sender writes this name.
+  const request = { query: selectorOf(byName), timeMs: nowMs, lookbackMs };
+  const later = await queryOwn(io, stored, request, signal).catch(() => []);
+  return later.some(isUnclaimed) ? [] : former;
 }
 
 /**
