@@ -2,10 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { OpError } from "../../src/base/errors.ts";
 import { SeededRandom } from "../../src/base/random.ts";
+import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { tenantDeletionMark } from "../../src/blocks/layout.ts";
 import { DEFAULT_WAL_OPTIONS } from "../../src/tsdb/wal/options.ts";
+import { SILENT } from "../testkit/loggers.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { DIRECTORY, ExtrasFixture, exemplar, MINUTE, metadata, NOW_MS } from "./fixture.ts";
 
@@ -138,6 +141,57 @@ test("a deleted tenant loses its data, on disk too, and starts empty", async () 
   assert.deepEqual(await fixture.metadata("gone"), []);
   assert.deepEqual(await fixture.exemplars("kept"), [shown("a", 1)]);
   assert.ok(!(await fixture.logged()).includes("secret"));
+});
+
+function failRequests({ bucket }: ExtrasFixture, prefix: string): void {
+  bucket.before = ({ key }) => {
+    if (key.startsWith(prefix)) throw new OpError("object-storage-unavailable", "no answer");
+  };
+}
+
+for (const [when, secondMs, survives] of [
+  ["before", NOW_MS - MINUTE, true],
+  ["after", NOW_MS + MINUTE, false],
+] as const) {
+  test(`exemplars and metadata from a bucket outage ${survives ? "survive" : "go with"} a second deletion ${when} them`, async () => {
+    const fixture = await ExtrasFixture.start();
+    const { bucket, deletedTenants } = fixture;
+    await deletedTenants.record("gone", NOW_MS - 60 * MINUTE);
+    assert.equal(await deletedTenants.isDeleting("gone"), false);
+    failRequests(fixture, "");
+    await deletedTenants.refresh();
+    await fixture.push("gone", [at("a", 1)], [metadata("a")]);
+    await fixture.restart();
+    bucket.before = () => undefined;
+    await new DeletedTenants({ bucket, clock: fixture.clock, logger: SILENT }).record(
+      "gone",
+      secondMs,
+    );
+    await deletedTenants.refresh();
+    assert.deepEqual(await fixture.exemplars("gone"), survives ? [shown("a", 1)] : []);
+    assert.deepEqual(await fixture.metadata("gone"), survives ? ["a: Help."] : []);
+  });
+}
+
+test("one tenant's unreadable mark does not keep the exemplars and metadata of another", async () => {
+  const fixture = await ExtrasFixture.start();
+  const { bucket, deletedTenants } = fixture;
+  failRequests(fixture, "");
+  await deletedTenants.refresh();
+  // Dated after both deletions, so that only the marks decide.
+  for (const tenant of ["a", "gone"]) await fixture.push(tenant, [at("m", 1)], [metadata("m")]);
+  bucket.before = () => undefined;
+  const other = new DeletedTenants({ bucket, clock: fixture.clock, logger: SILENT });
+  await bucket.put(tenantDeletionMark("gone"), Buffer.from("{}"));
+  for (const tenant of ["a", "gone"]) await other.record(tenant, NOW_MS - MINUTE);
+  failRequests(fixture, "a/");
+  await deletedTenants.refresh();
+  assert.ok(deletedTenants.isCurrent);
+  bucket.before = () => undefined;
+  await bucket.delete(tenantDeletionMark("gone"));
+  assert.deepEqual(fixture.node.store.tenantNames(), ["a"]);
+  assert.deepEqual(await fixture.exemplars("a"), [shown("m", 1)]);
+  assert.deepEqual(await fixture.metadata("a"), ["m: Help."]);
 });
 
 test("a series deletion hides exemplars, also after the compactor has finished it", async () => {
