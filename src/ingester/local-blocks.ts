@@ -32,6 +32,8 @@ interface Dependencies {
   readonly inventory: BlockInventory;
   /** `isUploaded`: the bucket has the corrupt samples. */
   readonly onDataLoss?: ((isUploaded: boolean) => Promise<void>) | undefined;
+  /** Called when queries stop finding some or all of a block's samples. */
+  readonly onRemoval?: (meta: BlockMeta) => void;
 }
 
 /** Inclusive on both ends. */
@@ -62,6 +64,7 @@ export class LocalBlocks {
   readonly #remover: DataRemover;
   readonly #inventory: BlockInventory;
   readonly #onDataLoss: Dependencies["onDataLoss"];
+  readonly #onRemoval: Dependencies["onRemoval"];
   /** New tombstones reopen a block, which must not be removed meanwhile. */
   readonly #changes = new Serial();
   /** Oldest first. */
@@ -79,6 +82,7 @@ export class LocalBlocks {
     this.#remover = deps.remover;
     this.#inventory = deps.inventory;
     this.#onDataLoss = deps.onDataLoss;
+    this.#onRemoval = deps.onRemoval;
   }
 
   /** `directory`: that of the tenant; `found`: the blocks in it. */
@@ -287,6 +291,7 @@ export class LocalBlocks {
       });
     }
     await this.#open(ulid);
+    this.#onRemoval?.(held.block.meta);
     held.isRemoved = true;
     if (held.readers === 0) await held.close();
   }
@@ -302,6 +307,7 @@ export class LocalBlocks {
     await this.discard(ulid);
     await this.#inventory.forget(this.#tenant, [ulid]);
     this.#held = this.#held.filter((other) => other !== held);
+    this.#onRemoval?.(held.block.meta);
     held.isRemoved = true;
     if (held.readers === 0) await held.close();
     await this.#remover.removeBlock(this.#tenant, this.directory(ulid), ulid, why);

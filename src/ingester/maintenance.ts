@@ -217,13 +217,9 @@ export class Maintenance {
       maxOf(metas.map(({ maxTimeMs }) => maxTimeMs)),
     );
     const beforeMs = (isIdle ? nowMs : Math.min(nowMs, newestMs)) - retentionPeriodMs;
-    for (const { ulid, minTimeMs, maxTimeMs } of metas) {
+    for (const { ulid, maxTimeMs } of metas) {
       const shippedForMs = this.#deps.foundForMs(tenant.name, ulid);
       if (maxTimeMs > beforeMs || shippedForMs === 0) continue;
-      this.#tenants.removedHours.note(tenant.name, {
-        oldestMs: minTimeMs,
-        newestMs: maxTimeMs - 1,
-      });
       await tenant.blocks.drop(ulid, {
         reason: "shipped",
         shippedForMs,

@@ -11,6 +11,7 @@ import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { WalIds } from "../kernel/host/head-exports.ts";
 import { PatternCache } from "../model/compiled-matcher.ts";
 import { LateLog } from "../storage/late-log.ts";
+import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { DataRemover, type TenantRemoval } from "../tsdb/data-remover.ts";
 import { Head } from "../tsdb/head/head.ts";
 import { HeadChunkFiles } from "../tsdb/head-chunks/head-chunk-files.ts";
@@ -84,7 +85,7 @@ export function expire(tenant: Tenant): void {
  */
 export class Tenants {
   readonly walPairing: WalPairing;
-  /** The hours of removed blocks. If the bucket has lost such a block, results change without any change to its index. */
+  /** The hours from which samples were removed. Unless the bucket has them, results change without any change to its index. */
   readonly removedHours: LateLog;
   readonly #options: IngesterOptions;
   readonly #deps: TenantsDependencies;
@@ -289,6 +290,7 @@ export class Tenants {
       remover: this.#remover,
       inventory: this.#inventory,
       onDataLoss: this.#deps.onDataLoss,
+      onRemoval: (meta) => this.#noteRemoval(name, meta),
     });
     const openSinceMs = clock.monotonicMs();
     const tenant = {
@@ -370,7 +372,17 @@ export class Tenants {
     return this.#close(name, { reason: "tenant-empty", when });
   }
 
-  closeDeleted({ name, createdAtMs }: Tenant): Promise<void> {
+  #noteRemoval(name: string, { minTimeMs, maxTimeMs }: BlockMeta): void {
+    this.removedHours.note(name, { oldestMs: minTimeMs, newestMs: maxTimeMs - 1 });
+  }
+
+  closeDeleted({ name, createdAtMs, head, blocks }: Tenant): Promise<void> {
+    // If this ingester learned of the deletion late, frontends may have cached these samples since.
+    for (const meta of blocks.metas) this.#noteRemoval(name, meta);
+    const { minTimeMs: oldestMs, maxTimeMs: newestMs } = head.stats;
+    if (oldestMs !== undefined && newestMs !== undefined) {
+      this.removedHours.note(name, { oldestMs, newestMs });
+    }
     const deletedAtMs = this.#deps.deletedTenants?.deletedAtMs(name) ?? -1;
     return this.#close(name, { reason: "tenant-deleted", createdAtMs, deletedAtMs });
   }

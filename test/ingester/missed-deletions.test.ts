@@ -123,6 +123,25 @@ test("samples accepted during a long outage of the bucket stay, and the operator
   assert.ok(world.asksToRepeat);
 });
 
+test("tombstones for a missed deletion invalidate the cached results of their hours", async () => {
+  const world = await new World().start();
+  await world.push("deleted");
+  await world.fixture.flush();
+  const { ingester } = world.fixture;
+  await world.finishDeletion(START + 30 * HOUR);
+  assert.deepEqual((await ingester.lateSamples("a")).hours, []);
+  await world.clock.advance(16 * 60_000);
+  assert.deepEqual(await world.names(), []);
+  const { hours } = await ingester.lateSamples("a");
+  assert.deepEqual(
+    hours.map(({ startMs, changedAtMs }) => [startMs, changedAtMs > START]),
+    [
+      [START - 2 * HOUR, true],
+      [START - HOUR, true],
+    ],
+  );
+});
+
 test("without the list of seen deletions, samples stay and the operator is told", async () => {
   const world = await new World().start();
   await world.push("in_doubt");

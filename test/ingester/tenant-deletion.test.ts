@@ -260,6 +260,31 @@ for (const [what, losses] of [
   });
 }
 
+test("dropping a tenant after a missed deletion invalidates the cached results of its hours", async () => {
+  const hourMs = 3_600_000;
+  const bucket = new MemoryBucket();
+  const node = await start(bucket);
+  const headMs = Math.floor(START / hourMs) * hourMs;
+  const blockMs = headMs - 4 * hourMs;
+  await node.push("gone", "block", blockMs);
+  await node.fixture.flush();
+  await node.push("gone", "head", headMs);
+  await deleteTenant(bucket, undefined, node.clock.nowMs());
+  await bucket.delete(MARK);
+  const restore = outage(bucket);
+  await node.clock.advance(120_000);
+  assert.deepEqual(await node.names("gone"), ["block", "head"]);
+  const cachedAtMs = node.clock.nowMs();
+  restore();
+  await node.clock.advance(5_000);
+  await node.fixture.maintain();
+  const { hours } = await node.fixture.ingester.lateSamples("gone");
+  assert.deepEqual(
+    hours.filter(({ changedAtMs }) => changedAtMs >= cachedAtMs).map(({ startMs }) => startMs),
+    [blockMs, headMs],
+  );
+});
+
 test("after a checkpoint without tenants, a new tenant's closed chunks survive a restart", async () => {
   const bucket = new MemoryBucket();
   const node = await start(bucket);
