@@ -182,7 +182,7 @@ export const modules: readonly Module<Parts>[] = [
         logger: machine.logger.child({ component: "ingester" }),
         ingester: part,
         member,
-        publisher: statePublisher(context, own),
+        publisher: statePublisher(context, { ...own, deletedTenants: parts.deletedTenants }),
         writers: writerRecords(
           context,
           own,

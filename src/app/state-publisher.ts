@@ -2,6 +2,7 @@
 
 import { resolve } from "node:path";
 import { ulidTimeMs } from "../base/ulid.ts";
+import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { blockFolders, isUlid } from "../blocks/layout.ts";
 import { listTenants } from "../blocks/tenants.ts";
 import type { Rings } from "../cluster/rings.ts";
@@ -26,6 +27,7 @@ export interface PublisherParts {
   readonly member: RingMember;
   readonly ingester: Pick<Ingester, "status" | "oldestUnshippedMs">;
   readonly isSingleProcess: boolean;
+  readonly deletedTenants?: Pick<DeletedTenants, "isCutOff">;
 }
 
 export function statePublisher(context: Context, parts: PublisherParts): ReplicaStatePublisher {
@@ -37,6 +39,8 @@ export function statePublisher(context: Context, parts: PublisherParts): Replica
     retentionPeriodMs: context.config.tsdb.retentionPeriodMs,
     tenants: () => ingester.status.tenants.map(({ tenant }) => tenant),
     quorum: () => rings.weakestQuorum,
+    // A single process ends its deletions itself.
+    missesDeletions: () => !isSingleProcess && parts.deletedTenants?.isCutOff === true,
     localBlocks: async () =>
       readsDefaultBucket(context, isSingleProcess) ? undefined : await localBlocks(context),
   });

@@ -1,4 +1,5 @@
 /** The modules around the bucket: what all read it with, and the components that serve and keep its blocks. */
+
 import { BlockOwners } from "../blocks/block-owners.ts";
 import { BucketIndexes } from "../blocks/bucket-indexes.ts";
 import { KNOWN_DELETIONS_DEFAULTS, KnownDeletions } from "../blocks/deletions/known-deletions.ts";
@@ -8,6 +9,7 @@ import { ringOwnership } from "../compactor/ownership.ts";
 import { bucketMetrics } from "../objstore/metrics.ts";
 import { watchBucketChanges } from "../replication/bucket-changes.ts";
 import { membersLacking } from "../replication/capabilities.ts";
+import { missingDeletions } from "../replication/state-publisher.ts";
 import { StoreGatewayComponent } from "../store-gateway/component.ts";
 import { Caches } from "./caches.ts";
 import { compactorOptions } from "./compactor-options.ts";
@@ -30,19 +32,25 @@ export const bucketModules: readonly Module<Parts>[] = [
     const part = new Caches(context);
     return { part, stop: () => part.close() };
   }),
-
-  module("deletions", ["limits", "bucket"], ({ machine }, { limits, bucket }) => ({
-    part: new KnownDeletions(KNOWN_DELETIONS_DEFAULTS, {
-      ...machine,
-      logger: machine.logger.child({ component: "deletions" }),
-      limits,
-      bucket: bucket.bucketFor("querier"),
-    }),
-  })),
 ];
 
-/** The bucket indexes, and the members of rings that serve and keep blocks. */
+/** The deletions, the bucket indexes, and the members of rings that serve and keep blocks. */
 export const blockModules: readonly Module<Parts>[] = [
+  module(
+    "deletions",
+    ["limits", "bucket", "deletedTenants", "rings"],
+    ({ machine }, { limits, bucket, deletedTenants, rings }) => ({
+      part: new KnownDeletions(KNOWN_DELETIONS_DEFAULTS, {
+        ...machine,
+        logger: machine.logger.child({ component: "deletions" }),
+        limits,
+        bucket: bucket.bucketFor("querier"),
+        deletedTenants,
+        cutOffIngesters: () => missingDeletions(rings.ingester.view),
+      }),
+    }),
+  ),
+
   module(
     "bucketIndexes",
     ["bucket", "deletedTenants", "rings"],

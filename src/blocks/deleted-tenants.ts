@@ -13,6 +13,8 @@ const PREFIX = "__mimir_cluster/muninn-deleted-tenants/";
 const REFRESH_PERIOD_MS = 5_000;
 /** A slow bucket delays a start or an upload by no more than this. */
 const REFRESH_WAIT_MS = 2_000;
+/** Far less than a deletion lasts, during which queriers hide the samples themselves. */
+const CUT_OFF_AFTER_MS = 60_000;
 
 export interface DeletedTenantsDependencies {
   readonly bucket: Bucket;
@@ -30,6 +32,8 @@ export class DeletedTenants {
   readonly #stopped = new AbortController();
   #listing: Promise<void> | undefined;
   #lastListing: "none" | "succeeded" | "failed" = "none";
+  /** By the monotonic clock. */
+  #listedAtMs = Number.NEGATIVE_INFINITY;
   #timer: Timer | undefined;
 
   constructor(deps: DeletedTenantsDependencies) {
@@ -49,6 +53,11 @@ export class DeletedTenants {
   /** False while the bucket cannot be listed: deletions may be missing. */
   get isCurrent(): boolean {
     return this.#lastListing === "succeeded";
+  }
+
+  /** Whether the bucket has been out of reach for so long that a deletion of any kind may be missed. */
+  get isCutOff(): boolean {
+    return this.#deps.clock.monotonicMs() - this.#listedAtMs >= CUT_OFF_AFTER_MS;
   }
 
   /** When the tenant's latest deletion was requested, finished or not. */
@@ -136,6 +145,7 @@ export class DeletedTenants {
       }
       await this.#notify();
       this.#lastListing = "succeeded";
+      this.#listedAtMs = this.#deps.clock.monotonicMs();
     } catch (err) {
       if (this.#lastListing !== "failed" && !signal.aborted) {
         this.#deps.logger.warn({ err }, "cannot check the bucket for deleted tenants");

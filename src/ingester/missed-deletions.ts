@@ -213,8 +213,8 @@ export class MissedDeletions {
     const nowMs = this.#deps.clock.monotonicMs();
     await this.#checkAll(
       this.#deps.tenants.allLive().filter((tenant) => {
-        const { hasPending, isStale, triedAtMs = -Infinity } = this.#seen.of(tenant);
-        return (hasPending && !isStale) || nowMs - triedAtMs >= READ_PERIOD_MS;
+        const { hasPending, isStale, wasBucketDown, triedAtMs = -Infinity } = this.#seen.of(tenant);
+        return wasBucketDown || (hasPending && !isStale) || nowMs - triedAtMs >= READ_PERIOD_MS;
       }),
     );
   }
@@ -253,6 +253,7 @@ export class MissedDeletions {
       seen.triedAtMs = this.#deps.clock.monotonicMs();
       const blocks = blocksOf(tenant);
       try {
+        seen.wasBucketDown = false;
         const history = await read(tenant.name);
         // The process may have been suspended during the read.
         await this.applyAfterPause();
@@ -260,6 +261,7 @@ export class MissedDeletions {
       } catch (err) {
         await this.applyAfterPause();
         this.#seen.noteFailedRead(tenant);
+        seen.wasBucketDown = isBucketDown(err);
         // A corrupt list must not keep all other samples out of the bucket.
         if (!(err instanceof CorruptionError)) throw err;
         this.#deps.logger.error(

@@ -5,7 +5,7 @@
 
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import type { Instance } from "../ring/instance.ts";
-import type { RingView } from "../ring/ring-view.ts";
+import { type RingView, servesReads } from "../ring/ring-view.ts";
 import { goneBeforeMs } from "./losses.ts";
 import { hasCopied, requestMarks } from "./repair/marks.ts";
 import type { RingMember } from "./ring-member.ts";
@@ -29,6 +29,7 @@ export interface ReplicaStatePublisherDependencies {
   readonly tenants: () => readonly string[];
   /** The weakest that a push may be acknowledged under now. */
   readonly quorum: () => Quorum;
+  readonly missesDeletions?: (() => boolean) | undefined;
   /** Never rejects. */
   readonly localBlocks: () => Promise<ReplicaState["localBlocks"]>;
 }
@@ -56,8 +57,8 @@ export class ReplicaStatePublisher {
       await this.#addQuorum({ ...SINGLE_COPY, untilMs: clock.nowMs() + AHEAD_MS });
     }
     await this.#refresh();
-    await this.#checkUnderReplicated();
-    this.#checkTimer = every(clock, CHECK_MS, () => this.#checkUnderReplicated());
+    await this.#check();
+    this.#checkTimer = every(clock, CHECK_MS, () => this.#check());
     this.#timer = every(clock, REFRESH_MS, () => this.#refresh());
   }
 
@@ -113,6 +114,14 @@ export class ReplicaStatePublisher {
     return this.#deps.member.publishState({ quorums: [...this.#quorums, quorum] });
   }
 
+  async #check(): Promise<void> {
+    const { member, missesDeletions } = this.#deps;
+    await Promise.all([
+      member.publishState({ missesDeletions: missesDeletions?.() || undefined }),
+      this.#checkUnderReplicated(),
+    ]);
+  }
+
   /** Asks the others to copy the samples of weaker quorums. When all have, these count as written under the present one. */
   async #checkUnderReplicated(): Promise<void> {
     const { member, ring, clock, retentionPeriodMs, quorum } = this.#deps;
@@ -155,6 +164,13 @@ export class ReplicaStatePublisher {
     const filter = tenantFilter(new Set(this.#tenants.keys()));
     await member.publishState({ tenantFilter: filter, localBlocks: blocks });
   }
+}
+
+/** The ingesters that may serve samples of a deletion that has ended. */
+export function missingDeletions(view: RingView): string[] {
+  return view.members
+    .filter((member) => servesReads(member) && stateOf(member.instance).missesDeletions)
+    .map(({ instance }) => instance.id);
 }
 
 /** Whether every ingester has compared everything since this one's latest request, and they are enough for a quorum. */

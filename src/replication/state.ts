@@ -80,6 +80,8 @@ interface Fields {
   writerEpochMs: number;
   /** Its start, until it has read the writer records. */
   writersUnreadSinceMs: number;
+  /** It cannot read the bucket, and so may hold samples whose deletion has ended. */
+  missesDeletions: true;
   /** Names the writer record of its cluster (cluster-record.ts). */
   clusterEpochMs: number;
   /** Since then the bucket has all its samples. */
@@ -162,6 +164,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   writerFlushedMs: number("writer_flushed_ms"),
   writerEpochMs: number("writer_epoch_ms"),
   writersUnreadSinceMs: number("writers_unread_since_ms"),
+  missesDeletions: { key: "misses_deletions", parse: () => true, format: String },
   clusterEpochMs: number("cluster_epoch_ms"),
   flushedSinceMs: number("flushed_since_ms"),
   repair: { key: "repair_state", parse: parseRepair, format: repairText },

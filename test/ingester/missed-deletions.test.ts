@@ -217,3 +217,16 @@ test("the example of docs/formats/seen-deletions.md is read and written", async 
   assert.deepEqual(await world.names(), ["backfill"]);
   assert.ok(!world.asksToRepeat);
 });
+
+test("a deletion that finished in an outage is applied within a minute of its end", async () => {
+  const world = await new World().start();
+  await world.push("deleted");
+  await world.fixture.flush();
+  await world.finishDeletion(START + 30 * HOUR);
+  world.setBucketDown(true);
+  await world.clock.advance(17 * 60_000);
+  assert.equal(Object.keys(await world.fixture.read("a")).length, 1);
+  world.setBucketDown(false);
+  await world.clock.advance(65_000);
+  assert.deepEqual(await world.fixture.read("a"), {});
+});

@@ -31,13 +31,16 @@ export interface KnownDeletionsDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly limits: { forTenant(tenant: string): Limits };
+  readonly deletedTenants?: { deletedAtMs(tenant: string): number | undefined };
+  /** The names of those that cannot read the bucket. */
+  readonly cutOffIngesters?: () => readonly string[];
 }
 
 export interface KnownState {
   readonly cuts: SeriesCuts;
   /** Changes when a deletion is requested, finished or abandoned. Empty if there never was one. */
   readonly version: string;
-  /** For the query, if the list cannot be read and `cuts` may lack deletions. */
+  /** For the query, if deleted samples may be among those that `cuts` leaves. */
   readonly warning?: string | undefined;
 }
 
@@ -74,14 +77,26 @@ export class KnownDeletions {
     const { clock, limits } = this.#deps;
     const isEnabled = limits.forTenant(tenant).adminApiEnabled;
     const { cuts, version, failure, knownAtMs } = await this.#current(tenant, isEnabled);
-    if (failure === undefined) return { cuts, version };
+    if (failure === undefined) return { cuts, version, ...this.#missedBy(tenant, version) };
     // A tenant that may not delete gets no new deletions during an outage.
     const isFresh = isEnabled
       ? clock.monotonicMs() - knownAtMs < this.#options.staleMaxMs
       : knownAtMs > -Infinity;
-    if (failure.isOutage && isFresh) return { cuts, version };
+    if (failure.isOutage && isFresh) return { cuts, version, ...this.#missedBy(tenant, version) };
     const warning = `deleted series may be included: cannot read the series deletions: ${failure.message}`;
     return { cuts, version, warning };
+  }
+
+  /** Once a deletion has ended, only the ingesters that have heard of it leave its samples out. */
+  #missedBy(tenant: string, version: string): Pick<KnownState, "warning"> {
+    const { deletedTenants, cutOffIngesters } = this.#deps;
+    const hasDeleted = version !== "" || deletedTenants?.deletedAtMs(tenant) !== undefined;
+    const names = hasDeleted ? (cutOffIngesters?.() ?? []) : [];
+    if (names.length === 0) return {};
+    const who = names.length === 1 ? names[0] : `${names[0]} and other ingesters`;
+    return {
+      warning: `deleted series may be included: ${who} cannot read the deletions in the bucket`,
+    };
   }
 
   async #current(tenant: string, isEnabled: boolean): Promise<Entry> {

@@ -3,6 +3,7 @@ import test from "node:test";
 import Fastify from "fastify";
 import { OpError } from "../../../src/base/errors.ts";
 import { SeededRandom } from "../../../src/base/random.ts";
+import { DeletedTenants } from "../../../src/blocks/deleted-tenants.ts";
 import { changeDeletions, readDeletions } from "../../../src/blocks/deletions/deletions-store.ts";
 import {
   KNOWN_DELETIONS_DEFAULTS,
@@ -145,4 +146,31 @@ test("delete_series stores one request when its write landed but is reported as 
   const response = await app.inject().post("/api/v1/admin/tsdb/delete_series?match[]=m");
   assert.equal(response.statusCode, 204, response.body);
   assert.equal((await readDeletions(bucket, "t")).length, 1);
+});
+
+test("tenants that have deleted get a warning while an ingester is cut off from the bucket", async () => {
+  const { deps, bucket, clock } = querier(true);
+  await changeDeletions(bucket, "t", () => [DELETION]);
+  await changeDeletions(bucket, "t", () => []);
+  const listing = new DeletedTenants(deps);
+  await listing.record("deleted", 1);
+  await listing.start();
+  const deletions = new KnownDeletions(KNOWN_DELETIONS_DEFAULTS, {
+    ...deps,
+    deletedTenants: listing,
+    cutOffIngesters: () => (listing.isCutOff ? ["ingester-1"] : []),
+  });
+  const warned = async () => {
+    const states = await Promise.all(["t", "deleted", "other"].map((one) => deletions.of(one)));
+    return states.map(({ warning }) => /may be included: ingester-1 /.test(warning ?? ""));
+  };
+  bucket.before = ({ key }) => (key.startsWith("__mimir_cluster") ? DOWN() : undefined);
+  await clock.advance(55_000);
+  assert.deepEqual(await warned(), [false, false, false]);
+  await clock.advance(5_000);
+  assert.deepEqual(await warned(), [true, true, false]);
+  bucket.before = () => undefined;
+  await clock.advance(5_000);
+  assert.deepEqual(await warned(), [false, false, false]);
+  listing.stop();
 });
