@@ -187,6 +187,7 @@ export const extrasReaderModule = module(
         sources: [ingesters, sidecars],
         deleted: new DeletedExemplars({ deletions: parts.deletions, bucket, clock }),
         deletedTenants: parts.deletedTenants,
+        deletions: parts.deletions,
         metadataRetentionMs: config.ingester.metadataRetainPeriodMs,
         queue: parts.queriers.newQueue(),
         limits,

@@ -284,10 +284,12 @@ export const queryModules: readonly Module<Parts>[] = [
 ];
 
 function ringStatistics(
-  { rings, rpc, limits }: Pick<Parts, "rings" | "rpc" | "limits">,
+  { rings, rpc, limits, deletions }: Pick<Parts, "rings" | "rpc" | "limits" | "deletions">,
   { clock }: Pick<Machine, "clock">,
 ): RingStatistics {
-  return new RingStatistics(statisticsRing(rings, limits, clock), rpc.ingesterFor);
+  return new RingStatistics(statisticsRing(rings, limits, clock), rpc.ingesterFor, (tenant) =>
+    deletions.tenantWarnings(tenant),
+  );
 }
 
 /** undefined: nothing is kept. */

@@ -11,6 +11,7 @@ import type { Ingester } from "../ingester/ingester.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { FileBucket } from "../objstore/file-bucket.ts";
 import { prefixed } from "../objstore/prefixed.ts";
+import { deletionState } from "../replication/deletion-state.ts";
 import type { RingMember } from "../replication/ring-member.ts";
 import type { ReplicaState } from "../replication/state.ts";
 import { ReplicaStatePublisher } from "../replication/state-publisher.ts";
@@ -27,11 +28,11 @@ export interface PublisherParts {
   readonly member: RingMember;
   readonly ingester: Pick<Ingester, "status" | "oldestUnshippedMs">;
   readonly isSingleProcess: boolean;
-  readonly deletedTenants?: Pick<DeletedTenants, "isCutOff">;
+  readonly deletedTenants?: DeletedTenants;
 }
 
 export function statePublisher(context: Context, parts: PublisherParts): ReplicaStatePublisher {
-  const { rings, member, ingester, isSingleProcess } = parts;
+  const { rings, member, ingester, isSingleProcess, deletedTenants } = parts;
   return new ReplicaStatePublisher({
     member,
     clock: context.machine.clock,
@@ -40,7 +41,7 @@ export function statePublisher(context: Context, parts: PublisherParts): Replica
     tenants: () => ingester.status.tenants.map(({ tenant }) => tenant),
     quorum: () => rings.weakestQuorum,
     // A single process ends its deletions itself.
-    missesDeletions: () => !isSingleProcess && parts.deletedTenants?.isCutOff === true,
+    deletions: () => (isSingleProcess || !deletedTenants ? {} : deletionState(deletedTenants)),
     localBlocks: async () =>
       readsDefaultBucket(context, isSingleProcess) ? undefined : await localBlocks(context),
   });

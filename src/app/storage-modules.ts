@@ -9,7 +9,7 @@ import { ringOwnership } from "../compactor/ownership.ts";
 import { bucketMetrics } from "../objstore/metrics.ts";
 import { watchBucketChanges } from "../replication/bucket-changes.ts";
 import { membersLacking } from "../replication/capabilities.ts";
-import { missingDeletions } from "../replication/state-publisher.ts";
+import { deletedByMs, missingDeletions } from "../replication/deletion-state.ts";
 import { StoreGatewayComponent } from "../store-gateway/component.ts";
 import { Caches } from "./caches.ts";
 import { compactorOptions } from "./compactor-options.ts";
@@ -47,6 +47,7 @@ export const blockModules: readonly Module<Parts>[] = [
         bucket: bucket.bucketFor("querier"),
         deletedTenants,
         cutOffIngesters: () => missingDeletions(rings.ingester.view),
+        deletedByMs: (tenant) => deletedByMs(rings.ingester.view, tenant),
       }),
     }),
   ),

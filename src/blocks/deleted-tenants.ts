@@ -34,6 +34,7 @@ export class DeletedTenants {
   #lastListing: "none" | "succeeded" | "failed" = "none";
   /** By the monotonic clock. */
   #listedAtMs = Number.NEGATIVE_INFINITY;
+  #latestMs = -1;
   #timer: Timer | undefined;
 
   constructor(deps: DeletedTenantsDependencies) {
@@ -58,6 +59,21 @@ export class DeletedTenants {
   /** Whether the bucket has been out of reach for so long that a deletion of any kind may be missed. */
   get isCutOff(): boolean {
     return this.#deps.clock.monotonicMs() - this.#listedAtMs >= CUT_OFF_AFTER_MS;
+  }
+
+  /** The time of the latest known deletion of any tenant, or -1. */
+  get latestMs(): number {
+    return this.#latestMs;
+  }
+
+  /** All that have ever been deleted. */
+  tenants(): ReadonlySet<string> {
+    return new Set(this.#latest.keys());
+  }
+
+  /** Whether an outage keeps this process from learning of a deletion that another one knows. */
+  hasMissed(atMs: number): boolean {
+    return atMs > this.#latestMs && (!this.isCurrent || this.isCutOff);
   }
 
   /** When the tenant's latest deletion was requested, finished or not. */
@@ -157,6 +173,7 @@ export class DeletedTenants {
   #learn(tenant: string, atMs: number): void {
     if (atMs <= (this.deletedAtMs(tenant) ?? -1)) return;
     this.#latest.set(tenant, { atMs, isFinished: false });
+    this.#latestMs = Math.max(this.#latestMs, atMs);
   }
 
   async #notify(): Promise<void> {

@@ -5,7 +5,8 @@
 
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import type { Instance } from "../ring/instance.ts";
-import { type RingView, servesReads } from "../ring/ring-view.ts";
+import type { RingView } from "../ring/ring-view.ts";
+import type { DeletionState } from "./deletion-state.ts";
 import { goneBeforeMs } from "./losses.ts";
 import { hasCopied, requestMarks } from "./repair/marks.ts";
 import type { RingMember } from "./ring-member.ts";
@@ -29,7 +30,7 @@ export interface ReplicaStatePublisherDependencies {
   readonly tenants: () => readonly string[];
   /** The weakest that a push may be acknowledged under now. */
   readonly quorum: () => Quorum;
-  readonly missesDeletions?: (() => boolean) | undefined;
+  readonly deletions?: (() => DeletionState) | undefined;
   /** Never rejects. */
   readonly localBlocks: () => Promise<ReplicaState["localBlocks"]>;
 }
@@ -115,9 +116,13 @@ export class ReplicaStatePublisher {
   }
 
   async #check(): Promise<void> {
-    const { member, missesDeletions } = this.#deps;
+    const { member, deletions } = this.#deps;
     await Promise.all([
-      member.publishState({ missesDeletions: missesDeletions?.() || undefined }),
+      member.publishState({
+        missesDeletions: undefined,
+        deletedTenants: undefined,
+        ...deletions?.(),
+      }),
       this.#checkUnderReplicated(),
     ]);
   }
@@ -164,13 +169,6 @@ export class ReplicaStatePublisher {
     const filter = tenantFilter(new Set(this.#tenants.keys()));
     await member.publishState({ tenantFilter: filter, localBlocks: blocks });
   }
-}
-
-/** The ingesters that may serve samples of a deletion that has ended. */
-export function missingDeletions(view: RingView): string[] {
-  return view.members
-    .filter((member) => servesReads(member) && stateOf(member.instance).missesDeletions)
-    .map(({ instance }) => instance.id);
 }
 
 /** Whether every ingester has compared everything since this one's latest request, and they are enough for a quorum. */

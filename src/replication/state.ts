@@ -82,6 +82,8 @@ interface Fields {
   writersUnreadSinceMs: number;
   /** It cannot read the bucket, and so may hold samples whose deletion has ended. */
   missesDeletions: true;
+  /** The tenant deletions that it knows, for processes that cannot read the bucket. */
+  deletedTenants: { readonly latestMs: number; readonly tenantFilter: string };
   /** Names the writer record of its cluster (cluster-record.ts). */
   clusterEpochMs: number;
   /** Since then the bucket has all its samples. */
@@ -165,6 +167,11 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   writerEpochMs: number("writer_epoch_ms"),
   writersUnreadSinceMs: number("writers_unread_since_ms"),
   missesDeletions: { key: "misses_deletions", parse: () => true, format: String },
+  deletedTenants: {
+    key: "deleted_tenants",
+    parse: numberAndText((latestMs, tenantFilter) => ({ latestMs, tenantFilter })),
+    format: ({ latestMs, tenantFilter }) => `${latestMs} ${tenantFilter}`,
+  },
   clusterEpochMs: number("cluster_epoch_ms"),
   flushedSinceMs: number("flushed_since_ms"),
   repair: { key: "repair_state", parse: parseRepair, format: repairText },

@@ -337,3 +337,19 @@ test("a client that goes away ends the counting, and is no error of ours", async
     [],
   );
 });
+
+test("statistics warn if they may include a deleted tenant's series", async () => {
+  const ingester = new MemoryIngester({ t: [testSeries({ __name__: "up" }, NOW_MS, 1, [1])] });
+  const view = viewOf(alive(instance("i-0")), { replicationFactor: 1 });
+  const statistics = new RingStatistics(
+    { view: () => view, clock: new TestClock() },
+    () => ingester,
+    (tenant) => [`${tenant} may be deleted`],
+  );
+  await using own = queryFixture([ingester], {}, statistics);
+  for (const path of ["status/tsdb", "cardinality/label_names"]) {
+    assert.deepEqual((await own.get(path, "t")).body.warnings, ["t may be deleted"], path);
+  }
+  const { warnings } = await statistics.userStats("t", new AbortController().signal);
+  assert.deepEqual(warnings, ["t may be deleted"]);
+});

@@ -86,6 +86,8 @@ export class ExtrasFixture {
   limits: Limits;
   losses: readonly Loss[] = [];
   warnings: readonly string[] = [];
+  /** Ingesters that cannot read the bucket. */
+  cutOff: readonly string[] = [];
   catchUp = (): boolean => true;
   readonly #instances: readonly Instance[];
   readonly #options: Partial<IngesterExtrasOptions>;
@@ -112,7 +114,11 @@ export class ExtrasFixture {
       metadataRetentionMs: 10 * MINUTE,
     });
     const known = { bucket, clock, logger: SILENT, limits: this.#source };
-    const deletions = new KnownDeletions(KNOWN_DELETIONS_DEFAULTS, known);
+    const deletions = new KnownDeletions(KNOWN_DELETIONS_DEFAULTS, {
+      ...known,
+      deletedTenants,
+      cutOffIngesters: () => this.cutOff,
+    });
     const shardOf = () => ({ view: this.#view(), sinceMs: 0 });
     const catchUpWith = async (): Promise<boolean> => this.catchUp();
     this.#reader = new ExtrasReader({
@@ -121,6 +127,7 @@ export class ExtrasFixture {
       ],
       metadataRetentionMs: 10 * MINUTE,
       deleted: new DeletedExemplars({ deletions, bucket, clock }),
+      deletions,
       deletedTenants,
       queue: { run: ({ signal }, work) => work(new QueryDeadline(MINUTE, signal, clock)) },
       limits: this.#source,

@@ -245,3 +245,15 @@ test("a quarantined segment is reported as a loss", async () => {
   await fixture.restart(fixture.node, files);
   assert.equal(fixture.node.reportedLosses, 1);
 });
+
+test("metadata and exemplars of a deleted tenant warn while an ingester is cut off", async () => {
+  const fixture = await ExtrasFixture.start();
+  await fixture.deletedTenants.record("gone", NOW_MS);
+  fixture.cutOff = ["ingester-1"];
+  for (const read of ["metadata", "exemplars"] as const) {
+    await fixture[read]("gone");
+    assert.match(fixture.warnings.join("|"), /^deleted series may be included: ingester-1 [^|]+$/);
+    await fixture[read]("kept");
+    assert.deepEqual(fixture.warnings, []);
+  }
+});

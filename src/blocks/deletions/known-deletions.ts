@@ -7,6 +7,7 @@ import { errorMessage, OpError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Limits } from "../../model/limits.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
+import type { DeletedTenants } from "../deleted-tenants.ts";
 import { readDeletionList } from "./deletions-store.ts";
 import { SeriesCuts } from "./series-cuts.ts";
 import { type DeletionList, lastOf, type SeriesDeletion } from "./series-deletions.ts";
@@ -31,9 +32,11 @@ export interface KnownDeletionsDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly limits: { forTenant(tenant: string): Limits };
-  readonly deletedTenants?: { deletedAtMs(tenant: string): number | undefined };
+  readonly deletedTenants?: Pick<DeletedTenants, "deletedAtMs" | "hasMissed">;
   /** The names of those that cannot read the bucket. */
   readonly cutOffIngesters?: () => readonly string[];
+  /** No ingester knows of a later deletion of the tenant. */
+  readonly deletedByMs?: (tenant: string) => number;
 }
 
 export interface KnownState {
@@ -87,9 +90,21 @@ export class KnownDeletions {
     return { cuts, version, warning };
   }
 
+  /** For metadata and statistics, which series deletions do not change. */
+  tenantWarnings(tenant: string): string[] {
+    const { warning } = this.#missedBy(tenant, "");
+    return warning === undefined ? [] : [warning];
+  }
+
   /** Once a deletion has ended, only the ingesters that have heard of it leave its samples out. */
   #missedBy(tenant: string, version: string): Pick<KnownState, "warning"> {
-    const { deletedTenants, cutOffIngesters } = this.#deps;
+    const { deletedTenants, cutOffIngesters, deletedByMs } = this.#deps;
+    if (deletedTenants?.hasMissed(deletedByMs?.(tenant) ?? -1) === true) {
+      return {
+        warning:
+          "deleted series may be included: the tenant may have been deleted while this process cannot read the bucket",
+      };
+    }
     const hasDeleted = version !== "" || deletedTenants?.deletedAtMs(tenant) !== undefined;
     const names = hasDeleted ? (cutOffIngesters?.() ?? []) : [];
     if (names.length === 0) return {};

@@ -13,7 +13,10 @@ import { registerDeletionRoutes } from "../../../src/blocks/deletions/routes.ts"
 import { WithoutDeleted } from "../../../src/blocks/deletions/without-deleted.ts";
 import { defaultConfig } from "../../../src/config/defaults.ts";
 import { DeletedExemplars } from "../../../src/querier/sources/extras/deleted-exemplars.ts";
+import { deletedByMs, deletionState } from "../../../src/replication/deletion-state.ts";
+import { withState } from "../../../src/replication/state.ts";
 import { LABELS_ALL, SELECT_ALL } from "../../querier/ring-fixture.ts";
+import { alive, instance, viewOf } from "../../ring/fixture.ts";
 import { MemoryLogger } from "../../testkit/loggers.ts";
 import { MemoryBucket } from "../../testkit/memory-bucket.ts";
 import { MemoryQueryable, testSeries } from "../../testkit/memory-queryable.ts";
@@ -173,4 +176,42 @@ test("tenants that have deleted get a warning while an ingester is cut off from 
   await clock.advance(5_000);
   assert.deepEqual(await warned(), [false, false, false]);
   listing.stop();
+});
+
+test("a querier without the bucket warns of a tenant deletion that only the ring shows", async () => {
+  const { deps, bucket, clock } = querier(false);
+  const [own, ingester] = [new DeletedTenants(deps), new DeletedTenants(deps)];
+  await ingester.record("earlier", 1);
+  await own.refresh();
+  const deletions = new KnownDeletions(KNOWN_DELETIONS_DEFAULTS, {
+    ...deps,
+    deletedTenants: own,
+    deletedByMs: (tenant) => {
+      const metadata = withState({}, deletionState(ingester));
+      return deletedByMs(viewOf(alive(instance("i-0"), instance("i-1", { metadata }))), tenant);
+    },
+  });
+  const warned = async () => {
+    const states = await Promise.all(["t", "other"].map((one) => deletions.of(one)));
+    return states.map(({ warning }) => /may have been deleted/.test(warning ?? ""));
+  };
+  const cutOff = async () => {
+    bucket.before = ({ key }) => (key.startsWith("__mimir_cluster") ? DOWN() : undefined);
+    await own.refresh();
+    bucket.before = () => undefined;
+  };
+  await cutOff();
+  assert.deepEqual(deletions.tenantWarnings("earlier"), [], "an outage alone");
+  await own.refresh();
+  await ingester.record("t", 2);
+  assert.deepEqual(await warned(), [false, false], "the next listing will show it");
+  await clock.advance(60_000);
+  assert.deepEqual(await warned(), [true, false], "listings hang");
+  await own.refresh();
+  assert.deepEqual(await warned(), [false, false]);
+  await cutOff();
+  await ingester.record("t", 3);
+  assert.deepEqual(await warned(), [true, false], "listings fail");
+  await own.refresh();
+  assert.deepEqual(await warned(), [false, false]);
 });

@@ -4,6 +4,7 @@ import type { Clock } from "../../../base/clock.ts";
 import { mapConcurrently } from "../../../base/map-concurrently.ts";
 import { Turns } from "../../../base/turns.ts";
 import type { DeletedTenants } from "../../../blocks/deleted-tenants.ts";
+import type { KnownDeletions } from "../../../blocks/deletions/known-deletions.ts";
 import type { MetricMetadata } from "../../../model/extras.ts";
 import type { Labels } from "../../../model/labels.ts";
 import type { LimitsSource } from "../../../model/limits.ts";
@@ -30,6 +31,7 @@ export interface ExtrasReaderDependencies {
   readonly sources: readonly ExtrasSource[];
   readonly deleted: Pick<DeletedExemplars, "of">;
   readonly deletedTenants: Pick<DeletedTenants, "isDeleting">;
+  readonly deletions: Pick<KnownDeletions, "tenantWarnings">;
   readonly queue: Pick<QueryQueue, "run">;
   /** Per tenant, not combined. */
   readonly limits: LimitsSource;
@@ -122,9 +124,10 @@ export class ExtrasReader implements ExtrasService {
     request: ExtrasRequest,
     read: Parameters<ExtrasSource>[2],
   ): Promise<Uint8Array[]> {
-    const { sources, deletedTenants } = this.#deps;
+    const { sources, deletedTenants, deletions } = this.#deps;
     // Ingesters may learn of a deletion seconds later. While the bucket is down, they decide.
     if (await deletedTenants.isDeleting(tenant).catch(() => false)) return [];
+    for (const text of deletions.tenantWarnings(tenant)) request.warn?.(text);
     return (await Promise.all(sources.map((source) => source(tenant, request, read)))).flat();
   }
 }

@@ -15,8 +15,14 @@ import { allUserStats } from "./user-stats.ts";
 export class RingStatistics implements TenantStatistics {
   readonly #ring: IngesterRing;
   readonly #clientFor: (member: Member) => IngesterClient;
+  readonly #deletionWarnings: (tenant: string) => readonly string[];
 
-  constructor(ring: IngesterRing, clientFor: (member: Member) => IngesterClient) {
+  constructor(
+    ring: IngesterRing,
+    clientFor: (member: Member) => IngesterClient,
+    deletionWarnings: (tenant: string) => readonly string[] = () => [],
+  ) {
+    this.#deletionWarnings = deletionWarnings;
     this.#ring = ring;
     this.#clientFor = clientFor;
   }
@@ -24,7 +30,13 @@ export class RingStatistics implements TenantStatistics {
   async userStats(tenant: string, signal: AbortSignal): Promise<WithWarnings<UserStats>> {
     const { stats, warnings } = await allUserStats(this.#ring, this.#clientFor, signal);
     const own = stats.find((one) => one.tenant === tenant);
-    return { tenant, seriesCount: 0, samplesPerSecond: 0, ...own, warnings };
+    return {
+      tenant,
+      seriesCount: 0,
+      samplesPerSecond: 0,
+      ...own,
+      warnings: [...warnings, ...this.#deletionWarnings(tenant)],
+    };
   }
 
   async labelStatistics(
@@ -37,6 +49,6 @@ export class RingStatistics implements TenantStatistics {
       request.signal,
     );
     const merged = await perform(mergeLabelStatistics(results, copies(tenant)), request.share);
-    return { ...merged, warnings };
+    return { ...merged, warnings: [...warnings, ...this.#deletionWarnings(tenant)] };
   }
 }

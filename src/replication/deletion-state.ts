@@ -1,0 +1,45 @@
+/** What ingesters say in the ring about deletions, so that queries warn while a process cannot read them from the bucket. */
+
+import { type RingView, servesReads } from "../ring/ring-view.ts";
+import { type ReplicaState, stateOf } from "./state.ts";
+import { mayHoldTenant, tenantFilter } from "./tenant-filter.ts";
+
+/** A false positive costs only a warning from a querier that has missed another tenant's deletion. */
+const FILTER_BYTES_MAX = 32;
+
+export type DeletionState = Pick<ReplicaState, "missesDeletions" | "deletedTenants">;
+
+interface Listing {
+  readonly isCutOff: boolean;
+  readonly latestMs: number;
+  tenants(): ReadonlySet<string>;
+}
+
+export function deletionState(listing: Listing): DeletionState {
+  const { isCutOff, latestMs } = listing;
+  return {
+    missesDeletions: isCutOff || undefined,
+    deletedTenants:
+      latestMs < 0
+        ? undefined
+        : { latestMs, tenantFilter: tenantFilter(listing.tenants(), FILTER_BYTES_MAX) },
+  };
+}
+
+/** The ingesters that may serve samples of a deletion that has ended. */
+export function missingDeletions(view: RingView): string[] {
+  return view.members
+    .filter((member) => servesReads(member) && stateOf(member.instance).missesDeletions)
+    .map(({ instance }) => instance.id);
+}
+
+/** No ingester knows of a later deletion of this tenant. -1: none knows of any. */
+export function deletedByMs(view: RingView, tenant: string): number {
+  let atMs = -1;
+  for (const { instance } of view.members) {
+    const known = stateOf(instance).deletedTenants;
+    if (known !== undefined && known.latestMs > atMs && mayHoldTenant(known.tenantFilter, tenant))
+      atMs = known.latestMs;
+  }
+  return atMs;
+}
