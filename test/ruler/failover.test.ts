@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
+import { cutOffWarning } from "../../src/blocks/deletions/known-deletions.ts";
 import { tenantDeletionMark } from "../../src/blocks/layout.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { ConfigApi } from "../../src/ruler/api/config-api.ts";
@@ -454,6 +455,15 @@ test("a result that may lack samples is evaluated again, and is accepted only if
     everyTen(10, 400).map((second) => [second, 1]),
   );
   assert.deepEqual([startsOf(world), resolved(world)], [[10], []]);
+});
+
+test("an ingester without the bucket delays no alert", async () => {
+  const world = await withRules([{ alert: "A", expr: "late" }]);
+  world.warning = cutOffWarning(["ingester-1"]);
+  world.isIncomplete = () => secondOf(world.clock.nowMs()) > 15;
+  world.scripts.set("late", (second) => (second >= 30 ? [sample({})] : []));
+  await world.until(35);
+  assert.deepEqual(startsOf(world), [30]);
 });
 
 test("changes of a tenant's groups and a ring without rulers are counted", async () => {

@@ -107,11 +107,7 @@ export class KnownDeletions {
     }
     const hasDeleted = version !== "" || deletedTenants?.deletedAtMs(tenant) !== undefined;
     const names = hasDeleted ? (cutOffIngesters?.() ?? []) : [];
-    if (names.length === 0) return {};
-    const who = names.length === 1 ? names[0] : `${names[0]} and other ingesters`;
-    return {
-      warning: `deleted series may be included: ${who} cannot read the deletions in the bucket`,
-    };
+    return names.length === 0 ? {} : { warning: cutOffWarning(names) };
   }
 
   async #current(tenant: string, isEnabled: boolean): Promise<Entry> {
@@ -199,4 +195,16 @@ function update(entry: Entry, { deletions, lastRequestedAtMs }: DeletionList, at
   entry.failure = undefined;
   entry.knownAtMs = atMs;
   entry.readAtMs = atMs;
+}
+
+const CUT_OFF = "cannot read the deletions in the bucket";
+
+export function cutOffWarning(ingesters: readonly string[]): string {
+  const who = ingesters.length === 1 ? ingesters[0] : `${ingesters[0]} and other ingesters`;
+  return `deleted series may be included: ${who} ${CUT_OFF}`;
+}
+
+/** No sample is missing, and pending deletions are hidden as usual. */
+export function isCutOffWarning(warning: string): boolean {
+  return warning.endsWith(CUT_OFF);
 }
