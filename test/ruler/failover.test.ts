@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
-import { cutOffWarning } from "../../src/blocks/deletions/known-deletions.ts";
+import { deletionWarning } from "../../src/blocks/deletions/known-deletions.ts";
 import { tenantDeletionMark } from "../../src/blocks/layout.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { ConfigApi } from "../../src/ruler/api/config-api.ts";
@@ -457,9 +457,9 @@ test("a result that may lack samples is evaluated again, and is accepted only if
   assert.deepEqual([startsOf(world), resolved(world)], [[10], []]);
 });
 
-test("an ingester without the bucket delays no alert", async () => {
+test("deletions that cannot be read delay no alert", async () => {
   const world = await withRules([{ alert: "A", expr: "late" }]);
-  world.warning = cutOffWarning(["ingester-1"]);
+  world.warning = deletionWarning("cannot read the series deletions: down");
   world.isIncomplete = () => secondOf(world.clock.nowMs()) > 15;
   world.scripts.set("late", (second) => (second >= 30 ? [sample({})] : []));
   await world.until(35);

@@ -59,6 +59,8 @@ interface Entry {
   reading: Promise<void> | undefined;
 }
 
+const WARNING_PREFIX = "deleted series may be included: ";
+
 /** How long a query waits for another attempt after one has failed. */
 const RETRY_WAIT_MS = 1_000;
 
@@ -86,7 +88,7 @@ export class KnownDeletions {
       ? clock.monotonicMs() - knownAtMs < this.#options.staleMaxMs
       : knownAtMs > -Infinity;
     if (failure.isOutage && isFresh) return { cuts, version, ...this.#missedBy(tenant, version) };
-    const warning = `deleted series may be included: cannot read the series deletions: ${failure.message}`;
+    const warning = deletionWarning(`cannot read the series deletions: ${failure.message}`);
     return { cuts, version, warning };
   }
 
@@ -100,14 +102,14 @@ export class KnownDeletions {
   #missedBy(tenant: string, version: string): Pick<KnownState, "warning"> {
     const { deletedTenants, cutOffIngesters, deletedByMs } = this.#deps;
     if (deletedTenants?.hasMissed(deletedByMs?.(tenant) ?? -1) === true) {
-      return {
-        warning:
-          "deleted series may be included: the tenant may have been deleted while this process cannot read the bucket",
-      };
+      const cause = "the tenant may have been deleted while this process cannot read the bucket";
+      return { warning: deletionWarning(cause) };
     }
     const hasDeleted = version !== "" || deletedTenants?.deletedAtMs(tenant) !== undefined;
     const names = hasDeleted ? (cutOffIngesters?.() ?? []) : [];
-    return names.length === 0 ? {} : { warning: cutOffWarning(names) };
+    if (names.length === 0) return {};
+    const who = names.length === 1 ? names[0] : `${names[0]} and other ingesters`;
+    return { warning: deletionWarning(`${who} cannot read the deletions in the bucket`) };
   }
 
   async #current(tenant: string, isEnabled: boolean): Promise<Entry> {
@@ -197,14 +199,11 @@ function update(entry: Entry, { deletions, lastRequestedAtMs }: DeletionList, at
   entry.readAtMs = atMs;
 }
 
-const CUT_OFF = "cannot read the deletions in the bucket";
-
-export function cutOffWarning(ingesters: readonly string[]): string {
-  const who = ingesters.length === 1 ? ingesters[0] : `${ingesters[0]} and other ingesters`;
-  return `deleted series may be included: ${who} ${CUT_OFF}`;
+export function deletionWarning(cause: string): string {
+  return `${WARNING_PREFIX}${cause}`;
 }
 
-/** No sample is missing, and pending deletions are hidden as usual. */
-export function isCutOffWarning(warning: string): boolean {
-  return warning.endsWith(CUT_OFF);
+/** Such a result lacks no samples. */
+export function isDeletionWarning(warning: string): boolean {
+  return warning.startsWith(WARNING_PREFIX);
 }

@@ -2,7 +2,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { pause } from "../../base/turns.ts";
-import { isCutOffWarning } from "../../blocks/deletions/known-deletions.ts";
+import { isDeletionWarning } from "../../blocks/deletions/known-deletions.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { quoteGo } from "../../promql/syntax/go-text.ts";
 import { evaluationTimeMs, type GroupPlan, sourcesOf } from "../plan.ts";
@@ -205,8 +205,8 @@ export class GroupEvaluator {
     const { io, clock, options } = this.#deps;
     const { stored, offsetMs } = this.#plan;
     const result = await io.query(stored, { query: rule.expr, timeMs: timeMs - offsetMs }, signal);
-    // Such an outage would have to last for hours to matter, so waiting would only delay alerts.
-    const warnings = result.warnings.filter((text) => !isCutOffWarning(text));
+    // Deletions are of past samples, so waiting for the bucket would only delay alerts.
+    const warnings = result.warnings.filter((text) => !isDeletionWarning(text));
     const doubt = doubtOf({ ...result, warnings });
     if (backlog.accepts(doubt !== undefined, clock, options.forGracePeriodMs)) return result;
     throw new OpError("unavailable", `the result may lack samples: ${doubt}`);
