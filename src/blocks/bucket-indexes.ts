@@ -2,7 +2,8 @@
  * What blocks each tenant has, as queriers and store-gateways of this process know it.
  *
  *     first question   waits for the bucket
- *     later ones       are answered at once; when the knowledge is older than `refreshPeriodMs`, it is renewed meanwhile
+ *     later ones       are answered at once; shortly before the knowledge is `refreshPeriodMs` old, it is renewed meanwhile
+ *     after a pause    knowledge older than that is used only if the bucket does not answer in a moment
  *     blocks arrive    with an ingester that leaves or joins: the next question waits for a listing, as no index has them yet
  *     bucket down      the last knowledge serves until it is older than `stalePeriodMaxMs`; then questions fail
  *
@@ -57,6 +58,8 @@ export interface BucketIndexesDependencies {
 /** Anybody can ask for a tenant that does not exist. */
 const TENANTS_MAX = 50_000;
 const MOMENT_MS = 1_000;
+/** Of the refresh period. A refresh that starts then ends before any query has to wait for it. */
+const EARLY_REFRESH_SHARE = 0.9;
 const SILENCE_MS = 10_000;
 /** By which the clock of a compactor may be ahead of ours. */
 const CLOCK_MARGIN_MS = 5 * 60_000;
@@ -134,14 +137,23 @@ export class BucketIndexes {
       // That load may have begun before the change.
       return this.#lacksChanges(entry) ? this.#load(tenant, entry) : index;
     }
-    const isDue =
-      ageMs >= refreshPeriodMs &&
-      nowMs - entry.triedAtMs >= Math.min(retryPeriodMs, refreshPeriodMs);
+    const dueMs = refreshPeriodMs * EARLY_REFRESH_SHARE;
+    const isDue = ageMs >= dueMs && nowMs - entry.triedAtMs >= Math.min(retryPeriodMs, dueMs);
     const loading = isDue ? this.#load(tenant, entry) : entry.loading;
     if (ageMs >= stalePeriodMaxMs) return loading ?? this.#load(tenant, entry);
     // The log has why it failed.
-    loading?.catch(() => undefined);
-    return entry.index;
+    const loaded = loading?.catch(() => undefined);
+    const known = entry.index;
+    const mustWait = ageMs >= refreshPeriodMs && Math.abs(nowMs - entry.triedAtMs) < MOMENT_MS;
+    return loaded !== undefined && mustWait ? ((await this.#inAMoment(loaded)) ?? known) : known;
+  }
+
+  async #inAMoment(loaded: Promise<BucketIndex | undefined>): Promise<BucketIndex | undefined> {
+    const { promise: late, resolve } = Promise.withResolvers<undefined>();
+    const timer = this.#deps.clock.after(MOMENT_MS, () => resolve(undefined));
+    const index = await Promise.race([loaded, late]);
+    timer.cancel();
+    return index;
   }
 
   #lacksChanges(entry: Entry): boolean {
@@ -165,11 +177,8 @@ export class BucketIndexes {
       mustLoad && !mayBeStale ? undefined : entry?.index && this.#queryable(entry.index);
     if (mustLoad && clock.monotonicMs() < this.#silentUntilMs) return known;
     const loaded = this.get(tenant).catch(() => undefined);
-    if (!mustLoad) return known;
-    const { promise: late, resolve } = Promise.withResolvers<undefined>();
-    const timer = clock.after(MOMENT_MS, () => resolve(undefined));
-    const index = await Promise.race([loaded, late]);
-    timer.cancel();
+    if (!mustLoad) return (await loaded) ?? known;
+    const index = await this.#inAMoment(loaded);
     if (index === undefined) this.#silentUntilMs = clock.monotonicMs() + SILENCE_MS;
     return index ?? known;
   }

@@ -38,7 +38,7 @@ test("a bucket without index is read by listing", async () => {
   assert.deepEqual(await blocks("nobody"), []);
 });
 
-test("what the compactor writes is seen after the refresh period, without a wait", async () => {
+test("what the compactor writes is seen within the refresh period, without a wait", async () => {
   const { bucket, indexes, blocks, compact, clock } = fixture();
   await putMeta(bucket, "t", ulid(1));
   await compact();
@@ -47,7 +47,7 @@ test("what the compactor writes is seen after the refresh period, without a wait
   await clock.advance(10 * MINUTE_MS);
   await compact();
   assert.deepEqual(await blocks(), [ulid(1)]);
-  await clock.advance(5 * MINUTE_MS);
+  await clock.advance(4 * MINUTE_MS);
   let calls = 0;
   bucket.before = () => void calls++;
   assert.deepEqual(await blocks(), [ulid(1)]);
@@ -55,6 +55,29 @@ test("what the compactor writes is seen after the refresh period, without a wait
   // Whoever asks for it meanwhile gets the same.
   await indexes.reload("t");
   assert.deepEqual(await blocks(), [ulid(1), ulid(2)]);
+});
+
+for (const method of ["get", "getSoon"] as const) {
+  test(`after a pause in queries, ${method} gives no index older than the refresh period`, async () => {
+    const { bucket, indexes, blocks, compact, clock } = fixture();
+    assert.deepEqual(await blocks(), []);
+    await putMeta(bucket, "t", ulid(1));
+    await compact();
+    await clock.advance(15 * MINUTE_MS);
+    assert.equal((await indexes[method]("t"))?.blocks.length, 1);
+  });
+}
+
+test("a refresh that hangs delays queries by a second, and only at its start", async () => {
+  const { bucket, blocks, clock } = fixture();
+  await putMeta(bucket, "t", ulid(1));
+  await blocks();
+  await clock.advance(30 * MINUTE_MS);
+  bucket.before = () => new Promise(() => undefined);
+  const first = blocks();
+  await clock.advance(1_000);
+  assert.deepEqual(await first, [ulid(1)]);
+  assert.deepEqual(await blocks(), [ulid(1)]);
 });
 
 test("one load serves all who ask at the same time", async () => {
