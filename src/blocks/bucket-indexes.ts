@@ -70,10 +70,11 @@ interface Entry {
   index: BucketIndex | undefined;
   /** None of the lineage in `index` is taken from a compactor's. */
   hasOwnLineage: boolean;
-  /** When `index` was right, by our own clock. */
-  loadedAtMs: number;
+  /** When `index` was right. */
+  loadedAt: { readonly wallMs: number; readonly monotonicMs: number };
   /** Those that `index` has the blocks of. */
   changes: string;
+  /** Both by the monotonic clock. */
   triedAtMs: number;
   usedAtMs: number;
   loading: Promise<BucketIndex> | undefined;
@@ -127,11 +128,11 @@ export class BucketIndexes {
   }
 
   async #get(tenant: string): Promise<BucketIndex> {
-    const nowMs = this.#deps.clock.nowMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     const entry = this.#entryOf(tenant, nowMs);
     entry.usedAtMs = nowMs;
     const { refreshPeriodMs, retryPeriodMs, stalePeriodMaxMs } = this.#options;
-    const ageMs = nowMs - entry.loadedAtMs;
+    const ageMs = this.#ageMs(entry);
     if (entry.index === undefined || this.#lacksChanges(entry)) {
       const index = await this.#load(tenant, entry);
       // That load may have begun before the change.
@@ -144,8 +145,14 @@ export class BucketIndexes {
     // The log has why it failed.
     const loaded = loading?.catch(() => undefined);
     const known = entry.index;
-    const mustWait = ageMs >= refreshPeriodMs && Math.abs(nowMs - entry.triedAtMs) < MOMENT_MS;
+    const mustWait = ageMs >= refreshPeriodMs && nowMs - entry.triedAtMs < MOMENT_MS;
     return loaded !== undefined && mustWait ? ((await this.#inAMoment(loaded)) ?? known) : known;
+  }
+
+  /** The wall clock can be set back, and the monotonic one stops while the machine is suspended. */
+  #ageMs({ loadedAt }: Entry): number {
+    const { clock } = this.#deps;
+    return Math.max(clock.nowMs() - loadedAt.wallMs, clock.monotonicMs() - loadedAt.monotonicMs);
   }
 
   async #inAMoment(loaded: Promise<BucketIndex | undefined>): Promise<BucketIndex | undefined> {
@@ -171,7 +178,7 @@ export class BucketIndexes {
   async getSoon(tenant: string, { mayBeStale = true } = {}): Promise<BucketIndex | undefined> {
     const { clock } = this.#deps;
     const entry = this.#known(tenant);
-    const isStale = clock.nowMs() - (entry?.loadedAtMs ?? 0) >= this.#options.stalePeriodMaxMs;
+    const isStale = entry !== undefined && this.#ageMs(entry) >= this.#options.stalePeriodMaxMs;
     const mustLoad = entry?.index === undefined || this.#lacksChanges(entry) || isStale;
     const known =
       mustLoad && !mayBeStale ? undefined : entry?.index && this.#queryable(entry.index);
@@ -185,7 +192,7 @@ export class BucketIndexes {
 
   /** What the bucket holds now: for whoever knows that it has changed, or misses a block. */
   async reload(tenant: string): Promise<BucketIndex> {
-    const entry = this.#entryOf(tenant, this.#deps.clock.nowMs());
+    const entry = this.#entryOf(tenant, this.#deps.clock.monotonicMs());
     return this.#queryable(await this.#load(tenant, entry));
   }
 
@@ -205,7 +212,7 @@ export class BucketIndexes {
       deletedAtMs: this.#deps.deletedTenants?.deletedAtMs(tenant),
       index: undefined,
       hasOwnLineage: false,
-      loadedAtMs: 0,
+      loadedAt: { wallMs: 0, monotonicMs: 0 },
       changes: "",
       triedAtMs: 0,
       usedAtMs: nowMs,
@@ -237,7 +244,7 @@ export class BucketIndexes {
     const { clock, logger, deletedTenants } = this.#deps;
     const beganAtMs = clock.nowMs();
     const startMs = clock.monotonicMs();
-    entry.triedAtMs = beganAtMs;
+    entry.triedAtMs = startMs;
     this.#metrics.loads.inc();
     const changes = this.#changes.text;
     try {
@@ -245,7 +252,7 @@ export class BucketIndexes {
       const isDeleting = deletedTenants !== undefined && (await deletedTenants.isDeleting(tenant));
       entry.index = isDeleting ? undefined : await this.#read(tenant, entry, beganAtMs);
       entry.changes = changes;
-      entry.loadedAtMs = beganAtMs;
+      entry.loadedAt = { wallMs: beganAtMs, monotonicMs: startMs };
       return entry.index ?? { blocks: [], deletionMarks: [], updatedAtMs: beganAtMs };
     } catch (error) {
       this.#metrics.failures.inc();

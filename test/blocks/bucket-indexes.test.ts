@@ -80,6 +80,17 @@ test("a refresh that hangs delays queries by a second, and only at its start", a
   assert.deepEqual(await blocks(), [ulid(1)]);
 });
 
+test("an index that was loaded while the clock was ahead is still refreshed", async (t) => {
+  const { bucket, blocks, clock } = fixture();
+  const aheadMs = clock.nowMs() + 365 * 24 * 60 * MINUTE_MS;
+  const ahead = t.mock.method(clock, "nowMs", () => aheadMs);
+  assert.deepEqual(await blocks(), []);
+  ahead.mock.restore();
+  await putMeta(bucket, "t", ulid(1));
+  await clock.advance(15 * MINUTE_MS);
+  assert.deepEqual(await blocks(), [ulid(1)]);
+});
+
 test("one load serves all who ask at the same time", async () => {
   const { bucket, blocks } = fixture();
   let listings = 0;
