@@ -51,7 +51,7 @@ export interface TenantListing {
   readonly strayMarks: readonly string[];
 }
 
-const FOREIGN_MAX = 20;
+export const FOREIGN_MAX = 20;
 
 /**
  * The listing is recursive because tombstones and Thanos' marks can appear beside

@@ -3,7 +3,7 @@
 import type { Clock } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
-import type { ListedBlock, ListedFile } from "../blocks/block-listing.ts";
+import { FOREIGN_MAX, type ListedBlock, type ListedFile } from "../blocks/block-listing.ts";
 import { sizesId } from "../blocks/block-version.ts";
 import type {
   BucketIndex,
@@ -21,6 +21,7 @@ import { withTombstonesHint } from "../blocks/cuts.ts";
 import { type DeletionMark, readDeletionMark } from "../blocks/deletion-mark.ts";
 import { labelConflicts } from "../blocks/label-conflicts.ts";
 import {
+  blockDirectory,
   bucketIndexFile,
   DELETION_MARK_FILE,
   INDEX_FILE,
@@ -28,11 +29,11 @@ import {
   META_FILE,
   NO_COMPACT_MARK_FILE,
   NO_DOWNSAMPLE_MARK_FILE,
-  UPLOADING_META_FILE,
 } from "../blocks/layout.ts";
 import { type NoCompactMark, type NoCompactReason, readNoCompactMark } from "../blocks/marks.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
+import { hasBlockContent, hasChunksOrUpload, readMagic } from "./block-signs.ts";
 import { withoutBlindEdits } from "./plan/hints.ts";
 
 const REQUESTS_MAX = 32;
@@ -109,6 +110,7 @@ interface Memory {
   written?: { readonly etag: string; readonly index: BucketIndex | undefined };
   readonly metas: ObjectCache<BlockMeta | undefined>;
   readonly reasons: ObjectCache<NoCompactMark | undefined>;
+  readonly magics: ObjectCache<number | undefined>;
   marks: ObjectCache<DeletionMark | undefined>;
 }
 
@@ -129,6 +131,7 @@ export class Inventories {
     const memory = this.#tenants.get(tenant) ?? {
       metas: new ObjectCache(),
       reasons: new ObjectCache(),
+      magics: new ObjectCache(),
       marks: new ObjectCache(),
     };
     this.#tenants.set(tenant, memory);
@@ -191,7 +194,15 @@ export class Inventories {
     for (const ulid of noCompact)
       if (!rewritable.has(ulid)) unsound.set(ulid, "is marked no-compact");
     for (const ulid of frozen) rewritable.delete(ulid);
-    for (const cache of [memory.metas, memory.reasons, memory.marks]) cache.dropUnused();
+    // Without a readable block, nothing says that the folder is not another program's.
+    const unknown =
+      metas.length > 0 ? new Set<string>() : await this.#withoutContent(listed, memory, signal);
+    const isOurs = (ulid: string): boolean => !unknown.has(ulid) || marks.has(ulid);
+    const others = partial
+      .filter((ulid) => !isOurs(ulid))
+      .map((ulid) => `${blockDirectory((listed.get(ulid) as ListedBlock).folder, ulid)}/`);
+    for (const cache of [memory.metas, memory.reasons, memory.magics, memory.marks])
+      cache.dropUnused();
     return {
       index,
       metas,
@@ -210,16 +221,16 @@ export class Inventories {
         index.blocks.filter(({ ulid }) => !markedForDeletion.has(ulid)),
       ),
       listed,
-      partial,
+      partial: partial.filter(isOurs),
       watched: (typeof indexed === "object" && indexed.partialBlocks) || [],
       emptied: (typeof indexed === "object" && indexed.emptiedBlocks) || [],
       damaged,
-      foreign,
+      foreign: [...foreign, ...others].slice(0, FOREIGN_MAX),
       // Earlier releases wrote an index into every folder, also into a block at the bucket's root.
       isTenant:
         (built.hasTenantFiles && !foreign.includes(`${tenant}/${META_FILE}`)) ||
         metas.length > 0 ||
-        listed.values().some(hasChunksOrUpload),
+        listed.values().some((block) => !unknown.has(block.ulid) && hasChunksOrUpload(block)),
     };
   }
 
@@ -250,6 +261,20 @@ export class Inventories {
       if (!isCorruption(error)) throw error;
       return memory.index ?? "unreadable";
     }
+  }
+
+  /** ULIDs of the folders in which no content is that of a block. */
+  async #withoutContent(
+    listed: Inventory["listed"],
+    { magics }: Memory,
+    signal: AbortSignal | undefined,
+  ): Promise<Set<string>> {
+    const magicOf = (file: ListedFile): Promise<number | undefined> =>
+      magics.get(file, () => readMagic(this.#bucket, file, signal));
+    const found = await mapConcurrently([...listed.values()], REQUESTS_MAX, async (block) =>
+      (await hasBlockContent(block, magicOf)) ? [] : [block.ulid],
+    );
+    return new Set(found.flat());
   }
 
   async #noCompactMarks(
@@ -294,12 +319,6 @@ export function missingFile(
     return isDataFile(path) && (found === undefined || found !== (sizeBytes ?? found));
   });
   return bad === undefined ? [] : [[ulid, `has lost all or part of ${bad.path}`]];
-}
-
-function hasChunksOrUpload({ files }: ListedBlock): boolean {
-  return files
-    .keys()
-    .some((path) => path === UPLOADING_META_FILE || (isDataFile(path) && path !== INDEX_FILE));
 }
 
 function isCorruption(error: unknown): boolean {

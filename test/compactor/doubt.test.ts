@@ -1,7 +1,7 @@
 /** What is not ours, or cannot be judged, is kept and reported. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { readBucketIndex } from "../../src/blocks/bucket-index-json.ts";
+import { readBucketIndex, writeBucketIndex } from "../../src/blocks/bucket-index-json.ts";
 import type { Compactor } from "../../src/compactor/compactor.ts";
 import { text, ulid } from "../blocks/bucket-fixture.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
@@ -231,4 +231,35 @@ test("objects of other programs are left alone, and reported once", async () => 
     reports.map(({ fields }) => fields["user"]),
     [block, TENANT, "uploads"],
   );
+});
+
+for (const hasIndex of [false, true]) {
+  test(`files that only have the names of a block's are left alone: index of an earlier release ${hasIndex}`, async () => {
+    const tenant = new TestTenant();
+    const keys = ["chunks/000001", "index", "validation.json"].map(
+      (path, i) => `uploads/${ulid(i + 1)}/${path}`,
+    );
+    const foreign = new Map(keys.map((key) => [key, text(key)]));
+    await putAll(tenant, foreign);
+    if (hasIndex) {
+      const index = { blocks: [], deletionMarks: [], updatedAtMs: tenant.clock.nowMs() };
+      await writeBucketIndex(tenant.bucket, "uploads", index);
+    }
+    const compactor = tenant.compactor();
+    await settle(tenant, 4, compactor);
+    const left = await saved(tenant, "uploads/");
+    assert.equal(left.delete("uploads/bucket-index.json.gz"), hasIndex);
+    assert.deepEqual(left, foreign);
+    assert.deepEqual(
+      compactor.status.deletions.flatMap((report) => report.foreign),
+      [1, 2, 3].map((i) => `uploads/${ulid(i)}/`),
+    );
+  });
+}
+
+test("an abandoned upload is deleted also if the tenant has no block", async () => {
+  const { tenant, block } = await oldBlock();
+  await tenant.bucket.delete(`t/${block}/meta.json`);
+  await settle(tenant, 4);
+  assert.deepEqual(await saved(tenant, `t/${block}/`), new Map());
 });
