@@ -53,10 +53,12 @@ export async function blockOrigin(
   const bytes = await files.readFile(file);
   try {
     const { ulid: named, compaction, thanos } = parseBlockMeta(bytes, file);
-    // Other programs add the thanos section on upload only. A copy from a bucket has an upload time or external labels.
+    // Other programs add the thanos section on upload only. A copy from a bucket has an upload time or external labels,
+    // or is Mimir's, without the index statistics that every release of ours writes.
     const isLocal =
       thanos?.source === "receive" &&
       thanos.uploadedAtMs === undefined &&
+      thanos.indexStats !== undefined &&
       Object.keys(thanos.labels).every((name) => name === "__out_of_order__");
     return isLocal && named === ulid && compaction.level === 1 ? "own" : "foreign";
   } catch (error) {

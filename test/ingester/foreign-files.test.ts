@@ -68,6 +68,8 @@ async function foreignDisk(): Promise<MemoryFileSystem> {
   const thanos = { labels: { site: "eu" }, downsample: { resolution: 0 }, source: "receive" };
   await plantBlock(files, `${TSDB}/t/${ulid(5)}`, ulid(5), { thanos });
   await plantBlock(files, `${TSDB}/bucket/t/${ulid(6)}`, ulid(6), { thanos });
+  // From Mimir's bucket: it has neither external labels nor an upload time.
+  await plantBlock(files, `${TSDB}/t/${ulid(9)}`, ulid(9), { thanos: { ...thanos, labels: {} } });
   // These do not parse, and still are no corrupt blocks of ours.
   await plantBlock(files, `${TSDB}/t/${ulid(7)}`, ulid(7), { version: 2 });
   await plant(files, [`${TSDB}/t/${ulid(8)}/index`]);
