@@ -14,6 +14,7 @@ import { mapConcurrently } from "../base/map-concurrently.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import { localTombstones } from "../blocks/bucket-tombstones.ts";
+import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { type PastDeletion, readDeletionHistory } from "../blocks/deletions/deletions-store.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { parseSeriesSelector } from "../promql/syntax/series-selector.ts";
@@ -42,6 +43,7 @@ interface Dependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly tenants: Pick<Tenants, "allLive" | "getLive">;
+  readonly deletedTenants?: Pick<DeletedTenants, "isCurrent">;
 }
 
 export class MissedDeletions {
@@ -211,10 +213,13 @@ export class MissedDeletions {
   /** Call about every minute. Never rejects. */
   async poll(): Promise<void> {
     const nowMs = this.#deps.clock.monotonicMs();
+    // Its listing shows the end of an outage, so a bucket that is down gets no request for each tenant.
+    const isBucketUp = this.#deps.deletedTenants?.isCurrent === true;
     await this.#checkAll(
       this.#deps.tenants.allLive().filter((tenant) => {
         const { hasPending, isStale, wasBucketDown, triedAtMs = -Infinity } = this.#seen.of(tenant);
-        return wasBucketDown || (hasPending && !isStale) || nowMs - triedAtMs >= READ_PERIOD_MS;
+        const isUrgent = (wasBucketDown && isBucketUp) || (hasPending && !isStale);
+        return isUrgent || nowMs - triedAtMs >= READ_PERIOD_MS;
       }),
     );
   }

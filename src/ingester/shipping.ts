@@ -33,7 +33,7 @@ export interface ShippingDependencies {
   readonly logger: Logger;
   readonly metrics: ShippingMetrics;
   readonly tenants: Pick<Tenants, "all" | "allLive" | "getLive">;
-  readonly deletedTenants?: Pick<DeletedTenants, "refresh">;
+  readonly deletedTenants?: Pick<DeletedTenants, "refresh" | "isCurrent">;
 }
 
 export class Shipping {

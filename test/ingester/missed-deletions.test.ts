@@ -3,8 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OpError } from "../../src/base/errors.ts";
 import { readTombstones } from "../../src/blocks/bucket-tombstones.ts";
+import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { isUlid } from "../../src/blocks/layout.ts";
+import { SILENT } from "../testkit/loggers.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { TestClock } from "../testkit/test-clock.ts";
@@ -28,7 +30,7 @@ class World {
   #seed = 0;
 
   /** On the disk as it is now, as after a kill. */
-  async start({ nowMs = START, modifiedMs = START } = {}): Promise<this> {
+  async start({ nowMs = START, modifiedMs = START, watchesBucket = false } = {}): Promise<this> {
     const files = this.files.copy();
     const stat = files.stat.bind(files);
     files.stat = async (path) => ({
@@ -36,7 +38,10 @@ class World {
       modifiedMs: path.endsWith(".lock") ? nowMs : modifiedMs,
     });
     const [{ bucket }, clock] = [this, new TestClock(nowMs)];
-    this.fixture = new IngesterFixture({ files, bucket, clock, seed: ++this.#seed });
+    const deletedTenants = new DeletedTenants({ bucket, clock, logger: SILENT });
+    if (watchesBucket) await deletedTenants.start();
+    const deps = watchesBucket ? { deletedTenants } : {};
+    this.fixture = new IngesterFixture({ files, bucket, clock, deps, seed: ++this.#seed });
     Object.assign(this, { files, clock });
     await this.fixture.during(this.fixture.ingester.start());
     return this;
@@ -219,7 +224,7 @@ test("the example of docs/formats/seen-deletions.md is read and written", async 
 });
 
 test("a deletion that finished in an outage is applied within a minute of its end", async () => {
-  const world = await new World().start();
+  const world = await new World().start({ watchesBucket: true });
   await world.push("deleted");
   await world.fixture.flush();
   await world.finishDeletion(START + 30 * HOUR);
