@@ -290,7 +290,8 @@ test("a zero at a start time is stored only where no replica has a later sample"
   const flags = ["-distributor.otel-created-timestamp-zero-ingestion-enabled"];
   await using cluster = await Cluster.start({
     all: 3,
-    flags: [...flags, "-ingester.repair.enabled=false"],
+    // These pushes wait for a read from peers, and skip the zero after half of the timeout.
+    flags: [...flags, "-ingester.repair.enabled=false", "-distributor.remote-timeout=20s"],
   });
   const [a, , c] = three(cluster);
   const nowMs = Date.now();
