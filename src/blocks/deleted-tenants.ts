@@ -35,6 +35,7 @@ export class DeletedTenants {
   /** By the monotonic clock. */
   #listedAtMs = Number.NEGATIVE_INFINITY;
   #latestMs = -1;
+  #tenants: ReadonlySet<string> | undefined;
   #timer: Timer | undefined;
 
   constructor(deps: DeletedTenantsDependencies) {
@@ -66,9 +67,10 @@ export class DeletedTenants {
     return this.#latestMs;
   }
 
-  /** All that have ever been deleted. */
+  /** All that have ever been deleted. The same set until another deletion is known. */
   tenants(): ReadonlySet<string> {
-    return new Set(this.#latest.keys());
+    this.#tenants ??= new Set(this.#latest.keys());
+    return this.#tenants;
   }
 
   /** Whether an outage keeps this process from learning of a deletion that another one knows. */
@@ -174,6 +176,7 @@ export class DeletedTenants {
     if (atMs <= (this.deletedAtMs(tenant) ?? -1)) return;
     this.#latest.set(tenant, { atMs, isFinished: false });
     this.#latestMs = Math.max(this.#latestMs, atMs);
+    this.#tenants = undefined;
   }
 
   async #notify(): Promise<void> {

@@ -15,14 +15,21 @@ interface Listing {
   tenants(): ReadonlySet<string>;
 }
 
+/** The state is published every second, and the list only grows. */
+const filters = new WeakMap<ReadonlySet<string>, string>();
+
+function filterOf(tenants: ReadonlySet<string>): string {
+  const filter = filters.get(tenants) ?? tenantFilter(tenants, FILTER_BYTES_MAX);
+  filters.set(tenants, filter);
+  return filter;
+}
+
 export function deletionState(listing: Listing): DeletionState {
   const { isCutOff, latestMs } = listing;
   return {
     missesDeletions: isCutOff || undefined,
     deletedTenants:
-      latestMs < 0
-        ? undefined
-        : { latestMs, tenantFilter: tenantFilter(listing.tenants(), FILTER_BYTES_MAX) },
+      latestMs < 0 ? undefined : { latestMs, tenantFilter: filterOf(listing.tenants()) },
   };
 }
 

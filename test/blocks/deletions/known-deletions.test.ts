@@ -15,6 +15,7 @@ import { defaultConfig } from "../../../src/config/defaults.ts";
 import { DeletedExemplars } from "../../../src/querier/sources/extras/deleted-exemplars.ts";
 import { deletedByMs, deletionState } from "../../../src/replication/deletion-state.ts";
 import { withState } from "../../../src/replication/state.ts";
+import { mayHoldTenant } from "../../../src/replication/tenant-filter.ts";
 import { LABELS_ALL, SELECT_ALL } from "../../querier/ring-fixture.ts";
 import { alive, instance, viewOf } from "../../ring/fixture.ts";
 import { MemoryLogger } from "../../testkit/loggers.ts";
@@ -214,4 +215,14 @@ test("a querier without the bucket warns of a tenant deletion that only the ring
   assert.deepEqual(await warned(), [true, false], "listings fail");
   await own.refresh();
   assert.deepEqual(await warned(), [false, false]);
+});
+
+test("the published filter gains a tenant whose deletion is older than the latest", async () => {
+  const listing = new DeletedTenants(querier(true).deps);
+  const has = (tenant: string) =>
+    mayHoldTenant(deletionState(listing).deletedTenants?.tenantFilter, tenant);
+  await listing.record("a", 2);
+  assert.deepEqual([has("a"), has("b")], [true, false]);
+  await listing.record("b", 1);
+  assert.deepEqual([has("a"), has("b")], [true, true]);
 });
