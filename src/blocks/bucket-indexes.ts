@@ -61,13 +61,15 @@ const MOMENT_MS = 1_000;
 /** Of the refresh period. A refresh that starts then ends before any query has to wait for it. */
 const EARLY_REFRESH_SHARE = 0.9;
 const SILENCE_MS = 10_000;
-/** By which the clock of a compactor may be ahead of ours. */
-const CLOCK_MARGIN_MS = 5 * 60_000;
+/** An index that has not been rewritten for so long after a change is stale, even by a clock that is hours off. */
+const CHANGE_INDEXED_MS = 86_400_000;
 
 interface Entry {
   /** The tenant's latest deletion when the entry was made. */
   readonly deletedAtMs: number | undefined;
   index: BucketIndex | undefined;
+  /** `index` comes from a listing, so it may have blocks that the compactor has not seen. */
+  isListed: boolean;
   /** None of the lineage in `index` is taken from a compactor's. */
   hasOwnLineage: boolean;
   /** When `index` was right. */
@@ -94,7 +96,7 @@ export class BucketIndexes {
   readonly #views = new WeakMap<BucketIndex, { dueCount: number; view: BucketIndex }>();
   /** Until then nobody who must not depend on the bucket waits for it. */
   #silentUntilMs = 0;
-  /** As last seen, and when they were seen first. */
+  /** As last seen, and when they were seen first, by the monotonic clock. */
   #changes = { text: "", sinceMs: Number.NEGATIVE_INFINITY };
 
   constructor(options: BucketIndexesOptions, deps: BucketIndexesDependencies) {
@@ -163,12 +165,16 @@ export class BucketIndexes {
     return index;
   }
 
-  #lacksChanges(entry: Entry): boolean {
+  #currentChanges(): { readonly text: string; readonly sinceMs: number } {
     const text = this.#deps.changes?.() ?? "";
     if (text !== this.#changes.text) {
-      this.#changes = { text, sinceMs: this.#deps.clock.nowMs() };
+      this.#changes = { text, sinceMs: this.#deps.clock.monotonicMs() };
     }
-    return text !== entry.changes;
+    return this.#changes;
+  }
+
+  #lacksChanges(entry: Entry): boolean {
+    return this.#currentChanges().text !== entry.changes;
   }
 
   /**
@@ -208,12 +214,14 @@ export class BucketIndexes {
     let entry = this.#known(tenant);
     if (entry !== undefined) return entry;
     this.#dropIdle(nowMs);
+    const { text, sinceMs } = this.#currentChanges();
     entry = {
       deletedAtMs: this.#deps.deletedTenants?.deletedAtMs(tenant),
       index: undefined,
+      isListed: false,
       hasOwnLineage: false,
       loadedAt: { wallMs: 0, monotonicMs: 0 },
-      changes: "",
+      changes: nowMs - sinceMs >= CHANGE_INDEXED_MS ? text : "",
       triedAtMs: 0,
       usedAtMs: nowMs,
       loading: undefined,
@@ -246,7 +254,7 @@ export class BucketIndexes {
     const startMs = clock.monotonicMs();
     entry.triedAtMs = startMs;
     this.#metrics.loads.inc();
-    const changes = this.#changes.text;
+    const changes = this.#currentChanges().text;
     try {
       // The empty index of a deletion is not kept, because the tenant may be restored at any time.
       const isDeleting = deletedTenants !== undefined && (await deletedTenants.isDeleting(tenant));
@@ -269,9 +277,15 @@ export class BucketIndexes {
     const written = await this.#readWritten(tenant, entry);
     // Other writers do not see downsampled blocks, tombstones or Thanos' marks.
     const isComplete = written !== undefined && !written.lacksResolutions && !written.isOldFormat;
-    const hasChanges = (written?.updatedAtMs ?? 0) > this.#changes.sinceMs + CLOCK_MARGIN_MS;
-    if (isComplete && hasChanges && this.#isCurrent(tenant, entry, written, nowMs)) {
+    // Its content shows whether it is newer than a change. Its time is that of another machine.
+    const isUsable =
+      isComplete &&
+      !this.#lacksChanges(entry) &&
+      this.#isCurrent(tenant, entry, written, nowMs) &&
+      !(entry.isListed && lacksBlocksOf(written, entry.index));
+    if (isUsable) {
       entry.complaint = undefined;
+      entry.isListed = false;
       entry.hasOwnLineage = false;
       return written;
     }
@@ -287,6 +301,7 @@ export class BucketIndexes {
       // A mark may have been removed and written again, with another time or other successors.
       markOf: (block) => this.#markOf(entry, block),
     });
+    entry.isListed = true;
     entry.hasOwnLineage ||= isStale;
     for (const ulid of entry.marks.keys()) {
       if (!built.listed.get(ulid)?.marks.has(DELETION_MARK_FILE)) entry.marks.delete(ulid);
@@ -338,6 +353,14 @@ export class BucketIndexes {
       "the bucket index is unusable; listing blocks instead",
     );
   }
+}
+
+/** Marked blocks do not count: they may have been deleted since the listing. */
+function lacksBlocksOf(written: BucketIndex, listed: BucketIndex | undefined): boolean {
+  const known = new Set(
+    [...written.blocks, ...(listed?.deletionMarks ?? [])].map((one) => one.ulid),
+  );
+  return listed?.blocks.some(({ ulid }) => !known.has(ulid)) ?? false;
 }
 
 /** What either index knows, whichever is newer. Where both have an entry, it is `right`'s. */

@@ -168,6 +168,45 @@ test("after an ingester has left with a flush, its blocks are found at once and 
   }
 });
 
+for (const aheadMinutes of [-30, 0, 30, 70]) {
+  test(`an index from before a change is not used, with the compactor's clock ${aheadMinutes} minutes ahead`, async () => {
+    const { bucket, clock } = fixture();
+    let changes = "";
+    const indexes = new BucketIndexes(BUCKET_INDEXES_DEFAULTS, {
+      bucket,
+      clock,
+      logger: new MemoryLogger(),
+      registry: new Registry(),
+      changes: () => changes,
+    });
+    const compact = async (tenant: string) => {
+      const nowMs = clock.nowMs() + aheadMinutes * MINUTE_MS;
+      const built = await buildBucketIndex(bucket, tenant, undefined, { nowMs });
+      await writeBucketIndex(bucket, tenant, built.index);
+    };
+    for (const tenant of ["t", "idle"]) {
+      await putMeta(bucket, tenant, ulid(1));
+      await compact(tenant);
+    }
+    await indexes.get("t");
+    for (const tenant of ["t", "idle"]) await putMeta(bucket, tenant, ulid(2));
+    changes = "a@1";
+    for (let minute = 0; minute < 60; minute += 15) {
+      assert.equal((await indexes.get("t")).blocks.length, 2, `minute ${minute}`);
+      await clock.advance(15 * MINUTE_MS);
+    }
+    assert.equal((await indexes.get("idle")).blocks.length, 2);
+
+    await clock.advance(1440 * MINUTE_MS);
+    if (aheadMinutes > 60) return;
+    await putMeta(bucket, "later", ulid(1));
+    for (const tenant of ["t", "later"]) await compact(tenant);
+    bucket.before = ({ operation }) => assert.notEqual(operation, "list");
+    assert.equal((await indexes.get("t")).blocks.length, 2);
+    assert.equal((await indexes.get("later")).blocks.length, 1);
+  });
+}
+
 test("after an idle night, getSoon gives the index that queries will read", async () => {
   const { bucket, indexes, blocks, clock } = fixture();
   assert.deepEqual(await blocks(), []);
