@@ -217,8 +217,8 @@ export class MissedDeletions {
     const isBucketUp = this.#deps.deletedTenants?.isCurrent === true;
     await this.#checkAll(
       this.#deps.tenants.allLive().filter((tenant) => {
-        const { hasPending, isStale, wasBucketDown, triedAtMs = -Infinity } = this.#seen.of(tenant);
-        const isUrgent = (wasBucketDown && isBucketUp) || (hasPending && !isStale);
+        const { hasPending, isStale, hasFailed, triedAtMs = -Infinity } = this.#seen.of(tenant);
+        const isUrgent = (hasFailed && isBucketUp) || (hasPending && !isStale);
         return isUrgent || nowMs - triedAtMs >= READ_PERIOD_MS;
       }),
     );
@@ -258,7 +258,7 @@ export class MissedDeletions {
       seen.triedAtMs = this.#deps.clock.monotonicMs();
       const blocks = blocksOf(tenant);
       try {
-        seen.wasBucketDown = false;
+        seen.hasFailed = false;
         const history = await read(tenant.name);
         // The process may have been suspended during the read.
         await this.applyAfterPause();
@@ -266,7 +266,7 @@ export class MissedDeletions {
       } catch (err) {
         await this.applyAfterPause();
         this.#seen.noteFailedRead(tenant);
-        seen.wasBucketDown = isBucketDown(err);
+        seen.hasFailed = true;
         // A corrupt list must not keep all other samples out of the bucket.
         if (!(err instanceof CorruptionError)) throw err;
         this.#deps.logger.error(

@@ -42,7 +42,7 @@ export interface Seen {
   readAtMs?: number;
   triedAtMs?: number;
   /** At the last attempt. Queries stop warning when the bucket is back, so the next attempt must not wait. */
-  wasBucketDown?: boolean;
+  hasFailed?: boolean;
   readonly checks: Serial;
 }
 

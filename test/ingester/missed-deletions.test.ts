@@ -22,6 +22,9 @@ const DELETION = {
   requestedAtMs: START,
 };
 
+const BUCKET_FAULTS = ["object-storage-unavailable", "object-storage-refused"] as const;
+type BucketFault = (typeof BUCKET_FAULTS)[number];
+
 class World {
   readonly bucket = new MemoryBucket();
   clock = new TestClock(START);
@@ -60,9 +63,9 @@ class World {
     await finishDeletions(this.bucket, "a", [DELETION], atMs);
   }
 
-  setBucketDown(isDown: boolean): void {
+  setBucketDown(isDown: boolean, code: BucketFault = "object-storage-unavailable"): void {
     this.bucket.before = () => {
-      if (isDown) throw new OpError("object-storage-unavailable", "no connection");
+      if (isDown) throw new OpError(code, "no connection");
     };
   }
 
@@ -223,15 +226,17 @@ test("the example of docs/formats/seen-deletions.md is read and written", async 
   assert.ok(!world.asksToRepeat);
 });
 
-test("a deletion that finished in an outage is applied within a minute of its end", async () => {
-  const world = await new World().start({ watchesBucket: true });
-  await world.push("deleted");
-  await world.fixture.flush();
-  await world.finishDeletion(START + 30 * HOUR);
-  world.setBucketDown(true);
-  await world.clock.advance(17 * 60_000);
-  assert.equal(Object.keys(await world.fixture.read("a")).length, 1);
-  world.setBucketDown(false);
-  await world.clock.advance(65_000);
-  assert.deepEqual(await world.fixture.read("a"), {});
-});
+for (const code of BUCKET_FAULTS) {
+  test(`a deletion that finished in an outage is applied within a minute of its end (${code})`, async () => {
+    const world = await new World().start({ watchesBucket: true });
+    await world.push("deleted");
+    await world.fixture.flush();
+    await world.finishDeletion(START + 30 * HOUR);
+    world.setBucketDown(true, code);
+    await world.clock.advance(17 * 60_000);
+    assert.equal(Object.keys(await world.fixture.read("a")).length, 1);
+    world.setBucketDown(false);
+    await world.clock.advance(65_000);
+    assert.deepEqual(await world.fixture.read("a"), {});
+  });
+}
