@@ -371,7 +371,7 @@ export class Ingester implements LocalIngester {
       seriesMax: this.#seriesLimit.headMax(tenant, this.#series),
       perMetric: this.#deps.perMetric?.(tenant.name),
       outOfOrderWindowMs: limits.outOfOrderTimeWindowMs,
-      oldBeforeMs: oldBeforeMs(limits, this.#deps.clock.nowMs()),
+      oldBeforeMs: oldBeforeMs(limits, this.#lateLog.nowMs()),
       zerosFromMs: rows.size.hasStarts ? tenant.blocks.endMs : -Infinity,
     });
     if (report.old !== undefined) this.#lateLog.note(tenant.name, report.old);

@@ -28,24 +28,31 @@ export class LateLog {
   readonly #clock: Clock;
   /** For tenants without an entry. */
   #knownSinceMs: number;
+  #latestMs = Number.NEGATIVE_INFINITY;
   readonly #tenants = new Map<string, Noted>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
-    this.#knownSinceMs = clock.nowMs();
+    this.#knownSinceMs = this.nowMs();
+  }
+
+  /** Never goes back: a sample that arrives after a result was cached must not look earlier than that result, or too new for it. */
+  nowMs(): number {
+    this.#latestMs = Math.max(this.#latestMs, this.#clock.nowMs());
+    return this.#latestMs;
   }
 
   note(tenant: string, { oldestMs, newestMs }: SampleTimes): void {
     if (this.#tenants.size >= TENANTS_MAX) {
       this.#tenants.clear();
-      this.#knownSinceMs = this.#clock.nowMs();
+      this.#knownSinceMs = this.nowMs();
     }
     const noted = this.#tenants.get(tenant) ?? {
       knownSinceMs: this.#knownSinceMs,
       hours: new Map(),
     };
     this.#tenants.set(tenant, noted);
-    const nowMs = this.#clock.nowMs();
+    const nowMs = this.nowMs();
     const { hours } = noted;
     // Samples of a push are near each other; of one that covers years, only the newest hours are noted, and the rest is not known.
     const firstMs = Math.max(oldestMs, newestMs - HOURS_MAX * HOUR_MS);
@@ -63,7 +70,8 @@ export class LateLog {
 
   of(tenant: string): LateSamples {
     const noted = this.#tenants.get(tenant);
-    if (noted === undefined) return { knownSinceMs: this.#knownSinceMs, hours: [] };
-    return { knownSinceMs: noted.knownSinceMs, hours: lateHours(noted.hours) };
+    const nowMs = this.nowMs();
+    if (noted === undefined) return { knownSinceMs: this.#knownSinceMs, hours: [], nowMs };
+    return { knownSinceMs: noted.knownSinceMs, hours: lateHours(noted.hours), nowMs };
   }
 }

@@ -1,4 +1,4 @@
-import { maxOf } from "../base/arrays.ts";
+import { maxOf, minOf } from "../base/arrays.ts";
 /**
  * Samples that came when answers about their time could be kept already. Whoever keeps answers asks for these first, and so never gives one
  * that a late sample has made wrong.
@@ -8,6 +8,8 @@ export interface LateSamples {
   readonly knownSinceMs: number;
   /** In the order of time, apart from each other. */
   readonly hours: readonly LateHour[];
+  /** No later sample gets an earlier `changedAtMs`. Releases 0.1.0 and 0.2.0 do not report it. */
+  readonly nowMs?: number | undefined;
 }
 
 /** An hour of samples' time, from a multiple of HOUR_MS on. */
@@ -25,9 +27,11 @@ export function mergeLateSamples(all: readonly LateSamples[]): LateSamples {
   for (const { startMs, changedAtMs } of all.flatMap(({ hours }) => hours)) {
     changes.set(startMs, Math.max(changedAtMs, changes.get(startMs) ?? changedAtMs));
   }
+  const timesMs = all.flatMap(({ nowMs }) => nowMs ?? []);
   return {
     knownSinceMs: Math.max(Number.NEGATIVE_INFINITY, maxOf(all.map((one) => one.knownSinceMs))),
     hours: lateHours(changes),
+    ...(timesMs.length > 0 && { nowMs: minOf(timesMs) }),
   };
 }
 

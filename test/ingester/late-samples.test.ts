@@ -21,7 +21,7 @@ test("an hour is noted when an old sample of it is stored, and only then", async
   const nowMs = clock.nowMs();
   await push(nowMs);
   await push(nowMs - 8 * MINUTE_MS);
-  assert.deepEqual(await ingester.lateSamples("t"), { knownSinceMs: START_MS, hours: [] });
+  assert.deepEqual(await ingester.lateSamples("t"), { knownSinceMs: START_MS, hours: [], nowMs });
   await push(nowMs - 20 * MINUTE_MS);
   const hours = [{ startMs: START_MS + HOUR_MS, changedAtMs: nowMs }];
   assert.deepEqual((await ingester.lateSamples("t")).hours, hours);
@@ -32,6 +32,25 @@ test("an hour is noted when an old sample of it is stored, and only then", async
   assert.deepEqual((await ingester.lateSamples("t")).hours, hours, "duplicates and refused ones");
   assert.deepEqual((await ingester.lateSamples("other")).hours, []);
   await ingester.stop();
+});
+
+test("a sample that arrives after the clock was set back invalidates what was cached before", async () => {
+  const clock = new TestClock(START_MS);
+  const fixture = await IngesterFixture.start({ clock });
+  const aheadMs = START_MS + 3 * HOUR_MS;
+  clock.nowMs = () => aheadMs;
+  await fixture.ingester.lateSamples("t");
+  clock.nowMs = () => START_MS;
+  await fixture.push("t", [{ labels: { __name__: "m" }, samples: [[START_MS, 1]] }]);
+  assert.deepEqual((await fixture.ingester.lateSamples("t")).hours, [
+    { startMs: START_MS, changedAtMs: aheadMs },
+  ]);
+  await fixture.ingester.stop();
+});
+
+test("the slowest clock counts, of the ingesters that report theirs", () => {
+  const none = { knownSinceMs: 0, hours: [] };
+  assert.equal(mergeLateSamples([{ ...none, nowMs: 9 }, none, { ...none, nowMs: 7 }]).nowMs, 7);
 });
 
 test("what is forgotten is said to be unknown", async () => {

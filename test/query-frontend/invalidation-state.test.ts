@@ -27,13 +27,18 @@ class Frontend {
   deletions: { version: string; warning?: string } = { version: "" };
   tenantDeletedAtMs: number | undefined;
   retentionMs = 0;
+  ingestersBehindMs = 0;
   readonly clock: TestClock;
   readonly #source: InvalidationSource;
 
   constructor(hour: number, isInCluster = false) {
     this.clock = new TestClock(START_MS + hour * HOUR_MS);
     this.#source = new InvalidationSource({
-      ingesters: { lateSamples: async () => ({ knownSinceMs: 0, hours: [] }) },
+      ingesters: {
+        lateSamples: async () => {
+          return { knownSinceMs: 0, hours: [], nowMs: this.clock.nowMs() - this.ingestersBehindMs };
+        },
+      },
       indexes: {
         getSoon: async () => ({ blocks: [], deletionMarks: [], updatedAtMs: 0, ...this.index }),
       },
@@ -185,4 +190,16 @@ test("an idle frontend neither serves nor stores results by an index that no que
     throw new Error("the bucket is down");
   };
   assert.equal(await markAfterNight(), undefined);
+});
+
+test("a frontend whose clock is ahead of the ingesters' does not use the cache", async () => {
+  const frontend = new Frontend(5);
+  for (const [behindMs, isUsed] of [
+    [-HOUR_MS, true],
+    [MINUTE_MS, true],
+    [MINUTE_MS + 1, false],
+  ] as const) {
+    frontend.ingestersBehindMs = behindMs;
+    assert.equal((await frontend.mark()) !== undefined, isUsed);
+  }
 });

@@ -29,6 +29,9 @@ export interface InvalidationState {
 
 export const NEVER_VALID = "";
 
+/** Covers clock skew between ingesters and frontends. */
+export const CLOCK_MARGIN_MS = 60_000;
+
 export interface InvalidationSourceDependencies {
   readonly ingesters: { lateSamples(tenant: string, signal: AbortSignal): Promise<LateSamples> };
   readonly indexes: {
@@ -72,19 +75,22 @@ export class InvalidationSource {
     this.#rounds = new SharedRounds(dependencies.clock);
   }
 
-  /** Undefined if the blocks or the deletions are unknown. Rejects without ingester quorum. */
+  /** Undefined if the blocks or the deletions are unknown, or our clock is ahead of the ingesters'. Rejects without ingester quorum. */
   of(name: string, signal: AbortSignal): Promise<InvalidationState | undefined> {
     return this.#rounds.get(name, signal, (shared) => this.#fetch(name, shared));
   }
 
   async #fetch(name: string, signal: AbortSignal): Promise<InvalidationState | undefined> {
     const tenants = tenantsOf(name);
+    const askedAtMs = this.#deps.clock.nowMs();
     const [late, known] = await Promise.all([
       Promise.all(tenants.map((tenant) => this.#deps.ingesters.lateSamples(tenant, signal))),
       Promise.all(tenants.map((tenant) => this.#stateOf(tenant))),
     ]);
     const all = known.filter((state) => state !== undefined);
     if (all.length < known.length) return undefined;
+    // Samples that arrive from now on would look earlier than the result.
+    if (late.some(({ nowMs = Infinity }) => askedAtMs > nowMs + CLOCK_MARGIN_MS)) return undefined;
     const byTenant = new Map(all.map((state) => [state.tenant, state]));
     return {
       late: mergeLateSamples(late),

@@ -2,10 +2,7 @@
 import type { Limits } from "../../model/limits.ts";
 import { HOUR_MS } from "../../storage/late-samples.ts";
 import type { TimeRange } from "./cacheable.ts";
-import { type InvalidationState, NEVER_VALID } from "./invalidation-state.ts";
-
-/** Covers clock skew between ingesters and frontends. */
-const MARGIN_MS = 60_000;
+import { CLOCK_MARGIN_MS, type InvalidationState, NEVER_VALID } from "./invalidation-state.ts";
 
 export interface Validation {
   /** When the result was evaluated or last validated. */
@@ -58,5 +55,5 @@ export function isSettled(checkedAtMs: number, { maxTimeMs }: TimeRange, lateMs:
 }
 
 function isSince(checkedAtMs: number, changedAtMs: number): boolean {
-  return changedAtMs + MARGIN_MS >= checkedAtMs;
+  return changedAtMs + CLOCK_MARGIN_MS >= checkedAtMs;
 }

@@ -246,6 +246,7 @@ export function decodePushResponse(body: Buffer): PushResponse {
 const lateSamples = z.object({
   knownSinceMs: z.number(),
   hours: z.array(z.object({ startMs: z.number(), changedAtMs: z.number() })),
+  nowMs: z.number().optional(),
 });
 
 export function decodeLateSamples(body: Buffer): LateSamples {

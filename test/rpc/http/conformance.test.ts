@@ -184,6 +184,8 @@ function conformance(name: string, open: (ingester: MemoryIngester) => Promise<O
       await using opened = await open(ingester);
       ingester.late = { knownSinceMs: 12, hours: [{ startMs: 7_200_000, changedAtMs: 9_000_000 }] };
       assert.deepEqual(await opened.client.lateSamples("team-a"), ingester.late);
+      ingester.late = { ...ingester.late, nowMs: 9_500_000 };
+      assert.deepEqual(await opened.client.lateSamples("team-a"), ingester.late);
     });
 
     test("errors keep their code, text and data", async () => {
