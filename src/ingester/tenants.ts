@@ -1,4 +1,3 @@
-import { LRUCache } from "lru-cache";
 import type { Clock } from "../base/clock.ts";
 import { CorruptionError, OpError } from "../base/errors.ts";
 import { EwmaRate } from "../base/ewma-rate.ts";
@@ -7,6 +6,7 @@ import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import type { Random } from "../base/random.ts";
+import { sparseLru } from "../base/sparse-lru.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { WalIds } from "../kernel/host/head-exports.ts";
 import { PatternCache } from "../model/compiled-matcher.ts";
@@ -96,7 +96,7 @@ export class Tenants {
   /** Folders that are being removed: a head is not opened in one. */
   readonly #removing = new Map<string, Promise<void>>();
   /** Of closed tenants. If ids began again, a quarantine of the closing would put later rows into the old series. */
-  readonly #walIds = new LRUCache<string, WalIds>({ max: CLOSED_TENANTS_MAX });
+  readonly #walIds = sparseLru<WalIds>(CLOSED_TENANTS_MAX);
   readonly #remover: DataRemover;
   readonly #inventory: BlockInventory;
   #isRecovered = false;

@@ -1,6 +1,7 @@
 /** Moving average of ingester latency. It decays, so a slow ingester is eventually tried again. */
-import { LRUCache } from "lru-cache";
+
 import type { Clock } from "../base/clock.ts";
+import { sparseLru } from "../base/sparse-lru.ts";
 
 /** Weight of the newest observation. */
 const WEIGHT = 0.2;
@@ -15,7 +16,7 @@ interface Estimate {
 
 export class LatencyTracker {
   readonly #clock: Clock;
-  readonly #estimates = new LRUCache<string, Estimate>({ max: INSTANCES_MAX });
+  readonly #estimates = sparseLru<Estimate>(INSTANCES_MAX);
 
   constructor(clock: Clock) {
     this.#clock = clock;

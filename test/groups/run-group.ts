@@ -13,14 +13,17 @@ const ROOT = join(import.meta.dirname, "..");
 
 /** Folders of `test/`. All others are in "rest". Groups start in alphabetical order, so a long one must not come late. */
 const GROUPS = {
-  app: ["app", "cli", "config", "lifecycle", "model", "sys"],
+  app: ["app", "cli", "config"],
   blocks: ["blocks", "compactor", "objstore", "store-gateway"],
   // Needs Chromium, so `npm run test:e2e` runs these files.
   browser: ["ui-browser"],
   frontend: ["query-frontend", "cache"],
   ingest: ["distributor", "extras", "ingester", "kernel", "tsdb", "wire", "write"],
+  lifecycle: ["lifecycle"],
   query: ["api", "promql", "querier", "query", "storage"],
   ring: ["gossip", "replication", "ring", "rpc", "sim"],
+  // These spawn processes and force collections, which is slow with the heap that other tests leave.
+  sys: ["model", "sys"],
 };
 
 export function runGroup(group: keyof typeof GROUPS | "rest"): void {

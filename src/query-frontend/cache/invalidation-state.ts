@@ -4,10 +4,10 @@
  * served only while that state holds, so it does not matter which changes came and went meanwhile.
  */
 import { createHash } from "node:crypto";
-import { LRUCache } from "lru-cache";
 import { minOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
 import { SharedRounds } from "../../base/shared-rounds.ts";
+import { sparseLru } from "../../base/sparse-lru.ts";
 import { blockFacts, overlaps } from "../../blocks/block-facts.ts";
 import type { BucketIndex } from "../../blocks/bucket-index.ts";
 import type { KnownState } from "../../blocks/deletions/known-deletions.ts";
@@ -68,7 +68,7 @@ export class InvalidationSource {
   /** Coalesces a dashboard's concurrent queries into one read of the ingesters. */
   readonly #rounds: SharedRounds<InvalidationState | undefined>;
   /** When each deletion of a tenant was first seen, by the monotonic clock. */
-  readonly #deletionsSeenAtMs = new LRUCache<string, number>({ max: TENANTS_MAX });
+  readonly #deletionsSeenAtMs = sparseLru<number>(TENANTS_MAX);
 
   constructor(dependencies: InvalidationSourceDependencies) {
     this.#deps = dependencies;
