@@ -100,7 +100,7 @@ function gapsOf(view: RingView, sinceMs: number): Gap[] {
     const untilMs = stateOf(entry).unverifiedMs ?? 0;
     gaps.push({ id: entry.id, zone: entry.zone, untilMs, cause: "unverified" });
   }
-  return [...gaps, ...uncheckedGaps(members, gaps)].filter(
+  return [...gaps, ...uncheckedGaps(view, gaps)].filter(
     ({ untilMs }) => untilMs > Math.max(0, sinceMs),
   );
 }
@@ -109,14 +109,15 @@ function gapsOf(view: RingView, sinceMs: number): Gap[] {
  * Members that were restored together each find that out when they read the bucket (member-record.ts). So once one that has read
  * it has a loss, those that have not may have the same.
  */
-function uncheckedGaps(members: readonly Member[], gaps: readonly Gap[]): Gap[] {
+function uncheckedGaps(view: RingView, gaps: readonly Gap[]): Gap[] {
   const lost = gaps.filter(({ cause }) => cause !== "unverified");
   if (lost.length === 0) return [];
-  const holders = members.map(({ instance }) => instance).filter(({ hasData }) => hasData);
+  const holdersOf = (members: readonly Member[]): Instance[] =>
+    members.map(({ instance }) => instance).filter(({ hasData }) => hasData);
   const isUnread = (one: Instance): boolean => stateOf(one).writersUnreadSinceMs !== undefined;
-  const read = new Set(holders.filter((one) => !isUnread(one)).map(({ id }) => id));
+  const read = new Set(holdersOf(view.ringMembers).flatMap((one) => (isUnread(one) ? [] : one.id)));
   const untilMs = maxOf(lost.filter(({ id }) => read.has(id)).map((gap) => gap.untilMs));
-  return holders
+  return holdersOf(view.members)
     .filter(isUnread)
     .map(({ id, zone }) => ({ id, zone, untilMs, cause: "unchecked" }));
 }

@@ -27,6 +27,7 @@ export interface KnownOfView {
   readonly zones?: readonly string[];
   /** Instances, members or not, of which acknowledged samples may be gone. */
   readonly losses?: readonly Loss[];
+  readonly ringMembers?: readonly Member[];
 }
 
 /** What is known of an instance, member or not, that lost samples: see `lossAtMs`. */
@@ -77,6 +78,8 @@ export class RingView {
   readonly options: RingViewOptions;
   /** By id. Without tombstones. */
   readonly members: readonly Member[];
+  /** Those of the whole ring, if this view is a part of it. */
+  readonly ringMembers: readonly Member[];
   readonly table: TokenTable;
   /** Names, by number; a single one if zones do not matter. */
   readonly zones: readonly string[];
@@ -99,6 +102,7 @@ export class RingView {
     this.members = [...members]
       .filter(({ instance }) => isMember(instance))
       .sort((left, right) => compareText(left.instance.id, right.instance.id));
+    this.ringMembers = known.ringMembers ?? this.members;
     this.table = known.table ?? new TokenTable(this.members.map(({ instance }) => instance));
     this.minSuccess = Math.floor(options.replicationFactor / 2) + 1;
     this.zones = known.zones ?? this.#zonesOfMembers();
@@ -176,7 +180,8 @@ export class RingView {
 
   /** A view of some of the members, for a tenant that has only these. */
   subset(members: Iterable<Member>): RingView {
-    return new RingView(members, this.options, { zones: this.zones, losses: this.losses });
+    const { zones, losses, ringMembers } = this;
+    return new RingView(members, this.options, { zones, losses, ringMembers });
   }
 
   /** How many units (zones or instances, see `spansZones`) these members are. */

@@ -102,3 +102,15 @@ test("the error of too few instances names the seeds that have not joined", () =
   const { members } = ringOf({ unheardSeeds: { sinceMs: 1, names: "b:7946" } });
   assert.match(planReads(viewOf(members.slice(0, 1))).fault ?? "", /^too few instances.*b:7946/);
 });
+
+test("a loss outside a tenant's shard makes its members suspect until they have read the bucket", () => {
+  const warning = (state: ReplicaState) => {
+    const { members, options } = ringOf({}, state, state, state);
+    const [restored, ...shard] = members as [Member, ...Member[]];
+    const { id, zone } = restored.instance;
+    const view = new RingView(members, options, { losses: [{ id, zone, lostDataAtMs: NOW_MS }] });
+    return incompleteness(planReads(view.subset(shard)), []);
+  };
+  assert.match(warning({ writersUnreadSinceMs: NOW_MS }) ?? "", /i-001, i-002, i-003 restarted/);
+  assert.equal(warning({}), undefined);
+});
