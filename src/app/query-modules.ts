@@ -116,7 +116,7 @@ export const queryModules: readonly Module<Parts>[] = [
           isHeld:
             local &&
             heldBySingleProcess(
-              machine.clock.nowMs(),
+              machine.clock,
               (tenant, ulid) =>
                 local.localData.tenants
                   .getLive(tenant)

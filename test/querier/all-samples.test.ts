@@ -3,11 +3,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BlockOwners } from "../../src/blocks/block-owners.ts";
+import type { BucketIndex } from "../../src/blocks/bucket-index.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import {
   type AllSamplesDependencies,
   allSamples,
   gatewaysOfRing,
+  heldBySingleProcess,
   onlyGateway,
 } from "../../src/querier/sources/all-samples.ts";
 import { REPLICA_RULES } from "../../src/replication/rules.ts";
@@ -19,7 +21,9 @@ import { putBlock } from "../testkit/bucket-block.ts";
 import { MemoryQueryable, testSeries } from "../testkit/memory-queryable.ts";
 import { readSeriesSet } from "../testkit/read-series-set.ts";
 import { cutChunks } from "../testkit/series-set.ts";
+import { TestClock } from "../testkit/test-clock.ts";
 import { columnsOf } from "../testkit/xor.ts";
+import { indexed } from "./blocks/fixture.ts";
 import { LABELS_ALL, SELECT_ALL } from "./ring-fixture.ts";
 
 const HOUR_MS = 3_600_000;
@@ -27,6 +31,11 @@ const LIMITS = { forTenant: () => defaultConfig().limits, version: 1 };
 
 const up = (fromMs: number, toMs: number): [number, number][] =>
   Array.from({ length: (toMs - fromMs) / 60_000 }, (_, i) => [fromMs + i * 60_000, 1]);
+
+const stamped = (index: BucketIndex): BucketIndex => ({
+  ...index,
+  blocks: index.blocks.map((block) => ({ ...block, source: "receive", isIngested: true })),
+});
 
 test("a bucket that nobody has indexed, and what ingesters have of the last hours, are one", async () => {
   const { gateway, indexes, bucket, clock, registry } = newGateway();
@@ -72,6 +81,46 @@ test("a bucket that nobody has indexed, and what ingesters have of the last hour
   const late = { ...request, minTimeMs: nowMs - 2 * HOUR_MS };
   const names = await queryable.labelNames("t", { ...LABELS_ALL, ...late });
   assert.deepEqual(names, ["__name__", "cluster"]);
+});
+
+test("a querier whose clock is behind reads what ingesters have dropped from the bucket", async () => {
+  const { gateway, indexes, bucket, clock, registry } = newGateway();
+  const minTimeMs = clock.nowMs() - 10 * HOUR_MS;
+  const times = { minTimeMs, maxTimeMs: minTimeMs + HOUR_MS };
+  const dropped = up(times.minTimeMs, times.maxTimeMs);
+  const series = [{ labels: { __name__: "up" }, chunks: cutChunks(columnsOf(dropped)) }];
+  await putBlock(bucket, { tenant: "t", ulid: ulid(1) }, series, times);
+  const holder = instance("i", { registeredAtMs: 0, heartbeatMs: clock.nowMs() });
+  const queryable = allSamples(
+    { ingesterRetentionMs: 13 * HOUR_MS },
+    {
+      ingesters: new MemoryQueryable({}),
+      ingesterRing: {
+        view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
+        descriptor: new Map([["i", { ...holder, heartbeatMs: clock.nowMs() + 8 * HOUR_MS }]]),
+      },
+      indexes: {
+        get: async (tenant) => stamped(await indexes.get(tenant)),
+        getSoon: async (tenant) => stamped(await indexes.get(tenant)),
+        reload: async (tenant) => stamped(await indexes.reload(tenant)),
+      },
+      gatewaysFor: onlyGateway(gateway),
+      clock,
+      registry,
+    },
+  );
+  const found = await readSeriesSet(await queryable.select("t", { ...SELECT_ALL, ...times }));
+  assert.equal(found["__name__=up"]?.length, dropped.length);
+});
+
+test("a single process that starts with its clock behind does not vouch for later merged blocks", async () => {
+  const clock = new TestClock();
+  const isHeld = heldBySingleProcess(clock, () => false);
+  const fromMs = clock.nowMs() + 24 * HOUR_MS;
+  const merged = indexed(ulid(1), fromMs, fromMs + 2 * HOUR_MS, { compactionLevel: 2 });
+  assert.equal(isHeld?.("t", merged), false);
+  await clock.advance(27 * HOUR_MS);
+  assert.equal(isHeld?.("t", merged), true);
 });
 
 test("a bucket that is down does not keep anybody from what ingesters have", async () => {

@@ -1,9 +1,11 @@
 /** Combines ingesters and the bucket into one Queryable. */
 import type { Registry } from "prom-client";
+import { maxOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { BlockOwners } from "../../blocks/block-owners.ts";
 import type { BucketChangesView } from "../../replication/losses.ts";
 import { AHEAD_MS } from "../../replication/write-quorums.ts";
+import type { RingDescriptor } from "../../ring/descriptor.ts";
 import type { Member } from "../../ring/ring-view.ts";
 import type { StoreGatewayClient } from "../../rpc/store-gateway.ts";
 import type { Queryable } from "../../storage/queryable.ts";
@@ -18,7 +20,7 @@ import { TieredQueryable } from "./tiered-queryable.ts";
 export interface AllSamplesDependencies
   extends Pick<BlocksReaderDependencies, "indexes" | "gatewaysFor" | "isHeld"> {
   readonly ingesters: Queryable;
-  readonly ingesterRing: { readonly view: BucketChangesView };
+  readonly ingesterRing: { readonly view: BucketChangesView; readonly descriptor?: RingDescriptor };
   readonly lossWarning?: CompleteQueryableDependencies["lossWarning"];
   readonly extraAheadMs?: CompleteQueryableDependencies["extraAheadMs"];
   readonly clock: Clock;
@@ -37,8 +39,14 @@ export function allSamples(
   deps: AllSamplesDependencies,
 ): Queryable {
   const { ingesters, ingesterRing, lossWarning, extraAheadMs, clock, registry } = deps;
-  const sinceMs = (): number =>
-    completeSinceMs(ingesterRing.view, ingesterRetentionMs, clock.nowMs());
+  const sinceMs = (): number => {
+    const { view, descriptor } = ingesterRing;
+    // Ingesters drop blocks by their own clocks, and ours may be behind. The view has old heartbeats.
+    const heardMs = view.members.map(
+      ({ instance }) => descriptor?.get(instance.id)?.heartbeatMs ?? 0,
+    );
+    return completeSinceMs(view, ingesterRetentionMs, Math.max(clock.nowMs(), maxOf(heardMs)));
+  };
   const retainedSinceMs = (): number =>
     clock.nowMs() - shortestRetentionMs(ingesterRing.view.members, ingesterRetentionMs);
   const blocks = new BlocksReader({ ...deps, metrics: blocksReadMetrics(registry) });
@@ -63,14 +71,16 @@ export function allSamples(
 
 /**
  * No ring outlives a single process, so nothing shows that its disk is not an older snapshot or a copy. It vouches only for the
- * blocks on that disk, and for what was compacted from the time since its start.
+ * blocks on that disk, and for what was compacted from the time between its start, which is this call, and now.
  */
 export function heldBySingleProcess(
-  startMs: number,
+  clock: Pick<Clock, "nowMs">,
   hasBlock: (tenant: string, ulid: string) => boolean,
 ): AllSamplesDependencies["isHeld"] {
+  const startMs = clock.nowMs();
   return (tenant, { ulid, compactionLevel, minTimeMs }) =>
-    hasBlock(tenant, ulid) || (compactionLevel > 1 && minTimeMs > startMs + AHEAD_MS);
+    hasBlock(tenant, ulid) ||
+    (compactionLevel > 1 && minTimeMs > startMs + AHEAD_MS && minTimeMs <= clock.nowMs());
 }
 
 /** The in-process store-gateway, which owns all blocks. */
