@@ -115,7 +115,7 @@ export class GroupRunner {
     return reachedMs > Math.max(ownMs, this.#progressMs);
   }
 
-  /** Applies after the evaluation in progress. */
+  /** Applies after the evaluation in progress, and after the times up to the takeover. */
   update(plan: GroupPlan): void {
     this.#plan = plan;
     this.#wake?.();
@@ -155,7 +155,7 @@ export class GroupRunner {
     const { signal } = this.#stopped;
     const [startMs, ownedMs] = [clock.monotonicMs(), clock.nowMs()];
     const readAlerts = async (read: Progress) =>
-      mayHaveAlertState(this.#plan, read, clock.nowMs())
+      mayHaveAlertState(this.evaluator.plan, read, clock.nowMs())
         ? await this.#shared.read()
         : { state: undefined };
     const found = await this.#deps.reader.read(progress, readAlerts, signal);
@@ -230,9 +230,14 @@ export class GroupRunner {
     this.#notify();
   }
 
+  /**
+   * The invariant: one definition evaluates all times up to the takeover. The last owner may have
+   * recorded any of them, so only a later time can end old series and begin new ones.
+   */
   #applyPlan(nowMs: number): void {
     const before = this.evaluator.plan;
     if (before === this.#plan) return;
+    if (this.#doneMs < Math.min(this.#takenOverMs, evaluationTimeMs(before, nowMs))) return;
     // The times of a new schedule were not missed.
     if (before.intervalMs !== this.#plan.intervalMs) {
       const owedMs = evaluationTimeMs(before, this.#doneMs) + before.intervalMs;
@@ -244,12 +249,7 @@ export class GroupRunner {
         state.alertsAtMs = Math.max(state.alertsAtMs, evaluationTimeMs(this.#plan, nowMs));
       }
     }
-    const known = new Set(this.evaluator.rules);
     this.evaluator.update(this.#plan);
-    // A change of labels makes a new rule, whose times the last owner may have recorded too.
-    for (const one of this.evaluator.rules) {
-      if (!known.has(one)) one.repeatsUntilMs = this.#takenOverMs;
-    }
     if (before.intervalMs < this.#plan.intervalMs) this.#notify("repeats");
   }
 

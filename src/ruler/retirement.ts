@@ -78,10 +78,8 @@ export class Retirement {
     this.#deps = deps;
   }
 
-  /** Or once the time of the markers has come. */
   retireNow(removed: Removed): void {
-    const aheadMs = removed.markerMs - this.#deps.clock.nowMs();
-    this.#add(removed, Math.max(0, Math.min(aheadMs, removed.plan.intervalMs)));
+    this.#add(removed, 0);
   }
 
   /** For a group that this ruler no longer runs. */

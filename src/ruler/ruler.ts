@@ -425,7 +425,9 @@ export class Ruler implements RulerClient {
   async #remove(runner: GroupRunner): Promise<void> {
     const { state } = this.#deps;
     const { signal } = this.#stopped;
-    const { stored, rules } = runner.plan;
+    const { stored } = runner.plan;
+    // The last edit may not have applied yet.
+    const rules = runner.plan.rules.concat(runner.evaluator.plan.rules);
     await runner.stop();
     state.removeProgress(stored.id);
     if (rules.some(({ kind }) => kind === "alert")) await state.removeAlerts(stored.id, signal);

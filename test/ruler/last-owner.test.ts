@@ -79,6 +79,125 @@ for (const change of ["gets new labels", "is removed"]) {
   });
 }
 
+/** `r{i="a"}` has every sample from 10 on, and is marked stale where `r{env="x", i="a"}` begins. */
+function assertSucceeded(world: World, lastSecond: number): void {
+  const ones = (from: number, to: number) => everyTen(from, to).map((second) => [second, 1]);
+  const [old, next] = [world.samples('r{i="a"}'), world.samples('r{env="x", i="a"}')];
+  const first = next[0]?.[0] ?? NaN;
+  assert.deepEqual(next, ones(first, lastSecond));
+  assert.deepEqual(
+    old.filter(([, value]) => value !== "stale"),
+    ones(10, first - 10),
+  );
+  assert.equal(old.find(([, value]) => value === "stale")?.[0], first);
+}
+
+for (const [change, edit] of [
+  ["labels", { expr: "before", labels: { env: "x" } }],
+  ["results", { expr: "after" }],
+] as const) {
+  test(`old series end where new ones begin, whenever a catch-up meets new ${change}`, async () => {
+    for (let editAt = 135; editAt < 143; editAt += 0.5) {
+      const world = await repeated("unstored", 95);
+      world.scripts.set("after", () => [sample({ env: "x", i: "a" })]);
+      await world.until(135);
+      world.writeDelayMs = 700;
+      await world.start("a");
+      await world.until(editAt);
+      await world.put([{ record: "r", ...edit }]);
+      await world.until(205);
+      assertSucceeded(world, 200);
+    }
+  });
+
+  for (const cause of ["a downtime", "failed queries", "failed writes"]) {
+    test(`a rule that gets new ${change} after ${cause} makes up its times, each once`, async () => {
+      const world = await repeated("killed");
+      world.scripts.set("after", () => [sample({ env: "x", i: "a" })]);
+      if (cause !== "a downtime") await world.start("a");
+      const before = world.scripts.get("before") ?? assert.fail();
+      if (cause === "failed queries")
+        world.scripts.set("before", () => Promise.reject(UNAVAILABLE));
+      if (cause === "failed writes") world.writeFault = UNAVAILABLE;
+      await world.until(225);
+      world.scripts.set("before", before);
+      world.writeFault = undefined;
+      if (cause === "a downtime") await world.start("a");
+      await world.until(235);
+      await world.put([{ record: "r", ...edit }]);
+      await world.until(305);
+      assertSucceeded(world, 300);
+    });
+  }
+}
+
+test("a group that is deleted while it repeats times keeps the last owner's samples", async () => {
+  const world = await repeated("unstored", 65);
+  world.writeDelayMs = 700;
+  await world.start("a");
+  await world.until(106);
+  await world.rules.remove("t", "ns", "g");
+  await world.all.sync("t");
+  await world.until(155);
+  const ones = everyTen(10, 100).map((second) => [second, 1]);
+  assert.deepEqual(world.samples('r{i="a"}'), [...ones, [110, "stale"]]);
+});
+
+test("old series end if a rule gets new labels and a new owner during an evaluation", async () => {
+  const world = new World();
+  world.scripts.set("up", () => [sample({})]);
+  await world.put([{ record: "r", expr: "up" }]);
+  await world.start("a");
+  await world.until(95);
+  world.scripts.set("up", () => new Promise((done) => world.clock.after(3_000, () => done([]))));
+  await world.until(101);
+  world.scripts.set("up", () => [sample({})]);
+  await world.put([{ record: "r", expr: "up", labels: { env: "x" } }]);
+  world.views.set("a", ["b"]).set("b", ["b"]);
+  await world.start("b");
+  await world.all.sync("t");
+  await world.until(200);
+  assert.equal(world.queries.at(-1)?.by, "b");
+  assert.deepEqual(world.samples("r").at(-1), [100, "stale"]);
+});
+
+/** A ruler takes a group with a firing alert over, and the alerting rule is removed at once. */
+async function withRemovedAlert(): Promise<World> {
+  const world = new World();
+  world.scripts.set("up", () => [sample({})]);
+  const record = { record: "r", expr: "up" };
+  await world.put([record, { alert: "A", expr: "up" }]);
+  await world.start("a");
+  await world.until(105);
+  await world.stop("a");
+  await world.until(135);
+  world.writeDelayMs = 700;
+  world.failState(() => secondOf(world.clock.nowMs()) < 136);
+  await world.start("a");
+  await world.put([record]);
+  return world;
+}
+
+test("an alert does not start anew while its removal waits for a catch-up", async () => {
+  const world = await withRemovedAlert();
+  await world.until(200);
+  assert.deepEqual(new Set(world.sent.map((one) => secondOf(one.startsAtMs))), new Set([10]));
+  assert.deepEqual(world.samples('ALERTS{alertname="A", alertstate="firing"}').at(-1), [
+    140,
+    "stale",
+  ]);
+});
+
+test("a deleted group's alerts are deleted if their removal still waits for a catch-up", async () => {
+  const world = await withRemovedAlert();
+  await world.until(138);
+  await world.rules.remove("t", "ns", "g");
+  await world.all.sync("t");
+  await world.until(200);
+  const stored = world.bucket.list("__mimir_cluster/muninn-ruler/alerts/");
+  assert.deepEqual(await Array.fromAsync(stored), []);
+});
+
 test("a rule that gets new labels while the state is read adds no series to repeated times", async () => {
   const world = await repeated("killed");
   world.failState(() => secondOf(world.clock.nowMs()) < 108);

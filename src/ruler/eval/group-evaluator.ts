@@ -313,7 +313,7 @@ export class GroupEvaluator {
       return false;
     }
     if (timeMs < latestMs) onBehind(timeMs, "late");
-    state.noteEvaluated(timeMs);
+    state.noteEvaluated(timeMs, this.#plan.offsetMs);
     return true;
   }
 

@@ -2,7 +2,7 @@
 import type { Labels } from "../../model/labels.ts";
 import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
-import type { RuleState } from "./rule-state.ts";
+import { type RuleState, ruleKey } from "./rule-state.ts";
 
 export interface Removed {
   readonly plan: GroupPlan;
@@ -17,7 +17,7 @@ export function remainsOf(
   plan: GroupPlan,
   writtenMs: number,
 ): Removed {
-  // A marker must not replace a sample of the last owner.
+  // The group may stop while it repeats times. A marker must not replace a sample of the last owner.
   const lastSampleMs = states
     .filter(({ rule, series }) => rule.kind === "record" && series.size > 0)
     .reduce((most, one) => Math.max(most, one.repeatsUntilMs - plan.offsetMs), writtenMs);
@@ -32,8 +32,12 @@ export class Orphans {
   readonly #removed: Removed[] = [];
   readonly #edits = new Map<RuleState, { readonly was: Rule; readonly remains: Removed }>();
 
+  /** For a group that stops. A rule with new labels will then not end its old series itself. */
   get all(): readonly Removed[] {
-    return this.#removed;
+    const relabelled = [...this.#edits].filter(
+      ([{ rule }, { was }]) => ruleKey(rule) !== ruleKey(was),
+    );
+    return this.#removed.concat(relabelled.map(([, { remains }]) => remains));
   }
 
   /** `edited`: with the rule that each was before. */
@@ -56,10 +60,13 @@ export class Orphans {
    */
   addEdited(offsetMs: number, exists: (rule: Rule, plan: GroupPlan) => boolean): void {
     for (const [state, { was, remains }] of this.#edits) {
-      const isBack = (state.backlog.owedMs ?? Infinity) - offsetMs <= remains.lastSampleMs;
-      if (!isBack && !exists(was, remains.plan)) continue;
+      const nextMs = (state.backlog.owedMs ?? Infinity) - offsetMs;
+      const hasMoved = exists(was, remains.plan);
+      if (!hasMoved && nextMs > remains.lastSampleMs) continue;
       this.#removed.push(remains);
-      state.series = new Map();
+      // One that is only behind its group ends them where its new series begin. The later marker
+      // is then for replicas that have stored its failed write of that time.
+      if (hasMoved || nextMs <= state.furthestMs) state.series = new Map();
     }
     this.#edits.clear();
   }

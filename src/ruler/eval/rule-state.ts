@@ -77,6 +77,8 @@ export class RuleState {
   writtenMs: number | undefined;
   /** The sample time of its last evaluation with its present expression and sources. 0: none. */
   lastSampleMs = 0;
+  /** The latest sample time that it has evaluated. A longer offset takes it back before this. */
+  furthestMs = -Infinity;
   /** Undefined before the first evaluation. */
   last: Outcome | undefined;
   /** The alerts reflect all evaluations up to this time. */
@@ -140,7 +142,8 @@ export class RuleState {
   }
 
   /** After each evaluation that will not be repeated. */
-  noteEvaluated(timeMs: number): void {
+  noteEvaluated(timeMs: number, offsetMs: number): void {
+    this.furthestMs = Math.max(this.furthestMs, timeMs - offsetMs);
     if (this.run === undefined) return;
     this.run.firstMs ??= timeMs;
     if (this.completeAtMs === timeMs)
@@ -273,12 +276,20 @@ export function carryOver(
   hasOtherSources: boolean,
 ): { states: RuleState[]; removed: RuleState[]; edited: Map<RuleState, Rule> } {
   const continued = predecessors(rules, before, ({ rule }) => rule);
+  // New labels must not cost a recording rule the times that it owes, if it knows the series to end.
+  const owing = Map.groupBy(
+    [...new Set(before).difference(new Set(continued))].filter(
+      (one) => one.rule.kind === "record" && one.backlog.owedMs !== undefined && !one.inherited,
+    ),
+    ({ rule }) => rule.name,
+  );
   /** With what they were before. */
   const edited = new Map<RuleState, Rule>();
   const states = rules.map((rule, at) => {
-    const state = continued[at];
+    const state =
+      continued[at] ?? (rule.kind === "record" ? owing.get(rule.name)?.shift() : undefined);
     if (state === undefined) return new RuleState(rule);
-    if (hasOtherSources || state.rule.expr !== rule.expr) edited.set(state, state.rule);
+    if (hasOtherSources || exactKey(state.rule) !== exactKey(rule)) edited.set(state, state.rule);
     state.rule = rule;
     return state;
   });
