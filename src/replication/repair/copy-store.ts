@@ -114,7 +114,7 @@ export class CopyStore {
     deletedAtMs: number | undefined,
     history: readonly PastDeletion[],
   ): Promise<void> {
-    const { local, files, clock, limits, deletedTenants, metrics, logger } = this.#deps;
+    const { local, files, limits, deletedTenants, metrics, logger } = this.#deps;
     const { ulid, minTimeMs, maxTimeMs, stats } = meta;
     local.mustRun();
     const tenant = await local.tenants.mustOpen(name);
@@ -132,7 +132,10 @@ export class CopyStore {
     };
     await (local.shipping?.addCopies(name, ulid, publish) ?? publish());
     // Cached results of this time were computed without these samples.
-    const newestMs = Math.min(maxTimeMs, oldBeforeMs(limits.forTenant(name), clock.nowMs()));
+    const newestMs = Math.min(
+      maxTimeMs,
+      oldBeforeMs(limits.forTenant(name), local.lateLog.nowMs()),
+    );
     if (minTimeMs <= newestMs) local.lateLog.note(name, { oldestMs: minTimeMs, newestMs });
     mustBeUnchanged();
     metrics.blocks.inc();
