@@ -36,6 +36,11 @@ function isUploaded(view: RingView, sinceMs: number): boolean {
   );
 }
 
+/** Of the disk that it has now. An earlier one may be of a ring that this one never knew, and cannot account for. */
+function diskEpochOf({ firstDataAtMs, registeredAtMs }: Instance): number {
+  return firstDataAtMs === 0 ? Infinity : registeredAtMs;
+}
+
 /** Of the ingesters that have or had samples. */
 function holderIds({ members, losses }: RingView): string[] {
   const holders = members.map(({ instance }) => instance).filter(({ hasData }) => hasData);
@@ -83,10 +88,10 @@ export class ClusterRecord {
     return member.instance === undefined ? entries : [member.instance, ...entries];
   }
 
-  /** A record is named after a founder, whose entry still tells that after earlier releases have dropped the key. */
+  /** A record is named after a founder's disk, whose entry still tells that after earlier releases have dropped the key. */
   isOwn(epochMs: number): boolean {
     return this.#entries.some(
-      (one) => stateOf(one).clusterEpochMs === epochMs || one.firstDataAtMs === epochMs,
+      (one) => stateOf(one).clusterEpochMs === epochMs || diskEpochOf(one) === epochMs,
     );
   }
 
@@ -124,7 +129,7 @@ export class ClusterRecord {
     const isNeeded = !isFlushed() && (this.hasPush || hasPeer);
     const knownMs = clusterEpochOf(this.#entries);
     if (knownMs === undefined && !isNeeded && listed.length === 0) return;
-    const epochMs = knownMs ?? minOf(this.#entries.map((one) => one.firstDataAtMs || Infinity));
+    const epochMs = knownMs ?? minOf(this.#entries.map(diskEpochOf));
     // The ring first, or a crash could leave a record that no ring claims. An earlier name stays until its record has ended.
     if (stateOf(own).clusterEpochMs === undefined) {
       await member.publishState({ clusterEpochMs: epochMs });

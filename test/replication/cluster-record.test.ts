@@ -314,3 +314,23 @@ test("a member on an empty disk takes the ring's record, and a single process do
   };
   assert.deepEqual([epochOf(["old"]), epochOf()], [7, undefined]);
 });
+
+for (const hasPush of [false, true]) {
+  test(`a ring does not claim the record of earlier disks that it hears of late${hasPush ? ", after a push" : ""}`, async () => {
+    const { clock, newRing } = newSite();
+    const killed = newRing();
+    for (const member of await killed.startAll()) await member.push();
+    const later = newRing();
+    const members = await later.startAll();
+    if (hasPush) for (const member of members) await member.push();
+    // Its entries excuse the disks that it has replaced itself, and the merge makes that cover the killed ones too.
+    for (const [id, one] of later.entries) {
+      const { firstDataAtMs } = killed.entries.get(id)!;
+      const metadata = withState(one.metadata, { goneBeforeMs: 0 });
+      later.entries.set(id, { ...one, firstDataAtMs, metadata });
+    }
+    for (const member of members) await member.push();
+    await clock.advance(20_000);
+    assert.match(later.warning(), WARNING);
+  });
+}
