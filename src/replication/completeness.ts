@@ -12,6 +12,7 @@ import { maxOf } from "../base/arrays.ts";
 import type { Instance } from "../ring/instance.ts";
 import {
   describeMembers,
+  localTimeMs,
   type Member,
   type RingView,
   START_MORE,
@@ -91,13 +92,15 @@ function gapsOf(view: RingView, sinceMs: number): Gap[] {
   const gaps: Gap[] = [];
   const open = losses.filter(({ isRepaired }) => isRepaired !== true);
   for (const loss of open) {
-    const { id, zone, lostDataAtMs: untilMs, goneBeforeMs = untilMs } = loss;
+    const { id, zone, lostDataAtMs } = loss;
+    const untilMs = localTimeMs(view, id, lostDataAtMs);
+    const goneBeforeMs = localTimeMs(view, id, loss.goneBeforeMs ?? lostDataAtMs);
     const quorums = quorumsSince(stateOf(loss), quorumOf(view), sinceMs);
     gaps.push({ id, zone, untilMs, quorums, cause: goneBeforeMs > sinceMs ? "lost" : "flushed" });
   }
   // A flush uploads only what the disk has, so an unverified ingester stays one after it has left.
   for (const entry of [...members.map(({ instance }) => instance), ...open]) {
-    const untilMs = stateOf(entry).unverifiedMs ?? 0;
+    const untilMs = localTimeMs(view, entry.id, stateOf(entry).unverifiedMs ?? 0);
     gaps.push({ id: entry.id, zone: entry.zone, untilMs, cause: "unverified" });
   }
   return [...gaps, ...uncheckedGaps(view, gaps)].filter(

@@ -43,6 +43,17 @@ export class HeartbeatWatch {
     return Math.max(0, nowMs - watched.heartbeatMs - minOf(watched.delaysMs));
   }
 
+  /**
+   * How far its clock is behind `nowMs`; undefined if that is unknown. One late heartbeat looks the same, so few count only for
+   * `timeoutMs`.
+   */
+  behindMs(id: string, nowMs: number, timeoutMs: number): number | undefined {
+    const watched = this.#watched.get(id);
+    if (watched?.isLearned !== true) return undefined;
+    const isSure = watched.delaysMs.length === DELAYS_KEPT || this.quietMs(id, nowMs) <= timeoutMs;
+    return isSure ? minOf(watched.delaysMs) : undefined;
+  }
+
   /** Since a new heartbeat last arrived here; 0 at first sight, whatever the heartbeat's time. */
   quietMs(id: string, nowMs: number): number {
     const watched = this.#watched.get(id);

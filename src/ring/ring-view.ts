@@ -28,6 +28,16 @@ export interface KnownOfView {
   /** Instances, members or not, of which acknowledged samples may be gone. */
   readonly losses?: readonly Loss[];
   readonly ringMembers?: readonly Member[];
+  readonly behindMs?: ReadonlyMap<string, number>;
+}
+
+/** A time in that instance's entry, corrected if its clock is behind: a gap must not end before its samples. 0 stays 0. */
+export function localTimeMs(
+  view: Pick<KnownOfView, "behindMs">,
+  id: string,
+  timeMs: number,
+): number {
+  return timeMs > 0 ? timeMs + (view.behindMs?.get(id) ?? 0) : timeMs;
 }
 
 /** What is known of an instance, member or not, that lost samples: see `lossAtMs`. */
@@ -85,6 +95,8 @@ export class RingView {
   readonly zones: readonly string[];
   /** Instances, members or tombstones, of which acknowledged samples may be gone (`lostDataAtMs`). */
   readonly losses: readonly Loss[];
+  /** The instances whose clocks are minutes behind ours or the ring's median, and by how much. */
+  readonly behindMs: ReadonlyMap<string, number>;
   /** Each replica is in a zone of its own, so one zone may fail as a whole. */
   readonly spansZones: boolean;
   /** ⌊RF/2⌋ + 1 */
@@ -107,6 +119,7 @@ export class RingView {
     this.minSuccess = Math.floor(options.replicationFactor / 2) + 1;
     this.zones = known.zones ?? this.#zonesOfMembers();
     this.losses = known.losses ?? [];
+    this.behindMs = known.behindMs ?? new Map();
     this.spansZones = options.zoneAware && this.zones.length >= options.replicationFactor;
     this.#zoneOf = Uint16Array.from(this.members, (member) =>
       Math.max(0, this.zones.indexOf(this.#zoneName(member))),
@@ -180,8 +193,8 @@ export class RingView {
 
   /** A view of some of the members, for a tenant that has only these. */
   subset(members: Iterable<Member>): RingView {
-    const { zones, losses, ringMembers } = this;
-    return new RingView(members, this.options, { zones, losses, ringMembers });
+    const { zones, losses, ringMembers, behindMs } = this;
+    return new RingView(members, this.options, { zones, losses, ringMembers, behindMs });
   }
 
   /** How many units (zones or instances, see `spansZones`) these members are. */

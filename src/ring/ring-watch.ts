@@ -167,7 +167,7 @@ export class RingWatch {
     const { store } = this.#deps;
     const before = this.view;
     const ring = store.get(this.#options.key, RING_VALUE);
-    this.#ring.update(this.#withoutExcludedZones(ring), this.nowMs());
+    this.#ring.update(this.#withoutExcludedZones(ring), this.nowMs(), this.#deps.clock.nowMs());
     this.#tell(before);
   }
 
@@ -179,7 +179,7 @@ export class RingWatch {
 
   #refresh(): void {
     const before = this.view;
-    this.#ring.refresh(this.nowMs());
+    this.#ring.refresh(this.nowMs(), this.#deps.clock.nowMs());
     if (this.view !== before) this.#tell(before);
     this.#autoForget();
   }

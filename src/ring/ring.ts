@@ -25,6 +25,9 @@ interface CachedShard {
   readonly validUntilMs: number;
 }
 
+/** Clock offsets are rounded to this, so that ordinary ones are 0 and jitter makes no new view. */
+const SKEW_STEP_MS = 5 * 60_000;
+
 export class Ring {
   readonly #options: RingOptions;
   readonly #watch = new HeartbeatWatch();
@@ -52,23 +55,28 @@ export class Ring {
     return this.#view;
   }
 
-  update(descriptor: RingDescriptor, nowMs: number): RingView {
+  update(descriptor: RingDescriptor, nowMs: number, wallMs = nowMs): RingView {
     this.#watch.observe(descriptor, nowMs);
     this.#descriptor = descriptor;
-    return this.refresh(nowMs);
+    return this.refresh(nowMs, wallMs);
   }
 
-  refresh(nowMs: number): RingView {
+  /** `wallMs`: by the clock that times queries, which may have been set since the start. */
+  refresh(nowMs: number, wallMs = nowMs): RingView {
     const members = this.#members(nowMs);
     const { replicas } = this.#options;
     const losses = replicas?.lossesOf(this.#descriptor) ?? [];
+    const behindMs = this.#behindMs(nowMs, wallMs);
     const before = this.#view.members;
     const isSame =
-      members.length === before.length && members.every(isUnchanged(before, replicas?.volatileKey));
+      behindMs.size === this.#view.behindMs.size &&
+      behindMs.entries().every(([id, ms]) => this.#view.behindMs.get(id) === ms) &&
+      members.length === before.length &&
+      members.every(isUnchanged(before, replicas?.volatileKey));
     if (isSame && hasSameLosses(losses, this.#view.losses)) return this.#view;
     const canKeepTable = !this.#view.table.hasConflicts && hasSameTokens(members, before);
     const known = canKeepTable ? { table: this.#view.table, losses } : { losses };
-    this.#view = new RingView(members, this.#options, known);
+    this.#view = new RingView(members, this.#options, { ...known, behindMs });
     this.#version++;
     this.#shards?.clear();
     return this.#view;
@@ -97,6 +105,24 @@ export class Ring {
     const view = isAll ? this.#view : this.#view.subset(members);
     this.#shards.set(key, { view, validUntilMs });
     return view;
+  }
+
+  #behindMs(nowMs: number, wallMs: number): Map<string, number> {
+    const { heartbeatTimeoutMs, replicas } = this.#options;
+    const offsets = [...(replicas === undefined ? [] : this.#descriptor.keys())].flatMap((id) => {
+      const ms = this.#watch.behindMs(id, nowMs, heartbeatTimeoutMs);
+      return ms === undefined ? [] : [{ id, ms }];
+    });
+    // Clients name the times of their queries, so our clock counts only if it is not behind the median.
+    const medianMs = offsets.sort((left, right) => left.ms - right.ms)[(offsets.length - 1) >> 1]
+      ?.ms;
+    const leadMs = Math.max(wallMs - nowMs, -(medianMs ?? 0));
+    const behind = new Map<string, number>();
+    for (const { id, ms } of offsets) {
+      const steps = Math.round((ms + leadMs) / SKEW_STEP_MS);
+      if (steps > 0) behind.set(id, steps * SKEW_STEP_MS);
+    }
+    return behind;
   }
 
   /** In the order of ids. */

@@ -2,7 +2,7 @@
 
 import { every, type Timer } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
-import { type Loss, type Member, servesReads } from "../../ring/ring-view.ts";
+import { type Loss, localTimeMs, type Member, servesReads } from "../../ring/ring-view.ts";
 import type { RingWatch } from "../../ring/ring-watch.ts";
 import type { RepairPeer } from "../../rpc/repair.ts";
 import { hasCapability } from "../capabilities.ts";
@@ -193,8 +193,10 @@ export class ReplicaRepair {
     const { view, descriptor } = ring;
     const state = this.#state;
     const retainedFromMs = clock.nowMs() - (this.#options.retentionPeriodMs || Infinity);
-    const open = openLosses(view, descriptor).filter((loss) => loss.lostDataAtMs > retainedFromMs);
-    const gone = open.filter(({ goneBeforeMs = Infinity }) => goneBeforeMs > retainedFromMs);
+    const isRetained = (id: string, timeMs = Infinity): boolean =>
+      localTimeMs(view, id, timeMs) > retainedFromMs;
+    const open = openLosses(view, descriptor).filter((one) => isRetained(one.id, one.lostDataAtMs));
+    const gone = open.filter(({ id, goneBeforeMs }) => isRetained(id, goneBeforeMs));
     const holders = view.members.filter(({ instance }) => instance.hasData);
     // The loss of an only copy goes on warning after it is closed (losses.ts).
     const mayHaveCostAllCopies = (losses: readonly Loss[]): boolean =>

@@ -7,7 +7,7 @@ import { writerFlushedMs } from "../../../replication/absent-writers.ts";
 import { hasCapability } from "../../../replication/capabilities.ts";
 import { nonMemberWarnings, planReads, type ReadPlan } from "../../../replication/completeness.ts";
 import { type CatchUp, readIngestersOnly } from "../../../replication/read.ts";
-import type { Loss, Member, RingView } from "../../../ring/ring-view.ts";
+import { type Loss, localTimeMs, type Member, type RingView } from "../../../ring/ring-view.ts";
 import type { ExemplarMetadataReads } from "../../../rpc/exemplars-metadata.ts";
 import type { ExtrasSource } from "./extras-source.ts";
 
@@ -51,7 +51,9 @@ export function fromIngesters(deps: FromIngestersDependencies): ExtrasSource {
 
 /** About data that no ingester of the ring has. */
 export function lossWarnings(view: RingView, losses: readonly Loss[], sinceMs: number): string[] {
-  const ids = losses.filter(({ lostDataAtMs }) => lostDataAtMs > sinceMs).map(({ id }) => id);
+  const ids = losses
+    .filter(({ id, lostDataAtMs }) => localTimeMs(view, id, lostDataAtMs) > sinceMs)
+    .map(({ id }) => id);
   const outside = nonMemberWarnings(view.members, sinceMs);
   if (writerFlushedMs(view.members) > sinceMs) {
     outside.push(

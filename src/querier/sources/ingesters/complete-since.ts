@@ -3,7 +3,7 @@
 import { maxOf, minOf } from "../../../base/arrays.ts";
 import { writerFlushedMs } from "../../../replication/absent-writers.ts";
 import { stateOf } from "../../../replication/state.ts";
-import type { RingView } from "../../../ring/ring-view.ts";
+import { type KnownOfView, localTimeMs, type RingView } from "../../../ring/ring-view.ts";
 import { RESOLUTIONS_MS } from "../../../tsdb/block/block-meta.ts";
 
 /** Covers future timestamps (creation_grace_period), clock skew and retention during the read. */
@@ -15,13 +15,15 @@ const MARGIN_MS = 15 * 60_000;
  * may be in the bucket only. Rounded up to the hour: see TieredDependencies.
  */
 export function completeSinceMs(
-  { members, losses }: Pick<RingView, "members" | "losses">,
+  view: Pick<RingView, "members" | "losses"> & Pick<KnownOfView, "behindMs">,
   retentionMs: number,
   nowMs: number,
 ): number {
+  const { members, losses } = view;
   const holders = members.filter(({ instance }) => instance.hasData);
   const firstLifeMs = minOf(holders.map(({ instance }) => instance.registeredAtMs));
-  const lastLossMs = Math.max(0, maxOf(losses.map(({ lostDataAtMs }) => lostDataAtMs)));
+  const lossesMs = losses.map(({ id, lostDataAtMs }) => localTimeMs(view, id, lostDataAtMs));
+  const lastLossMs = Math.max(0, maxOf(lossesMs));
   const sinceMs =
     Math.max(
       nowMs - shortestRetentionMs(members, retentionMs),

@@ -4,6 +4,7 @@ import { nonMemberWarnings, planReads, type ReadPlan } from "../../../replicatio
 import { type CatchUp, readIngestersOnly } from "../../../replication/read.ts";
 import {
   type Loss,
+  localTimeMs,
   type Member,
   type RingView,
   servesReads,
@@ -55,7 +56,9 @@ export async function queryAllIngesters<Result>(
   const { replicationFactor } = view.options;
   const answered = new Set(results.keys().map(({ instance }) => instance.id));
   const copies = Math.max(1, Math.min(replicationFactor, results.size));
-  const losses = (ring.losses?.() ?? []).filter(({ lostDataAtMs }) => lostDataAtMs > sinceMs);
+  const losses = (ring.losses?.() ?? []).filter(
+    ({ id, lostDataAtMs }) => localTimeMs(view, id, lostDataAtMs) > sinceMs,
+  );
   return {
     results: [...results.values()],
     copies: (tenant) => (absent === undefined ? copies : copiesAmong(ring.view(tenant), answered)),
