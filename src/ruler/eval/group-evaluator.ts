@@ -3,6 +3,7 @@ import type { Clock } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { pause } from "../../base/turns.ts";
 import { isDeletionWarning } from "../../blocks/deletions/known-deletions.ts";
+import type { Labels } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { quoteGo } from "../../promql/syntax/go-text.ts";
 import { evaluationTimeMs, type GroupPlan, sourcesOf } from "../plan.ts";
@@ -168,7 +169,7 @@ export class GroupEvaluator {
     const unknown = wasUnreadable ? "done" : "untried";
     if (state.rule.kind !== "record" || sampleMs === undefined) return unknown;
     const rewrite = async (): Promise<Outcome> => {
-      const samples = await recordedAt(io, stored, state.rule, sampleMs, signal);
+      const samples = (await recordedAt(io, stored, state, { sampleMs }, signal)) ?? [];
       if (samples.length > 0) await this.#recall(state, signal);
       const own = samples.filter(({ labels }) => state.series.has(labelsKey(labels)));
       if (own.length === 0) return unknown;
@@ -193,7 +194,9 @@ export class GroupEvaluator {
     const { timeMs } = state.inherited;
     state.writtenMs = timeMs - this.#plan.offsetMs;
     // After a failure they end with the lookback instead.
-    const result = await this.#query(state, timeMs, signal).catch(() => undefined);
+    const result = await this.#query(state, timeMs, signal).catch((error: unknown) =>
+      state.noteUnread(error),
+    );
     await state.recall(result?.samples ?? [], pacer(this.#deps.clock, signal));
   }
 
@@ -372,7 +375,8 @@ export class GroupEvaluator {
       const hasAlerted = step.isRead && state.rule.kind === "alert";
       const wasHealthy = state.last?.error === undefined;
       if (isPassing && !hasAlerted && wasHealthy && (await attempt.shouldRetry(timeMs))) continue;
-      const { samples, fetchedSeries, warnings } = step;
+      const { samples, fetchedSeries } = step;
+      const warnings = step.warnings.concat(state.warningsAt(timeMs));
       const error = failure && errorMessage(failure.error);
       const durationMs = clock.monotonicMs() - startMs;
       state.last = { timeMs, durationMs, samples, fetchedSeries, warnings, error };
@@ -405,8 +409,9 @@ export class GroupEvaluator {
       await this.#recall(state, signal);
       const output = await state.record(result.samples, pacer(this.#deps.clock, signal));
       if (limit > 0 && output.size > limit) throw overLimit(limit, output.size, "series");
-      if (!(await keepRecorded(this.#deps, this.#plan, state, output, attempt))) return;
-      await this.#write(state, output, attempt, step);
+      const mayEnd = await keepRecorded(this.#deps, this.#plan, state, output, attempt);
+      if (mayEnd === undefined) return;
+      await this.#write(state, output, attempt, step, mayEnd);
       const isRefused = step.warnings.length > result.warnings.length;
       if (isRefused) await noteRefusedGap(io, this.#plan, state, attempt);
       return;
@@ -462,11 +467,13 @@ export class GroupEvaluator {
     output: ReadonlyMap<string, Sample>,
     { timeMs, signal }: Attempt,
     step: Step,
+    mayEnd?: (labels: Labels) => boolean,
   ): Promise<void> {
     step.isRead = true;
     step.samples = output.size;
     signal.throwIfAborted();
-    for (const warning of await this.writer.write(state, output, timeMs - this.#plan.offsetMs))
+    const sampleMs = timeMs - this.#plan.offsetMs;
+    for (const warning of await this.writer.write(state, output, sampleMs, mayEnd))
       step.warnings.push(warning);
   }
 

@@ -31,18 +31,21 @@ export class GroupWriter {
     this.lastSampleMs = Math.max(beforeMs, sampleMs);
   }
 
-  /** Also marks the series stale that the rule no longer has. Returns warnings. */
+  /** Also marks the series stale that the rule no longer has, or keeps them until `mayEnd`. Returns warnings. */
   async write(
     state: RuleState,
     output: ReadonlyMap<string, Sample>,
     sampleMs: number,
+    mayEnd: (labels: Labels) => boolean = () => true,
   ): Promise<string[]> {
     const points: Point[] = [...output.values()];
-    for (const [key, labels] of state.series) {
-      if (!output.has(key)) points.push({ labels, value: "stale" });
-    }
     const series = new Map<string, Labels>();
     for (const [key, { labels }] of output) series.set(key, labels);
+    for (const [key, labels] of state.series) {
+      if (output.has(key)) continue;
+      if (mayEnd(labels)) points.push({ labels, value: "stale" });
+      else series.set(key, labels);
+    }
     this.reach(sampleMs);
     try {
       const warnings = await this.append(points, sampleMs);

@@ -2,6 +2,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { type Label, type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
+import type { VectorRequest } from "../../query/vector-service.ts";
 import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import type { StoredGroup } from "../store/source.ts";
@@ -40,24 +41,36 @@ export function mayWrite({ kind, labels: own }: Rule, labels: Labels): boolean {
   return own.every((label) => labelValue(labels, label.name) === label.value || isOpen(label));
 }
 
-/** The samples of exactly this time that the rule may have written. None if the query fails. */
+/** Undefined if the query fails, which says nothing about the series. The rule then warns. */
+function readBack(
+  io: RuleIo,
+  stored: StoredGroup,
+  state: RuleState,
+  request: VectorRequest,
+  signal: AbortSignal,
+): Promise<readonly Sample[] | undefined> {
+  return queryOwn(io, stored, request, signal).catch((error: unknown) => state.noteUnread(error));
+}
+
+/** The samples of exactly this time that `rule` may have written. Undefined if the query fails. */
 export function recordedAt(
   io: RuleIo,
   stored: StoredGroup,
-  rule: Rule,
-  sampleMs: number,
+  state: RuleState,
+  { sampleMs, rule = state.rule }: { readonly sampleMs: number; readonly rule?: Rule },
   signal: AbortSignal,
-): Promise<readonly Sample[]> {
+): Promise<readonly Sample[] | undefined> {
   const request = { query: selectorOf(rule), timeMs: sampleMs, lookbackMs: 1 };
-  return queryOwn(io, stored, request, signal).catch(() => []);
+  return readBack(io, stored, state, request, signal);
 }
 
 /**
  * Gives `output` the values that the last owner has recorded for this time. The rule may have been
  * edited or read its own series, and ingesters may overwrite samples in the out-of-order window.
  * They are written again, because that owner's write may have reached only some replicas.
+ * Returns which series may get a stale marker: none that a failed query should have read.
  *
- * False: that owner has recorded the time as other series, so `output` would count it twice. The rule
+ * Undefined: that owner has recorded the time as other series, so `output` would count it twice. The rule
  * takes those over instead, and ends them at its first time of its own.
  */
 export async function keepRecorded(
@@ -66,47 +79,52 @@ export async function keepRecorded(
   state: RuleState,
   output: Map<string, Sample>,
   { timeMs, signal }: Evaluation,
-): Promise<boolean> {
-  if (timeMs > state.repeatsUntilMs || output.size + state.series.size === 0) return true;
-  const read = (atMs: number): Promise<readonly Sample[]> =>
-    recordedAt(deps.io, plan.stored, state.rule, atMs - plan.offsetMs, signal);
+): Promise<((labels: Labels) => boolean) | undefined> {
+  if (timeMs > state.repeatsUntilMs || output.size + state.series.size === 0) return () => true;
+  const read = (atMs: number): Promise<readonly Sample[] | undefined> =>
+    recordedAt(deps.io, plan.stored, state, { sampleMs: atMs - plan.offsetMs }, signal);
   const isOwn = ({ labels }: Sample): boolean => output.has(labelsKey(labels));
   const samples = await read(timeMs);
+  if (samples === undefined) return () => false;
   const former = samples.some(isOwn)
     ? []
     : await formerAt(deps, plan, state, samples, { timeMs, signal });
-  // A rule that continues its series was not edited. The others are then a removed rule's.
-  if (output.size > 0 && former.length > 0 && !(await read(timeMs - plan.intervalMs)).some(isOwn)) {
-    state.series = new Map(former.map(({ labels }) => [labelsKey(labels), labels]));
-    // Readers that were edited with it find no sample of the new series, however far they look back.
-    state.gaps.leaveOut(timeMs - BRIDGED_MS, timeMs, plan.intervalMs);
-    return false;
+  if (output.size > 0 && former !== undefined && former.length > 0) {
+    // A rule that continues its series was not edited. The others are then a removed rule's.
+    if ((await read(timeMs - plan.intervalMs))?.some(isOwn) === false) {
+      state.series = new Map(former.map(({ labels }) => [labelsKey(labels), labels]));
+      // Readers that were edited with it find no sample of the new series, however far they look back.
+      state.gaps.leaveOut(timeMs - BRIDGED_MS, timeMs, plan.intervalMs);
+      return undefined;
+    }
   }
-  if (samples.length + former.length === 0) state.repeatsUntilMs = -Infinity;
-  for (const sample of samples.concat(former)) {
+  if (samples.length === 0 && former?.length === 0) state.repeatsUntilMs = -Infinity;
+  for (const sample of samples.concat(former ?? [])) {
     const key = labelsKey(sample.labels);
     if (output.has(key) || state.series.has(key)) output.set(key, sample);
   }
-  return true;
+  return (labels) => former !== undefined || mayWrite(state.rule, labels);
 }
 
 /**
  * The samples of this time that the rule may have written before an edit: those with its name that
- * fit no other rule. `selected`: those that have its present labels.
+ * fit no other rule. `selected`: those that have its present labels. Undefined if a query fails.
  */
 async function formerAt(
   { io, clock, namesakesOf }: Dependencies,
   plan: GroupPlan,
-  { rule, repeatsUntilMs }: RuleState,
+  state: RuleState,
   selected: readonly Sample[],
   { timeMs, signal }: Pick<Evaluation, "timeMs" | "signal">,
-): Promise<readonly Sample[]> {
+): Promise<readonly Sample[] | undefined> {
   const { stored, offsetMs } = plan;
+  const { rule, repeatsUntilMs } = state;
   const byName = { ...rule, labels: [] };
   const named =
     rule.labels.length === 0
       ? selected
-      : await recordedAt(io, stored, byName, timeMs - offsetMs, signal);
+      : await recordedAt(io, stored, state, { sampleMs: timeMs - offsetMs, rule: byName }, signal);
+  if (named === undefined) return undefined;
   const others = named.length === 0 ? [] : (namesakesOf?.(rule, plan) ?? []);
   const isUnclaimed = ({ labels }: Sample): boolean => !others.some((one) => mayWrite(one, labels));
   const former = named.filter(isUnclaimed);
@@ -115,8 +133,8 @@ async function formerAt(
   if (former.length === 0 || lookbackMs <= 0) return former;
   // A sample after the last owner's shows that a sender writes this name.
   const request = { query: selectorOf(byName), timeMs: nowMs, lookbackMs };
-  const later = await queryOwn(io, stored, request, signal).catch(() => []);
-  return later.some(isUnclaimed) ? [] : former;
+  const later = await readBack(io, stored, state, request, signal);
+  return later && (later.some(isUnclaimed) ? [] : former);
 }
 
 /**

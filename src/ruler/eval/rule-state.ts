@@ -1,6 +1,6 @@
 /** One rule of a running group: what it makes of a query's result, and how it last fared. */
 import { minOf } from "../../base/arrays.ts";
-import { OpError } from "../../base/errors.ts";
+import { errorMessage, OpError } from "../../base/errors.ts";
 import { type Labels, METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { hashText } from "../../ring/hash-text.ts";
@@ -8,7 +8,7 @@ import type { Rule } from "../rules/types.ts";
 import type { Reached, StoredAlert } from "../store/state-format.ts";
 import { Alerts } from "./alerts.ts";
 import { Backlog } from "./backlog.ts";
-import { Gaps } from "./gaps.ts";
+import { Gaps, LOOKBACK_MS } from "./gaps.ts";
 import { labelsKey, merged, overlaid } from "./label-sets.ts";
 import type { Pace } from "./pace.ts";
 
@@ -91,6 +91,8 @@ export class RuleState {
   heldAfterMs: number | undefined;
   /** False after a failure that is the rule's own: its alerts then expire, as in Prometheus. */
   isNotifying = true;
+  /** The last failure to read what it has recorded. `timeMs`: the evaluation that this affected. */
+  #unread: { readonly cause: string; timeMs?: number } | undefined;
 
   constructor(rule: Rule) {
     this.rule = rule;
@@ -139,6 +141,19 @@ export class RuleState {
       warnings: [],
       error,
     };
+  }
+
+  noteUnread(error: unknown): undefined {
+    this.#unread = { cause: errorMessage(error) };
+  }
+
+  /** The warning of a failed read-back lasts while the lookback finds what it may have left. */
+  warningsAt(timeMs: number): string[] {
+    if (this.#unread === undefined) return [];
+    this.#unread.timeMs ??= Math.max(timeMs, this.repeatsUntilMs);
+    if (timeMs > this.#unread.timeMs + LOOKBACK_MS) return [];
+    const effect = "so old series may overlap new ones or end late, and samples may differ";
+    return [`the recorded series could not be read back, ${effect}: ${this.#unread.cause}`];
   }
 
   /** After each evaluation that will not be repeated. */
