@@ -3,7 +3,6 @@ import type { Clock } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { pause } from "../../base/turns.ts";
 import { isDeletionWarning } from "../../blocks/deletions/known-deletions.ts";
-import type { Labels } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { quoteGo } from "../../promql/syntax/go-text.ts";
 import { evaluationTimeMs, type GroupPlan, sourcesOf } from "../plan.ts";
@@ -13,7 +12,7 @@ import { matchAlerts } from "./alert-templates.ts";
 import type { Match } from "./alerts.ts";
 import { doubtOf } from "./backlog.ts";
 import { BRIDGED_MS } from "./gaps.ts";
-import { GroupWriter } from "./group-writer.ts";
+import { GroupWriter, type MayEnd } from "./group-writer.ts";
 import { labelsKey } from "./label-sets.ts";
 import { Orphans, type Removed, remainsOf } from "./orphans.ts";
 import { pacer } from "./pace.ts";
@@ -169,7 +168,8 @@ export class GroupEvaluator {
     const unknown = wasUnreadable ? "done" : "untried";
     if (state.rule.kind !== "record" || sampleMs === undefined) return unknown;
     const rewrite = async (): Promise<Outcome> => {
-      const samples = (await recordedAt(io, stored, state, { sampleMs }, signal)) ?? [];
+      const last = { sampleMs, rule: state.writtenBy };
+      const samples = (await recordedAt(io, stored, state, last, signal)) ?? [];
       if (samples.length > 0) await this.#recall(state, signal);
       const own = samples.filter(({ labels }) => state.series.has(labelsKey(labels)));
       if (own.length === 0) return unknown;
@@ -188,20 +188,20 @@ export class GroupEvaluator {
     }
   }
 
-  /** Learns which series the last owner wrote, so that they can be marked stale. */
+  /** Learns which series the last owner wrote, to mark them stale. If it fails, the lookback ends them. */
   async #recall(state: RuleState, signal: AbortSignal): Promise<void> {
     if (state.inherited === undefined) return;
     const { timeMs } = state.inherited;
     state.writtenMs = timeMs - this.#plan.offsetMs;
-    // After a failure they end with the lookback instead.
-    const result = await this.#query(state, timeMs, signal).catch((error: unknown) =>
+    const was = { rule: state.writtenBy, backlog: state.backlog };
+    const result = await this.#query(was, timeMs, signal).catch((error: unknown) =>
       state.noteUnread(error),
     );
     await state.recall(result?.samples ?? [], pacer(this.#deps.clock, signal));
   }
 
   async #query(
-    { rule, backlog }: RuleState,
+    { rule, backlog }: Pick<RuleState, "rule" | "backlog">,
     timeMs: number,
     signal: AbortSignal,
   ): Promise<RuleResult> {
@@ -375,11 +375,10 @@ export class GroupEvaluator {
       const hasAlerted = step.isRead && state.rule.kind === "alert";
       const wasHealthy = state.last?.error === undefined;
       if (isPassing && !hasAlerted && wasHealthy && (await attempt.shouldRetry(timeMs))) continue;
-      const { samples, fetchedSeries } = step;
-      const warnings = step.warnings.concat(state.warningsAt(timeMs));
+      const { samples, fetchedSeries, warnings } = step;
       const error = failure && errorMessage(failure.error);
       const durationMs = clock.monotonicMs() - startMs;
-      state.last = { timeMs, durationMs, samples, fetchedSeries, warnings, error };
+      state.report({ timeMs, durationMs, samples, fetchedSeries, warnings, error });
       const reason = failure && reasonOf(failure.error);
       state.isNotifying = hasAlerted || reason === "operator";
       if (!state.isNotifying) state.alerts.letExpire();
@@ -431,12 +430,12 @@ export class GroupEvaluator {
     else alerts.advance(rule, matches, timeMs);
     state.heldAfterMs = isOver && mayEnd ? undefined : state.completeAtMs;
     state.alertsAtMs = timeMs;
-    if (isOver && mayEnd) this.#dropAlerts(state, result.samples.length);
+    if (isOver && mayEnd) state.dropAlerts(limit, result.samples.length);
     if (!mayEnd) alerts.hold(timeMs);
     const remaining = alerts.remaining(rule, timeMs);
     // Alerts that might have ended long ago must not cost the rule all the others.
     const count = remaining.filter(({ isHeld }) => isHeld === undefined).length;
-    if (limit > 0 && count > limit) this.#dropAlerts(state, count);
+    if (limit > 0 && count > limit) state.dropAlerts(limit, count);
     const output = new Map(alerts.samples(remaining).map((one) => [labelsKey(one.labels), one]));
     let hasFailed = false;
     try {
@@ -456,18 +455,12 @@ export class GroupEvaluator {
     if (isOver) throw overLimit(limit, result.samples.length, "alerts");
   }
 
-  #dropAlerts(state: RuleState, count: number): never {
-    state.alerts.clear();
-    state.adoption = undefined;
-    throw overLimit(this.#plan.limit, count, "alerts");
-  }
-
   async #write(
     state: RuleState,
     output: ReadonlyMap<string, Sample>,
     { timeMs, signal }: Attempt,
     step: Step,
-    mayEnd?: (labels: Labels) => boolean,
+    mayEnd?: MayEnd,
   ): Promise<void> {
     step.isRead = true;
     step.samples = output.size;

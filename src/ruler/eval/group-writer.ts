@@ -10,6 +10,9 @@ interface Dependencies {
   readonly clock: Clock;
 }
 
+/** Whether a series may get its stale marker now. */
+export type MayEnd = (labels: Labels) => boolean;
+
 export class GroupWriter {
   /** Whether the last write of any rule succeeded. */
   isWritable = false;
@@ -36,7 +39,7 @@ export class GroupWriter {
     state: RuleState,
     output: ReadonlyMap<string, Sample>,
     sampleMs: number,
-    mayEnd: (labels: Labels) => boolean = () => true,
+    mayEnd: MayEnd = () => true,
   ): Promise<string[]> {
     const points: Point[] = [...output.values()];
     const series = new Map<string, Labels>();
@@ -50,6 +53,7 @@ export class GroupWriter {
     try {
       const warnings = await this.append(points, sampleMs);
       state.writtenMs = sampleMs;
+      state.writtenBy = state.rule;
       return warnings;
     } catch (error) {
       // Some samples may be stored, and some stale markers not.

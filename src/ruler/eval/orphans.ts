@@ -62,6 +62,9 @@ export class Orphans {
     for (const [state, { was, remains }] of this.#edits) {
       const nextMs = (state.backlog.owedMs ?? Infinity) - offsetMs;
       const hasMoved = exists(was, remains.plan);
+      // Nor may it end those of the last owner, which it has yet to learn.
+      if (state.inherited && (hasMoved || offsetMs > remains.plan.offsetMs))
+        state.writtenBy = state.rule;
       if (!hasMoved && nextMs > remains.lastSampleMs) continue;
       this.#removed.push(remains);
       // One that is only behind its group ends them where its new series begin. The later marker

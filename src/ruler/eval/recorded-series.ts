@@ -7,6 +7,7 @@ import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import type { StoredGroup } from "../store/source.ts";
 import { BRIDGED_MS } from "./gaps.ts";
+import type { MayEnd } from "./group-writer.ts";
 import { labelsKey } from "./label-sets.ts";
 import { matcherText } from "./rule-inputs.ts";
 import { queryOwn, type RuleIo } from "./rule-io.ts";
@@ -79,7 +80,7 @@ export async function keepRecorded(
   state: RuleState,
   output: Map<string, Sample>,
   { timeMs, signal }: Evaluation,
-): Promise<((labels: Labels) => boolean) | undefined> {
+): Promise<MayEnd | undefined> {
   if (timeMs > state.repeatsUntilMs || output.size + state.series.size === 0) return () => true;
   const read = (atMs: number): Promise<readonly Sample[] | undefined> =>
     recordedAt(deps.io, plan.stored, state, { sampleMs: atMs - plan.offsetMs }, signal);

@@ -75,6 +75,8 @@ export class RuleState {
   series: ReadonlyMap<string, Labels> = new Map();
   /** The sample time of its last acknowledged write. */
   writtenMs: number | undefined;
+  /** Its definition at that write, or else at its start. An edit does not change what was written. */
+  writtenBy: Rule;
   /** The sample time of its last evaluation with its present expression and sources. 0: none. */
   lastSampleMs = 0;
   /** The latest sample time that it has evaluated. A longer offset takes it back before this. */
@@ -95,7 +97,7 @@ export class RuleState {
   #unread: { readonly cause: string; timeMs?: number } | undefined;
 
   constructor(rule: Rule) {
-    this.rule = rule;
+    this.rule = this.writtenBy = rule;
   }
 
   /** The time of the last complete evaluation that its alerts reflect. */
@@ -148,12 +150,20 @@ export class RuleState {
   }
 
   /** The warning of a failed read-back lasts while the lookback finds what it may have left. */
-  warningsAt(timeMs: number): string[] {
-    if (this.#unread === undefined) return [];
-    this.#unread.timeMs ??= Math.max(timeMs, this.repeatsUntilMs);
-    if (timeMs > this.#unread.timeMs + LOOKBACK_MS) return [];
+  report(outcome: Outcome): void {
+    this.last = outcome;
+    if (this.#unread === undefined) return;
+    this.#unread.timeMs ??= Math.max(outcome.timeMs, this.repeatsUntilMs);
+    if (outcome.timeMs > this.#unread.timeMs + LOOKBACK_MS) return;
     const effect = "so old series may overlap new ones or end late, and samples may differ";
-    return [`the recorded series could not be read back, ${effect}: ${this.#unread.cause}`];
+    const text = `the recorded series could not be read back, ${effect}: ${this.#unread.cause}`;
+    this.last = { ...outcome, warnings: [...outcome.warnings, text] };
+  }
+
+  dropAlerts(limit: number, count: number): never {
+    this.alerts.clear();
+    this.adoption = undefined;
+    throw overLimit(limit, count, "alerts");
   }
 
   /** After each evaluation that will not be repeated. */
@@ -211,15 +221,21 @@ export class RuleState {
   /** From the result of the `inherited` evaluation. One that the rule failed on was not written. */
   async recall(samples: readonly Sample[], pace: Pace): Promise<void> {
     const limit = this.inherited?.limit ?? 0;
-    const recorded = await this.record(samples, pace).catch(() => new Map<string, Sample>());
+    const recorded = await this.record(samples, pace, this.writtenBy).catch(
+      () => new Map<string, Sample>(),
+    );
     if (limit > 0 && recorded.size > limit) recorded.clear();
     this.series = new Map([...recorded].map(([key, { labels }]) => [key, labels]));
     this.inherited = undefined;
   }
 
   /** The samples that a recording rule writes, by `labelsKey`. */
-  async record(samples: readonly Sample[], pace: Pace): Promise<Map<string, Sample>> {
-    const over = merged(this.rule.labels, [{ name: METRIC_NAME, value: this.rule.name }]);
+  async record(
+    samples: readonly Sample[],
+    pace: Pace,
+    rule: Rule = this.rule,
+  ): Promise<Map<string, Sample>> {
+    const over = merged(rule.labels, [{ name: METRIC_NAME, value: rule.name }]);
     const recorded = new Map<string, Sample>();
     for (const [at, sample] of samples.entries()) {
       if (at % 256 === 255) await pace();
@@ -291,10 +307,10 @@ export function carryOver(
   hasOtherSources: boolean,
 ): { states: RuleState[]; removed: RuleState[]; edited: Map<RuleState, Rule> } {
   const continued = predecessors(rules, before, ({ rule }) => rule);
-  // New labels must not cost a recording rule the times that it owes, if it knows the series to end.
+  // New labels must not cost a recording rule the times that it owes.
   const owing = Map.groupBy(
     [...new Set(before).difference(new Set(continued))].filter(
-      (one) => one.rule.kind === "record" && one.backlog.owedMs !== undefined && !one.inherited,
+      (one) => one.rule.kind === "record" && one.backlog.owedMs !== undefined,
     ),
     ({ rule }) => rule.name,
   );

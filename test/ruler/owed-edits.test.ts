@@ -1,0 +1,78 @@
+/** A recording rule gets new labels while it owes evaluations. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+
+const ones = (from: number, to: number) => everyTen(from, to).map((second) => [second, 1]);
+const record = (env: string) => ({ record: "r", expr: "up", labels: { env } });
+
+/** Records up to second 100. Storage fails all queries of the next owner until second 165. */
+async function withFailingOwner(put: (world: World) => Promise<void>): Promise<World> {
+  const world = new World();
+  world.overwrites = true;
+  world.scripts.set("up", () => {
+    const now = secondOf(world.clock.nowMs());
+    if (now > 105 && now < 165) throw UNAVAILABLE;
+    return [sample({})];
+  });
+  await put(world);
+  await world.start("a");
+  await world.until(105);
+  await world.stop("a");
+  await world.start("a");
+  await world.until(155);
+  return world;
+}
+
+test("it makes up its times even if its new owner has evaluated none", async () => {
+  const put = (world: World, env: string) => {
+    const expr = `sum(r{env="${env}"})`;
+    world.scripts.set(expr, (at) =>
+      world.written.get(`r{env="${env}"}`)?.get(at) === 1 ? [sample({})] : [],
+    );
+    return world.put([record(env), { alert: "A", expr }]);
+  };
+  const world = await withFailingOwner((one) => put(one, "x"));
+  await put(world, "y");
+  await world.until(250);
+  assert.deepEqual(world.samples('r{env="y"}'), ones(110, 250));
+  assert.deepEqual(world.samples('r{env="x"}').slice(0, 11), [...ones(10, 100), [110, "stale"]]);
+  assert.deepEqual(
+    new Set(world.sent.map(({ startsAtMs }) => secondOf(startsAtMs))),
+    new Set([10]),
+  );
+  assert.ok(world.sent.every(({ endsAtMs, second }) => secondOf(endsAtMs) > second));
+});
+
+test("it leaves the last owner's series to the group that its old definition moves to", async () => {
+  const world = await withFailingOwner((one) => one.put([record("x")]));
+  await world.put([record("x")], { name: "other" });
+  await world.put([record("y")]);
+  await world.until(250);
+  assert.deepEqual(world.samples('r{env="x"}'), [...ones(10, 100), ...ones(160, 250)]);
+});
+
+test("its marker replaces no sample of the last owner if the offset grows too", async () => {
+  const world = await withFailingOwner((one) => one.put([record("x")]));
+  await world.put([record("y")], { query_offset: "30s" });
+  await world.until(250);
+  assert.deepEqual(world.samples('r{env="x"}').slice(0, 10), ones(10, 100));
+});
+
+test("it waits for senders after a write outage before it records any time", async () => {
+  const world = new World();
+  world.scripts.set("up", (at) => {
+    const isHeld = at > 100 && secondOf(world.clock.nowMs()) < 235;
+    return [sample({}, isHeld ? 0 : 1)];
+  });
+  await world.put([record("x")]);
+  await world.start("a");
+  await world.until(105);
+  world.writeFault = UNAVAILABLE;
+  await world.until(200);
+  await world.put([record("y")]);
+  await world.until(225);
+  world.writeFault = undefined;
+  await world.until(300);
+  assert.deepEqual(world.samples('r{env="y"}'), ones(110, 300));
+});
