@@ -23,7 +23,7 @@ import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
 import { SharedAlerts } from "./shared-alerts.ts";
 import type { Found } from "./state-reader.ts";
 import type { Progress } from "./store/state-format.ts";
-import { CLOCK_BEHIND_MS_MAX } from "./store/state-store.ts";
+import { CLOCK_BEHIND_MS_MAX, FLUSH_MS } from "./store/state-store.ts";
 import { allowForUnread, endProvisionalRun, mayHaveAlertState, takeOver } from "./takeover.ts";
 
 /** How long after its time a failed rule is retried while the group's other rules wait. */
@@ -211,7 +211,10 @@ export class GroupRunner {
     });
     this.#progressLimit = found.progress.get(plan.stored.id)?.limit ?? plan.limit;
     this.#takenOverMs = evaluationTimeMs(plan, times.nowMs);
-    for (const one of evaluator.rules) one.repeatsUntilMs = this.#takenOverMs;
+    // A last owner whose clock was ahead may have recorded times that have yet to come.
+    const aheadMs = evaluationTimeMs(plan, this.#doneMs + plan.intervalMs + FLUSH_MS);
+    const recordedMs = this.#doneMs > times.nowMs ? aheadMs : this.#takenOverMs;
+    for (const one of evaluator.rules) one.repeatsUntilMs = recordedMs;
     if (knownMs === undefined) return this.#setProgress(this.#doneMs);
     this.#progressMs = knownMs;
     this.#notify();

@@ -1,4 +1,4 @@
-/** A recording rule gets new labels while it owes evaluations. */
+/** A recording rule is edited while it owes evaluations, or before a new owner has evaluated it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
@@ -76,3 +76,45 @@ test("it waits for senders after a write outage before it records any time", asy
   await world.until(300);
   assert.deepEqual(world.samples('r{env="y"}'), ones(110, 300));
 });
+
+for (const [change, edit] of [
+  ["labels", record("y")],
+  ["results", { record: "r", expr: "edited" }],
+] as const) {
+  const started = async (): Promise<World> => {
+    const world = new World();
+    world.overwrites = true;
+    world.scripts.set("up", () => [sample({})]);
+    world.scripts.set("edited", () => [sample({ env: "y" })]);
+    await world.put([{ record: "r", expr: "up" }]);
+    await world.start("a");
+    return world;
+  };
+
+  test(`old series end if new ${change} come before a new owner's first evaluation`, async () => {
+    const world = await started();
+    await world.until(102);
+    await world.stop("a");
+    await world.start("a");
+    await world.until(105);
+    await world.put([edit]);
+    await world.until(150);
+    assert.deepEqual(world.samples("r"), [...ones(10, 100), [110, "stale"]]);
+    assert.deepEqual(world.samples('r{env="y"}'), ones(110, 150));
+  });
+
+  for (const when of ["before", "after"]) {
+    test(`new ${change} ${when} a takeover by a clock that is behind double no time`, async () => {
+      const world = await started();
+      await world.until(100);
+      world.kill("a");
+      if (when === "before") await world.put([edit]);
+      await world.start("a", { skewMs: -60_000 });
+      await world.until(105);
+      await world.put([edit]);
+      await world.until(210);
+      assert.deepEqual(world.samples("r"), [...ones(10, 100), [110, "stale"]]);
+      assert.deepEqual(world.samples('r{env="y"}'), ones(110, 150));
+    });
+  }
+}

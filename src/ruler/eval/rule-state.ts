@@ -307,10 +307,10 @@ export function carryOver(
   hasOtherSources: boolean,
 ): { states: RuleState[]; removed: RuleState[]; edited: Map<RuleState, Rule> } {
   const continued = predecessors(rules, before, ({ rule }) => rule);
-  // New labels must not cost a recording rule the times that it owes.
+  // New labels must not cost a recording rule the times that it owes, or the end of the last owner's series.
   const owing = Map.groupBy(
     [...new Set(before).difference(new Set(continued))].filter(
-      (one) => one.rule.kind === "record" && one.backlog.owedMs !== undefined,
+      (one) => one.rule.kind === "record" && (one.backlog.owedMs ?? one.inherited) !== undefined,
     ),
     ({ rule }) => rule.name,
   );

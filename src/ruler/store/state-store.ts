@@ -42,7 +42,7 @@ const READ_TIMEOUT_MS = 30_000;
 /** A notification waits for the write. */
 const WRITE_TIMEOUT_MS = 5_000;
 const CONCURRENCY = 32;
-const FLUSH_MS = 10_000;
+export const FLUSH_MS = 10_000;
 /** Until a group's first progress is stored, its next owner would take it for a new one. */
 const FIRST_FLUSH_MS = 500;
 /** Running groups rewrite their state, so an object this old belongs to none. */
