@@ -252,7 +252,14 @@ export class GroupRunner {
         state.alertsAtMs = Math.max(state.alertsAtMs, evaluationTimeMs(this.#plan, nowMs));
       }
     }
+    const owing = new Map(this.evaluator.behind.map((one) => [one, one.rule.expr]));
     this.evaluator.update(this.#plan);
+    // Its inputs may record the times that it owes as they were before the edit.
+    const owed = { timeMs: this.#doneMs, isLate: true };
+    for (const [{ rule, gaps }, expr] of owing) {
+      if (rule.expr !== expr && this.#deps.inputsOf(rule, this.#plan, owed).length > 0)
+        gaps.lackInput(this.#doneMs);
+    }
     if (before.intervalMs < this.#plan.intervalMs) this.#notify("repeats");
   }
 

@@ -10,6 +10,7 @@ import type { Rule } from "./rules/types.ts";
 
 /** A tenant's groups. Replaced whenever they, its limits or the ring change. */
 export interface Assignment {
+  readonly ids: readonly string[];
   readonly plans: () => readonly GroupPlan[];
   readonly ownerOf: (groupId: string) => string | undefined;
 }
@@ -46,6 +47,13 @@ interface Report {
   atMs: number;
 }
 
+interface Takeover {
+  readonly assignment: Assignment | undefined;
+  readonly timeMs: number;
+  /** On the monotonic clock. */
+  readonly atMs: number;
+}
+
 /** Renewed this often, a report shows a reader that is on time that it need not wait. */
 const REPORT_FRESH_MS = BRIDGED_MS / 3;
 const REPORT_KEPT_MS = 2 * BRIDGED_MS;
@@ -56,10 +64,19 @@ export class InputWatch {
   readonly #indexes = new WeakMap<Assignment, Index>();
   /** By ruler and tenant. */
   readonly #reports = new Map<string, Report>();
+  /** By the plan that a group was taken over with. */
+  readonly #takeovers = new Map<GroupPlan, Takeover>();
 
   constructor(rulerId: string, deps: InputWatchDependencies) {
     this.#id = rulerId;
     this.#deps = deps;
+  }
+
+  /** Edits wait for the times up to a takeover, so the rules of that moment are the inputs of those times. */
+  noteTakeover(plan: GroupPlan): void {
+    const { clock, assignmentOf } = this.#deps;
+    const assignment = assignmentOf(plan.stored.tenant);
+    this.#takeovers.set(plan, { assignment, timeMs: clock.nowMs(), atMs: clock.monotonicMs() });
   }
 
   /**
@@ -74,7 +91,7 @@ export class InputWatch {
     const { clock } = this.#deps;
     const { tenant: own, group } = plan.stored;
     return (group.sourceTenants.length > 0 ? group.sourceTenants : [own]).flatMap((tenant) =>
-      this.#sourcesOf(reader, plan, tenant).flatMap(({ plan: source, owner, names }) => {
+      this.#sourcesAt(reader, plan, tenant, timeMs).flatMap(({ plan: source, owner, names }) => {
         const peer = owner === this.#id ? undefined : owner;
         // The reader meets a sample this much later than it is written.
         const lagMs = plan.offsetMs - source.offsetMs;
@@ -120,15 +137,30 @@ export class InputWatch {
     );
   }
 
-  /** Drops the reports that no rule asks for any more. */
+  /** Drops the reports and takeovers that no rule asks for any more. */
   sweep(): void {
     const beforeMs = this.#deps.clock.monotonicMs() - REPORT_KEPT_MS;
     for (const [key, { atMs }] of this.#reports) if (atMs < beforeMs) this.#reports.delete(key);
+    for (const [plan, { atMs }] of this.#takeovers) {
+      if (atMs >= beforeMs) break;
+      this.#takeovers.delete(plan);
+    }
   }
 
-  #sourcesOf(reader: Rule, { limits }: GroupPlan, tenant: string): readonly Source[] {
+  #sourcesAt(reader: Rule, plan: GroupPlan, tenant: string, timeMs: number): readonly Source[] {
     const assignment = this.#deps.assignmentOf(tenant);
     if (assignment === undefined) return [];
+    const sources = this.#sourcesOf(reader, plan, assignment);
+    const takeover = tenant === plan.stored.tenant ? this.#takeovers.get(plan) : undefined;
+    const before = takeover !== undefined && timeMs <= takeover.timeMs && takeover.assignment;
+    if (!before || before === assignment) return sources;
+    const earlier = this.#sourcesOf(reader, plan, before)
+      .filter((one) => assignment.ids.includes(one.plan.stored.id))
+      .map((one) => ({ ...one, owner: assignment.ownerOf(one.plan.stored.id) }));
+    return sources.concat(earlier);
+  }
+
+  #sourcesOf(reader: Rule, { limits }: GroupPlan, assignment: Assignment): readonly Source[] {
     const index = this.#indexes.get(assignment) ?? indexOf(assignment.plans());
     this.#indexes.set(assignment, index);
     const { writers, byReader } = index;

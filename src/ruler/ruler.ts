@@ -72,7 +72,7 @@ export class Ruler implements RulerClient {
   /** By tenant and group id. */
   readonly #runners = new Map<string, Map<string, GroupRunner>>();
   /** By tenant. */
-  readonly #assignments = new Map<string, Assignment & { readonly ids: readonly string[] }>();
+  readonly #assignments = new Map<string, Assignment>();
   /** By tenant: the ring, limits and groups that its runners match. Sources reuse the object of an unchanged group. */
   readonly #settled = new Map<string, readonly unknown[]>();
   readonly #inputs: InputWatch;
@@ -396,6 +396,7 @@ export class Ruler implements RulerClient {
             namesakesOf: (rule, plan) => this.#inputs.namesakesOf(rule, plan),
             onRemoved: (removed) => this.#retirement.retireNow(removed),
           });
+          this.#inputs.noteTakeover(runner.plan);
         } else if (runner.plan.stored !== stored || runner.plan.limits !== own) {
           runner.update(this.#planOf(stored));
         }
