@@ -102,7 +102,7 @@ export const queryModules: readonly Module<Parts>[] = [
       const { storeGateway, sidecarReads } = parts;
       const local = cluster.isSingleProcess ? parts.ingester?.ingester : undefined;
       const source = allSamples(
-        { ingesterRetentionMs: config.tsdb.retentionPeriodMs, isAlone: cluster.isSingleProcess },
+        { ingesterRetentionMs: config.tsdb.retentionPeriodMs },
         {
           ingesters: ingesterReads,
           ingesterRing: rings.ingester,

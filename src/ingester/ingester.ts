@@ -429,7 +429,7 @@ export class Ingester implements LocalIngester {
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
     const open = this.#tenantToRead(tenant);
     const set = open
-      ? await this.#turns.within(tenant, request, (own) => selectFrom(open, own, this.#shipping))
+      ? await this.#turns.within(tenant, request, (own) => selectFrom(open, own))
       : emptySeriesSet();
     this.#deps.metrics.queriedSeries.observe(set.seriesCount);
     return set;

@@ -105,11 +105,6 @@ export class Shipping {
     return this.#shippers.get(tenant)?.isShipped(ulid) ?? false;
   }
 
-  wasShippedBefore(tenant: string, ulid: string, timeMs: number): boolean {
-    const forMs = this.#shippers.get(tenant)?.shippedForMs(ulid) ?? 0;
-    return forMs > 0 && this.#deps.clock.nowMs() - forMs < timeMs;
-  }
-
   /** How long the block has been in the bucket; 0 until queriers find it there, in an index that may be an hour old. */
   foundForMs(tenant: string, ulid: string): number {
     const forMs = this.#shippers.get(tenant)?.shippedForMs(ulid) ?? 0;

@@ -12,21 +12,18 @@ import {
 } from "../storage/merge-answers.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../storage/queryable.ts";
 import type { Block } from "../tsdb/block/block.ts";
-import type { Shipping } from "./shipping.ts";
 import type { Tenant } from "./tenants.ts";
 
 export async function selectFrom(
-  { name, head, blocks }: Tenant,
+  { head, blocks }: Tenant,
   request: SelectRequest,
-  shipping: Shipping | undefined,
 ): Promise<EncodedSeriesSet> {
   if (!blocks.overlaps(request)) return await head.select(request);
   const wide = withEveryLabel(request);
-  const inBucket = request.hints?.inBucket;
+  const { ulids, maxTimeMs = -Infinity } = request.hints?.listedBlocks ?? {};
+  const listed = new Set(ulids);
   const isInBucket = ({ meta }: Block): boolean =>
-    inBucket !== undefined &&
-    Math.min(meta.maxTimeMs - 1, request.maxTimeMs) <= inBucket.maxTimeMs &&
-    shipping?.wasShippedBefore(name, meta.ulid, inBucket.shippedBeforeMs) === true;
+    listed.has(meta.ulid) && Math.min(meta.maxTimeMs - 1, request.maxTimeMs) <= maxTimeMs;
   // Blocks first: where a late sample contradicts one that came in time, the latter counts, as it did in the head.
   const [ofBlocks, ofHead] = await Promise.all([
     blocks.read(request, async (block) =>

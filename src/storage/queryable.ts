@@ -78,8 +78,10 @@ export interface SelectHints {
    * `counter` may be left out of chunks that have them.
    */
   readonly isBounded?: true | undefined;
-  /** The query reads these blocks from the bucket, so an ingester may leave out its local copies. */
-  readonly inBucket?: { readonly shippedBeforeMs: number; readonly maxTimeMs: number } | undefined;
+  /** Up to that time the query reads these blocks, or what was made of them, from the bucket. An ingester may leave them out. */
+  readonly listedBlocks?:
+    | { readonly ulids: readonly string[]; readonly maxTimeMs: number }
+    | undefined;
   /** Of each series the newest sample in the time is enough; others may be there too. */
   readonly newestOnly?: true | undefined;
 }

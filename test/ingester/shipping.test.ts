@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OpError } from "../../src/base/errors.ts";
+import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { readSeriesSet } from "../testkit/read-series-set.ts";
@@ -77,23 +78,24 @@ test("what the bucket refuses one tenant, as a key of its own that is wrong, sto
 
 test("a select leaves out only the local blocks that the query reads from the bucket", async () => {
   const clock = new TestClock(START);
-  const fixture = await IngesterFixture.start({
-    clock,
-    bucket: new MemoryBucket(),
-    limits: { outOfOrderTimeWindowMs: 9 * HOUR },
-  });
+  const bucket = new MemoryBucket();
+  const limits = { outOfOrderTimeWindowMs: 9 * HOUR };
+  const fixture = await IngesterFixture.start({ clock, bucket, limits });
+  let ulids: string[] | undefined;
   for (const name of ["listed", "newer"]) {
     await fixture.push("a", hours(name));
     await fixture.flush();
+    const { index } = await buildBucketIndex(bucket, "a", undefined, { nowMs: clock.nowMs() });
+    ulids ??= index.blocks.map(({ ulid }) => ulid);
     await clock.advance(2000);
   }
   await fixture.push("a", hours("head"));
-  const inBucket = { shippedBeforeMs: START + 1000, maxTimeMs: START + 2 * HOUR - 1 };
+  const listedBlocks = { ulids: ulids ?? [], maxTimeMs: START + 2 * HOUR - 1 };
   const set = await fixture.ingester.select("a", {
     ...FOREVER,
     matchers: [],
     limits: { seriesMax: 0, chunksMax: 0, chunkBytesMax: 0 },
-    hints: { resolutionMaxMs: HOUR, aggregates: [], inBucket },
+    hints: { resolutionMaxMs: HOUR, aggregates: [], listedBlocks },
   });
   const counts = Object.entries(readSeriesSet(set)).map(([key, { length }]) => `${key} ${length}`);
   assert.deepEqual(counts.sort(), ["__name__=head 16", "__name__=listed 8", "__name__=newer 16"]);

@@ -111,7 +111,42 @@ export function drawLife(seed: number): Life {
   if (dice.chance(0.3)) steps.splice(dice.between(3, steps.length), 0, ...disagreement(dice));
   if (dice.chance(0.3)) steps.splice(dice.between(3, steps.length), 0, ...partialRestore(dice));
   if (dice.chance(0.08)) return { ...life, settings: {}, steps: tombstones(dice) };
-  return dice.chance(0.08) ? { ...life, steps: [...steps, ...mixedRestore(dice)] } : life;
+  if (dice.chance(0.08)) return { ...life, steps: [...steps, ...mixedRestore(dice)] };
+  if (dice.chance(0.3)) steps.splice(dice.between(3, steps.length), 0, ...wrongServerClock(dice));
+  return life;
+}
+
+/** The server's clock is wrong for a few steps. */
+function wrongServerClock(dice: Dice): Step[] {
+  const aheadMinutes = dice.oneOf([
+    30,
+    -30,
+    3 * 60,
+    -8 * 60,
+    3 * 24 * 60,
+    -3 * 24 * 60,
+    YEAR_MINUTES,
+  ]);
+  const draws: Draw[] = [
+    block,
+    run,
+    run,
+    deleteSeries,
+    () => ({ do: "flush" }),
+    () => ({ do: "restart server" }),
+    () => ({ do: "new panel" }),
+    () => ({ do: "outage", minutes: 20 }),
+    () => [{ do: "delete tenant" }, { do: "round", afterHours: 13 }, run(dice)],
+    () => ({ do: "wait", minutes: dice.oneOf([16, 140, 13 * 60]) }),
+    // With the clock behind, the samples would be refused as too new.
+    ...(aheadMinutes > 0 ? [push] : []),
+  ];
+  return [
+    { do: "server clock", aheadMinutes },
+    ...Array.from({ length: dice.between(0, 3) }, () => dice.oneOf(draws)(dice)).flat(),
+    { do: "server clock", aheadMinutes: 0 },
+    ...(dice.chance(0.5) ? [push(dice)] : []),
+  ];
 }
 
 /** Downsampled days get tombstones, and go through merges and edits before their raw blocks expire. */

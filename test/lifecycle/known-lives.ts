@@ -439,6 +439,16 @@ export const KNOWN_LIVES: Record<string, Life> = {
     ],
     { seed: 116, hour: 0, settings: { downsampling: true } },
   ),
+  "a shipped block that no index lists yet is read from an ingester whose clock is behind": life(
+    [
+      { do: "block", keys: ["a"], endsHoursAgo: 0, hours: 2, via: "upload" },
+      { do: "push", keys: ["h"], hoursAgo: [3] },
+      { do: "compact", afterHours: 13 },
+      { do: "round", afterHours: 13 },
+      { do: "server clock", aheadMinutes: -30 },
+    ],
+    { seed: 1205, hour: 1, settings: { downsampling: true }, isAuto: true },
+  ),
   "another program's folder is untouched": life([{ do: "plant", what: "uploads" }]),
   "a block at the root of the bucket is untouched": life([{ do: "plant", what: "root block" }]),
   "other files in the tenant's folder are untouched": life([{ do: "plant", what: "in tenant" }]),

@@ -47,6 +47,8 @@ interface Expiry {
   keptUntilMs: number;
   mayBeDestroyed: boolean;
   mustBeHidden: boolean;
+  /** When `mustBeHidden` last became true. */
+  hiddenAtMs: number;
 }
 
 export interface Deletion {
@@ -96,6 +98,8 @@ export class Model {
   #faultUntilMs = Number.NEGATIVE_INFINITY;
   /** Marked blocks have lost their successor, which only a cleanup puts right. */
   #hasStranded = false;
+  /** Readers count the time until an expired block is hidden on their own clock. */
+  readerAheadMs = 0;
 
   constructor(settings: Settings, nowMs: () => number) {
     this.#settings = settings;
@@ -267,6 +271,7 @@ export class Model {
       for (const level of LEVELS) {
         const expiry = copy.expiry[level];
         if (this.#mustExpire(copy, level, this.#settings, beganAtMs - SKEW_MS)) {
+          if (!expiry.mustBeHidden) expiry.hiddenAtMs = this.#nowMs();
           expiry.mustBeHidden = true;
         } else if (!this.#mayExpire(copy, level, false) && !expiry.mayBeDestroyed) {
           copy.expiry[level] = unexpired();
@@ -330,10 +335,13 @@ export class Model {
   #verdict(copy: Copy, level: "raw" | "all"): Verdict {
     const expiries = [copy.expiry.all, copy.expiry[level]];
     if (copy.pending.size > 0 || copy.deleted === "yes") return "must not";
-    if (expiries.some(({ mustBeHidden }) => mustBeHidden)) return "must not";
-    if (copy.lacks.some((finer) => !copy.expiry[finer].mustBeHidden)) return "may";
+    const readerMs = this.#nowMs() + this.readerAheadMs;
+    const isHidden = (one: Expiry): boolean => one.mustBeHidden && one.hiddenAtMs <= readerMs;
+    if (expiries.some(isHidden)) return "must not";
+    if (copy.lacks.some((finer) => !isHidden(copy.expiry[finer]))) return "may";
     const isKnown = copy.isPushed || copy.writtenAtMs < this.#knownUntilMs;
-    const mayBeHidden = expiries.some((expiry) => expiry.mayBeHiddenFromMs <= this.#nowMs());
+    const latestMs = Math.max(readerMs, this.#nowMs());
+    const mayBeHidden = expiries.some((expiry) => expiry.mayBeHiddenFromMs <= latestMs);
     return !isKnown || mayBeHidden || copy.isDisplaced || copy.deleted === "maybe" ? "may" : "must";
   }
 
@@ -379,6 +387,7 @@ function unexpired(): Expiry {
     keptUntilMs: 0,
     mayBeDestroyed: false,
     mustBeHidden: false,
+    hiddenAtMs: 0,
   };
 }
 

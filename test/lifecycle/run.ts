@@ -203,6 +203,8 @@ class Run {
       case "clock":
         (await world.compactor(step.on)).clock.aheadMs = step.aheadMinutes * MINUTE_MS;
         return;
+      case "server clock":
+        return world.setServerClock(step.aheadMinutes * MINUTE_MS);
       case "rest":
         return await this.#rest();
     }
@@ -295,6 +297,7 @@ class Run {
   async #rest(): Promise<void> {
     const world = this.#world;
     world.catchUp();
+    world.setServerClock(0);
     await this.#operator.repair();
     for (const compactor of world.compactors) {
       compactor.clock.aheadMs = 0;

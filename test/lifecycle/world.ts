@@ -87,6 +87,10 @@ export class World {
     this.server = await this.#start("server", "server", old, this.model.settings);
   }
 
+  setServerClock(aheadMs: number): void {
+    this.server.clock.aheadMs = this.model.readerAheadMs = aheadMs;
+  }
+
   async restartCompactor(on: number, { hasLimits = true } = {}): Promise<Process> {
     const old = this.#compactors.get(on);
     old?.kill();

@@ -32,10 +32,7 @@ const FRESH_MS = 3_600_000;
 
 /** `ingesterRetentionMs`: the default for ingesters that publish none; 0 is unlimited. */
 export function allSamples(
-  {
-    ingesterRetentionMs,
-    isAlone = false,
-  }: { readonly ingesterRetentionMs: number; readonly isAlone?: boolean },
+  { ingesterRetentionMs }: { readonly ingesterRetentionMs: number },
   deps: AllSamplesDependencies,
 ): Queryable {
   const { ingesters, ingesterRing, lossWarning, extraAheadMs, clock, registry } = deps;
@@ -56,7 +53,6 @@ export function allSamples(
     retainedSinceMs,
     freshSinceMs: () =>
       ingesterRing.view.members.length > 0 ? clock.nowMs() - FRESH_MS : Infinity,
-    isAlone,
     blocks,
   });
   const samples = new RecentUploads({ others, completeSinceMs: sinceMs, blocks });

@@ -53,13 +53,11 @@ export interface TieredDependencies {
   readonly retainedSinceMs: () => number;
   /** Samples from this time on are normally in no block yet. */
   readonly freshSinceMs: () => number;
-  /** Ingester and compactor run in this process, so their clocks agree. */
-  readonly isAlone?: boolean;
   readonly blocks: Pick<BlocksReader, "plan" | "select" | "labelNames" | "labelValues" | "series">;
 }
 
-/** Tolerated clock skew. */
-const CLOCK_MARGIN_MS = 60_000;
+/** Limits the size of a request. Ingesters return the blocks that it does not name, which is only slower. */
+const LISTED_BLOCKS_MAX = 4096;
 
 const noTexts = (): string[] => [];
 
@@ -140,8 +138,11 @@ export class TieredQueryable implements Queryable {
     if (scope === undefined || hints?.isBounded !== true) return request;
     const untilMs = aggregatesUntilMs(scope.plan);
     if (untilMs === undefined) return request;
-    const shippedBeforeMs = scope.plan.listedAtMs - (this.#deps.isAlone ? 0 : CLOCK_MARGIN_MS);
-    return { ...request, hints: { ...hints, inBucket: { shippedBeforeMs, maxTimeMs: untilMs } } };
+    const ulids = scope.plan.shipped.flatMap(({ ulid, minTimeMs }) =>
+      minTimeMs <= untilMs ? ulid : [],
+    );
+    const listedBlocks = { ulids: ulids.slice(0, LISTED_BLOCKS_MAX), maxTimeMs: untilMs };
+    return { ...request, hints: { ...hints, listedBlocks } };
   }
 
   async #stored(

@@ -50,7 +50,7 @@ const selectRequest = z.object({
       resolutionMaxMs: z.number(),
       aggregates: z.array(z.enum(AGGREGATES)),
       isBounded: z.literal(true).optional(),
-      inBucket: z.object({ shippedBeforeMs: z.number(), maxTimeMs: z.number() }).optional(),
+      listedBlocks: z.object({ ulids: z.array(z.string()), maxTimeMs: z.number() }).optional(),
       newestOnly: z.literal(true).optional(),
     })
     .optional(),

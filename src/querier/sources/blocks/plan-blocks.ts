@@ -33,8 +33,8 @@ export interface BlocksPlan {
   readonly labelConflicts: ReadonlyMap<string, string>;
   /** The last time for which only downsampled blocks are left; undefined if there is none. */
   readonly lacksRawUntilMs: number | undefined;
-  /** The plan covers every block uploaded before this time. */
-  readonly listedAtMs: number;
+  /** The ingesters' own blocks in the range that the plan accounts for, also those that were replaced or have expired. */
+  readonly shipped: readonly IndexedBlock[];
 }
 
 export interface ResolutionChoice {
@@ -52,7 +52,7 @@ export function planBlocks(
   choice: ResolutionChoice,
   gone: ReadonlySet<string> = new Set(),
 ): BlocksPlan {
-  const { blocks, deletionMarks, damagedBlocks = [], updatedAtMs } = index;
+  const { blocks, deletionMarks, damagedBlocks = [], hiddenBlocks = [] } = index;
   const { replaced } = successionOf(index);
   const overlaps = ({ minTimeMs, maxTimeMs }: ChosenRange): boolean =>
     minTimeMs <= range.maxTimeMs && maxTimeMs > range.minTimeMs;
@@ -87,7 +87,13 @@ export function planBlocks(
         ? choose(false)
         : withCopies(rawFirst, staying, choice),
     lacksRawUntilMs: aggregatesUntilMs({ blocks: rawFirst }),
-    listedAtMs: updatedAtMs,
+    shipped: [...blocks, ...hiddenBlocks].filter(
+      (block) =>
+        block.isIngested &&
+        block.compactionLevel === 1 &&
+        block.resolutionMs === 0 &&
+        overlaps(block),
+    ),
     leaving,
     keepingDeleted,
     labelConflicts: labelConflicts(current),
