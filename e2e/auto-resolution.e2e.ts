@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { compactAtOnce } from "./harness/compaction.ts";
 import { temporaryFolder } from "./harness/folder.ts";
 import { Muninn } from "./harness/muninn.ts";
 import { pollUntil } from "./harness/poll.ts";
@@ -13,7 +12,10 @@ test("pushed history answers from 1 h data while the ingester still has its bloc
   await using muninn = await Muninn.start({
     dataDirectory: folder.path,
     flags: [
-      ...compactAtOnce(),
+      // With the default deletion delay: the index must still list the ingester's blocks.
+      "-compactor.first-level-compaction-wait-period=0s",
+      "-blocks-storage.bucket-store.ignore-deletion-marks-delay=1ms",
+      "-compactor.cleanup-interval=500ms",
       "-compactor.compaction-interval=1s",
       "-blocks-storage.bucket-store.sync-interval=1s",
       "-query-frontend.cache-results=false",
