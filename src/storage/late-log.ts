@@ -18,22 +18,27 @@ export function oldBeforeMs({ maxCacheFreshnessMs }: Limits, nowMs: number): num
   return nowMs - maxCacheFreshnessMs + Math.min(CLOCK_MARGIN_MS, maxCacheFreshnessMs / 2);
 }
 
+interface Moment {
+  readonly wallMs: number;
+  readonly monotonicMs: number;
+}
+
 interface Noted {
-  knownSinceMs: number;
+  knownSince: Moment;
   /** When it changed last, by the start of the hour; in the order of changes. */
-  readonly hours: Map<number, number>;
+  readonly hours: Map<number, Moment>;
 }
 
 export class LateLog {
   readonly #clock: Clock;
   /** For tenants without an entry. */
-  #knownSinceMs: number;
+  #knownSince: Moment;
   #latestMs = Number.NEGATIVE_INFINITY;
   readonly #tenants = new Map<string, Noted>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
-    this.#knownSinceMs = this.nowMs();
+    this.#knownSince = this.#now();
   }
 
   /** Never goes back: a sample that arrives after a result was cached must not look earlier than that result, or too new for it. */
@@ -45,33 +50,46 @@ export class LateLog {
   note(tenant: string, { oldestMs, newestMs }: SampleTimes): void {
     if (this.#tenants.size >= TENANTS_MAX) {
       this.#tenants.clear();
-      this.#knownSinceMs = this.nowMs();
+      this.#knownSince = this.#now();
     }
     const noted = this.#tenants.get(tenant) ?? {
-      knownSinceMs: this.#knownSinceMs,
+      knownSince: this.#knownSince,
       hours: new Map(),
     };
     this.#tenants.set(tenant, noted);
-    const nowMs = this.nowMs();
+    const now = this.#now();
     const { hours } = noted;
     // Samples of a push are near each other; of one that covers years, only the newest hours are noted, and the rest is not known.
     const firstMs = Math.max(oldestMs, newestMs - HOURS_MAX * HOUR_MS);
-    if (firstMs > oldestMs) noted.knownSinceMs = nowMs;
+    if (firstMs > oldestMs) noted.knownSince = now;
     for (let at = Math.floor(firstMs / HOUR_MS); at * HOUR_MS <= newestMs; at++) {
       hours.delete(at * HOUR_MS);
-      hours.set(at * HOUR_MS, nowMs);
+      hours.set(at * HOUR_MS, now);
     }
-    for (const [startMs, changedAtMs] of hours) {
+    for (const [startMs, changed] of hours) {
       if (hours.size <= HOURS_MAX) break;
       hours.delete(startMs);
-      noted.knownSinceMs = Math.max(noted.knownSinceMs, changedAtMs);
+      if (this.#timeMs(changed) > this.#timeMs(noted.knownSince)) noted.knownSince = changed;
     }
   }
 
   of(tenant: string): LateSamples {
-    const noted = this.#tenants.get(tenant);
-    const nowMs = this.nowMs();
-    if (noted === undefined) return { knownSinceMs: this.#knownSinceMs, hours: [], nowMs };
-    return { knownSinceMs: noted.knownSinceMs, hours: lateHours(noted.hours), nowMs };
+    const { knownSince = this.#knownSince, hours = [] } = this.#tenants.get(tenant) ?? {};
+    const changes = new Map([...hours].map(([startMs, at]) => [startMs, this.#timeMs(at)]));
+    return {
+      knownSinceMs: this.#timeMs(knownSince),
+      hours: lateHours(changes),
+      nowMs: this.nowMs(),
+    };
+  }
+
+  #now(): Moment {
+    return { wallMs: this.nowMs(), monotonicMs: this.#clock.monotonicMs() };
+  }
+
+  /** The clock may have been behind then, and corrected since. */
+  #timeMs({ wallMs, monotonicMs }: Moment): number {
+    const agoMs = Math.ceil(this.#clock.monotonicMs() - monotonicMs);
+    return Math.max(wallMs, this.#clock.nowMs() - agoMs);
   }
 }

@@ -81,3 +81,20 @@ test("several ingesters know together what each of them knows, since the last on
     { knownSinceMs: 6, hours: [hour(-HOUR_MS, 8), hour(0, 8), hour(HOUR_MS, 9)] },
   );
 });
+
+test("what was noted while the clock was behind has its true time after the correction", async (t) => {
+  const clock = new TestClock(START_MS);
+  const nowMs = clock.nowMs.bind(clock);
+  const behind = t.mock.method(clock, "nowMs", () => nowMs() - HOUR_MS);
+  const log = new LateLog(clock);
+  await clock.advance(MINUTE_MS);
+  log.note("t", { oldestMs: 0, newestMs: 0 });
+  await clock.advance(MINUTE_MS);
+  behind.mock.restore();
+  assert.deepEqual(log.of("t"), {
+    knownSinceMs: START_MS,
+    hours: [{ startMs: 0, changedAtMs: START_MS + MINUTE_MS }],
+    nowMs: clock.nowMs(),
+  });
+  assert.equal(log.of("other").knownSinceMs, START_MS);
+});
