@@ -113,6 +113,43 @@ test("a querier whose clock is behind reads what ingesters have dropped from the
   assert.equal(found["__name__=up"]?.length, dropped.length);
 });
 
+test("the recent blocks of a restored tenant are read from the bucket, as ingesters dropped them", async () => {
+  const { gateway, indexes, bucket, clock, registry } = newGateway();
+  const minTimeMs = clock.nowMs() - 3 * HOUR_MS;
+  const times = { minTimeMs, maxTimeMs: minTimeMs + HOUR_MS };
+  const shipped = up(times.minTimeMs, times.maxTimeMs);
+  const series = [{ labels: { __name__: "up" }, chunks: cutChunks(columnsOf(shipped)) }];
+  await putBlock(bucket, { tenant: "t", ulid: ulid(1) }, series, times);
+  const holder = instance("i", { registeredAtMs: 0 });
+  const countAfter = async (deletedAtMs: number | undefined): Promise<number | undefined> => {
+    registry.clear();
+    const queryable = allSamples(
+      { ingesterRetentionMs: 13 * HOUR_MS },
+      {
+        ingesters: new MemoryQueryable({}),
+        ingesterRing: {
+          view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
+        },
+        indexes: {
+          get: async (tenant) => stamped(await indexes.get(tenant)),
+          getSoon: async (tenant) => stamped(await indexes.get(tenant)),
+          reload: async (tenant) => stamped(await indexes.reload(tenant)),
+        },
+        deletedTenants: { deletedAtMs: () => deletedAtMs },
+        gatewaysFor: onlyGateway(gateway),
+        clock,
+        registry,
+      },
+    );
+    const found = await readSeriesSet(await queryable.select("t", { ...SELECT_ALL, ...times }));
+    return found["__name__=up"]?.length;
+  };
+  assert.equal(await countAfter(clock.nowMs()), shipped.length);
+  assert.equal(await countAfter(minTimeMs - 5 * HOUR_MS), shipped.length, "by a clock behind");
+  assert.equal(await countAfter(minTimeMs - 48 * HOUR_MS), undefined, "left to the ingesters");
+  assert.equal(await countAfter(undefined), undefined, "left to the ingesters");
+});
+
 test("a single process that starts with its clock behind does not vouch for later merged blocks", async () => {
   const clock = new TestClock();
   const isHeld = heldBySingleProcess(clock, () => false);

@@ -23,12 +23,15 @@ export interface AllSamplesDependencies
   readonly ingesterRing: { readonly view: BucketChangesView; readonly descriptor?: RingDescriptor };
   readonly lossWarning?: CompleteQueryableDependencies["lossWarning"];
   readonly extraAheadMs?: CompleteQueryableDependencies["extraAheadMs"];
+  readonly deletedTenants?: { deletedAtMs(tenant: string): number | undefined };
   readonly clock: Clock;
   readonly registry: Registry;
 }
 
 /** A range becomes a block an hour after its end, at the earliest. */
 const FRESH_MS = 3_600_000;
+/** By which samples from before a tenant's deletion may look newer than it, as clocks differ. */
+const DELETION_MARGIN_MS = 86_400_000;
 
 /** `ingesterRetentionMs`: the default for ingesters that publish none; 0 is unlimited. */
 export function allSamples(
@@ -46,7 +49,13 @@ export function allSamples(
   };
   const retainedSinceMs = (): number =>
     clock.nowMs() - shortestRetentionMs(ingesterRing.view.members, ingesterRetentionMs);
-  const blocks = new BlocksReader({ ...deps, metrics: blocksReadMetrics(registry) });
+  // Ingesters drop a deleted tenant's blocks, and a restore brings back only those in the bucket.
+  const isHeld: AllSamplesDependencies["isHeld"] = (tenant, block) => {
+    const deletedAtMs = deps.deletedTenants?.deletedAtMs(tenant) ?? -Infinity;
+    const droppedUntilMs = deletedAtMs + DELETION_MARGIN_MS + (extraAheadMs?.(tenant) ?? 0);
+    return block.minTimeMs > droppedUntilMs && (deps.isHeld?.(tenant, block) ?? true);
+  };
+  const blocks = new BlocksReader({ ...deps, isHeld, metrics: blocksReadMetrics(registry) });
   const others = new TieredQueryable({
     ingesters,
     completeSinceMs: sinceMs,
