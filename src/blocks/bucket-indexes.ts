@@ -357,10 +357,11 @@ export class BucketIndexes {
 
 /** Marked blocks do not count: they may have been deleted since the listing. */
 function lacksBlocksOf(written: BucketIndex, listed: BucketIndex | undefined): boolean {
-  const known = new Set(
-    [...written.blocks, ...(listed?.deletionMarks ?? [])].map((one) => one.ulid),
-  );
-  return listed?.blocks.some(({ ulid }) => !known.has(ulid)) ?? false;
+  const ulidsOf = (index: BucketIndex | undefined): string[] =>
+    [...(index?.blocks ?? []), ...(index?.damagedBlocks ?? [])].map(({ ulid }) => ulid);
+  const marked = listed?.deletionMarks.map(({ ulid }) => ulid) ?? [];
+  const known = new Set([...ulidsOf(written), ...marked]);
+  return ulidsOf(listed).some((ulid) => !known.has(ulid));
 }
 
 /** What either index knows, whichever is newer. Where both have an entry, it is `right`'s. */

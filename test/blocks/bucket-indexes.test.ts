@@ -207,6 +207,26 @@ for (const aheadMinutes of [-30, 0, 30, 70]) {
   });
 }
 
+test("a damaged block that a listing found after a change is reported until the index has it", async () => {
+  const { bucket, clock, compact } = fixture();
+  const indexes = new BucketIndexes(BUCKET_INDEXES_DEFAULTS, {
+    bucket,
+    clock,
+    logger: new MemoryLogger(),
+    registry: new Registry(),
+    changes: () => "a@1",
+  });
+  const damaged = async () => (await indexes.reload("t")).damagedBlocks?.map((one) => one.ulid);
+  await putMeta(bucket, "t", ulid(1));
+  await compact();
+  await bucket.put(`t/${ulid(2)}/meta.json`, text("{"));
+  assert.deepEqual(await damaged(), [ulid(2)]);
+  assert.deepEqual(await damaged(), [ulid(2)], "the written index is older");
+  await compact();
+  bucket.before = ({ operation }) => assert.notEqual(operation, "list");
+  assert.deepEqual(await damaged(), [ulid(2)]);
+});
+
 test("after an idle night, getSoon gives the index that queries will read", async () => {
   const { bucket, indexes, blocks, clock } = fixture();
   assert.deepEqual(await blocks(), []);
