@@ -27,6 +27,7 @@ export const repairModule = moduleOf<Parts>()(
       exemplars,
       clock,
       limits,
+      shardSizes: () => limits.shardSizesDigest,
       deletedTenants,
       files: machine.fileSystem,
       random: machine.random,

@@ -69,6 +69,7 @@ export class Overrides implements LimitsSource {
   readonly #metrics: OverridesMetrics;
   #current: RuntimeConfig;
   #version = 1;
+  #shardSizes: { readonly version: number; readonly digest: string } | undefined;
   #sha256: string | undefined;
   #loadedAtMs: number | undefined;
   #errors: readonly string[] = [];
@@ -114,6 +115,20 @@ export class Overrides implements LimitsSource {
 
   get version(): number {
     return this.#version;
+  }
+
+  /** Equal in two processes if they give every tenant the same shard size. */
+  get shardSizesDigest(): string {
+    if (this.#shardSizes?.version !== this.#version) {
+      const usual = this.#options.limits.ingestionTenantShardSize;
+      const others = [...this.#current.tenants].flatMap(([tenant, limits]) => {
+        const size = limits.ingestionTenantShardSize;
+        return size === usual ? [] : [`${tenant}=${size}`];
+      });
+      const digest = sha256(JSON.stringify([usual, others.sort()]));
+      this.#shardSizes = { version: this.#version, digest };
+    }
+    return this.#shardSizes.digest;
   }
 
   get doubt(): string | undefined {

@@ -92,6 +92,8 @@ interface Fields {
   repair: RepairState;
   /** Marks of the losses and requests since which it has compared everything with every peer. */
   copied: readonly string[];
+  /** While any are open: a hash of all that decides who owns a key, as this ingester sees it. */
+  repairOwners: string;
   /** Marks of the losses that all ingesters have listed as copied. */
   closed: readonly string[];
   /** Those of them that cost no exemplars or metadata either. */
@@ -176,6 +178,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   flushedSinceMs: number("flushed_since_ms"),
   repair: { key: "repair_state", parse: parseRepair, format: repairText },
   copied: list("repair_copied"),
+  repairOwners: text("repair_owners"),
   closed: list("repair_closed"),
   closedExemplars: list("repair_closed_exemplars"),
   repairRequest: number("repair_wanted"),

@@ -82,6 +82,21 @@ test("a change is in force after the reload period; the version grows only if a 
   assert.equal(clock.timersWaiting, 0);
 });
 
+test("the digest of shard sizes changes with them alone", async () => {
+  const { overrides, write } = await setUp({ "r.yaml": "overrides: {}\n" });
+  await overrides.start();
+  const none = overrides.shardSizesDigest;
+  await write("r.yaml", teamA);
+  await overrides.reload();
+  assert.equal(overrides.shardSizesDigest, none);
+  await write("r.yaml", `${teamA}    ingestion_tenant_shard_size: 3\n`);
+  await overrides.reload();
+  assert.notEqual(overrides.shardSizesDigest, none);
+  await overrides.stop();
+  const other = await setUp({ "r.yaml": teamA }, ["-distributor.ingestion-tenant-shard-size=3"]);
+  assert.notEqual(other.overrides.shardSizesDigest, none);
+});
+
 test("a bad file: old limits, one warning for each change, metric 0, the error on the page; then well again", async () => {
   const { overrides, clock, logger, write, metric } = await setUp({ "r.yaml": teamA });
   await overrides.start();

@@ -59,6 +59,7 @@ export class RepairCluster {
   readonly #instances = new Map<string, Instance>();
   readonly #nodes = new Map<string, RepairNode>();
   readonly #disks = new Map<string, MemoryFileSystem>();
+  readonly #shardSizes = new Map<string, number>();
   #starts = 0;
 
   private constructor(options: RepairClusterOptions) {
@@ -94,6 +95,11 @@ export class RepairCluster {
     this.ring.update(new Map(this.#instances), this.clock.nowMs());
   }
 
+  /** As that ingester's repair sees it. */
+  setShardSize(id: string, size: number): void {
+    this.#shardSizes.set(id, size);
+  }
+
   async start(id: string, overrides: Partial<RepairOptions> = {}): Promise<void> {
     const { clock, bucket, ring } = this;
     const files = this.#disks.get(id) ?? new MemoryFileSystem();
@@ -104,8 +110,10 @@ export class RepairCluster {
       maxCacheFreshnessMs: 600_000,
       ...this.#options.limits,
     };
+    const shardSize = (): number =>
+      this.#shardSizes.get(id) ?? tenantLimits.ingestionTenantShardSize;
     const limits: LimitsSource = {
-      forTenant: () => tenantLimits as Limits,
+      forTenant: () => ({ ...tenantLimits, ingestionTenantShardSize: shardSize() }) as Limits,
       version: 1,
     };
     const deletedTenants = new DeletedTenants({ bucket, clock, logger: new MemoryLogger() });
@@ -139,6 +147,7 @@ export class RepairCluster {
         await this.onWrite();
         return await cutHere(files).writeCopies(job);
       },
+      shardSizes: () => String(shardSize()),
       member: this.member(id),
       unreachable: () => this.unreachable,
       connect: ({ instance }) => this.#connect(instance.id, id),

@@ -28,6 +28,8 @@ export function simRepair(context: Context, ingester: Ingester, parts: Parts): S
     source: new RepairSource(options, deps),
     repair: new ReplicaRepair(options, {
       ...deps,
+      // All tenants have the same.
+      shardSizes: () => String(parts.limits.forTenant("any").ingestionTenantShardSize),
       deletedTenants: new DeletedTenants(deps),
       metrics: repairMetrics(registry),
       writeCopies: machine.openCutThread().writeCopies,

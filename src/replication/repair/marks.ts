@@ -10,24 +10,33 @@ export function hasCopied(instance: Instance, mark: string): boolean {
   return stateOf(instance).copied?.includes(mark) ?? false;
 }
 
-/**
- * Marks of the open requests to copy under-replicated samples, by requester. They include all that decides who owns a key, so
- * copies made under another ring or replication factor do not count.
- */
-export function requestMarks({ members, options, spansZones }: RingView): Map<string, string> {
-  const holders = members.map(({ instance }) => instance).filter(({ hasData }) => hasData);
-  const asking = holders.filter((one) => (stateOf(one).repairRequest ?? 0) > 0);
-  if (asking.length === 0) return new Map();
-  const owners = holders.map((one) => [
+function holdersOf({ members }: RingView): Instance[] {
+  return members.map(({ instance }) => instance).filter(({ hasData }) => hasData);
+}
+
+/** Of all in the ring that decides who owns a key. */
+export function ownersHash(view: RingView): number {
+  const { options, spansZones } = view;
+  const owners = holdersOf(view).map((one) => [
     one.id,
     one.zone,
     one.registeredAtMs,
     one.readOnly,
     one.tokens.length,
   ]);
-  const ring = hashText(
+  return hashText(
     JSON.stringify([options.replicationFactor, options.zoneAware, spansZones, owners]),
   );
+}
+
+/**
+ * Marks of the open requests to copy under-replicated samples, by requester. They include the owners, so copies made under
+ * another ring or replication factor do not count.
+ */
+export function requestMarks(view: RingView): Map<string, string> {
+  const asking = holdersOf(view).filter((one) => (stateOf(one).repairRequest ?? 0) > 0);
+  if (asking.length === 0) return new Map();
+  const ring = ownersHash(view);
   return new Map(
     asking.map((one) => [
       one.id,

@@ -10,6 +10,7 @@ const schema = z.object({
   version: z.literal(VERSION),
   peers: times,
   losses: z.array(z.string()),
+  owners: z.string().optional(),
   closed: z.array(z.string()),
   closed_exemplars: z.array(z.string()).default([]),
   resume: z.object({ tenant: z.string(), start_ms: z.number(), peers: times }).optional(),
@@ -28,6 +29,8 @@ export class RepairStateFile {
   readonly comparedUntilMs = new Map<string, number>();
   /** Marks of the losses that were known when `comparedUntilMs` was last cleared. */
   losses: readonly string[] = [];
+  /** The owners of keys since then, while a loss or a request is open. */
+  owners: string | undefined;
   /** Marks of repaired losses. */
   closed: readonly string[] = [];
   closedExemplars: readonly string[] = [];
@@ -51,6 +54,7 @@ export class RepairStateFile {
       const { peers, losses, closed, resume, ...rest } = schema.parse(JSON.parse(text));
       for (const [id, untilMs] of peers) this.comparedUntilMs.set(id, untilMs);
       this.losses = losses;
+      this.owners = rest.owners;
       this.closed = closed;
       this.closedExemplars = rest.closed_exemplars;
       if (resume === undefined) return;
@@ -81,11 +85,12 @@ export class RepairStateFile {
   }
 
   async #write(): Promise<void> {
-    const { losses, closed, resume } = this;
+    const { losses, owners, closed, resume } = this;
     const text = JSON.stringify({
       version: VERSION,
       peers: [...this.comparedUntilMs],
       losses,
+      owners,
       closed,
       closed_exemplars: this.closedExemplars.length > 0 ? this.closedExemplars : undefined,
       resume: resume && {

@@ -2,6 +2,7 @@
 
 import { every, type Timer } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
+import { hashText } from "../../ring/hash-text.ts";
 import { type Loss, localTimeMs, type Member, servesReads } from "../../ring/ring-view.ts";
 import type { RingWatch } from "../../ring/ring-watch.ts";
 import type { RepairPeer } from "../../rpc/repair.ts";
@@ -16,7 +17,7 @@ import { CopyStore, type CopyStoreDependencies } from "./copy-store.ts";
 import { ExemplarOwners } from "./exemplar-owners.ts";
 import { ownedKeyRanges } from "./key-ranges.ts";
 import type { ExemplarStore } from "./local-data.ts";
-import { hasCopied, openLosses, requestMarks } from "./marks.ts";
+import { hasCopied, openLosses, ownersHash, requestMarks } from "./marks.ts";
 import { MissingSamples } from "./missing-samples.ts";
 import type { RepairOptions } from "./options.ts";
 import { RepairRound } from "./repair-round.ts";
@@ -32,6 +33,8 @@ const RETRY_MAX_MS = 60_000;
 
 export interface ReplicaRepairDependencies extends CopyStoreDependencies {
   readonly ring: SafetyRing & Pick<RingWatch, "shard">;
+  /** Changes with the shard size of any tenant. */
+  readonly shardSizes: () => string;
   readonly exemplars?: ExemplarStore | undefined;
   readonly member: Pick<RingMember, "instance" | "setState">;
   readonly connect: (member: Member) => RepairPeer & { close(): Promise<void> };
@@ -160,20 +163,39 @@ export class ReplicaRepair {
     this.#notBeforeMs = Math.max(this.#notBeforeMs, this.#deps.clock.monotonicMs() + delayMs);
   }
 
-  /** After a loss any sample may be short of a copy, and keys may have new owners: everything is compared again. So it is on request. */
+  /**
+   * After a loss any sample may be short of a copy: everything is compared again. So it is on request. Each ingester copies only
+   * its own keys, so it begins anew if they get other owners meanwhile.
+   */
   #noticeLosses(): void {
     const state = this.#state;
     const { view, descriptor } = this.#deps.ring;
-    const marks = openLosses(view, descriptor)
-      .map(lossMark)
-      .filter((mark) => !state.closed.includes(mark));
+    const open = openLosses(view, descriptor).filter(
+      (loss) => !state.closed.includes(lossMark(loss)),
+    );
+    const marks = open.map(lossMark);
     const requests = [...requestMarks(view).values()];
+    const isCopying =
+      requests.length > 0 || open.some((one) => this.#isRetained(one.id, one.lostDataAtMs));
+    const owners = isCopying
+      ? hashText(this.#deps.shardSizes(), ownersHash(view)).toString(36)
+      : undefined;
     const isNew =
+      (isCopying && owners !== state.owners) ||
       marks.some((mark) => !state.losses.includes(mark)) ||
       requests.some((mark) => !this.#requests.includes(mark));
     state.losses = marks;
+    state.owners = owners;
     this.#requests = requests;
     if (isNew) this.#compareAgain();
+  }
+
+  get #retainedFromMs(): number {
+    return this.#deps.clock.nowMs() - (this.#options.retentionPeriodMs || Infinity);
+  }
+
+  #isRetained(id: string, timeMs = Infinity): boolean {
+    return localTimeMs(this.#deps.ring.view, id, timeMs) > this.#retainedFromMs;
   }
 
   #compareAgain(): void {
@@ -189,14 +211,14 @@ export class ReplicaRepair {
    * gone with them: queries must go on warning of that.
    */
   #closeLosses(): void {
-    const { ring, clock, logger } = this.#deps;
+    const { ring, logger } = this.#deps;
     const { view, descriptor } = ring;
     const state = this.#state;
-    const retainedFromMs = clock.nowMs() - (this.#options.retentionPeriodMs || Infinity);
-    const isRetained = (id: string, timeMs = Infinity): boolean =>
-      localTimeMs(view, id, timeMs) > retainedFromMs;
-    const open = openLosses(view, descriptor).filter((one) => isRetained(one.id, one.lostDataAtMs));
-    const gone = open.filter(({ id, goneBeforeMs }) => isRetained(id, goneBeforeMs));
+    const retainedFromMs = this.#retainedFromMs;
+    const open = openLosses(view, descriptor).filter((one) =>
+      this.#isRetained(one.id, one.lostDataAtMs),
+    );
+    const gone = open.filter(({ id, goneBeforeMs }) => this.#isRetained(id, goneBeforeMs));
     const holders = view.members.filter(({ instance }) => instance.hasData);
     // The loss of an only copy goes on warning after it is closed (losses.ts).
     const mayHaveCostAllCopies = (losses: readonly Loss[]): boolean =>
@@ -313,14 +335,22 @@ export class ReplicaRepair {
   #publish(): void {
     const { member, metrics, ring, unreachable } = this.#deps;
     const state = this.#shownState();
-    const { losses, closed, closedExemplars } = this.#state;
+    const { losses, owners: repairOwners, closed, closedExemplars } = this.#state;
     const requests = this.#store.mayHaveLeftOut ? [] : this.#requests;
     const copied = state.phase === "done" ? [...losses, ...requests] : [];
     // What it took in place of an owner that was down has its copies only when that owner has caught up too.
     const isVerified = state.phase === "done" && !this.#peers.some(isCatchingUp);
     const verified = isVerified ? { unverifiedMs: undefined } : {};
     const current = state.phase === "done" || state.phase === "off" ? { stalledMs: undefined } : {};
-    member.setState({ repair: state, copied, closed, closedExemplars, ...verified, ...current });
+    member.setState({
+      repair: state,
+      copied,
+      repairOwners,
+      closed,
+      closedExemplars,
+      ...verified,
+      ...current,
+    });
     metrics.peersBehind.set(state.phase === "off" ? 0 : this.#behind.length);
     metrics.progress.set(state.percent / 100);
     const { verdict } = restartSafety(ring, unreachable());
@@ -332,7 +362,7 @@ export class ReplicaRepair {
     if (blocked !== undefined) return { phase: "waiting", percent: 0, detail: blocked };
     if (!this.#options.enabled) return { phase: "off", percent: 100, detail: "" };
     const behind = this.#behind;
-    if (behind.length === 0) return { phase: "done", percent: 100, detail: "" };
+    if (behind.length === 0) return this.#finishedState();
     const running = this.#running?.isRoutine === false ? this.#running : undefined;
     const detail = behind.some(canServe) ? this.#failure : behind.map(whyNotServing).join("; ");
     if (running === undefined && detail !== undefined) {
@@ -340,6 +370,17 @@ export class ReplicaRepair {
     }
     const percent = Math.min(99, Math.floor(100 * (running?.round.progress ?? 0)));
     return { phase: "running", percent, detail: "" };
+  }
+
+  /** Ingesters that disagree on the owners may each have left a key to the other. */
+  #finishedState(): RepairState {
+    const { owners } = this.#state;
+    const other = this.#peers.find(
+      ({ instance }) => owners && (stateOf(instance).repairOwners ?? owners) !== owners,
+    );
+    if (other === undefined) return { phase: "done", percent: 100, detail: "" };
+    const detail = `${other.instance.id} has other shard sizes, ring settings or members`;
+    return { phase: "waiting", percent: 0, detail };
   }
 }
 
