@@ -61,3 +61,17 @@ test("a loss stays open while only some ingesters have the new shard size", asyn
   }
   await assertThreeCopiesWhenSafe(cluster);
 });
+
+test("an unverified ingester that has lost its keys meanwhile leaves them to the new owners", async () => {
+  const cluster = await RepairCluster.start({ count: 5, limits: { ingestionTenantShardSize: 3 } });
+  const { members } = cluster.ring.shard({ tenant: "t", size: 3 });
+  const [cut = "", behind = "", holder = ""] = members.map(({ instance }) => instance.id);
+  for (const id of [cut, behind]) await cluster.crash(id);
+  // The other copy went with a power cut.
+  await cluster.push(holder, "t", samples("m", SERIES, [NOW]));
+  for (const id of IDS) cluster.setShardSize(id, 0);
+  for (const id of [cut, behind]) await cluster.start(id);
+  cluster.member(cut).setState({ unverifiedMs: cluster.clock.nowMs() });
+  await cluster.clock.advance(1000);
+  await assertThreeCopiesWhenSafe(cluster);
+});

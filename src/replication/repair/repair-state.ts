@@ -29,7 +29,7 @@ export class RepairStateFile {
   readonly comparedUntilMs = new Map<string, number>();
   /** Marks of the losses that were known when `comparedUntilMs` was last cleared. */
   losses: readonly string[] = [];
-  /** The owners of keys since then, while a loss or a request is open. */
+  /** The owners of keys when it was last cleared for a gap or a request. */
   owners: string | undefined;
   /** Marks of repaired losses. */
   closed: readonly string[] = [];

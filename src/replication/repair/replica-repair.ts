@@ -63,6 +63,8 @@ export class ReplicaRepair {
   #unresponsive: ReadonlySet<string> = new Set();
   /** Marks of the requests to copy under-replicated samples that were known when everything was last compared anew. Not kept over restarts. */
   #requests: readonly string[] = [];
+  /** What peers must agree on, while a loss or a request is open. */
+  #copiedOwners: string | undefined;
   #running: Running | undefined;
   #ended: Promise<void> = Promise.resolve();
   #failure: string | undefined;
@@ -177,11 +179,18 @@ export class ReplicaRepair {
     const requests = [...requestMarks(view).values()];
     const isCopying =
       requests.length > 0 || open.some((one) => this.#isRetained(one.id, one.lostDataAtMs));
-    const owners = isCopying
+    // An unverified ingester copies back only the keys that it still owns.
+    const hasGap =
+      isCopying ||
+      view.members.some(({ instance }) =>
+        this.#isRetained(instance.id, stateOf(instance).unverifiedMs ?? -Infinity),
+      );
+    const owners = hasGap
       ? hashText(this.#deps.shardSizes(), ownersHash(view)).toString(36)
-      : undefined;
+      : state.owners;
+    this.#copiedOwners = isCopying ? owners : undefined;
     const isNew =
-      (isCopying && owners !== state.owners) ||
+      owners !== state.owners ||
       marks.some((mark) => !state.losses.includes(mark)) ||
       requests.some((mark) => !this.#requests.includes(mark));
     state.losses = marks;
@@ -335,7 +344,8 @@ export class ReplicaRepair {
   #publish(): void {
     const { member, metrics, ring, unreachable } = this.#deps;
     const state = this.#shownState();
-    const { losses, owners: repairOwners, closed, closedExemplars } = this.#state;
+    const { losses, closed, closedExemplars } = this.#state;
+    const repairOwners = this.#copiedOwners;
     const requests = this.#store.mayHaveLeftOut ? [] : this.#requests;
     const copied = state.phase === "done" ? [...losses, ...requests] : [];
     // What it took in place of an owner that was down has its copies only when that owner has caught up too.
@@ -374,7 +384,7 @@ export class ReplicaRepair {
 
   /** Ingesters that disagree on the owners may each have left a key to the other. */
   #finishedState(): RepairState {
-    const { owners } = this.#state;
+    const owners = this.#copiedOwners;
     const other = this.#peers.find(
       ({ instance }) => owners && (stateOf(instance).repairOwners ?? owners) !== owners,
     );
