@@ -255,12 +255,23 @@ export class GroupRunner {
     const owing = new Map(this.evaluator.behind.map((one) => [one, one.rule.expr]));
     this.evaluator.update(this.#plan);
     // Its inputs may record the times that it owes as they were before the edit.
-    const owed = { timeMs: this.#doneMs, isLate: true };
     for (const [{ rule, gaps }, expr] of owing) {
-      if (rule.expr !== expr && this.#deps.inputsOf(rule, this.#plan, owed).length > 0)
+      if (rule.expr !== expr && this.#deps.inputRulesOf(rule, this.#plan, this.#doneMs).length > 0)
         gaps.lackInput(this.#doneMs);
     }
+    const removed = new Set(owing.keys()).difference(new Set(this.evaluator.rules));
+    this.abandon([...removed], before);
     if (before.intervalMs < this.#plan.intervalMs) this.#notify("repeats");
+  }
+
+  /** A removed rule may have moved to another group, which does not make up what it owes. */
+  abandon(states: readonly RuleState[], plan: GroupPlan): void {
+    const firstMs = minOf(states.map(({ backlog }) => backlog.owedMs ?? Infinity));
+    const missed =
+      Math.floor((evaluationTimeMs(plan, this.#doneMs) - firstMs) / plan.intervalMs) + 1;
+    if (missed <= 0) return;
+    this.counts.missed += missed;
+    this.#deps.logger.warn({ ...this.#names, missed }, "a removed rule has missed evaluations");
   }
 
   /** Gives up the evaluations that are too far behind. */
@@ -275,7 +286,7 @@ export class GroupRunner {
       this.#takenOverMs = latestMs;
       for (const state of rules) {
         state.replayTo(Infinity);
-        state.alertsAtMs = -Infinity;
+        state.alertsAtMs = state.furthestMs = -Infinity;
         state.gaps = new Gaps();
       }
     }

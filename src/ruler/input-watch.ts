@@ -3,7 +3,7 @@ import type { Clock } from "../base/clock.ts";
 import type { GroupProgress, RuleProgress } from "../rpc/ruler.ts";
 import { OTHER_GROUP_POLL_MS } from "./eval/backlog.ts";
 import { BRIDGED_MS, LOOKBACK_MS } from "./eval/gaps.ts";
-import { namesReadBy, namesWrittenBy, readsFrom } from "./eval/rule-inputs.ts";
+import { type InputRules, namesReadBy, namesWrittenBy, readsFrom } from "./eval/rule-inputs.ts";
 import { exactKey } from "./eval/rule-state.ts";
 import { type GroupPlan, sourcesOf } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
@@ -48,7 +48,8 @@ interface Report {
 }
 
 interface Takeover {
-  readonly assignment: Assignment | undefined;
+  /** By the tenants that the group reads. */
+  readonly assignments: ReadonlyMap<string, Assignment | undefined>;
   readonly timeMs: number;
   /** On the monotonic clock. */
   readonly atMs: number;
@@ -75,8 +76,8 @@ export class InputWatch {
   /** Edits wait for the times up to a takeover, so the rules of that moment are the inputs of those times. */
   noteTakeover(plan: GroupPlan): void {
     const { clock, assignmentOf } = this.#deps;
-    const assignment = assignmentOf(plan.stored.tenant);
-    this.#takeovers.set(plan, { assignment, timeMs: clock.nowMs(), atMs: clock.monotonicMs() });
+    const assignments = new Map(tenantsReadBy(plan).map((one) => [one, assignmentOf(one)]));
+    this.#takeovers.set(plan, { assignments, timeMs: clock.nowMs(), atMs: clock.monotonicMs() });
   }
 
   /**
@@ -89,8 +90,7 @@ export class InputWatch {
     { timeMs, isLate }: { readonly timeMs: number; readonly isLate: boolean },
   ): RuleProgress[] {
     const { clock } = this.#deps;
-    const { tenant: own, group } = plan.stored;
-    return (group.sourceTenants.length > 0 ? group.sourceTenants : [own]).flatMap((tenant) =>
+    return tenantsReadBy(plan).flatMap((tenant) =>
       this.#sourcesAt(reader, plan, tenant, timeMs).flatMap(({ plan: source, owner, names }) => {
         const peer = owner === this.#id ? undefined : owner;
         // The reader meets a sample this much later than it is written.
@@ -115,6 +115,16 @@ export class InputWatch {
         }
         return inputs;
       }),
+    );
+  }
+
+  inputRulesOf(reader: Rule, plan: GroupPlan, timeMs: number): InputRules[] {
+    return tenantsReadBy(plan).flatMap((tenant) =>
+      this.#sourcesAt(reader, plan, tenant, timeMs).map(({ plan: source, names }) => ({
+        groupId: source.stored.id,
+        names,
+        lagMs: plan.offsetMs - source.offsetMs,
+      })),
     );
   }
 
@@ -151,8 +161,9 @@ export class InputWatch {
     const assignment = this.#deps.assignmentOf(tenant);
     if (assignment === undefined) return [];
     const sources = this.#sourcesOf(reader, plan, assignment);
-    const takeover = tenant === plan.stored.tenant ? this.#takeovers.get(plan) : undefined;
-    const before = takeover !== undefined && timeMs <= takeover.timeMs && takeover.assignment;
+    const takeover = this.#takeovers.get(plan);
+    const before =
+      takeover !== undefined && timeMs <= takeover.timeMs && takeover.assignments.get(tenant);
     if (!before || before === assignment) return sources;
     const earlier = this.#sourcesOf(reader, plan, before)
       .filter((one) => assignment.ids.includes(one.plan.stored.id))
@@ -213,6 +224,10 @@ export class InputWatch {
         return undefined;
       });
   }
+}
+
+function tenantsReadBy({ stored: { tenant, group } }: GroupPlan): readonly string[] {
+  return group.sourceTenants.length > 0 ? group.sourceTenants : [tenant];
 }
 
 function indexOf(plans: readonly GroupPlan[]): Index {

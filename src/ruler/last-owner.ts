@@ -88,7 +88,7 @@ async function lastWrittenMs(
   const request = { query, timeMs: nowMs - plan.offsetMs, lookbackMs: nowMs - knownMs };
   const lastMs = new Map<string, number>();
   let scheduledMs: number | undefined;
-  for (const { labels, value } of await queryOwn(io, plan.stored, request, signal)) {
+  for (const { labels, value } of (await queryOwn(io, plan.stored, request, signal)).samples) {
     if (typeof value !== "number") continue;
     const writtenMs = Math.round(value * 1000) + plan.offsetMs;
     const timeMs = evaluationTimeMs(plan, writtenMs);
@@ -160,7 +160,7 @@ async function addUnstored(
   const { rule, alerts } = state;
   const matches = await matchesAt(context, plan, rule, timeMs);
   const request = { query: selectorOf(rule), timeMs: timeMs - offsetMs, lookbackMs: intervalMs };
-  const samples = await queryOwn(io, stored, request, signal);
+  const { samples } = await queryOwn(io, stored, request, signal);
   const firing = alerts.active.filter(({ firedAtMs }) => firedAtMs !== undefined);
   const known = new Set(firing.map(({ labels }) => labelsKey(labels)));
   const unstored = alertsOf(samples, matches, plan, rule.forMs, timeMs).filter(

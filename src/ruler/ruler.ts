@@ -43,7 +43,7 @@ export interface RulerOptions extends RunnerOptions {
 export interface RulerDependencies
   extends Omit<
       RunnerDependencies,
-      "inputsOf" | "exists" | "namesakesOf" | "onRemoved" | "pauses" | "reader"
+      "inputsOf" | "inputRulesOf" | "exists" | "namesakesOf" | "onRemoved" | "pauses" | "reader"
     >,
     Pick<InputWatchDependencies, "progressOf">,
     Pick<RetirementDependencies, "outputsOf">,
@@ -350,6 +350,7 @@ export class Ruler implements RulerClient {
     const all = (): Set<string> =>
       new Set([...this.#catalog.tenants.keys(), ...this.#assignments.keys()]);
     let progress: Promise<Progress> | undefined;
+    const takenOver: GroupPlan[] = [];
     for (const tenant of only === undefined ? all() : [only]) {
       const own = limits.forTenant(tenant);
       const basis = [ring, own, ...this.#groupsOf(tenant)];
@@ -392,11 +393,12 @@ export class Ruler implements RulerClient {
             pauses: this.#pauses,
             reader: this.#reader,
             inputsOf: (reader, plan, evaluation) => this.#inputs.inputsOf(reader, plan, evaluation),
+            inputRulesOf: (reader, plan, timeMs) => this.#inputs.inputRulesOf(reader, plan, timeMs),
             exists: (rule, plan) => this.#inputs.exists(rule, plan),
             namesakesOf: (rule, plan) => this.#inputs.namesakesOf(rule, plan),
             onRemoved: (removed) => this.#retirement.retireNow(removed),
           });
-          this.#inputs.noteTakeover(runner.plan);
+          takenOver.push(runner.plan);
         } else if (runner.plan.stored !== stored || runner.plan.limits !== own) {
           runner.update(this.#planOf(stored));
         }
@@ -420,6 +422,8 @@ export class Ruler implements RulerClient {
       if (isUpdated || ended.length > 0) this.#deps.metrics.configUpdates.inc({ user: tenant });
       if (ended.length > 0) this.#track(Promise.all(ended).then(() => this.#forgetIfIdle(tenant)));
     }
+    // Only now are the groups of all source tenants known.
+    for (const plan of takenOver) this.#inputs.noteTakeover(plan);
   }
 
   /** The group no longer exists. Its firing alerts expire in Alertmanager, as in Prometheus. */
@@ -430,6 +434,7 @@ export class Ruler implements RulerClient {
     // The last edit may not have applied yet.
     const rules = runner.plan.rules.concat(runner.evaluator.plan.rules);
     await runner.stop();
+    runner.abandon(runner.evaluator.behind, runner.evaluator.plan);
     state.removeProgress(stored.id);
     if (rules.some(({ kind }) => kind === "alert")) await state.removeAlerts(stored.id, signal);
     for (const removed of runner.evaluator.remains) this.#retirement.retireLater(removed);

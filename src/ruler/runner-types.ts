@@ -22,7 +22,10 @@ export interface RunnerOptions {
 
 export interface RunnerDependencies
   extends Required<
-    Pick<EvaluatorDependencies, "inputsOf" | "exists" | "namesakesOf" | "onRemoved">
+    Pick<
+      EvaluatorDependencies,
+      "inputsOf" | "inputRulesOf" | "exists" | "namesakesOf" | "onRemoved"
+    >
   > {
   readonly io: RuleIo;
   readonly pauses: PauseWatch;

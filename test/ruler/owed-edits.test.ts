@@ -118,3 +118,109 @@ for (const [change, edit] of [
     });
   }
 }
+
+/** `sum(r)`, as queries see it. */
+function scriptSum(world: World): void {
+  world.scripts.set("sum(r)", (at) => {
+    const live = [...world.written.keys()].filter((series) => {
+      const [second = -Infinity, value] =
+        world.samples(series).findLast(([one]) => one <= at) ?? [];
+      return series.startsWith("r{") && value === 1 && at - second < 300;
+    });
+    return live.length > 0 ? [sample({}, live.length)] : [];
+  });
+}
+
+/** Storage fails the query `up` from second 105 to `until`. */
+function withFailingInput(until: number): World {
+  const world = new World();
+  world.scripts.set("up", () => {
+    const now = secondOf(world.clock.nowMs());
+    if (now > 105 && now < until) throw UNAVAILABLE;
+    return [sample({})];
+  });
+  scriptSum(world);
+  return world;
+}
+
+test("old series last until the new ones begin if storage fails right after new labels", async () => {
+  const world = withFailingInput(165);
+  await world.put([record("x")]);
+  await world.put([{ record: "s", expr: "sum(r)" }], { name: "out", query_offset: "10s" });
+  await world.start("a");
+  await world.until(104);
+  await world.put([record("y")]);
+  await world.until(250);
+  assert.deepEqual(world.samples('r{env="x"}'), [...ones(10, 100), [110, "stale"]]);
+  assert.deepEqual(world.samples("s"), ones(10, 240));
+});
+
+test("new labels end no series that another rule continues", async () => {
+  const world = withFailingInput(0);
+  world.overwrites = true;
+  world.scripts.set("labelled", () => [sample({ env: "x" })]);
+  await world.put([record("x")]);
+  await world.start("a");
+  await world.until(104);
+  await world.put([record("y"), { record: "r", expr: "labelled" }]);
+  await world.until(150);
+  assert.deepEqual(world.samples('r{env="x"}'), ones(10, 150));
+  assert.deepEqual(world.samples('r{env="y"}'), ones(110, 150));
+});
+
+for (const home of ["its group", "another group"]) {
+  test(`a move counts what it owes as missed, and holds an alert in ${home}`, async () => {
+    const world = withFailingInput(205);
+    const alert = { alert: "A", expr: "sum(r)" };
+    const staying = home === "its group" ? alert : { record: "other", expr: "none" };
+    await world.put([record("x"), staying]);
+    if (staying !== alert) await world.put([alert], { name: "out", query_offset: "10s" });
+    const { ruler } = await world.start("a");
+    // It waits for senders.
+    await world.until(215);
+    await world.put([record("x")], { name: "new" });
+    await world.put([staying]);
+    await world.until(700);
+    assert.deepEqual(
+      world.samples('r{env="x"}').filter(([, value]) => value === 1),
+      [...ones(10, 100), ...ones(220, 700)],
+    );
+    assert.equal(ruler.groups.find(({ plan }) => plan.stored.name === "g")?.counts.missed, 11);
+    assert.equal(new Set(world.sent.map(({ startsAtMs }) => startsAtMs)).size, 1);
+    assert.ok(world.sent.every(({ endsAtMs, second }) => secondOf(endsAtMs) > second));
+  });
+}
+
+test("old series end after their last sample if an owing rule gets a longer offset too", async () => {
+  const world = withFailingInput(255);
+  world.overwrites = true;
+  await world.put([record("x")]);
+  await world.start("a");
+  await world.until(245);
+  await world.put([record("y")], { query_offset: "30s" });
+  await world.until(400);
+  assert.deepEqual(world.samples('r{env="x"}').slice(0, 11), [...ones(10, 100), [110, "stale"]]);
+  assert.deepEqual(world.samples('r{env="y"}'), ones(80, 370));
+});
+
+test("an owing rule ends its old series in time beside a rule with its name", async () => {
+  const world = withFailingInput(165);
+  const namesake = { record: "r", expr: "none" };
+  await world.put([record("x"), namesake]);
+  await world.start("a");
+  await world.until(155);
+  await world.put([record("y"), namesake]);
+  await world.until(250);
+  assert.deepEqual(world.samples('r{env="x"}').slice(0, 11), [...ones(10, 100), [110, "stale"]]);
+});
+
+test("a group that is deleted logs the evaluations that it owes", async () => {
+  const world = withFailingInput(165);
+  await world.put([record("x")]);
+  await world.start("a");
+  await world.until(155);
+  await world.rules.remove("t", "ns", "g");
+  await world.all.sync("t");
+  await world.until(160);
+  assert.match(JSON.stringify(world.logger), /"missed":5.*a removed rule has missed evaluations/);
+});

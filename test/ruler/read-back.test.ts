@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OpError } from "../../src/base/errors.ts";
-import { everyTen, sample, World } from "./fixture.ts";
+import { everyTen, START_MS, sample, secondOf, World } from "./fixture.ts";
 
 const OVER_LIMIT = new OpError("execution", "too many series");
 const BY_NAME = '{__name__="r"}';
@@ -97,3 +97,54 @@ test("a rule warns if it cannot learn which series the last owner had", async ()
   assert.deepEqual(world.samples('r{i="a"}'), ones(10, 150));
   assert.match(await warningsOf(world), /could not be read back/);
 });
+
+/** Storage warns that the results of queries with this beginning may lack samples. */
+function doubt(world: World, beginning: string, untilSecond = Infinity): void {
+  world.isIncomplete = () =>
+    secondOf(world.clock.nowMs()) < untilSecond &&
+    world.queries.at(-1)?.query.startsWith(beginning) === true;
+}
+
+test("a read-back that may lack samples leads to no marker before the last sample", async () => {
+  const world = await killedAt100();
+  world.scripts.set("edited", () => [sample({ i: "b" })]);
+  world.scripts.set(BY_NAME, (at) =>
+    at <= 100 && at !== 90 ? [sample({ __name__: "r", i: "a" })] : [],
+  );
+  world.isIncomplete = () =>
+    world.queries.at(-1)?.query === BY_NAME && world.queries.at(-1)?.second === 90;
+  await world.put([{ record: "r", expr: "edited" }]);
+  await world.start("a");
+  await world.until(150);
+  assert.deepEqual(world.samples('r{i="a"}'), [...ones(10, 100), [110, "stale"]]);
+  assert.match(await warningsOf(world), /could not be read back.*samples may be missing/);
+});
+
+test("the samples of a read-back that may lack others are kept", async () => {
+  const world = await killedAt100();
+  world.scripts.set("edited", () => [sample({ i: "a" }, 2)]);
+  doubt(world, BY_NAME);
+  await world.put([{ record: "r", expr: "edited" }]);
+  await world.start("a");
+  await world.until(110);
+  assert.deepEqual(world.samples('r{i="a"}'), [...ones(10, 100), [110, 2]]);
+});
+
+for (const [untilSecond, isHidden] of [
+  [5, true],
+  [Infinity, false],
+] as const) {
+  test(`an alert keeps its start if ALERTS_FOR_STATE may lack samples until ${untilSecond}`, async () => {
+    const world = new World();
+    world.scripts.set("up", () => [sample({})]);
+    world.scripts.set('ALERTS_FOR_STATE{alertname="A"}', () =>
+      isHidden && world.isIncomplete() ? [] : [sample({ alertname: "A" }, START_MS / 1000 - 600)],
+    );
+    doubt(world, "ALERTS_FOR_STATE", 10 + untilSecond);
+    await world.put([{ alert: "A", expr: "up" }]);
+    await world.start("a");
+    await world.until(120);
+    const starts = new Set(world.sent.map(({ startsAtMs }) => secondOf(startsAtMs)));
+    assert.deepEqual(starts, new Set([-600]));
+  });
+}

@@ -72,3 +72,29 @@ for (const edited of ["the input", "both groups"]) {
       );
   });
 }
+
+for (const tenant of ["s", "u"]) {
+  test(`a federated reader in tenant ${tenant} misses no input whose edit waits`, async () => {
+    const world = new World();
+    const [before, after] = [rulesOf(world, "x"), rulesOf(world, "y")];
+    const federated = { name: "out", query_offset: "10s", source_tenants: ["t"] };
+    await world.put([before.input], { name: "in" });
+    await world.put([before.reader, { record: "s", expr: before.expr }], federated, tenant);
+    await world.start("a");
+    await world.until(105);
+    await world.stop("a");
+    await world.until(141);
+    world.scripts.set(
+      "up",
+      () => new Promise((done) => world.clock.after(1_000, () => done([sample({})]))),
+    );
+    await world.start("a");
+    await world.put([after.input], { name: "in" });
+    await world.until(149);
+    assertUninterrupted(world);
+    assert.deepEqual(
+      world.samples("s"),
+      everyTen(10, 130).map((second) => [second, 1]),
+    );
+  });
+}

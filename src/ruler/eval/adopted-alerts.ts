@@ -1,6 +1,6 @@
 /** Without stored state, as after a move from Mimir or Prometheus, alerts continue from ALERTS_FOR_STATE. */
 import type { Clock } from "../../base/clock.ts";
-import { errorMessage } from "../../base/errors.ts";
+import { errorMessage, OpError } from "../../base/errors.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
@@ -64,8 +64,20 @@ async function readForState(
     state.adoption = undefined;
     return [];
   }
-  const read = (query: string, lookbackMs: number): Promise<readonly Sample[]> =>
-    queryOwn(io, stored, { query, timeMs: timeMs - offsetMs, lookbackMs }, signal);
+  const isWorthRetrying = (): boolean => {
+    adoption.failedAtMs ??= clock.monotonicMs();
+    return clock.monotonicMs() - adoption.failedAtMs < FAILING_MS_MAX;
+  };
+  const read = async (query: string, lookbackMs: number): Promise<readonly Sample[]> => {
+    const request = { query, timeMs: timeMs - offsetMs, lookbackMs };
+    const { samples, doubt } = await queryOwn(io, stored, request, signal);
+    // The rule's own query may have waited for the same samples already.
+    if (doubt === undefined || warnings.includes(doubt)) return samples;
+    const text = `ALERTS_FOR_STATE may lack samples: ${doubt}`;
+    if (isWorthRetrying()) throw new OpError("unavailable", text);
+    warnings.push(`alerts may start anew, because ${text}`);
+    return samples;
+  };
   const name = matcherText("alertname", rule.name);
   const all = `ALERTS_FOR_STATE{${name}}`;
   const recentMs = Math.max(LOOKBACK_MS, 2 * intervalMs) + failedMs;
@@ -79,11 +91,9 @@ async function readForState(
     if (run !== undefined) run.firing ??= firing;
     return firing.concat(recent);
   } catch (error) {
-    adoption.failedAtMs ??= clock.monotonicMs();
-    const isRecent = clock.monotonicMs() - adoption.failedAtMs < FAILING_MS_MAX;
     // After a timeout, the next attempt is the next evaluation.
     const isSoon = isTransient(error) || intervalMs <= FAILING_MS_MAX;
-    if (isRecent && isSoon && reasonOf(error) === "operator") throw error;
+    if (isWorthRetrying() && isSoon && reasonOf(error) === "operator") throw error;
     const which = recent === undefined ? "alerts" : "alerts without a recent sample";
     warnings.push(
       `${which} start anew, because ALERTS_FOR_STATE cannot be read: ${errorMessage(error)}`,

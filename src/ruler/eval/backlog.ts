@@ -3,6 +3,7 @@
  * rules of its group do not wait for it, unless they read its series.
  */
 import type { Clock } from "../../base/clock.ts";
+import { isDeletionWarning } from "../../blocks/deletions/known-deletions.ts";
 import type { VectorResult } from "../../query/vector-service.ts";
 import type { RuleProgress } from "../../rpc/ruler.ts";
 import { isMergedWarning } from "../../storage/external-labels.ts";
@@ -13,6 +14,11 @@ const ENGINE_NOTE = /^PromQL |^\d+ more \w+ annotations omitted$/;
 export function doubtOf({ mayLackSamples, warnings }: VectorResult): string | undefined {
   const isDoubt = (text: string): boolean => !ENGINE_NOTE.test(text) && !isMergedWarning(text);
   return mayLackSamples === true ? warnings.find(isDoubt) : undefined;
+}
+
+/** Deletions are of past samples, so waiting for the bucket would only delay alerts. */
+export function liveDoubtOf(result: VectorResult): string | undefined {
+  return doubtOf({ ...result, warnings: result.warnings.filter((one) => !isDeletionWarning(one)) });
 }
 
 /** After an outage, senders get this long to deliver the samples that they still hold. */

@@ -2,22 +2,21 @@
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { pause } from "../../base/turns.ts";
-import { isDeletionWarning } from "../../blocks/deletions/known-deletions.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
-import { quoteGo } from "../../promql/syntax/go-text.ts";
 import { evaluationTimeMs, type GroupPlan, sourcesOf } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import { adoptAlerts } from "./adopted-alerts.ts";
 import { matchAlerts } from "./alert-templates.ts";
 import type { Match } from "./alerts.ts";
-import { doubtOf } from "./backlog.ts";
+import { liveDoubtOf } from "./backlog.ts";
 import { BRIDGED_MS } from "./gaps.ts";
 import { GroupWriter, type MayEnd } from "./group-writer.ts";
+import { noteLeftInputs, waitsForInput } from "./input-wait.ts";
 import { labelsKey } from "./label-sets.ts";
 import { Orphans, type Removed, remainsOf } from "./orphans.ts";
 import { pacer } from "./pace.ts";
 import { keepRecorded, noteRefusedGap, recordedAt } from "./recorded-series.ts";
-import { type InputsOf, readsFrom } from "./rule-inputs.ts";
+import type { InputRulesOf, InputsOf } from "./rule-inputs.ts";
 import { isTransient, type RuleIo, type RuleResult, reasonOf } from "./rule-io.ts";
 import { carryOver, overLimit, type RuleState } from "./rule-state.ts";
 import { outageOf } from "./stored-alerts.ts";
@@ -36,6 +35,7 @@ export interface EvaluatorDependencies {
   /** A rule was evaluated after the next time was due, or has given a time up. */
   readonly onBehind: (timeMs: number, how: "late" | "missed") => void;
   readonly inputsOf?: InputsOf;
+  readonly inputRulesOf?: InputRulesOf;
   /** Whether any group of the tenant has the same rule, with a source of this plan. */
   readonly exists?: (rule: Rule, plan: GroupPlan) => boolean;
   /** The tenant's other rules of this kind and name. */
@@ -169,7 +169,7 @@ export class GroupEvaluator {
     if (state.rule.kind !== "record" || sampleMs === undefined) return unknown;
     const rewrite = async (): Promise<Outcome> => {
       const last = { sampleMs, rule: state.writtenBy };
-      const samples = (await recordedAt(io, stored, state, last, signal)) ?? [];
+      const { samples } = await recordedAt(io, stored, state, last, signal);
       if (samples.length > 0) await this.#recall(state, signal);
       const own = samples.filter(({ labels }) => state.series.has(labelsKey(labels)));
       if (own.length === 0) return unknown;
@@ -195,7 +195,7 @@ export class GroupEvaluator {
     state.writtenMs = timeMs - this.#plan.offsetMs;
     const was = { rule: state.writtenBy, backlog: state.backlog };
     const result = await this.#query(was, timeMs, signal).catch((error: unknown) =>
-      state.noteUnread(error),
+      state.noteUnread(errorMessage(error)),
     );
     await state.recall(result?.samples ?? [], pacer(this.#deps.clock, signal));
   }
@@ -208,9 +208,7 @@ export class GroupEvaluator {
     const { io, clock, options } = this.#deps;
     const { stored, offsetMs } = this.#plan;
     const result = await io.query(stored, { query: rule.expr, timeMs: timeMs - offsetMs }, signal);
-    // Deletions are of past samples, so waiting for the bucket would only delay alerts.
-    const warnings = result.warnings.filter((text) => !isDeletionWarning(text));
-    const doubt = doubtOf({ ...result, warnings });
+    const doubt = liveDoubtOf(result);
     if (backlog.accepts(doubt !== undefined, clock, options.forGracePeriodMs)) return result;
     throw new OpError("unavailable", `the result may lack samples: ${doubt}`);
   }
@@ -231,10 +229,10 @@ export class GroupEvaluator {
 
   /** Evaluates what rules owe up to the time of the attempt, oldest first, as far as storage allows. */
   async makeUp(attempt: Attempt): Promise<void> {
-    const { clock, options, onBehind, exists } = this.#deps;
-    const { intervalMs, offsetMs } = this.#plan;
+    const { clock, options, onBehind } = this.#deps;
+    const { intervalMs } = this.#plan;
     const reachMs = Math.floor(options.maxCatchUpMs / intervalMs) * intervalMs;
-    this.#orphans.addEdited(offsetMs, (rule, plan) => exists?.(rule, plan) === true);
+    this.#orphans.addEdited(this.#plan, this.#deps);
     const held = new Set<RuleState>();
     let spentMs = 0;
     for (let open = this.behind; open.length > 0; ) {
@@ -245,6 +243,7 @@ export class GroupEvaluator {
       const isTooOld = isOld || spentMs > CATCH_UP_BUDGET_MS;
       for (const state of open.filter((one) => isLast || owed(one) === timeMs)) {
         const startMs = clock.monotonicMs();
+        noteLeftInputs(this.#deps, this.#plan, state, { ...attempt, timeMs });
         const { inputMs } = state.gaps;
         if (isTooOld && !isLast) {
           this.giveUp(state, timeMs, timeMs, isOld ? "old" : "slow");
@@ -286,7 +285,7 @@ export class GroupEvaluator {
       backlog.resumeAtMs = retryAtMs();
     }
     if (isPaused()) return false;
-    if (this.#waitsForInput(state, attempt, held)) {
+    if (waitsForInput(this.#deps, this, state, attempt, held)) {
       if (backlog.outage?.kind === "unreadable") backlog.resumeAtMs = retryAtMs();
       return false;
     }
@@ -317,41 +316,6 @@ export class GroupEvaluator {
     }
     if (timeMs < latestMs) onBehind(timeMs, "late");
     state.noteEvaluated(timeMs, this.#plan.offsetMs);
-    return true;
-  }
-
-  /**
-   * A rule would see old samples of an earlier rule that is held, or none. The same goes for any
-   * other input that is behind. No rule waits for one that is as far on, so none wait for each
-   * other. A rule that goes on inherits the gaps of its inputs.
-   */
-  #waitsForInput(state: RuleState, attempt: Attempt, held: Set<RuleState>): boolean {
-    const { clock, options, inputsOf } = this.#deps;
-    const { backlog, gaps } = state;
-    const { timeMs } = attempt;
-    const isLate = timeMs < attempt.latestMs || attempt.isOverdue === true;
-    const isRead = (rule: Rule): boolean => readsFrom(state.rule, rule, this.#plan.limits);
-    const earlier = held.size === 0 ? [] : this.#rules.slice(0, this.#rules.indexOf(state));
-    const own = earlier.find(
-      (one) => held.has(one) && (one.backlog.owedMs ?? 0) <= timeMs && isRead(one.rule),
-    );
-    const inputs =
-      own === undefined ? (inputsOf?.(state.rule, this.#plan, { timeMs, isLate }) ?? []) : [];
-    const behind = inputs.filter(({ owedMs }) => owedMs < timeMs);
-    // Or an input that stays behind would delay every evaluation.
-    const hasGivenUp = !isLate && gaps.inputMs >= timeMs - this.#plan.intervalMs;
-    const input =
-      own?.rule ?? backlog.awaitedOf(hasGivenUp ? [] : behind, clock, options.forGracePeriodMs);
-    if (input === undefined) {
-      if (behind.length > 0) gaps.lackInput(timeMs);
-      for (const { missedMs } of inputs) gaps.lackInput(missedMs);
-      state.hasInputs = inputs.length > 0;
-      if (timeMs >= attempt.latestMs) backlog.endCatchUp();
-      return false;
-    }
-    if (own !== undefined) backlog.waitFor(own.backlog);
-    const error = `waits for ${quoteGo(input.name)}, which has evaluations to make up`;
-    state.failUnevaluated(timeMs, error);
     return true;
   }
 

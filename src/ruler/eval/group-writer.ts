@@ -46,7 +46,8 @@ export class GroupWriter {
     for (const [key, { labels }] of output) series.set(key, labels);
     for (const [key, labels] of state.series) {
       if (output.has(key)) continue;
-      if (mayEnd(labels)) points.push({ labels, value: "stale" });
+      // A longer offset takes a rule back before its last samples.
+      if (sampleMs > state.furthestMs && mayEnd(labels)) points.push({ labels, value: "stale" });
       else series.set(key, labels);
     }
     this.reach(sampleMs);

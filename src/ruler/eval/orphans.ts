@@ -2,6 +2,7 @@
 import type { Labels } from "../../model/labels.ts";
 import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
+import { mayWrite } from "./recorded-series.ts";
 import { type RuleState, ruleKey } from "./rule-state.ts";
 
 export interface Removed {
@@ -10,6 +11,11 @@ export interface Removed {
   readonly lastSampleMs: number;
   /** The time of their stale markers. */
   readonly markerMs: number;
+}
+
+interface OtherRules {
+  readonly exists?: (rule: Rule, plan: GroupPlan) => boolean;
+  readonly namesakesOf?: (rule: Rule, plan: GroupPlan) => readonly Rule[];
 }
 
 export function remainsOf(
@@ -56,20 +62,29 @@ export class Orphans {
 
   /**
    * Before an evaluation. An edited rule ends its old series itself, unless it has in fact moved out
-   * and another in, or a longer offset has put its next markers before their last samples.
+   * and another in, it has new labels and another rule may continue the series, or a longer offset
+   * has put its next markers before their last samples.
    */
-  addEdited(offsetMs: number, exists: (rule: Rule, plan: GroupPlan) => boolean): void {
+  addEdited(plan: GroupPlan, { exists, namesakesOf }: OtherRules): void {
+    const { offsetMs } = plan;
     for (const [state, { was, remains }] of this.#edits) {
       const nextMs = (state.backlog.owedMs ?? Infinity) - offsetMs;
-      const hasMoved = exists(was, remains.plan);
+      const isInStep = nextMs > remains.lastSampleMs;
+      // One that is behind cannot leave them to the group's marker, which would come too late.
+      const mayLeave = isInStep && ruleKey(was) !== ruleKey(state.rule);
+      const heirs = mayLeave ? namesakesOf?.(state.rule, plan) : [];
+      const hasMoved =
+        exists?.(was, remains.plan) === true ||
+        heirs?.some((one) => state.series.values().some((labels) => mayWrite(one, labels))) ===
+          true;
       // Nor may it end those of the last owner, which it has yet to learn.
       if (state.inherited && (hasMoved || offsetMs > remains.plan.offsetMs))
         state.writtenBy = state.rule;
-      if (!hasMoved && nextMs > remains.lastSampleMs) continue;
+      if (!hasMoved && isInStep) continue;
       this.#removed.push(remains);
-      // One that is only behind its group ends them where its new series begin. The later marker
-      // is then for replicas that have stored its failed write of that time.
-      if (hasMoved || nextMs <= state.furthestMs) state.series = new Map();
+      // Otherwise it ends them itself once it has passed their last samples. The later marker is
+      // then for replicas that have stored its failed write of that time.
+      if (hasMoved) state.series = new Map();
     }
     this.#edits.clear();
   }

@@ -1,5 +1,6 @@
 /** What a rule learns from storage about the work of earlier owners. */
 import type { Clock } from "../../base/clock.ts";
+import { errorMessage } from "../../base/errors.ts";
 import { type Label, type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import type { VectorRequest } from "../../query/vector-service.ts";
@@ -10,7 +11,7 @@ import { BRIDGED_MS } from "./gaps.ts";
 import type { MayEnd } from "./group-writer.ts";
 import { labelsKey } from "./label-sets.ts";
 import { matcherText } from "./rule-inputs.ts";
-import { queryOwn, type RuleIo } from "./rule-io.ts";
+import { type OwnSamples, queryOwn, type RuleIo } from "./rule-io.ts";
 import type { RuleState } from "./rule-state.ts";
 
 interface Dependencies {
@@ -42,25 +43,30 @@ export function mayWrite({ kind, labels: own }: Rule, labels: Labels): boolean {
   return own.every((label) => labelValue(labels, label.name) === label.value || isOpen(label));
 }
 
-/** Undefined if the query fails, which says nothing about the series. The rule then warns. */
-function readBack(
+/** A query that fails may lack any sample. In doubt the rule warns. */
+async function readBack(
   io: RuleIo,
   stored: StoredGroup,
   state: RuleState,
   request: VectorRequest,
   signal: AbortSignal,
-): Promise<readonly Sample[] | undefined> {
-  return queryOwn(io, stored, request, signal).catch((error: unknown) => state.noteUnread(error));
+): Promise<OwnSamples> {
+  const found = await queryOwn(io, stored, request, signal).catch((error: unknown) => ({
+    samples: [],
+    doubt: errorMessage(error),
+  }));
+  if (found.doubt !== undefined) state.noteUnread(found.doubt);
+  return found;
 }
 
-/** The samples of exactly this time that `rule` may have written. Undefined if the query fails. */
+/** The samples of exactly this time that `rule` may have written. */
 export function recordedAt(
   io: RuleIo,
   stored: StoredGroup,
   state: RuleState,
   { sampleMs, rule = state.rule }: { readonly sampleMs: number; readonly rule?: Rule },
   signal: AbortSignal,
-): Promise<readonly Sample[] | undefined> {
+): Promise<OwnSamples> {
   const request = { query: selectorOf(rule), timeMs: sampleMs, lookbackMs: 1 };
   return readBack(io, stored, state, request, signal);
 }
@@ -69,7 +75,7 @@ export function recordedAt(
  * Gives `output` the values that the last owner has recorded for this time. The rule may have been
  * edited or read its own series, and ingesters may overwrite samples in the out-of-order window.
  * They are written again, because that owner's write may have reached only some replicas.
- * Returns which series may get a stale marker: none that a failed query should have read.
+ * Returns which series may get a stale marker: none that a query may have left out.
  *
  * Undefined: that owner has recorded the time as other series, so `output` would count it twice. The rule
  * takes those over instead, and ends them at its first time of its own.
@@ -82,17 +88,27 @@ export async function keepRecorded(
   { timeMs, signal }: Evaluation,
 ): Promise<MayEnd | undefined> {
   if (timeMs > state.repeatsUntilMs || output.size + state.series.size === 0) return () => true;
-  const read = (atMs: number): Promise<readonly Sample[] | undefined> =>
+  const read = (atMs: number): Promise<OwnSamples> =>
     recordedAt(deps.io, plan.stored, state, { sampleMs: atMs - plan.offsetMs }, signal);
   const isOwn = ({ labels }: Sample): boolean => output.has(labelsKey(labels));
-  const samples = await read(timeMs);
-  if (samples === undefined) return () => false;
+  const { samples, doubt } = await read(timeMs);
+  const keep = (recorded: readonly Sample[]): void => {
+    for (const sample of recorded) {
+      const key = labelsKey(sample.labels);
+      if (output.has(key) || state.series.has(key)) output.set(key, sample);
+    }
+  };
+  if (doubt !== undefined) {
+    keep(samples);
+    return () => false;
+  }
   const former = samples.some(isOwn)
     ? []
     : await formerAt(deps, plan, state, samples, { timeMs, signal });
   if (output.size > 0 && former !== undefined && former.length > 0) {
     // A rule that continues its series was not edited. The others are then a removed rule's.
-    if ((await read(timeMs - plan.intervalMs))?.some(isOwn) === false) {
+    const before = await read(timeMs - plan.intervalMs);
+    if (before.doubt === undefined && !before.samples.some(isOwn)) {
       state.series = new Map(former.map(({ labels }) => [labelsKey(labels), labels]));
       // Readers that were edited with it find no sample of the new series, however far they look back.
       state.gaps.leaveOut(timeMs - BRIDGED_MS, timeMs, plan.intervalMs);
@@ -100,16 +116,13 @@ export async function keepRecorded(
     }
   }
   if (samples.length === 0 && former?.length === 0) state.repeatsUntilMs = -Infinity;
-  for (const sample of samples.concat(former ?? [])) {
-    const key = labelsKey(sample.labels);
-    if (output.has(key) || state.series.has(key)) output.set(key, sample);
-  }
+  keep(samples.concat(former ?? []));
   return (labels) => former !== undefined || mayWrite(state.rule, labels);
 }
 
 /**
  * The samples of this time that the rule may have written before an edit: those with its name that
- * fit no other rule. `selected`: those that have its present labels. Undefined if a query fails.
+ * fit no other rule. `selected`: those that have its present labels. Undefined: not known.
  */
 async function formerAt(
   { io, clock, namesakesOf }: Dependencies,
@@ -121,11 +134,11 @@ async function formerAt(
   const { stored, offsetMs } = plan;
   const { rule, repeatsUntilMs } = state;
   const byName = { ...rule, labels: [] };
-  const named =
+  const { samples: named, doubt } =
     rule.labels.length === 0
-      ? selected
+      ? { samples: selected, doubt: undefined }
       : await recordedAt(io, stored, state, { sampleMs: timeMs - offsetMs, rule: byName }, signal);
-  if (named === undefined) return undefined;
+  if (doubt !== undefined) return undefined;
   const others = named.length === 0 ? [] : (namesakesOf?.(rule, plan) ?? []);
   const isUnclaimed = ({ labels }: Sample): boolean => !others.some((one) => mayWrite(one, labels));
   const former = named.filter(isUnclaimed);
@@ -135,7 +148,8 @@ async function formerAt(
   // A sample after the last owner's shows that a sender writes this name.
   const request = { query: selectorOf(byName), timeMs: nowMs, lookbackMs };
   const later = await readBack(io, stored, state, request, signal);
-  return later && (later.some(isUnclaimed) ? [] : former);
+  if (later.samples.some(isUnclaimed)) return [];
+  return later.doubt === undefined ? former : undefined;
 }
 
 /**
@@ -151,7 +165,9 @@ export async function noteRefusedGap(
   if (timeMs >= latestMs) return;
   const query = selectorOf(rule);
   const request = { query, timeMs: timeMs - plan.offsetMs, lookbackMs: BRIDGED_MS };
-  const samples = await queryOwn(io, plan.stored, request, signal).catch(() => []);
+  const { samples } = await queryOwn(io, plan.stored, request, signal).catch(() => ({
+    samples: [],
+  }));
   const stored = new Set(samples.map(({ labels }) => labelsKey(labels)));
   if (series.keys().every((key) => stored.has(key))) return;
   gaps.leaveOut(timeMs - BRIDGED_MS, timeMs, plan.intervalMs);

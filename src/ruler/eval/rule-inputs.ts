@@ -19,6 +19,16 @@ export type InputsOf = (
   evaluation: { readonly timeMs: number; readonly isLate: boolean },
 ) => readonly RuleProgress[];
 
+/** The rules of one group that a rule may read. `lagMs`: it meets their samples this much later. */
+export interface InputRules {
+  readonly groupId: string;
+  readonly names: ReadonlySet<string>;
+  readonly lagMs: number;
+}
+
+/** For the evaluation at `timeMs`. Infinity: as the rules are now defined. */
+export type InputRulesOf = (reader: Rule, plan: GroupPlan, timeMs: number) => readonly InputRules[];
+
 /** One equality matcher as PromQL. */
 export function matcherText(name: string, value: string): string {
   return selectorText({ metric: "", matchers: [{ type: "=", name, value }] }).slice(1, -1);

@@ -13,6 +13,7 @@ import type { VectorRequest, VectorResult, VectorService } from "../../query/vec
 import type { SeriesAppender, TypedSeries } from "../../write/series.ts";
 import type { TenantMetrics } from "../metrics.ts";
 import type { StoredGroup } from "../store/source.ts";
+import { liveDoubtOf } from "./backlog.ts";
 
 export interface Point {
   readonly labels: Labels;
@@ -182,15 +183,22 @@ export class LiveIo implements RuleIo {
   }
 }
 
+export interface OwnSamples {
+  readonly samples: readonly Sample[];
+  /** Why there may be more. The absence of a sample then says nothing. */
+  readonly doubt: string | undefined;
+}
+
 /** Reads series as the group has written them: in its own tenant, and with any replica label. */
 export async function queryOwn(
   io: RuleIo,
   stored: StoredGroup,
   request: VectorRequest,
   signal: AbortSignal,
-): Promise<readonly Sample[]> {
+): Promise<OwnSamples> {
   const own = { ...stored, group: { ...stored.group, sourceTenants: [] } };
-  return (await io.query(own, { ...request, replicaLabels: [] }, signal)).samples;
+  const result = await io.query(own, { ...request, replicaLabels: [] }, signal);
+  return { samples: result.samples, doubt: liveDoubtOf(result) };
 }
 
 function labelsFault(labels: Labels, limits: Limits): string | undefined {

@@ -1,6 +1,6 @@
 /** One rule of a running group: what it makes of a query's result, and how it last fared. */
 import { minOf } from "../../base/arrays.ts";
-import { errorMessage, OpError } from "../../base/errors.ts";
+import { OpError } from "../../base/errors.ts";
 import { type Labels, METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { hashText } from "../../ring/hash-text.ts";
@@ -11,6 +11,7 @@ import { Backlog } from "./backlog.ts";
 import { Gaps, LOOKBACK_MS } from "./gaps.ts";
 import { labelsKey, merged, overlaid } from "./label-sets.ts";
 import type { Pace } from "./pace.ts";
+import type { InputRules } from "./rule-inputs.ts";
 
 export interface Outcome {
   readonly timeMs: number;
@@ -67,6 +68,8 @@ export class RuleState {
   gaps: Gaps = new Gaps();
   /** Whether it reads the series of any rule. */
   hasInputs = false;
+  /** Those rules, as of its last attempt. */
+  inputRules: readonly InputRules[] | undefined;
   /** The last evaluation of the last owner, until `series` has what it wrote. */
   inherited: { readonly timeMs: number; readonly limit: number } | undefined;
   /** The last owner may have recorded the times up to this one. */
@@ -145,8 +148,8 @@ export class RuleState {
     };
   }
 
-  noteUnread(error: unknown): undefined {
-    this.#unread = { cause: errorMessage(error) };
+  noteUnread(cause: string): undefined {
+    this.#unread = { cause };
   }
 
   /** The warning of a failed read-back lasts while the lookback finds what it may have left. */
@@ -307,10 +310,10 @@ export function carryOver(
   hasOtherSources: boolean,
 ): { states: RuleState[]; removed: RuleState[]; edited: Map<RuleState, Rule> } {
   const continued = predecessors(rules, before, ({ rule }) => rule);
-  // New labels must not cost a recording rule the times that it owes, or the end of the last owner's series.
-  const owing = Map.groupBy(
+  // With new labels, a recording rule keeps what it owes, and ends its old series as the new ones begin.
+  const relabelled = Map.groupBy(
     [...new Set(before).difference(new Set(continued))].filter(
-      (one) => one.rule.kind === "record" && (one.backlog.owedMs ?? one.inherited) !== undefined,
+      ({ rule }) => rule.kind === "record",
     ),
     ({ rule }) => rule.name,
   );
@@ -318,7 +321,7 @@ export function carryOver(
   const edited = new Map<RuleState, Rule>();
   const states = rules.map((rule, at) => {
     const state =
-      continued[at] ?? (rule.kind === "record" ? owing.get(rule.name)?.shift() : undefined);
+      continued[at] ?? (rule.kind === "record" ? relabelled.get(rule.name)?.shift() : undefined);
     if (state === undefined) return new RuleState(rule);
     if (hasOtherSources || exactKey(state.rule) !== exactKey(rule)) edited.set(state, state.rule);
     state.rule = rule;

@@ -1,0 +1,85 @@
+/** When a rule waits for the rules whose series it reads, and which gaps it gets from them. */
+import type { Clock } from "../../base/clock.ts";
+import { quoteGo } from "../../promql/syntax/go-text.ts";
+import type { GroupPlan } from "../plan.ts";
+import type { Rule } from "../rules/types.ts";
+import { type InputRulesOf, type InputsOf, readsFrom } from "./rule-inputs.ts";
+import type { RuleState } from "./rule-state.ts";
+
+interface Dependencies {
+  readonly clock: Clock;
+  readonly options: { readonly forGracePeriodMs: number };
+  readonly inputsOf?: InputsOf;
+  readonly inputRulesOf?: InputRulesOf;
+}
+
+interface Group {
+  readonly plan: GroupPlan;
+  readonly rules: readonly RuleState[];
+}
+
+interface Evaluation {
+  readonly timeMs: number;
+  readonly latestMs: number;
+  readonly isOverdue?: boolean;
+}
+
+/**
+ * An input that leaves its group makes up nothing, and no group reports that gap. One that is gone
+ * for good leaves none for a reader that is on time.
+ */
+export function noteLeftInputs(
+  { inputRulesOf }: Dependencies,
+  plan: GroupPlan,
+  state: RuleState,
+  { timeMs, latestMs }: Evaluation,
+): void {
+  const before = state.inputRules ?? inputRulesOf?.(state.rule, plan, timeMs) ?? [];
+  state.inputRules = inputRulesOf?.(state.rule, plan, Infinity) ?? [];
+  if (before.length === 0) return;
+  const present = new Map(state.inputRules.map(({ groupId, names }) => [groupId, names]));
+  for (const { groupId, names, lagMs } of before) {
+    const left = names.difference(present.get(groupId) ?? new Set());
+    if (left.size === 0) continue;
+    const hasMoved = state.inputRules.some((one) => !one.names.isDisjointFrom(left));
+    if (hasMoved || timeMs < latestMs) state.gaps.lackInput(latestMs + Math.max(0, lagMs));
+  }
+}
+
+/**
+ * A rule would see old samples of an earlier rule that is held, or none. The same goes for any
+ * other input that is behind. No rule waits for one that is as far on, so none wait for each
+ * other. A rule that goes on inherits the gaps of its inputs.
+ */
+export function waitsForInput(
+  { clock, options, inputsOf }: Dependencies,
+  { plan, rules }: Group,
+  state: RuleState,
+  { timeMs, latestMs, isOverdue }: Evaluation,
+  held: ReadonlySet<RuleState>,
+): boolean {
+  const { backlog, gaps } = state;
+  const isLate = timeMs < latestMs || isOverdue === true;
+  const isRead = (rule: Rule): boolean => readsFrom(state.rule, rule, plan.limits);
+  const earlier = held.size === 0 ? [] : rules.slice(0, rules.indexOf(state));
+  const own = earlier.find(
+    (one) => held.has(one) && (one.backlog.owedMs ?? 0) <= timeMs && isRead(one.rule),
+  );
+  const inputs = own === undefined ? (inputsOf?.(state.rule, plan, { timeMs, isLate }) ?? []) : [];
+  const behind = inputs.filter(({ owedMs }) => owedMs < timeMs);
+  // Or an input that stays behind would delay every evaluation.
+  const hasGivenUp = !isLate && gaps.inputMs >= timeMs - plan.intervalMs;
+  const input =
+    own?.rule ?? backlog.awaitedOf(hasGivenUp ? [] : behind, clock, options.forGracePeriodMs);
+  if (input === undefined) {
+    if (behind.length > 0) gaps.lackInput(timeMs);
+    for (const { missedMs } of inputs) gaps.lackInput(missedMs);
+    state.hasInputs = inputs.length > 0;
+    if (timeMs >= latestMs) backlog.endCatchUp();
+    return false;
+  }
+  if (own !== undefined) backlog.waitFor(own.backlog);
+  const error = `waits for ${quoteGo(input.name)}, which has evaluations to make up`;
+  state.failUnevaluated(timeMs, error);
+  return true;
+}
