@@ -51,7 +51,12 @@ export interface Faults {
 export const FAULTS_END = 3000;
 export const END = 4200;
 
-function dice(seed: number) {
+interface Dice {
+  readonly between: (from: number, to: number) => number;
+  readonly oneOf: <Item>(items: readonly Item[]) => Item;
+}
+
+export function dice(seed: number): Dice {
   const random = new SeededRandom(seed);
   const between = (from: number, to: number): number => from + (random.uint32() % (to - from + 1));
   const oneOf = <Item>(items: readonly Item[]): Item => items[between(0, items.length - 1)] as Item;
