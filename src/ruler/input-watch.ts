@@ -104,7 +104,8 @@ export class InputWatch {
           Array.from(names, (name) => ({ name, ...unknown }))
         ).map((input) => ({
           ...input,
-          owedMs: input.owedMs + Math.max(0, lagMs) + slackMs,
+          // With a lag, a reader on time also finds the sample of exactly its own sample time.
+          owedMs: input.owedMs + Math.max(0, lagMs - 1) + slackMs,
           // A gap lies in the past, whatever the clock of the input's owner says.
           missedMs:
             input.missedMs > 0 ? Math.min(input.missedMs, clock.nowMs() - 1) + lagMs : -Infinity,

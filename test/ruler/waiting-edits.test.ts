@@ -98,3 +98,25 @@ for (const tenant of ["s", "u"]) {
     );
   });
 }
+
+test("a late reader with a longer offset waits for its input's sample of the same time", async () => {
+  const world = new World();
+  world.scripts.set(
+    "up",
+    () => new Promise((done) => world.clock.after(1_000, () => done([sample({})]))),
+  );
+  world.scripts.set("r", (at) => (world.written.get("r")?.has(at) === true ? [sample({})] : []));
+  await world.put([{ record: "r", expr: "up" }], { name: "in" });
+  await world.put([{ record: "s", expr: "r" }], { name: "out", query_offset: "10s" });
+  await world.start("a");
+  await world.until(105);
+  await world.stop("a");
+  await world.until(141);
+  await world.start("a");
+  await world.until(165);
+  // The evaluation at second 140 is on time, and so does not wait.
+  assert.deepEqual(
+    world.samples("s").slice(0, 12),
+    everyTen(10, 120).map((second) => [second, 1]),
+  );
+});
