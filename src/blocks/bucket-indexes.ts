@@ -277,12 +277,11 @@ export class BucketIndexes {
     const written = await this.#readWritten(tenant, entry);
     // Other writers do not see downsampled blocks, tombstones or Thanos' marks.
     const isComplete = written !== undefined && !written.lacksResolutions && !written.isOldFormat;
-    // Its content shows whether it is newer than a change. Its time is that of another machine.
     const isUsable =
       isComplete &&
       !this.#lacksChanges(entry) &&
       this.#isCurrent(tenant, entry, written, nowMs) &&
-      !(entry.isListed && lacksBlocksOf(written, entry.index));
+      !(entry.isListed && entry.index !== undefined && isBehind(written, entry.index));
     if (isUsable) {
       entry.complaint = undefined;
       entry.isListed = false;
@@ -355,11 +354,13 @@ export class BucketIndexes {
   }
 }
 
-/** Marked blocks do not count: they may have been deleted since the listing. */
-function lacksBlocksOf(written: BucketIndex, listed: BucketIndex | undefined): boolean {
-  const ulidsOf = (index: BucketIndex | undefined): string[] =>
-    [...(index?.blocks ?? []), ...(index?.damagedBlocks ?? [])].map(({ ulid }) => ulid);
-  const marked = listed?.deletionMarks.map(({ ulid }) => ulid) ?? [];
+/** Its time is that of another machine, so its blocks are compared too. Marked ones may have been deleted since the listing. */
+function isBehind(written: BucketIndex, listed: BucketIndex): boolean {
+  // Whole seconds are stored.
+  if (written.updatedAtMs <= listed.updatedAtMs - 1000) return true;
+  const ulidsOf = ({ blocks, damagedBlocks = [] }: BucketIndex): string[] =>
+    [...blocks, ...damagedBlocks].map(({ ulid }) => ulid);
+  const marked = listed.deletionMarks.map(({ ulid }) => ulid);
   const known = new Set([...ulidsOf(written), ...marked]);
   return ulidsOf(listed).some((ulid) => !known.has(ulid));
 }

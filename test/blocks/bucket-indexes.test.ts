@@ -227,6 +227,19 @@ test("a damaged block that a listing found after a change is reported until the 
   assert.deepEqual(await damaged(), [ulid(2)]);
 });
 
+test("a mark that a listing has found is not lost to an older index", async () => {
+  const { bucket, clock, compact } = fixture();
+  const deps = { bucket, clock, logger: new MemoryLogger(), registry: new Registry() };
+  const indexes = new BucketIndexes(BUCKET_INDEXES_DEFAULTS, { ...deps, changes: () => "a@1" });
+  await putMeta(bucket, "t", ulid(1));
+  await compact();
+  await clock.advance(MINUTE_MS);
+  const mark = { id: ulid(1), deletion_time: Math.floor(clock.nowMs() / 1000), version: 1 };
+  await bucket.put(`t/${ulid(1)}/deletion-mark.json`, text(JSON.stringify(mark)));
+  assert.equal((await indexes.get("t")).deletionMarks.length, 1);
+  assert.equal((await indexes.reload("t")).deletionMarks.length, 1);
+});
+
 test("after an idle night, getSoon gives the index that queries will read", async () => {
   const { bucket, indexes, blocks, clock } = fixture();
   assert.deepEqual(await blocks(), []);
