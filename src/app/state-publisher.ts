@@ -41,7 +41,13 @@ export function statePublisher(context: Context, parts: PublisherParts): Replica
     tenants: () => ingester.status.tenants.map(({ tenant }) => tenant),
     quorum: () => rings.weakestQuorum,
     // A single process ends its deletions itself.
-    deletions: () => (isSingleProcess || !deletedTenants ? {} : deletionState(deletedTenants)),
+    deletions: () =>
+      isSingleProcess || !deletedTenants
+        ? {}
+        : deletionState(
+            deletedTenants,
+            ingester.localData.shipping?.missedDeletions.unreadTenants(),
+          ),
     localBlocks: async () =>
       readsDefaultBucket(context, isSingleProcess) ? undefined : await localBlocks(context),
   });
@@ -68,7 +74,7 @@ export function writerRecords(
 export function isFlushed({
   oldestUnshippedMs,
   status,
-}: Pick<Ingester, "oldestUnshippedMs" | "status">): boolean {
+}: Pick<Ingester, "localData" | "oldestUnshippedMs" | "status">): boolean {
   return (
     oldestUnshippedMs === undefined &&
     status.tenants.every(({ minTimeMs }) => minTimeMs === undefined)

@@ -46,7 +46,7 @@ export const blockModules: readonly Module<Parts>[] = [
         limits,
         bucket: bucket.bucketFor("querier"),
         deletedTenants,
-        cutOffIngesters: () => missingDeletions(rings.ingester.view),
+        cutOffIngesters: (tenant) => missingDeletions(rings.ingester.view, tenant),
         deletedByMs: (tenant) => deletedByMs(rings.ingester.view, tenant),
       }),
     }),

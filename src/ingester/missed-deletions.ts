@@ -217,11 +217,26 @@ export class MissedDeletions {
     const isBucketUp = this.#deps.deletedTenants?.isCurrent === true;
     await this.#checkAll(
       this.#deps.tenants.allLive().filter((tenant) => {
-        const { hasPending, isStale, hasFailed, triedAtMs = -Infinity } = this.#seen.of(tenant);
-        const isUrgent = (hasFailed && isBucketUp) || (hasPending && !isStale);
+        const {
+          hasPending,
+          isStale,
+          failingSinceMs,
+          triedAtMs = -Infinity,
+        } = this.#seen.of(tenant);
+        const isUrgent = (failingSinceMs !== undefined && isBucketUp) || (hasPending && !isStale);
         return isUrgent || nowMs - triedAtMs >= READ_PERIOD_MS;
       }),
     );
+  }
+
+  /** Those whose series deletions have been unreadable for a minute, and whose samples may thus be deleted ones. */
+  unreadTenants(): string[] {
+    const beforeMs = this.#deps.clock.monotonicMs() - 60_000;
+    return this.#deps.tenants
+      .allLive()
+      .flatMap((one) =>
+        (this.#seen.of(one).failingSinceMs ?? Infinity) <= beforeMs ? one.name : [],
+      );
   }
 
   /** Call after the last push. */
@@ -258,15 +273,15 @@ export class MissedDeletions {
       seen.triedAtMs = this.#deps.clock.monotonicMs();
       const blocks = blocksOf(tenant);
       try {
-        seen.hasFailed = false;
         const history = await read(tenant.name);
         // The process may have been suspended during the read.
         await this.applyAfterPause();
         if (!this.#isStopped) await this.#apply(tenant, history, { blocks, late });
+        seen.failingSinceMs = undefined;
       } catch (err) {
         await this.applyAfterPause();
         this.#seen.noteFailedRead(tenant);
-        seen.hasFailed = true;
+        seen.failingSinceMs ??= seen.triedAtMs;
         // A corrupt list must not keep all other samples out of the bucket.
         if (!(err instanceof CorruptionError)) throw err;
         this.#deps.logger.error(

@@ -41,8 +41,8 @@ export interface Seen {
   /** By the monotonic clock; undefined until this process has done it. */
   readAtMs?: number;
   triedAtMs?: number;
-  /** At the last attempt. Queries stop warning when the bucket is back, so the next attempt must not wait. */
-  hasFailed?: boolean;
+  /** By the monotonic clock; undefined once a read has succeeded. */
+  failingSinceMs?: number | undefined;
   readonly checks: Serial;
 }
 

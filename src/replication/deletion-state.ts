@@ -4,10 +4,13 @@ import { type RingView, servesReads } from "../ring/ring-view.ts";
 import { type ReplicaState, stateOf } from "./state.ts";
 import { mayHoldTenant, tenantFilter } from "./tenant-filter.ts";
 
-/** A false positive costs only a warning from a querier that has missed another tenant's deletion. */
+/** A false positive costs only a warning, during a fault that concerns another tenant. */
 const FILTER_BYTES_MAX = 32;
 
-export type DeletionState = Pick<ReplicaState, "missesDeletions" | "deletedTenants">;
+export type DeletionState = Pick<
+  ReplicaState,
+  "missesDeletions" | "unreadDeletions" | "deletedTenants"
+>;
 
 interface Listing {
   readonly isCutOff: boolean;
@@ -24,19 +27,28 @@ function filterOf(tenants: ReadonlySet<string>): string {
   return filter;
 }
 
-export function deletionState(listing: Listing): DeletionState {
+export function deletionState(
+  listing: Listing,
+  unreadTenants: readonly string[] = [],
+): DeletionState {
   const { isCutOff, latestMs } = listing;
   return {
     missesDeletions: isCutOff || undefined,
+    unreadDeletions:
+      isCutOff || unreadTenants.length === 0
+        ? undefined
+        : tenantFilter(new Set(unreadTenants), FILTER_BYTES_MAX),
     deletedTenants:
       latestMs < 0 ? undefined : { latestMs, tenantFilter: filterOf(listing.tenants()) },
   };
 }
 
 /** The ingesters that may serve samples of a deletion that has ended. */
-export function missingDeletions(view: RingView): string[] {
+export function missingDeletions(view: RingView, tenant: string): string[] {
+  const misses = ({ missesDeletions, unreadDeletions }: ReplicaState): boolean =>
+    missesDeletions === true || mayHoldTenant(unreadDeletions, tenant);
   return view.members
-    .filter((member) => servesReads(member) && stateOf(member.instance).missesDeletions)
+    .filter((member) => servesReads(member) && misses(stateOf(member.instance)))
     .map(({ instance }) => instance.id);
 }
 

@@ -120,6 +120,7 @@ export class ReplicaStatePublisher {
     await Promise.all([
       member.publishState({
         missesDeletions: undefined,
+        unreadDeletions: undefined,
         deletedTenants: undefined,
         ...deletions?.(),
       }),

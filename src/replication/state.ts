@@ -82,6 +82,8 @@ interface Fields {
   writersUnreadSinceMs: number;
   /** It cannot read the bucket, and so may hold samples whose deletion has ended. */
   missesDeletions: true;
+  /** The same for some tenants only: a filter of those whose series deletions it cannot read. */
+  unreadDeletions: string;
   /** The tenant deletions that it knows, for processes that cannot read the bucket. */
   deletedTenants: { readonly latestMs: number; readonly tenantFilter: string };
   /** Names the writer record of its cluster (cluster-record.ts). */
@@ -169,6 +171,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   writerEpochMs: number("writer_epoch_ms"),
   writersUnreadSinceMs: number("writers_unread_since_ms"),
   missesDeletions: { key: "misses_deletions", parse: () => true, format: String },
+  unreadDeletions: text("unread_deletions"),
   deletedTenants: {
     key: "deleted_tenants",
     parse: numberAndText((latestMs, tenantFilter) => ({ latestMs, tenantFilter })),

@@ -6,6 +6,9 @@ import { readTombstones } from "../../src/blocks/bucket-tombstones.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { isUlid } from "../../src/blocks/layout.ts";
+import { deletionState, missingDeletions } from "../../src/replication/deletion-state.ts";
+import { withState } from "../../src/replication/state.ts";
+import { alive, instance, viewOf } from "../ring/fixture.ts";
 import { SILENT } from "../testkit/loggers.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
@@ -224,6 +227,30 @@ test("the example of docs/formats/seen-deletions.md is read and written", async 
   await world.start({ nowMs: START + 72 * HOUR });
   assert.deepEqual(await world.names(), ["backfill"]);
   assert.ok(!world.asksToRepeat);
+});
+
+test("a tenant whose deletions cannot be read, although the bucket can be listed, is reported", async () => {
+  const world = await new World().start({ watchesBucket: true });
+  await world.push("deleted");
+  await world.fixture.flush();
+  await world.finishDeletion(START + 30 * HOUR);
+  world.bucket.before = ({ key }) => {
+    if (key.startsWith("a/")) throw new OpError("object-storage-refused", "access denied");
+  };
+  const warns = (tenant: string): boolean => {
+    const unread = world.fixture.ingester.localData.shipping?.missedDeletions.unreadTenants();
+    const state = deletionState(
+      { isCutOff: false, latestMs: -1, tenants: () => new Set() },
+      unread,
+    );
+    const view = viewOf(alive(instance("i", { metadata: withState({}, state) })));
+    return missingDeletions(view, tenant).length > 0;
+  };
+  await world.clock.advance(17 * 60_000);
+  assert.deepEqual([warns("a"), warns("b")], [true, false]);
+  world.setBucketDown(false);
+  await world.clock.advance(65_000);
+  assert.deepEqual([await world.fixture.read("a"), warns("a")], [{}, false]);
 });
 
 for (const code of BUCKET_FAULTS) {

@@ -33,8 +33,8 @@ export interface KnownDeletionsDependencies {
   readonly logger: Logger;
   readonly limits: { forTenant(tenant: string): Limits };
   readonly deletedTenants?: Pick<DeletedTenants, "deletedAtMs" | "hasMissed">;
-  /** The names of those that cannot read the bucket. */
-  readonly cutOffIngesters?: () => readonly string[];
+  /** The names of those that cannot read the tenant's deletions. */
+  readonly cutOffIngesters?: (tenant: string) => readonly string[];
   /** No ingester knows of a later deletion of the tenant. */
   readonly deletedByMs?: (tenant: string) => number;
 }
@@ -106,7 +106,7 @@ export class KnownDeletions {
       return { warning: deletionWarning(cause) };
     }
     const hasDeleted = version !== "" || deletedTenants?.deletedAtMs(tenant) !== undefined;
-    const names = hasDeleted ? (cutOffIngesters?.() ?? []) : [];
+    const names = hasDeleted ? (cutOffIngesters?.(tenant) ?? []) : [];
     if (names.length === 0) return {};
     const who = names.length === 1 ? names[0] : `${names[0]} and other ingesters`;
     return { warning: deletionWarning(`${who} cannot read the deletions in the bucket`) };
