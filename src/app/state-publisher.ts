@@ -26,7 +26,7 @@ const FILTER_BYTES_MAX = 64;
 export interface PublisherParts {
   readonly rings: Rings;
   readonly member: RingMember;
-  readonly ingester: Pick<Ingester, "status" | "oldestUnshippedMs">;
+  readonly ingester: Pick<Ingester, "status" | "localData" | "oldestUnshippedMs">;
   readonly isSingleProcess: boolean;
   readonly deletedTenants?: DeletedTenants;
 }
@@ -74,7 +74,7 @@ export function writerRecords(
 export function isFlushed({
   oldestUnshippedMs,
   status,
-}: Pick<Ingester, "localData" | "oldestUnshippedMs" | "status">): boolean {
+}: Pick<Ingester, "oldestUnshippedMs" | "status">): boolean {
   return (
     oldestUnshippedMs === undefined &&
     status.tenants.every(({ minTimeMs }) => minTimeMs === undefined)
