@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { RepairCluster, samples } from "./repair-fixture.ts";
 
 const NOW = 1_700_000_000_000;
-const IDS = [..."abcde"];
+const IDS = ["a", "b", "c", "d", "e"];
 const SERIES = 100;
 
 /** Only one of the tenant's shard has its samples. The other two have yet to copy them, and the rest are done. */

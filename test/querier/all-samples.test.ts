@@ -109,7 +109,7 @@ test("a querier whose clock is behind reads what ingesters have dropped from the
       registry,
     },
   );
-  const found = await readSeriesSet(await queryable.select("t", { ...SELECT_ALL, ...times }));
+  const found = readSeriesSet(await queryable.select("t", { ...SELECT_ALL, ...times }));
   assert.equal(found["__name__=up"]?.length, dropped.length);
 });
 
@@ -141,7 +141,7 @@ test("the recent blocks of a restored tenant are read from the bucket, as ingest
         registry,
       },
     );
-    const found = await readSeriesSet(await queryable.select("t", { ...SELECT_ALL, ...times }));
+    const found = readSeriesSet(await queryable.select("t", { ...SELECT_ALL, ...times }));
     return found["__name__=up"]?.length;
   };
   assert.equal(await countAfter(clock.nowMs()), shipped.length);

@@ -148,7 +148,7 @@ export async function checkEdits(seed: number): Promise<string[]> {
   // A rule that moves leaves behind what it owes.
   if (edited("move") === 0 && missing.length > shifted) report("no sample", missing);
   if (edited("move") === 0 && doubled.length > repeated) report("doubled", doubled);
-  const [second = 0, value] = world.samples(last).at(-1) ?? [];
+  const [second, value] = world.samples(last).at(-1) ?? [0];
   if (value !== 1 || second < end - 60) report("the last edit does not apply", [last]);
   // Old series may end with the lookback if the edit meets a change of owner.
   const overlapping = times.filter((at) => countAt(world, at, LOOKBACK) > 1);
