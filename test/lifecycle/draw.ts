@@ -113,7 +113,19 @@ export function drawLife(seed: number): Life {
   if (dice.chance(0.08)) return { ...life, settings: {}, steps: tombstones(dice) };
   if (dice.chance(0.08)) return { ...life, steps: [...steps, ...mixedRestore(dice)] };
   if (dice.chance(0.3)) steps.splice(dice.between(3, steps.length), 0, ...wrongServerClock(dice));
+  if (dice.chance(0.2)) steps.splice(dice.between(3, steps.length), 0, ...restoredTenant(dice));
   return life;
+}
+
+function restoredTenant(dice: Dice): Step[] {
+  const some = (...steps: Step[]): Step[] => steps.filter(() => dice.chance(0.4));
+  const round: Step = { do: "round", afterHours: dice.oneOf([0, 1, 7]), on: which(dice) };
+  return [
+    ...some(push(dice)),
+    { do: "delete and restore tenant", meanwhile: some(round, { do: "restart server" }) },
+    ...some({ do: "clean" }, push(dice), { do: "restart server" }),
+    { do: "wait", minutes: dice.oneOf([16, 100]) },
+  ];
 }
 
 /** The server's clock is wrong for a few steps. */

@@ -214,9 +214,19 @@ export class Model {
     for (const copy of this.#copies) copy.deleted = "yes";
   }
 
-  deleteTenant(): void {
+  /** Returns what restores it. All samples must be in the bucket for that. */
+  deleteTenant(): () => void {
+    const [copies, pending] = [this.#copies, [...this.#pending]];
     this.#copies = [];
     this.#pending.clear();
+    return () => {
+      this.#copies = copies.map((copy) => ({
+        ...copy,
+        isPushed: false,
+        writtenAtMs: this.#nowMs(),
+      }));
+      for (const [deletion, isApplied] of pending) this.#pending.set(deletion, isApplied);
+    };
   }
 
   /** A compactor that is in doubt about its clock or its limits expires and destroys nothing. */

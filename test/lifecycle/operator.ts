@@ -83,14 +83,22 @@ export class Operator {
     for (const deletion of model.pendingDeletions) model.endDeletion(deletion, "abandoned");
   }
 
-  async deleteTenant(on: number): Promise<void> {
+  /** Returns what restores the tenant, as `muninn tool bucket restore` does. */
+  async deleteTenant(on: number): Promise<() => Promise<void>> {
     await this.repair();
     const compactor = await this.#world.compactor(on);
     compactor.options.connection.plannedAtMs = this.#world.time.nowMs();
     const { statusCode, body } = await compactor.request("POST", "/compactor/delete_tenant");
     assert.equal(statusCode, 200, body);
-    this.#world.model.deleteTenant();
-    this.#world.store.backup.clear();
+    const { model, store } = this.#world;
+    const restore = model.deleteTenant();
+    const files = [...store.backup];
+    store.backup.clear();
+    return async () => {
+      for (const [key, bytes] of files) store.backup.set(key, bytes);
+      await store.delete(TENANT_MARK);
+      restore();
+    };
   }
 
   async unmark(): Promise<void> {

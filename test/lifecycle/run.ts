@@ -153,9 +153,9 @@ class Run {
       case "abandon deletions":
         return await this.#operator.abandonDeletions();
       case "delete tenant":
-        this.#writers.forgetBlocks();
-        this.#backups.forget();
-        return await this.#operator.deleteTenant(step.on ?? 0);
+        return void (await this.#deleteTenant(step.on));
+      case "delete and restore tenant":
+        return await this.#deleteAndRestoreTenant(step.meanwhile);
       case "unmark":
         return await this.#operator.unmark();
       case "damage":
@@ -208,6 +208,22 @@ class Run {
       case "rest":
         return await this.#rest();
     }
+  }
+
+  async #deleteTenant(on = 0): Promise<() => Promise<void>> {
+    this.#writers.forgetBlocks();
+    this.#backups.forget();
+    return await this.#operator.deleteTenant(on);
+  }
+
+  async #deleteAndRestoreTenant(meanwhile: readonly Step[]): Promise<void> {
+    if (await this.#world.store.has(TENANT_MARK)) return;
+    await this.take({ do: "repair" });
+    await this.take({ do: "flush" });
+    const restore = await this.#deleteTenant();
+    await this.#world.wait(TICK_MS);
+    for (const step of meanwhile) await this.take(step);
+    await restore();
   }
 
   async #publish(): Promise<void> {

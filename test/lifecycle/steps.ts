@@ -138,6 +138,8 @@ export type Step =
   | { readonly do: "restart server" }
   | { readonly do: "restart compactor"; readonly on?: 0 | 1; readonly emptyRuntimeFile?: boolean }
   | { readonly do: "clock"; readonly on?: 0 | 1; readonly aheadMinutes: number }
+  /** Flushes, deletes the tenant, and takes that back within the delay. */
+  | { readonly do: "delete and restore tenant"; readonly meanwhile: readonly Step[] }
   | { readonly do: "server clock"; readonly aheadMinutes: number }
   | { readonly do: "plant"; readonly what: Foreign }
   /** Ends all faults, and runs the compactors until they have nothing to do and queries know of it. */
