@@ -323,7 +323,7 @@ function joiningState(
 }
 
 function inheritedState(
-  { zone }: Self,
+  { zone, metadata }: Self,
   earlier: readonly (Instance | undefined)[],
   nowMs: number,
   { persisted, quorum, seeds }: Arrival,
@@ -344,7 +344,11 @@ function inheritedState(
   if (isJoining && hasOnlyCopies) quorums.push({ ...SINGLE_COPY, untilMs });
   // Its new zone may be that of the other copy.
   const hasMoved = entries.some((entry) => entry.zone !== zone);
+  // A longer retention brings no dropped block back (state-publisher.ts).
+  const retainedSeconds = persisted?.retentionSeconds ?? Infinity;
+  const isRaised = (stateOf({ metadata }).retentionSeconds || Infinity) > retainedSeconds;
   return {
+    ...(isRaised && { retentionSeconds: retainedSeconds }),
     quorums: hasMoved ? quorums.map((one) => ({ ...one, zones: 1 })) : quorums,
     // Until the WAL is replayed.
     tenantFilter: stateOf(entries.at(-1) ?? {}).tenantFilter ?? (persisted ? ANY_TENANT : ""),

@@ -461,6 +461,7 @@ export class RingMember {
       damagedAtMs,
       uploadedDamageAtMs,
       hasPeers: hasPeers || undefined,
+      retentionSeconds: (holdsData && stateOf(instance).retentionSeconds) || undefined,
       hasOtherWriters: (absentWriters ?? writersUnreadSinceMs) === undefined ? undefined : true,
       ...this.#disk,
     });

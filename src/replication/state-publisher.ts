@@ -43,6 +43,8 @@ export class ReplicaStatePublisher {
   #quorumPublished: Promise<void> | undefined;
   /** While a request to copy under-replicated samples is open: no push since then had a weaker quorum than this. */
   #requested: Quorum | undefined;
+  /** The retention with which it entered the ring, and its start by the monotonic clock. */
+  #entered = { retentionSeconds: 0, atMs: 0 };
   #timer: Timer | undefined;
   #checkTimer: Timer | undefined;
 
@@ -52,7 +54,9 @@ export class ReplicaStatePublisher {
 
   /** After the WAL is replayed. */
   async start(): Promise<void> {
-    const { clock, tenants } = this.#deps;
+    const { member, clock, tenants } = this.#deps;
+    const { retentionSeconds = 0 } = stateOf(member.instance ?? {});
+    this.#entered = { retentionSeconds, atMs: clock.monotonicMs() };
     // Samples without any record of how they were written: the token file is gone.
     if (this.#quorums.length === 0 && tenants().length > 0) {
       await this.#addQuorum({ ...SINGLE_COPY, untilMs: clock.nowMs() + AHEAD_MS });
@@ -168,7 +172,16 @@ export class ReplicaStatePublisher {
     const blocks = await localBlocks();
     this.#tenants = new Map(tenants().map((tenant) => [tenant, this.#tenants.get(tenant)]));
     const filter = tenantFilter(new Set(this.#tenants.keys()));
-    await member.publishState({ tenantFilter: filter, localBlocks: blocks });
+    await member.publishState({ tenantFilter: filter, localBlocks: blocks, ...this.#retention() });
+  }
+
+  /** After the setting was raised, the samples here reach further back only as time passes. */
+  #retention(): Pick<ReplicaState, "retentionSeconds"> {
+    const { clock, retentionPeriodMs } = this.#deps;
+    const { retentionSeconds, atMs } = this.#entered;
+    if (retentionSeconds === 0) return {};
+    const heldMs = retentionSeconds * 1000 + (clock.monotonicMs() - atMs);
+    return { retentionSeconds: Math.floor(Math.min(heldMs, retentionPeriodMs || Infinity) / 1000) };
   }
 }
 

@@ -39,7 +39,7 @@ interface Fields {
   /** The commit of its build. */
   revision: string;
   replicationFactor: number;
-  /** 0: unlimited. */
+  /** 0: unlimited. Less than the setting for a while after that was raised. */
   retentionSeconds: number;
   /** A querier's concurrency. */
   querySlots: number;

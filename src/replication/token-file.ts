@@ -42,6 +42,8 @@ export interface PersistedTokens {
   readonly uncheckedProgressMs?: number | undefined;
   /** The bucket had a record of another disk, or could not be listed. */
   readonly hasOtherWriters?: true | undefined;
+  /** The retention that it last published, unless that was unlimited. Older blocks may have been dropped. */
+  readonly retentionSeconds?: number | undefined;
 }
 
 /** Whether the disk was restored to a state older than its ring entry. */
@@ -86,6 +88,7 @@ export async function writeTokenFile(
     unchecked_wal_end: file.uncheckedWalEnd,
     unchecked_progress_ms: file.uncheckedProgressMs,
     has_other_writers: file.hasOtherWriters,
+    retention_seconds: file.retentionSeconds,
   });
   await files.writeFileAtomic(path, new TextEncoder().encode(text));
 }
@@ -130,6 +133,7 @@ function parseTokens(text: string, path: string): PersistedTokens {
     flushed,
     has_peers: hasPeers,
     has_other_writers: hasOtherWriters,
+    retention_seconds: retentionSeconds,
   } = content as Record<string, unknown>;
   if (quorums !== undefined && !isQuorumsText(quorums)) {
     return fail("write_quorums is not a list of quorums");
@@ -147,6 +151,7 @@ function parseTokens(text: string, path: string): PersistedTokens {
     ...(flushed === true && { isFlushed: true }),
     ...(hasPeers === true && { hasPeers }),
     ...(hasOtherWriters === true && { hasOtherWriters }),
+    ...(typeof retentionSeconds === "number" && retentionSeconds > 0 && { retentionSeconds }),
     ...(aloneSinceMs !== undefined && { aloneSinceMs }),
     ...(writerEpochMs !== undefined && { writerEpochMs }),
     tokens: Uint32Array.from(new Set(numbers)).sort(),

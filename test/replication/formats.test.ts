@@ -69,6 +69,7 @@ test("a tokens file with the keys of losses and of the WAL", async () => {
     isFlushed: true as const,
     hasPeers: true as const,
     aloneSinceMs: 1_700_000_070_000,
+    retentionSeconds: 46_800,
   };
   assert.deepEqual(await readTokenFile(files, "/d/tokens"), expected);
   await writeTokenFile(files, "/d/again", expected);
