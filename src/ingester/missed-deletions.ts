@@ -155,7 +155,7 @@ export class MissedDeletions {
     if (this.#pending.size > 0) {
       await this.#savePending().catch((err: unknown) => this.#reportMissed({ err }));
     }
-    for (const tenant of unread) this.#seen.noteFailedRead(tenant);
+    for (const tenant of unread) this.#seen.noteFailedRead(tenant, -Infinity);
     await this.#seen.save();
     if (!(await files.stat(this.#marker).catch(() => false))) return;
     await discardFile(files, this.#marker);
@@ -256,9 +256,11 @@ export class MissedDeletions {
 
   /** Uploads report an unreachable bucket. */
   async #checkAll(tenants: readonly Tenant[]): Promise<void> {
-    const read = this.#reader();
+    const shared = this.#reader();
+    // While the bucket can be listed, a failure may concern one tenant only.
+    const reader = () => (this.#deps.deletedTenants?.isCurrent === true ? this.#reader() : shared);
     await mapConcurrently(tenants, REQUESTS_MAX, (tenant) =>
-      this.#check(tenant, [], read).catch((err: unknown) => {
+      this.#check(tenant, [], reader()).catch((err: unknown) => {
         const level = isBucketDown(err) ? "debug" : "warn";
         this.#deps.logger[level]({ err, user: tenant.name }, "cannot check for series deletions");
       }),
@@ -277,11 +279,9 @@ export class MissedDeletions {
         // The process may have been suspended during the read.
         await this.applyAfterPause();
         if (!this.#isStopped) await this.#apply(tenant, history, { blocks, late });
-        seen.failingSinceMs = undefined;
       } catch (err) {
         await this.applyAfterPause();
-        this.#seen.noteFailedRead(tenant);
-        seen.failingSinceMs ??= seen.triedAtMs;
+        this.#seen.noteFailedRead(tenant, seen.triedAtMs);
         // A corrupt list must not keep all other samples out of the bucket.
         if (!(err instanceof CorruptionError)) throw err;
         this.#deps.logger.error(

@@ -41,7 +41,7 @@ export interface Seen {
   /** By the monotonic clock; undefined until this process has done it. */
   readAtMs?: number;
   triedAtMs?: number;
-  /** By the monotonic clock; undefined once a read has succeeded. */
+  /** By the monotonic clock; -Infinity after a downtime; undefined once a read has succeeded. */
   failingSinceMs?: number | undefined;
   readonly checks: Serial;
 }
@@ -86,6 +86,7 @@ export class SeenDeletions {
       const [seen, entry] = [this.of(tenant), entries.get(tenant.name)];
       seen.finished = new Set(entry?.finished);
       seen.isStale = stored === undefined || entry?.older_blocks !== undefined;
+      if (entry?.older_blocks !== undefined) seen.failingSinceMs = -Infinity;
       seen.olderBlocks = new Set(seen.isStale ? entry?.older_blocks : blocksOf(tenant));
     }
     this.#isChanged = stored === undefined;
@@ -115,6 +116,7 @@ export class SeenDeletions {
     seen.olderBlocks = new Set(read.blocks);
     seen.escapedBlocks = seen.escapedBlocks.intersection(seen.olderBlocks);
     seen.isStale = false;
+    seen.failingSinceMs = undefined;
     seen.hasPending = read.hasPending;
     seen.readAtMs = this.#deps.clock.monotonicMs();
   }
@@ -127,8 +129,9 @@ export class SeenDeletions {
     this.#isChanged ||= seen.isStale;
   }
 
-  noteFailedRead(tenant: Tenant): void {
+  noteFailedRead(tenant: Tenant, sinceMs: number): void {
     const seen = this.of(tenant);
+    seen.failingSinceMs = Math.min(seen.failingSinceMs ?? Infinity, sinceMs);
     if (seen.isStale) return;
     const ageMs = this.#deps.clock.monotonicMs() - (seen.readAtMs ?? -Infinity);
     if (!seen.hasPending && ageMs < TRUSTED_MS) seen.olderBlocks = new Set(blocksOf(tenant));

@@ -253,6 +253,40 @@ test("a tenant whose deletions cannot be read, although the bucket can be listed
   assert.deepEqual([await world.fixture.read("a"), warns("a")], [{}, false]);
 });
 
+test("a tenant whose deletions cannot be read after a downtime is reported from each start", async () => {
+  const world = await new World().start();
+  await world.push("deleted");
+  await world.finishDeletion(START + 30 * HOUR);
+  world.bucket.before = ({ key }) => {
+    if (key.startsWith("a/")) throw new OpError("object-storage-refused", "access denied");
+  };
+  const unread = () => world.fixture.ingester.localData.shipping?.missedDeletions.unreadTenants();
+  const nowMs = START + 72 * HOUR;
+  for (const modifiedMs of [START, nowMs]) {
+    await world.start({ nowMs, modifiedMs, watchesBucket: true });
+    assert.deepEqual(unread(), ["a"]);
+  }
+  world.setBucketDown(false);
+  await world.clock.advance(65_000);
+  assert.deepEqual([await world.fixture.read("a"), unread()], [{}, []]);
+});
+
+test("tenants whose deletions cannot be read do not keep those of another from being applied", async () => {
+  const world = await new World().start({ watchesBucket: true });
+  const series = [{ labels: { __name__: "m" }, samples: [[START, 1] as [number, number]] }];
+  for (let at = 0; at < 20; at++) {
+    await world.fixture.during(world.fixture.push(`_${at}`, series).then(() => undefined));
+  }
+  await world.push("deleted");
+  await world.fixture.flush();
+  await world.finishDeletion(START + 30 * HOUR);
+  world.bucket.before = ({ key }) => {
+    if (/^_\d/.test(key)) throw new OpError("object-storage-unavailable", "broken link");
+  };
+  await world.clock.advance(17 * 60_000);
+  assert.deepEqual(await world.fixture.read("a"), {});
+});
+
 for (const code of BUCKET_FAULTS) {
   test(`a deletion that finished in an outage is applied within a minute of its end (${code})`, async () => {
     const world = await new World().start({ watchesBucket: true });
