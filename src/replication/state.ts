@@ -94,7 +94,7 @@ interface Fields {
   repair: RepairState;
   /** Marks of the losses and requests since which it has compared everything with every peer. */
   copied: readonly string[];
-  /** While any are open: a hash of all that decides who owns a key, as this ingester sees it. */
+  /** While a gap or a request is open: a hash of all that decides who owns a key, as this ingester sees it. */
   repairOwners: string;
   /** Marks of the losses that all ingesters have listed as copied. */
   closed: readonly string[];

@@ -29,7 +29,7 @@ export class RepairStateFile {
   readonly comparedUntilMs = new Map<string, number>();
   /** Marks of the losses that were known when `comparedUntilMs` was last cleared. */
   losses: readonly string[] = [];
-  /** The owners of keys when it was last cleared for a gap or a request. */
+  /** The owners of keys when it was last cleared for a gap or a request, unless they have changed since. */
   owners: string | undefined;
   /** Marks of repaired losses. */
   closed: readonly string[] = [];

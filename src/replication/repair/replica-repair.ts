@@ -63,7 +63,7 @@ export class ReplicaRepair {
   #unresponsive: ReadonlySet<string> = new Set();
   /** Marks of the requests to copy under-replicated samples that were known when everything was last compared anew. Not kept over restarts. */
   #requests: readonly string[] = [];
-  /** What peers must agree on, while a loss or a request is open. */
+  /** What peers must agree on, while a gap or a request is open. */
   #copiedOwners: string | undefined;
   #running: Running | undefined;
   #ended: Promise<void> = Promise.resolve();
@@ -128,7 +128,16 @@ export class ReplicaRepair {
   #keyRanges(tenant: string): readonly number[] {
     const { ring, member, limits } = this.#deps;
     const size = limits.forTenant(tenant).ingestionTenantShardSize;
+    this.#noticeOwners();
     return ownedKeyRanges(ring.shard({ tenant, size }), member.instance?.id ?? "");
+  }
+
+  /** What is compared under other owners leaves out keys, even if the former owners return. */
+  #noticeOwners(): string {
+    const { shardSizes, ring } = this.#deps;
+    const owners = hashText(shardSizes(), ownersHash(ring.view)).toString(36);
+    if (owners !== this.#state.owners) this.#state.owners = undefined;
+    return owners;
   }
 
   #noticeOutages(): void {
@@ -177,24 +186,21 @@ export class ReplicaRepair {
     );
     const marks = open.map(lossMark);
     const requests = [...requestMarks(view).values()];
-    const isCopying =
-      requests.length > 0 || open.some((one) => this.#isRetained(one.id, one.lostDataAtMs));
-    // An unverified ingester copies back only the keys that it still owns.
     const hasGap =
-      isCopying ||
+      requests.length > 0 ||
+      open.some((one) => this.#isRetained(one.id, one.lostDataAtMs)) ||
+      // An unverified ingester copies back only the keys that it still owns.
       view.members.some(({ instance }) =>
         this.#isRetained(instance.id, stateOf(instance).unverifiedMs ?? -Infinity),
       );
-    const owners = hasGap
-      ? hashText(this.#deps.shardSizes(), ownersHash(view)).toString(36)
-      : state.owners;
-    this.#copiedOwners = isCopying ? owners : undefined;
+    const owners = this.#noticeOwners();
+    this.#copiedOwners = hasGap ? owners : undefined;
     const isNew =
-      owners !== state.owners ||
+      (hasGap && owners !== state.owners) ||
       marks.some((mark) => !state.losses.includes(mark)) ||
       requests.some((mark) => !this.#requests.includes(mark));
     state.losses = marks;
-    state.owners = owners;
+    if (hasGap) state.owners = owners;
     this.#requests = requests;
     if (isNew) this.#compareAgain();
   }
@@ -349,7 +355,8 @@ export class ReplicaRepair {
     const requests = this.#store.mayHaveLeftOut ? [] : this.#requests;
     const copied = state.phase === "done" ? [...losses, ...requests] : [];
     // What it took in place of an owner that was down has its copies only when that owner has caught up too.
-    const isVerified = state.phase === "done" && !this.#peers.some(isCatchingUp);
+    const isVerified =
+      state.phase === "done" && this.#peers.every((peer) => hasCaughtUp(peer, repairOwners));
     const verified = isVerified ? { unverifiedMs: undefined } : {};
     const current = state.phase === "done" || state.phase === "off" ? { stalledMs: undefined } : {};
     member.setState({
@@ -389,14 +396,16 @@ export class ReplicaRepair {
       ({ instance }) => owners && (stateOf(instance).repairOwners ?? owners) !== owners,
     );
     if (other === undefined) return { phase: "done", percent: 100, detail: "" };
-    const detail = `${other.instance.id} has other shard sizes, ring settings or members`;
+    const detail = `${other.instance.id} has other shard sizes, ring settings or members; if a rollout changes them, finish it on the same disks`;
     return { phase: "waiting", percent: 0, detail };
   }
 }
 
-function isCatchingUp({ instance }: Member): boolean {
-  const phase = stateOf(instance).repair?.phase;
-  return phase === "running" || phase === "waiting";
+/** A peer that names no owners has not noticed the gap yet, or runs a release that never does. */
+function hasCaughtUp({ instance }: Member, owners: string | undefined): boolean {
+  const { repair, repairOwners } = stateOf(instance);
+  if (repair?.phase === "running" || repair?.phase === "waiting") return false;
+  return owners === undefined || repairOwners === owners || !hasCapability(instance, "repair-v2");
 }
 
 function canServe(member: Member): boolean {
