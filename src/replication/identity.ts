@@ -1,5 +1,5 @@
 /** What a disk is to the ring, and the entry with which its instance enters. Pure; arrival.ts gathers the evidence. */
-import { maxOf } from "../base/arrays.ts";
+import { maxOf, minOf } from "../base/arrays.ts";
 import type { RingDescriptor } from "../ring/descriptor.ts";
 import { type Instance, isMember, lossAtMs, NO_TOKENS } from "../ring/instance.ts";
 import type { Entry } from "../ring/lifecycle.ts";
@@ -344,8 +344,11 @@ function inheritedState(
   if (isJoining && hasOnlyCopies) quorums.push({ ...SINGLE_COPY, untilMs });
   // Its new zone may be that of the other copy.
   const hasMoved = entries.some((entry) => entry.zone !== zone);
-  // A longer retention brings no dropped block back (state-publisher.ts).
-  const retainedSeconds = persisted?.retentionSeconds ?? Infinity;
+  // A longer retention brings no dropped block back (state-publisher.ts). After a rollback only the ring has the old one.
+  const retainedSeconds = Math.min(
+    persisted?.retentionSeconds ?? Infinity,
+    minOf(entries.map((entry) => stateOf(entry).retentionSeconds || Infinity)),
+  );
   const isRaised = (stateOf({ metadata }).retentionSeconds || Infinity) > retainedSeconds;
   return {
     ...(isRaised && { retentionSeconds: retainedSeconds }),

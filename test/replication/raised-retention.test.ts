@@ -2,10 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shortestRetentionMs } from "../../src/querier/sources/ingesters/complete-since.ts";
-import { withState } from "../../src/replication/state.ts";
+import { entryOf } from "../../src/replication/identity.ts";
+import { stateOf, withState } from "../../src/replication/state.ts";
 import { ReplicaStatePublisher } from "../../src/replication/state-publisher.ts";
 import { SINGLE_COPY } from "../../src/replication/write-quorums.ts";
-import { NOW_MS } from "../ring/fixture.ts";
+import { ringOf } from "../../src/ring/descriptor.ts";
+import { instance, NOW_MS } from "../ring/fixture.ts";
 import { RingNode } from "../ring/member-fixture.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { TestClock } from "../testkit/test-clock.ts";
@@ -46,4 +48,15 @@ test("a lowered retention counts at once", async () => {
   assert.deepEqual(await run(disk, 0), [Infinity, Infinity]);
   assert.deepEqual(await run(disk, 13), [13, 13]);
   assert.deepEqual(await run(disk, 4), [4, 4]);
+});
+
+test("after a rollback has rewritten the tokens file, the ring tells the earlier retention", () => {
+  const earlier = instance("a", { metadata: withState({}, { retentionSeconds: 13 * 3600 }) });
+  const self = { id: "a", zone: "", metadata: withState({}, { retentionSeconds: 48 * 3600 }) };
+  const entry = entryOf(ringOf([earlier]), self, NOW_MS, {
+    address: earlier.address,
+    persisted: { tokens: Uint32Array.of(1), registeredAtMs: earlier.registeredAtMs },
+    quorum: SINGLE_COPY,
+  });
+  assert.equal(stateOf(entry.instance).retentionSeconds, 13 * 3600);
 });
