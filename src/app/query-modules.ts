@@ -102,7 +102,12 @@ export const queryModules: readonly Module<Parts>[] = [
       const { storeGateway, sidecarReads } = parts;
       const local = cluster.isSingleProcess ? parts.ingester?.ingester : undefined;
       const source = allSamples(
-        { ingesterRetentionMs: config.tsdb.retentionPeriodMs },
+        {
+          ingesterRetentionMs: config.tsdb.retentionPeriodMs,
+          ...(!cluster.isSingleProcess && {
+            departuresKeptMs: config.memberlist.leftIngestersTimeoutMs,
+          }),
+        },
         {
           ingesters: ingesterReads,
           ingesterRing: rings.ingester,

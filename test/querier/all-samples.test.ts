@@ -113,6 +113,41 @@ test("a querier whose clock is behind reads what ingesters have dropped from the
   assert.equal(found["__name__=up"]?.length, dropped.length);
 });
 
+for (const [name, options] of [
+  ["the querier looks back for read-only ingesters", { ingesterRetentionMs: 13 * HOUR_MS }],
+  [
+    "the ring remembers departures",
+    { ingesterRetentionMs: 48 * HOUR_MS, departuresKeptMs: 24 * HOUR_MS },
+  ],
+] as const) {
+  test(`ingesters with a long retention are relied on only as far as ${name}`, async () => {
+    const { gateway, indexes, bucket, clock, registry } = newGateway();
+    const minTimeMs = clock.nowMs() - 30 * HOUR_MS;
+    const times = { minTimeMs, maxTimeMs: minTimeMs + HOUR_MS };
+    const shipped = up(times.minTimeMs, times.maxTimeMs);
+    const series = [{ labels: { __name__: "up" }, chunks: cutChunks(columnsOf(shipped)) }];
+    await putBlock(bucket, { tenant: "t", ulid: ulid(1) }, series, times);
+    const metadata = { retention_seconds: String(48 * 3600) };
+    const holder = instance("i", { registeredAtMs: 0, heartbeatMs: clock.nowMs(), metadata });
+    const queryable = allSamples(options, {
+      ingesters: new MemoryQueryable({}),
+      ingesterRing: {
+        view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
+      },
+      indexes: {
+        get: async (tenant) => stamped(await indexes.get(tenant)),
+        getSoon: async (tenant) => stamped(await indexes.get(tenant)),
+        reload: async (tenant) => stamped(await indexes.reload(tenant)),
+      },
+      gatewaysFor: onlyGateway(gateway),
+      clock,
+      registry,
+    });
+    const found = readSeriesSet(await queryable.select("t", { ...SELECT_ALL, ...times }));
+    assert.equal(found["__name__=up"]?.length, shipped.length);
+  });
+}
+
 test("the recent blocks of a restored tenant are read from the bucket, as ingesters dropped them", async () => {
   const { gateway, indexes, bucket, clock, registry } = newGateway();
   const minTimeMs = clock.nowMs() - 3 * HOUR_MS;

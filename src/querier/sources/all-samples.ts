@@ -33,19 +33,26 @@ const FRESH_MS = 3_600_000;
 /** By which samples from before a tenant's deletion may look newer than it, as clocks differ. */
 const DELETION_MARGIN_MS = 86_400_000;
 
-/** `ingesterRetentionMs`: the default for ingesters that publish none; 0 is unlimited. */
+export interface AllSamplesOptions {
+  /** This process's setting; 0 is unlimited. Reads of ingesters need not look further back. */
+  readonly ingesterRetentionMs: number;
+  /** How long the ring remembers that an ingester has left with its samples. */
+  readonly departuresKeptMs?: number;
+}
+
 export function allSamples(
-  { ingesterRetentionMs }: { readonly ingesterRetentionMs: number },
+  { ingesterRetentionMs, departuresKeptMs = Infinity }: AllSamplesOptions,
   deps: AllSamplesDependencies,
 ): Queryable {
   const { ingesters, ingesterRing, lossWarning, extraAheadMs, clock, registry } = deps;
+  const vouchedMs = Math.min(ingesterRetentionMs || Infinity, departuresKeptMs);
   const sinceMs = (): number => {
     const { view, descriptor } = ingesterRing;
     // Ingesters drop blocks by their own clocks, and ours may be behind. The view has old heartbeats.
     const heardMs = view.members.map(
       ({ instance }) => descriptor?.get(instance.id)?.heartbeatMs ?? 0,
     );
-    return completeSinceMs(view, ingesterRetentionMs, Math.max(clock.nowMs(), maxOf(heardMs)));
+    return completeSinceMs(view, vouchedMs, Math.max(clock.nowMs(), maxOf(heardMs)));
   };
   const retainedSinceMs = (): number =>
     clock.nowMs() - shortestRetentionMs(ingesterRing.view.members, ingesterRetentionMs);

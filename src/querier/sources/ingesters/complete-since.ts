@@ -10,7 +10,7 @@ import { RESOLUTIONS_MS } from "../../../tsdb/block/block-meta.ts";
 const MARGIN_MS = 15 * 60_000;
 
 /**
- * `retentionMs`: the default for ingesters that publish none; 0 is unlimited. Samples from before
+ * `retentionMs`: the most that is left to them, whatever they retain; 0 is unlimited. Samples from before
  * the first registration or the last loss of an ingester, or from before another writer's flush,
  * may be in the bucket only. Rounded up to the hour: see TieredDependencies.
  */
@@ -26,7 +26,7 @@ export function completeSinceMs(
   const lastLossMs = Math.max(0, maxOf(lossesMs));
   const sinceMs =
     Math.max(
-      nowMs - shortestRetentionMs(members, retentionMs),
+      nowMs - Math.min(shortestRetentionMs(members, retentionMs), retentionMs || Infinity),
       firstLifeMs,
       lastLossMs,
       writerFlushedMs(members),
