@@ -6,7 +6,11 @@ import { IngesterExtras } from "../ingester/extras/ingester-extras.ts";
 import { DeletedExemplars } from "../querier/sources/extras/deleted-exemplars.ts";
 import { ExtrasReader } from "../querier/sources/extras/extras-reader.ts";
 import type { ExtrasSource } from "../querier/sources/extras/extras-source.ts";
-import { fromIngesters, lossWarnings } from "../querier/sources/extras/from-ingesters.ts";
+import {
+  extrasLookBackMs,
+  fromIngesters,
+  lossWarnings,
+} from "../querier/sources/extras/from-ingesters.ts";
 import { fromSidecars } from "../querier/sources/extras/from-sidecars.ts";
 import { exemplarLosses } from "../replication/losses.ts";
 import { sendToLocal, sendToReplicas } from "../replication/push/extras.ts";
@@ -150,7 +154,10 @@ export const extrasReaderModule = module(
       shardOf: (tenant) => {
         const { ingestionTenantShardSize, queryIngestersWithinMs } = limits.forTenant(tenant);
         const nowMs = clock.nowMs();
-        const lookBackMs = Math.max(config.tsdb.retentionPeriodMs, queryIngestersWithinMs);
+        const lookBackMs = extrasLookBackMs(
+          rings.ingester.view,
+          Math.max(config.tsdb.retentionPeriodMs, queryIngestersWithinMs),
+        );
         const size = config.querier.shuffleShardingIngestersEnabled ? ingestionTenantShardSize : 0;
         const view = rings.ingester.shard({ tenant, size, lookBack: { nowMs, lookBackMs } });
         return { view, sinceMs: nowMs - lookBackMs };
