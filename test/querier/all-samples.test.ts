@@ -148,6 +148,44 @@ for (const [name, options] of [
   });
 }
 
+test("without a store-gateway, the time that ingesters retain is served, with a warning beyond the ring's memory", async () => {
+  const { indexes, bucket, clock, registry } = newGateway();
+  const labels = { __name__: "up" };
+  const agoMs = (hours: number): number => clock.nowMs() - hours * HOUR_MS;
+  for (const hours of [60, 30, 4]) {
+    const times = { minTimeMs: agoMs(hours), maxTimeMs: agoMs(hours - 1) };
+    const chunks = cutChunks(columnsOf(up(times.minTimeMs, times.maxTimeMs)));
+    await putBlock(bucket, { tenant: "t", ulid: ulid(hours) }, [{ labels, chunks }], times);
+  }
+  const holder = instance("i", { registeredAtMs: 0, heartbeatMs: clock.nowMs() });
+  const queryable = allSamples(
+    { ingesterRetentionMs: 48 * HOUR_MS, departuresKeptMs: 24 * HOUR_MS },
+    {
+      ingesters: new MemoryQueryable({ t: [testSeries(labels, agoMs(30), 26 * HOUR_MS, [1, 1])] }),
+      ingesterRing: {
+        view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
+      },
+      indexes: {
+        get: async (tenant) => stamped(await indexes.get(tenant)),
+        getSoon: async (tenant) => stamped(await indexes.get(tenant)),
+        reload: async (tenant) => stamped(await indexes.reload(tenant)),
+      },
+      gatewaysFor: () => [],
+      clock,
+      registry,
+    },
+  );
+  const select = (hours: number) =>
+    queryable.select("t", { ...SELECT_ALL, minTimeMs: agoMs(hours) });
+  assert.equal((await select(6)).warnings, undefined);
+  const found = await select(40);
+  assert.equal(readSeriesSet(found)["__name__=up"]?.length, 2);
+  assert.match(String(found.warnings), /no store-gateway/);
+  const names = await queryable.labelNames("t", { ...LABELS_ALL, minTimeMs: agoMs(40) });
+  assert.deepEqual(names, ["__name__"]);
+  await assert.rejects(select(70), { code: "store-consistency-check-failed" });
+});
+
 test("the recent blocks of a restored tenant are read from the bucket, as ingesters dropped them", async () => {
   const { gateway, indexes, bucket, clock, registry } = newGateway();
   const minTimeMs = clock.nowMs() - 3 * HOUR_MS;

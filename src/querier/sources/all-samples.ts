@@ -46,13 +46,13 @@ export function allSamples(
 ): Queryable {
   const { ingesters, ingesterRing, lossWarning, extraAheadMs, clock, registry } = deps;
   const vouchedMs = Math.min(ingesterRetentionMs || Infinity, departuresKeptMs);
-  const sinceMs = (): number => {
+  const sinceMs = (retentionMs = vouchedMs): number => {
     const { view, descriptor } = ingesterRing;
     // Ingesters drop blocks by their own clocks, and ours may be behind. The view has old heartbeats.
     const heardMs = view.members.map(
       ({ instance }) => descriptor?.get(instance.id)?.heartbeatMs ?? 0,
     );
-    return completeSinceMs(view, vouchedMs, Math.max(clock.nowMs(), maxOf(heardMs)));
+    return completeSinceMs(view, retentionMs, Math.max(clock.nowMs(), maxOf(heardMs)));
   };
   const retainedSinceMs = (): number =>
     clock.nowMs() - shortestRetentionMs(ingesterRing.view.members, ingesterRetentionMs);
@@ -66,6 +66,7 @@ export function allSamples(
   const others = new TieredQueryable({
     ingesters,
     completeSinceMs: sinceMs,
+    heldSinceMs: () => sinceMs(shortestRetentionMs(ingesterRing.view.members, ingesterRetentionMs)),
     retainedSinceMs,
     freshSinceMs: () =>
       ingesterRing.view.members.length > 0 ? clock.nowMs() - FRESH_MS : Infinity,

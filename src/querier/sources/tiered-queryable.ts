@@ -15,6 +15,7 @@
 import { minOf } from "../../base/arrays.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { perform } from "../../base/work.ts";
+import { isUpload } from "../../blocks/block-source.ts";
 import type { ChosenRange } from "../../blocks/choose-blocks.ts";
 import { isAborted, isClientError } from "../../rpc/request-faults.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../../storage/encoded-series.ts";
@@ -49,6 +50,8 @@ export interface TieredDependencies {
    * resolution, so no downsampling window is split.
    */
   readonly completeSinceMs: () => number;
+  /** As `completeSinceMs`, unless an ingester has left that the ring no longer remembers. */
+  readonly heldSinceMs?: () => number;
   /** Start of the ingesters' retention. */
   readonly retainedSinceMs: () => number;
   /** Samples from this time on are normally in no block yet. */
@@ -261,7 +264,11 @@ export class TieredQueryable implements Queryable {
         : scope.plan.lacksRawUntilMs;
     const fromMs = (untilMs ?? minTimeMs - 1) + 1;
     const recent = fromMs > maxTimeMs ? undefined : { minTimeMs: fromMs, maxTimeMs };
-    return { scope, recent, isOld, warnings };
+    const isSpare =
+      untilMs === undefined &&
+      minTimeMs >= (this.#deps.heldSinceMs?.() ?? Infinity) &&
+      scope.plan.blocks.every(({ block }) => !isUpload(block.source));
+    return { scope: { ...scope, isSpare }, recent, isOld, warnings };
   }
 
   /** For old ranges, unavailable ingesters only warn: historical data must not depend on them. */

@@ -73,6 +73,8 @@ export interface BlocksScope {
   readonly choice: ResolutionChoice;
   /** Only blocks that are not proved to be from our ingesters. */
   readonly isUploads: boolean;
+  /** The ingesters normally have these samples too, so a block that cannot be read only warns. */
+  readonly isSpare?: boolean;
   readonly shard?: SeriesShard | undefined;
   readonly plan: BlocksPlan;
   readonly reportView?: ReportView | undefined;
@@ -233,7 +235,8 @@ export class BlocksReader {
     metrics.checksFailed.inc();
     // Marking a corrupt block is how an operator accepts its loss.
     const needed = missing.filter(({ ulid }) => !last.leaving.has(ulid));
-    if (partial !== "accepted" && needed.length > 0) throw missingBlocksError(needed);
+    if (partial !== "accepted" && !scope.isSpare && needed.length > 0)
+      throw missingBlocksError(needed);
     return { done, warnings: [...warnings, missingBlocksWarning(missing)] };
   }
 
