@@ -6,12 +6,9 @@ import { IngesterExtras } from "../ingester/extras/ingester-extras.ts";
 import { DeletedExemplars } from "../querier/sources/extras/deleted-exemplars.ts";
 import { ExtrasReader } from "../querier/sources/extras/extras-reader.ts";
 import type { ExtrasSource } from "../querier/sources/extras/extras-source.ts";
-import {
-  extrasLookBackMs,
-  fromIngesters,
-  lossWarnings,
-} from "../querier/sources/extras/from-ingesters.ts";
+import { fromIngesters, lossWarnings } from "../querier/sources/extras/from-ingesters.ts";
 import { fromSidecars } from "../querier/sources/extras/from-sidecars.ts";
+import { ringLookBackMs } from "../querier/sources/ingesters/complete-since.ts";
 import { exemplarLosses } from "../replication/losses.ts";
 import { sendToLocal, sendToReplicas } from "../replication/push/extras.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
@@ -154,7 +151,7 @@ export const extrasReaderModule = module(
       shardOf: (tenant) => {
         const { ingestionTenantShardSize, queryIngestersWithinMs } = limits.forTenant(tenant);
         const nowMs = clock.nowMs();
-        const lookBackMs = extrasLookBackMs(
+        const lookBackMs = ringLookBackMs(
           rings.ingester.view,
           Math.max(config.tsdb.retentionPeriodMs, queryIngestersWithinMs),
         );

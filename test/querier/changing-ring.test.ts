@@ -20,7 +20,12 @@ function changing(members: readonly TestMember[], catchUp?: () => void) {
   const current = { view: ringFixture(members).view, suspects: new Set<string>() };
   const ring = ringFixture(members, {
     deps: {
-      ring: { shard: () => current.view },
+      ring: {
+        get view() {
+          return current.view;
+        },
+        shard: () => current.view,
+      },
       isUnreachable: (id) => current.suspects.has(id),
       catchUpWith: async () => (catchUp?.(), true),
     },

@@ -441,6 +441,13 @@ test("the shard of the tenant is asked for, with its look-back", async () => {
   assert.deepEqual(off.shardRequests, [{ tenant: "t", size: 0, lookBack: short }]);
 });
 
+test("the look-back covers what the ingesters retain, whatever the querier's setting", async () => {
+  const changes = { metadata: { retention_seconds: String(48 * 3600) } };
+  const ring = ringFixture(three([{ changes }, {}, {}]));
+  await selected(ring);
+  assert.equal(ring.shardRequests[0]?.lookBack?.lookBackMs, 48 * 3_600_000);
+});
+
 test("late samples: whoever answers, what came to two of three is known", async () => {
   const ring = ringFixture(three([{}, {}, { behaviour: FAILS }]));
   const late = { startMs: 3_600_000, changedAtMs: 9 };

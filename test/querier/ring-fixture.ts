@@ -167,6 +167,7 @@ export function ringFixture(
   const clientFor = (member: Member): TestIngester => ingester(member.instance.id);
   const shardRequests: ShardRequest[] = [];
   const ring = {
+    view,
     shard: (request: ShardRequest): RingView => {
       shardRequests.push(request);
       return view;

@@ -2,13 +2,11 @@
  * Exemplars and metadata are not flushed to the bucket, and may have a single copy, from a single process or a time of mixed
  * versions. So every ingester of the tenant's shard is read, and each one that is absent or has lost its data is named in a warning.
  */
-import { maxOf } from "../../../base/arrays.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { writerFlushedMs } from "../../../replication/absent-writers.ts";
 import { hasCapability } from "../../../replication/capabilities.ts";
 import { nonMemberWarnings, planReads, type ReadPlan } from "../../../replication/completeness.ts";
 import { type CatchUp, readIngestersOnly } from "../../../replication/read.ts";
-import { stateOf } from "../../../replication/state.ts";
 import { type Loss, localTimeMs, type Member, type RingView } from "../../../ring/ring-view.ts";
 import type { ExemplarMetadataReads } from "../../../rpc/exemplars-metadata.ts";
 import type { ExtrasSource } from "./extras-source.ts";
@@ -49,12 +47,6 @@ export function fromIngesters(deps: FromIngestersDependencies): ExtrasSource {
     }
     return [...results.values()];
   };
-}
-
-/** Ingesters may keep exemplars for longer than this process's `lookBackMs`, and the bucket has none. */
-export function extrasLookBackMs({ members }: RingView, lookBackMs: number): number {
-  const seconds = members.map(({ instance }) => stateOf(instance).retentionSeconds ?? 0);
-  return Math.max(lookBackMs, 1000 * maxOf(seconds));
 }
 
 /** About data that no ingester of the ring has. */

@@ -42,3 +42,9 @@ export function shortestRetentionMs(members: RingView["members"], retentionMs: n
   });
   return minOf(each);
 }
+
+/** Ingesters may retain data for longer than this process's `lookBackMs`, and the bucket may lack it. */
+export function ringLookBackMs({ members }: RingView, lookBackMs: number): number {
+  const seconds = members.map(({ instance }) => stateOf(instance).retentionSeconds ?? 0);
+  return Math.max(lookBackMs, 1000 * maxOf(seconds));
+}

@@ -22,12 +22,13 @@ import { type LateSamples, mergeLateSamples } from "../../../storage/late-sample
 import { mergeSeries, mergeTexts } from "../../../storage/merge-answers.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../../../storage/queryable.ts";
 import type { IngesterReadMetrics } from "../../metrics.ts";
+import { ringLookBackMs } from "./complete-since.ts";
 import { mergeReplicas, replicaRequest } from "./merge-replicas.ts";
 
 export interface IngesterQueryableOptions extends QuorumReadOptions {
   /** False: read all ingesters, not only the tenant's shard. */
   readonly shuffleShardingEnabled: boolean;
-  /** Also read past members of the tenant's shard; query_ingesters_within can only lengthen it. */
+  /** Also read past members of the tenant's shard; query_ingesters_within and the ingesters' retention can lengthen it. */
   readonly lookBackMs: number;
   /** The in-process ingester and the local zone are preferred. "": none. */
   readonly localInstanceId: string;
@@ -46,7 +47,7 @@ export const INGESTER_QUERYABLE_DEFAULTS: IngesterQueryableOptions = {
 };
 
 export interface IngesterQueryableDependencies {
-  readonly ring: { shard(request: ShardRequest): RingView };
+  readonly ring: { readonly view: RingView; shard(request: ShardRequest): RingView };
   /** Called for each request; throwing counts as a failure of the member. */
   readonly clientFor: (member: Member) => IngesterReads;
   readonly catchUpWith?: CatchUp;
@@ -192,7 +193,10 @@ export class IngesterQueryable implements IngesterReads {
     const limits = this.#deps.limits.forTenant(tenant);
     const { ingestionTenantShardSize, queryIngestersWithinMs } = limits;
     const nowMs = this.#deps.clock.nowMs();
-    const lookBackMs = Math.max(keptMs, queryIngestersWithinMs);
+    const lookBackMs = ringLookBackMs(
+      this.#deps.ring.view,
+      Math.max(keptMs, queryIngestersWithinMs),
+    );
     const view = this.#deps.ring.shard({
       tenant,
       size: shuffleShardingEnabled ? ingestionTenantShardSize : 0,
