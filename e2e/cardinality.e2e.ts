@@ -19,6 +19,8 @@ before(async () => {
     distributors: 1,
     queriers: 1,
     flagsOf: {
+      // The first push to a cluster that has just started can take seconds on a busy machine.
+      "distributor-1": ["-distributor.remote-timeout=20s"],
       "querier-1": [
         "-querier.label-values-max-cardinality-label-names-per-request=2",
         "-querier.active-series-results-max-size-bytes=2000",
