@@ -121,8 +121,7 @@ test("two clusters with different labels that are told to join each other stay t
         samples: [{ timestampMs: Date.now(), value: 1 }],
       },
     ];
-    const pushed = await node.muninn.push(TENANT, series);
-    assert.equal(pushed.status, 200, pushed.body);
+    await node.muninn.deliver(TENANT, series);
   }
   const found = await cluster.api(TENANT).samples("of[1h]", Date.now() + 1000);
   assert.deepEqual([...found.keys()], ['[["__name__","of"],["node","all-1"]]']);

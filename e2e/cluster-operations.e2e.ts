@@ -184,10 +184,9 @@ test("three processes with all components are a cluster: what one took, the othe
   const [first, second, third] = cluster.nodes;
   assert.ok(first !== undefined && second !== undefined && third !== undefined);
   const timestampMs = Date.now();
-  const pushed = await first.muninn.push(TENANT, [
+  await first.muninn.deliver(TENANT, [
     { labels: { __name__: "spread" }, samples: [{ timestampMs, value: 42 }] },
   ]);
-  assert.equal(pushed.status, 200, pushed.body);
   await first.kill();
   for (const { muninn } of [second, third]) {
     const found = await new Api(`${muninn.url}/prometheus`, TENANT).instant("spread", timestampMs);

@@ -34,8 +34,7 @@ async function verdicts(muninn: Muninn, tenant = "a"): Promise<Record<string, st
 async function push(muninn: Muninn, tenant: string, names: readonly string[]): Promise<void> {
   const samples = [{ timestampMs: Date.now(), value: 1 }];
   const series = names.map((name) => ({ labels: { __name__: name, job: name }, samples }));
-  const { status, body } = await muninn.push(tenant, series);
-  assert.equal(status, 200, body);
+  await muninn.deliver(tenant, series);
 }
 
 function remoteReadBody(name: string): Uint8Array {

@@ -97,7 +97,7 @@ describe("a cluster with query frontends", () => {
       samples: [{ timestampMs: timeMs, value: value(i) }],
     }));
     const [distributor] = cluster.distributors as [ClusterNode];
-    assert.equal((await distributor.muninn.push(TENANT, wide)).status, 200);
+    await distributor.muninn.deliver(TENANT, wide);
     const [frontend] = cluster.targets("query-frontend") as [ClusterNode];
     const sharded = async (): Promise<number> =>
       await frontend.metric("cortex_frontend_query_sharding_rewrites_succeeded_total");

@@ -236,7 +236,7 @@ test("06bb0de replays this version's log, also of a tenant that was empty at a r
       samples: [{ timestampMs, value: n }],
     }));
     for (const tenant of ["emptied", "kept"]) {
-      assert.equal((await muninn.push(tenant, series)).status, 200);
+      await muninn.deliver(tenant, series);
     }
   };
   {

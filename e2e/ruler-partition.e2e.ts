@@ -62,8 +62,7 @@ test("alerts neither flap nor lapse while a member is cut off, and no sample is 
   const [healthy, cutOff] = [cluster.node("all-1"), cluster.node(CUT_OFF)];
   const push = async (value: number): Promise<void> => {
     const samples = [{ timestampMs: Date.now(), value }];
-    const pushed = await healthy.muninn.push(TENANT, [{ labels: { __name__: "input" }, samples }]);
-    assert.equal(pushed.status, 200);
+    await healthy.muninn.deliver(TENANT, [{ labels: { __name__: "input" }, samples }]);
   };
   /** Waits until this alert of every group has had such a notification. */
   const allSent = async (name: string, how: string, isIt: (alert: Received) => boolean) => {

@@ -77,10 +77,7 @@ test("rules and alerts survive kill -9 of each member in turn", async (t) => {
   });
   const first = cluster.nodes[0] as ClusterNode;
   const samples = [{ timestampMs: Date.now(), value: 21 }];
-  assert.equal(
-    (await first.muninn.push(TENANT, [{ labels: { __name__: "input" }, samples }])).status,
-    200,
-  );
+  await first.muninn.deliver(TENANT, [{ labels: { __name__: "input" }, samples }]);
   for (const name of GROUPS) {
     const rules = [
       { record: `recorded_${name}`, expr: "input * 2" },

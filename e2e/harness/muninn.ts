@@ -112,6 +112,19 @@ export class Muninn implements AsyncDisposable {
     return await this.pushBody(tenant, encodeBody(series));
   }
 
+  /**
+   * Pushes as Prometheus does, which retries a 5xx. A tenant's first push syncs several files, and on a busy machine that can take
+   * longer than `distributor.remote_timeout`.
+   */
+  async deliver(tenant: string, series: readonly Series[]): Promise<void> {
+    const { status, body } = await pollUntil("a response that is no 5xx", TIMEOUT_MS, async () => {
+      const answer = await this.push(tenant, series);
+      if (answer.status >= 500) throw new Error(answer.body);
+      return answer;
+    });
+    assert.equal(status, 200, body);
+  }
+
   async pushBody(
     tenant: string | undefined,
     body: Uint8Array,
