@@ -22,7 +22,7 @@ import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
 import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
 import { SharedAlerts } from "./shared-alerts.ts";
 import type { Found } from "./state-reader.ts";
-import type { Progress } from "./store/state-format.ts";
+import type { Progress, Reached } from "./store/state-format.ts";
 import { CLOCK_BEHIND_MS_MAX, FLUSH_MS } from "./store/state-store.ts";
 import { allowForUnread, endProvisionalRun, mayHaveAlertState, takeOver } from "./takeover.ts";
 
@@ -57,7 +57,7 @@ export class GroupRunner {
   #retryStoreAtMs = Infinity;
   /** What a next owner is told. */
   #progressMs = -Infinity;
-  #progressLimit = 0;
+  #progressPlan: Pick<Reached, "limit" | "offsetMs"> = { limit: 0 };
   /** The last owner may have evaluated, and sent, up to this time without storing it. */
   #takenOverMs = -Infinity;
   /** Until the first evaluation after a takeover. */
@@ -209,12 +209,14 @@ export class GroupRunner {
       this.#provisional = { found: whole };
       return this.#wake?.();
     });
-    this.#progressLimit = found.progress.get(plan.stored.id)?.limit ?? plan.limit;
+    this.#progressPlan = found.progress.get(plan.stored.id) ?? plan;
     this.#takenOverMs = evaluationTimeMs(plan, times.nowMs);
     // A last owner whose clock was ahead may have recorded times that have yet to come.
     const aheadMs = evaluationTimeMs(plan, this.#doneMs + plan.intervalMs + FLUSH_MS);
     const recordedMs = this.#doneMs > times.nowMs ? aheadMs : this.#takenOverMs;
-    for (const one of evaluator.rules) one.repeatsUntilMs = recordedMs;
+    // With a longer offset, later evaluations come to the same sample times.
+    const longerMs = Math.max(0, plan.offsetMs - (this.#progressPlan.offsetMs ?? 0));
+    for (const one of evaluator.rules) one.repeatsUntilMs = recordedMs + longerMs;
     if (knownMs === undefined) return this.#setProgress(this.#doneMs);
     this.#progressMs = knownMs;
     this.#notify();
@@ -225,7 +227,7 @@ export class GroupRunner {
     const times = { ...this.#timesSince(startMs), doneMs: this.#doneMs };
     const knownMs = endProvisionalRun(this.evaluator, found, times, this.#options);
     this.#provisional = undefined;
-    this.#progressLimit = found.progress.get(plan.stored.id)?.limit ?? plan.limit;
+    this.#progressPlan = found.progress.get(plan.stored.id) ?? plan;
     this.#takenOverMs = evaluationTimeMs(plan, times.nowMs);
     this.#progressMs = knownMs ?? this.#progressMs;
     // What the run has evaluated is entered once its alerts are stored.
@@ -383,7 +385,7 @@ export class GroupRunner {
     const { owedMs } = this;
     const progressMs = owedMs > timeMs ? timeMs : evaluationTimeMs(plan, owedMs - 1);
     const isStored = this.#provisional === undefined && (await this.#shared.store(progressMs));
-    if (isStored && progressMs !== this.#progressMs) this.#progressLimit = plan.limit;
+    if (isStored && progressMs !== this.#progressMs) this.#progressPlan = plan;
     if (isStored) this.#setProgress(progressMs);
     this.#retryStoreAtMs = isStored ? Infinity : this.#deps.clock.monotonicMs() + STORE_RETRY_MS;
     await this.#deps.pauses.check();
@@ -397,7 +399,8 @@ export class GroupRunner {
     const { rules } = this.evaluator;
     const isInOutage =
       outageOf(rules) !== undefined || rules.some(({ backlog }) => backlog.outage !== undefined);
-    const reached = { timeMs, limit: this.#progressLimit, gaps: gapsByName(rules) };
+    const { limit, offsetMs = 0 } = this.#progressPlan;
+    const reached = { timeMs, limit, offsetMs, gaps: gapsByName(rules) };
     this.#deps.state.setProgress(id, { ...reached, ...(isInOutage && { isInOutage }) });
   }
 

@@ -1,8 +1,8 @@
 /**
  * Ends the series of rules that were removed, alone or with their group.
  *
- * The invariant: a series gets a stale marker only if every rule that may write it has been evaluated
- * as it is now defined, and none has the series. A rule that has it will end it. So a marker never
+ * The invariant: a series gets a stale marker only if every rule that may write or replace it has been
+ * evaluated as it is now defined, and none has the series. A rule that has it will end it. So a marker never
  * replaces or precedes a moved rule's sample. In doubt there is none, and the lookback ends the series.
  */
 import type { Clock } from "../base/clock.ts";
@@ -15,6 +15,7 @@ import type { Removed } from "./eval/orphans.ts";
 import { type Pace, pacer } from "./eval/pace.ts";
 import { mayWrite } from "./eval/recorded-series.ts";
 import { isTransient, type Point, type RuleIo } from "./eval/rule-io.ts";
+import { ruleKey } from "./eval/rule-state.ts";
 import type { Assignment } from "./input-watch.ts";
 import type { Rule } from "./rules/types.ts";
 import { versionOf } from "./store/source.ts";
@@ -42,8 +43,8 @@ interface Pending {
 }
 
 interface Series {
-  /** Of its rule. */
-  readonly name: string;
+  /** As it was last defined. */
+  readonly rule: Rule;
   readonly labels: Labels;
   readonly hash: number;
 }
@@ -95,8 +96,8 @@ export class Retirement {
 
   #add({ plan, rules, lastSampleMs, markerMs }: Removed, delayMs: number): void {
     const { tenant } = plan.stored;
-    const series = rules.flatMap(({ name, series: all }) =>
-      all.map((labels) => ({ name, labels, hash: hashText(labelsKey(labels)) })),
+    const series = rules.flatMap(({ rule, series: all }) =>
+      all.map((labels) => ({ rule, labels, hash: hashText(labelsKey(labels)) })),
     );
     if (series.length === 0 || lastSampleMs === -Infinity || this.#series > SERIES_MAX) return;
     this.#series += series.length;
@@ -131,7 +132,9 @@ export class Retirement {
     const { io, clock } = this.#deps;
     const pace = pacer(clock, this.#stopped.signal);
     const all = [...pending];
-    const names = new Set(all.values().flatMap(({ series }) => series.map(({ name }) => name)));
+    const names = new Set(
+      all.values().flatMap(({ series }) => series.map(({ rule }) => rule.name)),
+    );
     const writers = await this.#writersOf(tenant, names, pace);
     let isWritable = true;
     await mapConcurrently(all, CALLS_MAX, async (one) => {
@@ -195,8 +198,9 @@ async function sorted(
     const writtenMs = lastMs.get(one.hash);
     // Until its rule has come so far, the marker of that rule would not end the series.
     if (writtenMs !== undefined && writtenMs >= lastSampleMs) continue;
-    const mayGoOn =
-      writtenMs !== undefined || unknown.get(one.name)?.some((rule) => mayWrite(rule, one.labels));
+    const isAwaited = (rule: Rule): boolean =>
+      mayWrite(rule, one.labels) || ruleKey(rule) === ruleKey(one.rule);
+    const mayGoOn = writtenMs !== undefined || unknown.get(one.rule.name)?.some(isAwaited);
     (mayGoOn === true ? open : ended).push(one);
   }
   return { ended, open };

@@ -11,7 +11,7 @@ for (const seed of [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 90, 153, 427, 536, 610, 621, 
   });
 }
 
-for (const seed of [1, 2, 3, 4, 5, 31, 47, 263, 488, 893]) {
+for (const seed of [1, 2, 3, 4, 5, 14, 31, 47, 152, 253, 263, 488, 893]) {
   test(`edits in takeovers and outages lose no sample and end no alert (seed ${seed})`, async () => {
     assert.deepEqual(await checkEdits(seed), []);
   });

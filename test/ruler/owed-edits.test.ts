@@ -224,3 +224,64 @@ test("a group that is deleted logs the evaluations that it owes", async () => {
   await world.until(160);
   assert.match(JSON.stringify(world.logger), /"missed":5.*a removed rule has missed evaluations/);
 });
+
+function assertUninterrupted({ sent }: World): void {
+  assert.equal(new Set(sent.map(({ startsAtMs }) => startsAtMs)).size, 1);
+  assert.ok(sent.every(({ endsAtMs, second }) => secondOf(endsAtMs) > second));
+}
+
+test("old series last until the new ones begin beside a rule with their name", async () => {
+  const world = withFailingInput(165);
+  const namesake = { record: "r", expr: "none" };
+  await world.put([record("x"), namesake]);
+  await world.put([{ alert: "A", expr: "sum(r)" }], { name: "out", query_offset: "10s" });
+  await world.start("a");
+  await world.until(104);
+  await world.put([record("y"), namesake]);
+  await world.until(250);
+  assertUninterrupted(world);
+  assert.deepEqual(world.samples('r{env="x"}'), [...ones(10, 100), [110, "stale"]]);
+});
+
+test("new labels and a longer offset end no series that another rule continues", async () => {
+  const world = withFailingInput(0);
+  world.scripts.set("labelled", () => [sample({ env: "x" })]);
+  await world.put([record("x")]);
+  await world.start("a");
+  await world.until(104);
+  await world.put([record("y"), { record: "r", expr: "labelled" }], { query_offset: "30s" });
+  await world.until(180);
+  assert.deepEqual(world.samples('r{env="x"}'), ones(10, 150));
+});
+
+test("an alert is held if its input has moved while no ruler ran", async () => {
+  const world = withFailingInput(0);
+  await world.put([record("x")]);
+  await world.put([{ alert: "A", expr: "sum(r)" }], { name: "out", query_offset: "10s" });
+  await world.start("a");
+  await world.until(105);
+  await world.stop("a");
+  await world.put([record("x")], { name: "new" });
+  await world.rules.remove("t", "ns", "g");
+  await world.until(505);
+  await world.start("a");
+  await world.until(1000);
+  assertUninterrupted(world);
+});
+
+for (const stop of ["kill", "stop"] as const) {
+  test(`new labels and a longer offset after a ${stop} count no time twice`, async () => {
+    const world = withFailingInput(0);
+    world.overwrites = true;
+    await world.put([record("x")]);
+    await world.start("a");
+    await world.until(103);
+    await world[stop]("a");
+    await world.put([record("y")], { query_offset: "30s" });
+    await world.until(114);
+    await world.start("a");
+    await world.until(180);
+    assert.deepEqual(world.samples('r{env="x"}'), [...ones(10, 100), [110, "stale"]]);
+    assert.deepEqual(world.samples('r{env="y"}'), ones(110, 150));
+  });
+}

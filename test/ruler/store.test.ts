@@ -103,6 +103,9 @@ test("the stored formats are those of the fixtures", () => {
   const held = decodeAlertState(fixture("alerts-v1-held.txt"));
   assert.deepEqual(held.outage, { sinceMs: 1_700_000_440_000, isUnwritable: true });
   assert.deepEqual(Buffer.from(encodeAlertState(held)), fixture("alerts-v1-held.txt"));
+  const reader = decodeAlertState(fixture("alerts-v1-inputs.txt"));
+  assert.deepEqual(reader.rules[0]?.inputs?.[0]?.names, ["r"]);
+  assert.deepEqual(Buffer.from(encodeAlertState(reader)), fixture("alerts-v1-inputs.txt"));
   const progress = decodeProgress(fixture("progress-v1.txt"));
   const { id } = storedGroup("t", "ns", FULL);
   const timeMs = 1_700_000_510_000;
@@ -118,6 +121,9 @@ test("the stored formats are those of the fixtures", () => {
   const outage = decodeProgress(fixture("progress-v1-outage.txt"));
   assert.deepEqual([...outage], [[id, { timeMs, limit: 0, gaps: [], isInOutage: true }]]);
   assert.deepEqual(Buffer.from(encodeProgress(outage)), fixture("progress-v1-outage.txt"));
+  const offset = decodeProgress(fixture("progress-v1-offset.txt"));
+  assert.equal(offset.get(id)?.offsetMs, 60_000);
+  assert.deepEqual(Buffer.from(encodeProgress(offset)), fixture("progress-v1-offset.txt"));
 });
 
 test("evaluation times and owners are spread, and a ruler that leaves moves only its own groups", () => {

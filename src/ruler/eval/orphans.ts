@@ -7,7 +7,8 @@ import { type RuleState, ruleKey } from "./rule-state.ts";
 
 export interface Removed {
   readonly plan: GroupPlan;
-  readonly rules: readonly { readonly name: string; readonly series: readonly Labels[] }[];
+  /** `rule`: as it was last defined. After an edit, that may no longer write `series`. */
+  readonly rules: readonly { readonly rule: Rule; readonly series: readonly Labels[] }[];
   readonly lastSampleMs: number;
   /** The time of their stale markers. */
   readonly markerMs: number;
@@ -27,10 +28,7 @@ export function remainsOf(
   const lastSampleMs = states
     .filter(({ rule, series }) => rule.kind === "record" && series.size > 0)
     .reduce((most, one) => Math.max(most, one.repeatsUntilMs - plan.offsetMs), writtenMs);
-  const rules = states.map(({ rule: { name }, series }) => ({
-    name,
-    series: [...series.values()],
-  }));
+  const rules = states.map(({ rule, series }) => ({ rule, series: [...series.values()] }));
   return { plan, rules, lastSampleMs, markerMs: lastSampleMs + plan.intervalMs };
 }
 
@@ -68,10 +66,11 @@ export class Orphans {
   addEdited(plan: GroupPlan, { exists, namesakesOf }: OtherRules): void {
     const { offsetMs } = plan;
     for (const [state, { was, remains }] of this.#edits) {
-      const nextMs = (state.backlog.owedMs ?? Infinity) - offsetMs;
-      const isInStep = nextMs > remains.lastSampleMs;
+      const { owedMs = Infinity } = state.backlog;
+      const isInStep = owedMs - offsetMs > remains.lastSampleMs;
       // One that is behind cannot leave them to the group's marker, which would come too late.
-      const mayLeave = isInStep && ruleKey(was) !== ruleKey(state.rule);
+      const isBehind = owedMs - remains.plan.offsetMs <= remains.lastSampleMs;
+      const mayLeave = !isBehind && ruleKey(was) !== ruleKey(state.rule);
       const heirs = mayLeave ? namesakesOf?.(state.rule, plan) : [];
       const hasMoved =
         exists?.(was, remains.plan) === true ||

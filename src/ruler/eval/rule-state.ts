@@ -68,7 +68,7 @@ export class RuleState {
   gaps: Gaps = new Gaps();
   /** Whether it reads the series of any rule. */
   hasInputs = false;
-  /** Those rules, as of its last attempt. */
+  /** Those rules, as of its last attempt on any ruler. */
   inputRules: readonly InputRules[] | undefined;
   /** The last evaluation of the last owner, until `series` has what it wrote. */
   inherited: { readonly timeMs: number; readonly limit: number } | undefined;

@@ -23,6 +23,7 @@ export function alertStateOf(states: readonly RuleState[], evaluatedAtMs: number
         alerts,
         alertsAtMs,
         gaps,
+        inputRules = [],
         heldSinceMs,
         heldAfterMs,
         completeAtMs,
@@ -34,6 +35,10 @@ export function alertStateOf(states: readonly RuleState[], evaluatedAtMs: number
         alerts: alerts.stored,
         ...(alertsAtMs < evaluatedAtMs && { evaluatedAtMs: Math.max(0, alertsAtMs) }),
         ...(gaps.affect(Math.max(0, alertsAtMs)) && { gapMs: gaps.inputMs }),
+        ...(inputRules.length > 0 &&
+          alerts.active.length > 0 && {
+            inputs: inputRules.map((input) => ({ ...input, names: [...input.names] })),
+          }),
         heldSinceMs,
         ...((heldSinceMs ?? heldAfterMs) !== undefined && {
           completeAtMs: Math.max(0, completeAtMs),
@@ -68,11 +73,13 @@ export function restoreAlerts(
       alerts = [],
       evaluatedAtMs = timeMs,
       gapMs = -Infinity,
+      inputs,
       heldSinceMs,
     } = stored[at] ?? {};
     const isTooOld = timeMs - evaluatedAtMs > toleranceMs;
     one.alerts.restore(isTooOld ? [] : alerts);
     if (!isFromFuture) one.gaps.lackInput(gapMs);
+    one.inputRules = inputs?.map((input) => ({ ...input, names: new Set(input.names) }));
     one.heldSinceMs = heldSinceMs;
     one.heldAfterMs = heldAfterOf(stored[at], timeMs);
     // The state says nothing of a rule that has had no result.

@@ -34,6 +34,8 @@ export interface AlertState {
     readonly evaluatedAtMs?: number | undefined;
     /** The last time for which its inputs lack samples, while that holds its alerts. */
     readonly gapMs?: number | undefined;
+    /** While it has alerts, the rules that it reads. */
+    readonly inputs?: readonly StoredInputs[] | undefined;
     /** Since when none of its evaluations has been complete. */
     readonly heldSinceMs?: number | undefined;
     /** The time of its last complete evaluation, if a later one was not. */
@@ -41,6 +43,12 @@ export interface AlertState {
     /** What an earlier owner had but could not store, until the replay has come as far. */
     readonly provisional?: StoredProvisional | undefined;
   }[];
+}
+
+interface StoredInputs {
+  readonly groupId: string;
+  readonly names: readonly string[];
+  readonly lagMs: number;
 }
 
 interface StoredProvisional {
@@ -54,6 +62,8 @@ export interface Reached {
   readonly timeMs: number;
   /** That of the evaluation. 0: unlimited. */
   readonly limit: number;
+  /** The query offset of the evaluation, if it had one. */
+  readonly offsetMs?: number;
   /** By rule name, the last evaluation time for which its series may lack samples. No name: all other rules. */
   readonly gaps: readonly { readonly name?: string | undefined; readonly missedMs: number }[];
   /** Storage failed a rule on this ruler, or a rule waited for senders. */
@@ -97,6 +107,9 @@ const alertState = z.object({
       alerts,
       evaluatedAtMs: time.optional(),
       gapMs: time.optional(),
+      inputs: z
+        .array(z.object({ groupId: z.string(), names: z.array(z.string()), lagMs: time }))
+        .optional(),
       heldSinceMs: time.optional(),
       completeAtMs: time.optional(),
       provisional: z.object({ evaluatedAtMs: time, alerts }).optional(),
@@ -108,6 +121,7 @@ const progress = z.object({
   version: z.literal(1),
   groups: z.record(z.string(), time),
   limits: z.record(z.string(), z.number()).optional(),
+  offsets: z.record(z.string(), z.number()).optional(),
   gaps: z
     .record(z.string(), z.array(z.object({ name: z.string().optional(), missedMs: z.number() })))
     .optional(),
@@ -126,9 +140,10 @@ export function decodeAlertState(bytes: Uint8Array): AlertState {
 
 export function encodeProgress(all: Progress): Uint8Array {
   const stored: z.infer<typeof progress> = { version: 1, groups: {} };
-  for (const [id, { timeMs, limit, gaps, isInOutage }] of all) {
+  for (const [id, { timeMs, limit, offsetMs = 0, gaps, isInOutage }] of all) {
     stored.groups[id] = timeMs;
     if (limit > 0) (stored.limits ??= {})[id] = limit;
+    if (offsetMs > 0) (stored.offsets ??= {})[id] = offsetMs;
     if (gaps.length > 0) (stored.gaps ??= {})[id] = [...gaps];
     if (isInOutage) (stored.outages ??= []).push(id);
   }
@@ -137,7 +152,7 @@ export function encodeProgress(all: Progress): Uint8Array {
 
 export function decodeProgress(bytes: Uint8Array): Progress {
   const text = new TextDecoder().decode(bytes);
-  const { groups, limits, gaps, outages } = progress.parse(JSON.parse(text));
+  const { groups, limits, offsets, gaps, outages } = progress.parse(JSON.parse(text));
   const inOutage = new Set(outages);
   return new Map(
     Object.entries(groups).map(([id, timeMs]) => [
@@ -145,6 +160,7 @@ export function decodeProgress(bytes: Uint8Array): Progress {
       {
         timeMs,
         limit: limits?.[id] ?? 0,
+        ...(offsets?.[id] !== undefined && { offsetMs: offsets[id] }),
         gaps: gaps?.[id] ?? [],
         ...(inOutage.has(id) && { isInOutage: true }),
       },

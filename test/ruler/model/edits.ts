@@ -141,25 +141,18 @@ export async function checkEdits(seed: number): Promise<string[]> {
   // Each change of the offset skips or repeats three times.
   const shifted = 3 * edited("offset");
   const keepsOwner = ["reads", "input", "writes"].includes(scenario.fault) && !scenario.restart;
-  // A new owner also repeats what its stored progress lacks.
-  const repeated = shifted + (shifted > 0 && !keepsOwner ? 1 : 0);
   const missing = times.filter((at) => countAt(world, at, 1) === 0);
   const doubled = times.filter((at) => countAt(world, at, 1) > 1);
   // A rule that moves leaves behind what it owes.
   if (edited("move") === 0 && missing.length > shifted) report("no sample", missing);
-  if (edited("move") === 0 && doubled.length > repeated) report("doubled", doubled);
+  if (edited("move") === 0 && doubled.length > shifted) report("doubled", doubled);
   const [second, value] = world.samples(last).at(-1) ?? [0];
   if (value !== 1 || second < end - 60) report("the last edit does not apply", [last]);
   // Old series may end with the lookback if the edit meets a change of owner.
   const overlapping = times.filter((at) => countAt(world, at, LOOKBACK) > 1);
   if (keepsOwner && edited("move") === 0 && overlapping.length > shifted)
     report("overlap", overlapping);
-  // A reader's next owner cannot know of a move that the last one has not seen and stored.
-  const change = scenario.fault === "down" ? scenario.to : (scenario.restart ?? -Infinity);
-  const isUnseen = ({ kind, at }: Edit): boolean =>
-    kind === "move" && at <= change && (scenario.fault === "down" || at > change - INTERVAL);
-  const checked = scenario.edits.some(isUnseen) ? [] : world.sent;
-  for (const [name, sent] of Map.groupBy(checked, ({ labels }) => labels[0]?.value)) {
+  for (const [name, sent] of Map.groupBy(world.sent, ({ labels }) => labels[0]?.value)) {
     const resolved = sent.filter(({ endsAtMs, second: at }) => secondOf(endsAtMs) <= at);
     report(
       `false resolve of ${name}`,
