@@ -33,6 +33,8 @@ interface Source {
   readonly plan: GroupPlan;
   readonly owner: string | undefined;
   readonly names: ReadonlySet<string>;
+  /** One for each rule. */
+  readonly ruleNames: readonly string[];
 }
 
 interface Index {
@@ -121,9 +123,9 @@ export class InputWatch {
 
   inputRulesOf(reader: Rule, plan: GroupPlan, timeMs: number): InputRules[] {
     return tenantsReadBy(plan).flatMap((tenant) =>
-      this.#sourcesAt(reader, plan, tenant, timeMs).map(({ plan: source, names }) => ({
+      this.#sourcesAt(reader, plan, tenant, timeMs).map(({ plan: source, ruleNames }) => ({
         groupId: source.stored.id,
-        names,
+        names: ruleNames,
         lagMs: plan.offsetMs - source.offsetMs,
       })),
     );
@@ -183,7 +185,8 @@ export class InputWatch {
       const read = plan.rules.filter((one) => readsFrom(reader, one, limits));
       if (read.length === 0) return [];
       const owner = assignment.ownerOf(plan.stored.id);
-      return { plan, owner, names: new Set(read.map(({ name }) => name)) };
+      const ruleNames = read.map(({ name }) => name);
+      return { plan, owner, names: new Set(ruleNames), ruleNames };
     });
     byReader.set(reader, sources);
     return sources;

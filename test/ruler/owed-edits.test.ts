@@ -285,3 +285,18 @@ for (const stop of ["kill", "stop"] as const) {
     assert.deepEqual(world.samples('r{env="y"}'), ones(110, 150));
   });
 }
+
+test("an alert is held if an owing input moves and a rule with its name stays", async () => {
+  const world = withFailingInput(455);
+  const staying = [
+    { record: "r", expr: "none", labels: { env: "z" } },
+    { alert: "A", expr: "sum(r)" },
+  ];
+  await world.put([record("x"), ...staying]);
+  await world.start("a");
+  await world.until(465);
+  await world.put([record("x")], { name: "new" });
+  await world.put(staying);
+  await world.until(900);
+  assertUninterrupted(world);
+});

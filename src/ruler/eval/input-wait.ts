@@ -39,11 +39,20 @@ export function noteLeftInputs(
   if (before.length === 0) return;
   const present = new Map(state.inputRules.map(({ groupId, names }) => [groupId, names]));
   for (const { groupId, names, lagMs } of before) {
-    const left = names.difference(present.get(groupId) ?? new Set());
+    const left = lostNames(names, present.get(groupId) ?? []);
     if (left.size === 0) continue;
-    const hasMoved = state.inputRules.some((one) => !one.names.isDisjointFrom(left));
+    const hasMoved = state.inputRules.some(
+      (one) => one.groupId !== groupId && one.names.some((name) => left.has(name)),
+    );
     if (hasMoved || timeMs < latestMs) state.gaps.lackInput(latestMs + Math.max(0, lagMs));
   }
+}
+
+/** Those that fewer rules have than before. */
+function lostNames(before: readonly string[], after: readonly string[]): Set<string> {
+  if (before === after) return new Set();
+  const kept = Map.groupBy(after, (name) => name);
+  return new Set(before.filter((name) => kept.get(name)?.pop() === undefined));
 }
 
 /**

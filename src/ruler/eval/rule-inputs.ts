@@ -22,7 +22,8 @@ export type InputsOf = (
 /** The rules of one group that a rule may read. `lagMs`: it meets their samples this much later. */
 export interface InputRules {
   readonly groupId: string;
-  readonly names: ReadonlySet<string>;
+  /** One for each rule, so a name may repeat. */
+  readonly names: readonly string[];
   readonly lagMs: number;
 }
 

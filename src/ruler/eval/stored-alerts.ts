@@ -35,10 +35,7 @@ export function alertStateOf(states: readonly RuleState[], evaluatedAtMs: number
         alerts: alerts.stored,
         ...(alertsAtMs < evaluatedAtMs && { evaluatedAtMs: Math.max(0, alertsAtMs) }),
         ...(gaps.affect(Math.max(0, alertsAtMs)) && { gapMs: gaps.inputMs }),
-        ...(inputRules.length > 0 &&
-          alerts.active.length > 0 && {
-            inputs: inputRules.map((input) => ({ ...input, names: [...input.names] })),
-          }),
+        ...(inputRules.length > 0 && alerts.active.length > 0 && { inputs: inputRules }),
         heldSinceMs,
         ...((heldSinceMs ?? heldAfterMs) !== undefined && {
           completeAtMs: Math.max(0, completeAtMs),
@@ -79,7 +76,7 @@ export function restoreAlerts(
     const isTooOld = timeMs - evaluatedAtMs > toleranceMs;
     one.alerts.restore(isTooOld ? [] : alerts);
     if (!isFromFuture) one.gaps.lackInput(gapMs);
-    one.inputRules = inputs?.map((input) => ({ ...input, names: new Set(input.names) }));
+    one.inputRules = inputs;
     one.heldSinceMs = heldSinceMs;
     one.heldAfterMs = heldAfterOf(stored[at], timeMs);
     // The state says nothing of a rule that has had no result.
