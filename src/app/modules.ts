@@ -162,6 +162,7 @@ export const modules: readonly Module<Parts>[] = [
         admitPush: (tenant) => lifecycler.admitPush(tenant),
         onDataLoss: (isUploaded = false) =>
           member.reportLoss(isUploaded && (isSingleProcess || sharesBucket(context))),
+        noteDrop: (untilMs, tenant) => publisher.noteDrop(untilMs, tenant),
         wasFlushed: () => member.earlierTokens?.isFlushed === true,
         peerSamples: rings.peerSamples(limits, rpc.ingesterFor),
         deletedTenants: parts.deletedTenants,
@@ -176,13 +177,14 @@ export const modules: readonly Module<Parts>[] = [
       );
       const own = { rings, member, ingester: part, isSingleProcess };
       const options = { ...lifecyclerOptions(config), sharesBucket: sharesBucket(context) };
+      const publisher = statePublisher(context, { ...own, deletedTenants: parts.deletedTenants });
       const lifecycler: Lifecycler = new Lifecycler(options, {
         ...machine,
         files: machine.fileSystem,
         logger: machine.logger.child({ component: "ingester" }),
         ingester: part,
         member,
-        publisher: statePublisher(context, { ...own, deletedTenants: parts.deletedTenants }),
+        publisher,
         writers: writerRecords(
           context,
           own,

@@ -127,7 +127,6 @@ export const queryModules: readonly Module<Parts>[] = [
                   .getLive(tenant)
                   ?.blocks.metas.some((meta) => meta.ulid === ulid) === true,
             ),
-          deletedTenants: parts.deletedTenants,
           indexes: bucketIndexes,
           gatewaysFor:
             cluster.isSingleProcess && storeGateway !== undefined

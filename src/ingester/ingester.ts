@@ -32,7 +32,7 @@ import { BlockCutter, type WriteCut } from "./block-cutter.ts";
 import { Checkpoint } from "./checkpoint.ts";
 import { FailoverReads } from "./failover/failover-reads.ts";
 import { headGauges } from "./head-gauges.ts";
-import { Maintenance } from "./maintenance.ts";
+import { Maintenance, type MaintenanceDependencies } from "./maintenance.ts";
 import type { IngesterGauges, IngesterMetrics, ShippingMetrics } from "./metrics.ts";
 import type { IngesterOptions } from "./options.ts";
 import { logBytes, PushAdmission } from "./push-admission.ts";
@@ -60,6 +60,7 @@ export interface IngesterDependencies extends SeriesLimitDependencies {
   /** Before a push is stored: it may throw, and the answer waits for its result. */
   readonly admitPush?: (tenant: string) => Promise<unknown> | undefined;
   readonly onDataLoss?: (isUploaded?: boolean) => Promise<void>;
+  readonly noteDrop?: MaintenanceDependencies["noteDrop"];
   readonly wasFlushed?: () => boolean;
   readonly peerSamples?: PeerSamples | undefined;
   readonly deletedTenants?: DeletedTenants;
@@ -144,6 +145,7 @@ export class Ingester implements LocalIngester {
     this.#countSeries();
     metrics.openSeconds.inc((clock.monotonicMs() - startMs) / 1000);
     this.#state = "running";
+    void this.#removeDeleted();
     logger.info(
       {
         tenants: this.#tenants.size,
@@ -175,10 +177,7 @@ export class Ingester implements LocalIngester {
     await this.#shipping?.start();
     const { clock } = this.#deps;
     this.#timers = [
-      every(clock, this.#options.maintenancePeriodMs, async () => {
-        await maintenance.run();
-        this.#countSeries();
-      }),
+      every(clock, this.#options.maintenancePeriodMs, () => this.maintain()),
       every(clock, RATE_TICK_MS, () => this.#tick()),
     ];
   }

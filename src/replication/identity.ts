@@ -1,10 +1,11 @@
 /** What a disk is to the ring, and the entry with which its instance enters. Pure; arrival.ts gathers the evidence. */
-import { maxOf, minOf } from "../base/arrays.ts";
+import { maxOf } from "../base/arrays.ts";
 import type { RingDescriptor } from "../ring/descriptor.ts";
 import { type Instance, isMember, lossAtMs, NO_TOKENS } from "../ring/instance.ts";
 import type { Entry } from "../ring/lifecycle.ts";
 import type { Loss } from "../ring/ring-view.ts";
 import { isUnadmitted } from "./admission.ts";
+import { droppedBy, mayHaveDropped, mergeDropped, parseDropped } from "./dropped.ts";
 import {
   allLosses,
   goneBeforeMs,
@@ -323,7 +324,7 @@ function joiningState(
 }
 
 function inheritedState(
-  { zone, metadata }: Self,
+  { zone }: Self,
   earlier: readonly (Instance | undefined)[],
   nowMs: number,
   { persisted, quorum, seeds }: Arrival,
@@ -344,14 +345,12 @@ function inheritedState(
   if (isJoining && hasOnlyCopies) quorums.push({ ...SINGLE_COPY, untilMs });
   // Its new zone may be that of the other copy.
   const hasMoved = entries.some((entry) => entry.zone !== zone);
-  // A longer retention brings no dropped block back (state-publisher.ts). After a rollback only the ring has the old one.
-  const retainedSeconds = Math.min(
-    persisted?.retentionSeconds ?? Infinity,
-    minOf(entries.map((entry) => stateOf(entry).retentionSeconds || Infinity)),
-  );
-  const isRaised = (stateOf({ metadata }).retentionSeconds || Infinity) > retainedSeconds;
+  // Earlier releases do not record what they drop.
+  const dropped = persisted
+    ? (parseDropped(persisted.dropped ?? "") ?? mayHaveDropped(nowMs))
+    : droppedBy(0);
   return {
-    ...(isRaised && { retentionSeconds: retainedSeconds }),
+    dropped: mergeDropped(dropped, ...entries.map((entry) => stateOf(entry).dropped)),
     quorums: hasMoved ? quorums.map((one) => ({ ...one, zones: 1 })) : quorums,
     // Until the WAL is replayed.
     tenantFilter: stateOf(entries.at(-1) ?? {}).tenantFilter ?? (persisted ? ANY_TENANT : ""),

@@ -7,6 +7,7 @@ import { type Clock, every, type Timer } from "../base/clock.ts";
 import type { Instance } from "../ring/instance.ts";
 import type { RingView } from "../ring/ring-view.ts";
 import type { DeletionState } from "./deletion-state.ts";
+import { type Dropped, droppedBy, droppedUntilMs, mergeDropped } from "./dropped.ts";
 import { goneBeforeMs } from "./losses.ts";
 import { hasCopied, requestMarks } from "./repair/marks.ts";
 import type { RingMember } from "./ring-member.ts";
@@ -43,8 +44,6 @@ export class ReplicaStatePublisher {
   #quorumPublished: Promise<void> | undefined;
   /** While a request to copy under-replicated samples is open: no push since then had a weaker quorum than this. */
   #requested: Quorum | undefined;
-  /** The retention with which it entered the ring, and its start by the monotonic clock. */
-  #entered = { retentionSeconds: 0, atMs: 0 };
   #timer: Timer | undefined;
   #checkTimer: Timer | undefined;
 
@@ -54,9 +53,7 @@ export class ReplicaStatePublisher {
 
   /** After the WAL is replayed. */
   async start(): Promise<void> {
-    const { member, clock, tenants } = this.#deps;
-    const { retentionSeconds = 0 } = stateOf(member.instance ?? {});
-    this.#entered = { retentionSeconds, atMs: clock.monotonicMs() };
+    const { clock, tenants } = this.#deps;
     // Samples without any record of how they were written: the token file is gone.
     if (this.#quorums.length === 0 && tenants().length > 0) {
       await this.#addQuorum({ ...SINGLE_COPY, untilMs: clock.nowMs() + AHEAD_MS });
@@ -80,6 +77,17 @@ export class ReplicaStatePublisher {
     return published === undefined
       ? this.#quorumPublished
       : Promise.all([published, this.#quorumPublished]);
+  }
+
+  /** Call it before samples older than `untilMs` are removed, of one tenant or any. False: it has left the ring, so keep them. */
+  async noteDrop(untilMs: number, tenant?: string): Promise<boolean> {
+    const { member } = this.#deps;
+    const published = (): Dropped | undefined => stateOf(member.instance ?? {}).dropped;
+    const drop = droppedBy(untilMs, tenant);
+    const isCovered = (): boolean =>
+      droppedUntilMs(published(), tenant) >= droppedUntilMs(drop, tenant);
+    if (!isCovered()) await member.publishState({ dropped: mergeDropped(published(), drop) });
+    return isCovered();
   }
 
   #noteQuorum(): void {
@@ -172,16 +180,7 @@ export class ReplicaStatePublisher {
     const blocks = await localBlocks();
     this.#tenants = new Map(tenants().map((tenant) => [tenant, this.#tenants.get(tenant)]));
     const filter = tenantFilter(new Set(this.#tenants.keys()));
-    await member.publishState({ tenantFilter: filter, localBlocks: blocks, ...this.#retention() });
-  }
-
-  /** After the setting was raised, the samples here reach further back only as time passes. */
-  #retention(): Pick<ReplicaState, "retentionSeconds"> {
-    const { clock, retentionPeriodMs } = this.#deps;
-    const { retentionSeconds, atMs } = this.#entered;
-    if (retentionSeconds === 0) return {};
-    const heldMs = retentionSeconds * 1000 + (clock.monotonicMs() - atMs);
-    return { retentionSeconds: Math.floor(Math.min(heldMs, retentionPeriodMs || Infinity) / 1000) };
+    await member.publishState({ tenantFilter: filter, localBlocks: blocks });
   }
 }
 

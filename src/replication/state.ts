@@ -4,6 +4,7 @@
  */
 import { minOf } from "../base/arrays.ts";
 import type { Instance } from "../ring/instance.ts";
+import { type Dropped, droppedText, parseDropped } from "./dropped.ts";
 
 /** The least number of instances, and of zones, that have an acknowledged sample. */
 export interface Quorum {
@@ -39,7 +40,7 @@ interface Fields {
   /** The commit of its build. */
   revision: string;
   replicationFactor: number;
-  /** 0: unlimited. Less than the setting for a while after that was raised. */
+  /** 0: unlimited. */
   retentionSeconds: number;
   /** A querier's concurrency. */
   querySlots: number;
@@ -51,6 +52,7 @@ interface Fields {
   tenantFilter: string;
   /** Blocks in its data directory that the shared bucket may lack. */
   localBlocks: { readonly untilMs: number; readonly tenantFilter: string };
+  dropped: Dropped;
   /** The `progressMs` that its tokens file has reached. */
   progressMs: number;
   /** Its disk may lack samples from before this time, until repair has compared it with every peer. */
@@ -143,6 +145,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
     parse: numberAndText((untilMs, tenantFilter) => ({ untilMs, tenantFilter })),
     format: ({ untilMs, tenantFilter }) => `${untilMs} ${tenantFilter}`,
   },
+  dropped: { key: "dropped_until", parse: parseDropped, format: droppedText },
   progressMs: number("disk_ms"),
   unverifiedMs: number("unverified_ms"),
   stalledMs: number("stalled_ms"),

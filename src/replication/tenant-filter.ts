@@ -12,8 +12,12 @@ const BYTES_MAX = 512;
 
 export const ANY_TENANT = Buffer.of(0xff).toString("base64url");
 
-export function tenantFilter(tenants: ReadonlySet<string>, bytesMax = BYTES_MAX): string {
-  const wanted = Math.max(BYTES_MIN, BYTES_PER_TENANT * tenants.size);
+export function tenantFilter(
+  tenants: ReadonlySet<string>,
+  bytesMax = BYTES_MAX,
+  bytesMin = BYTES_MIN,
+): string {
+  const wanted = Math.max(bytesMin, BYTES_PER_TENANT * tenants.size);
   const bytes = Buffer.alloc(Math.min(bytesMax, wanted));
   for (const tenant of tenants) {
     for (const bit of bitsOf(tenant, bytes.length)) {

@@ -12,7 +12,9 @@ import {
   heldBySingleProcess,
   onlyGateway,
 } from "../../src/querier/sources/all-samples.ts";
+import { type Dropped, droppedBy, mayHaveDropped } from "../../src/replication/dropped.ts";
 import { REPLICA_RULES } from "../../src/replication/rules.ts";
+import { withState } from "../../src/replication/state.ts";
 import { Ring } from "../../src/ring/ring.ts";
 import { ulid } from "../blocks/bucket-fixture.ts";
 import { grow, ids, instance } from "../ring/fixture.ts";
@@ -83,21 +85,21 @@ test("a bucket that nobody has indexed, and what ingesters have of the last hour
   assert.deepEqual(names, ["__name__", "cluster"]);
 });
 
-test("a querier whose clock is behind reads what ingesters have dropped from the bucket", async () => {
+test("what an ingester has dropped is read from the bucket, whatever the clocks and the retention say", async () => {
   const { gateway, indexes, bucket, clock, registry } = newGateway();
   const minTimeMs = clock.nowMs() - 10 * HOUR_MS;
   const times = { minTimeMs, maxTimeMs: minTimeMs + HOUR_MS };
   const dropped = up(times.minTimeMs, times.maxTimeMs);
   const series = [{ labels: { __name__: "up" }, chunks: cutChunks(columnsOf(dropped)) }];
   await putBlock(bucket, { tenant: "t", ulid: ulid(1) }, series, times);
-  const holder = instance("i", { registeredAtMs: 0, heartbeatMs: clock.nowMs() });
+  const metadata = withState({}, { dropped: droppedBy(times.maxTimeMs) });
+  const holder = instance("i", { registeredAtMs: 0, metadata });
   const queryable = allSamples(
     { ingesterRetentionMs: 13 * HOUR_MS },
     {
       ingesters: new MemoryQueryable({}),
       ingesterRing: {
         view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
-        descriptor: new Map([["i", { ...holder, heartbeatMs: clock.nowMs() + 8 * HOUR_MS }]]),
       },
       indexes: {
         get: async (tenant) => stamped(await indexes.get(tenant)),
@@ -193,8 +195,8 @@ test("the recent blocks of a restored tenant are read from the bucket, as ingest
   const shipped = up(times.minTimeMs, times.maxTimeMs);
   const series = [{ labels: { __name__: "up" }, chunks: cutChunks(columnsOf(shipped)) }];
   await putBlock(bucket, { tenant: "t", ulid: ulid(1) }, series, times);
-  const holder = instance("i", { registeredAtMs: 0 });
-  const countAfter = async (deletedAtMs: number | undefined): Promise<number | undefined> => {
+  const countAfter = async (dropped: Dropped | undefined): Promise<number | undefined> => {
+    const holder = instance("i", { registeredAtMs: 0, metadata: withState({}, { dropped }) });
     registry.clear();
     const queryable = allSamples(
       { ingesterRetentionMs: 13 * HOUR_MS },
@@ -208,7 +210,6 @@ test("the recent blocks of a restored tenant are read from the bucket, as ingest
           getSoon: async (tenant) => stamped(await indexes.get(tenant)),
           reload: async (tenant) => stamped(await indexes.reload(tenant)),
         },
-        deletedTenants: { deletedAtMs: () => deletedAtMs },
         gatewaysFor: onlyGateway(gateway),
         clock,
         registry,
@@ -217,9 +218,10 @@ test("the recent blocks of a restored tenant are read from the bucket, as ingest
     const found = readSeriesSet(await queryable.select("t", { ...SELECT_ALL, ...times }));
     return found["__name__=up"]?.length;
   };
-  assert.equal(await countAfter(clock.nowMs()), shipped.length);
-  assert.equal(await countAfter(minTimeMs - 5 * HOUR_MS), shipped.length, "by a clock behind");
-  assert.equal(await countAfter(minTimeMs - 48 * HOUR_MS), undefined, "left to the ingesters");
+  assert.equal(await countAfter(droppedBy(times.maxTimeMs, "t")), shipped.length);
+  assert.equal(await countAfter(mayHaveDropped(clock.nowMs())), shipped.length, "in a rollback");
+  assert.equal(await countAfter(droppedBy(times.maxTimeMs, "other")), undefined, "another tenant");
+  assert.equal(await countAfter(droppedBy(minTimeMs - HOUR_MS, "t")), undefined, "older samples");
   assert.equal(await countAfter(undefined), undefined, "left to the ingesters");
 });
 

@@ -1,11 +1,9 @@
 /** Combines ingesters and the bucket into one Queryable. */
 import type { Registry } from "prom-client";
-import { maxOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { BlockOwners } from "../../blocks/block-owners.ts";
 import type { BucketChangesView } from "../../replication/losses.ts";
 import { AHEAD_MS } from "../../replication/write-quorums.ts";
-import type { RingDescriptor } from "../../ring/descriptor.ts";
 import type { Member } from "../../ring/ring-view.ts";
 import type { StoreGatewayClient } from "../../rpc/store-gateway.ts";
 import type { Queryable } from "../../storage/queryable.ts";
@@ -14,24 +12,25 @@ import { BlocksReader, type BlocksReaderDependencies } from "./blocks/blocks-rea
 import { blocksReadMetrics } from "./blocks/metrics.ts";
 import { RecentUploads } from "./blocks/recent-uploads.ts";
 import { CompleteQueryable, type CompleteQueryableDependencies } from "./complete-queryable.ts";
-import { completeSinceMs, shortestRetentionMs } from "./ingesters/complete-since.ts";
+import {
+  completeSinceMs,
+  droppedByAnyMs,
+  shortestRetentionMs,
+} from "./ingesters/complete-since.ts";
 import { TieredQueryable } from "./tiered-queryable.ts";
 
 export interface AllSamplesDependencies
   extends Pick<BlocksReaderDependencies, "indexes" | "gatewaysFor" | "isHeld"> {
   readonly ingesters: Queryable;
-  readonly ingesterRing: { readonly view: BucketChangesView; readonly descriptor?: RingDescriptor };
+  readonly ingesterRing: { readonly view: BucketChangesView };
   readonly lossWarning?: CompleteQueryableDependencies["lossWarning"];
   readonly extraAheadMs?: CompleteQueryableDependencies["extraAheadMs"];
-  readonly deletedTenants?: { deletedAtMs(tenant: string): number | undefined };
   readonly clock: Clock;
   readonly registry: Registry;
 }
 
 /** A range becomes a block an hour after its end, at the earliest. */
 const FRESH_MS = 3_600_000;
-/** By which samples from before a tenant's deletion may look newer than it, as clocks differ. */
-const DELETION_MARGIN_MS = 86_400_000;
 
 export interface AllSamplesOptions {
   /** This process's setting; 0 is unlimited. Reads of ingesters need not look further back. */
@@ -46,27 +45,17 @@ export function allSamples(
 ): Queryable {
   const { ingesters, ingesterRing, lossWarning, extraAheadMs, clock, registry } = deps;
   const vouchedMs = Math.min(ingesterRetentionMs || Infinity, departuresKeptMs);
-  const sinceMs = (retentionMs = vouchedMs): number => {
-    const { view, descriptor } = ingesterRing;
-    // Ingesters drop blocks by their own clocks, and ours may be behind. The view has old heartbeats.
-    const heardMs = view.members.map(
-      ({ instance }) => descriptor?.get(instance.id)?.heartbeatMs ?? 0,
-    );
-    return completeSinceMs(view, retentionMs, Math.max(clock.nowMs(), maxOf(heardMs)));
-  };
+  const sinceMs = (tenant: string): number =>
+    completeSinceMs(ingesterRing.view, vouchedMs, clock.nowMs(), tenant);
+  const retentionMs = (): number =>
+    shortestRetentionMs(ingesterRing.view.members, ingesterRetentionMs);
   const retainedSinceMs = (): number =>
-    clock.nowMs() - shortestRetentionMs(ingesterRing.view.members, ingesterRetentionMs);
-  // Ingesters drop a deleted tenant's blocks, and a restore brings back only those in the bucket.
-  const isHeld: AllSamplesDependencies["isHeld"] = (tenant, block) => {
-    const deletedAtMs = deps.deletedTenants?.deletedAtMs(tenant) ?? -Infinity;
-    const droppedUntilMs = deletedAtMs + DELETION_MARGIN_MS + (extraAheadMs?.(tenant) ?? 0);
-    return block.minTimeMs > droppedUntilMs && (deps.isHeld?.(tenant, block) ?? true);
-  };
-  const blocks = new BlocksReader({ ...deps, isHeld, metrics: blocksReadMetrics(registry) });
+    Math.max(clock.nowMs() - retentionMs(), droppedByAnyMs(ingesterRing.view.members));
+  const blocks = new BlocksReader({ ...deps, metrics: blocksReadMetrics(registry) });
   const others = new TieredQueryable({
     ingesters,
     completeSinceMs: sinceMs,
-    heldSinceMs: () => sinceMs(shortestRetentionMs(ingesterRing.view.members, ingesterRetentionMs)),
+    heldSinceMs: () => completeSinceMs(ingesterRing.view, retentionMs(), clock.nowMs()),
     retainedSinceMs,
     freshSinceMs: () =>
       ingesterRing.view.members.length > 0 ? clock.nowMs() - FRESH_MS : Infinity,
