@@ -47,7 +47,7 @@ export function droppedUntilMs(dropped: Dropped | undefined, tenant?: string): n
   return Math.max(dropped.untilMs, maxOf(groups.map(({ untilMs }) => untilMs)));
 }
 
-export function mergeDropped(...all: readonly (Dropped | undefined)[]): Dropped | undefined {
+export function mergeDropped(all: readonly (Dropped | undefined)[]): Dropped | undefined {
   const known = all.filter((one) => one !== undefined);
   if (known.length === 0) return undefined;
   const untilMs = maxOf(known.map((one) => one.untilMs));

@@ -350,7 +350,7 @@ function inheritedState(
     ? (parseDropped(persisted.dropped ?? "") ?? mayHaveDropped(nowMs))
     : droppedBy(0);
   return {
-    dropped: mergeDropped(dropped, ...entries.map((entry) => stateOf(entry).dropped)),
+    dropped: mergeDropped([dropped, ...entries.map((entry) => stateOf(entry).dropped)]),
     quorums: hasMoved ? quorums.map((one) => ({ ...one, zones: 1 })) : quorums,
     // Until the WAL is replayed.
     tenantFilter: stateOf(entries.at(-1) ?? {}).tenantFilter ?? (persisted ? ANY_TENANT : ""),

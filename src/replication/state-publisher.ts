@@ -86,7 +86,7 @@ export class ReplicaStatePublisher {
     const drop = droppedBy(untilMs, tenant);
     const isCovered = (): boolean =>
       droppedUntilMs(published(), tenant) >= droppedUntilMs(drop, tenant);
-    if (!isCovered()) await member.publishState({ dropped: mergeDropped(published(), drop) });
+    if (!isCovered()) await member.publishState({ dropped: mergeDropped([published(), drop]) });
     return isCovered();
   }
 

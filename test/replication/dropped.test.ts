@@ -85,7 +85,7 @@ test("a tenant deletion every hour for a year forgets none, and costs other tena
   let falsePositives = 0;
   for (let hour = 13; hour < 365 * 24; hour++) {
     const drops = [droppedBy((hour - 13) * HOUR_MS), droppedBy(hour * HOUR_MS, `t${hour}`)];
-    const text = droppedText(mergeDropped(dropped, ...drops) as Dropped);
+    const text = droppedText(mergeDropped([dropped, ...drops]) as Dropped);
     assert.ok(text.length < 100, text);
     dropped = parseDropped(text);
     for (let earlier = Math.max(13, hour - 14); earlier <= hour; earlier++) {
