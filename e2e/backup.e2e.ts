@@ -1,12 +1,16 @@
-/** The procedures of docs/backup.md, with default settings. */
+/** The procedures of docs/backup.md. */
 import assert from "node:assert/strict";
-import { cp, rm } from "node:fs/promises";
+import { execFileSync } from "node:child_process";
+import { cp, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
+import { Cluster } from "./harness/cluster.ts";
+import type { ClusterNode } from "./harness/cluster-node.ts";
 import { runTool } from "./harness/cluster-tool.ts";
 import { temporaryFolder } from "./harness/folder.ts";
 import { push } from "./harness/installed.ts";
 import { Muninn } from "./harness/muninn.ts";
+import { pollUntil } from "./harness/poll.ts";
 import { Api } from "./harness/query.ts";
 
 const HOUR_MS = 3_600_000;
@@ -80,4 +84,44 @@ test("an ingester that kept its disk uploads its blocks again to a restored buck
   await survivor.stop();
   await using reader = await Muninn.start({ dataDirectory: join(folder.path, "empty"), flags });
   assert.deepEqual(await storedTimes(reader), times);
+});
+
+test("a snapshot of the bucket restores a deleted tenant, whose blocks the ingesters have dropped", async () => {
+  await using folder = await temporaryFolder("undelete");
+  const [bucket, snapshot] = [join(folder.path, "bucket"), join(folder.path, "snapshot")];
+  await using cluster = await Cluster.start({
+    all: 2,
+    flags: [
+      `-common.storage.filesystem.dir=${bucket}`,
+      "-validation.create-grace-period=3h",
+      "-memberlist.gossip-interval=40ms",
+    ],
+  });
+  const onAll = (act: (node: ClusterNode) => Promise<unknown>) =>
+    Promise.all(cluster.nodes.map(act));
+  const first = cluster.node("all-1");
+  // A new ring leaves only the time after its first hour to the ingesters.
+  const timestampMs = Date.now() + 2 * HOUR_MS;
+  await first.muninn.deliver("t", [
+    { labels: { __name__: "m" }, samples: [{ timestampMs, value: 1 }] },
+  ]);
+  await onAll(({ muninn }) => muninn.flush());
+  await onAll((node) => node.stop());
+  // The ingestion stamp stays valid only if modification times are kept exactly.
+  execFileSync("cp", ["-a", bucket, snapshot]);
+  await onAll((node) => node.start());
+
+  await first.muninn.request("/compactor/delete_tenant", { method: "POST", tenant: "t" });
+  await onAll(({ muninn }) =>
+    pollUntil("the tenant to be dropped", 60_000, () =>
+      muninn.program.output.includes("removed the data of a deleted tenant") ? true : undefined,
+    ),
+  );
+  await onAll((node) => node.stop());
+  await rm(bucket, { recursive: true });
+  await rename(snapshot, bucket);
+  await onAll((node) => node.start());
+  await cluster.settled();
+  const found = await first.api("t").samples("m[1m]", timestampMs);
+  assert.deepEqual([...found.values()], [new Map([[timestampMs, 1]])]);
 });
