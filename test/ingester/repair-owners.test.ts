@@ -136,3 +136,16 @@ test("and while a new owner has not noticed the gap", async () => {
   await cluster.start(late);
   await assertThreeCopiesWhenSafe(cluster);
 });
+
+test("and while too few ingesters own keys to hold a quorum of copies", async () => {
+  const cluster = await RepairCluster.start();
+  await cluster.push("c", "t", samples("m", SERIES, [NOW]));
+  for (const id of "ab") cluster.change(id, { readOnly: true });
+  cluster.member("a").setState({ unverifiedMs: cluster.clock.nowMs() });
+  await cluster.clock.advance(120_000);
+  assert.equal(isVerified(cluster, "a"), false);
+  assert.match(cluster.stateOf("a")?.detail ?? "", /too few ingesters or zones take writes/);
+  cluster.change("a", { readOnly: false });
+  await cluster.until(() => isVerified(cluster, "a"));
+  assert.equal(Object.keys(await cluster.read("a", "t")).length, SERIES);
+});

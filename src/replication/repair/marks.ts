@@ -14,6 +14,12 @@ function holdersOf({ members }: RingView): Instance[] {
   return members.map(({ instance }) => instance).filter(({ hasData }) => hasData);
 }
 
+/** Whether the ingesters that own keys, and so take copies, can hold a quorum of them. */
+export function hasEnoughOwners(view: RingView): boolean {
+  const owners = view.members.filter(({ instance }) => instance.hasData && !instance.readOnly);
+  return view.countUnits(owners) >= view.minSuccess;
+}
+
 /** Of all in the ring that decides who owns a key. */
 export function ownersHash(view: RingView): number {
   const { options, spansZones } = view;

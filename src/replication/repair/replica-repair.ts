@@ -17,7 +17,7 @@ import { CopyStore, type CopyStoreDependencies } from "./copy-store.ts";
 import { ExemplarOwners } from "./exemplar-owners.ts";
 import { ownedKeyRanges } from "./key-ranges.ts";
 import type { ExemplarStore } from "./local-data.ts";
-import { hasCopied, openLosses, ownersHash, requestMarks } from "./marks.ts";
+import { hasCopied, hasEnoughOwners, openLosses, ownersHash, requestMarks } from "./marks.ts";
 import { MissingSamples } from "./missing-samples.ts";
 import type { RepairOptions } from "./options.ts";
 import { RepairRound } from "./repair-round.ts";
@@ -245,9 +245,7 @@ export class ReplicaRepair {
         }),
       );
     const canClose =
-      !mayHaveCostAllCopies(gone) &&
-      uncheckedIds(view, retainedFromMs).length === 0 &&
-      view.countUnits(holders.filter(({ instance }) => !instance.readOnly)) >= view.minSuccess;
+      !mayHaveCostAllCopies(gone) && uncheckedIds(view, retainedFromMs).length === 0;
     const closing = (canClose ? open : []).filter((loss) =>
       holders.every(({ instance }) =>
         hasCopied(descriptor.get(instance.id) ?? instance, lossMark(loss)),
@@ -389,9 +387,12 @@ export class ReplicaRepair {
     return { phase: "running", percent, detail: "" };
   }
 
-  /** Ingesters that disagree on the owners may each have left a key to the other. */
+  /** A gap ends only with a quorum of copies. Ingesters that disagree on the owners may each have left a key to the other. */
   #finishedState(): RepairState {
     const owners = this.#copiedOwners;
+    if (owners !== undefined && !hasEnoughOwners(this.#deps.ring.view)) {
+      return { phase: "waiting", percent: 0, detail: "too few ingesters or zones take writes" };
+    }
     const other = this.#peers.find(
       ({ instance }) => owners && (stateOf(instance).repairOwners ?? owners) !== owners,
     );
