@@ -95,6 +95,13 @@ export class RepairCluster {
     this.ring.update(new Map(this.#instances), this.clock.nowMs());
   }
 
+  /** Adds the tombstone of an ingester that has left just now. */
+  addDeparture(id: string, isFlushed: boolean): void {
+    const metadata = withState({}, { flushedGoneBeforeMs: isFlushed ? 0 : undefined });
+    this.#instances.set(id, { ...must(this.#instances.get("a"), "a is in the ring"), id });
+    this.change(id, { state: "LEFT", lostDataAtMs: this.clock.nowMs(), metadata });
+  }
+
   /** As that ingester's repair sees it. */
   setShardSize(id: string, size: number): void {
     this.#shardSizes.set(id, size);

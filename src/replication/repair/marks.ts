@@ -51,7 +51,20 @@ export function requestMarks(view: RingView): Map<string, string> {
   );
 }
 
-/** Not repaired yet, newest first. */
+/**
+ * The repaired losses that this ingester lists. One that nobody lists is open again, so if they do not fit in one entry, the
+ * older ones are shared out, each to two ingesters. All list the newest, so that losses which overlapped close together.
+ */
+export function shareOf(newestFirst: readonly Loss[], view: RingView, id = ""): readonly Loss[] {
+  if (newestFirst.length <= MARKS_MAX) return newestFirst;
+  const half = MARKS_MAX / 2;
+  const older = newestFirst.slice(half);
+  const place = holdersOf(view).filter((one) => one.id < id).length;
+  const first = ((place * half) / 2) % older.length;
+  return [...newestFirst.slice(0, half), ...[...older, ...older].slice(first, first + half)];
+}
+
+/** Those that repair works on: the newest that are not repaired yet, as many as an entry can list. */
 export function openLosses({ losses }: Pick<RingView, "losses">, ring: RingDescriptor): Loss[] {
   return losses
     .filter((loss) => !isRepaired(loss, ring))

@@ -11,13 +11,20 @@ import { uncheckedIds } from "../completeness.ts";
 import { allLosses, isRepaired, lossMark } from "../losses.ts";
 import { restartSafety, type SafetyRing } from "../restart-safety.ts";
 import type { RingMember } from "../ring-member.ts";
-import { MARKS_MAX, type RepairState, stateOf } from "../state.ts";
+import { type RepairState, stateOf } from "../state.ts";
 import { mayBeQuorum, quorumOf, quorumsSince } from "../write-quorums.ts";
 import { CopyStore, type CopyStoreDependencies } from "./copy-store.ts";
 import { ExemplarOwners } from "./exemplar-owners.ts";
 import { ownedKeyRanges } from "./key-ranges.ts";
 import type { ExemplarStore } from "./local-data.ts";
-import { hasCopied, hasEnoughOwners, openLosses, ownersHash, requestMarks } from "./marks.ts";
+import {
+  hasCopied,
+  hasEnoughOwners,
+  openLosses,
+  ownersHash,
+  requestMarks,
+  shareOf,
+} from "./marks.ts";
 import { MissingSamples } from "./missing-samples.ts";
 import type { RepairOptions } from "./options.ts";
 import { RepairRound } from "./repair-round.ts";
@@ -226,12 +233,13 @@ export class ReplicaRepair {
    * gone with them: queries must go on warning of that.
    */
   #closeLosses(): void {
-    const { ring, logger } = this.#deps;
+    const { ring, member, logger } = this.#deps;
     const { view, descriptor } = ring;
     const state = this.#state;
     const retainedFromMs = this.#retainedFromMs;
-    const open = openLosses(view, descriptor).filter((one) =>
-      this.#isRetained(one.id, one.lostDataAtMs),
+    // All of them, not only those that repair works on: an older one may be the second of a quorum.
+    const open = view.losses.filter(
+      (one) => !isRepaired(one, descriptor) && this.#isRetained(one.id, one.lostDataAtMs),
     );
     const gone = open.filter(({ id, goneBeforeMs }) => this.#isRetained(id, goneBeforeMs));
     const holders = view.members.filter(({ instance }) => instance.hasData);
@@ -244,16 +252,18 @@ export class ReplicaRepair {
           return { ...loss, quorums: quorums.map((one) => (one.copies > 1 ? one : current)) };
         }),
       );
-    const canClose =
-      !mayHaveCostAllCopies(gone) && uncheckedIds(view, retainedFromMs).length === 0;
-    const closing = (canClose ? open : []).filter((loss) =>
-      holders.every(({ instance }) =>
-        hasCopied(descriptor.get(instance.id) ?? instance, lossMark(loss)),
-      ),
-    );
+    const canClose = !mayHaveCostAllCopies(gone) && uncheckedIds(view, retainedFromMs).length === 0;
+    const closing = (canClose ? open : [])
+      .map(lossMark)
+      .filter((mark) =>
+        holders.every(({ instance }) => hasCopied(descriptor.get(instance.id) ?? instance, mark)),
+      );
+    const isClosing = (loss: Loss): boolean => closing.includes(lossMark(loss));
     // Each ingester repeats what others have closed, so that it outlives their disks.
-    const known = allLosses(descriptor).filter((loss) => isRepaired(loss, descriptor));
-    const added = [...closing, ...known].slice(0, MARKS_MAX);
+    const repaired = allLosses(descriptor).filter(
+      (loss) => isClosing(loss) || isRepaired(loss, descriptor),
+    );
+    const added = shareOf(repaired, view, member.instance?.id);
     const newlyClosed = added.filter((loss) => !state.closed.includes(lossMark(loss)));
     // The bucket has no exemplars or metadata, so for them a flushed disk is a lost one.
     const hasAllExemplars =
@@ -261,7 +271,7 @@ export class ReplicaRepair {
       holders.every(({ instance }) => hasCapability(instance, "repair-v2"));
     const exemplars = added
       .filter((loss) =>
-        closing.includes(loss) ? hasAllExemplars : isRepaired(loss, descriptor, "closedExemplars"),
+        isClosing(loss) ? hasAllExemplars : isRepaired(loss, descriptor, "closedExemplars"),
       )
       .map(lossMark);
     if (newlyClosed.length === 0 && exemplars.every((mark) => state.closedExemplars.includes(mark)))
