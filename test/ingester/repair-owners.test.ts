@@ -149,3 +149,17 @@ test("and while too few ingesters own keys to hold a quorum of copies", async ()
   await cluster.until(() => isVerified(cluster, "a"));
   assert.equal(Object.keys(await cluster.read("a", "t")).length, SERIES);
 });
+
+test("the owners catch up with an unverified ingester's peers, wherever distributors wrote", async () => {
+  const cluster = await RepairCluster.start({ count: 5 });
+  await cluster.replaceDisk("e");
+  await cluster.clock.advance(1000);
+  await cluster.untilSafe();
+  // By another shard size it went to "a" too, which has lost it.
+  await cluster.push("c", "t", samples("m", SERIES, [cluster.clock.nowMs()]));
+  await cluster.crash("a");
+  await cluster.start("a");
+  cluster.member("a").setState({ unverifiedMs: cluster.clock.nowMs() });
+  await cluster.clock.advance(1000);
+  await assertThreeCopiesWhenSafe(cluster);
+});

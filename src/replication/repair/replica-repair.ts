@@ -70,6 +70,8 @@ export class ReplicaRepair {
   #unresponsive: ReadonlySet<string> = new Set();
   /** Marks of the requests to copy under-replicated samples that were known when everything was last compared anew. Not kept over restarts. */
   #requests: readonly string[] = [];
+  /** The unverified gaps at the last tick. */
+  #unverified: readonly string[] = [];
   /** What peers must agree on, while a gap or a request is open. */
   #copiedOwners: string | undefined;
   #running: Running | undefined;
@@ -193,13 +195,18 @@ export class ReplicaRepair {
     );
     const marks = open.map(lossMark);
     const requests = [...requestMarks(view).values()];
+    const unverified = view.members.flatMap(({ instance }) => {
+      const { unverifiedMs = -Infinity } = stateOf(instance);
+      return this.#isRetained(instance.id, unverifiedMs) ? [`${instance.id}@${unverifiedMs}`] : [];
+    });
+    // An unverified ingester copies back only its own keys, and distributors may have sent it others.
+    if (unverified.some((one) => !this.#unverified.includes(one))) {
+      this.#fallBehind(this.#options.settleMs);
+    }
+    this.#unverified = unverified;
     const hasGap =
-      requests.length > 0 ||
-      open.some((one) => this.#isRetained(one.id, one.lostDataAtMs)) ||
-      // An unverified ingester copies back only the keys that it still owns.
-      view.members.some(({ instance }) =>
-        this.#isRetained(instance.id, stateOf(instance).unverifiedMs ?? -Infinity),
-      );
+      requests.length + unverified.length > 0 ||
+      open.some((one) => this.#isRetained(one.id, one.lostDataAtMs));
     const owners = this.#noticeOwners();
     this.#copiedOwners = hasGap ? owners : undefined;
     const isNew =
