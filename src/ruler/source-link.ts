@@ -7,11 +7,16 @@ export interface LinkOptions {
   readonly multitenancyEnabled: boolean;
 }
 
-export function sourceLink(
-  options: LinkOptions,
-  { stored, limits }: GroupPlan,
-  expr: string,
-): string {
+/** Go's URL parser refuses these, and JavaScript's may not: a lone %, a control character, an odd host. */
+const REFUSED = /%(?![\da-f]{2})|\p{Cc}|^\s|^[^/]+\/\/[^/]*[\s"\\^`{|}]/iu;
+
+/** Empty if the configured URL is invalid: Alertmanager would reject the whole batch of alerts. */
+export function sourceLink(options: LinkOptions, plan: GroupPlan, expr: string): string {
+  const link = exploreLink(options, plan, expr);
+  return (link.startsWith("/") || URL.canParse(link)) && !REFUSED.test(link) ? link : "";
+}
+
+function exploreLink(options: LinkOptions, { stored, limits }: GroupPlan, expr: string): string {
   const base = (url: string): string => url.replace(/\/+$/, "");
   if (options.grafanaUrl === "") {
     const parameters = new URLSearchParams({ query: expr });
