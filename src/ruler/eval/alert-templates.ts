@@ -9,6 +9,7 @@ import type { AlertTemplate, TemplateContext } from "../template/types.ts";
 import type { Match } from "./alerts.ts";
 import { merged, overlaid } from "./label-sets.ts";
 import { pacer, rest } from "./pace.ts";
+import { reasonOf } from "./rule-io.ts";
 
 type Templates = readonly (readonly [name: string, template: AlertTemplate])[];
 
@@ -44,6 +45,12 @@ export async function matchAlerts(
   const used = { characters: 0, steps: 0 };
   const tooMuch = `the labels and annotations of ${samples.length} alerts take more than ${charactersMax} characters or ${stepsMax} steps`;
   const isSpent = (): boolean => used.characters > charactersMax || used.steps > stepsMax;
+  let outage: { readonly error: unknown } | undefined;
+  const query: TemplateContext["query"] = (expr) =>
+    context.query(expr).catch((error: unknown) => {
+      if (reasonOf(error) === "operator") outage ??= { error };
+      throw error;
+    });
   /** Undefined: over the limits. */
   const expand = async (all: Templates, sample: Sample): Promise<Labels | undefined> => {
     const expanded: Label[] = [];
@@ -52,7 +59,11 @@ export async function matchAlerts(
       if (isSpent()) return undefined;
       let text = template.constant;
       if (text === undefined) {
-        const { error, steps = 0, ...result } = await template.expand({ ...context, sample });
+        const {
+          error,
+          steps = 0,
+          ...result
+        } = await template.expand({ ...context, query, sample });
         if (error !== undefined && errors.size < WARNINGS_MAX) errors.add(error);
         // A copy, because a substring keeps the whole of its string alive.
         text = Buffer.from(result.text).toString();
@@ -70,6 +81,8 @@ export async function matchAlerts(
   const labelled: { sample: Sample; labels: Labels }[] = [];
   for (const sample of samples) {
     const over = await expand(templates.labels, sample);
+    // With the error as a label, it would be another alert, and the real one would resolve.
+    if (outage !== undefined) throw outage.error;
     if (over === undefined) throw new OpError("execution", tooMuch);
     const own = sample.labels.filter((label) => label.name !== METRIC_NAME);
     labelled.push({ sample, labels: overlaid(own, merged(over, name)) });
