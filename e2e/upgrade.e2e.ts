@@ -84,13 +84,11 @@ for (const [fixture, when] of [
     const {
       write_quorums: quorums,
       progress_ms: progressMs,
-      dropped_until: dropped,
       volume_id: volumeId,
       wal_end: walEnd,
       wal_id: walId,
       ...identity
     } = await readTokens();
-    assert.match(dropped, /^\d+,\d+ _{21}w$/, "the earlier release may have dropped anything");
     assert.equal(typeof volumeId, "string");
     assert.match(walEnd, /^\d{8}\/\d{12}$/);
     assert.match(walId, /^[0-9a-f]{16}$/);

@@ -162,7 +162,7 @@ export const modules: readonly Module<Parts>[] = [
         admitPush: (tenant) => lifecycler.admitPush(tenant),
         onDataLoss: (isUploaded = false) =>
           member.reportLoss(isUploaded && (isSingleProcess || sharesBucket(context))),
-        noteDrop: (untilMs, tenant) => publisher.noteDrop(untilMs, tenant),
+        publishDropped: (dropped) => publisher.publishDropped(dropped),
         wasFlushed: () => member.earlierTokens?.isFlushed === true,
         peerSamples: rings.peerSamples(limits, rpc.ingesterFor),
         deletedTenants: parts.deletedTenants,

@@ -2,15 +2,16 @@
  * The local blocks that must exist, as one file each (docs/formats/block-entries.md). Nothing else remembers a block once the WAL
  * is truncated, so a deleted one would go unnoticed. An entry is added after its block and removed before it.
  */
+import { maxOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
-import type { FileSystem } from "../base/file-system.ts";
-import type { Logger } from "../base/logger.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { isUlid } from "../blocks/layout.ts";
 import { readShipped } from "../blocks/shipper.ts";
+import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { discardFile } from "../tsdb/data-remover.ts";
+import { DropRecord, type DropRecordDependencies } from "./drop-record.ts";
 import type { IngesterOptions } from "./options.ts";
 
 /** No tenant's name begins with "~". */
@@ -22,21 +23,23 @@ const NO_ROLLBACK_FILE = "~no-rollback.tmp";
 
 type Options = Pick<IngesterOptions, "wal" | "tsdbDirectory" | "retentionPeriodMs">;
 
-interface Dependencies {
-  readonly files: FileSystem;
+type BlockEnd = Pick<BlockMeta, "ulid" | "maxTimeMs">;
+type Removal = "expired" | "deleted";
+
+interface Dependencies extends DropRecordDependencies {
   readonly clock: Clock;
-  readonly logger: Logger;
   readonly deletedTenants?: Pick<DeletedTenants, "deletedAtMs">;
-  readonly onDataLoss?: (isUploaded?: boolean) => Promise<void>;
 }
 
 export class BlockInventory {
   readonly #options: Options;
   readonly #deps: Dependencies;
+  readonly #drops: DropRecord;
 
   constructor(options: Options, deps: Dependencies) {
     this.#options = options;
     this.#deps = deps;
+    this.#drops = new DropRecord(options.tsdbDirectory, deps);
   }
 
   /** Never rejects: a full disk must not stop queries, and the next start adds the entry. */
@@ -54,10 +57,31 @@ export class BlockInventory {
     }
   }
 
-  async forget(tenant: string, ulids: readonly string[]): Promise<void> {
+  /** Before any block is removed. */
+  load(): Promise<void> {
+    return this.#drops.load();
+  }
+
+  /** Every block leaves by this method or as a loss, so queriers know to read it from the bucket. */
+  async forget(tenant: string, blocks: readonly BlockEnd[], why: Removal): Promise<void> {
+    if (blocks.length === 0) return;
+    const untilMs = maxOf(blocks.map(({ maxTimeMs }) => maxTimeMs));
+    await this.#drops.note(untilMs, why === "deleted" ? tenant : undefined);
+    await this.#removeEntries(
+      tenant,
+      blocks.map(({ ulid }) => ulid),
+    );
+  }
+
+  /** After its loss was reported. */
+  forgetLost(tenant: string, ulid: string): Promise<void> {
+    return this.#removeEntries(tenant, [ulid]);
+  }
+
+  async #removeEntries(tenant: string, ulids: readonly string[]): Promise<void> {
     const { files } = this.#deps;
     for (const ulid of ulids) await discardFile(files, this.#path(tenant, ulid));
-    if (ulids.length > 0) await files.syncDirectory(this.#options.tsdbDirectory);
+    await files.syncDirectory(this.#options.tsdbDirectory);
   }
 
   /** Reports each recorded block that is gone as a loss. Call when all blocks are open. */
@@ -68,16 +92,19 @@ export class BlockInventory {
       const [, ulid = "", tenant = ""] = ENTRY.exec(name) ?? [];
       if (!isUlid(ulid) || isOpen(tenant, ulid)) continue;
       const isUploaded = (await readShipped(`${tsdbDirectory}/${tenant}`, this.#deps)).has(ulid);
-      if (await this.#wasRemovable(tenant, ulid, isUploaded)) {
+      const block = { ulid, maxTimeMs: await this.#readMaxTimeMs(tenant, ulid) };
+      const why = await this.#whyRemovable(tenant, block, isUploaded);
+      if (why !== undefined) {
         logger.warn(
           { user: tenant, block: ulid },
           "a local block with expired or deleted samples is gone",
         );
+        await this.forget(tenant, [block], why);
       } else {
         logger.error({ user: tenant, block: ulid, isUploaded }, "a local block is missing");
         await onDataLoss?.(isUploaded);
+        await this.forgetLost(tenant, ulid);
       }
-      await this.forget(tenant, [ulid]);
     }
   }
 
@@ -101,17 +128,26 @@ export class BlockInventory {
     return (await unlessMissing(this.#deps.files.stat(this.#noRollbackPath))) === undefined;
   }
 
-  /** Whether the block was due for removal. An earlier release leaves the entry, and forgets that it uploaded the block. */
-  async #wasRemovable(tenant: string, ulid: string, isUploaded: boolean): Promise<boolean> {
-    const { files, clock, deletedTenants } = this.#deps;
+  /** Undefined if the block was not due for removal. An earlier release leaves the entry, and forgets that it uploaded the block. */
+  async #whyRemovable(
+    tenant: string,
+    { ulid, maxTimeMs }: BlockEnd,
+    isUploaded: boolean,
+  ): Promise<Removal | undefined> {
+    const { clock, deletedTenants } = this.#deps;
     const { retentionPeriodMs } = this.#options;
     const createdMs = ulidTimeMs(ulid);
-    if (createdMs <= (deletedTenants?.deletedAtMs(tenant) ?? -1)) return true;
-    if (!isUploaded && !(await this.mayHaveRolledBack())) return false;
-    if (retentionPeriodMs === 0 || createdMs > clock.nowMs() - KEPT_MS) return false;
-    const text = new TextDecoder().decode(await files.readFile(this.#path(tenant, ulid)));
-    const maxTimeMs = /^-?\d+\n$/.test(text) ? Number(text) : createdMs;
-    return maxTimeMs <= clock.nowMs() - retentionPeriodMs;
+    if (createdMs <= (deletedTenants?.deletedAtMs(tenant) ?? -1)) return "deleted";
+    if (!isUploaded && !(await this.mayHaveRolledBack())) return undefined;
+    if (retentionPeriodMs === 0 || createdMs > clock.nowMs() - KEPT_MS) return undefined;
+    return maxTimeMs <= clock.nowMs() - retentionPeriodMs ? "expired" : undefined;
+  }
+
+  async #readMaxTimeMs(tenant: string, ulid: string): Promise<number> {
+    const text = new TextDecoder().decode(
+      await this.#deps.files.readFile(this.#path(tenant, ulid)),
+    );
+    return /^-?\d+\n$/.test(text) ? Number(text) : ulidTimeMs(ulid);
   }
 
   #path(tenant: string, ulid: string): string {

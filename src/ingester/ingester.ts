@@ -30,9 +30,10 @@ import type { WalMetrics } from "../tsdb/wal/metrics.ts";
 import { type ReplayProgress, Wal } from "../tsdb/wal/wal.ts";
 import { BlockCutter, type WriteCut } from "./block-cutter.ts";
 import { Checkpoint } from "./checkpoint.ts";
+import type { DropRecordDependencies } from "./drop-record.ts";
 import { FailoverReads } from "./failover/failover-reads.ts";
 import { headGauges } from "./head-gauges.ts";
-import { Maintenance, type MaintenanceDependencies } from "./maintenance.ts";
+import { Maintenance } from "./maintenance.ts";
 import type { IngesterGauges, IngesterMetrics, ShippingMetrics } from "./metrics.ts";
 import type { IngesterOptions } from "./options.ts";
 import { logBytes, PushAdmission } from "./push-admission.ts";
@@ -60,7 +61,7 @@ export interface IngesterDependencies extends SeriesLimitDependencies {
   /** Before a push is stored: it may throw, and the answer waits for its result. */
   readonly admitPush?: (tenant: string) => Promise<unknown> | undefined;
   readonly onDataLoss?: (isUploaded?: boolean) => Promise<void>;
-  readonly noteDrop?: MaintenanceDependencies["noteDrop"];
+  readonly publishDropped?: DropRecordDependencies["publishDropped"];
   readonly wasFlushed?: () => boolean;
   readonly peerSamples?: PeerSamples | undefined;
   readonly deletedTenants?: DeletedTenants;

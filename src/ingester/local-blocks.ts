@@ -217,7 +217,7 @@ export class LocalBlocks {
           : "a local block is corrupt: queries skip it and it is not uploaded; other replicas have its samples",
       );
       await this.#onDataLoss?.(isUploaded);
-      await this.#inventory.forget(this.#tenant, [ulid]);
+      await this.#inventory.forgetLost(this.#tenant, ulid);
       if (movedTo !== undefined) await this.#files.rename(directory, movedTo);
       this.#hasDamaged = true;
     }
@@ -305,7 +305,7 @@ export class LocalBlocks {
     if (held === undefined) return;
     // First, or the next start would publish and upload a copy under the temporary name.
     await this.discard(ulid);
-    await this.#inventory.forget(this.#tenant, [ulid]);
+    await this.#inventory.forget(this.#tenant, [held.block.meta], "expired");
     this.#held = this.#held.filter((other) => other !== held);
     this.#onRemoval?.(held.block.meta);
     held.isRemoved = true;

@@ -14,15 +14,13 @@ import { RECORD } from "./record-types.ts";
 import { mayHaveLaterSamples } from "./tenant-deletion.ts";
 import type { Tenant, Tenants } from "./tenants.ts";
 
-export interface MaintenanceDependencies {
+interface MaintenanceDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: IngesterMetrics;
   readonly deletedTenants?: DeletedTenants;
   /** Awaited before acknowledged samples are dropped. */
   readonly onDataLoss?: () => Promise<void>;
-  /** Awaited before samples older than `untilMs` are removed, of a deleted tenant or by retention. False: keep them for now. */
-  readonly noteDrop?: ((untilMs: number, deletedTenant?: string) => Promise<boolean>) | undefined;
   /** How long the block has been in the bucket; 0 while queries need it here. */
   readonly foundForMs: (tenant: string, ulid: string) => number;
   /** Resolves when the uploads under way have ended. */
@@ -130,8 +128,6 @@ export class Maintenance {
   async #remove(tenant: Tenant): Promise<void> {
     if (this.#tenants.get(tenant.name) !== tenant) return;
     await this.#cutter.finish(tenant);
-    const untilMs = Math.max(tenant.blocks.endMs, (tenant.head.maxTimeMs ?? -Infinity) + 1);
-    if ((await this.#deps.noteDrop?.(untilMs, tenant.name)) === false) return;
     // Durable before the folder goes, or a replay would bring the samples back in a new folder.
     await this.#wal.append(tenant.name, RECORD.tenantClosed, new Uint8Array(0));
     await this.#wal.sync();
@@ -224,7 +220,6 @@ export class Maintenance {
     for (const { ulid, maxTimeMs } of metas) {
       const shippedForMs = this.#deps.foundForMs(tenant.name, ulid);
       if (maxTimeMs > beforeMs || shippedForMs === 0) continue;
-      if ((await this.#deps.noteDrop?.(maxTimeMs)) === false) return;
       await tenant.blocks.drop(ulid, {
         reason: "shipped",
         shippedForMs,

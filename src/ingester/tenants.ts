@@ -1,8 +1,6 @@
 import type { Clock } from "../base/clock.ts";
 import { CorruptionError, OpError } from "../base/errors.ts";
 import { EwmaRate } from "../base/ewma-rate.ts";
-import type { FileSystem } from "../base/file-system.ts";
-import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import type { Random } from "../base/random.ts";
@@ -25,16 +23,15 @@ import {
   type TenantFolder,
 } from "../tsdb/own-data.ts";
 import { BlockInventory } from "./block-inventory.ts";
+import type { DropRecordDependencies } from "./drop-record.ts";
 import { LocalBlocks } from "./local-blocks.ts";
 import type { IngesterMetrics } from "./metrics.ts";
 import type { IngesterInstanceLimits, IngesterOptions } from "./options.ts";
 import { WalPairing } from "./wal-pairing.ts";
 
-export interface TenantsDependencies {
-  readonly files: FileSystem;
+export interface TenantsDependencies extends DropRecordDependencies {
   readonly clock: Clock;
   readonly random: Random;
-  readonly logger: Logger;
   readonly chunkMetrics: HeadChunkMetrics;
   readonly instanceLimits: () => IngesterInstanceLimits;
   readonly metrics: Pick<IngesterMetrics, "instanceRejected">;
@@ -147,6 +144,7 @@ export class Tenants {
   async openAll(): Promise<string[]> {
     const names = await this.#onDisk();
     await this.walPairing.loadLastChunkFile();
+    await this.#inventory.load();
     const bare: string[] = [];
     await mapConcurrently(names, TENANTS_OPENED_AT_ONCE, async (name) => {
       if (names.length > this.#capacity && (await this.#isBare(name))) bare.push(name);
@@ -404,9 +402,9 @@ export class Tenants {
   async #removeFolder(name: string, tenant: Tenant | undefined, why: TenantRemoval): Promise<void> {
     await tenant?.head.reads.finished();
     await tenant?.head.files.close();
-    const ulids = tenant?.blocks.metas.map(({ ulid }) => ulid) ?? [];
+    const metas = tenant?.blocks.metas ?? [];
     await tenant?.blocks.close();
-    await this.#inventory.forget(name, ulids);
+    await this.#inventory.forget(name, metas, "deleted");
     await this.#remover.removeTenant(name, `${this.#options.tsdbDirectory}/${name}`, why);
   }
 

@@ -1,12 +1,12 @@
 /**
- * What an ingester has removed from its disk. It publishes this before each removal, so queriers need not infer it from clocks,
+ * The blocks that an ingester has removed from its disk. It publishes this before each removal, so queriers need not infer it from clocks,
  * settings or the bucket, which may all have changed since.
  */
 import { maxOf } from "../base/arrays.ts";
 import { mayHoldTenant, tenantFilter } from "./tenant-filter.ts";
 
 /** A false positive costs only reads from the bucket. */
-const FILTER_BYTES = 16;
+const FILTER_BYTES = 32;
 /** Only the last group grows, so the first one expires and no filter fills up over time. */
 const GROUPS_MAX = 2;
 
@@ -29,28 +29,19 @@ export function droppedBy(untilMs: number, tenant?: string): Dropped {
   return { untilMs: 0, groups: [{ untilMs: timeMs, tenantFilter: filter }] };
 }
 
-/** Every tenant's blocks up to this time must be read, but nothing is known to be gone. */
-export function mayHaveDropped(untilMs: number): Dropped {
-  const filter = Buffer.alloc(FILTER_BYTES, 0xff).toString("base64url");
-  return {
-    untilMs: 0,
-    groups: [{ untilMs: Math.max(0, Math.ceil(untilMs)), tenantFilter: filter }],
-  };
-}
-
 /** Without a tenant: the time that holds for all. */
-export function droppedUntilMs(dropped: Dropped | undefined, tenant?: string): number {
-  if (dropped === undefined) return Number.NEGATIVE_INFINITY;
-  const groups = dropped.groups.filter(
-    (group) => tenant !== undefined && mayHoldTenant(group.tenantFilter, tenant),
-  );
-  return Math.max(dropped.untilMs, maxOf(groups.map(({ untilMs }) => untilMs)));
+export function droppedUntilMs(dropped: Dropped, tenant?: string): number {
+  return Math.max(dropped.untilMs, tenant === undefined ? 0 : deletedUntilMs(dropped, tenant));
 }
 
-export function mergeDropped(all: readonly (Dropped | undefined)[]): Dropped | undefined {
+export function deletedUntilMs({ groups }: Dropped, tenant: string): number {
+  const own = groups.filter((group) => mayHoldTenant(group.tenantFilter, tenant));
+  return maxOf(own.map(({ untilMs }) => untilMs));
+}
+
+export function mergeDropped(all: readonly (Dropped | undefined)[]): Dropped {
   const known = all.filter((one) => one !== undefined);
-  if (known.length === 0) return undefined;
-  const untilMs = maxOf(known.map((one) => one.untilMs));
+  const untilMs = Math.max(0, maxOf(known.map((one) => one.untilMs)));
   const live = known.flatMap((one) => one.groups).filter((group) => group.untilMs > untilMs);
   const groups = [...new Map(live.map((group) => [groupText(group), group])).values()];
   const rest = groups.splice(GROUPS_MAX - 1);
@@ -77,7 +68,7 @@ export function droppedText({ untilMs, groups }: Dropped): string {
 }
 
 export function parseDropped(text: string): Dropped | undefined {
-  if (!/^\d{1,16}(,\d{1,16} [\w-]{22})*$/.test(text)) return undefined;
+  if (!/^\d{1,16}(,\d{1,16} [\w-]{43})*$/.test(text)) return undefined;
   const [first, ...rest] = text.split(",");
   const groups = rest.map((part) => {
     const [time, filter = ""] = part.split(" ");

@@ -5,7 +5,7 @@ import { type Instance, isMember, lossAtMs, NO_TOKENS } from "../ring/instance.t
 import type { Entry } from "../ring/lifecycle.ts";
 import type { Loss } from "../ring/ring-view.ts";
 import { isUnadmitted } from "./admission.ts";
-import { droppedBy, mayHaveDropped, mergeDropped, parseDropped } from "./dropped.ts";
+import { mergeDropped } from "./dropped.ts";
 import {
   allLosses,
   goneBeforeMs,
@@ -345,12 +345,8 @@ function inheritedState(
   if (isJoining && hasOnlyCopies) quorums.push({ ...SINGLE_COPY, untilMs });
   // Its new zone may be that of the other copy.
   const hasMoved = entries.some((entry) => entry.zone !== zone);
-  // Earlier releases do not record what they drop.
-  const dropped = persisted
-    ? (parseDropped(persisted.dropped ?? "") ?? mayHaveDropped(nowMs))
-    : droppedBy(0);
   return {
-    dropped: mergeDropped([dropped, ...entries.map((entry) => stateOf(entry).dropped)]),
+    dropped: mergeDropped(entries.map((entry) => stateOf(entry).dropped)),
     quorums: hasMoved ? quorums.map((one) => ({ ...one, zones: 1 })) : quorums,
     // Until the WAL is replayed.
     tenantFilter: stateOf(entries.at(-1) ?? {}).tenantFilter ?? (persisted ? ANY_TENANT : ""),

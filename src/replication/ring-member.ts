@@ -12,7 +12,6 @@ import type { RingMetrics } from "../ring/metrics.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
 import { Admission } from "./admission.ts";
 import { type ArrivalDependencies, type ArrivalOptions, arrive } from "./arrival.ts";
-import { droppedText } from "./dropped.ts";
 import { entryOf, identify, lossToPersist, sharedUntilMs } from "./identity.ts";
 import { unrepairedBeforeMs } from "./losses.ts";
 import { quorumsText, type ReplicaState, stateOf, withState } from "./state.ts";
@@ -439,8 +438,7 @@ export class RingMember {
   #persistTokens(instance: Instance): void {
     const { holdsData, descriptor } = this.#deps.watch;
     const { id, tokens, serving, registeredAtMs } = instance;
-    const { quorums, dropped, flushedGoneBeforeMs, absentWriters, writersUnreadSinceMs } =
-      stateOf(instance);
+    const { quorums, flushedGoneBeforeMs, absentWriters, writersUnreadSinceMs } = stateOf(instance);
     // No ring outlives a single process, so only the file has its epoch and its losses.
     const isAlone = this.#options.seeds === undefined;
     if (serving) this.#hasServed = true;
@@ -463,7 +461,6 @@ export class RingMember {
       damagedAtMs,
       uploadedDamageAtMs,
       hasPeers: hasPeers || undefined,
-      dropped: dropped && droppedText(dropped),
       hasOtherWriters: (absentWriters ?? writersUnreadSinceMs) === undefined ? undefined : true,
       ...this.#disk,
     });

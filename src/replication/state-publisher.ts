@@ -7,7 +7,7 @@ import { type Clock, every, type Timer } from "../base/clock.ts";
 import type { Instance } from "../ring/instance.ts";
 import type { RingView } from "../ring/ring-view.ts";
 import type { DeletionState } from "./deletion-state.ts";
-import { type Dropped, droppedBy, droppedUntilMs, mergeDropped } from "./dropped.ts";
+import { type Dropped, mergeDropped } from "./dropped.ts";
 import { goneBeforeMs } from "./losses.ts";
 import { hasCopied, requestMarks } from "./repair/marks.ts";
 import type { RingMember } from "./ring-member.ts";
@@ -79,15 +79,11 @@ export class ReplicaStatePublisher {
       : Promise.all([published, this.#quorumPublished]);
   }
 
-  /** Call it before samples older than `untilMs` are removed, of one tenant or any. False: it has left the ring, so keep them. */
-  async noteDrop(untilMs: number, tenant?: string): Promise<boolean> {
+  /** The ring may know of drops that a full disk could not record. */
+  publishDropped(dropped: Dropped): Promise<void> {
     const { member } = this.#deps;
-    const published = (): Dropped | undefined => stateOf(member.instance ?? {}).dropped;
-    const drop = droppedBy(untilMs, tenant);
-    const isCovered = (): boolean =>
-      droppedUntilMs(published(), tenant) >= droppedUntilMs(drop, tenant);
-    if (!isCovered()) await member.publishState({ dropped: mergeDropped([published(), drop]) });
-    return isCovered();
+    const known = stateOf(member.instance ?? {}).dropped;
+    return member.publishState({ dropped: mergeDropped([known, dropped]) });
   }
 
   #noteQuorum(): void {

@@ -8,7 +8,6 @@ import type { FileSystem } from "../base/file-system.ts";
 import { TOKENS_PER_INSTANCE_MAX } from "../ring/codec.ts";
 import type { Instance } from "../ring/instance.ts";
 import { TOKEN_SPACE } from "../ring/token-table.ts";
-import { parseDropped } from "./dropped.ts";
 import { parseQuorums, quorumsText, stateOf } from "./state.ts";
 
 export interface PersistedTokens {
@@ -43,8 +42,6 @@ export interface PersistedTokens {
   readonly uncheckedProgressMs?: number | undefined;
   /** The bucket had a record of another disk, or could not be listed. */
   readonly hasOtherWriters?: true | undefined;
-  /** What was removed from this disk, as text (dropped.ts). */
-  readonly dropped?: string | undefined;
 }
 
 /** Whether the disk was restored to a state older than its ring entry. */
@@ -89,7 +86,6 @@ export async function writeTokenFile(
     unchecked_wal_end: file.uncheckedWalEnd,
     unchecked_progress_ms: file.uncheckedProgressMs,
     has_other_writers: file.hasOtherWriters,
-    dropped_until: file.dropped,
   });
   await files.writeFileAtomic(path, new TextEncoder().encode(text));
 }
@@ -134,13 +130,9 @@ function parseTokens(text: string, path: string): PersistedTokens {
     flushed,
     has_peers: hasPeers,
     has_other_writers: hasOtherWriters,
-    dropped_until: dropped,
   } = content as Record<string, unknown>;
   if (quorums !== undefined && !isQuorumsText(quorums)) {
     return fail("write_quorums is not a list of quorums");
-  }
-  if (dropped !== undefined && (typeof dropped !== "string" || !parseDropped(dropped))) {
-    return fail("dropped_until is not a list of times and filters");
   }
   return {
     ...(quorums !== undefined && { quorums }),
@@ -155,7 +147,6 @@ function parseTokens(text: string, path: string): PersistedTokens {
     ...(flushed === true && { isFlushed: true }),
     ...(hasPeers === true && { hasPeers }),
     ...(hasOtherWriters === true && { hasOtherWriters }),
-    ...(dropped !== undefined && { dropped }),
     ...(aloneSinceMs !== undefined && { aloneSinceMs }),
     ...(writerEpochMs !== undefined && { writerEpochMs }),
     tokens: Uint32Array.from(new Set(numbers)).sort(),

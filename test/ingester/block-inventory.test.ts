@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import { isUlid } from "../../src/blocks/layout.ts";
+import { type Dropped, droppedBy, droppedUntilMs } from "../../src/replication/dropped.ts";
 import { SILENT } from "../testkit/loggers.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
@@ -88,4 +89,50 @@ test("golden bytes of a block's entry", async () => {
     await disk.writeFileAtomic(entry, new TextEncoder().encode(text));
     assert.equal(await lossesAtStart(disk, 3 * HOUR_MS), losses);
   }
+});
+
+/** What a start publishes as dropped, for the tenant and for another. */
+async function droppedAtStart(files: MemoryFileSystem, afterMs: number, deletedAtMs?: number) {
+  const clock = new TestClock(NOW_MS + afterMs);
+  const deletedTenants = new DeletedTenants({ bucket: new MemoryBucket(), clock, logger: SILENT });
+  if (deletedAtMs !== undefined) await deletedTenants.record("t", deletedAtMs);
+  let published = droppedBy(0);
+  const publishDropped = async (dropped: Dropped) => void (published = dropped);
+  const fixture = await IngesterFixture.start({
+    files,
+    clock,
+    deps: { deletedTenants, publishDropped },
+  });
+  await fixture.during(fixture.ingester.stop());
+  return ["t", "other"].map((tenant) => droppedUntilMs(published, tenant) > NOW_MS);
+}
+
+for (const [what, isGone, afterHours, deletedAtMs, expected] of [
+  ["is kept", false, 1, undefined, [false, false]],
+  ["is removed with its tenant", false, 1, NOW_MS + 60_000, [true, false]],
+  ["an earlier release removed with its tenant", true, 1, NOW_MS + 60_000, [true, false]],
+  ["an earlier release removed as expired", true, 14, undefined, [true, true]],
+] as const) {
+  test(`the record of drops covers the right tenants for a block that ${what}`, async () => {
+    const { files, ulid } = await withBlock(0);
+    if (isGone) await files.removeDirectory(`${TSDB}/t/${ulid}`);
+    await startEarlierRelease(files);
+    assert.deepEqual(await droppedAtStart(files, afterHours * HOUR_MS, deletedAtMs), expected);
+    assert.deepEqual(
+      await droppedAtStart(files, 0),
+      expected,
+      "whatever clock and bucket say later",
+    );
+  });
+}
+
+test("golden bytes of the record of drops; a corrupt one counts once as a loss", async () => {
+  const { files } = await withBlock(0);
+  const write = (text: string) =>
+    files.writeFileAtomic(`${TSDB}/~dropped-until`, new TextEncoder().encode(text));
+  await write("1699950000000,1700007200000 AAEAAAAAAIIAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA\n");
+  assert.deepEqual(await droppedAtStart(files, 0), [true, false]);
+  await write("1699950000000,17");
+  assert.equal(await lossesAtStart(files, 0), 1);
+  assert.equal(await lossesAtStart(files, 0), 0);
 });

@@ -43,6 +43,7 @@ export interface FixtureOptions {
     | "ring"
     | "turns"
     | "onDataLoss"
+    | "publishDropped"
   >;
   readonly wal?: Partial<WalOptions>;
   readonly ingester?: Partial<IngesterOptions>;

@@ -81,7 +81,12 @@ test("a deleted tenant stops answering at once, refuses pushes, and leaves nothi
   assert.deepEqual([await uploaded(bucket, "gone"), await uploaded(bucket, "kept")], [0, 2]);
   const kept = (await node.files.list("/data/tsdb/kept")).filter(({ length }) => length === 26);
   const entries = kept.map((ulid) => `~block-${ulid}-kept`);
-  assert.deepEqual(await node.files.list("/data/tsdb"), ["kept", ...entries, "~wal-id"]);
+  assert.deepEqual(await node.files.list("/data/tsdb"), [
+    "kept",
+    ...entries,
+    "~dropped-until",
+    "~wal-id",
+  ]);
   for (const segment of await node.files.list("/data/wal")) {
     assert.ok(!Buffer.from(await node.files.readFile(`/data/wal/${segment}`)).includes("gone_"));
   }

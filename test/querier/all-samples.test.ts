@@ -12,7 +12,7 @@ import {
   heldBySingleProcess,
   onlyGateway,
 } from "../../src/querier/sources/all-samples.ts";
-import { type Dropped, droppedBy, mayHaveDropped } from "../../src/replication/dropped.ts";
+import { type Dropped, droppedBy } from "../../src/replication/dropped.ts";
 import { REPLICA_RULES } from "../../src/replication/rules.ts";
 import { withState } from "../../src/replication/state.ts";
 import { Ring } from "../../src/ring/ring.ts";
@@ -29,6 +29,7 @@ import { indexed } from "./blocks/fixture.ts";
 import { LABELS_ALL, SELECT_ALL } from "./ring-fixture.ts";
 
 const HOUR_MS = 3_600_000;
+const NONE_DROPPED = { dropped_until: "0" };
 const LIMITS = { forTenant: () => defaultConfig().limits, version: 1 };
 
 const up = (fromMs: number, toMs: number): [number, number][] =>
@@ -85,35 +86,41 @@ test("a bucket that nobody has indexed, and what ingesters have of the last hour
   assert.deepEqual(names, ["__name__", "cluster"]);
 });
 
-test("what an ingester has dropped is read from the bucket, whatever the clocks and the retention say", async () => {
-  const { gateway, indexes, bucket, clock, registry } = newGateway();
-  const minTimeMs = clock.nowMs() - 10 * HOUR_MS;
-  const times = { minTimeMs, maxTimeMs: minTimeMs + HOUR_MS };
-  const dropped = up(times.minTimeMs, times.maxTimeMs);
-  const series = [{ labels: { __name__: "up" }, chunks: cutChunks(columnsOf(dropped)) }];
-  await putBlock(bucket, { tenant: "t", ulid: ulid(1) }, series, times);
-  const metadata = withState({}, { dropped: droppedBy(times.maxTimeMs) });
-  const holder = instance("i", { registeredAtMs: 0, metadata });
-  const queryable = allSamples(
-    { ingesterRetentionMs: 13 * HOUR_MS },
-    {
-      ingesters: new MemoryQueryable({}),
-      ingesterRing: {
-        view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
+for (const [name, hasDropped, heardMs] of [
+  ["ingesters have dropped blocks", true, 0],
+  ["the ring may have forgotten departures", false, 8 * HOUR_MS],
+] as const) {
+  test(`a querier whose clock is behind reads the bucket as far as ${name}`, async () => {
+    const { gateway, indexes, bucket, clock, registry } = newGateway();
+    const minTimeMs = clock.nowMs() - 10 * HOUR_MS;
+    const times = { minTimeMs, maxTimeMs: minTimeMs + HOUR_MS };
+    const dropped = up(times.minTimeMs, times.maxTimeMs);
+    const series = [{ labels: { __name__: "up" }, chunks: cutChunks(columnsOf(dropped)) }];
+    await putBlock(bucket, { tenant: "t", ulid: ulid(1) }, series, times);
+    const metadata = withState({}, { dropped: droppedBy(hasDropped ? times.maxTimeMs : 0) });
+    const holder = instance("i", { registeredAtMs: 0, metadata });
+    const queryable = allSamples(
+      { ingesterRetentionMs: 13 * HOUR_MS },
+      {
+        ingesters: new MemoryQueryable({}),
+        ingesterRing: {
+          view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
+          descriptor: new Map([["i", { ...holder, heartbeatMs: clock.nowMs() + heardMs }]]),
+        },
+        indexes: {
+          get: async (tenant) => stamped(await indexes.get(tenant)),
+          getSoon: async (tenant) => stamped(await indexes.get(tenant)),
+          reload: async (tenant) => stamped(await indexes.reload(tenant)),
+        },
+        gatewaysFor: onlyGateway(gateway),
+        clock,
+        registry,
       },
-      indexes: {
-        get: async (tenant) => stamped(await indexes.get(tenant)),
-        getSoon: async (tenant) => stamped(await indexes.get(tenant)),
-        reload: async (tenant) => stamped(await indexes.reload(tenant)),
-      },
-      gatewaysFor: onlyGateway(gateway),
-      clock,
-      registry,
-    },
-  );
-  const found = readSeriesSet(await queryable.select("t", { ...SELECT_ALL, ...times }));
-  assert.equal(found["__name__=up"]?.length, dropped.length);
-});
+    );
+    const found = readSeriesSet(await queryable.select("t", { ...SELECT_ALL, ...times }));
+    assert.equal(found["__name__=up"]?.length, dropped.length);
+  });
+}
 
 for (const [name, options] of [
   ["the querier looks back for read-only ingesters", { ingesterRetentionMs: 13 * HOUR_MS }],
@@ -129,7 +136,7 @@ for (const [name, options] of [
     const shipped = up(times.minTimeMs, times.maxTimeMs);
     const series = [{ labels: { __name__: "up" }, chunks: cutChunks(columnsOf(shipped)) }];
     await putBlock(bucket, { tenant: "t", ulid: ulid(1) }, series, times);
-    const metadata = { retention_seconds: String(48 * 3600) };
+    const metadata = { retention_seconds: String(48 * 3600), dropped_until: "0" };
     const holder = instance("i", { registeredAtMs: 0, heartbeatMs: clock.nowMs(), metadata });
     const queryable = allSamples(options, {
       ingesters: new MemoryQueryable({}),
@@ -159,7 +166,11 @@ test("without a store-gateway, the time that ingesters retain is served, with a 
     const chunks = cutChunks(columnsOf(up(times.minTimeMs, times.maxTimeMs)));
     await putBlock(bucket, { tenant: "t", ulid: ulid(hours) }, [{ labels, chunks }], times);
   }
-  const holder = instance("i", { registeredAtMs: 0, heartbeatMs: clock.nowMs() });
+  const holder = instance("i", {
+    registeredAtMs: 0,
+    heartbeatMs: clock.nowMs(),
+    metadata: NONE_DROPPED,
+  });
   const queryable = allSamples(
     { ingesterRetentionMs: 48 * HOUR_MS, departuresKeptMs: 24 * HOUR_MS },
     {
@@ -219,10 +230,10 @@ test("the recent blocks of a restored tenant are read from the bucket, as ingest
     return found["__name__=up"]?.length;
   };
   assert.equal(await countAfter(droppedBy(times.maxTimeMs, "t")), shipped.length);
-  assert.equal(await countAfter(mayHaveDropped(clock.nowMs())), shipped.length, "in a rollback");
+  assert.equal(await countAfter(undefined), shipped.length, "an earlier release does not tell");
   assert.equal(await countAfter(droppedBy(times.maxTimeMs, "other")), undefined, "another tenant");
   assert.equal(await countAfter(droppedBy(minTimeMs - HOUR_MS, "t")), undefined, "older samples");
-  assert.equal(await countAfter(undefined), undefined, "left to the ingesters");
+  assert.equal(await countAfter(droppedBy(0)), undefined, "left to the ingesters");
 });
 
 test("a single process that starts with its clock behind does not vouch for later merged blocks", async () => {
@@ -240,7 +251,7 @@ test("a bucket that is down does not keep anybody from what ingesters have", asy
   bucket.before = () => new Promise(() => undefined);
   const nowMs = clock.nowMs();
   const labels = { __name__: "up" };
-  const holder = instance("i", { registeredAtMs: 0 });
+  const holder = instance("i", { registeredAtMs: 0, metadata: NONE_DROPPED });
   const queryable = allSamples(
     { ingesterRetentionMs: 24 * HOUR_MS },
     {

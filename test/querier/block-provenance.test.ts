@@ -27,7 +27,12 @@ function cluster(hoursAgo: number) {
   const { gateway, indexes, bucket, clock, registry } = newGateway({ isCached: false });
   const minTimeMs = clock.nowMs() - hoursAgo * HOUR_MS;
   const range = { minTimeMs, maxTimeMs: minTimeMs + HOUR_MS };
-  const members = [{ instance: instance("i", { registeredAtMs: 0 }), isAlive: true }];
+  const members = [
+    {
+      instance: instance("i", { registeredAtMs: 0, metadata: { dropped_until: "0" } }),
+      isAlive: true,
+    },
+  ];
   const queryable = allSamples(
     { ingesterRetentionMs: 24 * HOUR_MS },
     {

@@ -30,7 +30,7 @@ class Life {
     this.clock = clock;
     this.gateway = gateway;
     this.#fixture = fixture;
-    const holder = instance("i", { registeredAtMs: START_MS });
+    const holder = instance("i", { registeredAtMs: START_MS, metadata: { dropped_until: "0" } });
     this.queryable = allSamples(
       { ingesterRetentionMs: RETENTION_MS },
       {

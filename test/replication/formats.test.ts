@@ -69,7 +69,6 @@ test("a tokens file with the keys of losses and of the WAL", async () => {
     isFlushed: true as const,
     hasPeers: true as const,
     aloneSinceMs: 1_700_000_070_000,
-    dropped: "1699950000000,1700000000000 AAAAAAAAAAAAAAAAAAAABw",
   };
   assert.deepEqual(await readTokenFile(files, "/d/tokens"), expected);
   await writeTokenFile(files, "/d/again", expected);

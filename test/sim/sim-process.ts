@@ -39,6 +39,7 @@ import { watchBucketChanges } from "../../src/replication/bucket-changes.ts";
 import { ReplicatedAppender } from "../../src/replication/push/replicated-appender.ts";
 import { ringDigest } from "../../src/replication/ring-digest.ts";
 import type { RingMember } from "../../src/replication/ring-member.ts";
+import type { ReplicaStatePublisher } from "../../src/replication/state-publisher.ts";
 import { RING_VALUE } from "../../src/ring/ring-value.ts";
 import type { Member } from "../../src/ring/ring-view.ts";
 import type { IngesterClient } from "../../src/rpc/ingester.ts";
@@ -109,6 +110,7 @@ export class SimProcess {
   readonly #ingester: Ingester | undefined;
   readonly #repair: SimRepair | undefined;
   readonly #lifecycler: Lifecycler | undefined;
+  #publisher: ReplicaStatePublisher | undefined;
   readonly #member: RingMember | undefined;
   readonly #machine: SimMachine;
   #served: ServingEndpoint | undefined;
@@ -289,6 +291,7 @@ export class SimProcess {
       admitPush: (tenant) => this.#lifecycler?.admitPush(tenant),
       peerSamples: this.rings.peerSamples(this.#limits, this.#clientFor),
       onDataLoss: () => member.reportLoss(),
+      publishDropped: async (dropped) => await this.#publisher?.publishDropped(dropped),
       storage: {
         bucket: this.#machine.bucket,
         metrics: shippingMetrics(this.#registry, () => ingester.oldestUnshippedMs),
@@ -301,6 +304,7 @@ export class SimProcess {
     const { rings, options } = this;
     const own = { rings, member, ingester, isSingleProcess: options.isAlone };
     const publisher = statePublisher(context, own);
+    this.#publisher = publisher;
     const writers = writerRecords(context, own, this.#machine.bucket);
     return new Lifecycler(
       { ...lifecyclerOptions(context.config), sharesBucket: sharesBucket(context) },

@@ -61,6 +61,8 @@ interface Entry {
 
 const WARNING_PREFIX = "deleted series may be included: ";
 
+/** After this a read counts as failed, though it goes on: recent samples must not depend on the bucket. */
+const READ_WAIT_MS = 5_000;
 /** How long a query waits for another attempt after one has failed. */
 const RETRY_WAIT_MS = 1_000;
 
@@ -125,15 +127,22 @@ export class KnownDeletions {
         entry.reading = undefined;
       });
     }
-    if (hasFailed && isNew) {
-      const late = Promise.withResolvers<void>();
-      const timer = clock.after(RETRY_WAIT_MS, late.resolve);
-      await Promise.race([entry.reading, late.promise]);
-      timer.cancel();
-    } else if (!hasFailed && ageMs >= (isEnabled ? staleMaxMs : disabledPeriodMs)) {
-      await entry.reading;
+    if (hasFailed && isNew) await this.#waitFor(entry, RETRY_WAIT_MS);
+    else if (!hasFailed && ageMs >= (isEnabled ? staleMaxMs : disabledPeriodMs)) {
+      const isRead = await this.#waitFor(entry, READ_WAIT_MS);
+      const message = `the bucket has not responded for ${READ_WAIT_MS / 1000} s`;
+      if (!isRead) entry.failure ??= { message, isOutage: true };
     }
     return entry;
+  }
+
+  /** False if the read is still in flight. */
+  async #waitFor(entry: Entry, waitMs: number): Promise<boolean> {
+    const late = Promise.withResolvers<false>();
+    const timer = this.#deps.clock.after(waitMs, () => late.resolve(false));
+    const outcome = await Promise.race([entry.reading, late.promise]);
+    timer.cancel();
+    return outcome !== false;
   }
 
   /** Somebody has just changed them here. */

@@ -1,9 +1,11 @@
 /** Combines ingesters and the bucket into one Queryable. */
 import type { Registry } from "prom-client";
+import { maxOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { BlockOwners } from "../../blocks/block-owners.ts";
 import type { BucketChangesView } from "../../replication/losses.ts";
 import { AHEAD_MS } from "../../replication/write-quorums.ts";
+import type { RingDescriptor } from "../../ring/descriptor.ts";
 import type { Member } from "../../ring/ring-view.ts";
 import type { StoreGatewayClient } from "../../rpc/store-gateway.ts";
 import type { Queryable } from "../../storage/queryable.ts";
@@ -14,7 +16,8 @@ import { RecentUploads } from "./blocks/recent-uploads.ts";
 import { CompleteQueryable, type CompleteQueryableDependencies } from "./complete-queryable.ts";
 import {
   completeSinceMs,
-  droppedByAnyMs,
+  expiredUntilMs,
+  mayBeDeleted,
   shortestRetentionMs,
 } from "./ingesters/complete-since.ts";
 import { TieredQueryable } from "./tiered-queryable.ts";
@@ -22,7 +25,7 @@ import { TieredQueryable } from "./tiered-queryable.ts";
 export interface AllSamplesDependencies
   extends Pick<BlocksReaderDependencies, "indexes" | "gatewaysFor" | "isHeld"> {
   readonly ingesters: Queryable;
-  readonly ingesterRing: { readonly view: BucketChangesView };
+  readonly ingesterRing: { readonly view: BucketChangesView; readonly descriptor?: RingDescriptor };
   readonly lossWarning?: CompleteQueryableDependencies["lossWarning"];
   readonly extraAheadMs?: CompleteQueryableDependencies["extraAheadMs"];
   readonly clock: Clock;
@@ -45,17 +48,27 @@ export function allSamples(
 ): Queryable {
   const { ingesters, ingesterRing, lossWarning, extraAheadMs, clock, registry } = deps;
   const vouchedMs = Math.min(ingesterRetentionMs || Infinity, departuresKeptMs);
-  const sinceMs = (tenant: string): number =>
-    completeSinceMs(ingesterRing.view, vouchedMs, clock.nowMs(), tenant);
-  const retentionMs = (): number =>
+  const sinceMs = (retentionMs = vouchedMs): number => {
+    const { view, descriptor } = ingesterRing;
+    // Departures expire by the others' clocks, and ours may be behind. The view has old heartbeats.
+    const heardMs = view.members.map(
+      ({ instance }) => descriptor?.get(instance.id)?.heartbeatMs ?? 0,
+    );
+    return completeSinceMs(view, retentionMs, Math.max(clock.nowMs(), maxOf(heardMs)));
+  };
+  const shortestMs = (): number =>
     shortestRetentionMs(ingesterRing.view.members, ingesterRetentionMs);
   const retainedSinceMs = (): number =>
-    Math.max(clock.nowMs() - retentionMs(), droppedByAnyMs(ingesterRing.view.members));
-  const blocks = new BlocksReader({ ...deps, metrics: blocksReadMetrics(registry) });
+    Math.max(clock.nowMs() - shortestMs(), expiredUntilMs(ingesterRing.view.members));
+  // Ingesters drop a deleted tenant's blocks, and a restore brings back only those in the bucket.
+  const isHeld: AllSamplesDependencies["isHeld"] = (tenant, block) =>
+    !mayBeDeleted(ingesterRing.view.members, tenant, block.minTimeMs) &&
+    (deps.isHeld?.(tenant, block) ?? true);
+  const blocks = new BlocksReader({ ...deps, isHeld, metrics: blocksReadMetrics(registry) });
   const others = new TieredQueryable({
     ingesters,
     completeSinceMs: sinceMs,
-    heldSinceMs: () => completeSinceMs(ingesterRing.view, retentionMs(), clock.nowMs()),
+    heldSinceMs: () => sinceMs(shortestMs()),
     retainedSinceMs,
     freshSinceMs: () =>
       ingesterRing.view.members.length > 0 ? clock.nowMs() - FRESH_MS : Infinity,

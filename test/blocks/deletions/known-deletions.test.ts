@@ -226,3 +226,16 @@ test("the published filter gains a tenant whose deletion is older than the lates
   await listing.record("b", 1);
   assert.deepEqual([has("a"), has("b")], [true, true]);
 });
+
+test("a bucket that does not respond delays one query by 5 s, and reads warn until it does", async () => {
+  const { bucket, clock, read } = querier(false);
+  const response = Promise.withResolvers<void>();
+  bucket.before = () => response.promise;
+  const first = read();
+  await clock.advance(5_000);
+  assert.deepEqual(await first, [1, 4]);
+  assert.deepEqual(await read(), [1, 4]);
+  response.resolve();
+  await clock.advance(1);
+  assert.deepEqual(await read(), [1, 0]);
+});

@@ -2,7 +2,7 @@
 
 import { maxOf, minOf } from "../../../base/arrays.ts";
 import { writerFlushedMs } from "../../../replication/absent-writers.ts";
-import { droppedUntilMs } from "../../../replication/dropped.ts";
+import { deletedUntilMs } from "../../../replication/dropped.ts";
 import { stateOf } from "../../../replication/state.ts";
 import { type KnownOfView, localTimeMs, type RingView } from "../../../ring/ring-view.ts";
 import { RESOLUTIONS_MS } from "../../../tsdb/block/block-meta.ts";
@@ -13,13 +13,12 @@ const MARGIN_MS = 15 * 60_000;
 /**
  * `retentionMs`: the most that is left to them, whatever they retain; 0 is unlimited. Samples from before
  * the first registration or the last loss of an ingester, from before another writer's flush, or that
- * an ingester has dropped may be in the bucket only. Rounded up to the hour: see TieredDependencies.
+ * an ingester has expired may be in the bucket only. Rounded up to the hour: see TieredDependencies.
  */
 export function completeSinceMs(
   view: Pick<RingView, "members" | "losses"> & Pick<KnownOfView, "behindMs">,
   retentionMs: number,
   nowMs: number,
-  tenant?: string,
 ): number {
   const { members, losses } = view;
   const holders = members.filter(({ instance }) => instance.hasData);
@@ -33,12 +32,26 @@ export function completeSinceMs(
       lastLossMs,
       writerFlushedMs(members),
     ) + MARGIN_MS;
-  const hours = Math.max(sinceMs, droppedByAnyMs(members, tenant)) / RESOLUTIONS_MS.hour;
+  const hours = Math.max(sinceMs, expiredUntilMs(members)) / RESOLUTIONS_MS.hour;
   return Math.ceil(hours) * RESOLUTIONS_MS.hour;
 }
 
-export function droppedByAnyMs(members: RingView["members"], tenant?: string): number {
-  return maxOf(members.map(({ instance }) => droppedUntilMs(stateOf(instance).dropped, tenant)));
+export function expiredUntilMs(members: RingView["members"]): number {
+  return maxOf(members.map(({ instance }) => stateOf(instance).dropped?.untilMs || -Infinity));
+}
+
+/** Whether an ingester may have dropped a block that begins then with its tenant. Earlier releases do not tell. */
+export function mayBeDeleted(
+  members: RingView["members"],
+  tenant: string,
+  minTimeMs: number,
+): boolean {
+  return members.some(({ instance }) => {
+    const { dropped } = stateOf(instance);
+    return (
+      instance.hasData && (dropped === undefined || minTimeMs < deletedUntilMs(dropped, tenant))
+    );
+  });
 }
 
 export function shortestRetentionMs(members: RingView["members"], retentionMs: number): number {
