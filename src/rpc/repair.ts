@@ -15,7 +15,7 @@ export interface RepairPeer {
 }
 
 export interface RepairPlanRequest {
-  /** By the peer's clock: the `nowMs` of an earlier plan, or 0 for everything. */
+  /** By the peer's clock: at most the `nowMs` of an earlier plan, or 0 for everything. */
   readonly sinceMs: number;
   /** No task spans a multiple of this. */
   readonly rangeMs: number;

@@ -7,6 +7,7 @@ import {
   PAGE_SERIES_MAX,
   type RepairCursor,
   type RepairPeer,
+  type RepairPlan,
   type RepairTask,
 } from "../../rpc/repair.ts";
 import { frameSizeBytes } from "../../storage/series-set-frame.ts";
@@ -101,17 +102,17 @@ export class RepairRound {
   }
 
   async #plan(peers: ReadonlyMap<string, RepairPeer>): Promise<Step[]> {
-    const { state, signal } = this.#deps;
+    const { state, clock } = this.#deps;
     const { rangeMs } = this.#options;
     const { resume } = state;
     const steps = new Map<string, Step>();
     for (const [id, peer] of peers) {
-      const sinceMs = state.comparedUntilMs.get(id) ?? 0;
-      const plan = await this.#ask(id, () => peer.plan({ sinceMs, rangeMs }, signal));
+      const plan = await this.#ask(id, () => this.#planOf(id, peer));
       if (plan === undefined) continue;
       const resumedMs = resume?.peers.get(id);
-      const untilMs = resumedMs ?? plan.nowMs;
-      const { exemplarTenants = [] } = plan;
+      // A peer whose clock is ahead may step back.
+      const untilMs = resumedMs ?? Math.min(plan.nowMs, clock.nowMs());
+      const { sinceMs, exemplarTenants = [] } = plan;
       const isResumed = resumedMs !== undefined;
       const source = { id, peer, sinceMs, untilMs, isResumed, exemplarTenants };
       this.#sources.push(source);
@@ -132,6 +133,15 @@ export class RepairRound {
     }
     this.#workingSinceMs = this.#deps.clock.monotonicMs();
     return [...steps.values()].sort(compareSteps);
+  }
+
+  async #planOf(id: string, peer: RepairPeer): Promise<RepairPlan & { readonly sinceMs: number }> {
+    const { state, signal } = this.#deps;
+    const sinceMs = state.comparedUntilMs.get(id) ?? 0;
+    const plan = await peer.plan({ sinceMs, rangeMs: this.#options.rangeMs }, signal);
+    // If its clock has stepped back, what it took since looks older than the last comparison.
+    const isOutdated = plan.nowMs < sinceMs && state.comparedUntilMs.delete(id);
+    return isOutdated ? await this.#planOf(id, peer) : { ...plan, sinceMs };
   }
 
   async #step({ tenant, startMs, tasks }: Step): Promise<void> {
