@@ -195,6 +195,7 @@ export class MissedDeletions {
       this.#seen.noteCopies(tenant, ulid);
       await this.#seen.save();
     });
+    this.noteWrite(tenant);
   }
 
   /** Whether the block's tombstones must follow it into the bucket. */
@@ -237,6 +238,12 @@ export class MissedDeletions {
       .flatMap((one) =>
         (this.#seen.of(one).failingSinceMs ?? Infinity) <= beforeMs ? one.name : [],
       );
+  }
+
+  /** Ids of the finished deletions that this ingester will not apply again, oldest first. What it has in their ranges stays. */
+  applied(name: string): string[] {
+    const tenant = this.#deps.tenants.getLive(name);
+    return tenant === undefined ? [] : [...this.#seen.of(tenant).finished];
   }
 
   /** Call after the last push. */
@@ -358,7 +365,7 @@ export class MissedDeletions {
     }
     this.#seen.noteRead(tenant, {
       blocks,
-      finished: finished.map(({ id }) => id),
+      finished: finished.map(({ id }) => id).reverse(),
       hasPending: pending.length > 0,
     });
     const checked = blocks.filter((ulid) => this.#pending.delete(ulid));

@@ -26,6 +26,8 @@ export interface RepairPlan {
   readonly tasks: readonly RepairTask[];
   /** Tenants with exemplars or metadata. Absent from peers without the capability "repair-v2". */
   readonly exemplarTenants?: readonly string[] | undefined;
+  /** By tenant: the newest finished series deletions that the peer has applied. Absent from release 0.2.0. */
+  readonly appliedDeletions?: readonly (readonly [string, readonly string[]])[] | undefined;
 }
 
 /** Times are inclusive on both ends. */

@@ -30,6 +30,8 @@ export interface Copy {
   readonly set: EncodedSeriesSet;
   /** Of the tenant on that peer. */
   readonly createdAtMs: number;
+  /** Ids of finished series deletions that the peer had applied before. Its samples in their ranges were written again. */
+  readonly applied: readonly string[] | undefined;
 }
 
 export interface CopyStoreDependencies {
@@ -46,7 +48,7 @@ export interface CopyStoreDependencies {
 }
 
 export class CopyStore {
-  /** Set when a finished series deletion covered the time of copies: samples that were written again after it may have been left out. */
+  /** Set when a finished series deletion that a peer had not applied covered the time of its copies: samples that were written again after it may have been left out. */
   mayHaveLeftOut = false;
   readonly #staging: string;
   readonly #deps: CopyStoreDependencies;
@@ -80,15 +82,20 @@ export class CopyStore {
     // Before the read: a deletion that finishes later applies only to blocks with an earlier time.
     const ulid = newUlid(clock.nowMs(), random);
     const history = await readDeletionHistory(bucket, tenant);
-    const cuts = this.#cutsOf(history.filter(isFinished), live);
     const sets: EncodedSeriesSet[] = [];
-    for (const { set } of live) {
-      if (!cuts.areNone) await pause();
-      const kept = cuts.areNone ? set : finish(withoutCuts(set, cuts));
-      if (kept.seriesCount > 0) sets.push(kept);
+    let isClipped = false;
+    for (const [applied, ofPeer] of Map.groupBy(live, (copy) => copy.applied)) {
+      const missed = history.filter((one) => isFinished(one) && !applied?.includes(one.id));
+      const cuts = this.#cutsOf(missed, ofPeer);
+      isClipped ||= !cuts.areNone;
+      for (const { set } of ofPeer) {
+        if (!cuts.areNone) await pause();
+        const kept = cuts.areNone ? set : finish(withoutCuts(set, cuts));
+        if (kept.seriesCount > 0) sets.push(kept);
+      }
     }
     if (sets.length === 0) return;
-    const job = { sets, isClipped: !cuts.areNone, ulid, directory: this.#staging };
+    const job = { sets, isClipped, ulid, directory: this.#staging };
     try {
       const meta = await writeCopies(job);
       if (meta.stats.numSamples > 0) await this.#publish(tenant, meta, deletedAtMs, history);

@@ -44,7 +44,10 @@ export interface LocalData {
   readonly lateLog: LateLog;
   readonly shipping:
     | {
-        readonly missedDeletions: { unreadTenants(): string[] };
+        readonly missedDeletions: {
+          unreadTenants(): string[];
+          applied(tenant: string): string[];
+        };
         isShipped(tenant: string, ulid: string): boolean;
         /** Runs `publish`, and applies to its block the series deletions that finish from then on. */
         addCopies(tenant: string, ulid: string, publish: () => Promise<void>): Promise<void>;

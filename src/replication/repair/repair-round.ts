@@ -53,6 +53,7 @@ interface Source {
   readonly untilMs: number;
   readonly isResumed: boolean;
   readonly exemplarTenants: readonly string[];
+  readonly applied: ReadonlyMap<string, readonly string[]>;
 }
 
 /** One block range of one tenant. */
@@ -114,7 +115,8 @@ export class RepairRound {
       const untilMs = resumedMs ?? Math.min(plan.nowMs, clock.nowMs());
       const { sinceMs, exemplarTenants = [] } = plan;
       const isResumed = resumedMs !== undefined;
-      const source = { id, peer, sinceMs, untilMs, isResumed, exemplarTenants };
+      const applied = new Map(plan.appliedDeletions);
+      const source = { id, peer, sinceMs, untilMs, isResumed, exemplarTenants, applied };
       this.#sources.push(source);
       const newestMs = this.#isRoutine ? plan.nowMs - IN_FLIGHT_MS : Infinity;
       for (const task of plan.tasks.filter(({ minTimeMs }) => minTimeMs <= newestMs)) {
@@ -162,7 +164,8 @@ export class RepairRound {
   }
 
   /** Resolves to whether anything was missing. */
-  async #task({ id, peer, sinceMs }: Source, task: RepairTask, own: OwnSamples): Promise<boolean> {
+  async #task(source: Source, task: RepairTask, own: OwnSamples): Promise<boolean> {
+    const { id, peer, sinceMs, applied } = source;
     const { local, missing, metrics, signal } = this.#deps;
     const { tenant: name, minTimeMs, maxTimeMs } = task;
     const keyRanges = this.#deps.keyRanges(name);
@@ -185,7 +188,7 @@ export class RepairRound {
       const set = missing.of(page.set, ours, task);
       if (set !== undefined) {
         hasCopied = true;
-        this.#copies.push({ set, createdAtMs: page.createdAtMs });
+        this.#copies.push({ set, createdAtMs: page.createdAtMs, applied: applied.get(name) });
         this.#copiedBytes += frameSizeBytes(set);
       }
       this.#series.done += page.scannedSeries;

@@ -39,6 +39,8 @@ const CHUNK_SCAN_SERIES = 1024;
 const DENSE_RANGES_MAX = 3;
 /** Each peer has one call under way. */
 const WAITING_MAX = 256;
+/** Of a tenant, in a plan. */
+const APPLIED_DELETIONS_MAX = 256;
 const HEAD_PART = "head ";
 
 type Part = Omit<RepairPage, "createdAtMs">;
@@ -71,11 +73,14 @@ export class RepairSource implements RepairPeer {
     local.mustRun();
     const nowMs = clock.nowMs();
     const tasks: RepairTask[] = [];
+    const appliedDeletions: [string, string[]][] = [];
     for (const [index, tenant] of local.tenants.allLive().entries()) {
       if (index % 256 === 255) await this.#pause(signal);
       for (const task of await this.#tasksOf(tenant, request, signal)) tasks.push(task);
+      const ids = local.shipping?.missedDeletions.applied(tenant.name) ?? [];
+      if (ids.length > 0) appliedDeletions.push([tenant.name, ids.slice(-APPLIED_DELETIONS_MAX)]);
     }
-    return { nowMs, tasks, exemplarTenants: this.#deps.exemplars?.tenantNames() };
+    return { nowMs, tasks, appliedDeletions, exemplarTenants: this.#deps.exemplars?.tenantNames() };
   }
 
   async exemplarPage(tenant: string, request: ExemplarPageRequest): Promise<ExemplarPage> {

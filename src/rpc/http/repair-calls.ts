@@ -36,6 +36,7 @@ const plan = z.object({
   nowMs: z.number(),
   tasks: z.array(z.object({ tenant: z.string(), ...times, seriesCount: count })),
   exemplarTenants: z.array(z.string()).optional(),
+  appliedDeletions: z.array(z.tuple([z.string(), z.array(z.string())])).optional(),
 });
 const pageRequest = z.object({
   sinceMs: z.number(),

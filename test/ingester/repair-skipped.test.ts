@@ -1,0 +1,86 @@
+/** Samples that a comparison could take for known or deleted. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
+import { HOUR_MS, RepairCluster, samples } from "./repair-fixture.ts";
+
+const NOW = 1_700_000_000_000;
+const AHEAD_MS = 12 * 60_000;
+const DELETION = {
+  ...{ id: "01ARZ3NDEKTSV4RRFFQ69G5FAV", selectors: ["m"] },
+  ...{ requestedAtMs: NOW, minTimeMs: 0, maxTimeMs: NOW },
+};
+
+async function replaceDisks(cluster: RepairCluster, ids: string): Promise<void> {
+  for (const id of ids) {
+    await cluster.replaceDisk(id);
+    await cluster.clock.advance(1000);
+    await cluster.untilSafe();
+  }
+}
+
+test("a backfill after a series deletion survives the replacement of each disk in turn", async () => {
+  const cluster = await RepairCluster.start();
+  const earlier = Array.from({ length: 300 }, (_, index) => ({
+    ...DELETION,
+    id: `01ARZ3NDEKTSV4RRFFQ69G5${String(index).padStart(3, "0")}`,
+    selectors: ["other"],
+  }));
+  await finishDeletions(cluster.bucket, "t", earlier, NOW - 1);
+  await finishDeletions(cluster.bucket, "t", [DELETION], NOW);
+  await cluster.push("abc", "t", samples("m", 5, [NOW - 1000]));
+  const pushed = await cluster.read("a", "t");
+  await replaceDisks(cluster, "abc");
+  for (const id of "abc") assert.deepEqual(await cluster.read(id, "t"), pushed);
+});
+
+test("what a peer has deleted by its own tombstones is not copied", async () => {
+  const cluster = await RepairCluster.start();
+  await cluster.push("c", "t", samples("m", 1, [NOW - 3000, NOW - 2000, NOW - 1000]));
+  const middle = { ...DELETION, minTimeMs: NOW - 2500, maxTimeMs: NOW - 1500 };
+  await changeDeletions(cluster.bucket, "t", () => [middle]);
+  await replaceDisks(cluster, "ab");
+  await finishDeletions(cluster.bucket, "t", [middle], cluster.clock.nowMs());
+  await cluster.clock.advance(61_000);
+  const plan = await cluster.node("a").source.plan({ sinceMs: 0, rangeMs: HOUR_MS });
+  assert.deepEqual(plan.appliedDeletions, [["t", [middle.id]]]);
+  await replaceDisks(cluster, "c");
+  const [points = []] = Object.values(await cluster.read("c", "t"));
+  assert.deepEqual(
+    points.map(([timeMs]) => timeMs - NOW),
+    [-3000, -1000],
+  );
+});
+
+/** "a" compares, the clocks are corrected, and it misses a push. */
+async function assertCatchesUp(cluster: RepairCluster, correct: () => void, downMs: number) {
+  await cluster.crash("a");
+  await cluster.start("a");
+  await cluster.untilSafe();
+  await cluster.crash("a");
+  correct();
+  await cluster.push("bc", "t", samples("m", 5, [cluster.clock.nowMs()]));
+  await cluster.clock.advance(downMs);
+  await cluster.start("a");
+  await cluster.untilSafe();
+  assert.deepEqual(await cluster.read("a", "t"), await cluster.read("b", "t"));
+}
+
+test("an ingester catches up after all clocks have stepped back", async (t) => {
+  const cluster = await RepairCluster.start();
+  const nowMs = cluster.clock.nowMs.bind(cluster.clock);
+  const wrong = t.mock.method(cluster.clock, "nowMs", () => nowMs() + AHEAD_MS);
+  await assertCatchesUp(cluster, () => wrong.mock.restore(), 0);
+});
+
+test("and after its peers' clocks have, even if they have passed that time again", async (t) => {
+  const cluster = await RepairCluster.start();
+  for (const { source } of [cluster.node("b"), cluster.node("c")]) {
+    const plan = source.plan.bind(source);
+    t.mock.method(source, "plan", async (request: Parameters<typeof plan>[0]) => ({
+      ...(await plan(request)),
+      nowMs: cluster.clock.nowMs() + AHEAD_MS,
+    }));
+  }
+  await assertCatchesUp(cluster, () => t.mock.restoreAll(), AHEAD_MS);
+});
