@@ -96,7 +96,11 @@ async function openingBothNames() {
   const { files, published } = await withBothNames();
   const [directory, ulid] = ["/data/tsdb/t", published.slice(-26)];
   const logger = new MemoryLogger();
-  const inventory = { add: async () => {}, forget: async () => {} } as unknown as BlockInventory;
+  const inventory = {
+    add: async () => {},
+    forget: async () => {},
+    forgetLost: async () => {},
+  } as unknown as BlockInventory;
   const deps = { files, logger, inventory, remover: new DataRemover({ files, logger }) };
   const open = async (logged = [ulid]): Promise<LocalBlocks> => {
     const found = (await readTenantFolder(files, directory)).blocks;
