@@ -11,7 +11,7 @@ import { isUlid } from "../blocks/layout.ts";
 import { readShipped } from "../blocks/shipper.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { discardFile } from "../tsdb/data-remover.ts";
-import { DropRecord, type DropRecordDependencies } from "./drop-record.ts";
+import type { DropRecord, DropRecordDependencies } from "./drop-record.ts";
 import type { IngesterOptions } from "./options.ts";
 
 /** No tenant's name begins with "~". */
@@ -28,18 +28,17 @@ type Removal = "expired" | "deleted";
 
 interface Dependencies extends DropRecordDependencies {
   readonly clock: Clock;
+  readonly drops: DropRecord;
   readonly deletedTenants?: Pick<DeletedTenants, "deletedAtMs">;
 }
 
 export class BlockInventory {
   readonly #options: Options;
   readonly #deps: Dependencies;
-  readonly #drops: DropRecord;
 
   constructor(options: Options, deps: Dependencies) {
     this.#options = options;
     this.#deps = deps;
-    this.#drops = new DropRecord(options.tsdbDirectory, deps);
   }
 
   /** Never rejects: a full disk must not stop queries, and the next start adds the entry. */
@@ -57,16 +56,11 @@ export class BlockInventory {
     }
   }
 
-  /** Before any block is removed. */
-  load(): Promise<void> {
-    return this.#drops.load();
-  }
-
   /** Every block leaves by this method or as a loss, so queriers know to read it from the bucket. */
   async forget(tenant: string, blocks: readonly BlockEnd[], why: Removal): Promise<void> {
     if (blocks.length === 0) return;
     const untilMs = maxOf(blocks.map(({ maxTimeMs }) => maxTimeMs));
-    await this.#drops.note(untilMs, why === "deleted" ? tenant : undefined);
+    await this.#deps.drops.note(untilMs, why === "deleted" ? tenant : undefined);
     await this.#removeEntries(
       tenant,
       blocks.map(({ ulid }) => ulid),

@@ -101,6 +101,8 @@ export class Maintenance {
     const deleted = [...this.#tenants.all()].filter((tenant) => this.#tenants.isDeleted(tenant));
     if (deleted.length === 0) return;
     const removable: Tenant[] = [];
+    // Queries miss their samples already, and the removal may fail or wait.
+    for (const tenant of deleted) await this.#tenants.noteDeleted(tenant);
     for (const tenant of deleted) {
       await this.#try("reporting lost samples", undefined, async () => {
         await this.#reportLaterSamples(tenant);

@@ -23,7 +23,7 @@ import {
   type TenantFolder,
 } from "../tsdb/own-data.ts";
 import { BlockInventory } from "./block-inventory.ts";
-import type { DropRecordDependencies } from "./drop-record.ts";
+import { DropRecord, type DropRecordDependencies } from "./drop-record.ts";
 import { LocalBlocks } from "./local-blocks.ts";
 import type { IngesterMetrics } from "./metrics.ts";
 import type { IngesterInstanceLimits, IngesterOptions } from "./options.ts";
@@ -96,6 +96,7 @@ export class Tenants {
   readonly #walIds = sparseLru<WalIds>(CLOSED_TENANTS_MAX);
   readonly #remover: DataRemover;
   readonly #inventory: BlockInventory;
+  readonly #drops: DropRecord;
   #isRecovered = false;
   #allocationFailure: { readonly atMs: number; readonly tenants: number } | undefined;
 
@@ -103,7 +104,8 @@ export class Tenants {
     this.#options = options;
     this.#deps = deps;
     this.#remover = new DataRemover(deps);
-    this.#inventory = new BlockInventory(options, deps);
+    this.#drops = new DropRecord(options.tsdbDirectory, deps);
+    this.#inventory = new BlockInventory(options, { ...deps, drops: this.#drops });
     this.walPairing = new WalPairing(options, deps);
     this.removedHours = new LateLog(deps.clock);
     this.#patterns = new PatternCache();
@@ -144,7 +146,7 @@ export class Tenants {
   async openAll(): Promise<string[]> {
     const names = await this.#onDisk();
     await this.walPairing.loadLastChunkFile();
-    await this.#inventory.load();
+    await this.#drops.load();
     const bare: string[] = [];
     await mapConcurrently(names, TENANTS_OPENED_AT_ONCE, async (name) => {
       if (names.length > this.#capacity && (await this.#isBare(name))) bare.push(name);
@@ -372,6 +374,12 @@ export class Tenants {
 
   #noteRemoval(name: string, { minTimeMs, maxTimeMs }: BlockMeta): void {
     this.removedHours.note(name, { oldestMs: minTimeMs, newestMs: maxTimeMs - 1 });
+  }
+
+  /** The head counts too: another replica may have uploaded its samples. Never rejects. */
+  noteDeleted({ name, head, blocks }: Tenant): Promise<void> {
+    const untilMs = Math.max(blocks.endMs, (head.maxTimeMs ?? -Infinity) + 1);
+    return this.#drops.note(untilMs, name);
   }
 
   closeDeleted({ name, createdAtMs, head, blocks }: Tenant): Promise<void> {

@@ -4,6 +4,7 @@ import { OpError } from "../../src/base/errors.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import { tenantDeletionMark } from "../../src/blocks/layout.ts";
+import { type Dropped, droppedBy } from "../../src/replication/dropped.ts";
 import { SILENT } from "../testkit/loggers.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
@@ -20,7 +21,12 @@ async function start(bucket: MemoryBucket, files = new MemoryFileSystem()) {
   const deletedTenants = new DeletedTenants({ bucket, clock, logger: SILENT });
   await deletedTenants.start();
   const losses: unknown[] = [];
-  const deps = { deletedTenants, onDataLoss: async () => void losses.push(clock.nowMs()) };
+  const drops: Dropped[] = [];
+  const deps = {
+    deletedTenants,
+    onDataLoss: async () => void losses.push(clock.nowMs()),
+    publishDropped: async (dropped: Dropped) => void drops.push(dropped),
+  };
   const fixture = await IngesterFixture.start({ bucket, clock, files, deps, seed: starts });
   return {
     fixture,
@@ -28,6 +34,7 @@ async function start(bucket: MemoryBucket, files = new MemoryFileSystem()) {
     files,
     deletedTenants,
     losses,
+    drops,
     push: (tenant: string, name: string, atMs = clock.nowMs()) =>
       fixture.push(tenant, [{ labels: { __name__: name }, samples: [[atMs, 1]] }]),
     names: (tenant: string) =>
@@ -296,7 +303,7 @@ test("after a checkpoint without tenants, a new tenant's closed chunks survive a
   await node.push("gone", "m");
   await deleteTenant(bucket, node.deletedTenants);
   await node.fixture.maintain();
-  assert.deepEqual(await node.files.list("/data/tsdb"), ["~wal-id"]);
+  assert.deepEqual(await node.files.list("/data/tsdb"), ["~dropped-until", "~wal-id"]);
 
   const samples = Array.from({ length: 300 }, (_, i): [number, number] => [START + i, i]);
   await node.fixture.push("new", [{ labels: { __name__: "m" }, samples }]);
@@ -305,4 +312,15 @@ test("after a checkpoint without tenants, a new tenant's closed chunks survive a
   await node.fixture.during(node.fixture.ingester.stop());
   const again = await start(bucket, node.files);
   assert.deepEqual(await again.fixture.read("new"), expected);
+});
+
+test("a deleted head is published as dropped, also if a full disk keeps it from being removed", async () => {
+  const bucket = new MemoryBucket();
+  const node = await start(bucket);
+  await node.push("gone", "m", START);
+  node.files.failWrites(({ kind }) => (kind === "write" ? { code: "ENOSPC" } : undefined));
+  await deleteTenant(bucket, node.deletedTenants);
+  await node.clock.advance(1000);
+  assert.deepEqual(await node.names("gone"), []);
+  assert.deepEqual(node.drops, [droppedBy(START + 1, "gone")]);
 });

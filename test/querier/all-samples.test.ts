@@ -171,11 +171,13 @@ test("without a store-gateway, the time that ingesters retain is served, with a 
     heartbeatMs: clock.nowMs(),
     metadata: NONE_DROPPED,
   });
+  const descriptor = new Map([["i", holder]]);
   const queryable = allSamples(
     { ingesterRetentionMs: 48 * HOUR_MS, departuresKeptMs: 24 * HOUR_MS },
     {
       ingesters: new MemoryQueryable({ t: [testSeries(labels, agoMs(30), 26 * HOUR_MS, [1, 1])] }),
       ingesterRing: {
+        descriptor,
         view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
       },
       indexes: {
@@ -197,6 +199,9 @@ test("without a store-gateway, the time that ingesters retain is served, with a 
   const names = await queryable.labelNames("t", { ...LABELS_ALL, minTimeMs: agoMs(40) });
   assert.deepEqual(names, ["__name__"]);
   await assert.rejects(select(70), { code: "store-consistency-check-failed" });
+  // A heartbeat stays ahead after its clock was corrected.
+  descriptor.set("i", { ...holder, heartbeatMs: agoMs(-365 * 24) });
+  assert.match(String((await select(6)).warnings), /no store-gateway/);
 });
 
 test("the recent blocks of a restored tenant are read from the bucket, as ingesters dropped them", async () => {

@@ -48,13 +48,13 @@ export function allSamples(
 ): Queryable {
   const { ingesters, ingesterRing, lossWarning, extraAheadMs, clock, registry } = deps;
   const vouchedMs = Math.min(ingesterRetentionMs || Infinity, departuresKeptMs);
-  const sinceMs = (retentionMs = vouchedMs): number => {
+  const sinceMs = (): number => {
     const { view, descriptor } = ingesterRing;
     // Departures expire by the others' clocks, and ours may be behind. The view has old heartbeats.
     const heardMs = view.members.map(
       ({ instance }) => descriptor?.get(instance.id)?.heartbeatMs ?? 0,
     );
-    return completeSinceMs(view, retentionMs, Math.max(clock.nowMs(), maxOf(heardMs)));
+    return completeSinceMs(view, vouchedMs, Math.max(clock.nowMs(), maxOf(heardMs)));
   };
   const shortestMs = (): number =>
     shortestRetentionMs(ingesterRing.view.members, ingesterRetentionMs);
@@ -68,7 +68,7 @@ export function allSamples(
   const others = new TieredQueryable({
     ingesters,
     completeSinceMs: sinceMs,
-    heldSinceMs: () => sinceMs(shortestMs()),
+    heldSinceMs: () => completeSinceMs(ingesterRing.view, shortestMs(), clock.nowMs()),
     retainedSinceMs,
     freshSinceMs: () =>
       ingesterRing.view.members.length > 0 ? clock.nowMs() - FRESH_MS : Infinity,
