@@ -155,6 +155,13 @@ export const rulerModules: readonly Module<Parts>[] = [
       if (problems.length > 0) {
         logger.warn({ problems }, "invalid Alertmanager settings; no alerts are sent with them");
       }
+      const { externalUrl } = config.ruler;
+      if (externalUrl !== "" && !(/^https?:\/\//i.test(externalUrl) && URL.canParse(externalUrl))) {
+        logger.warn(
+          { setting: "ruler.external_url" },
+          "ruler.external_url is not an absolute http or https URL; links in alerts will not work",
+        );
+      }
       const ring = new RulerRing(rings.ruler, () => cluster.rulerReachability?.failing());
       // A group that only this ruler can see must not be left to another.
       const isShared = areRulesShared(config, explicit);
