@@ -64,6 +64,8 @@ export class GroupRunner {
   #isResuming = true;
   /** While it runs without the whole state. `found`: that has been read meanwhile. */
   #provisional: { found?: Found } | undefined;
+  /** The last time that a removed rule still owed. */
+  #abandonedMs = -Infinity;
   #wake: (() => void) | undefined;
   #isRestored = false;
 
@@ -255,12 +257,14 @@ export class GroupRunner {
       }
     }
     const owing = new Map(this.evaluator.behind.map((one) => [one, one.rule.expr]));
-    this.evaluator.update(this.#plan);
+    const added = this.evaluator.update(this.#plan);
     // Its inputs may record the times that it owes as they were before the edit.
     for (const [{ rule, gaps }, expr] of owing) {
       if (rule.expr !== expr && this.#deps.inputRulesOf(rule, this.#plan, this.#doneMs).length > 0)
         gaps.lackInput(this.#doneMs);
     }
+    // A removed rule may come back before its readers have noticed that it left.
+    for (const one of added) one.gaps.assumedMs = this.#abandonedMs;
     const removed = new Set(owing.keys()).difference(new Set(this.evaluator.rules));
     this.abandon([...removed], before);
     if (before.intervalMs < this.#plan.intervalMs) this.#notify("repeats");
@@ -272,6 +276,7 @@ export class GroupRunner {
     const missed =
       Math.floor((evaluationTimeMs(plan, this.#doneMs) - firstMs) / plan.intervalMs) + 1;
     if (missed <= 0) return;
+    this.#abandonedMs = this.#doneMs;
     this.counts.missed += missed;
     this.#deps.logger.warn({ ...this.#names, missed }, "a removed rule has missed evaluations");
   }
@@ -382,8 +387,11 @@ export class GroupRunner {
       this.#retryStoreAtMs = Infinity;
       return this.#notify("all", mayRepeat);
     }
+    // Progress goes back only with the clock, or the stored one would look like another ruler's.
+    const leastMs = this.#progressMs <= timeMs ? this.#progressMs : -Infinity;
     const { owedMs } = this;
-    const progressMs = owedMs > timeMs ? timeMs : evaluationTimeMs(plan, owedMs - 1);
+    const progressMs =
+      owedMs > timeMs ? timeMs : Math.max(leastMs, evaluationTimeMs(plan, owedMs - 1));
     const isStored = this.#provisional === undefined && (await this.#shared.store(progressMs));
     if (isStored && progressMs !== this.#progressMs) this.#progressPlan = plan;
     if (isStored) this.#setProgress(progressMs);

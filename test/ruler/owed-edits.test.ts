@@ -300,3 +300,42 @@ test("an alert is held if an owing input moves and a rule with its name stays", 
   await world.until(900);
   assertUninterrupted(world);
 });
+
+test("a shorter offset skips none of the sample times that it owes", async () => {
+  const world = new World();
+  world.scripts.set("up", () => [sample({})]);
+  await world.put([record("x")], { query_offset: "30s" });
+  await world.start("a");
+  await world.until(105);
+  world.writeFault = UNAVAILABLE;
+  await world.until(130);
+  await world.put([record("y")], { query_offset: "30s" });
+  await world.until(145);
+  await world.put([record("y")]);
+  world.writeFault = undefined;
+  await world.until(200);
+  assert.deepEqual(world.samples('r{env="y"}'), ones(80, 200));
+});
+
+test("readers have a gap if it leaves and comes back between two of their attempts", async () => {
+  const world = new World();
+  world.scripts.set("up", () => [sample({})]);
+  world.scripts.set("r", (at) =>
+    world.samples('r{env="x"}').some(([second]) => at - 300 < second && second <= at)
+      ? [sample({})]
+      : [],
+  );
+  const reader = { alert: "A", expr: "r" };
+  await world.put([record("x"), reader]);
+  await world.start("a");
+  await world.until(105);
+  world.writeFault = UNAVAILABLE;
+  await world.until(500);
+  world.writeFault = undefined;
+  await world.until(532);
+  await world.put([reader]);
+  await world.until(537);
+  await world.put([record("x"), reader]);
+  await world.until(700);
+  assert.deepEqual([...new Set(world.sent.map(({ startsAtMs }) => secondOf(startsAtMs)))], [10]);
+});

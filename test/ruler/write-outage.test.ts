@@ -79,3 +79,40 @@ for (const owner of ["the same owner", "a new owner", "a provisional run"]) {
     );
   });
 }
+
+test("an alerting rule waits for senders from the end of a write outage that outlasts that of reads", async () => {
+  const world = await outage(1000, 150, 800);
+  await world.until(910);
+  world.writeFault = undefined;
+  await assertUninterrupted(world, 1200);
+});
+
+test("a rule does not wait for senders again after an earlier rule of its group has", async () => {
+  const world = await recording();
+  world.scripts.set("r", () => [sample({})]);
+  await world.put([
+    { record: "r", expr: "up" },
+    { alert: "A", expr: "r" },
+  ]);
+  await world.until(600);
+  await world.stop("a");
+  await world.start("a");
+  await world.until(700);
+  world.writeFault = undefined;
+  await world.until(840);
+  assert.deepEqual(world.samples('ALERTS{alertname="A", alertstate="firing"}').at(-1), [840, 1]);
+});
+
+test("a provisional run does not wait for senders again once it has read the state", async () => {
+  const world = await recording();
+  await world.until(700);
+  await world.stop("a");
+  world.writeFault = undefined;
+  world.failState(() => secondOf(world.clock.nowMs()) < 800);
+  await world.start("a");
+  await world.until(870);
+  assert.deepEqual(
+    world.samples("r"),
+    everyTen(10, 870).map((second) => [second, 1]),
+  );
+});

@@ -1,6 +1,6 @@
 /** The alerts of one rule: Prometheus' state machine, without I/O. */
 import { OpError } from "../../base/errors.ts";
-import { type Labels, METRIC_NAME } from "../../model/labels.ts";
+import { type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import type { Rule } from "../rules/types.ts";
 import type { StoredAlert } from "../store/state-format.ts";
@@ -93,6 +93,16 @@ export class Alerts {
         }
       }
       this.version++;
+    }
+  }
+
+  /** During a replay, which may have left out the time at which the earlier owner saw an alert fire. */
+  keepStartsOf(before: Alerts): void {
+    for (const [key, { activeAtMs, firedAtMs = Infinity, resolvedAtMs }] of before.#alerts) {
+      const own = this.#alerts.get(key);
+      if (own?.firedAtMs === undefined || own.activeAtMs > (resolvedAtMs ?? Infinity)) continue;
+      if (firedAtMs < own.firedAtMs && own.resolvedAtMs === undefined)
+        this.backdate(own, Math.min(own.activeAtMs, activeAtMs), firedAtMs);
     }
   }
 
@@ -225,6 +235,11 @@ export class Alerts {
         { labels: named("ALERTS_FOR_STATE"), value: Math.floor(activeAtMs / 1000) },
       ];
     });
+  }
+
+  /** The samples of ALERTS alone. */
+  stateSamples(): Sample[] {
+    return this.samples().filter(({ labels }) => labelValue(labels, METRIC_NAME) === "ALERTS");
   }
 
   /** Those that have fired, resolved or not been sent for the resend delay. They count as sent. */

@@ -44,6 +44,8 @@ interface Outage {
   readonly kind: "unreadable" | "unwritable";
   /** After this time, readers no longer wait for the rule. */
   readonly stuckAtMs: number;
+  /** It is known only from the last owner. */
+  readonly isInherited?: true;
 }
 
 export class Backlog {
@@ -135,7 +137,7 @@ export class Backlog {
 
   /** Continues an outage of the last owner. Storage has until `dueMs` to start, as after a restart of everything. */
   inherit(kind: Outage["kind"], sinceMs: number, dueMs: number): void {
-    this.outage = { sinceMs, kind, stuckAtMs: dueMs + OTHER_GROUP_WAIT_MS_MAX };
+    this.outage = { sinceMs, kind, stuckAtMs: dueMs + OTHER_GROUP_WAIT_MS_MAX, isInherited: true };
     if (kind === "unwritable") this.unwritableSinceMs = sinceMs;
   }
 
@@ -149,16 +151,28 @@ export class Backlog {
     return this.unwritableSinceMs ?? this.#recovering?.sinceMs;
   }
 
-  /** An outage shorter than the offset hides no sample from a query. */
-  endOutage(clock: Clock, offsetMs: number, forGracePeriodMs: number): void {
+  /**
+   * The wait for senders counts from the end of the outage, not from when the rule learns of it, so
+   * waits do not add up. `writableSinceMs`: that of its group. An outage shorter than the offset
+   * hides no sample from a query.
+   */
+  endOutage(
+    clock: Clock,
+    writableSinceMs: number,
+    offsetMs: number,
+    forGracePeriodMs: number,
+  ): void {
     if (this.outage === undefined) return;
-    const outageMs = clock.nowMs() - this.outage.sinceMs;
+    const nowMs = clock.monotonicMs();
+    const endsWithWrite = this.outage.kind === "unwritable" || this.outage.isInherited === true;
+    const endMs = endsWithWrite ? Math.min(nowMs, writableSinceMs) : nowMs;
+    const outageMs = clock.nowMs() - (nowMs - endMs) - this.outage.sinceMs;
     this.#recovering = this.outage;
     this.outage = undefined;
     // Its inputs can only catch up from now on, however long it has waited for them.
     this.#otherGroupSinceMs = undefined;
     if (outageMs <= offsetMs) return;
-    this.resumeAtMs = clock.monotonicMs() + senderWaitMs(outageMs, forGracePeriodMs);
+    this.resumeAtMs = endMs + senderWaitMs(outageMs, forGracePeriodMs);
     this.sendersUntilMs = this.resumeAtMs;
   }
 }

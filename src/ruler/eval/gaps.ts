@@ -15,7 +15,7 @@ export class Gaps {
   #leftOut = { fromMs: 0, toMs: 0 };
   /** The last time of a run that is not bridged. */
   #leftOutMs = -Infinity;
-  /** The last time of a gap that may exist, because the rule went on without its stored progress. */
+  /** The last time of a gap that may exist, because the rule does not know what was recorded before it. */
   assumedMs = -Infinity;
 
   /** The last time for which the rule's own series may lack samples. */

@@ -122,16 +122,24 @@ export class GroupEvaluator {
     return this.#orphans.all;
   }
 
-  /** Not during an evaluation. */
-  update(plan: GroupPlan): void {
+  /** Not during an evaluation. Returns the rules that are new. */
+  update(plan: GroupPlan): Set<RuleState> {
     const hasOtherSources = sourcesOf(plan).symmetricDifference(sourcesOf(this.#plan)).size > 0;
     const { states, removed, edited } = carryOver(this.#rules, plan.rules, hasOtherSources);
+    const added = new Set(states).difference(new Set(this.#rules));
     this.#rules = states;
     this.#orphans.add(removed, edited, (some) =>
       remainsOf(some, this.#plan, this.writer.lastSampleMs),
     );
+    // A recording rule still owes the same sample times.
+    const shorterMs = this.#plan.offsetMs - plan.offsetMs;
+    for (const { rule, backlog } of shorterMs > 0 ? states : []) {
+      if (rule.kind !== "record" || backlog.owedMs === undefined) continue;
+      backlog.owedMs = evaluationTimeMs(plan, backlog.owedMs - shorterMs - 1) + plan.intervalMs;
+    }
     this.#plan = plan;
     this.#changes++;
+    return added;
   }
 
   /** Gives up the times from `firstMs` to `lastMs`: the group is too slow, or they are too old. */
@@ -155,8 +163,8 @@ export class GroupEvaluator {
   }
 
   /**
-   * Whether an outage is over. Senders can only begin to deliver once writes succeed, so a recording
-   * rule tests those too. It writes its last samples again: a new result could lack what senders hold.
+   * Whether an outage is over. Senders can only begin to deliver once writes succeed, so a rule tests
+   * those too. It writes its last samples again: a new result could lack what senders hold.
    */
   async #probe(state: RuleState, attempt: Attempt): Promise<Outcome> {
     const { io, onRule } = this.#deps;
@@ -164,14 +172,20 @@ export class GroupEvaluator {
     const { signal } = attempt;
     const wasUnreadable = state.backlog.outage?.kind === "unreadable";
     if (wasUnreadable && !(await this.#isReadable(state, attempt))) return "unreadable";
-    const sampleMs = state.inherited ? state.inherited.timeMs - offsetMs : state.writtenMs;
+    const isAlert = state.rule.kind === "alert";
+    const recordedMs = state.inherited ? state.inherited.timeMs - offsetMs : state.writtenMs;
+    const sampleMs = isAlert ? state.alertsAtMs - offsetMs : (recordedMs ?? -Infinity);
     const unknown = wasUnreadable ? "done" : "untried";
-    if (state.rule.kind !== "record" || sampleMs === undefined) return unknown;
-    const rewrite = async (): Promise<Outcome> => {
+    // An alerting rule goes on in a write outage, so its evaluations test the writes.
+    if ((isAlert && !wasUnreadable) || sampleMs === -Infinity) return unknown;
+    const recorded = async (): Promise<Sample[]> => {
       const last = { sampleMs, rule: state.writtenBy };
       const { samples } = await recordedAt(io, stored, state, last, signal);
       if (samples.length > 0) await this.#recall(state, signal);
-      const own = samples.filter(({ labels }) => state.series.has(labelsKey(labels)));
+      return samples.filter(({ labels }) => state.series.has(labelsKey(labels)));
+    };
+    const rewrite = async (): Promise<Outcome> => {
+      const own = isAlert ? state.alerts.stateSamples() : await recorded();
       if (own.length === 0) return unknown;
       await this.writer.append(own, sampleMs);
       return "done";
@@ -272,7 +286,13 @@ export class GroupEvaluator {
     const { backlog, rule } = state;
     const { timeMs, latestMs } = attempt;
     if (rule.kind === "alert" && timeMs <= state.alertsAtMs) return true;
-    const endOutage = () => backlog.endOutage(clock, this.#plan.offsetMs, options.forGracePeriodMs);
+    const endOutage = () =>
+      backlog.endOutage(
+        clock,
+        this.writer.writableSinceMs,
+        this.#plan.offsetMs,
+        options.forGracePeriodMs,
+      );
     const retryAtMs = (): number =>
       clock.monotonicMs() + Math.min(this.#plan.intervalMs, HELD_RETRY_MS);
     const isPaused = (): boolean => clock.monotonicMs() < backlog.resumeAtMs;
@@ -282,7 +302,7 @@ export class GroupEvaluator {
     if (probe === "done") endOutage();
     if (probe === "unwritable") {
       backlog.fail(probe, timeMs, latestMs);
-      backlog.resumeAtMs = retryAtMs();
+      if (rule.kind === "record") backlog.resumeAtMs = retryAtMs();
     }
     if (isPaused()) return false;
     if (waitsForInput(this.#deps, this, state, attempt, held)) {

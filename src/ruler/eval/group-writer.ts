@@ -14,8 +14,8 @@ interface Dependencies {
 export type MayEnd = (labels: Labels) => boolean;
 
 export class GroupWriter {
-  /** Whether the last write of any rule succeeded. */
-  isWritable = false;
+  /** Since when the writes of all rules have succeeded, on the monotonic clock. Infinity: none has since the last failure. */
+  writableSinceMs = Infinity;
   /** When a write of any rule first succeeded. */
   firstWriteMs = Infinity;
   /** The sample time of the latest evaluation, or of a write that was stopped before that ended. */
@@ -26,6 +26,11 @@ export class GroupWriter {
   constructor(tenant: string, deps: Dependencies) {
     this.#tenant = tenant;
     this.#deps = deps;
+  }
+
+  /** Whether the last write of any rule succeeded. */
+  get isWritable(): boolean {
+    return this.writableSinceMs < Infinity;
   }
 
   reach(sampleMs: number): void {
@@ -69,12 +74,17 @@ export class GroupWriter {
     if (points.length === 0) return [];
     try {
       const warnings = await this.#deps.io.write(this.#tenant, points, sampleMs);
-      this.isWritable = true;
+      this.#noteWrite(true);
       this.firstWriteMs = Math.min(this.firstWriteMs, this.#deps.clock.nowMs());
       return warnings;
     } catch (error) {
-      this.isWritable = !isTransient(error);
+      this.#noteWrite(!isTransient(error));
       throw error;
     }
+  }
+
+  #noteWrite(isWritable: boolean): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    this.writableSinceMs = isWritable ? Math.min(this.writableSinceMs, nowMs) : Infinity;
   }
 }
