@@ -47,6 +47,8 @@ interface Report {
   groups: ReadonlyMap<string, GroupProgress>;
   /** Of the last response or failure, on the monotonic clock. Infinity while a call is under way. */
   atMs: number;
+  /** The same, whether or not a call is under way. */
+  answeredAtMs: number;
 }
 
 interface Takeover {
@@ -59,6 +61,8 @@ interface Takeover {
 
 /** Renewed this often, a report shows a reader that is on time that it need not wait. */
 const REPORT_FRESH_MS = BRIDGED_MS / 3;
+/** An input that was stuck longer ago may have recovered. A waiting reader asks more often than this. */
+const STUCK_FRESH_MS = 15_000;
 const REPORT_KEPT_MS = 2 * BRIDGED_MS;
 
 export class InputWatch {
@@ -101,11 +105,15 @@ export class InputWatch {
         const spareMs = LOOKBACK_MS - source.intervalMs + Math.min(0, lagMs);
         const slackMs = isLate ? 0 : Math.max(0, Math.min(BRIDGED_MS, spareMs));
         const unknown = { owedMs: 0, missedMs: 0, pauseMs: 0, isStuck: false };
+        const answeredAtMs =
+          peer === undefined ? Infinity : this.#reportOf(peer, tenant).answeredAtMs;
+        const isOutdated = isLate && clock.monotonicMs() - answeredAtMs > STUCK_FRESH_MS;
         const inputs = (
           this.#progressOf(source, peer, names) ??
           Array.from(names, (name) => ({ name, ...unknown }))
         ).map((input) => ({
           ...input,
+          isStuck: input.isStuck && !isOutdated,
           // With a lag, a reader on time also finds the sample of exactly its own sample time.
           owedMs: input.owedMs + Math.max(0, lagMs - 1) + slackMs,
           // A gap lies in the past, whatever the clock of the input's owner says.
@@ -205,10 +213,14 @@ export class InputWatch {
     return progress?.rules.filter(({ name }) => names.has(name));
   }
 
-  /** The last one. An old report only understates progress. */
+  /** The last one. An old report only understates progress, but may show an outage that has ended. */
   #reportOf(ruler: string, tenant: string): Report {
     const key = JSON.stringify([ruler, tenant]);
-    const report = this.#reports.get(key) ?? { groups: new Map(), atMs: -Infinity };
+    const report = this.#reports.get(key) ?? {
+      groups: new Map(),
+      atMs: -Infinity,
+      answeredAtMs: -Infinity,
+    };
     this.#reports.set(key, report);
     return report;
   }
@@ -224,7 +236,7 @@ export class InputWatch {
       .catch(() => undefined)
       .then((groups) => {
         if (groups !== undefined) report.groups = new Map(groups.map((one) => [one.id, one]));
-        report.atMs = clock.monotonicMs();
+        report.atMs = report.answeredAtMs = clock.monotonicMs();
         return undefined;
       });
   }

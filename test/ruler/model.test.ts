@@ -5,7 +5,9 @@ import { check } from "./model/check.ts";
 import { checkEdits } from "./model/edits.ts";
 
 // Those above 10 have found faults.
-for (const seed of [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 90, 153, 427, 536, 610, 621, 665, 743, 828]) {
+for (const seed of [
+  1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 90, 153, 427, 536, 610, 621, 665, 743, 828, 32364, 32435,
+]) {
   test(`faults end no alert, keep none for long and leave no gap (seed ${seed})`, async () => {
     assert.deepEqual(await check(seed), []);
   });

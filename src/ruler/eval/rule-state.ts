@@ -215,7 +215,9 @@ export class RuleState {
 
   /** The replay has come to `timeMs`. It may have had to leave out the times at which provisional alerts began. */
   replayTo(timeMs: number): void {
-    if (this.provisional === undefined || timeMs < this.provisional.alertsAtMs) return;
+    if (this.provisional === undefined) return;
+    if (timeMs < this.provisional.alertsAtMs)
+      return this.alerts.keepStartsOf(this.provisional.alerts);
     this.alerts.reconcile(this.provisional.alerts);
     this.series = new Map([...this.provisional.series, ...this.series]);
     this.provisional = undefined;
