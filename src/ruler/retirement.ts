@@ -35,6 +35,7 @@ export interface RetirementDependencies {
 }
 
 interface Pending {
+  readonly groupId: string;
   readonly lastSampleMs: number;
   readonly markerMs: number;
   /** On the monotonic clock. */
@@ -49,12 +50,17 @@ interface Series {
   readonly hash: number;
 }
 
+interface Writer {
+  readonly rule: Rule;
+  readonly groupId: string;
+}
+
 /** What the present rules of certain names write. */
 interface Writers {
   /** By hash, the latest sample time of the series that they have. A collision only costs a marker. */
   readonly lastMs: ReadonlyMap<number, number>;
   /** By name, those of which that is not known yet. */
-  readonly unknown: ReadonlyMap<string, readonly Rule[]>;
+  readonly unknown: ReadonlyMap<string, readonly Writer[]>;
 }
 
 /** The markers of a group that has ended wait this long for a renamed one, as in Prometheus. */
@@ -103,7 +109,7 @@ export class Retirement {
     this.#series += series.length;
     const dueMs = this.#deps.clock.monotonicMs() + delayMs;
     const pending = this.#pending.get(tenant) ?? new Set<Pending>();
-    pending.add({ lastSampleMs, markerMs, dueMs, series });
+    pending.add({ groupId: plan.stored.id, lastSampleMs, markerMs, dueMs, series });
     if (this.#pending.has(tenant)) return;
     this.#pending.set(tenant, pending);
     this.#loop(tenant, pending);
@@ -163,7 +169,7 @@ export class Retirement {
       .filter(({ rules }) => rules.some((one) => names.has(one.name)));
     const byOwner = Map.groupBy(plans ?? [], ({ stored }) => assignment?.ownerOf(stored.id) ?? "");
     const lastMs = new Map<number, number>();
-    const unknown: Rule[] = [];
+    const unknown: Writer[] = [];
     await mapConcurrently([...byOwner], CALLS_MAX, async ([owner, own]) => {
       // The call's metrics count a failure.
       const outputs = await this.#deps.outputsOf(owner, tenant, [...names]).catch(() => []);
@@ -175,19 +181,19 @@ export class Retirement {
         const reported = output?.version === versionOf(stored) ? output.rules : [];
         for (const [at, rule] of rules.filter(({ name }) => names.has(name)).entries()) {
           const { lastSampleMs = 0, series = [] } = reported[at] ?? {};
-          if (lastSampleMs === 0) unknown.push(rule);
+          if (lastSampleMs === 0) unknown.push({ rule, groupId: stored.id });
           for (const hash of series)
             lastMs.set(hash, Math.max(lastMs.get(hash) ?? 0, lastSampleMs));
         }
       }
     });
-    return { lastMs, unknown: Map.groupBy(unknown, ({ name }) => name) };
+    return { lastMs, unknown: Map.groupBy(unknown, ({ rule }) => rule.name) };
   }
 }
 
 /** Leaves out the series that another rule has continued. */
 async function sorted(
-  { series, lastSampleMs }: Pending,
+  { groupId, series, lastSampleMs }: Pending,
   { lastMs, unknown }: Writers,
   pace: Pace,
 ): Promise<{ ended: Series[]; open: Series[] }> {
@@ -198,8 +204,11 @@ async function sorted(
     const writtenMs = lastMs.get(one.hash);
     // Until its rule has come so far, the marker of that rule would not end the series.
     if (writtenMs !== undefined && writtenMs >= lastSampleMs) continue;
-    const isAwaited = (rule: Rule): boolean =>
-      mayWrite(rule, one.labels) || ruleKey(rule) === ruleKey(one.rule);
+    // In its own group, a rule may have got other labels since, and still end the series earlier.
+    const isAwaited = ({ rule, groupId: id }: Writer): boolean =>
+      (id === groupId && rule.kind === "record") ||
+      mayWrite(rule, one.labels) ||
+      ruleKey(rule) === ruleKey(one.rule);
     const mayGoOn = writtenMs !== undefined || unknown.get(one.rule.name)?.some(isAwaited);
     (mayGoOn === true ? open : ended).push(one);
   }

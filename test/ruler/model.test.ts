@@ -13,7 +13,7 @@ for (const seed of [
   });
 }
 
-for (const seed of [1, 2, 3, 4, 5, 14, 31, 47, 152, 253, 263, 488, 893]) {
+for (const seed of [1, 2, 3, 4, 5, 14, 31, 47, 152, 253, 263, 488, 893, 32337, 40325]) {
   test(`edits in takeovers and outages lose no sample and end no alert (seed ${seed})`, async () => {
     assert.deepEqual(await checkEdits(seed), []);
   });
