@@ -17,7 +17,7 @@ import { type DistributorFixture, newFixture } from "./fixture.ts";
 export const TIMEOUT_MS = 2_000;
 
 export interface Behaviour {
-  readonly does: "stores" | "fails" | "rejects" | "hangs";
+  readonly does: "stores" | "fails" | "rejects" | "is-full" | "hangs";
   readonly afterMs: number;
 }
 
@@ -58,7 +58,9 @@ export class Replica extends FakeIngester {
       seriesIndex: 0,
       timestampMs: 1,
     } as const;
-    return { unknownSeries: new Uint32Array(0), rejected: [rejected] };
+    const full =
+      does === "is-full" ? [{ ...rejected, reason: "ingester-max-series" as const }] : [];
+    return { unknownSeries: new Uint32Array(0), rejected: [rejected, ...full] };
   }
 }
 

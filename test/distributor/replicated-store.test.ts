@@ -85,6 +85,22 @@ test("what two of three reject is a 400 that says why; what one rejects is store
   assert.deepEqual([stored.status, stored.message], [200, ""]);
 });
 
+test("a 400 does not hide that a full ingester has left a series without a quorum", async () => {
+  for (const [third, status] of [
+    ["fails", 500],
+    ["hangs", 500],
+    ["is-full", 500],
+    ["rejects", 400],
+    ["stores", 400],
+  ] as const) {
+    const fixture = new ReplicaFixture();
+    fixture.behave("is-full", { does: "rejects", afterMs: 10 }, { does: third, afterMs: 20 });
+    const outcome = await fixture.push(body(1));
+    assert.equal(outcome.status, status, third);
+    assert.equal(outcome.message.includes("err-mimir-ingester-max-series"), status === 500);
+  }
+});
+
 test("one of each kind is for the sender to repeat", async () => {
   for (const order of [
     ["stores", "rejects", "fails"],

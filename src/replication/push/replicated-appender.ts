@@ -30,7 +30,7 @@ export interface ReplicatedAppenderDependencies
 
 type Rejections = readonly RejectedSamples[];
 
-/** Where replicas get different rows, rejected samples can be counted exactly only from all their responses. */
+/** Only all responses tell how many samples were rejected, and whether a quorum had room for the others. */
 const REFUSAL_WAIT_MS = 100;
 const WAITING_WINDOW_MS_MIN = 5 * 60_000;
 
@@ -65,7 +65,8 @@ export class ReplicatedAppender implements Appender {
     if (refusal === undefined && !batch.isFailover) return [];
     const all = responses.map(({ target, response }) => ({ ...target, rejected: response }));
     if (refusal === undefined) return gapsOfQuorum(all, plan);
-    return isUniform(plan) ? refusal : mergeRejections(refusal, all);
+    const decisive = withoutRoom(all, plan) ?? refusal;
+    return isUniform(plan) ? decisive : mergeRejections(decisive, all);
   }
 
   #calls(
@@ -109,7 +110,7 @@ export class ReplicatedAppender implements Appender {
       send,
       // After a failover, an ingester with a gap may only have missed what the others have there.
       isRefusal: (rejected) => rejected.some((one) => !(batch.isFailover && isGap(one))),
-      refusalWaitMs: isUniform(plan) ? 0 : REFUSAL_WAIT_MS,
+      refusalWaitMs: REFUSAL_WAIT_MS,
     };
   }
 
@@ -150,6 +151,16 @@ function adapt(frame: Uint8Array, { isFailover }: WriteBatch, { instance }: Memb
 /** Whether all replicas get the same rows. */
 function isUniform({ targets }: ReplicaPlan): boolean {
   return targets.every(({ rows }) => rows === targets[0]?.rows);
+}
+
+/** The response of a full ingester, unless a quorum had room. It makes the sender retry, which another rejection would not. */
+function withoutRoom(all: readonly ReplicaRejections[], plan: ReplicaPlan): Rejections | undefined {
+  const full = all.filter(({ rejected }) =>
+    rejected.some(({ reason }) => reason === "ingester-max-series"),
+  );
+  const lacksQuorum = (group: number): boolean =>
+    all.filter((one) => !full.includes(one) && one.groups.includes(group)).length < plan.minSuccess;
+  return full.find(({ groups }) => groups.some(lacksQuorum))?.rejected;
 }
 
 function isGap({ reason }: RejectedSamples): boolean {
