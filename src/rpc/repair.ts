@@ -52,8 +52,8 @@ export interface RepairPageRequest {
   readonly cursor?: RepairCursor | undefined;
 }
 
-/** Opaque to the caller. */
 export interface RepairCursor {
+  /** The ULID of a block. Anything else names the head, which comes first. */
   readonly part: string;
   readonly at: number;
 }

@@ -52,6 +52,28 @@ test("what a peer has deleted by its own tombstones is not copied", async () => 
   );
 });
 
+test("nor what a peer could not prove to be deleted, if its block is older than the deletion", async () => {
+  const cluster = await RepairCluster.start();
+  await cluster.push("c", "t", samples("m", 1, [NOW - 1000]));
+  await cluster.node("c").fixture.flush();
+  // As after an upgrade from release 0.2.0.
+  await cluster.node("c").fixture.files.remove("/data/wal/~seen-deletions.json");
+  await cluster.node("c").fixture.files.syncDirectory("/data/wal");
+  await cluster.crash("c");
+  await cluster.clock.advance(1000);
+  await finishDeletions(cluster.bucket, "t", [DELETION], cluster.clock.nowMs());
+  await cluster.start("c");
+  await cluster.push("c", "t", samples("m", 1, [NOW]));
+  await cluster.clock.advance(1000);
+  await cluster.node("c").fixture.flush();
+  await replaceDisks(cluster, "a");
+  const [points = []] = Object.values(await cluster.read("a", "t"));
+  assert.deepEqual(
+    points.map(([timeMs]) => timeMs - NOW),
+    [0],
+  );
+});
+
 /** "a" compares, the clocks are corrected, and it misses a push. */
 async function assertCatchesUp(cluster: RepairCluster, correct: () => void, downMs: number) {
   await cluster.crash("a");

@@ -30,8 +30,15 @@ export interface Copy {
   readonly set: EncodedSeriesSet;
   /** Of the tenant on that peer. */
   readonly createdAtMs: number;
-  /** Ids of finished series deletions that the peer had applied before. Its samples in their ranges were written again. */
-  readonly applied: readonly string[] | undefined;
+  readonly origin: Origin;
+}
+
+/** A peer's head or one of its blocks. Its pages share this object. */
+export interface Origin {
+  /** Ids of finished series deletions that the peer had dealt with before. */
+  readonly applied: readonly string[];
+  /** The time of the block; Infinity for the head. */
+  readonly writtenByMs: number;
 }
 
 export interface CopyStoreDependencies {
@@ -84,11 +91,10 @@ export class CopyStore {
     const history = await readDeletionHistory(bucket, tenant);
     const sets: EncodedSeriesSet[] = [];
     let isClipped = false;
-    for (const [applied, ofPeer] of Map.groupBy(live, (copy) => copy.applied)) {
-      const missed = history.filter((one) => isFinished(one) && !applied?.includes(one.id));
-      const cuts = this.#cutsOf(missed, ofPeer);
+    for (const [origin, ofOrigin] of Map.groupBy(live, (copy) => copy.origin)) {
+      const cuts = this.#cutsOf(history.filter(isFinished), origin, ofOrigin);
       isClipped ||= !cuts.areNone;
-      for (const { set } of ofPeer) {
+      for (const { set } of ofOrigin) {
         if (!cuts.areNone) await pause();
         const kept = cuts.areNone ? set : finish(withoutCuts(set, cuts));
         if (kept.seriesCount > 0) sets.push(kept);
@@ -104,14 +110,21 @@ export class CopyStore {
     }
   }
 
-  /** A peer that was frozen while a deletion was in force still has its samples. */
-  #cutsOf(finished: readonly PastDeletion[], copies: readonly Copy[]): SeriesCuts {
+  /**
+   * Samples count as written again only if the peer has dealt with the deletion and their block is newer than its end. A peer
+   * that was frozen still has the deleted ones, and so has one that could not prove a block to be older.
+   */
+  #cutsOf(finished: readonly PastDeletion[], origin: Origin, copies: readonly Copy[]): SeriesCuts {
+    const isMissed = ({ id }: PastDeletion): boolean => !origin.applied.includes(id);
     const cuts = finished
+      .filter((one) => isMissed(one) || one.inForceUntilMs > origin.writtenByMs)
       .map((one) => ({ ...one, maxTimeMs: Math.min(one.maxTimeMs, one.inForceUntilMs) }))
       .filter(({ minTimeMs, maxTimeMs }) => minTimeMs <= maxTimeMs);
     const fromMs = minOf(copies.map(({ set }) => minOf(set.chunkMinTimesMs)));
     const toMs = maxOf(copies.map(({ set }) => maxOf(set.chunkMaxTimesMs)));
-    this.mayHaveLeftOut ||= cuts.some((cut) => cut.minTimeMs <= toMs && cut.maxTimeMs >= fromMs);
+    this.mayHaveLeftOut ||= cuts.some(
+      (cut) => isMissed(cut) && cut.minTimeMs <= toMs && cut.maxTimeMs >= fromMs,
+    );
     return new SeriesCuts(cuts);
   }
 

@@ -1,6 +1,8 @@
 /** One comparison with some peers: tenant by tenant and block range by block range, it copies what they have and this ingester lacks. */
 
 import type { Clock } from "../../base/clock.ts";
+import { ulidTimeMs } from "../../base/ulid.ts";
+import { isUlid } from "../../blocks/layout.ts";
 import { compareText } from "../../ring/instance.ts";
 import {
   type ExemplarPageRequest,
@@ -11,7 +13,7 @@ import {
   type RepairTask,
 } from "../../rpc/repair.ts";
 import { frameSizeBytes } from "../../storage/series-set-frame.ts";
-import type { Copy, CopyStore } from "./copy-store.ts";
+import type { Copy, CopyStore, Origin } from "./copy-store.ts";
 import type { ExemplarOwners } from "./exemplar-owners.ts";
 import type { ExemplarStore, LocalData } from "./local-data.ts";
 import type { RepairMetrics } from "./metrics.ts";
@@ -177,6 +179,7 @@ export class RepairRound {
     let hasCopied = false;
     let seriesMax = FIRST_PAGE_SERIES;
     let cursor: RepairCursor | undefined;
+    let origin: Origin = { applied: applied.get(name) ?? [], writtenByMs: Infinity };
     do {
       const request = { sinceMs, minTimeMs, maxTimeMs, keyRanges, seriesMax, cursor };
       const page = await this.#ask(id, () => peer.page(name, request, signal));
@@ -188,7 +191,7 @@ export class RepairRound {
       const set = missing.of(page.set, ours, task);
       if (set !== undefined) {
         hasCopied = true;
-        this.#copies.push({ set, createdAtMs: page.createdAtMs, applied: applied.get(name) });
+        this.#copies.push({ set, createdAtMs: page.createdAtMs, origin });
         this.#copiedBytes += frameSizeBytes(set);
       }
       this.#series.done += page.scannedSeries;
@@ -196,6 +199,9 @@ export class RepairRound {
       if (this.#copiedBytes >= this.#options.blockBytes) await this.#store(name);
       const fitting = Math.ceil((seriesMax * PAGE_BYTES) / sizeBytes);
       seriesMax = Math.min(fitting, 2 * seriesMax, PAGE_SERIES_MAX);
+      if (page.next !== undefined && page.next.part !== cursor?.part && isUlid(page.next.part)) {
+        origin = { ...origin, writtenByMs: ulidTimeMs(page.next.part) };
+      }
       cursor = page.next;
     } while (cursor !== undefined);
     return hasCopied;
