@@ -72,6 +72,10 @@ export function takeOver(
   const isForeign =
     soundMs >= Math.max(alerts?.outage?.sinceMs ?? 0, storedMs - plan.intervalMs - OUTAGE_MS);
   const outage = isCurrent && !isForeign ? alerts?.outage : undefined;
+  // Only the stored alerts tell the kind of an outage. Without them, assume the worse.
+  const isUnknownOutage =
+    whole !== undefined && alerts === undefined && reached?.isInOutage === true;
+  const hasFailedWrites = outage?.isUnwritable ?? isUnknownOutage;
   // The age of the alerts alone says little about an outage.
   const waitsForSenders = isOutage && progress.hasFailed !== true;
   // In a long write outage, progress passes the times that are given up.
@@ -88,7 +92,7 @@ export function takeOver(
     const missedMs = gapOf.get(one.rule.name) ?? gapOf.get(undefined) ?? -Infinity;
     one.gaps.takeOver(evaluationTimeMs(plan, doneMs) + plan.intervalMs, missedMs);
     // If writes have recovered, only the wait for senders is left.
-    const isUnwritable = outage?.isUnwritable === true || one.backlog.outage?.kind === "unwritable";
+    const isUnwritable = hasFailedWrites || one.backlog.outage?.kind === "unwritable";
     const kind = isUnwritable ? "unwritable" : "unreadable";
     // A provisional run holds its alerts instead, but cannot record a time twice.
     const waits = waitsForSenders && (whole === undefined || one.rule.kind === "record");
@@ -173,7 +177,8 @@ export function endProvisionalRun(
     }
     const isDown = isDowntime(plan, stored.alertsAtMs, run.firstMs);
     const downtimeMs = isDown ? run.firstMs - intervalMs - stored.alertsAtMs : 0;
-    mergeStored(one, run, stored, { downtimeMs, mayLackSamples: mayLast });
+    const hiddenUntilMs = outage?.kind === "unwritable" ? evaluator.writer.firstWriteMs : -Infinity;
+    mergeStored(one, run, stored, { downtimeMs, mayLackSamples: mayLast, hiddenUntilMs });
   }
   return knownMs;
 }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OpError } from "../../src/base/errors.ts";
-import { ALL, everyTen, START_MS, sample, secondOf, World } from "./fixture.ts";
+import { ALL, everyTen, START_MS, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
 const RECORD = { record: "r", expr: "up" };
 const nowOf = (world: World): number => secondOf(world.clock.nowMs());
@@ -175,4 +175,55 @@ test("an alert that is stored as pending and fired in an earlier provisional run
   await world.start("a");
   await world.until(700);
   assert.match(changesOf(world).join(), /^start 130,end \d+$/);
+});
+
+test("alerts that only the state has do not count towards the limit", async () => {
+  const world = new World();
+  world.scripts.set("A", (at) => [sample({ i: at < 60 ? "old" : "new" })]);
+  await world.put([{ alert: "A", expr: "A", keep_firing_for: "2m" }], { limit: 1 });
+  await world.start("a");
+  await world.until(55);
+  await world.stop("a");
+  await world.until(65);
+  world.failState(() => nowOf(world) < 430);
+  await world.start("a");
+  await world.until(600);
+  const of = (i: string) => world.sent.filter(({ labels }) => labels.at(-1)?.value === i);
+  assert.deepEqual(new Set(of("new").map(({ startsAtMs }) => secondOf(startsAtMs))), new Set([60]));
+  assert.equal(secondOf(of("old").at(-1)?.endsAtMs ?? 0), 520);
+});
+
+/** Writes fail from second 50 to 700, and senders deliver then. A ruler restarts at 400 without its alerts. */
+async function restartedInWriteOutage(world: World, readableAt: number): Promise<void> {
+  world.scripts.set("up", (at) => (at < 100 || nowOf(world) >= 700 ? [sample({})] : []));
+  await world.start("a", { maxCatchUpMs: 180_000 });
+  await world.until(50);
+  world.writeFault = UNAVAILABLE;
+  await world.until(400);
+  await world.stop("a");
+  world.failState(() => nowOf(world) < readableAt, "alerts/");
+  await world.start("a", { maxCatchUpMs: 180_000 });
+  await world.until(700);
+  world.writeFault = undefined;
+}
+
+test("an alert that a stored write outage has hidden beyond the hold gets its stored start", async () => {
+  const world = new World();
+  world.scripts.set("A", (at) => (at < 100 || nowOf(world) >= 800 ? [sample({})] : []));
+  await world.put([{ alert: "A", expr: "A", for: "30s" }]);
+  await restartedInWriteOutage(world, 805);
+  await world.until(1100);
+  assert.deepEqual(changesOf(world), ["start 40"]);
+});
+
+test("a rule with nothing to write in a stored outage reports a gap to its readers", async () => {
+  const world = new World();
+  world.scripts.set("r", (at) =>
+    world.samples("r").some(([second]) => second <= at && at - second < 300) ? [sample({})] : [],
+  );
+  await world.put([RECORD]);
+  await world.put([{ alert: "A", expr: "r" }], { name: "reader", query_offset: "7m" });
+  await restartedInWriteOutage(world, 1500);
+  await world.until(1800);
+  assert.deepEqual(changesOf(world), ["start 430"]);
 });

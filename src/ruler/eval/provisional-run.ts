@@ -11,6 +11,8 @@ interface Circumstances {
   readonly downtimeMs: number;
   /** The state has an outage that may have lasted throughout the run. */
   readonly mayLackSamples: boolean;
+  /** Until then, a write outage in the state may have hidden alerts from the run. */
+  readonly hiddenUntilMs: number;
 }
 
 /** `stored`: the same rule as the last owner has left it. */
@@ -18,7 +20,7 @@ export function mergeStored(
   state: RuleState,
   { firstMs = Infinity, firstComplete }: ProvisionalRun,
   stored: RuleState,
-  { downtimeMs, mayLackSamples }: Circumstances,
+  { downtimeMs, mayLackSamples, hiddenUntilMs }: Circumstances,
 ): void {
   const { alerts, rule } = state;
   const storedMs = Math.max(stored.alertsAtMs, stored.provisional?.alertsAtMs ?? -Infinity);
@@ -43,7 +45,7 @@ export function mergeStored(
     const keptMs = old.firedAtMs === undefined ? 0 : rule.keepFiringForMs;
     const keptSinceMs = old.keepFiringSinceMs ?? absentMs;
     const endMs = Math.max(absentMs, keptSinceMs + keptMs);
-    if (own !== undefined && own.activeAtMs <= Math.max(endMs, storedMs)) {
+    if (own !== undefined && own.activeAtMs <= Math.max(endMs, storedMs, hiddenUntilMs)) {
       // A start before the run is from ALERTS_FOR_STATE, which may be newer than the state.
       const isAdopted = own.activeAtMs < firstMs;
       if (own.resolvedAtMs !== undefined || (isAdopted && own.activeAtMs > storedMs)) continue;
@@ -54,10 +56,12 @@ export function mergeStored(
       const shiftMs = old.firedAtMs === undefined ? downtimeMs : 0;
       alerts.addEarlier({ ...old, activeAtMs: old.activeAtMs + shiftMs, isHeld: true });
     } else if (old.firedAtMs !== undefined && early.get(key)?.resolvedAtMs === undefined) {
-      const kept = keptMs > 0 ? { ...old, keepFiringSinceMs: keptSinceMs } : old;
+      // No result has confirmed it, so it must not count towards `limit`.
+      const held: StoredAlert = { ...old, isHeld: true };
+      const kept = keptMs > 0 ? { ...held, keepFiringSinceMs: keptSinceMs } : held;
       if (endMs > state.completeAtMs) alerts.addEarlier(kept);
       // Neither resolved nor sent again until an evaluation decides.
-      else if (mayLackSamples) alerts.addEarlier({ ...kept, isHeld: true, expiresAtMs: 0 });
+      else if (mayLackSamples) alerts.addEarlier({ ...kept, expiresAtMs: 0 });
       else alerts.addEarlier({ ...old, resolvedAtMs: endMs });
     }
   }
