@@ -61,6 +61,8 @@ export class BlockInventory {
     if (blocks.length === 0) return;
     const untilMs = maxOf(blocks.map(({ maxTimeMs }) => maxTimeMs));
     await this.#deps.drops.note(untilMs, why === "deleted" ? tenant : undefined);
+    // The next start then finds the entries and records the drop. Those of expired blocks could pass for a loss.
+    if (why === "deleted" && this.#deps.drops.isUnwritten) return;
     await this.#removeEntries(
       tenant,
       blocks.map(({ ulid }) => ulid),

@@ -32,6 +32,10 @@ export class DropRecord {
     this.#deps = deps;
   }
 
+  get isUnwritten(): boolean {
+    return this.#isUnwritten;
+  }
+
   /** Before any block is removed. */
   async load(): Promise<void> {
     const { files, logger, publishDropped, onDataLoss } = this.#deps;

@@ -90,19 +90,23 @@ export class Maintenance {
   }
 
   /** Removes the heads and blocks of deleted tenants. A failure is logged, and the next call tries again. */
-  removeDeleted(): Promise<void> {
+  async removeDeleted(): Promise<void> {
+    // Queries miss their samples already, and the removal may fail or wait for another one.
+    const noted = this.#deleted().map((tenant) => this.#tenants.noteDeleted(tenant));
     this.#removingDeleted ??= this.#removeDeleted().finally(() => {
       this.#removingDeleted = undefined;
     });
-    return this.#removingDeleted;
+    await Promise.all([this.#removingDeleted, Promise.all(noted)]);
+  }
+
+  #deleted(): Tenant[] {
+    return [...this.#tenants.all()].filter((tenant) => this.#tenants.isDeleted(tenant));
   }
 
   async #removeDeleted(): Promise<void> {
-    const deleted = [...this.#tenants.all()].filter((tenant) => this.#tenants.isDeleted(tenant));
+    const deleted = this.#deleted();
     if (deleted.length === 0) return;
     const removable: Tenant[] = [];
-    // Queries miss their samples already, and the removal may fail or wait.
-    for (const tenant of deleted) await this.#tenants.noteDeleted(tenant);
     for (const tenant of deleted) {
       await this.#try("reporting lost samples", undefined, async () => {
         await this.#reportLaterSamples(tenant);

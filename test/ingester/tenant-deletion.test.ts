@@ -4,7 +4,7 @@ import { OpError } from "../../src/base/errors.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import { tenantDeletionMark } from "../../src/blocks/layout.ts";
-import { type Dropped, droppedBy } from "../../src/replication/dropped.ts";
+import { type Dropped, droppedBy, droppedUntilMs } from "../../src/replication/dropped.ts";
 import { SILENT } from "../testkit/loggers.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
@@ -323,4 +323,38 @@ test("a deleted head is published as dropped, also if a full disk keeps it from 
   await node.clock.advance(1000);
   assert.deepEqual(await node.names("gone"), []);
   assert.deepEqual(node.drops, [droppedBy(START + 1, "gone")]);
+});
+
+test("a deleted tenant is published as dropped while another's removal is in flight", async () => {
+  const bucket = new MemoryBucket();
+  const node = await start(bucket);
+  for (const tenant of ["gone", "next", "kept"]) await node.push(tenant, "m", START);
+  const upload = Promise.withResolvers<void>();
+  bucket.before = ({ key }) => (key.includes("/chunks/") ? upload.promise : undefined);
+  const flushed = node.fixture.ingester.flush("kept");
+  await node.clock.advance(1000);
+  await deleteTenant(bucket, node.deletedTenants);
+  await node.clock.advance(1000);
+  await node.deletedTenants.record("next", START);
+  await node.clock.advance(1000);
+  assert.ok((await node.files.list("/data/tsdb")).includes("gone"), "it waits for the upload");
+  assert.equal(droppedUntilMs(node.drops.at(-1) as Dropped, "next"), START + 1);
+  upload.resolve();
+  await node.fixture.during(flushed);
+});
+
+test("a drop that a full disk did not record is published again after a crash", async () => {
+  const bucket = new MemoryBucket();
+  const node = await start(bucket);
+  await node.push("gone", "m", START);
+  await node.fixture.flush();
+  const stop = node.files.failWrites(({ path }) =>
+    path.includes("dropped-until") ? { code: "ENOSPC" } : undefined,
+  );
+  await deleteTenant(bucket, node.deletedTenants, node.clock.nowMs());
+  await node.clock.advance(1000);
+  assert.ok(!(await node.files.list("/data/tsdb")).includes("gone"));
+  stop();
+  const next = await start(bucket, node.files.copy());
+  assert.deepEqual([next.drops, next.losses], [[droppedBy(START + 1, "gone")], []]);
 });

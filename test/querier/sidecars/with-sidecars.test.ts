@@ -9,10 +9,15 @@ import { withSidecarInvalidation } from "../../../src/query-frontend/cache/sidec
 import { sidecarState, sourceOf } from "../../../src/replication/sidecar-state.ts";
 import { withState } from "../../../src/replication/state.ts";
 import { type KnownSidecar, labelSetId, type SidecarSource } from "../../../src/rpc/sidecar.ts";
-import type { Queryable, SelectRequest } from "../../../src/storage/queryable.ts";
+import {
+  type Queryable,
+  type SelectRequest,
+  UNKNOWN_VIEW,
+} from "../../../src/storage/queryable.ts";
 import { grow } from "../../ring/fixture.ts";
 import { decodeSeries, MemoryQueryable, testSeries } from "../../testkit/memory-queryable.ts";
 import { TestClock } from "../../testkit/test-clock.ts";
+import { SELECT_ALL } from "../ring-fixture.ts";
 
 const HOUR_MS = 3_600_000;
 const INSTANCE = must(grow({ count: 1 })[0], "one was asked for");
@@ -241,4 +246,8 @@ test("the sidecars of a tenant under deletion are not read", async () => {
   assert.deepEqual((await fixture.select()).from, ["a"]);
   fixture.isDeleting = true;
   assert.deepEqual((await fixture.select()).from, []);
+  const views: string[] = [];
+  const reportView = (view: string): void => void views.push(view);
+  await fixture.queryable.select("t", { ...SELECT_ALL, reportView });
+  assert.deepEqual(views, [UNKNOWN_VIEW], "nor is that cached: the tenant may be restored");
 });

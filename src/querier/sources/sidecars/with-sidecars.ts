@@ -15,12 +15,13 @@ import {
   mergeTexts,
   withEveryLabel,
 } from "../../../storage/merge-answers.ts";
-import type {
-  LabelsRequest,
-  MatchRequest,
-  Queryable,
-  SelectRequest,
-  SeriesRequest,
+import {
+  type LabelsRequest,
+  type MatchRequest,
+  type Queryable,
+  type SelectRequest,
+  type SeriesRequest,
+  UNKNOWN_VIEW,
 } from "../../../storage/queryable.ts";
 import { describeSidecar, isServing, planSidecars, type SidecarPlan } from "./sidecar-plan.ts";
 
@@ -102,7 +103,11 @@ export class WithSidecars implements Queryable {
     const known = sidecars.of(tenant);
     if (known.length === 0) return [];
     // It fails only for a tenant whose deletion has not been seen to end.
-    if (await deletedTenants.isDeleting(tenant)) return [];
+    if (await deletedTenants.isDeleting(tenant)) {
+      // A restore brings these samples back without a change of the blocks.
+      request.reportView?.(UNKNOWN_VIEW);
+      return [];
+    }
     // Blocks are planned later, with this index or a newer one. That read reports index errors.
     const index =
       request.minTimeMs < nowMs - RECENT_MS
