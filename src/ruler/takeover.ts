@@ -72,10 +72,9 @@ export function takeOver(
   const isForeign =
     soundMs >= Math.max(alerts?.outage?.sinceMs ?? 0, storedMs - plan.intervalMs - OUTAGE_MS);
   const outage = isCurrent && !isForeign ? alerts?.outage : undefined;
-  // Only the stored alerts tell the kind of an outage. Without them, assume the worse.
+  // Only the stored alerts tell the kind of an outage.
   const isUnknownOutage =
     whole !== undefined && alerts === undefined && reached?.isInOutage === true;
-  const hasFailedWrites = outage?.isUnwritable ?? isUnknownOutage;
   // The age of the alerts alone says little about an outage.
   const waitsForSenders = isOutage && progress.hasFailed !== true;
   // In a long write outage, progress passes the times that are given up.
@@ -92,12 +91,14 @@ export function takeOver(
     const missedMs = gapOf.get(one.rule.name) ?? gapOf.get(undefined) ?? -Infinity;
     one.gaps.takeOver(evaluationTimeMs(plan, doneMs) + plan.intervalMs, missedMs);
     // If writes have recovered, only the wait for senders is left.
-    const isUnwritable = hasFailedWrites || one.backlog.outage?.kind === "unwritable";
+    const isUnwritable = outage?.isUnwritable === true || one.backlog.outage?.kind === "unwritable";
     const kind = isUnwritable ? "unwritable" : "unreadable";
     // A provisional run holds its alerts instead, but cannot record a time twice.
     const waits = waitsForSenders && (whole === undefined || one.rule.kind === "record");
     if (outage !== undefined || waits)
       one.backlog.inherit(kind, outage?.sinceMs ?? sinceMs, nowMs + forGracePeriodMs);
+    // Writes may still fail after the wait, so empty results are a gap until one succeeds.
+    if (waits && isUnknownOutage) one.backlog.unwritableSinceMs ??= sinceMs;
   }
   return doneMs;
 }

@@ -193,9 +193,9 @@ test("alerts that only the state has do not count towards the limit", async () =
   assert.equal(secondOf(of("old").at(-1)?.endsAtMs ?? 0), 520);
 });
 
-/** Writes fail from second 50 to 700, and senders deliver then. A ruler restarts at 400 without its alerts. */
-async function restartedInWriteOutage(world: World, readableAt: number): Promise<void> {
-  world.scripts.set("up", (at) => (at < 100 || nowOf(world) >= 700 ? [sample({})] : []));
+/** Writes fail from second 50 to `to`, and senders deliver 20 s later. A ruler restarts at 400 without its alerts. */
+async function restartedInWriteOutage(world: World, readableAt: number, to = 700): Promise<void> {
+  world.scripts.set("up", (at) => (at < 100 || nowOf(world) >= to + 20 ? [sample({})] : []));
   await world.start("a", { maxCatchUpMs: 180_000 });
   await world.until(50);
   world.writeFault = UNAVAILABLE;
@@ -203,7 +203,7 @@ async function restartedInWriteOutage(world: World, readableAt: number): Promise
   await world.stop("a");
   world.failState(() => nowOf(world) < readableAt, "alerts/");
   await world.start("a", { maxCatchUpMs: 180_000 });
-  await world.until(700);
+  await world.until(to);
   world.writeFault = undefined;
 }
 
@@ -226,4 +226,13 @@ test("a rule with nothing to write in a stored outage reports a gap to its reade
   await restartedInWriteOutage(world, 1500);
   await world.until(1800);
   assert.deepEqual(changesOf(world), ["start 430"]);
+});
+
+test("a rule waits for senders after a stored outage whose kind it cannot read", async () => {
+  const world = new World();
+  await world.put([RECORD]);
+  await restartedInWriteOutage(world, 1500, 440);
+  await world.until(900);
+  const seconds = world.samples("r").map(([second]) => second);
+  assert.deepEqual(seconds.slice(seconds.indexOf(400)), everyTen(400, 900));
 });
