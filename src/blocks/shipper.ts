@@ -15,6 +15,7 @@ import { readListedMeta } from "./bucket-index-builder.ts";
 import { ensureStamp, withStamp } from "./ingested.ts";
 import { CHUNKS_DIRECTORY, INDEX_FILE, isUlid, META_FILE } from "./layout.ts";
 import { withoutOwnLabels } from "./own-labels.ts";
+import { ShippedParts } from "./shipped-parts.ts";
 import { TombstoneShipper } from "./tombstone-shipper.ts";
 import { uploadBlock } from "./upload-block.ts";
 
@@ -59,6 +60,8 @@ export class Shipper {
   readonly #options: ShipperOptions;
   readonly #deps: ShipperDependencies;
   readonly #tombstones: TombstoneShipper;
+  /** Only where compacted blocks are uploaded. */
+  readonly #parts: ShippedParts | undefined;
   #shipped: ReadonlySet<string> | undefined;
   /** When this process learned that a block is in the bucket, by the monotonic clock. */
   #knownSinceMs: ReadonlyMap<string, number> = new Map();
@@ -66,6 +69,7 @@ export class Shipper {
   constructor(options: ShipperOptions, deps: ShipperDependencies) {
     this.#options = options;
     this.#deps = deps;
+    this.#parts = options.levelMax > 1 ? new ShippedParts() : undefined;
     this.#tombstones = new TombstoneShipper(
       { ...options, hasSameLabels: (ulid, signal) => this.#hasSameLabels(ulid, signal) },
       deps,
@@ -108,6 +112,7 @@ export class Shipper {
     const known = this.#shipped ?? (await this.#read());
     const ulids = (await files.list(directory)).filter(isUlid);
     const kept = new Set([...known].filter((ulid) => ulids.includes(ulid)));
+    await this.#rememberParts(kept);
     let uploaded = 0;
     try {
       for (const ulid of await this.#inOrder(ulids.filter((one) => !kept.has(one)))) {
@@ -115,7 +120,8 @@ export class Shipper {
         if (this.#options.isOwn?.(ulid) === false) continue;
         const meta = await this.#readMeta(ulid);
         if (meta === undefined || meta.compaction.level > this.#options.levelMax) continue;
-        if (meta.stats.numSamples > 0 && !isMadeOf(meta, new Set([...known, ...kept]))) {
+        const isStored = isMadeOf(meta, new Set([...known, ...kept])) || this.#parts?.addUpTo(meta);
+        if (meta.stats.numSamples > 0 && !isStored) {
           await this.#upload(meta, signal);
           uploaded++;
         } else if (meta.compaction.parents?.length === 1) {
@@ -123,6 +129,7 @@ export class Shipper {
           this.#tombstones.warnNotApplied(ulid);
         }
         kept.add(ulid);
+        this.#parts?.add(meta);
       }
     } finally {
       if (!isSame(known, kept)) await this.#write(kept);
@@ -134,6 +141,17 @@ export class Shipper {
     const { shipsTombstonesOf = () => true } = this.#options;
     await this.#tombstones.ship(new Set([...kept].filter(shipsTombstonesOf)), signal);
     return { uploaded };
+  }
+
+  /** A block that cannot be read only costs an upload of the one that it is compacted into. */
+  async #rememberParts(shipped: ReadonlySet<string>): Promise<void> {
+    const parts = this.#parts;
+    if (parts === undefined) return;
+    for (const ulid of shipped) {
+      const meta = parts.has(ulid) ? undefined : await this.#readMeta(ulid).catch(() => undefined);
+      if (meta !== undefined) parts.add(meta);
+    }
+    parts.retain(shipped);
   }
 
   /** A cloned Prometheus has blocks that the original uploaded. Ingesters add no labels, and share no blocks. */

@@ -27,13 +27,13 @@ class Port {
 
   async write(
     index: number,
-    { level = 1, samples = 2, labels = {}, source = "", history = {} } = {},
+    { level = 1, samples = 2, labels = {}, source = "", history = {}, minTimeMs = 1 - index } = {},
   ): Promise<void> {
     const columns = columnsOf(Array.from({ length: samples }, (_, i) => [i + 1, i]));
     const series = samples === 0 ? [] : [{ labels: { __name__: "m" }, chunks: [{ columns }] }];
     await writeBlock(this.files, `${DIRECTORY}/${ulid(index)}`, seriesSource(series), {
       ulid: ulid(index),
-      minTimeMs: 1 - index,
+      minTimeMs,
       maxTimeMs: 10,
       compaction: { level, sources: [ulid(index)], ...history },
       thanos: { labels, resolutionMs: 0, source },
@@ -232,6 +232,28 @@ test("a block is skipped only if uploaded parents span it, not for its sources",
     await shipper.ship();
     await port.write(2, { level: 2, history });
     assert.deepEqual(await shipper.ship(), { uploaded });
+  }
+});
+
+test("a block whose parents were never seen is skipped if shipped blocks add up to it", async () => {
+  const parents = [8, 9].map((index) => ({ ulid: ulid(index), minTimeMs: -2, maxTimeMs: 10 }));
+  for (const [what, indexes, samples, minTimeMs, uploaded] of [
+    ["the same samples", [1, 2, 3], 6, -2, 0],
+    ["more samples", [1, 2, 3], 7, -2, 1],
+    ["a source that was not shipped", [1, 2, 3, 4], 6, -2, 1],
+    ["another range", [1, 2, 3], 6, -3, 1],
+  ] as const) {
+    const port = new Port();
+    const options = { source: "sidecar", levelMax: Infinity };
+    for (const index of [1, 2, 3]) await port.write(index);
+    await port.shipper(options).ship();
+    const restarted = port.shipper(options);
+    await restarted.ship();
+    for (const index of [1, 2, 3]) await port.files.removeDirectory(`${DIRECTORY}/${ulid(index)}`);
+    await restarted.ship();
+    const history = { sources: indexes.map((index) => ulid(index)), parents };
+    await port.write(10, { level: 3, samples, history, minTimeMs });
+    assert.deepEqual(await restarted.ship(), { uploaded }, what);
   }
 });
 

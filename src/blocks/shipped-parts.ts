@@ -1,0 +1,56 @@
+/**
+ * Prometheus can compact several levels in a row, so a sidecar may never see a block's parents. Uploading that block would bring
+ * back series that were deleted from the bucket. So the sidecar remembers the shipped blocks that it could be made of.
+ */
+import { maxOf, minOf } from "../base/arrays.ts";
+import type { BlockMeta } from "../tsdb/block/block-meta.ts";
+
+/** Of blocks that are gone. One run of compactions replaces about a dozen. */
+const GONE_MAX = 64;
+
+export class ShippedParts {
+  /** Oldest first. */
+  readonly #metas = new Map<string, BlockMeta>();
+
+  has(ulid: string): boolean {
+    return this.#metas.has(ulid);
+  }
+
+  add(meta: BlockMeta): void {
+    this.#metas.set(meta.ulid, meta);
+  }
+
+  /** Forgets the least recently present blocks. */
+  retain(present: ReadonlySet<string>): void {
+    for (const [ulid, meta] of [...this.#metas].filter(([one]) => present.has(one))) {
+      this.#metas.delete(ulid);
+      this.#metas.set(ulid, meta);
+    }
+    const gone = [...this.#metas.keys()].filter((ulid) => !present.has(ulid));
+    for (const ulid of gone.slice(0, -GONE_MAX)) this.#metas.delete(ulid);
+  }
+
+  /** Sources alone prove nothing: the parts must also span the block and add up to its samples. */
+  addUpTo({ compaction, minTimeMs, maxTimeMs, stats }: BlockMeta): boolean {
+    const open = new Set(compaction.sources);
+    const parts: BlockMeta[] = [];
+    const largestFirst = [...this.#metas.values()].sort(
+      (left, right) => right.compaction.sources.length - left.compaction.sources.length,
+    );
+    for (const part of largestFirst) {
+      const { level, sources } = part.compaction;
+      const fits = part.minTimeMs >= minTimeMs && part.maxTimeMs <= maxTimeMs;
+      if (!fits || level >= compaction.level || sources.length === 0) continue;
+      if (!sources.every((source) => open.has(source))) continue;
+      for (const source of sources) open.delete(source);
+      parts.push(part);
+    }
+    return (
+      parts.length > 1 &&
+      open.size === 0 &&
+      minOf(parts.map((part) => part.minTimeMs)) === minTimeMs &&
+      maxOf(parts.map((part) => part.maxTimeMs)) === maxTimeMs &&
+      parts.reduce((sum, part) => sum + part.stats.numSamples, 0) === stats.numSamples
+    );
+  }
+}
