@@ -39,7 +39,7 @@ import { OUT_OF_ORDER_LABEL, SHARD_LABEL, withoutOwnLabels } from "./own-labels.
 const REQUESTS_MAX = 32;
 /** A block of a year names some thousand sources. */
 const META_MAX_BYTES = 16 * 1024 * 1024;
-const OUT_OF_ORDER_HINT = "from-out-of-order";
+export const OUT_OF_ORDER_HINT = "from-out-of-order";
 
 export interface BuiltBucketIndex extends Omit<TenantListing, "blocks"> {
   readonly index: BucketIndex;

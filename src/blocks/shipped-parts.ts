@@ -47,6 +47,7 @@ export class ShippedParts {
     }
     return (
       parts.length > 1 &&
+      stats.numSamples > 0 &&
       open.size === 0 &&
       minOf(parts.map((part) => part.minTimeMs)) === minTimeMs &&
       maxOf(parts.map((part) => part.maxTimeMs)) === maxTimeMs &&

@@ -6,12 +6,13 @@ import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
+import { unlessMissing } from "../base/own-files.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { BlockFile, BlockMeta, ThanosSection } from "../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
 import { formatBlockMeta } from "../tsdb/block/format-block-meta.ts";
 import { INGESTER } from "./block-source.ts";
-import { readListedMeta } from "./bucket-index-builder.ts";
+import { OUT_OF_ORDER_HINT, readListedMeta } from "./bucket-index-builder.ts";
 import { ensureStamp, withStamp } from "./ingested.ts";
 import { CHUNKS_DIRECTORY, INDEX_FILE, isUlid, META_FILE } from "./layout.ts";
 import { withoutOwnLabels } from "./own-labels.ts";
@@ -21,6 +22,7 @@ import { uploadBlock } from "./upload-block.ts";
 
 export const SHIPPED_FILE = "thanos.shipper.json";
 const SHIPPED_VERSION = 1;
+const SEGMENT_HEADER_BYTES = 8;
 
 export interface ShipperOptions {
   readonly tenant: string;
@@ -88,15 +90,16 @@ export class Shipper {
   }
 
   /**
-   * How far uploads are known to have come; 0: not at all. Uploaded blocks that can no longer be read, or that end in the future,
-   * prove nothing.
+   * How far uploads are known to have come; 0: not at all. Uploaded blocks that can no longer be read, that end in the future
+   * or that are out of order prove nothing.
    */
   async shippedUntilMs(): Promise<number> {
     const nowMs = this.#deps.clock.nowMs();
     let untilMs = 0;
     for (const ulid of this.#shipped ?? (await this.#read())) {
-      const endMs = (await this.#readMeta(ulid).catch(() => undefined))?.maxTimeMs ?? 0;
-      if (endMs <= nowMs) untilMs = Math.max(untilMs, endMs);
+      const meta = await this.#readMeta(ulid).catch(() => undefined);
+      if (meta === undefined || meta.compaction.hints?.includes(OUT_OF_ORDER_HINT)) continue;
+      if (meta.maxTimeMs <= nowMs) untilMs = Math.max(untilMs, meta.maxTimeMs);
     }
     return untilMs;
   }
@@ -121,7 +124,7 @@ export class Shipper {
         const meta = await this.#readMeta(ulid);
         if (meta === undefined || meta.compaction.level > this.#options.levelMax) continue;
         const isStored = isMadeOf(meta, new Set([...known, ...kept])) || this.#parts?.addUpTo(meta);
-        if (meta.stats.numSamples > 0 && !isStored) {
+        if (!isStored && (await this.#hasSamples(meta))) {
           await this.#upload(meta, signal);
           uploaded++;
         } else if (meta.compaction.parents?.length === 1) {
@@ -141,6 +144,16 @@ export class Shipper {
     const { shipsTombstonesOf = () => true } = this.#options;
     await this.#tombstones.ship(new Set([...kept].filter(shipsTombstonesOf)), signal);
     return { uploaded };
+  }
+
+  /** Other programs may leave out `stats`. */
+  async #hasSamples({ ulid, stats }: BlockMeta): Promise<boolean> {
+    if (stats.numSamples > 0) return true;
+    const files = (await unlessMissing(this.#filesOf(ulid))) ?? [];
+    return files.some(
+      ({ path, sizeBytes = 0 }) =>
+        path.startsWith(CHUNKS_DIRECTORY) && sizeBytes > SEGMENT_HEADER_BYTES,
+    );
   }
 
   /** A block that cannot be read only costs an upload of the one that it is compacted into. */

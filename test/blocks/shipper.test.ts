@@ -257,6 +257,35 @@ test("a block whose parents were never seen is skipped if shipped blocks add up 
   }
 });
 
+test("a block without stats is uploaded if it has chunks", async () => {
+  const port = new Port();
+  for (const [index, samples] of [
+    [1, 2],
+    [2, 0],
+  ] as const) {
+    await port.write(index, { samples });
+    const file = `${DIRECTORY}/${ulid(index)}/meta.json`;
+    const meta = JSON.parse(new TextDecoder().decode(await port.files.readFile(file)));
+    await port.files.writeFileAtomic(
+      file,
+      Buffer.from(JSON.stringify({ ...meta, stats: undefined })),
+    );
+  }
+  await port.shipper().ship();
+  assert.deepEqual(await port.keys(), filesOf(1));
+});
+
+test("an out-of-order block does not show how far uploads have come", async () => {
+  const port = new Port();
+  const shipper = port.shipper();
+  await port.write(1, { history: { hints: ["from-out-of-order"] } });
+  await shipper.ship();
+  assert.equal(await shipper.shippedUntilMs(), 0);
+  await port.write(2);
+  await shipper.ship();
+  assert.equal(await shipper.shippedUntilMs(), 10);
+});
+
 test("only an ingester's uploads are indexed as ingested", async () => {
   for (const [source, isIngested] of [
     ["receive", true],

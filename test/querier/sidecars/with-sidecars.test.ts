@@ -68,8 +68,8 @@ class Fixture {
     });
   }
 
-  addBlock(cluster: string, endsHoursAgo: number, source = "sidecar"): void {
-    const block = { labels: { cluster }, source, maxTimeMs: this.ago(endsHoursAgo) };
+  addBlock(cluster: string, endsHoursAgo: number, source = "sidecar", more = {}): void {
+    const block = { labels: { cluster }, source, maxTimeMs: this.ago(endsHoursAgo), ...more };
     this.blocks.push(block as unknown as IndexedBlock);
   }
 
@@ -123,6 +123,33 @@ test("Prometheus is asked for all that follows the blocks that this querier know
   });
   await fixture.select({ minTimeMs: fixture.ago(100), maxTimeMs: fixture.ago(7) });
   assert.deepEqual([...fixture.asked.keys()], ["new", "late"]);
+});
+
+test("an out-of-order block, also merged, does not hide the head that it overlaps", async () => {
+  const fixture = new Fixture();
+  for (const id of ["alone", "merged"]) fixture.add(id, id);
+  fixture.addBlock("alone", 9);
+  fixture.addBlock("alone", 7, "sidecar", { isOutOfOrder: true });
+  fixture.addBlock("merged", 7, "compactor-uploads", { compactionLevel: 2 });
+  await fixture.select({ minTimeMs: fixture.ago(100) });
+  assert.deepEqual(Object.fromEntries(fixture.asked), { alone: 9, merged: 11 });
+});
+
+test("a result is not cached if Prometheus is read beyond its recent hours", async () => {
+  for (const [uploadedHoursAgo, expected] of [
+    [9, [UNKNOWN_VIEW]],
+    [3, []],
+  ] as const) {
+    const fixture = new Fixture();
+    fixture.add("eu", "eu");
+    fixture.addBlock("eu", uploadedHoursAgo);
+    const views: string[] = [];
+    await fixture.select({
+      minTimeMs: fixture.ago(100),
+      reportView: (view) => void views.push(view),
+    });
+    assert.deepEqual(views, expected);
+  }
 });
 
 test("a block that ends in the future does not hide what Prometheus has yet to upload", async () => {

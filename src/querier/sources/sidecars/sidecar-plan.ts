@@ -97,14 +97,17 @@ function blockEnds(index: BucketIndex): ReadonlyMap<string, number> {
   const known = BLOCK_ENDS.get(index);
   if (known !== undefined) return known;
   const ends = new Map<string, number>();
-  // A block that ends in the future says nothing of how far uploads have come.
+  // A block that ends in the future says nothing of how far uploads have come, nor does an out-of-order one.
   const uploads = index.blocks.filter(
-    ({ source, maxTimeMs }) => mayBeFromSidecar(source) && maxTimeMs <= index.updatedAtMs,
+    ({ source, maxTimeMs, isOutOfOrder }) =>
+      mayBeFromSidecar(source) && !isOutOfOrder && maxTimeMs <= index.updatedAtMs,
   );
   for (const blocks of Map.groupBy(uploads, ({ labels }) => JSON.stringify(labels)).values()) {
     const labelSet = labelSetId(blocks[0]?.labels ?? {});
-    for (const { maxTimeMs } of blocks) {
-      ends.set(labelSet, Math.max(maxTimeMs, ends.get(labelSet) ?? 0));
+    for (const { maxTimeMs, compactionLevel } of blocks) {
+      // A merged block may end with an out-of-order one, whose range Prometheus still had in its head.
+      const endMs = compactionLevel > 1 ? maxTimeMs - RECENT_MS : maxTimeMs;
+      ends.set(labelSet, Math.max(endMs, ends.get(labelSet) ?? 0));
     }
   }
   BLOCK_ENDS.set(index, ends);

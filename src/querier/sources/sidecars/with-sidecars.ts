@@ -115,6 +115,9 @@ export class WithSidecars implements Queryable {
         : undefined;
     const { reads, warnings } = planSidecars(known, request, { index, nowMs });
     for (const warning of warnings) request.warn?.(warning);
+    // The cache takes only the recent hours to come from Prometheus, which reports no changes.
+    if (reads.some(({ minTimeMs }) => minTimeMs < nowMs - RECENT_MS))
+      request.reportView?.(UNKNOWN_VIEW);
     return reads;
   }
 
