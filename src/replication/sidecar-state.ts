@@ -23,12 +23,14 @@ export function sidecarState(source: SidecarSource): ReplicaState {
     labelsJson: JSON.stringify(Object.fromEntries(fitting)),
     claim: source.isRefused ? "refused" : source.claimedAtMs,
     dataSinceMs: source.dataSinceMs,
+    shippedUntilMs: source.shippedUntilMs,
   };
 }
 
 /** Unreadable state gets defaults under which the sidecar is queried more often, never less. */
 export function sourceOf(instance: Pick<Instance, "id" | "metadata">): SidecarSource {
-  const { tenant, sourceId, labelSet, labelsJson, claim, dataSinceMs } = stateOf(instance);
+  const { tenant, sourceId, labelSet, labelsJson, claim, dataSinceMs, shippedUntilMs } =
+    stateOf(instance);
   return {
     tenant: tenant ?? "",
     sourceId: sourceId ?? instance.id,
@@ -37,6 +39,7 @@ export function sourceOf(instance: Pick<Instance, "id" | "metadata">): SidecarSo
     claimedAtMs: typeof claim === "number" ? claim : 0,
     isRefused: claim === "refused",
     dataSinceMs: dataSinceMs ?? 0,
+    ...(shippedUntilMs !== undefined && { shippedUntilMs }),
   };
 }
 

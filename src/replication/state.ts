@@ -112,6 +112,7 @@ interface Fields {
   labelsJson: string;
   claim: number | "refused";
   dataSinceMs: number;
+  shippedUntilMs: number;
 }
 
 /** As a change, undefined removes a field. */
@@ -198,6 +199,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
     format: String,
   },
   dataSinceMs: number("data_since"),
+  shippedUntilMs: number("shipped_until"),
 };
 
 const CODEC_OF = CODECS as Readonly<Record<string, Codec<unknown>>>;

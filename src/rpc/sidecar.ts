@@ -25,6 +25,8 @@ export interface SidecarSource {
   readonly isRefused: boolean;
   /** Older samples are left to the bucket: they were uploaded hours ago, or before it had this label set. */
   readonly dataSinceMs: number;
+  /** The end of its own uploads, if it knows one. */
+  readonly shippedUntilMs?: number | undefined;
 }
 
 /**

@@ -210,7 +210,8 @@ export class Sidecar {
       const labelled = await this.#refresh();
       this.#checkNotRefused(labelled.standing);
       this.#isUploading = true;
-      await labelled.shipper.ship(signal);
+      const { uploaded } = await labelled.shipper.ship(signal);
+      if (uploaded > 0) await this.#refresh();
     } catch (error) {
       this.#metrics.syncFailures.inc();
       throw error;
@@ -234,6 +235,7 @@ export class Sidecar {
   async #refreshNow(): Promise<Labelled> {
     const labelled = await this.#readLabels();
     await this.#renew(labelled);
+    const shippedUntilMs = await labelled.shipper.shippedUntilMs().catch(() => 0);
     this.#stopped.signal.throwIfAborted();
     const { labels, labelSet, sourceId, standing } = labelled;
     const held = standing?.kind === "held" ? standing : undefined;
@@ -245,6 +247,7 @@ export class Sidecar {
       claimedAtMs: held?.claimedAtMs ?? 0,
       isRefused: standing?.kind === "refused",
       dataSinceMs: held?.dataSinceMs ?? 0,
+      ...(shippedUntilMs > 0 && { shippedUntilMs }),
     };
     this.#metrics.refused.set(Number(source.isRefused));
     this.#source = source;

@@ -286,8 +286,12 @@ test("blocks go up in the order of their samples, and new labels begin where the
   prometheus.yaml = "global: {external_labels: {site: south}}";
   await sidecar.ship();
   assert.deepEqual(
-    published.map(({ dataSinceMs }) => dataSinceMs),
-    [0, 6 * HOUR_MS],
+    published.map(({ dataSinceMs, shippedUntilMs }) => [dataSinceMs, shippedUntilMs]),
+    [
+      [0, undefined],
+      [6 * HOUR_MS, 6 * HOUR_MS],
+      [6 * HOUR_MS, 8 * HOUR_MS],
+    ],
   );
 });
 

@@ -127,12 +127,15 @@ test("Prometheus is asked for all that follows the blocks that this querier know
 
 test("an out-of-order block, also merged, does not hide the head that it overlaps", async () => {
   const fixture = new Fixture();
-  for (const id of ["alone", "merged"]) fixture.add(id, id);
+  fixture.add("alone", "alone");
+  fixture.add("merged", "merged", { shippedUntilMs: fixture.ago(11) });
+  fixture.add("unindexed", "unindexed", { shippedUntilMs: fixture.ago(5) });
+  fixture.addBlock("unindexed", 7, "compactor-uploads");
   fixture.addBlock("alone", 9);
   fixture.addBlock("alone", 7, "sidecar", { isOutOfOrder: true });
-  fixture.addBlock("merged", 7, "compactor-uploads", { compactionLevel: 2 });
+  fixture.addBlock("merged", 7, "compactor-uploads");
   await fixture.select({ minTimeMs: fixture.ago(100) });
-  assert.deepEqual(Object.fromEntries(fixture.asked), { alone: 9, merged: 11 });
+  assert.deepEqual(Object.fromEntries(fixture.asked), { alone: 9, merged: 11, unindexed: 7 });
 });
 
 test("a result is not cached if Prometheus is read beyond its recent hours", async () => {

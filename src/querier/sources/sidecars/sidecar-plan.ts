@@ -54,9 +54,11 @@ export function planSidecars(
     const [owner] = sameLabels
       .filter(({ source }) => !source.isRefused)
       .sort((left, right) => right.source.claimedAtMs - left.source.claimedAtMs);
-    const uploadedUntilMs = index === undefined ? 0 : (blockEnds(index).get(labelSet) ?? 0);
+    const indexedUntilMs = index === undefined ? 0 : (blockEnds(index).get(labelSet) ?? 0);
     for (const sidecar of sameLabels) {
       const { source, member, heardAtMs } = sidecar;
+      // A merged block may end with an out-of-order block, or with another writer's.
+      const uploadedUntilMs = Math.min(indexedUntilMs, source.shippedUntilMs ?? Infinity);
       const storedUntilMs = Math.max(source.dataSinceMs, source.isRefused ? 0 : uploadedUntilMs);
       const minTimeMs = Math.max(request.minTimeMs, Math.min(recentSinceMs, storedUntilMs));
       const unknownSinceMs = Math.max(request.minTimeMs, uploadedUntilMs);
@@ -104,10 +106,8 @@ function blockEnds(index: BucketIndex): ReadonlyMap<string, number> {
   );
   for (const blocks of Map.groupBy(uploads, ({ labels }) => JSON.stringify(labels)).values()) {
     const labelSet = labelSetId(blocks[0]?.labels ?? {});
-    for (const { maxTimeMs, compactionLevel } of blocks) {
-      // A merged block may end with an out-of-order one, whose range Prometheus still had in its head.
-      const endMs = compactionLevel > 1 ? maxTimeMs - RECENT_MS : maxTimeMs;
-      ends.set(labelSet, Math.max(endMs, ends.get(labelSet) ?? 0));
+    for (const { maxTimeMs } of blocks) {
+      ends.set(labelSet, Math.max(maxTimeMs, ends.get(labelSet) ?? 0));
     }
   }
   BLOCK_ENDS.set(index, ends);
