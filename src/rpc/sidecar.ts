@@ -25,7 +25,7 @@ export interface SidecarSource {
   readonly isRefused: boolean;
   /** Older samples are left to the bucket: they were uploaded hours ago, or before it had this label set. */
   readonly dataSinceMs: number;
-  /** The end of its own uploads, if it knows one. */
+  /** The end of its own uploads; 0: none. Earlier releases do not tell. */
   readonly shippedUntilMs?: number | undefined;
 }
 

@@ -247,7 +247,7 @@ export class Sidecar {
       claimedAtMs: held?.claimedAtMs ?? 0,
       isRefused: standing?.kind === "refused",
       dataSinceMs: held?.dataSinceMs ?? 0,
-      ...(shippedUntilMs > 0 && { shippedUntilMs }),
+      shippedUntilMs,
     };
     this.#metrics.refused.set(Number(source.isRefused));
     this.#source = source;

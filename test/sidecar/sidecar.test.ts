@@ -288,7 +288,7 @@ test("blocks go up in the order of their samples, and new labels begin where the
   assert.deepEqual(
     published.map(({ dataSinceMs, shippedUntilMs }) => [dataSinceMs, shippedUntilMs]),
     [
-      [0, undefined],
+      [0, 0],
       [6 * HOUR_MS, 6 * HOUR_MS],
       [6 * HOUR_MS, 8 * HOUR_MS],
     ],
