@@ -7,7 +7,8 @@ import { temporaryFolder } from "./harness/folder.ts";
 import { Muninn } from "./harness/muninn.ts";
 import { delay, pollUntil } from "./harness/poll.ts";
 
-const NOW_S = Math.floor(Date.now() / 60_000) * 60;
+/** A multiple of the split interval, so that queries are split alike in every run. */
+const NOW_S = Math.floor(Date.now() / 600_000) * 600;
 const FLAGS = [
   "-server.request-memory-budget-bytes=64MiB",
   "-distributor.ingestion-burst-size=10000000",
