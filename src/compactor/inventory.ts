@@ -23,6 +23,7 @@ import { labelConflicts } from "../blocks/label-conflicts.ts";
 import {
   blockDirectory,
   bucketIndexFile,
+  CHUNKS_DIRECTORY,
   DELETION_MARK_FILE,
   INDEX_FILE,
   isDataFile,
@@ -32,7 +33,7 @@ import {
 } from "../blocks/layout.ts";
 import { type NoCompactMark, type NoCompactReason, readNoCompactMark } from "../blocks/marks.ts";
 import type { Bucket } from "../objstore/bucket.ts";
-import type { BlockMeta } from "../tsdb/block/block-meta.ts";
+import type { BlockFile, BlockMeta } from "../tsdb/block/block-meta.ts";
 import { hasBlockContent, hasChunksOrUpload, readMagic } from "./block-signs.ts";
 import { withoutBlindEdits } from "./plan/hints.ts";
 
@@ -309,11 +310,14 @@ export class Inventories {
 }
 
 export function missingFile(
-  { ulid, thanos }: BlockMeta,
+  { ulid, thanos, stats }: BlockMeta,
   listed: Inventory["listed"],
 ): [string, string][] {
   const { files } = listed.get(ulid) as ListedBlock;
-  const wanted = [{ path: INDEX_FILE }, ...(thanos?.files ?? [])];
+  const known = thanos?.files ?? [];
+  // Prometheus does not list a block's files.
+  const first = known.length === 0 && stats.numChunks > 0 ? [`${CHUNKS_DIRECTORY}/000001`] : [];
+  const wanted: BlockFile[] = [...[INDEX_FILE, ...first].map((path) => ({ path })), ...known];
   const bad = wanted.find(({ path, sizeBytes }) => {
     const found = files.get(path)?.sizeBytes;
     return isDataFile(path) && (found === undefined || found !== (sizeBytes ?? found));

@@ -258,3 +258,15 @@ test("a series deletion that finishes during the restore is not called abandoned
   assert.equal(code, 1);
   assert.match(err, /has no pending series deletion/);
 });
+
+test("restore exits with 1 for a block that has lost its chunks", async () => {
+  const { tenant, block, run } = await fixture();
+  tenant.limits = { ...tenant.limits, compactorBlocksRetentionPeriodMs: DAY_MS };
+  await tenant.compactor().clean();
+  await tenant.bucket.delete(`${TENANT}/${block}/chunks/000001`);
+  const { code, err } = await run("restore", TENANT);
+  assert.deepEqual(
+    [code, err],
+    [1, `${block}: unmarked, but it has lost all or part of chunks/000001`],
+  );
+});

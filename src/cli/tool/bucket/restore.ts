@@ -6,6 +6,7 @@ import type { MarkCause } from "../../../blocks/deletion-mark.ts";
 import { changeDeletions, readDeletionHistory } from "../../../blocks/deletions/deletions-store.ts";
 import { META_FILE } from "../../../blocks/layout.ts";
 import { Executor } from "../../../compactor/deletion/executor.ts";
+import { missingFile } from "../../../compactor/inventory.ts";
 import { editsOf, lossesOf } from "../../../compactor/plan/edits.ts";
 import { hasBeenThrough } from "../../../compactor/plan/hints.ts";
 import type { Review, TenantReview } from "../../../compactor/review.ts";
@@ -101,6 +102,15 @@ export async function restore(
   for (const ulid of restored) {
     if (after.kind !== "tenant" || !after.inventory.listed.get(ulid)?.files.has(META_FILE)) {
       err(`${ulid}: a compactor deleted it meanwhile`);
+      isComplete = false;
+      continue;
+    }
+    const meta = after.inventory.metas.find((one) => one.ulid === ulid);
+    const fault = meta
+      ? missingFile(meta, after.inventory.listed)[0]?.[1]
+      : `has a corrupt ${META_FILE}`;
+    if (fault !== undefined) {
+      err(harmless(`${ulid}: unmarked, but it ${fault}`));
       isComplete = false;
       continue;
     }

@@ -50,10 +50,17 @@ export async function verify(
     );
     found.blockCount += wanted.length;
     // One after the other where all is read: what is under way is in memory.
-    await mapConcurrently(wanted, deep ? 1 : REQUESTS_MAX, async ({ ulid }) => {
+    await mapConcurrently(wanted, deep ? 1 : REQUESTS_MAX, async ({ ulid, chunkTimes }) => {
       if (deep) err(`reading ${name}/${ulid}`);
       const block = all.listed.get(ulid);
-      const fault = block && (await faultOf(bucket, name, block, deep));
+      const fault =
+        block &&
+        (await faultOf(
+          bucket,
+          name,
+          { ...block, hasChunks: chunkTimes?.range !== undefined },
+          deep,
+        ));
       if (fault !== undefined) found.problems.push(fault);
     });
   }
@@ -104,12 +111,12 @@ function checkWhole(
 async function faultOf(
   bucket: Bucket,
   tenant: string,
-  { ulid, folder, files }: ListedBlock,
+  { ulid, folder, files, hasChunks }: ListedBlock & { readonly hasChunks: boolean },
   deep: boolean,
 ): Promise<Finding | undefined> {
   const name = `${folder}/${ulid}`;
   try {
-    const missing = await missingFile(bucket, blockFile(folder, ulid, META_FILE), files);
+    const missing = await missingFile(bucket, blockFile(folder, ulid, META_FILE), files, hasChunks);
     if (missing !== undefined) return { kind: "missing-file", text: `${name}: ${missing}` };
     if (files.has(TOMBSTONES_FILE)) await readTombstones(bucket, folder, ulid);
     if (deep) await verifyOpenBlock(await openRemoteBlock(bucket, tenant, ulid), name);
@@ -128,6 +135,7 @@ async function missingFile(
   bucket: Bucket,
   metaKey: string,
   files: ListedFiles,
+  hasChunks: boolean,
 ): Promise<string | undefined> {
   const bytes = await bucket.get(metaKey, META_MAX_BYTES);
   // Deleted since it was listed.
@@ -136,7 +144,7 @@ async function missingFile(
   const known = (thanos?.files ?? []).filter(
     ({ path }) => path !== META_FILE && path !== TOMBSTONES_FILE,
   );
-  const first = stats.numChunks > 0 ? [{ path: `${CHUNKS_DIRECTORY}/000001` }] : [];
+  const first = hasChunks || stats.numChunks > 0 ? [{ path: `${CHUNKS_DIRECTORY}/000001` }] : [];
   for (const file of known.length > 0 ? known : [{ path: INDEX_FILE }, ...first]) {
     const sizeBytes = files.get(file.path)?.sizeBytes;
     if (sizeBytes === undefined) return `${file.path} is missing`;
