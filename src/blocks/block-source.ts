@@ -1,4 +1,10 @@
 /** `thanos.source` in a block's meta.json, which says what kind of program made it, but not whose: see ingested.ts. */
+import { maxOf } from "../base/arrays.ts";
+import type { BlockMeta } from "../tsdb/block/block-meta.ts";
+
+export const OUT_OF_ORDER_HINT = "from-out-of-order";
+const SHIPPED_HINT = "muninn:shipped-until:";
+
 export const INGESTER = "receive";
 const COMPACTOR = "compactor";
 const COMPACTOR_OF_UPLOADS = "compactor-uploads";
@@ -12,6 +18,33 @@ export function isUpload(source: string): boolean {
 /** False: no sidecar uploaded the block, nor any of its inputs. */
 export function mayBeFromSidecar(source: string): boolean {
   return source === SIDECAR || source === COMPACTOR_OF_UPLOADS;
+}
+
+/** Where the sidecar's in-order blocks among its ancestors end, if the block itself ends later; 0: there are none. */
+export function hintedShippedUntilMs({
+  compaction,
+}: Pick<BlockMeta, "compaction">): number | undefined {
+  const hint = compaction.hints?.find((one) => one.startsWith(SHIPPED_HINT));
+  return hint === undefined ? undefined : Math.max(0, Number(hint.slice(SHIPPED_HINT.length)) || 0);
+}
+
+/** Queriers read Prometheus from the end of its uploads, which another input of a merge must not move. */
+export function withShippedUntil<Block extends Pick<BlockMeta, "compaction" | "maxTimeMs">>(
+  block: Block,
+  inputs: readonly BlockMeta[],
+): Block {
+  const untilMs = maxOf(inputs.map(shippedUntilMs));
+  const { hints: all = [], ...compaction } = block.compaction;
+  const hints = all.filter((hint) => !hint.startsWith(SHIPPED_HINT));
+  const isTakenForShipped = inputs.some(({ thanos }) => isUpload(thanos?.source ?? ""));
+  if (isTakenForShipped && untilMs < block.maxTimeMs) hints.push(`${SHIPPED_HINT}${untilMs}`);
+  return { ...block, compaction: { ...compaction, ...(hints.length > 0 && { hints }) } };
+}
+
+function shippedUntilMs(block: BlockMeta): number {
+  const isOutOfOrder = block.compaction.hints?.includes(OUT_OF_ORDER_HINT) ?? false;
+  if (isOutOfOrder || !mayBeFromSidecar(block.thanos?.source ?? "")) return 0;
+  return hintedShippedUntilMs(block) ?? block.maxTimeMs;
 }
 
 /** Of a block that is made of blocks with these. */

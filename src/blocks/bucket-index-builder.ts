@@ -9,6 +9,7 @@ import { TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
 import { type ListedBlock, listTenant, type TenantListing } from "./block-listing.ts";
+import { hintedShippedUntilMs, OUT_OF_ORDER_HINT } from "./block-source.ts";
 import { blockVersion, isVersionOf } from "./block-version.ts";
 import type {
   BucketIndex,
@@ -39,7 +40,6 @@ import { OUT_OF_ORDER_LABEL, SHARD_LABEL, withoutOwnLabels } from "./own-labels.
 const REQUESTS_MAX = 32;
 /** A block of a year names some thousand sources. */
 const META_MAX_BYTES = 16 * 1024 * 1024;
-export const OUT_OF_ORDER_HINT = "from-out-of-order";
 
 export interface BuiltBucketIndex extends Omit<TenantListing, "blocks"> {
   readonly index: BucketIndex;
@@ -303,6 +303,7 @@ function indexedBlock(
   const labels = thanos?.labels ?? {};
   const raw = copyOf({ compaction });
   const isHinted = compaction.hints?.includes(OUT_OF_ORDER_HINT) ?? false;
+  const shippedUntilMs = hintedShippedUntilMs({ compaction });
   const segments = thanos?.files.filter(({ path }) => path.startsWith(`${CHUNKS_DIRECTORY}/`));
   return {
     ulid,
@@ -317,5 +318,6 @@ function indexedBlock(
     resolutionMs: thanos?.resolutionMs ?? 0,
     labels: withoutOwnLabels(labels),
     ...(raw && { copyOf: raw }),
+    ...(shippedUntilMs !== undefined && { shippedUntilMs }),
   };
 }

@@ -43,6 +43,7 @@ const blockSchema = z.object({
   keeps_deleted: z.array(z.string()).optional(),
   other_labels: z.array(z.string()).optional(),
   ingested: z.boolean().optional(),
+  shipped_until: time.optional(),
   tombstones: z.object({ size_bytes: count, modified_ms: time }).optional(),
   empty_tombstones_ms: time.optional(),
   files_version: z.string().optional(),
@@ -248,6 +249,7 @@ function blockToJson(block: IndexedBlock): BlockJson {
     ...(chunkTimes?.range && {
       chunk_times: [chunkTimes.range.minTimeMs, chunkTimes.range.maxTimeMs],
     }),
+    ...(block.shippedUntilMs !== undefined && { shipped_until: block.shippedUntilMs }),
     ...(block.isIngested && { ingested: true }),
     ...(emptyTombstonesMs !== undefined && { empty_tombstones_ms: emptyTombstonesMs }),
     ...(tombstones && {
@@ -278,6 +280,7 @@ function blockFromJson(json: BlockJson): IndexedBlock {
     ...(json.other_labels && { otherLabels: json.other_labels }),
     ...(json.files_version && { version: json.files_version }),
     ...(indexId && { chunkTimes: { indexId, ...(range && { range }) } }),
+    ...(json.shipped_until !== undefined && { shippedUntilMs: json.shipped_until }),
     ...(json.ingested && { isIngested: true }),
     ...(json.empty_tombstones_ms !== undefined && { emptyTombstonesMs: json.empty_tombstones_ms }),
     ...(json.tombstones && {

@@ -37,6 +37,8 @@ export interface IndexedBlock {
   /** Proved to hold only samples that this cluster's ingesters received (ingested.ts). */
   readonly isIngested?: true;
   readonly isOutOfOrder: boolean;
+  /** Of a merged block: where a sidecar's in-order uploads in it end. Absent: with the block. */
+  readonly shippedUntilMs?: number;
   /** 0: raw. */
   readonly resolutionMs: number;
   /** External labels (of a Prometheus pair, a Thanos sidecar), without the block's own. */

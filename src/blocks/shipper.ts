@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../base/clock.ts";
+import { CorruptionError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { unlessMissing } from "../base/own-files.ts";
@@ -11,8 +12,11 @@ import type { Bucket } from "../objstore/bucket.ts";
 import type { BlockFile, BlockMeta, ThanosSection } from "../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
 import { formatBlockMeta } from "../tsdb/block/format-block-meta.ts";
-import { INGESTER } from "./block-source.ts";
-import { OUT_OF_ORDER_HINT, readListedMeta } from "./bucket-index-builder.ts";
+import { INGESTER, OUT_OF_ORDER_HINT } from "./block-source.ts";
+import { readListedMeta } from "./bucket-index-builder.ts";
+import { readDeletionHistory } from "./deletions/deletions-store.ts";
+import { repeatedSpans, tombstonesFor } from "./deletions/repeated-samples.ts";
+import type { TimeSpan } from "./deletions/time-spans.ts";
 import { ensureStamp, withStamp } from "./ingested.ts";
 import { CHUNKS_DIRECTORY, INDEX_FILE, isUlid, META_FILE } from "./layout.ts";
 import { withoutOwnLabels } from "./own-labels.ts";
@@ -123,9 +127,11 @@ export class Shipper {
         if (this.#options.isOwn?.(ulid) === false) continue;
         const meta = await this.#readMeta(ulid);
         if (meta === undefined || meta.compaction.level > this.#options.levelMax) continue;
-        const isStored = isMadeOf(meta, new Set([...known, ...kept])) || this.#parts?.addUpTo(meta);
+        const shipped = new Set([...known, ...kept]);
+        const isStored = isMadeOf(meta, shipped) || this.#parts?.addUpTo(meta);
         if (!isStored && (await this.#hasSamples(meta))) {
-          await this.#upload(meta, signal);
+          const ancestry = shipped.union(new Set(this.#parts?.ancestry()));
+          await this.#upload(meta, repeatedSpans(meta, ancestry), signal);
           uploaded++;
         } else if (meta.compaction.parents?.length === 1) {
           // Prometheus rewrites a single block only to apply its tombstones, which may have come and gone since the last look.
@@ -149,11 +155,8 @@ export class Shipper {
   /** Other programs may leave out `stats`. */
   async #hasSamples({ ulid, stats }: BlockMeta): Promise<boolean> {
     if (stats.numSamples > 0) return true;
-    const files = (await unlessMissing(this.#filesOf(ulid))) ?? [];
-    return files.some(
-      ({ path, sizeBytes = 0 }) =>
-        path.startsWith(CHUNKS_DIRECTORY) && sizeBytes > SEGMENT_HEADER_BYTES,
-    );
+    const segments = (await unlessMissing(this.#segmentsOf(ulid))) ?? [];
+    return segments.some(({ sizeBytes = 0 }) => sizeBytes > SEGMENT_HEADER_BYTES);
   }
 
   /** A block that cannot be read only costs an upload of the one that it is compacted into. */
@@ -202,7 +205,12 @@ export class Shipper {
     return bytes === undefined ? undefined : parseBlockMeta(bytes, file);
   }
 
-  async #upload(meta: BlockMeta, signal: AbortSignal | undefined): Promise<void> {
+  /** `repeated`: the times at which it has samples that were uploaded before. */
+  async #upload(
+    meta: BlockMeta,
+    repeated: readonly TimeSpan[],
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
     const { clock, metrics, logger } = this.#deps;
     const { tenant, directory } = this.#options;
     const { ulid } = meta;
@@ -216,7 +224,12 @@ export class Shipper {
         : undefined;
       const metaJson = formatBlockMeta(withStamp({ ...meta, thanos }, stamp));
       const block = { tenant, ulid, directory: `${directory}/${ulid}`, metaJson };
-      await uploadBlock({ ...block, resolutionMs: thanos.resolutionMs }, this.#deps, signal);
+      const tombstones = () => this.#endedDeletions(ulid, thanos.labels, repeated);
+      await uploadBlock(
+        { ...block, resolutionMs: thanos.resolutionMs, tombstones },
+        this.#deps,
+        signal,
+      );
     } catch (error) {
       metrics.uploadFailures.inc();
       throw error;
@@ -225,6 +238,39 @@ export class Shipper {
     metrics.lastUploadSeconds.set(clock.nowMs() / 1000);
     const durationMs = Math.round(clock.monotonicMs() - startMs);
     logger.info({ user: tenant, block: ulid, durationMs }, "uploaded a block");
+  }
+
+  /** Pending deletions are left to the compactor, since they can still be abandoned. */
+  async #endedDeletions(
+    ulid: string,
+    labels: ThanosSection["labels"],
+    spans: readonly TimeSpan[],
+  ): Promise<Uint8Array | undefined> {
+    if (spans.length === 0) return undefined;
+    const { bucket, files, logger } = this.#deps;
+    const { tenant: user, directory } = this.#options;
+    try {
+      const history = await readDeletionHistory(bucket, user);
+      const ended = history.filter(({ inForceUntilMs }) => inForceUntilMs !== Infinity);
+      const block = { directory: `${directory}/${ulid}`, labels: withoutOwnLabels(labels), spans };
+      const found = await tombstonesFor(files, block, ended);
+      if (found !== undefined) {
+        const evidence = `it repeats uploaded samples that series deletions ${found.ids.join(", ")} removed`;
+        logger.info(
+          { user, block: ulid, reason: "series-deleted", evidence },
+          "adding tombstones to an upload",
+        );
+      }
+      return found?.bytes;
+    } catch (err) {
+      // Prometheus drops its blocks in the end, so a corrupt file must not hold up uploads.
+      if (!(err instanceof CorruptionError)) throw err;
+      logger.error(
+        { err, user, block: ulid },
+        "cannot apply finished series deletions to an upload: repeat the delete_series requests for its time",
+      );
+      return undefined;
+    }
   }
 
   async #thanosSection({ ulid, thanos }: BlockMeta): Promise<ThanosSection> {
@@ -240,15 +286,20 @@ export class Shipper {
   }
 
   async #filesOf(ulid: string): Promise<BlockFile[]> {
-    const { files } = this.#deps;
-    const directory = `${this.#options.directory}/${ulid}`;
-    const segments = await files.list(`${directory}/${CHUNKS_DIRECTORY}`);
-    const found: BlockFile[] = [];
-    for (const path of [...segments.map((name) => `${CHUNKS_DIRECTORY}/${name}`), INDEX_FILE]) {
-      const { sizeBytes } = await files.stat(`${directory}/${path}`);
-      found.push({ path, sizeBytes });
-    }
-    return [...found, { path: META_FILE }];
+    const segments = await this.#segmentsOf(ulid);
+    return [...segments, await this.#sized(ulid, INDEX_FILE), { path: META_FILE }];
+  }
+
+  async #segmentsOf(ulid: string): Promise<BlockFile[]> {
+    const names = await this.#deps.files.list(
+      `${this.#options.directory}/${ulid}/${CHUNKS_DIRECTORY}`,
+    );
+    return await Promise.all(names.map((name) => this.#sized(ulid, `${CHUNKS_DIRECTORY}/${name}`)));
+  }
+
+  async #sized(ulid: string, path: string): Promise<BlockFile> {
+    const { sizeBytes } = await this.#deps.files.stat(`${this.#options.directory}/${ulid}/${path}`);
+    return { path, sizeBytes };
   }
 
   /** Without the file, or with a damaged one, every block is looked for in the bucket once more. */

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
 import { decodeBucketIndex, encodeBucketIndex } from "../../src/blocks/bucket-index-json.ts";
 import { readTombstones } from "../../src/blocks/bucket-tombstones.ts";
+import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { Shipper, type ShipperOptions } from "../../src/blocks/shipper.ts";
 import { writeBlock } from "../../src/tsdb/block/block-writer.ts";
 import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
@@ -255,6 +256,67 @@ test("a block whose parents were never seen is skipped if shipped blocks add up 
     await port.write(10, { level: 3, samples, history, minTimeMs });
     assert.deepEqual(await restarted.ship(), { uploaded }, what);
   }
+});
+
+test("a compacted block does not bring back what a finished deletion took from its uploaded parents", async () => {
+  const old = { ulid: ulid(1), minTimeMs: 0, maxTimeMs: 3 };
+  const fresh = { ulid: ulid(2), minTimeMs: 3, maxTimeMs: 5 };
+  const unseen = { ulid: ulid(8), minTimeMs: 0, maxTimeMs: 10 };
+  for (const [what, selector, sources, parents, isFinished, expected] of [
+    [
+      "a new parent",
+      'm{site="eu"}',
+      [1, 2],
+      [old, fresh],
+      true,
+      [
+        [2, 2],
+        [5, 7],
+      ],
+    ],
+    ["unseen parents", '{site="eu"}', [1, 2], [unseen], true, [[2, 7]]],
+    ["other labels", 'm{site!="eu"}', [1, 2], [unseen], true, undefined],
+    ["no uploaded ancestor", "m", [2, 3], [unseen], true, undefined],
+    ["a pending deletion", "m", [1, 2], [unseen], false, undefined],
+  ] as const) {
+    const port = new Port();
+    const options = { source: "sidecar", levelMax: Infinity, labels: { site: "eu" } };
+    await port.write(1);
+    await port.shipper(options).ship();
+    const deletion = {
+      id: ulid(5),
+      selectors: [selector],
+      minTimeMs: 2,
+      maxTimeMs: 7,
+      requestedAtMs: 9,
+    };
+    await changeDeletions(port.bucket, "t", () => [deletion]);
+    if (isFinished) await finishDeletions(port.bucket, "t", [deletion], 99);
+    await port.files.removeDirectory(`${DIRECTORY}/${ulid(1)}`);
+    const history = { sources: sources.map((index) => ulid(index)), parents };
+    await port.write(10, { level: 3, samples: 9, history, minTimeMs: 0 });
+    assert.deepEqual(await port.shipper(options).ship(), { uploaded: 1 }, what);
+    const [ranges] = (await readTombstones(port.bucket, "t", ulid(10)))?.tombstones.values() ?? [];
+    assert.deepEqual(
+      ranges?.map((one) => [one.minTimeMs, one.maxTimeMs]),
+      expected,
+      what,
+    );
+  }
+});
+
+test("a block that has lost its index is not taken for an empty one", async () => {
+  const port = new Port();
+  await port.write(1);
+  const meta = { version: 1, ulid: ulid(1), minTime: 0, maxTime: 10 };
+  await port.files.writeFileAtomic(
+    `${DIRECTORY}/${ulid(1)}/meta.json`,
+    Buffer.from(JSON.stringify(meta)),
+  );
+  await port.files.rename(`${DIRECTORY}/${ulid(1)}/index`, `${DIRECTORY}/${ulid(1)}/aside`);
+  await assert.rejects(port.shipper().ship(), /index/);
+  await port.files.rename(`${DIRECTORY}/${ulid(1)}/aside`, `${DIRECTORY}/${ulid(1)}/index`);
+  assert.deepEqual(await port.shipper().ship(), { uploaded: 1 });
 });
 
 test("a block without stats is uploaded if it has chunks", async () => {

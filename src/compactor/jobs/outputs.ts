@@ -1,5 +1,5 @@
 import { maxOf } from "../../base/arrays.ts";
-import { compactedSource } from "../../blocks/block-source.ts";
+import { compactedSource, withShippedUntil } from "../../blocks/block-source.ts";
 import { contentsOf } from "../../blocks/content.ts";
 import { copyOfHint } from "../../blocks/copy-of.ts";
 import { cutsOf, limitCuts, withTombstonesHint } from "../../blocks/cuts.ts";
@@ -55,7 +55,7 @@ export function describeOutputs(
       source: compactedSource(blocks.map(({ thanos }) => thanos?.source ?? "")),
     },
   }));
-  return outputs.map((output) => withStamp(output, commonStamp(blocks)));
+  return outputs.map((output) => withStamp(withShippedUntil(output, blocks), commonStamp(blocks)));
 }
 
 /** Enough for a year of daily merges of late blocks. A copy of a forgotten ancestor is compared instead. */

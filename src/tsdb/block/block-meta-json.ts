@@ -70,12 +70,15 @@ const metaSchema = z.object({
       numTombstones: count.optional(),
     }),
   ),
-  compaction: z.object({
-    level: count,
-    sources: nullable(z.array(z.string())),
-    parents: nullable(z.array(z.object({ ulid: z.string(), minTime: time, maxTime: time }))),
-    hints: nullable(z.array(z.string())),
-  }),
+  // Prometheus loads a block without these too.
+  compaction: nullable(
+    z.object({
+      level: nullable(count),
+      sources: nullable(z.array(z.string())),
+      parents: nullable(z.array(z.object({ ulid: z.string(), minTime: time, maxTime: time }))),
+      hints: nullable(z.array(z.string())),
+    }),
+  ),
   thanos: nullable(thanosSchema),
   muninn: z.unknown().optional(),
 });
@@ -101,16 +104,16 @@ export function parseBlockMeta(bytes: Uint8Array, file: string): BlockMeta {
       ...(stats?.numTombstones !== undefined && { numTombstones: stats.numTombstones }),
     },
     compaction: {
-      level: compaction.level,
-      sources: compaction.sources ?? [],
-      ...(compaction.parents && {
+      level: compaction?.level ?? 1,
+      sources: compaction?.sources ?? [],
+      ...(compaction?.parents && {
         parents: compaction.parents.map((parent) => ({
           ulid: parent.ulid,
           minTimeMs: parent.minTime,
           maxTimeMs: parent.maxTime,
         })),
       }),
-      ...(compaction.hints && { hints: compaction.hints }),
+      ...(compaction?.hints && { hints: compaction.hints }),
     },
     ...(thanos && { thanos: readThanos(thanos) }),
     ...(origin && { origin }),

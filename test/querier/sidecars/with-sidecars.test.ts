@@ -131,11 +131,18 @@ test("an out-of-order block, also merged, does not hide the head that it overlap
   fixture.add("merged", "merged", { shippedUntilMs: fixture.ago(11) });
   fixture.add("unindexed", "unindexed", { shippedUntilMs: fixture.ago(5) });
   fixture.addBlock("unindexed", 7, "compactor-uploads");
+  fixture.add("both", "both", { shippedUntilMs: fixture.ago(5) });
+  fixture.addBlock("both", 7, "compactor-uploads", { shippedUntilMs: fixture.ago(13) });
   fixture.addBlock("alone", 9);
   fixture.addBlock("alone", 7, "sidecar", { isOutOfOrder: true });
   fixture.addBlock("merged", 7, "compactor-uploads");
   await fixture.select({ minTimeMs: fixture.ago(100) });
-  assert.deepEqual(Object.fromEntries(fixture.asked), { alone: 9, merged: 11, unindexed: 7 });
+  assert.deepEqual(Object.fromEntries(fixture.asked), {
+    alone: 9,
+    merged: 11,
+    unindexed: 7,
+    both: 13,
+  });
 });
 
 test("a result is not cached if Prometheus is read beyond its recent hours", async () => {

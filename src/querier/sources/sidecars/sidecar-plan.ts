@@ -57,7 +57,7 @@ export function planSidecars(
     const indexedUntilMs = index === undefined ? 0 : (blockEnds(index).get(labelSet) ?? 0);
     for (const sidecar of sameLabels) {
       const { source, member, heardAtMs } = sidecar;
-      // A merged block may end with an out-of-order block, or with another writer's.
+      // A block that an earlier release merged may end with an out-of-order block, or with another writer's.
       const uploadedUntilMs = Math.min(indexedUntilMs, source.shippedUntilMs ?? Infinity);
       const storedUntilMs = Math.max(source.dataSinceMs, source.isRefused ? 0 : uploadedUntilMs);
       const minTimeMs = Math.max(request.minTimeMs, Math.min(recentSinceMs, storedUntilMs));
@@ -106,8 +106,8 @@ function blockEnds(index: BucketIndex): ReadonlyMap<string, number> {
   );
   for (const blocks of Map.groupBy(uploads, ({ labels }) => JSON.stringify(labels)).values()) {
     const labelSet = labelSetId(blocks[0]?.labels ?? {});
-    for (const { maxTimeMs } of blocks) {
-      ends.set(labelSet, Math.max(maxTimeMs, ends.get(labelSet) ?? 0));
+    for (const { maxTimeMs, shippedUntilMs = maxTimeMs } of blocks) {
+      ends.set(labelSet, Math.max(shippedUntilMs, ends.get(labelSet) ?? 0));
     }
   }
   BLOCK_ENDS.set(index, ends);

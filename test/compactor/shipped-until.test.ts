@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
+import { decodeBucketIndex, encodeBucketIndex } from "../../src/blocks/bucket-index-json.ts";
+import { describeOutputs } from "../../src/compactor/jobs/outputs.ts";
+import { NO_EDITS } from "../../src/compactor/plan/edits.ts";
+import type { Job } from "../../src/compactor/plan/job.ts";
+import type { BlockMeta } from "../../src/tsdb/block/block-meta.ts";
+import { formatBlockMeta } from "../../src/tsdb/block/format-block-meta.ts";
+import { ulid } from "../blocks/bucket-fixture.ts";
+import { MemoryBucket } from "../testkit/memory-bucket.ts";
+
+const stats = { numSamples: 0, numSeries: 0, numChunks: 0 };
+
+function block(maxTimeMs: number, source: string, hints: string[] = []): BlockMeta {
+  const compaction = { level: 1, sources: [ulid(maxTimeMs)], hints };
+  const thanos = { labels: {}, resolutionMs: 0, source, files: [] };
+  return { ulid: ulid(maxTimeMs), minTimeMs: 0, maxTimeMs, stats, compaction, thanos };
+}
+
+function merged(...blocks: BlockMeta[]): BlockMeta {
+  const maxTimeMs = Math.max(...blocks.map((one) => one.maxTimeMs));
+  const job = { kind: "merge", blocks, minTimeMs: 0, maxTimeMs } as unknown as Job;
+  const [output] = describeOutputs(job, NO_EDITS, () => ulid(99));
+  return { ...output, stats, thanos: { ...output?.thanos, files: [] } } as BlockMeta;
+}
+
+test("the index tells where a sidecar's uploads end in a merged block", async () => {
+  const late = block(6, "sidecar", ["from-out-of-order"]);
+  for (const [meta, expected] of [
+    [merged(block(2, "sidecar"), block(4, "sidecar")), undefined],
+    [merged(block(2, "receive"), block(4, "receive")), undefined],
+    [merged(block(2, "sidecar"), late), 2],
+    [merged(block(2, "sidecar"), block(4, "receive")), 2],
+    [merged(block(2, "upload")), 0],
+    [merged(merged(block(2, "sidecar"), late)), 2],
+    [merged(merged(block(2, "sidecar"), late), block(4, "sidecar")), 4],
+    [merged(merged(block(2, "sidecar"), late), block(8, "sidecar")), undefined],
+  ] as const) {
+    const bucket = new MemoryBucket();
+    await bucket.put(`t/${meta.ulid}/meta.json`, formatBlockMeta(meta));
+    const { index } = await buildBucketIndex(bucket, "t", undefined, { nowMs: 1000 });
+    const read = await decodeBucketIndex(await encodeBucketIndex(index), "index");
+    assert.deepEqual(
+      read.blocks.map((one) => one.shippedUntilMs),
+      [expected],
+    );
+  }
+});
