@@ -7,6 +7,9 @@ const KEY = "__mimir_cluster/muninn-clock";
 /** S3 gives times in whole seconds. */
 const CLOCK_TOLERANCE_MS = 2_000;
 
+/** A time that the bucket gave, and that is further ahead of its clock than this, shows that the clock has stepped back. */
+export const STEP_BACK_MS = 60_000;
+
 /** The time on the bucket's own clock: the modification time that it gives to an empty object. Rejects with what the bucket threw. */
 export async function readBucketTimeMs(bucket: Bucket, signal?: AbortSignal): Promise<number> {
   await bucket.put(KEY, new Uint8Array(0), signal);

@@ -74,6 +74,13 @@ export class Cleaner {
     for (const action of [...plan.unmarks, ...plan.marks, ...plan.repairs]) {
       await this.#executor.apply(tenant, action, signal);
     }
+    if (plan.misdated.length > 0) {
+      await this.#executor.apply(
+        tenant,
+        { kind: "hold-deletions", deletions: plan.misdated },
+        signal,
+      );
+    }
     const index = indexAfter(inventory.index, plan, clock.nowMs());
     // First: deleting may take hours, and nobody should look for what is about to go.
     await writeBucketIndex(bucket, tenant, index);

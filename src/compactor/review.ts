@@ -6,6 +6,7 @@ import type { SeriesDeletion } from "../blocks/deletions/series-deletions.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { Times } from "./deletion/clock-check.ts";
+import { misdatedDoubt } from "./deletion/misdated.ts";
 import {
   type DeletionPlan,
   planDeletions,
@@ -88,7 +89,7 @@ export async function reviewTenant(
     },
     partialDelayMs: limits.compactorPartialBlockDeletionDelayMs,
     limitsDoubt: deps.limits.doubt,
-    deletionsDoubt: isKnown ? undefined : deletions,
+    deletionsDoubt: isKnown ? misdatedDoubt(deletions, times) : deletions,
   };
   return {
     kind: "tenant",

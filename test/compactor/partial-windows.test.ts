@@ -140,7 +140,7 @@ function withPending(source: Source, cuts: readonly TimeSpan[]): Source {
     logger: SILENT,
     limits: { forTenant: () => ({ ...defaultConfig().limits, adminApiEnabled: true }) },
   });
-  known.learn(TENANT, requestsOf(cuts));
+  known.learn(TENANT, { deletions: requestsOf(cuts), lastRequestedAtMs: 0 });
   const select = (tenant: string, request: SelectRequest) => source.select(tenant, request);
   return new WithoutDeleted(Object.assign(new MemoryQueryable({}), { select }), known);
 }

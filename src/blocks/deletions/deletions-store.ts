@@ -5,7 +5,7 @@ import {
   type DeletionList,
   decodeDeletions,
   encodeDeletions,
-  lastOf,
+  listWith,
   type SeriesDeletion,
   seriesDeletionsFile,
 } from "./series-deletions.ts";
@@ -44,7 +44,7 @@ export async function changeDeletions(
   bucket: Bucket,
   tenant: string,
   change: (deletions: readonly SeriesDeletion[]) => readonly SeriesDeletion[],
-): Promise<readonly SeriesDeletion[]> {
+): Promise<DeletionList> {
   return await changeList(bucket, seriesDeletionsFile(tenant), change);
 }
 
@@ -94,17 +94,14 @@ async function changeList(
   bucket: Bucket,
   key: string,
   change: (deletions: readonly SeriesDeletion[]) => readonly SeriesDeletion[],
-): Promise<readonly SeriesDeletion[]> {
+): Promise<DeletionList> {
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     // Asked before the content: if that is newer, the write is refused and all is read again.
     const etag = (await bucket.attributes(key))?.etag;
-    const { deletions: before, lastRequestedAtMs } = await readList(bucket, key);
-    const after = change(before);
-    if (after === before) return before;
-    const bytes = encodeDeletions({
-      deletions: after,
-      lastRequestedAtMs: lastOf(after, lastRequestedAtMs),
-    });
+    const before = await readList(bucket, key);
+    const after = listWith(before, change(before.deletions));
+    if (after.deletions === before.deletions) return before;
+    const bytes = encodeDeletions(after);
     // Nobody would read it again, and compactors would leave the tenant alone.
     if (bytes.length > FILE_MAX_BYTES) {
       const text = `the selectors of pending deletions total ${bytes.length} bytes, more than the limit of ${FILE_MAX_BYTES}`;

@@ -7,10 +7,17 @@ import { errorMessage, OpError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Limits } from "../../model/limits.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
+import { readBucketTimeMs, STEP_BACK_MS } from "../bucket-time.ts";
 import type { DeletedTenants } from "../deleted-tenants.ts";
 import { readDeletionList } from "./deletions-store.ts";
 import { SeriesCuts } from "./series-cuts.ts";
-import { type DeletionList, lastOf, type SeriesDeletion } from "./series-deletions.ts";
+import {
+  type DeletionList,
+  MISDATED_MS,
+  misdated,
+  misdatedText,
+  type SeriesDeletion,
+} from "./series-deletions.ts";
 
 export interface KnownDeletionsOptions {
   /** Asked for by a query, knowledge older than this is renewed while the query goes on. */
@@ -43,14 +50,15 @@ export interface KnownState {
   readonly cuts: SeriesCuts;
   /** Changes when a deletion is requested, finished or abandoned. Empty if there never was one. */
   readonly version: string;
-  /** For the query, if deleted samples may be among those that `cuts` leaves. */
+  /** For the query, if `cuts` may be wrong. */
   readonly warning?: string | undefined;
 }
 
 interface Entry {
   cuts: SeriesCuts;
   version: string;
-  lastRequestedAtMs: number;
+  /** A request that is dated in the future. */
+  early?: SeriesDeletion | undefined;
   /** When the last read began that succeeded, and the last that ended at all. */
   knownAtMs: number;
   readAtMs: number;
@@ -83,7 +91,11 @@ export class KnownDeletions {
   async of(tenant: string): Promise<KnownState> {
     const { clock, limits } = this.#deps;
     const isEnabled = limits.forTenant(tenant).adminApiEnabled;
-    const { cuts, version, failure, knownAtMs } = await this.#current(tenant, isEnabled);
+    const { cuts, version, early, failure, knownAtMs } = await this.#current(tenant, isEnabled);
+    if (early !== undefined) {
+      const warning = `samples may be missing: ${misdatedText(early)}`;
+      return { cuts, version: `${version},misdated`, warning };
+    }
     if (failure === undefined) return { cuts, version, ...this.#missedBy(tenant, version) };
     // A tenant that may not delete gets no new deletions during an outage.
     const isFresh = isEnabled
@@ -146,10 +158,8 @@ export class KnownDeletions {
   }
 
   /** Somebody has just changed them here. */
-  learn(tenant: string, deletions: readonly SeriesDeletion[]): void {
-    const entry = this.#entryOf(tenant);
-    const list = { deletions, lastRequestedAtMs: lastOf(deletions, entry.lastRequestedAtMs) };
-    update(entry, list, this.#deps.clock.monotonicMs());
+  learn(tenant: string, list: DeletionList): void {
+    update(this.#entryOf(tenant), list, this.#deps.clock.monotonicMs());
   }
 
   #entryOf(tenant: string): Entry {
@@ -159,7 +169,6 @@ export class KnownDeletions {
       entry = {
         cuts: new SeriesCuts([]),
         version: "",
-        lastRequestedAtMs: 0,
         knownAtMs: Number.NEGATIVE_INFINITY,
         failure: undefined,
         readAtMs: Number.NEGATIVE_INFINITY,
@@ -177,14 +186,27 @@ export class KnownDeletions {
     }
   }
 
+  /** Requests are dated by the bucket's clock, so that is asked if ours is behind one. */
+  async #firstMisdated({ deletions }: DeletionList): Promise<SeriesDeletion | undefined> {
+    const nowMs = this.#deps.clock.nowMs();
+    const suspects = misdated(deletions, nowMs + STEP_BACK_MS);
+    const held = suspects.find(({ requestedAtMs }) => requestedAtMs === MISDATED_MS);
+    if (suspects.length === 0 || held !== undefined) return held;
+    const bucketMs = await readBucketTimeMs(this.#deps.bucket).catch(() => nowMs);
+    return misdated(suspects, bucketMs + STEP_BACK_MS)[0];
+  }
+
   async #read(tenant: string, entry: Entry): Promise<void> {
     const { bucket, clock, logger } = this.#deps;
     const beganAtMs = clock.monotonicMs();
     const before = entry.cuts;
     try {
       const list = await readDeletionList(bucket, tenant);
+      const early = await this.#firstMisdated(list);
       // Somebody may have deleted here meanwhile.
-      if (entry.cuts === before) update(entry, list, beganAtMs);
+      if (entry.cuts !== before) return;
+      update(entry, list, beganAtMs);
+      entry.early = early;
     } catch (error) {
       logger.warn({ user: tenant, err: error }, "failed to read the tenant's series deletions");
       if (entry.cuts !== before) return;
@@ -202,7 +224,6 @@ export class KnownDeletions {
 function update(entry: Entry, { deletions, lastRequestedAtMs }: DeletionList, atMs: number): void {
   entry.cuts = new SeriesCuts(deletions);
   entry.version = [lastRequestedAtMs, ...deletions.map(({ id }) => id)].filter(Boolean).join();
-  entry.lastRequestedAtMs = lastRequestedAtMs;
   entry.failure = undefined;
   entry.knownAtMs = atMs;
   entry.readAtMs = atMs;

@@ -98,9 +98,25 @@ export function decodeDeletions(bytes: Uint8Array, file: string): DeletionList {
   return { deletions, lastRequestedAtMs: lastMs };
 }
 
-/** `beforeMs`: of those that are not in the list any more. */
-export function lastOf(deletions: readonly SeriesDeletion[], beforeMs: number): number {
-  return Math.max(beforeMs, maxOf(deletions.map(({ requestedAtMs }) => requestedAtMs)));
+/** The list with these deletions. Its time moves on with every new request, whatever the clock said, since caches depend on it. */
+export function listWith(before: DeletionList, deletions: readonly SeriesDeletion[]): DeletionList {
+  const known = new Set(before.deletions.map(({ id }) => id));
+  const timesMs = deletions
+    .filter(({ id }) => !known.has(id))
+    .map(({ requestedAtMs }) => Math.max(requestedAtMs, before.lastRequestedAtMs + 1));
+  return { deletions, lastRequestedAtMs: Math.max(before.lastRequestedAtMs, maxOf(timesMs)) };
+}
+
+/** Replaces the date of a request that was found to be in the future, so that the doubt does not end when that time comes. */
+export const MISDATED_MS = Date.UTC(9999, 0, 1);
+
+/** A clock that was ahead has dated these, so they may reach samples that were written after them. */
+export function misdated(deletions: readonly SeriesDeletion[], latestMs: number): SeriesDeletion[] {
+  return deletions.filter(({ requestedAtMs }) => requestedAtMs > latestMs);
+}
+
+export function misdatedText({ id }: SeriesDeletion): string {
+  return `series deletion ${id} is dated in the future, so it also covers samples written after it: abandon it with muninn tool bucket restore --series-deletion, and repeat it`;
 }
 
 function checksum(rows: unknown, lastRequestedAtMs: number): string {

@@ -6,7 +6,8 @@ import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import { filesId, foldersWithBlock, listBlockFiles } from "../../blocks/block-listing.ts";
 import { encodeDeletionMark, readDeletionMark } from "../../blocks/deletion-mark.ts";
-import { finishDeletions } from "../../blocks/deletions/deletions-store.ts";
+import { changeDeletions, finishDeletions } from "../../blocks/deletions/deletions-store.ts";
+import { MISDATED_MS } from "../../blocks/deletions/series-deletions.ts";
 import {
   blockFile,
   blockFolders,
@@ -58,6 +59,17 @@ export class Executor {
       for (const { id, selectors } of action.deletions) {
         logger.info({ user: tenant, deletion: id, selectors }, "series permanently deleted");
       }
+      return true;
+    }
+    if (action.kind === "hold-deletions") {
+      const ids = new Set(action.deletions.map(({ id }) => id));
+      await changeDeletions(bucket, tenant, (all) =>
+        all.map((one) => (ids.has(one.id) ? { ...one, requestedAtMs: MISDATED_MS } : one)),
+      );
+      logger.warn(
+        { user: tenant, deletions: [...ids] },
+        "series deletions dated in the future are put on hold",
+      );
       return true;
     }
     if (action.kind === "expire-usage") {

@@ -30,6 +30,7 @@ import type {
 } from "./actions.ts";
 import { CLOCK_TOLERANCE_MS, type Times } from "./clock-check.ts";
 import { isEmptied, MarkReview } from "./mark-review.ts";
+import { newlyMisdated } from "./misdated.ts";
 import type { StoredTenantDeletion } from "./tenant-mark.ts";
 
 const DAY_MS = 86_400_000;
@@ -41,7 +42,7 @@ export interface DeletionSettings {
   readonly partialDelayMs: number;
   /** Why the tenant's limits may not be the intended ones. */
   readonly limitsDoubt?: string | undefined;
-  /** Why the tenant's series deletions are unknown. */
+  /** Why the tenant's series deletions are unknown, or may be wrong. */
   readonly deletionsDoubt?: string | undefined;
 }
 
@@ -52,6 +53,7 @@ export interface DeletionPlan {
   readonly repairs: readonly RepairAction[];
   readonly deletes: readonly DeleteAction[];
   readonly finished: readonly SeriesDeletion[];
+  readonly misdated: readonly SeriesDeletion[];
   /** For the bucket index. */
   readonly partial: readonly PartialBlock[];
   readonly emptied: readonly EmptiedBlock[];
@@ -118,12 +120,14 @@ export function planDeletions(
   if (mayExpire && partialDelayMs > 0)
     pushAll(marks, abandonedMarks(inventory, partial, partialDelayMs, times));
   const scheduled = schedule(inventory, { unmarks, marks, held, partial }, settings.options, times);
+  const isClockSure = (times.doubt ?? startupHold(settings.options, times)) === undefined;
   return {
     unmarks,
     marks,
     ...scheduled,
     emptied: emptiedBlocks(inventory, scheduled.deletes, settings),
     finished: pause === undefined ? finishedDeletions(inventory, settings, times) : [],
+    misdated: isClockSure ? newlyMisdated(settings.plan.deletions, times) : [],
     partial,
     doubts,
     compaction: { ...compaction, jobs: deletionsDoubt === undefined ? jobs : [] },

@@ -34,6 +34,11 @@ export const STORAGE_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
     "Series deletion is disabled for the tenant. Enable it with the limit `admin_api_enabled`.",
     "debug",
   ),
+  "clock-stepped-back": rule(
+    503,
+    "unavailable",
+    "A series deletion up to now is refused, because the tenant's bucket index is dated later. Correct the clock, or wait for the compactor's next cleanup.",
+  ),
   "upgrade-incomplete": rule(
     409,
     "bad_data",

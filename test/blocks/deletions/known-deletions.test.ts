@@ -106,9 +106,44 @@ test("the version changes with a request dated earlier, and when the list is rem
   assert.equal(new Set(versions).size, 3);
 });
 
+test("a request that is dated before an earlier one leaves a new version when it ends", async () => {
+  const { bucket, clock, deletions } = querier(true);
+  const versions: string[] = [];
+  for (const request of [DELETION, { ...DELETION, id: ulid(2), requestedAtMs: 1 }]) {
+    await changeDeletions(bucket, "t", () => [request]);
+    await changeDeletions(bucket, "t", () => []);
+    await clock.advance(STALE_MS);
+    versions.push((await deletions.of("t")).version);
+  }
+  assert.equal(new Set(versions).size, 2);
+});
+
+test("every read warns of a request that is dated in the future", async () => {
+  const { bucket, clock, read } = querier(true);
+  const requestedAtMs = clock.nowMs() + 86_400_000;
+  await changeDeletions(bucket, "t", () => [{ ...DELETION, requestedAtMs }]);
+  assert.deepEqual(await read(), [0, 4]);
+});
+
+test("delete_series up to now is refused after both clocks have stepped back", async (t) => {
+  const { deps, deletions, bucket, clock } = querier(true);
+  const later = t.mock.method(clock, "nowMs", () => 9e12);
+  await bucket.put("t/bucket-index.json.gz", text(""));
+  later.mock.restore();
+  await using app = Fastify();
+  app.addHook("onRequest", async (request) => void Object.assign(request, { tenant: "t" }));
+  const own = { random: new SeededRandom(1), deletions };
+  registerDeletionRoutes(app, { prometheusPrefix: "", onRequest: [] }, { ...deps, ...own });
+  const post = (end: string) =>
+    app.inject().post(`/api/v1/admin/tsdb/delete_series?match[]=m${end}`);
+  for (const end of ["", "&end=8000000000"]) assert.match((await post(end)).body, /stepped back/);
+  assert.deepEqual(await readDeletions(bucket, "t"), []);
+  assert.equal((await post("&end=1")).statusCode, 204);
+});
+
 test("the newest sample is not enough where it may be a deleted one", async () => {
   const { deletions, source, queryable } = querier(true);
-  deletions.learn("t", [DELETION]);
+  deletions.learn("t", { deletions: [DELETION], lastRequestedAtMs: 99 });
   const hints = { resolutionMaxMs: 0, aggregates: [], newestOnly: true } as const;
   await queryable.select("t", { ...SELECT_ALL, hints });
   await queryable.select("t", { ...SELECT_ALL, minTimeMs: 3_600_000, maxTimeMs: 3_700_000, hints });

@@ -50,7 +50,7 @@ function without(source: MemoryQueryable, deletions: readonly SeriesDeletion[]):
     logger: new MemoryLogger(),
     limits: { forTenant: () => ({ ...defaultConfig().limits, adminApiEnabled: true }) },
   });
-  known.learn("t", deletions);
+  known.learn("t", { deletions, lastRequestedAtMs: 0 });
   return new WithoutDeleted(source, known);
 }
 

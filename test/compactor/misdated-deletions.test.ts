@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { changeDeletions, readDeletions } from "../../src/blocks/deletions/deletions-store.ts";
+import { ulid } from "../blocks/bucket-fixture.ts";
+import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
+import { uploadHours } from "./small-day.ts";
+import { A, B, liveCounts } from "./stored-data.ts";
+
+async function afterRequest(aheadMs: number) {
+  const tenant = new TestTenant();
+  const compactor = tenant.compactor();
+  await tenant.clock.advance(HOUR_MS);
+  const atMs = START_MS + HOUR_MS + aheadMs;
+  const request = {
+    id: ulid(1),
+    selectors: ['{job="a"}'],
+    minTimeMs: 0,
+    maxTimeMs: atMs,
+    requestedAtMs: atMs,
+  };
+  await changeDeletions(tenant.bucket, TENANT, () => [request]);
+  await compactor.clean();
+  await tenant.clock.advance(2 * HOUR_MS);
+  await uploadHours(tenant);
+  const days = async () => {
+    for (let day = 0; day < 3; day++) {
+      await tenant.clock.advance(DAY_MS);
+      await compactor.compact();
+      await compactor.clean();
+    }
+  };
+  await days();
+  return { tenant, days };
+}
+
+test("a deletion that is dated in the future destroys nothing, also once its time has come", async () => {
+  for (const aheadMs of [HOUR_MS / 2, 365 * DAY_MS]) {
+    const { tenant, days } = await afterRequest(aheadMs);
+    assert.equal((await readDeletions(tenant.bucket, TENANT)).length, 1);
+    await changeDeletions(tenant.bucket, TENANT, () => []);
+    await days();
+    assert.deepEqual(await liveCounts(tenant), { [A]: 120, [B]: 120 });
+  }
+});
+
+test("one that is dated a few seconds ahead is applied", async () => {
+  const { tenant } = await afterRequest(2000);
+  assert.deepEqual(await liveCounts(tenant), { [A]: 59, [B]: 120 });
+});
