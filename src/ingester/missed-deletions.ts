@@ -190,12 +190,20 @@ export class MissedDeletions {
     publish: () => Promise<void>,
   ): Promise<void> {
     if (tenant === undefined) return await publish();
+    // Otherwise only its date would keep these from being applied to it.
+    await this.#check(tenant);
     await this.#seen.of(tenant).checks.run(async () => {
       await publish();
       this.#seen.noteCopies(tenant, ulid);
       await this.#seen.save();
     });
-    this.noteWrite(tenant);
+  }
+
+  /** For replica repair: deleted samples must not pass for those that were written again. Rejects if the bucket is down. */
+  async applyFinished(name: string): Promise<void> {
+    const tenant = this.#deps.tenants.getLive(name);
+    if (tenant === undefined || tenant.blocks.metas.length === 0) return;
+    if (!this.#seen.isCurrent(tenant)) await this.#check(tenant);
   }
 
   /** Whether the block's tombstones must follow it into the bucket. */

@@ -129,12 +129,17 @@ export class SeenDeletions {
     this.#isChanged ||= seen.isStale;
   }
 
+  /** No deletion can have finished since the last read. */
+  isCurrent(tenant: Tenant): boolean {
+    const { hasPending, readAtMs = -Infinity } = this.of(tenant);
+    return !hasPending && this.#deps.clock.monotonicMs() - readAtMs < TRUSTED_MS;
+  }
+
   noteFailedRead(tenant: Tenant, sinceMs: number): void {
     const seen = this.of(tenant);
     seen.failingSinceMs = Math.min(seen.failingSinceMs ?? Infinity, sinceMs);
     if (seen.isStale) return;
-    const ageMs = this.#deps.clock.monotonicMs() - (seen.readAtMs ?? -Infinity);
-    if (!seen.hasPending && ageMs < TRUSTED_MS) seen.olderBlocks = new Set(blocksOf(tenant));
+    if (this.isCurrent(tenant)) seen.olderBlocks = new Set(blocksOf(tenant));
     else {
       seen.isStale = true;
       this.#isChanged = true;

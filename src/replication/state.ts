@@ -104,6 +104,8 @@ interface Fields {
   closedExemplars: readonly string[];
   /** Names its request to copy under-replicated samples; 0 while more of them may arrive. */
   repairRequest: number;
+  /** The time from which its clock last stepped back. */
+  clockStepMs: number;
 
   /** A sidecar's source (sidecar-state.ts). */
   tenant: string;
@@ -189,6 +191,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   closed: list("repair_closed"),
   closedExemplars: list("repair_closed_exemplars"),
   repairRequest: number("repair_wanted"),
+  clockStepMs: number("repair_clock_step_ms"),
   tenant: text("tenant_id"),
   sourceId: text("source_id"),
   labelSet: text("label_set"),

@@ -40,6 +40,8 @@ export interface RepairTask {
 }
 
 export const PAGE_SERIES_MAX = 1024;
+/** Of a tenant, in a plan. A full list implies all deletions that finished before those in it. */
+export const APPLIED_DELETIONS_MAX = 256;
 
 export interface RepairPageRequest {
   readonly sinceMs: number;
@@ -63,6 +65,8 @@ export interface RepairPage {
   readonly scannedSeries: number;
   /** A deletion of the tenant at or after this time applies to these samples. */
   readonly createdAtMs: number;
+  /** The samples are from a block that the peer has uploaded. Absent from release 0.2.0. */
+  readonly isShipped?: boolean | undefined;
   /** Absent: this was the last page. */
   readonly next?: RepairCursor | undefined;
 }

@@ -1,6 +1,7 @@
 /** Samples that a comparison could take for known or deleted. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { must } from "../../src/base/assert.ts";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { HOUR_MS, RepairCluster, samples } from "./repair-fixture.ts";
 
@@ -19,20 +20,88 @@ async function replaceDisks(cluster: RepairCluster, ids: string): Promise<void> 
   }
 }
 
-test("a backfill after a series deletion survives the replacement of each disk in turn", async () => {
+async function replaceDiskAndAssertWaits(cluster: RepairCluster, id: string): Promise<void> {
+  await cluster.replaceDisk(id);
+  await cluster.clock.advance(10_000);
+  assert.equal(cluster.safety.verdict, "wait");
+  assert.match(cluster.safety.reasons.join(), /cannot tell whether .* series deletion/);
+}
+
+const OTHERS = Array.from({ length: 300 }, (_, index) => ({
+  ...DELETION,
+  id: `01ARZ3NDEKTSV4RRFFQ69G5${String(index).padStart(3, "0")}`,
+  selectors: ["other"],
+}));
+
+for (const [place, batches] of [
+  ["last", [OTHERS, [DELETION]]],
+  ["first", [[DELETION], OTHERS]],
+] as const) {
+  test(`a backfill after the ${place} of many deletions survives the replacement of each disk`, async () => {
+    const cluster = await RepairCluster.start();
+    for (const batch of batches) await finishDeletions(cluster.bucket, "t", batch, NOW);
+    await cluster.push("abc", "t", samples("m", 5, [NOW - 1000]));
+    const pushed = await cluster.read("a", "t");
+    await replaceDisks(cluster, "abc");
+    for (const id of "abc") assert.deepEqual(await cluster.read(id, "t"), pushed);
+  });
+}
+
+test("a backfill is copied from peers once they have read of the deletion's end", async () => {
   const cluster = await RepairCluster.start();
-  const earlier = Array.from({ length: 300 }, (_, index) => ({
-    ...DELETION,
-    id: `01ARZ3NDEKTSV4RRFFQ69G5${String(index).padStart(3, "0")}`,
-    selectors: ["other"],
-  }));
-  await finishDeletions(cluster.bucket, "t", earlier, NOW - 1);
-  await finishDeletions(cluster.bucket, "t", [DELETION], NOW);
+  await changeDeletions(cluster.bucket, "t", () => [DELETION]);
+  await cluster.push("abc", "t", samples("other", 1, [NOW]));
+  await cluster.clock.advance(1000);
+  await finishDeletions(cluster.bucket, "t", [DELETION], cluster.clock.nowMs());
   await cluster.push("abc", "t", samples("m", 5, [NOW - 1000]));
-  const pushed = await cluster.read("a", "t");
-  await replaceDisks(cluster, "abc");
-  for (const id of "abc") assert.deepEqual(await cluster.read(id, "t"), pushed);
+  await replaceDiskAndAssertWaits(cluster, "a");
+  await cluster.untilSafe();
+  assert.deepEqual(await cluster.read("a", "t"), await cluster.read("b", "t"));
 });
+
+test("an ingester does not take its deleted samples for those that were written again", async () => {
+  const cluster = await RepairCluster.start();
+  await cluster.push("a", "t", samples("m", 1, [NOW - 1000]));
+  await cluster.node("a").fixture.flush();
+  await cluster.crash("a");
+  await cluster.clock.advance(1000);
+  await finishDeletions(cluster.bucket, "t", [DELETION], cluster.clock.nowMs());
+  const again = { labels: { __name__: "m", index: "0" }, samples: [[NOW - 1000, -1]] } as const;
+  await cluster.push("bc", "t", [again]);
+  await cluster.start("a");
+  await cluster.untilSafe();
+  assert.deepEqual(Object.values(await cluster.read("a", "t")), [[[NOW - 1000, "-1"]]]);
+});
+
+test("copies of a backfill stay although the clock dates them before the deletion's end", async () => {
+  const cluster = await RepairCluster.start();
+  await finishDeletions(cluster.bucket, "t", [DELETION], NOW + HOUR_MS);
+  await cluster.push("abc", "t", samples("m", 5, [NOW - 1000]));
+  await replaceDisks(cluster, "a");
+  assert.deepEqual(await cluster.read("a", "t"), await cluster.read("b", "t"));
+});
+
+for (const [ageMs, isShipped, verdict] of [
+  [1000, true, "wait"],
+  [48 * HOUR_MS, false, "wait"],
+  [48 * HOUR_MS, true, "safe"],
+] as const) {
+  test(`a backfill ${ageMs} ms old in a block dated too early, uploaded ${isShipped}: ${verdict}`, async (t) => {
+    const cluster = await RepairCluster.start();
+    await finishDeletions(cluster.bucket, "t", [DELETION], NOW + HOUR_MS);
+    await cluster.push("c", "t", samples("m", 5, [NOW - ageMs]));
+    const { fixture } = cluster.node("c");
+    await fixture.flush();
+    t.mock.method(
+      must(fixture.ingester.localData.shipping, "a bucket"),
+      "isShipped",
+      () => isShipped,
+    );
+    if (verdict === "wait") await replaceDiskAndAssertWaits(cluster, "a");
+    else await replaceDisks(cluster, "a");
+    assert.deepEqual(await cluster.read("a", "t"), {});
+  });
+}
 
 test("what a peer has deleted by its own tombstones is not copied", async () => {
   const cluster = await RepairCluster.start();
@@ -66,7 +135,7 @@ test("nor what a peer could not prove to be deleted, if its block is older than 
   await cluster.push("c", "t", samples("m", 1, [NOW]));
   await cluster.clock.advance(1000);
   await cluster.node("c").fixture.flush();
-  await replaceDisks(cluster, "a");
+  await replaceDiskAndAssertWaits(cluster, "a");
   const [points = []] = Object.values(await cluster.read("a", "t"));
   assert.deepEqual(
     points.map(([timeMs]) => timeMs - NOW),
@@ -106,3 +175,37 @@ test("and after its peers' clocks have, even if they have passed that time again
   }
   await assertCatchesUp(cluster, () => t.mock.restoreAll(), AHEAD_MS);
 });
+
+for (const isRestarted of [false, true]) {
+  test(`and after it was down for longer than the step, peers restarted ${isRestarted}`, async (t) => {
+    const cluster = await RepairCluster.start();
+    const { clock } = cluster;
+    const nowMs = clock.nowMs.bind(clock);
+    const wrong = t.mock.method(clock, "nowMs", () => nowMs() + 2 * AHEAD_MS);
+    const restart = async (id: string): Promise<void> => {
+      await cluster.crash(id);
+      await cluster.start(id);
+      await cluster.untilSafe();
+    };
+    await restart("a");
+    for (const id of isRestarted ? "abc" : "a") await cluster.crash(id);
+    wrong.mock.restore();
+    for (const id of isRestarted ? "bc" : "") await cluster.start(id);
+    await cluster.push("bc", "t", samples("m", 5, [clock.nowMs()]));
+    for (const id of "bc") await cluster.node(id).fixture.flush();
+    await clock.advance(1000);
+    t.mock.method(clock, "nowMs", () => nowMs() + 3 * AHEAD_MS);
+    for (const id of isRestarted ? "bc" : "") {
+      await cluster.crash(id);
+      await cluster.start(id);
+    }
+    await cluster.start("a");
+    await cluster.untilSafe();
+    assert.deepEqual(await cluster.read("a", "t"), await cluster.read("b", "t"));
+
+    await clock.advance(31_000);
+    await restart("b");
+    await restart("a");
+    assert.equal(await cluster.counted("a", "receivedBytes"), 0, "a step counts once");
+  });
+}

@@ -235,6 +235,8 @@ test("deleted series are not copied from peers that missed the deletion", async 
   const cluster = await RepairCluster.start();
   const times = [NOW - 3000, NOW - 2000, NOW - 1000];
   await cluster.push("bc", "t", [...samples("gone", 2, times), ...samples("part", 1, times)]);
+  for (const id of "bc") await cluster.node(id).fixture.flush();
+  await cluster.clock.advance(1);
   const common = { requestedAtMs: NOW, maxTimeMs: NOW - 2000, minTimeMs: NOW - 2000 };
   const part = { ...common, id: "01ARZ3NDEKTSV4RRFFQ69G5FAV", selectors: ["part"] };
   const finished = { ...common, id: "01ARZ3NDEKTSV4RRFFQ69G5FAW", selectors: ["gone"] };
@@ -242,15 +244,17 @@ test("deleted series are not copied from peers that missed the deletion", async 
     cluster.bucket,
     "t",
     [part, { ...finished, minTimeMs: 0, maxTimeMs: 2 * NOW }],
-    NOW,
+    cluster.clock.nowMs(),
   );
-  await cluster.push("bc", "t", samples("gone", 1, [NOW + 1000]));
+  await cluster.push("bc", "t", samples("gone", 1, [NOW + 60_000]));
   await cluster.replaceDisk("a");
+  await cluster.until(() => cluster.stateOf("a")?.phase === "waiting");
+  await cluster.clock.advance(15 * 60_000);
   await cluster.untilSafe();
   const copied = Object.values(await cluster.read("a", "t"));
   assert.deepEqual(
     copied.map((points) => points.map(([timeMs]) => timeMs - NOW)),
-    [[1000], [-3000, -1000]],
+    [[60_000], [-3000, -1000]],
   );
   assert.equal(await cluster.counted("a", "samples"), 3, "they are not in the chunks either");
 });
@@ -264,6 +268,7 @@ async function withPendingDeletion(): Promise<RepairCluster> {
   const cluster = await RepairCluster.start();
   await cluster.push("bc", "t", [...samples("gone", 1, [NOW]), ...samples("kept", 1, [NOW])]);
   await changeDeletions(cluster.bucket, "t", () => [DELETION]);
+  for (const id of "bc") await cluster.node(id).fixture.flush();
   await cluster.replaceDisk("a");
   return cluster;
 }

@@ -3,7 +3,6 @@
  * no ingestion limit. It is written outside of the tenant's folder and moved in, so a crash leaves all of it or nothing.
  */
 
-import { maxOf, minOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
@@ -17,9 +16,12 @@ import { type PastDeletion, readDeletionHistory } from "../../blocks/deletions/d
 import { SeriesCuts } from "../../blocks/deletions/series-cuts.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
+import { APPLIED_DELETIONS_MAX } from "../../rpc/repair.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { oldBeforeMs } from "../../storage/late-log.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
+import type { SampleCodec } from "../../tsdb/block/sample-codec.ts";
+import { chunksOf } from "../../tsdb/block/series-chunks.ts";
 import { discardBlockOutput } from "../../tsdb/data-remover.ts";
 import type { LocalData } from "./local-data.ts";
 import type { RepairMetrics } from "./metrics.ts";
@@ -31,10 +33,13 @@ export interface Copy {
   /** Of the tenant on that peer. */
   readonly createdAtMs: number;
   readonly origin: Origin;
+  /** Queries read these samples from the bucket, so leaving them out loses nothing. */
+  readonly isInBucket: boolean;
 }
 
 /** A peer's head or one of its blocks. Its pages share this object. */
 export interface Origin {
+  readonly peerId: string;
   /** Ids of finished series deletions that the peer had dealt with before. */
   readonly applied: readonly string[];
   /** The time of the block; Infinity for the head. */
@@ -55,8 +60,6 @@ export interface CopyStoreDependencies {
 }
 
 export class CopyStore {
-  /** Set when a finished series deletion that a peer had not applied covered the time of its copies: samples that were written again after it may have been left out. */
-  mayHaveLeftOut = false;
   readonly #staging: string;
   readonly #deps: CopyStoreDependencies;
 
@@ -69,8 +72,17 @@ export class CopyStore {
     await discardBlockOutput(this.#deps.files, this.#staging);
   }
 
-  /** Leaves out only what is deleted for good. Rejects if the bucket cannot say what that is. */
-  async store(tenant: string, copies: readonly Copy[], pause: () => Promise<void>): Promise<void> {
+  /**
+   * Leaves out what may be deleted, and rejects if the bucket cannot say what that is. Resolves to the peers of which it left out
+   * samples that may have been written again after their deletion.
+   */
+  async store(
+    tenant: string,
+    copies: readonly Copy[],
+    codec: SampleCodec,
+    pause: () => Promise<void>,
+  ): Promise<Set<string>> {
+    const unsure = new Set<string>();
     const { clock, random, bucket, deletedTenants, writeCopies } = this.#deps;
     await deletedTenants.refresh();
     if (!deletedTenants.isCurrent) {
@@ -81,7 +93,7 @@ export class CopyStore {
     }
     const deletedAtMs = deletedTenants.deletedAtMs(tenant);
     const live = copies.filter(({ createdAtMs }) => createdAtMs > (deletedAtMs ?? -1));
-    if (live.length === 0) return;
+    if (live.length === 0) return unsure;
     // The peer drops these within seconds, unless the deletion is taken back first.
     if (await deletedTenants.isDeleting(tenant)) {
       throw new OpError("unavailable", `a peer still has tenant ${tenant}, which is being deleted`);
@@ -92,15 +104,17 @@ export class CopyStore {
     const sets: EncodedSeriesSet[] = [];
     let isClipped = false;
     for (const [origin, ofOrigin] of Map.groupBy(live, (copy) => copy.origin)) {
-      const cuts = this.#cutsOf(history.filter(isFinished), origin, ofOrigin);
+      const cuts = cutsOf(history.filter(isFinished), origin);
       isClipped ||= !cuts.areNone;
-      for (const { set } of ofOrigin) {
+      for (const { set, isInBucket } of ofOrigin) {
         if (!cuts.areNone) await pause();
         const kept = cuts.areNone ? set : finish(withoutCuts(set, cuts));
+        if (kept !== set && !isInBucket && hasSamplesIn(set, cuts, codec))
+          unsure.add(origin.peerId);
         if (kept.seriesCount > 0) sets.push(kept);
       }
     }
-    if (sets.length === 0) return;
+    if (sets.length === 0) return unsure;
     const job = { sets, isClipped, ulid, directory: this.#staging };
     try {
       const meta = await writeCopies(job);
@@ -108,24 +122,7 @@ export class CopyStore {
     } finally {
       await this.removeUnfinished();
     }
-  }
-
-  /**
-   * Samples count as written again only if the peer has dealt with the deletion and their block is newer than its end. A peer
-   * that was frozen still has the deleted ones, and so has one that could not prove a block to be older.
-   */
-  #cutsOf(finished: readonly PastDeletion[], origin: Origin, copies: readonly Copy[]): SeriesCuts {
-    const isMissed = ({ id }: PastDeletion): boolean => !origin.applied.includes(id);
-    const cuts = finished
-      .filter((one) => isMissed(one) || one.inForceUntilMs > origin.writtenByMs)
-      .map((one) => ({ ...one, maxTimeMs: Math.min(one.maxTimeMs, one.inForceUntilMs) }))
-      .filter(({ minTimeMs, maxTimeMs }) => minTimeMs <= maxTimeMs);
-    const fromMs = minOf(copies.map(({ set }) => minOf(set.chunkMinTimesMs)));
-    const toMs = maxOf(copies.map(({ set }) => maxOf(set.chunkMaxTimesMs)));
-    this.mayHaveLeftOut ||= cuts.some(
-      (cut) => isMissed(cut) && cut.minTimeMs <= toMs && cut.maxTimeMs >= fromMs,
-    );
-    return new SeriesCuts(cuts);
+    return unsure;
   }
 
   async #publish(
@@ -177,6 +174,34 @@ export class CopyStore {
       `a series deletion of tenant ${tenant} finished during its repair`,
     );
   }
+}
+
+/**
+ * Samples count as written again only if the peer has dealt with the deletion and their block is newer than its end. A peer
+ * that was frozen still has the deleted ones, and so has one that could not prove a block to be older. `finished`: newest first.
+ */
+function cutsOf(finished: readonly PastDeletion[], { applied, writtenByMs }: Origin): SeriesCuts {
+  const ids = new Set(applied);
+  const oldest =
+    ids.size < APPLIED_DELETIONS_MAX ? -1 : finished.findLastIndex(({ id }) => ids.has(id));
+  const isApplied = (id: string, at: number): boolean =>
+    ids.has(id) || (oldest >= 0 && at > oldest);
+  return new SeriesCuts(
+    finished
+      .filter((one, at) => !isApplied(one.id, at) || one.inForceUntilMs > writtenByMs)
+      .map((one) => ({ ...one, maxTimeMs: Math.min(one.maxTimeMs, one.inForceUntilMs) }))
+      .filter(({ minTimeMs, maxTimeMs }) => minTimeMs <= maxTimeMs),
+  );
+}
+
+/** Decodes, because a chunk may span a range that the peer has already emptied. */
+function hasSamplesIn(set: EncodedSeriesSet, cuts: SeriesCuts, codec: SampleCodec): boolean {
+  for (let series = 0; series < set.seriesCount; series++) {
+    for (const span of cuts.of(set, series)) {
+      if (codec.decode(chunksOf(set, series, span)).times.length > 0) return true;
+    }
+  }
+  return false;
 }
 
 function isFinished({ inForceUntilMs }: PastDeletion): boolean {

@@ -47,6 +47,7 @@ export interface LocalData {
         readonly missedDeletions: {
           unreadTenants(): string[];
           applied(tenant: string): string[];
+          applyFinished(tenant: string): Promise<void>;
         };
         isShipped(tenant: string, ulid: string): boolean;
         /** Runs `publish`, and applies to its block the series deletions that finish from then on. */

@@ -1,6 +1,7 @@
 /** One comparison with some peers: tenant by tenant and block range by block range, it copies what they have and this ingester lacks. */
 
 import type { Clock } from "../../base/clock.ts";
+import { OpError } from "../../base/errors.ts";
 import { ulidTimeMs } from "../../base/ulid.ts";
 import { isUlid } from "../../blocks/layout.ts";
 import { compareText } from "../../ring/instance.ts";
@@ -44,7 +45,9 @@ export interface RoundDependencies {
 export interface RoundResult {
   /** This ingester has what these peers had when the round began. */
   readonly caughtUp: readonly string[];
-  readonly failures: ReadonlyMap<string, unknown>;
+  /** It may lack samples of these peers that it could not tell from deleted ones. */
+  readonly unsure: readonly string[];
+  readonly failures: readonly unknown[];
 }
 
 interface Source {
@@ -71,6 +74,8 @@ export class RepairRound {
   readonly #isRoutine: boolean;
   readonly #sources: Source[] = [];
   readonly #failures = new Map<string, unknown>();
+  /** Unlike a peer that has failed, these are still copied from. */
+  readonly #unsure = new Map<string, OpError>();
   #copies: Copy[] = [];
   #copiedBytes = 0;
   #series = { done: 0, total: 0 };
@@ -101,7 +106,8 @@ export class RepairRound {
     if (finished.length > 0) state.resume = undefined;
     await state.save();
     const caughtUp = finished.filter(({ isResumed }) => !isResumed).map(({ id }) => id);
-    return { caughtUp, failures: this.#failures };
+    const failures = [...this.#failures.values(), ...this.#unsure.values()];
+    return { caughtUp, unsure: [...this.#unsure.keys()], failures };
   }
 
   async #plan(peers: ReadonlyMap<string, RepairPeer>): Promise<Step[]> {
@@ -149,7 +155,8 @@ export class RepairRound {
   }
 
   async #step({ tenant, startMs, tasks }: Step): Promise<void> {
-    const { state, signal } = this.#deps;
+    const { state, local, signal } = this.#deps;
+    await local.shipping?.missedDeletions.applyFinished(tenant);
     const own = new OwnSamples(this.#deps.missing.codec, () => this.#pause());
     let hasCopied = false;
     for (const { source, task } of tasks) {
@@ -168,7 +175,7 @@ export class RepairRound {
   /** Resolves to whether anything was missing. */
   async #task(source: Source, task: RepairTask, own: OwnSamples): Promise<boolean> {
     const { id, peer, sinceMs, applied } = source;
-    const { local, missing, metrics, signal } = this.#deps;
+    const { local, missing, metrics, clock, signal } = this.#deps;
     const { tenant: name, minTimeMs, maxTimeMs } = task;
     const keyRanges = this.#deps.keyRanges(name);
     if (keyRanges.length === 0) {
@@ -179,7 +186,8 @@ export class RepairRound {
     let hasCopied = false;
     let seriesMax = FIRST_PAGE_SERIES;
     let cursor: RepairCursor | undefined;
-    let origin: Origin = { applied: applied.get(name) ?? [], writtenByMs: Infinity };
+    const isExpired = maxTimeMs < clock.nowMs() - (this.#options.retentionPeriodMs || Infinity);
+    let origin: Origin = { peerId: id, applied: applied.get(name) ?? [], writtenByMs: Infinity };
     do {
       const request = { sinceMs, minTimeMs, maxTimeMs, keyRanges, seriesMax, cursor };
       const page = await this.#ask(id, () => peer.page(name, request, signal));
@@ -191,7 +199,8 @@ export class RepairRound {
       const set = missing.of(page.set, ours, task);
       if (set !== undefined) {
         hasCopied = true;
-        this.#copies.push({ set, createdAtMs: page.createdAtMs, origin });
+        const isInBucket = isExpired && page.isShipped === true;
+        this.#copies.push({ set, createdAtMs: page.createdAtMs, origin, isInBucket });
         this.#copiedBytes += frameSizeBytes(set);
       }
       this.#series.done += page.scannedSeries;
@@ -230,7 +239,11 @@ export class RepairRound {
     if (copies.length === 0) return;
     this.#copies = [];
     this.#copiedBytes = 0;
-    await this.#deps.store.store(tenant, copies, () => this.#pause());
+    const { store, missing } = this.#deps;
+    for (const id of await store.store(tenant, copies, missing.codec, () => this.#pause())) {
+      const text = `cannot tell whether samples of tenant ${tenant} on ${id} were written before or after a series deletion`;
+      this.#unsure.set(id, new OpError("unavailable", text));
+    }
     this.#workingSinceMs = this.#deps.clock.monotonicMs();
   }
 
@@ -245,7 +258,7 @@ export class RepairRound {
   }
 
   #unfailed(): Source[] {
-    return this.#sources.filter(({ id }) => !this.#failures.has(id));
+    return this.#sources.filter(({ id }) => !this.#failures.has(id) && !this.#unsure.has(id));
   }
 
   /** Rests twice as long as the last piece of work took, so repair slows down when either machine is busy, and keeps the byte rate. */

@@ -8,15 +8,16 @@ import { pause } from "../../base/turns.ts";
 import { ulidTimeMs } from "../../base/ulid.ts";
 import { RingKeyHasher } from "../../kernel/host/series-id.ts";
 import type { LimitsSource } from "../../model/limits.ts";
-import type {
-  ExemplarPage,
-  ExemplarPageRequest,
-  RepairPage,
-  RepairPageRequest,
-  RepairPeer,
-  RepairPlan,
-  RepairPlanRequest,
-  RepairTask,
+import {
+  APPLIED_DELETIONS_MAX,
+  type ExemplarPage,
+  type ExemplarPageRequest,
+  type RepairPage,
+  type RepairPageRequest,
+  type RepairPeer,
+  type RepairPlan,
+  type RepairPlanRequest,
+  type RepairTask,
 } from "../../rpc/repair.ts";
 import { emptySeriesSet } from "../../storage/encoded-series.ts";
 import { oldBeforeMs } from "../../storage/late-log.ts";
@@ -39,8 +40,6 @@ const CHUNK_SCAN_SERIES = 1024;
 const DENSE_RANGES_MAX = 3;
 /** Each peer has one call under way. */
 const WAITING_MAX = 256;
-/** Of a tenant, in a plan. */
-const APPLIED_DELETIONS_MAX = 256;
 const HEAD_PART = "head ";
 
 type Part = Omit<RepairPage, "createdAtMs">;
@@ -178,15 +177,18 @@ export class RepairSource implements RepairPeer {
     if (tenant === undefined) return { set: emptySeriesSet(), scannedSeries: 0, createdAtMs: 0 };
     const { part = HEAD_PART } = request.cursor ?? {};
     const isHead = part.startsWith(HEAD_PART);
-    const page = await (isHead ? this.#ofHead(tenant, request) : this.#ofBlock(tenant, request));
-    const { createdAtMs } = tenant;
-    if (page.next !== undefined) return { ...page, createdAtMs };
+    const page = {
+      ...(await (isHead ? this.#ofHead(tenant, request) : this.#ofBlock(tenant, request))),
+      createdAtMs: tenant.createdAtMs,
+      isShipped: local.shipping?.isShipped(name, part),
+    };
+    if (page.next !== undefined) return page;
     const [ulid] = this.#blocksSince(tenant, request.sinceMs)
       .filter((meta) => meta.minTimeMs <= request.maxTimeMs && meta.maxTimeMs > request.minTimeMs)
       .map((meta) => meta.ulid)
       .filter((other) => isHead || other > part)
       .sort();
-    return { ...page, createdAtMs, next: ulid === undefined ? undefined : { part: ulid, at: 0 } };
+    return { ...page, next: ulid === undefined ? undefined : { part: ulid, at: 0 } };
   }
 
   async #ofHead({ name, head }: Tenant, request: RepairPageRequest): Promise<Part> {

@@ -4,6 +4,8 @@ import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
 
 const VERSION = 1;
+/** A step of twice this may go unnoticed, and comparisons overlap by more. */
+const CLOCK_PERIOD_MS = 30_000;
 
 const times = z.array(z.tuple([z.string(), z.number()]));
 const schema = z.object({
@@ -13,6 +15,9 @@ const schema = z.object({
   owners: z.string().optional(),
   closed: z.array(z.string()),
   closed_exemplars: z.array(z.string()).default([]),
+  clock_ms: z.number().optional(),
+  clock_step_ms: z.number().optional(),
+  peer_steps: times.optional(),
   resume: z.object({ tenant: z.string(), start_ms: z.number(), peers: times }).optional(),
 });
 
@@ -27,6 +32,10 @@ export interface Resume {
 export class RepairStateFile {
   /** By peer: what it took before this time, by its own clock, is here too. */
   readonly comparedUntilMs = new Map<string, number>();
+  /** By peer: the last step of its clock that was known when `comparedUntilMs` was last cleared. */
+  peerStepsMs = new Map<string, number>();
+  /** The time from which this ingester's clock last stepped back. */
+  clockStepMs: number | undefined;
   /** Marks of the losses that were known when `comparedUntilMs` was last cleared. */
   losses: readonly string[] = [];
   /** The owners of keys when it was last cleared for a gap or a request, unless they have changed since. */
@@ -39,6 +48,7 @@ export class RepairStateFile {
   readonly #file: string;
   readonly #files: FileSystem;
   readonly #logger: Logger;
+  #clockMs: number | undefined;
   #saving: Promise<void> = Promise.resolve();
 
   constructor(directory: string, files: FileSystem, logger: Logger) {
@@ -57,6 +67,9 @@ export class RepairStateFile {
       this.owners = rest.owners;
       this.closed = closed;
       this.closedExemplars = rest.closed_exemplars;
+      this.#clockMs = rest.clock_ms;
+      this.clockStepMs = rest.clock_step_ms;
+      this.peerStepsMs = new Map(rest.peer_steps);
       if (resume === undefined) return;
       const { tenant, start_ms: startMs } = resume;
       this.resume = { tenant, startMs, peers: new Map(resume.peers) };
@@ -67,6 +80,15 @@ export class RepairStateFile {
         "the state of replica repair is unreadable; comparing everything again",
       );
     }
+  }
+
+  /** Saves the time now and then, so that a step during a restart is noticed too. */
+  noteClock(nowMs: number): void {
+    const lastMs = this.#clockMs ?? 0;
+    if (Math.abs(nowMs - lastMs) < CLOCK_PERIOD_MS) return;
+    if (nowMs < lastMs) this.clockStepMs = lastMs;
+    this.#clockMs = nowMs;
+    void this.save();
   }
 
   /** Never rejects: an older state only repeats work. */
@@ -93,6 +115,9 @@ export class RepairStateFile {
       owners,
       closed,
       closed_exemplars: this.closedExemplars.length > 0 ? this.closedExemplars : undefined,
+      clock_ms: this.#clockMs,
+      clock_step_ms: this.clockStepMs,
+      peer_steps: this.peerStepsMs.size > 0 ? [...this.peerStepsMs] : undefined,
       resume: resume && {
         tenant: resume.tenant,
         start_ms: resume.startMs,

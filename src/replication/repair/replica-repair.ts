@@ -118,6 +118,7 @@ export class ReplicaRepair {
 
   #tick(): void {
     this.#noticeOutages();
+    this.#noticeClockSteps();
     this.#noticeLosses();
     if (this.#options.enabled && this.#deps.member.instance?.state === "ACTIVE") this.#beginRound();
     this.#closeLosses();
@@ -175,6 +176,18 @@ export class ReplicaRepair {
     this.#unresponsive = unresponsive;
   }
 
+  /** What a peer takes after its clock has stepped back looks older than the last comparison. Only that peer can tell. */
+  #noticeClockSteps(): void {
+    const state = this.#state;
+    state.noteClock(this.#deps.clock.nowMs());
+    for (const { instance } of this.#peers) {
+      const { clockStepMs } = stateOf(instance);
+      if (clockStepMs === undefined || clockStepMs === state.peerStepsMs.get(instance.id)) continue;
+      state.peerStepsMs.set(instance.id, clockStepMs);
+      this.#compareAgain();
+    }
+  }
+
   #fallBehind(delayMs: number, peers: readonly Member[] = this.#peers): void {
     for (const { instance } of peers) {
       this.#caughtUp.delete(instance.id);
@@ -228,7 +241,6 @@ export class ReplicaRepair {
   }
 
   #compareAgain(): void {
-    this.#store.mayHaveLeftOut = false;
     this.#state.comparedUntilMs.clear();
     this.#state.resume = undefined;
     this.#running?.abort.abort();
@@ -319,14 +331,15 @@ export class ReplicaRepair {
     const startMs = clock.monotonicMs();
     try {
       this.#forgetFormerPeers();
-      const { caughtUp, failures } = await round.run(peers);
+      const { caughtUp, unsure, failures } = await round.run(peers);
       abort.signal.throwIfAborted();
       for (const id of isRoutine ? [] : caughtUp) if (!outdated.has(id)) this.#caughtUp.add(id);
+      for (const id of unsure) this.#caughtUp.delete(id);
       if (isRoutine || this.#routineAtMs === Infinity) {
         const delayMs = (this.#options.intervalMs || Infinity) * (0.75 + random.float() / 4);
         this.#routineAtMs = clock.monotonicMs() + delayMs;
       }
-      if (failures.size > 0) return this.#fail([...failures.values()][0]);
+      if (failures.length > 0) return this.#fail(failures[0]);
       this.#failure = undefined;
       this.#retryMs = RETRY_MIN_MS;
       if (this.#behind.length > 0) return;
@@ -349,6 +362,7 @@ export class ReplicaRepair {
     for (const id of this.#state.comparedUntilMs.keys()) {
       if (ids.has(id)) continue;
       this.#state.comparedUntilMs.delete(id);
+      this.#state.peerStepsMs.delete(id);
       this.#caughtUp.delete(id);
     }
   }
@@ -365,10 +379,9 @@ export class ReplicaRepair {
   #publish(): void {
     const { member, metrics, ring, unreachable } = this.#deps;
     const state = this.#shownState();
-    const { losses, closed, closedExemplars } = this.#state;
+    const { losses, closed, closedExemplars, clockStepMs } = this.#state;
     const repairOwners = this.#copiedOwners;
-    const requests = this.#store.mayHaveLeftOut ? [] : this.#requests;
-    const copied = state.phase === "done" ? [...losses, ...requests] : [];
+    const copied = state.phase === "done" ? [...losses, ...this.#requests] : [];
     // What it took in place of an owner that was down has its copies only when that owner has caught up too.
     const isVerified =
       state.phase === "done" && this.#peers.every((peer) => hasCaughtUp(peer, repairOwners));
@@ -380,6 +393,7 @@ export class ReplicaRepair {
       repairOwners,
       closed,
       closedExemplars,
+      clockStepMs,
       ...verified,
       ...current,
     });

@@ -45,7 +45,12 @@ const pageRequest = z.object({
   seriesMax: count.min(1).max(PAGE_SERIES_MAX),
   cursor,
 });
-const pagePreamble = z.object({ scannedSeries: count, createdAtMs: z.number(), next: cursor });
+const pagePreamble = z.object({
+  scannedSeries: count,
+  createdAtMs: z.number(),
+  isShipped: z.boolean().optional(),
+  next: cursor,
+});
 const exemplarRequest = z.object({ afterMs: z.number(), afterMetric: z.string().optional() });
 const exemplarPage = z.object({
   createdAtMs: count,
