@@ -5,7 +5,7 @@
 import { minOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Instance } from "../ring/instance.ts";
-import { type Member, type RingView, servesReads } from "../ring/ring-view.ts";
+import { holdersOf, type Member, type RingView, servesReads } from "../ring/ring-view.ts";
 import { incompleteness, planReads } from "./completeness.ts";
 import { clusterEpochOf, type ReplicaState, stateOf } from "./state.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
@@ -43,8 +43,7 @@ function diskEpochOf({ firstDataAtMs, registeredAtMs }: Instance): number {
 
 /** Of the ingesters that have or had samples. */
 function holderIds({ members, losses }: RingView): string[] {
-  const holders = members.map(({ instance }) => instance).filter(({ hasData }) => hasData);
-  return [...new Set([...holders, ...losses].map(({ id }) => id))];
+  return [...new Set([...holdersOf(members), ...losses].map(({ id }) => id))];
 }
 
 export interface ClusterRecordDependencies {

@@ -12,6 +12,7 @@ import { maxOf } from "../base/arrays.ts";
 import type { Instance } from "../ring/instance.ts";
 import {
   describeMembers,
+  holdersOf,
   localTimeMs,
   type Member,
   type RingView,
@@ -115,8 +116,6 @@ function gapsOf(view: RingView, sinceMs: number): Gap[] {
 function uncheckedGaps(view: RingView, gaps: readonly Gap[]): Gap[] {
   const lost = gaps.filter(({ cause }) => cause !== "unverified");
   if (lost.length === 0) return [];
-  const holdersOf = (members: readonly Member[]): Instance[] =>
-    members.map(({ instance }) => instance).filter(({ hasData }) => hasData);
   const isUnread = (one: Instance): boolean => stateOf(one).writersUnreadSinceMs !== undefined;
   const read = new Set(holdersOf(view.ringMembers).flatMap((one) => (isUnread(one) ? [] : one.id)));
   const untilMs = maxOf(lost.filter(({ id }) => read.has(id)).map((gap) => gap.untilMs));
@@ -132,12 +131,11 @@ export function uncheckedIds(view: RingView, sinceMs = 0): string[] {
 
 function underReplicated(view: RingView, sinceMs: number): UnderReplicated[] {
   const current = quorumOf(view);
-  const holders = view.members.map(({ instance }) => instance).filter(({ hasData }) => hasData);
   const gone = view.losses.filter(({ goneBeforeMs }) => goneBeforeMs !== 0);
-  return [...holders, ...gone].flatMap((entry) =>
+  return [...holdersOf(view.members), ...gone].flatMap((entry) =>
     quorumsOf(stateOf(entry), current, Number.POSITIVE_INFINITY)
-      .filter((quorum) => quorum.untilMs > Math.max(0, sinceMs) && isWeaker(quorum, current))
-      .map((quorum) => ({ ...quorum, id: entry.id })),
+      .map((one) => ({ ...one, id: entry.id, untilMs: localTimeMs(view, entry.id, one.untilMs) }))
+      .filter((one) => one.untilMs > Math.max(0, sinceMs) && isWeaker(one, current)),
   );
 }
 

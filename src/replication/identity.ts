@@ -225,7 +225,14 @@ function unverifiedMs(
 ): number | undefined {
   if (seeds === undefined || before === undefined) return undefined;
   const returnsWithSamples = before.hasData || persisted !== undefined;
-  return returnsWithSamples && isIntact !== true ? nowMs : stateOf(before).unverifiedMs;
+  if (returnsWithSamples && isIntact !== true) return nowMs;
+  const earlierMs = stateOf(before).unverifiedMs;
+  return earlierMs && corrected(earlierMs, before, nowMs);
+}
+
+/** The end of a gap from an earlier run, whose clock may have been behind. Queriers know only the offset of this run. */
+function corrected(timeMs: number, before: Instance | undefined, nowMs: number): number {
+  return Math.max(timeMs, Math.min(nowMs, timeMs + (stateOf(before ?? {}).clockBehindMs ?? 0)));
 }
 
 function ownLoss(
@@ -258,6 +265,11 @@ function ownLoss(
   }
   const uploadedAtMs = persisted?.uploadedDamageAtMs ?? 0;
   if (uploadedAtMs > loss.lostDataAtMs) loss = { lostDataAtMs: uploadedAtMs, goneBeforeMs: goneMs };
+  const correctedMs = corrected(loss.lostDataAtMs, predecessor ?? known, nowMs);
+  if (goneMs > 0 && correctedMs > loss.lostDataAtMs) {
+    goneMs = corrected(goneMs, predecessor ?? known, nowMs);
+    loss = { lostDataAtMs: correctedMs, goneBeforeMs: goneMs };
+  }
   if (predecessor === undefined || hasEnded(predecessor, address)) return loss;
   // A predecessor that has only stopped responding may have accepted its last samples on another copy of this disk.
   return { lostDataAtMs: nowMs, goneBeforeMs: goneMs };

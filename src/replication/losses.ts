@@ -3,7 +3,7 @@ import { maxOf } from "../base/arrays.ts";
 import type { RingDescriptor } from "../ring/descriptor.ts";
 import { hashText } from "../ring/hash-text.ts";
 import { compareText, type Instance, isMember, lossAtMs } from "../ring/instance.ts";
-import type { Loss, RingView } from "../ring/ring-view.ts";
+import { holdersOf, type Loss, type RingView } from "../ring/ring-view.ts";
 import { stateOf } from "./state.ts";
 import { isDisplacedDiskBack } from "./succession.ts";
 
@@ -106,7 +106,7 @@ export type BucketChangesView = Pick<RingView, "members" | "losses" | "minSucces
 export function bucketChangesOf(view: BucketChangesView, nowMs = 0): string {
   const { members, losses, minSuccess } = view;
   const parts = flushedLosses(losses).map(({ id, lostDataAtMs }) => `${id}@${lostDataAtMs}`);
-  const holders = members.map(({ instance }) => instance).filter(({ hasData }) => hasData);
+  const holders = holdersOf(members);
   // The ring may know nothing of the disk before it, which may have uploaded blocks just before it went.
   const newestEpochMs = maxOf(holders.map(({ registeredAtMs }) => registeredAtMs));
   if (newestEpochMs > nowMs - DAY_MS) parts.push(`epoch:${newestEpochMs}`);

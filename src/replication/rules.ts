@@ -11,6 +11,7 @@ export const REPLICA_RULES: ReplicaRules = {
   volatileKey: VOLATILE_KEY,
   lossesOf,
   effective: untilReplaced,
+  behindMs: (instance) => stateOf(instance).clockBehindMs,
   isUnadmitted,
   mayHoldTenant: (instance, tenant) => mayHoldTenant(stateOf(instance).tenantFilter, tenant),
   decideForget,

@@ -5,11 +5,11 @@
 
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import type { Instance } from "../ring/instance.ts";
-import type { RingView } from "../ring/ring-view.ts";
+import { holdersOf, type RingView } from "../ring/ring-view.ts";
 import type { DeletionState } from "./deletion-state.ts";
 import { type Dropped, mergeDropped } from "./dropped.ts";
 import { goneBeforeMs } from "./losses.ts";
-import { hasCopied, requestMarks } from "./repair/marks.ts";
+import { hasCopied, hasEnoughOwners, requestMarks } from "./repair/marks.ts";
 import type { RingMember } from "./ring-member.ts";
 import { type PastQuorum, type Quorum, quorumText, type ReplicaState, stateOf } from "./state.ts";
 import { mayHoldTenant, tenantFilter } from "./tenant-filter.ts";
@@ -124,9 +124,10 @@ export class ReplicaStatePublisher {
   }
 
   async #check(): Promise<void> {
-    const { member, deletions } = this.#deps;
+    const { member, ring, deletions } = this.#deps;
     await Promise.all([
       member.publishState({
+        clockBehindMs: ring.view.behindMs.get(member.instance?.id ?? ""),
         missesDeletions: undefined,
         unreadDeletions: undefined,
         deletedTenants: undefined,
@@ -182,14 +183,10 @@ export class ReplicaStatePublisher {
 
 /** Whether every ingester has compared everything since this one's latest request, and they are enough for a quorum. */
 function isCopied(view: RingView, own: Instance): boolean {
-  const holders = view.members.filter(({ instance }) => instance.hasData);
-  const seen = holders.find(({ instance }) => instance.id === own.id)?.instance;
+  const holders = holdersOf(view.members);
+  const seen = holders.find(({ id }) => id === own.id);
   const mark = requestMarks(view).get(own.id);
   if (mark === undefined || stateOf(seen ?? {}).repairRequest !== stateOf(own).repairRequest)
     return false;
-  const owners = holders.filter(({ instance }) => !instance.readOnly && instance.tokens.length > 0);
-  return (
-    view.countUnits(owners) >= view.minSuccess &&
-    holders.every(({ instance }) => hasCopied(instance, mark))
-  );
+  return hasEnoughOwners(view) && holders.every((one) => hasCopied(one, mark));
 }

@@ -59,6 +59,8 @@ interface Fields {
   unverifiedMs: number;
   /** When its process last stood still, until it has caught up: it may have missed changes of the ring. */
   stalledMs: number;
+  /** How far its clock is behind, for processes that have not heard its heartbeats. */
+  clockBehindMs: number;
   /** Of what `lossAtMs` counts, only samples before this are gone. The rest is in the bucket or under another name. */
   goneBeforeMs: number;
   /** Set by a stop that flushed everything: what `goneBeforeMs` becomes if the disk does not return. */
@@ -152,6 +154,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   progressMs: number("disk_ms"),
   unverifiedMs: number("unverified_ms"),
   stalledMs: number("stalled_ms"),
+  clockBehindMs: number("clock_behind_ms"),
   goneBeforeMs: number("gone_ms"),
   flushedGoneBeforeMs: number("left_gone_ms"),
   replacedBy: text("replaced_by"),

@@ -118,8 +118,12 @@ export async function readRecords(
   }
   listed.sort((left, right) => right.writer.untilMs - left.writer.untilMs);
   // An unreadable record proves no flush. One that has just ended counts as open until a listing shows that.
-  const readOne = async (one: OpenRecord): Promise<OpenRecord> =>
-    (await readRecord(bucket, one.writer, signal).catch(() => undefined)) ?? one;
+  const readOne = async (one: OpenRecord): Promise<OpenRecord> => {
+    const { writer, wal } = (await readRecord(bucket, one.writer, signal).catch(() => one)) ?? one;
+    // A record must last until it is rewritten. If it does not, its writer's clock is behind the bucket's.
+    const isBehind = writer.untilMs < one.writer.untilMs - AHEAD_MS;
+    return { writer: isBehind ? { ...one.writer, id: writer.id } : writer, wal };
+  };
   const read = await Promise.all(listed.slice(0, RECORDS_MAX).map(readOne));
   signal.throwIfAborted();
   return { open: [...read, ...listed.slice(RECORDS_MAX)], ended, ofCluster };

@@ -9,6 +9,8 @@ export interface ReplicaRules {
   lossesOf(ring: RingDescriptor): Loss[];
   /** The entry as lookups must see it. */
   effective(instance: Instance, ring: RingDescriptor): Instance;
+  /** What the instance has published of its clock. */
+  behindMs(instance: Instance): number | undefined;
   isUnadmitted(instance: Instance): boolean;
   mayHoldTenant(instance: Instance, tenant: string): boolean;
   decideForget(view: RingView, options: ForgetOptions): ForgetDecision;

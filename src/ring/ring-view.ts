@@ -264,6 +264,11 @@ export class RingView {
   }
 }
 
+/** The instances that may hold samples. */
+export function holdersOf(members: readonly Member[]): Instance[] {
+  return members.map(({ instance }) => instance).filter(({ hasData }) => hasData);
+}
+
 export function takesWrites({ instance, isAlive }: Member): boolean {
   return isAlive && instance.state === "ACTIVE" && !instance.readOnly;
 }

@@ -109,15 +109,18 @@ export class Ring {
 
   #behindMs(nowMs: number, wallMs: number): Map<string, number> {
     const { heartbeatTimeoutMs, replicas } = this.#options;
-    const offsets = [...(replicas === undefined ? [] : this.#descriptor.keys())].flatMap((id) => {
+    const behind = new Map<string, number>();
+    const offsets: { id: string; ms: number }[] = [];
+    for (const [id, instance] of replicas === undefined ? [] : this.#descriptor) {
       const ms = this.#watch.behindMs(id, nowMs, heartbeatTimeoutMs);
-      return ms === undefined ? [] : [{ id, ms }];
-    });
+      const statedMs = replicas?.behindMs(instance);
+      if (ms !== undefined) offsets.push({ id, ms });
+      else if (statedMs !== undefined) behind.set(id, statedMs);
+    }
     // Clients name the times of their queries, so our clock counts only if it is not behind the median.
     const medianMs = offsets.sort((left, right) => left.ms - right.ms)[(offsets.length - 1) >> 1]
       ?.ms;
     const leadMs = Math.max(wallMs - nowMs, -(medianMs ?? 0));
-    const behind = new Map<string, number>();
     for (const { id, ms } of offsets) {
       const steps = Math.round((ms + leadMs) / SKEW_STEP_MS);
       if (steps > 0) behind.set(id, steps * SKEW_STEP_MS);

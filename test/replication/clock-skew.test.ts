@@ -4,14 +4,21 @@ import { test } from "node:test";
 import { lossWarnings } from "../../src/querier/sources/extras/from-ingesters.ts";
 import { completeSinceMs } from "../../src/querier/sources/ingesters/complete-since.ts";
 import { incompleteness, planReads } from "../../src/replication/completeness.ts";
-import { type ReplicaState, withState } from "../../src/replication/state.ts";
-import { ringOf } from "../../src/ring/descriptor.ts";
+import { entryOf } from "../../src/replication/identity.ts";
+import { lossMark } from "../../src/replication/losses.ts";
+import { type ReplicaState, stateOf, withState } from "../../src/replication/state.ts";
+import { ReplicaStatePublisher } from "../../src/replication/state-publisher.ts";
+import { AHEAD_MS } from "../../src/replication/write-quorums.ts";
+import { keyOf, REFRESH_MS, readRecords, recordText } from "../../src/replication/writer-record.ts";
+import { ringOf, tombstone } from "../../src/ring/descriptor.ts";
 import { RING_VALUE } from "../../src/ring/ring-value.ts";
 import { instance, NOW_MS } from "../ring/fixture.ts";
 import { KEY, RingNode } from "../ring/member-fixture.ts";
+import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 
 const HOUR_MS = 3_600_000;
+const TWO_COPIES = { copies: 2, zones: 1 };
 const LOOK_BACK_MS = 13 * HOUR_MS;
 
 interface Peer {
@@ -70,4 +77,71 @@ test("the clock of most members counts if ours is behind too, and that of one do
   assert.match(incompleteness(planReads(slow, 0, NOW_MS + HOUR_MS), []) ?? "", /i-0, i-1 left/);
   const right = await viewOf({ isLost: true }, { isLost: true }, ahead);
   assert.equal(incompleteness(planReads(right, 0, NOW_MS + HOUR_MS), []), undefined);
+});
+
+test("a querier that has heard no heartbeat of a departed member takes the offset that it published", async () => {
+  const clock = new TestClock(NOW_MS);
+  const lostMs = NOW_MS - HOUR_MS;
+  const own = instance("i-0", { heartbeatMs: lostMs, lostDataAtMs: lostMs });
+  let metadata = own.metadata;
+  const publisher = new ReplicaStatePublisher({
+    ...{ clock, retentionPeriodMs: LOOK_BACK_MS, tenants: () => [], quorum: () => TWO_COPIES },
+    ring: { view: await viewOf({ behindMs: HOUR_MS }, {}, {}) },
+    member: {
+      instance: own,
+      publishState: async (changes) => {
+        metadata = withState(metadata, changes);
+      },
+    },
+    localBlocks: async () => undefined,
+  });
+  await publisher.start();
+  publisher.stop();
+  const { store, watch } = new RingNode("querier", { clock });
+  const departed = tombstone({ ...own, metadata }, lostMs);
+  const others = [instance("i-1", { lostDataAtMs: NOW_MS }), instance("i-2")];
+  store.update(KEY, RING_VALUE, () => ringOf([departed, ...others]));
+  await clock.advance(1000);
+  const plan = planReads(watch.view, NOW_MS - LOOK_BACK_MS, NOW_MS - 60_000);
+  assert.match(incompleteness(plan, []) ?? "", /i-0, i-1 left the ring or lost/);
+});
+
+test("a past quorum of a member whose clock is behind ends when it was last used", async () => {
+  const state = { quorums: [{ copies: 1, zones: 1, untilMs: NOW_MS - HOUR_MS }] };
+  const view = await viewOf({ behindMs: HOUR_MS, state }, {}, {});
+  const warning = (minTimeMs: number): string =>
+    incompleteness(planReads(view, 0, minTimeMs), view.members.slice(0, 1)) ?? "";
+  assert.match(warning(NOW_MS - 60_000), /fewer copies, and those on i-0/);
+  assert.equal(warning(NOW_MS + 60_000), "");
+});
+
+test("the record of a writer whose clock is behind is dated by the bucket", async () => {
+  const bucket = new MemoryBucket(new TestClock(NOW_MS));
+  const untilMsOf = async (statedMs: number): Promise<number | undefined> => {
+    await bucket.put(keyOf({ epochMs: 1 }), Buffer.from(recordText("w", statedMs, {})));
+    const [record] = (await readRecords(bucket, new AbortController().signal)).open;
+    assert.equal(record?.writer.id, "w");
+    return record.writer.untilMs;
+  };
+  assert.equal(await untilMsOf(NOW_MS - HOUR_MS), NOW_MS + AHEAD_MS + REFRESH_MS);
+  assert.equal(await untilMsOf(NOW_MS + AHEAD_MS), NOW_MS + AHEAD_MS);
+});
+
+test("a member that restarts with a corrected clock dates its open gaps again", () => {
+  const endMs = NOW_MS - 2 * HOUR_MS;
+  const stated = { clockBehindMs: HOUR_MS, unverifiedMs: endMs };
+  const restarted = (state: ReplicaState) => {
+    const before = instance("i-0", {
+      ...{ heartbeatMs: endMs + 1000, registeredAtMs: 1, firstDataAtMs: 1, lostDataAtMs: endMs },
+      ...{ hasData: true, metadata: withState({}, state) },
+    });
+    const persisted = { tokens: Uint32Array.of(1), registeredAtMs: 1 };
+    const arrival = { address: before.address, persisted, seeds: [], isIntact: true };
+    return entryOf(ringOf([before]), instance("i-0"), NOW_MS, arrival).instance;
+  };
+  const entry = restarted(stated);
+  assert.equal(entry.lostDataAtMs, endMs + HOUR_MS);
+  assert.equal(stateOf(entry).unverifiedMs, endMs + HOUR_MS);
+  const closed = [lossMark({ id: "i-0", zone: "", lostDataAtMs: endMs })];
+  assert.equal(restarted({ ...stated, closed }).lostDataAtMs, endMs);
 });

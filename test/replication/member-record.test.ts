@@ -26,7 +26,8 @@ interface Life {
 
 function newSite() {
   let nowMs = 1_700_000_000_000;
-  const bucket = new MemoryBucket({ nowMs: () => nowMs });
+  const bucketClock = { nowMs: () => nowMs };
+  const bucket = new MemoryBucket(bucketClock);
   let walCount = 0;
   const newDisk = async () => {
     const disk = new MemoryFileSystem();
@@ -112,7 +113,7 @@ function newSite() {
       warning: () => incompleteness(planReads(first.watch.view), []) ?? "",
     };
   };
-  return { bucket, start };
+  return { bucket, bucketClock, start };
 }
 
 type Cluster = Awaited<ReturnType<ReturnType<typeof newSite>["start"]>>;
@@ -262,9 +263,12 @@ test("a flush does not hide a loss that the members learned of from the old ring
 
 for (const text of ["", '{"id":"single","until_ms":1700000000000}']) {
   for (const when of ["run", "are down"]) {
-    test(`members remember ${text ? "an open" : "an ended"} record that is deleted while they ${when}`, async () => {
-      const { bucket, start } = newSite();
+    test(`members remember ${text ? "an open" : "an ended"} record that is deleted while they ${when}`, async (t) => {
+      const { bucket, bucketClock, start } = newSite();
       const key = `${PREFIX}7.json`;
+      // An open record is written before the time that it states.
+      if (text)
+        t.mock.method(bucketClock, "nowMs", () => 1_700_000_000_000 - 900_000, { times: 1 });
       await bucket.put(key, Buffer.from(text));
       let cluster = await start();
       if (when === "run") await bucket.delete(key).then(() => cluster.push(15));

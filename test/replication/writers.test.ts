@@ -5,6 +5,7 @@ import { absentWritersWarning } from "../../src/replication/absent-writers.ts";
 import { watchBucketChanges } from "../../src/replication/bucket-changes.ts";
 import { entryOf } from "../../src/replication/identity.ts";
 import { type ReplicaState, stateOf, withState } from "../../src/replication/state.ts";
+import { AHEAD_MS } from "../../src/replication/write-quorums.ts";
 import { isCoveredBy, readRecords, recordText } from "../../src/replication/writer-record.ts";
 import { WriterRecords } from "../../src/replication/writers.ts";
 import type { Instance } from "../../src/ring/instance.ts";
@@ -14,6 +15,8 @@ import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { settle, TestClock } from "../testkit/test-clock.ts";
 
 const WRITER = { epochMs: 7, untilMs: 1000, id: "single" };
+/** The clock of the bucket when that record was written. */
+const WRITTEN = { nowMs: () => WRITER.untilMs - AHEAD_MS };
 const KEY = `__mimir_cluster/muninn-writers/${WRITER.epochMs}.json`;
 const SERVING = { state: "ACTIVE", serving: true, hasData: true, lostDataAtMs: 0 } as const;
 const PEER = instance("b", { ...SERVING, registeredAtMs: 1, firstDataAtMs: 1 });
@@ -24,7 +27,7 @@ const EMPTIED = { ...ORIGINAL, registeredAtMs: 9, lostDataAtMs: 9 };
 async function member(
   own: Instance,
   peers: Instance[],
-  { isFlushed = false, bucket = new MemoryBucket() } = {},
+  { isFlushed = false, bucket = new MemoryBucket(WRITTEN) } = {},
 ) {
   const clock = new TestClock(0);
   const state: ReplicaState = {};
@@ -157,7 +160,7 @@ test("queries warn until some ingester has read the records", async (t) => {
 });
 
 test("the writer that ran last is found among any number of records", async () => {
-  let nowMs = 0;
+  let nowMs = WRITTEN.nowMs();
   const bucket = new MemoryBucket({ nowMs: () => ++nowMs });
   for (let epoch = 100; epoch < 140; epoch++) {
     await bucket.put(KEY.replace("7", `${epoch}`), Buffer.from('{"id":"old","until_ms":5}'));
@@ -172,8 +175,10 @@ test("the writer that ran last is found among any number of records", async () =
 
 test("an unreadable record counts as a writer, hides no other, and keeps its time", async () => {
   for (const text of ["{", "x".repeat(5000)]) {
-    const bucket = new MemoryBucket();
+    let nowMs = 0;
+    const bucket = new MemoryBucket({ nowMs: () => nowMs });
     await bucket.put(KEY.replace("7", "8"), Buffer.from(text));
+    nowMs = WRITTEN.nowMs();
     const { seen, clock } = await member(PEER, [], { bucket });
     await clock.advance(10_000);
     await settle();
@@ -243,7 +248,10 @@ test("after a crash, only the same directory covers a record", () => {
 
 test("the blocks of a writer are still read after its record is deleted", async () => {
   for (const isFlushed of [false, true]) {
-    const { bucket, clock, state } = await member(PEER, []);
+    let nowMs = WRITTEN.nowMs();
+    const bucket = new MemoryBucket({ nowMs: () => nowMs });
+    const { clock, state } = await member(PEER, [], { bucket });
+    nowMs = 0;
     if (isFlushed) await bucket.put(KEY, new Uint8Array());
     await clock.advance(10_000);
     await settle();
@@ -263,7 +271,7 @@ test("a disk gives up its record if a later life or a copy has written it", asyn
     ["6", "at the start"],
     ["6", "while it runs"],
   ] as const) {
-    const [bucket, clock] = [new MemoryBucket(), new TestClock(100)];
+    const [bucket, clock] = [new MemoryBucket(WRITTEN), new TestClock(100)];
     const text = recordText("copy", 1000, { walId: "w", walProgress });
     const wal = { walId: "w", walEnd: "5" };
     const own = { ...FORMER };

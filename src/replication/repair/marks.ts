@@ -2,7 +2,7 @@
 import type { RingDescriptor } from "../../ring/descriptor.ts";
 import { hashText } from "../../ring/hash-text.ts";
 import type { Instance } from "../../ring/instance.ts";
-import type { Loss, RingView } from "../../ring/ring-view.ts";
+import { holdersOf, type Loss, type RingView } from "../../ring/ring-view.ts";
 import { isRepaired } from "../losses.ts";
 import { MARKS_MAX, stateOf } from "../state.ts";
 
@@ -10,20 +10,18 @@ export function hasCopied(instance: Instance, mark: string): boolean {
   return stateOf(instance).copied?.includes(mark) ?? false;
 }
 
-function holdersOf({ members }: RingView): Instance[] {
-  return members.map(({ instance }) => instance).filter(({ hasData }) => hasData);
-}
-
 /** Whether the ingesters that own keys, and so take copies, can hold a quorum of them. */
 export function hasEnoughOwners(view: RingView): boolean {
-  const owners = view.members.filter(({ instance }) => instance.hasData && !instance.readOnly);
+  const owners = view.members.filter(
+    ({ instance }) => instance.hasData && !instance.readOnly && instance.tokens.length > 0,
+  );
   return view.countUnits(owners) >= view.minSuccess;
 }
 
 /** Of all in the ring that decides who owns a key. */
 export function ownersHash(view: RingView): number {
   const { options, spansZones } = view;
-  const owners = holdersOf(view).map((one) => [
+  const owners = holdersOf(view.members).map((one) => [
     one.id,
     one.zone,
     one.registeredAtMs,
@@ -40,7 +38,7 @@ export function ownersHash(view: RingView): number {
  * another ring or replication factor do not count.
  */
 export function requestMarks(view: RingView): Map<string, string> {
-  const asking = holdersOf(view).filter((one) => (stateOf(one).repairRequest ?? 0) > 0);
+  const asking = holdersOf(view.members).filter((one) => (stateOf(one).repairRequest ?? 0) > 0);
   if (asking.length === 0) return new Map();
   const ring = ownersHash(view);
   return new Map(
@@ -59,7 +57,7 @@ export function shareOf(newestFirst: readonly Loss[], view: RingView, id = ""): 
   if (newestFirst.length <= MARKS_MAX) return newestFirst;
   const half = MARKS_MAX / 2;
   const older = newestFirst.slice(half);
-  const place = holdersOf(view).filter((one) => one.id < id).length;
+  const place = holdersOf(view.members).filter((one) => one.id < id).length;
   const first = ((place * half) / 2) % older.length;
   return [...newestFirst.slice(0, half), ...[...older, ...older].slice(first, first + half)];
 }
