@@ -11,14 +11,11 @@ import { CorruptionError, OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { LogFields, Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
-import { unlessMissing } from "../base/own-files.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
-import { localTombstones } from "../blocks/bucket-tombstones.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { type PastDeletion, readDeletionHistory } from "../blocks/deletions/deletions-store.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { parseSeriesSelector } from "../promql/syntax/series-selector.ts";
-import { TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
 import { discardFile } from "../tsdb/data-remover.ts";
 import { parseSegmentName } from "../tsdb/wal/format.ts";
 import type { DeletedRange } from "./local-blocks.ts";
@@ -28,8 +25,6 @@ import type { Tenant, Tenants } from "./tenants.ts";
 
 /** Deletions stay in force long enough to cover a shorter delay. */
 const DELAY_MIN_MS = 3_600_000;
-/** A request stays pending for a day, so a compactor will see a block that is uploaded while it is younger than this. */
-const MAY_FINISH_MS = 18 * 3_600_000;
 /** A block that is this much older than the end of a deletion was seen by the compactor, or was uploaded late. */
 const SEEN_AFTER_MS = 2 * DELAY_MIN_MS;
 const REQUESTS_MAX = 16;
@@ -147,7 +142,7 @@ export class MissedDeletions {
         }
         if (history === undefined) return;
         const blocks = blocksOf(tenant);
-        await this.#apply(tenant, history, { blocks, late: blocks, lastWriteMs });
+        await this.#apply(tenant, history, { blocks, late: [], lastWriteMs });
       } catch (err) {
         this.#reportMissed({ err, user });
       }
@@ -327,8 +322,8 @@ export class MissedDeletions {
   }
 
   /**
-   * `blocks` were complete before `history` was read. The `late` ones also get the pending deletions that may finish before a
-   * compactor sees these blocks. Others may be abandoned, which tombstones would not follow.
+   * `blocks` were complete before `history` was read. The `late` ones are about to be uploaded, and a pending deletion may finish
+   * before a compactor sees them. They get no tombstones until it has, because it may be abandoned.
    */
   async #apply(
     tenant: Tenant,
@@ -343,8 +338,6 @@ export class MissedDeletions {
     const unseen = this.#unseen(tenant, history);
     const pending = unseen.filter(({ inForceUntilMs }) => inForceUntilMs === Infinity);
     const finished = unseen.filter(({ inForceUntilMs }) => inForceUntilMs !== Infinity);
-    const nowMs = this.#deps.clock.nowMs();
-    const ending = pending.filter(({ requestedAtMs }) => nowMs - requestedAtMs >= MAY_FINISH_MS);
     for (const { ulid, minTimeMs, maxTimeMs } of tenant.blocks.metas) {
       const isUnchecked = this.#pending.has(ulid);
       const writtenByMs = Math.min(this.#pending.get(ulid) ?? lastWriteMs, ulidTimeMs(ulid));
@@ -362,14 +355,9 @@ export class MissedDeletions {
         );
       }
       const final = isOlder ? missed : [];
-      const early = isUnchecked || late.includes(ulid) ? ending : [];
       const isRecent = final.some((one) => one.inForceUntilMs - ulidTimeMs(ulid) < SEEN_AFTER_MS);
-      // Earlier tombstones may be those of a deletion that is pending or was abandoned.
-      if (early.length > 0) escapedBlocks.delete(ulid);
-      else if (isRecent && !(await this.#hasTombstones(tenant, ulid))) escapedBlocks.add(ulid);
-      const deletions = [...final, ...early];
-      if (deletions.length > 0)
-        await tenant.blocks.addTombstones(ulid, deletions.flatMap(rangesOf));
+      if (isRecent || (pending.length > 0 && late.includes(ulid))) escapedBlocks.add(ulid);
+      if (final.length > 0) await tenant.blocks.addTombstones(ulid, final.flatMap(rangesOf));
     }
     this.#seen.noteRead(tenant, {
       blocks,
@@ -381,11 +369,6 @@ export class MissedDeletions {
     if (checked.length > 0 && this.#pending.size === 0) {
       await discardFile(this.#deps.files, this.#pendingFile);
     }
-  }
-
-  async #hasTombstones({ blocks }: Tenant, ulid: string): Promise<boolean> {
-    const path = `${blocks.directory(ulid)}/${TOMBSTONES_FILE}`;
-    return (await unlessMissing(localTombstones(this.#deps.files, path))) !== undefined;
   }
 
   async #loadPending(): Promise<void> {

@@ -173,17 +173,14 @@ test("the first push after a suspension stays", async () => {
   assert.deepEqual(await world.names(), ["backfill"]);
 });
 
-for (const [hours, names] of [
-  [2, ["old"]],
-  [23, []],
-] as const) {
-  test(`after ${hours} hours down, a pending deletion ${names.length ? "can still be abandoned" : "applies, as it may finish at once"}`, async () => {
+for (const hours of [2, 23, 365 * 24]) {
+  test(`after ${hours} hours down, a pending deletion can still be abandoned`, async () => {
     const world = await new World().start();
     await world.push("old");
     await changeDeletions(world.bucket, "a", () => [DELETION]);
     await world.start({ nowMs: START + hours * HOUR });
     await changeDeletions(world.bucket, "a", () => []);
-    assert.deepEqual(await world.names(), names);
+    assert.deepEqual(await world.names(), ["old"]);
   });
 }
 
@@ -207,13 +204,21 @@ test("a block that is uploaded as a deletion finishes gets tombstones in the buc
   assert.equal(await deletedInBucket((world) => world.finishDeletion(START + 30_000)), 1);
 });
 
-test("an uploaded block gets no tombstones of a pending deletion in the bucket", async () => {
-  const restart = async (world: World): Promise<void> => {
-    await world.start({ modifiedMs: START - 2 * HOUR });
-    const other = { ...DELETION, id: "01ARZ3NDEKTSV4RRFFQ69G5FAW", selectors: ["other"] };
-    await finishDeletions(world.bucket, "a", [other], START + 30_000);
-  };
-  assert.equal(await deletedInBucket(restart), 0);
+test("so does one that is uploaded hours after it was cut", async () => {
+  const world = await new World().start();
+  await world.push("old");
+  world.setBucketDown(true);
+  await assert.rejects(world.fixture.flush());
+  world.setBucketDown(false);
+  await changeDeletions(world.bucket, "a", () => [DELETION]);
+  await world.start({ nowMs: START + 23 * HOUR });
+  assert.deepEqual(await world.names(), ["old"]);
+  const [ulid = ""] = (await world.files.list("/data/tsdb/a")).filter(isUlid);
+  assert.equal(await readTombstones(world.bucket, "a", ulid), undefined);
+  await world.finishDeletion(START + 23 * HOUR + 30_000);
+  await world.clock.advance(61_000);
+  assert.deepEqual(await world.names(), []);
+  assert.equal((await readTombstones(world.bucket, "a", ulid))?.tombstones.size, 1);
 });
 
 test("the example of docs/formats/seen-deletions.md is read and written", async () => {
