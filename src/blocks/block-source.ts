@@ -25,7 +25,8 @@ export function hintedShippedUntilMs({
   compaction,
 }: Pick<BlockMeta, "compaction">): number | undefined {
   const hint = compaction.hints?.find((one) => one.startsWith(SHIPPED_HINT));
-  return hint === undefined ? undefined : Math.max(0, Number(hint.slice(SHIPPED_HINT.length)) || 0);
+  const untilMs = hint === undefined ? undefined : Number(hint.slice(SHIPPED_HINT.length));
+  return untilMs === undefined || Number.isSafeInteger(untilMs) ? untilMs : 0;
 }
 
 /** Queriers read Prometheus from the end of its uploads, which another input of a merge must not move. */

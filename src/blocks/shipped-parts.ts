@@ -16,14 +16,6 @@ export class ShippedParts {
     return this.#metas.has(ulid);
   }
 
-  /** The ULIDs of the remembered blocks and of what they were made of. */
-  ancestry(): string[] {
-    return [...this.#metas.values()].flatMap(({ ulid, compaction }) => [
-      ulid,
-      ...compaction.sources,
-    ]);
-  }
-
   add(meta: BlockMeta): void {
     this.#metas.set(meta.ulid, meta);
   }

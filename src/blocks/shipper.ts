@@ -4,7 +4,6 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../base/clock.ts";
-import { CorruptionError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { unlessMissing } from "../base/own-files.ts";
@@ -14,9 +13,7 @@ import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
 import { formatBlockMeta } from "../tsdb/block/format-block-meta.ts";
 import { INGESTER, OUT_OF_ORDER_HINT } from "./block-source.ts";
 import { readListedMeta } from "./bucket-index-builder.ts";
-import { readDeletionHistory } from "./deletions/deletions-store.ts";
-import { repeatedSpans, tombstonesFor } from "./deletions/repeated-samples.ts";
-import type { TimeSpan } from "./deletions/time-spans.ts";
+import { tombstonesOfUpload } from "./deletions/repeated-samples.ts";
 import { ensureStamp, withStamp } from "./ingested.ts";
 import { CHUNKS_DIRECTORY, INDEX_FILE, isUlid, META_FILE } from "./layout.ts";
 import { withoutOwnLabels } from "./own-labels.ts";
@@ -130,8 +127,7 @@ export class Shipper {
         const shipped = new Set([...known, ...kept]);
         const isStored = isMadeOf(meta, shipped) || this.#parts?.addUpTo(meta);
         if (!isStored && (await this.#hasSamples(meta))) {
-          const ancestry = shipped.union(new Set(this.#parts?.ancestry()));
-          await this.#upload(meta, repeatedSpans(meta, ancestry), signal);
+          await this.#upload(meta, shipped, signal);
           uploaded++;
         } else if (meta.compaction.parents?.length === 1) {
           // Prometheus rewrites a single block only to apply its tombstones, which may have come and gone since the last look.
@@ -140,6 +136,10 @@ export class Shipper {
         kept.add(ulid);
         this.#parts?.add(meta);
       }
+    } catch (error) {
+      // Blocks that are gone may be the parents of one that waits.
+      for (const ulid of known) kept.add(ulid);
+      throw error;
     } finally {
       if (!isSame(known, kept)) await this.#write(kept);
       this.#shipped = kept;
@@ -205,10 +205,9 @@ export class Shipper {
     return bytes === undefined ? undefined : parseBlockMeta(bytes, file);
   }
 
-  /** `repeated`: the times at which it has samples that were uploaded before. */
   async #upload(
     meta: BlockMeta,
-    repeated: readonly TimeSpan[],
+    shipped: ReadonlySet<string>,
     signal: AbortSignal | undefined,
   ): Promise<void> {
     const { clock, metrics, logger } = this.#deps;
@@ -224,7 +223,11 @@ export class Shipper {
         : undefined;
       const metaJson = formatBlockMeta(withStamp({ ...meta, thanos }, stamp));
       const block = { tenant, ulid, directory: `${directory}/${ulid}`, metaJson };
-      const tombstones = () => this.#endedDeletions(ulid, thanos.labels, repeated);
+      const isShipped = (one: string): boolean =>
+        shipped.has(one) || this.#parts?.has(one) === true;
+      const tombstones = async (): Promise<Uint8Array | undefined> =>
+        this.#parts &&
+        tombstonesOfUpload({ ...block, meta: { ...meta, thanos }, isShipped }, this.#deps);
       await uploadBlock(
         { ...block, resolutionMs: thanos.resolutionMs, tombstones },
         this.#deps,
@@ -238,39 +241,6 @@ export class Shipper {
     metrics.lastUploadSeconds.set(clock.nowMs() / 1000);
     const durationMs = Math.round(clock.monotonicMs() - startMs);
     logger.info({ user: tenant, block: ulid, durationMs }, "uploaded a block");
-  }
-
-  /** Pending deletions are left to the compactor, since they can still be abandoned. */
-  async #endedDeletions(
-    ulid: string,
-    labels: ThanosSection["labels"],
-    spans: readonly TimeSpan[],
-  ): Promise<Uint8Array | undefined> {
-    if (spans.length === 0) return undefined;
-    const { bucket, files, logger } = this.#deps;
-    const { tenant: user, directory } = this.#options;
-    try {
-      const history = await readDeletionHistory(bucket, user);
-      const ended = history.filter(({ inForceUntilMs }) => inForceUntilMs !== Infinity);
-      const block = { directory: `${directory}/${ulid}`, labels: withoutOwnLabels(labels), spans };
-      const found = await tombstonesFor(files, block, ended);
-      if (found !== undefined) {
-        const evidence = `it repeats uploaded samples that series deletions ${found.ids.join(", ")} removed`;
-        logger.info(
-          { user, block: ulid, reason: "series-deleted", evidence },
-          "adding tombstones to an upload",
-        );
-      }
-      return found?.bytes;
-    } catch (err) {
-      // Prometheus drops its blocks in the end, so a corrupt file must not hold up uploads.
-      if (!(err instanceof CorruptionError)) throw err;
-      logger.error(
-        { err, user, block: ulid },
-        "cannot apply finished series deletions to an upload: repeat the delete_series requests for its time",
-      );
-      return undefined;
-    }
   }
 
   async #thanosSection({ ulid, thanos }: BlockMeta): Promise<ThanosSection> {

@@ -259,25 +259,16 @@ test("a block whose parents were never seen is skipped if shipped blocks add up 
 });
 
 test("a compacted block does not bring back what a finished deletion took from its uploaded parents", async () => {
-  const old = { ulid: ulid(1), minTimeMs: 0, maxTimeMs: 3 };
-  const fresh = { ulid: ulid(2), minTimeMs: 3, maxTimeMs: 5 };
-  const unseen = { ulid: ulid(8), minTimeMs: 0, maxTimeMs: 10 };
-  for (const [what, selector, sources, parents, isFinished, expected] of [
-    [
-      "a new parent",
-      'm{site="eu"}',
-      [1, 2],
-      [old, fresh],
-      true,
-      [
-        [2, 2],
-        [5, 7],
-      ],
-    ],
-    ["unseen parents", '{site="eu"}', [1, 2], [unseen], true, [[2, 7]]],
-    ["other labels", 'm{site!="eu"}', [1, 2], [unseen], true, undefined],
-    ["no uploaded ancestor", "m", [2, 3], [unseen], true, undefined],
-    ["a pending deletion", "m", [1, 2], [unseen], false, undefined],
+  const old = { ulid: ulid(1), minTimeMs: 0, maxTimeMs: 8 };
+  const backfill = { ulid: ulid(2), minTimeMs: 3, maxTimeMs: 10 };
+  const later = { ulid: ulid(2), minTimeMs: 8, maxTimeMs: 10 };
+  for (const [what, selector, parents, isFinished, expected, warns] of [
+    ["a later parent", '{site="eu"}', [old, later], true, "2-7", false],
+    ["an overlapping parent", 'm{site="eu"}', [old, backfill], true, "2-2", true],
+    ["no uploaded parent", "m", [later], true, undefined, true],
+    ["other labels", 'm{site!="eu"}', [old, backfill], true, undefined, false],
+    ["other series", "n", [old, backfill], true, undefined, false],
+    ["a pending deletion", "m", [old, backfill], false, undefined, false],
   ] as const) {
     const port = new Port();
     const options = { source: "sidecar", levelMax: Infinity, labels: { site: "eu" } };
@@ -293,13 +284,18 @@ test("a compacted block does not bring back what a finished deletion took from i
     await changeDeletions(port.bucket, "t", () => [deletion]);
     if (isFinished) await finishDeletions(port.bucket, "t", [deletion], 99);
     await port.files.removeDirectory(`${DIRECTORY}/${ulid(1)}`);
-    const history = { sources: sources.map((index) => ulid(index)), parents };
-    await port.write(10, { level: 3, samples: 9, history, minTimeMs: 0 });
+    await port.write(10, { level: 3, samples: 9, history: { parents }, minTimeMs: 0 });
+    // Neither a corrupt pending list nor a failed attempt before a restart matters.
+    await port.bucket.put("t/series-deletions.json", Buffer.from("{"));
+    port.bucket.before = () => Promise.reject(new Error("down"));
+    await assert.rejects(port.shipper(options).ship(), /down/);
+    port.bucket.before = () => undefined;
     assert.deepEqual(await port.shipper(options).ship(), { uploaded: 1 }, what);
     const [ranges] = (await readTombstones(port.bucket, "t", ulid(10)))?.tombstones.values() ?? [];
-    assert.deepEqual(
-      ranges?.map((one) => [one.minTimeMs, one.maxTimeMs]),
-      expected,
+    assert.equal(ranges?.map((one) => `${one.minTimeMs}-${one.maxTimeMs}`).join(), expected, what);
+    assert.equal(
+      port.logger.lines.some(({ message }) => message.includes("may be a backfill")),
+      warns,
       what,
     );
   }

@@ -48,6 +48,14 @@ export async function changeDeletions(
   return await changeList(bucket, seriesDeletionsFile(tenant), change);
 }
 
+/** Those that have ended. Throws as `readDeletionList` does. */
+export async function readFinishedDeletions(
+  bucket: Bucket,
+  tenant: string,
+): Promise<readonly SeriesDeletion[]> {
+  return (await readList(bucket, finishedFile(tenant))).deletions;
+}
+
 export interface PastDeletion extends SeriesDeletion {
   /** Applies to samples written before this time. Infinity while it is pending. */
   readonly inForceUntilMs: number;
@@ -57,10 +65,10 @@ export interface PastDeletion extends SeriesDeletion {
 export async function readDeletionHistory(bucket: Bucket, tenant: string): Promise<PastDeletion[]> {
   // In this order, so that one that finishes in between is seen.
   const pending = await readList(bucket, seriesDeletionsFile(tenant));
-  const finished = await readList(bucket, finishedFile(tenant));
+  const finished = await readFinishedDeletions(bucket, tenant);
   return [
     ...pending.deletions.map((one) => ({ ...one, inForceUntilMs: Infinity })),
-    ...finished.deletions.map((one) => ({ ...one, inForceUntilMs: one.requestedAtMs })),
+    ...finished.map((one) => ({ ...one, inForceUntilMs: one.requestedAtMs })),
   ];
 }
 
