@@ -312,11 +312,12 @@ export class Inventories {
 export function missingFile(
   { ulid, thanos, stats }: BlockMeta,
   listed: Inventory["listed"],
+  hasChunks = stats.numChunks > 0,
 ): [string, string][] {
   const { files } = listed.get(ulid) as ListedBlock;
   const known = thanos?.files ?? [];
   // Prometheus does not list a block's files.
-  const first = known.length === 0 && stats.numChunks > 0 ? [`${CHUNKS_DIRECTORY}/000001`] : [];
+  const first = known.length === 0 && hasChunks ? [`${CHUNKS_DIRECTORY}/000001`] : [];
   const wanted: BlockFile[] = [...[INDEX_FILE, ...first].map((path) => ({ path })), ...known];
   const bad = wanted.find(({ path, sizeBytes }) => {
     const found = files.get(path)?.sizeBytes;

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { changeDeletions, readDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { ulid } from "../blocks/bucket-fixture.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
+import { deleteSeries } from "./observed-round.ts";
 import { uploadHours } from "./small-day.ts";
 import { A, B, liveCounts } from "./stored-data.ts";
 
@@ -46,4 +47,17 @@ test("a deletion that is dated in the future destroys nothing, also once its tim
 test("one that is dated a few seconds ahead is applied", async () => {
   const { tenant } = await afterRequest(2000);
   assert.deepEqual(await liveCounts(tenant), { [A]: 59, [B]: 120 });
+});
+
+test("a step forward just before a request does not put it on hold", async (t) => {
+  const tenant = new TestTenant();
+  await uploadHours(tenant);
+  const compactor = tenant.compactor();
+  await tenant.clock.advance(HOUR_MS);
+  await compactor.clean();
+  const atMs = tenant.clock.nowMs() + 300_000;
+  t.mock.method(tenant.clock, "nowMs", () => atMs);
+  await deleteSeries(tenant, "up", 0, HOUR_MS);
+  await compactor.clean();
+  assert.equal((await readDeletions(tenant.bucket, TENANT))[0]?.requestedAtMs, atMs);
 });

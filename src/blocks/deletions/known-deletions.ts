@@ -57,6 +57,8 @@ export interface KnownState {
 interface Entry {
   cuts: SeriesCuts;
   version: string;
+  /** The wall clock less the monotonic one, at the last use. */
+  clockOffsetMs: number;
   /** A request that is dated in the future. */
   early?: SeriesDeletion | undefined;
   /** When the last read began that succeeded, and the last that ended at all. */
@@ -130,6 +132,11 @@ export class KnownDeletions {
     const { clock } = this.#deps;
     const { refreshPeriodMs, staleMaxMs, disabledPeriodMs } = this.#options;
     const entry = this.#entryOf(tenant);
+    const offsetMs = clock.nowMs() - clock.monotonicMs();
+    // After a step back, a known request may be dated in the future.
+    if (offsetMs < entry.clockOffsetMs - STEP_BACK_MS && !entry.cuts.areNone)
+      entry.readAtMs = -Infinity;
+    entry.clockOffsetMs = offsetMs;
     const ageMs = clock.monotonicMs() - entry.readAtMs;
     const hasFailed = entry.failure !== undefined;
     const isDue = ageMs >= (isEnabled || hasFailed ? refreshPeriodMs : disabledPeriodMs);
@@ -159,7 +166,10 @@ export class KnownDeletions {
 
   /** Somebody has just changed them here. */
   learn(tenant: string, list: DeletionList): void {
-    update(this.#entryOf(tenant), list, this.#deps.clock.monotonicMs());
+    const { clock } = this.#deps;
+    const entry = this.#entryOf(tenant);
+    update(entry, list, clock.monotonicMs());
+    entry.clockOffsetMs = clock.nowMs() - clock.monotonicMs();
   }
 
   #entryOf(tenant: string): Entry {
@@ -169,6 +179,7 @@ export class KnownDeletions {
       entry = {
         cuts: new SeriesCuts([]),
         version: "",
+        clockOffsetMs: this.#deps.clock.nowMs() - this.#deps.clock.monotonicMs(),
         knownAtMs: Number.NEGATIVE_INFINITY,
         failure: undefined,
         readAtMs: Number.NEGATIVE_INFINITY,

@@ -5,9 +5,10 @@
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import { filesId, foldersWithBlock, listBlockFiles } from "../../blocks/block-listing.ts";
+import { readBucketTimeMs, STEP_BACK_MS } from "../../blocks/bucket-time.ts";
 import { encodeDeletionMark, readDeletionMark } from "../../blocks/deletion-mark.ts";
 import { changeDeletions, finishDeletions } from "../../blocks/deletions/deletions-store.ts";
-import { MISDATED_MS } from "../../blocks/deletions/series-deletions.ts";
+import { MISDATED_MS, misdated } from "../../blocks/deletions/series-deletions.ts";
 import {
   blockFile,
   blockFolders,
@@ -62,7 +63,10 @@ export class Executor {
       return true;
     }
     if (action.kind === "hold-deletions") {
-      const ids = new Set(action.deletions.map(({ id }) => id));
+      // The plan's time is extrapolated from a reading that may be a minute old.
+      const latestMs = (await readBucketTimeMs(bucket, signal)) + STEP_BACK_MS;
+      const ids = new Set(misdated(action.deletions, latestMs).map(({ id }) => id));
+      if (ids.size === 0) return false;
       await changeDeletions(bucket, tenant, (all) =>
         all.map((one) => (ids.has(one.id) ? { ...one, requestedAtMs: MISDATED_MS } : one)),
       );

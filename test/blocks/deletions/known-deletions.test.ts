@@ -125,6 +125,16 @@ test("every read warns of a request that is dated in the future", async () => {
   assert.deepEqual(await read(), [0, 4]);
 });
 
+test("so do reads right after the clock that dated it is corrected", async (t) => {
+  const { bucket, clock, deletions, read } = querier(true);
+  const requestedAtMs = clock.nowMs() + 86_400_000;
+  const ahead = t.mock.method(clock, "nowMs", () => requestedAtMs);
+  deletions.learn("t", await changeDeletions(bucket, "t", () => [{ ...DELETION, requestedAtMs }]));
+  assert.deepEqual(await read(), [0, 0]);
+  ahead.mock.restore();
+  assert.deepEqual(await read(), [0, 4]);
+});
+
 test("delete_series up to now is refused after both clocks have stepped back", async (t) => {
   const { deps, deletions, bucket, clock } = querier(true);
   const later = t.mock.method(clock, "nowMs", () => 9e12);

@@ -105,10 +105,7 @@ export async function restore(
       isComplete = false;
       continue;
     }
-    const meta = after.inventory.metas.find((one) => one.ulid === ulid);
-    const fault = meta
-      ? missingFile(meta, after.inventory.listed)[0]?.[1]
-      : `has a corrupt ${META_FILE}`;
+    const fault = faultOf(after, ulid);
     if (fault !== undefined) {
       err(harmless(`${ulid}: unmarked, but it ${fault}`));
       isComplete = false;
@@ -131,6 +128,16 @@ export async function restore(
       "Queries find restored blocks after the compactor's next cleanup and their next index refresh.",
     );
   return isComplete ? EXIT.ok : EXIT.refused;
+}
+
+function faultOf(
+  { inventory: { metas, index, listed } }: TenantReview,
+  ulid: string,
+): string | undefined {
+  const meta = metas.find((one) => one.ulid === ulid);
+  if (meta === undefined) return `has a corrupt ${META_FILE}`;
+  const hasChunks = index.blocks.some((one) => one.ulid === ulid && one.chunkTimes?.range);
+  return missingFile(meta, listed, hasChunks || meta.stats.numChunks > 0)[0]?.[1];
 }
 
 function brokenLinkText(key: string): string {
