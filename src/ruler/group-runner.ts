@@ -12,11 +12,12 @@
 import { maxOf, minOf } from "../base/arrays.ts";
 import { every } from "../base/clock.ts";
 import type { GroupProgress } from "../rpc/ruler.ts";
+import { takeNotifications } from "./due-alerts.ts";
 import { Gaps } from "./eval/gaps.ts";
 import { type Attempt, CATCH_UP_BUDGET_MS, GroupEvaluator } from "./eval/group-evaluator.ts";
 import { gapsByName, type RuleState } from "./eval/rule-state.ts";
 import { outageOf } from "./eval/stored-alerts.ts";
-import { followLastOwner } from "./last-owner.ts";
+import { followLastOwner, type OwnerTimes } from "./last-owner.ts";
 import { type GroupCounts, newGroupCounts } from "./metrics.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
 import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
@@ -164,13 +165,14 @@ export class GroupRunner {
     signal.throwIfAborted();
     this.counts.restoreMs = clock.monotonicMs() - startMs;
     this.#restore(found, startMs);
-    const context = { ...this.#deps, options: this.#options, signal };
-    const times = { doneMs: this.#doneMs, ownedMs };
-    await this.#keepingAlertsAlive(followLastOwner(context, this.evaluator, found, times));
+    await this.#follow(this.evaluator.rules, found, { doneMs: this.#doneMs, ownedMs });
     while (!signal.aborted) {
       await this.#deps.pauses.check();
       if (signal.aborted) return;
-      if (this.#provisional?.found !== undefined) this.#recover(this.#provisional.found, startMs);
+      if (this.#provisional?.found !== undefined) {
+        await this.#recover(this.#provisional.found, startMs);
+        continue;
+      }
       const nowMs = clock.nowMs();
       this.#applyPlan(nowMs);
       this.#renewProgress(nowMs);
@@ -224,8 +226,16 @@ export class GroupRunner {
     this.#notify();
   }
 
-  #recover(found: Found, startMs: number): void {
-    const { plan } = this.evaluator;
+  #follow(rules: readonly RuleState[], found: Found, times: OwnerTimes): Promise<void> {
+    const { plan, alertsLastMs } = this.evaluator;
+    const context = { ...this.#deps, options: this.#options, signal: this.#stopped.signal };
+    const group = { plan, rules, alertsLastMs };
+    return this.#keepingAlertsAlive(followLastOwner(context, group, found, times));
+  }
+
+  async #recover(found: Found, startMs: number): Promise<void> {
+    const { plan, rules } = this.evaluator;
+    const idle = rules.filter(({ run }) => run !== undefined && run.firstMs === undefined);
     const times = { ...this.#timesSince(startMs), doneMs: this.#doneMs };
     const knownMs = endProvisionalRun(this.evaluator, found, times, this.#options);
     this.#provisional = undefined;
@@ -235,6 +245,7 @@ export class GroupRunner {
     // What the run has evaluated is entered once its alerts are stored.
     this.#retryStoreAtMs = this.#deps.clock.monotonicMs();
     this.#notify();
+    if (knownMs !== undefined) await this.#follow(idle, found, { ...times, doneMs: knownMs });
   }
 
   /**
@@ -289,7 +300,7 @@ export class GroupRunner {
     if (this.#doneMs > nowMs + intervalMs + CLOCK_BEHIND_MS_MAX) {
       // The clock was set back.
       this.#doneMs = nowMs;
-      this.#countedMs.late = this.#countedMs.missed = -Infinity;
+      this.#countedMs.late = this.#countedMs.missed = this.#abandonedMs = -Infinity;
       this.#takenOverMs = latestMs;
       for (const state of rules) {
         state.replayTo(Infinity);
@@ -419,38 +430,12 @@ export class GroupRunner {
     if (timeMs - this.#progressMs > RENEW_PROGRESS_MS) this.#setProgress(timeMs);
   }
 
-  /** Firing alerts stay alive in Alertmanager while rules cannot be evaluated, within the outage tolerance. */
   #notify(which: "all" | "repeats" = "all", mayRepeat = true): void {
     if (this.#stopped.signal.aborted) return;
-    const { resendDelayMs, linkTo } = this.#options;
-    const { plan, rules, alertsLastMs } = this.evaluator;
-    const nowMs = this.#deps.clock.nowMs();
-    const timeMs = evaluationTimeMs(plan, nowMs);
-    const periodMs = Math.max(plan.intervalMs, resendDelayMs);
-    // Alertmanager's clock may be ahead, and would take the alert for resolved.
-    const validUntilMs = timeMs + Math.max(4 * periodMs, 2 * periodMs + CLOCK_BEHIND_MS_MAX);
-    const delivery = { timeMs, nowMs, validUntilMs };
-    const delayMs = mayRepeat ? resendDelayMs : Infinity;
-    const all = rules.flatMap((state) => state.outgoing.map((one) => [state, one] as const));
-    for (const [{ rule, isNotifying, provisional }, { alerts, alertsAtMs }] of all) {
-      const isTooOld = timeMs - alertsAtMs > alertsLastMs;
-      // Or a longer interval, or the end of a replay, would revive them.
-      if (isTooOld || (!isNotifying && provisional !== undefined)) alerts.letExpire();
-      // Until then, an alert that is resolved here may be firing again in Alertmanager.
-      const isCaughtUp = alertsAtMs >= Math.min(this.#takenOverMs, timeMs);
-      const sending = which === "all" && !isCaughtUp ? "firing" : which;
-      const due = isNotifying && !isTooOld ? alerts.takeDue(delivery, delayMs, sending) : [];
-      if (due.length === 0) continue;
-      const generatorUrl = linkTo(plan, rule.expr);
-      const notifications = due.map(({ labels, annotations, firedAtMs = 0, resolvedAtMs }) => ({
-        labels,
-        annotations,
-        startsAtMs: firedAtMs,
-        endsAtMs: resolvedAtMs ?? validUntilMs,
-        generatorUrl,
-      }));
-      this.#deps.notifier.send(plan.stored.tenant, notifications, this.#handedOver.signal);
-    }
+    const { clock, notifier } = this.#deps;
+    const occasion = { nowMs: clock.nowMs(), takenOverMs: this.#takenOverMs, which, mayRepeat };
+    for (const some of takeNotifications(this.evaluator, this.#options, occasion))
+      notifier.send(this.#plan.stored.tenant, some, this.#handedOver.signal);
   }
 
   #onBehind(timeMs: number, how: "late" | "missed"): void {

@@ -1,5 +1,4 @@
 /** Where a group continues, by the state that its last owner has left (docs/ruler.md#failures). */
-import { alertsOf } from "./eval/adopted-alerts.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { mergeStored } from "./eval/provisional-run.ts";
 import { RuleState } from "./eval/rule-state.ts";
@@ -118,7 +117,7 @@ export function allowForUnread(
   const doneMs = knownMs ?? (progress.hasFailed === true ? ownedMs - OUTAGE_MS : ownedMs);
   const lastMs = evaluationTimeMs(plan, ownedMs);
   for (const one of rules) {
-    if (whole !== undefined) one.run = { storedMs: alerts?.evaluatedAtMs };
+    if (whole !== undefined) one.run = { storedMs: alerts?.evaluatedAtMs, unreturned: new Set() };
     // Readers must not take what is missing for absent.
     if (isUnknown || progress.hasFailed === true) one.gaps.assumedMs = lastMs;
     if (whole === undefined || one.rule.kind !== "alert") continue;
@@ -171,11 +170,6 @@ export function endProvisionalRun(
       one.backlog.inherit(kind, outage.sinceMs, times.nowMs + options.forGracePeriodMs);
     }
     if (one.rule.kind !== "alert") continue;
-    if (stored.alertsAtMs < run.firstMs) {
-      // The last owner may have sent alerts that it had stored as pending. They must be resolved.
-      const pending = stored.alerts.active.filter(({ firedAtMs }) => firedAtMs === undefined);
-      stored.alerts.restore(alertsOf(run.firing ?? [], pending, plan, one.rule.forMs, run.firstMs));
-    }
     const isDown = isDowntime(plan, stored.alertsAtMs, run.firstMs);
     const downtimeMs = isDown ? run.firstMs - intervalMs - stored.alertsAtMs : 0;
     const hiddenUntilMs = outage?.kind === "unwritable" ? evaluator.writer.firstWriteMs : -Infinity;

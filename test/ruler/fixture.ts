@@ -301,7 +301,8 @@ export class World {
 
   /** Reads what rules have written. */
   #selector(query: string): Script {
-    const inner = /^timestamp\((.*)\)$/.exec(query)?.[1];
+    const ended = /^last_over_time\(.*\) unless (.*)$/.exec(query)?.[1];
+    const inner = ended ?? /^timestamp\((.*)\)$/.exec(query)?.[1];
     const [, metric, text] = /^(ALERTS_FOR_STATE)?\{(.*)\}$/.exec(inner ?? query) ?? [];
     if (text === undefined || (metric !== undefined && inner === undefined && !this.readsForState))
       return () => [];
@@ -310,13 +311,15 @@ export class World {
     return (at, _, lookbackMs = 0) => {
       const found = [...this.#labels].flatMap(([series, labels]) => {
         if (matchers.some(([, name = "", value]) => labelValue(labels, name) !== value)) return [];
+        const samples = this.samples(series).filter(([one]) => one <= at);
+        if (ended !== undefined && samples.at(-1)?.[1] !== "stale") return [];
         const [second = -Infinity, value] =
-          this.samples(series).findLast(([one]) => one <= at) ?? [];
+          samples.findLast(([, one]) => ended === undefined || one !== "stale") ?? [];
         // In whole milliseconds, or rounding would decide at the edge of the lookback.
         const isFound = Math.round((at - second) * 1000) < lookbackMs && typeof value === "number";
         return isFound ? { labels, value, second } : [];
       });
-      if (inner === undefined) return found;
+      if (inner === undefined || ended !== undefined) return found;
       return found.map(({ labels, second }) => ({
         labels: labels.filter(({ name }) => name !== "__name__"),
         value: START_MS / 1000 + second,

@@ -100,7 +100,7 @@ test("alerts that it has started anew get their stored start", async () => {
 
 test("alerts continue from their recent samples if a limit refuses the query for older ones", async () => {
   const world = await restarted({ for: "30s" }, () => true, {});
-  const query = [...world.scripts.keys()].find((one) => one.includes(" and ignoring ")) ?? "";
+  const query = 'timestamp(ALERTS_FOR_STATE{alertname="A"})';
   world.scripts.set(query, () => Promise.reject(new OpError("execution", "too many series")));
   await world.until(250);
   assert.ok(world.queries.some((one) => one.query === query));

@@ -230,7 +230,8 @@ test("after a long downtime a provisional run continues firing alerts, also if s
   const world = await restarted(rules, results, { startAt: 600 });
   await world.until(720);
   assert.deepEqual(changesOf(world, "Firing"), ["start 40"]);
-  assert.equal(world.sent.at(-1)?.second, 710);
+  const sentAt = world.sent.map(({ second }) => second).filter((second) => second > 600);
+  assert.deepEqual(sentAt, [630, 700]);
   assert.deepEqual(changesOf(world, "Pending"), []);
 });
 

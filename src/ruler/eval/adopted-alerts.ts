@@ -1,13 +1,13 @@
 /** Without stored state, as after a move from Mimir or Prometheus, alerts continue from ALERTS_FOR_STATE. */
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
-import { METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
 import type { StoredAlert } from "../store/state-format.ts";
 import type { Match } from "./alerts.ts";
 import { LOOKBACK_MS } from "./gaps.ts";
 import { labelsKey } from "./label-sets.ts";
+import { keyWithoutName } from "./last-written.ts";
 import { matcherText } from "./rule-inputs.ts";
 import { isTransient, queryOwn, type RuleIo, reasonOf } from "./rule-io.ts";
 import type { RuleState } from "./rule-state.ts";
@@ -40,11 +40,8 @@ export async function adoptAlerts(
   const { timeMs } = evaluation;
   const known = new Set(alerts.continued(matches));
   const unknown = matches.filter((match) => !known.has(match));
-  // A provisional run must also learn which alerts fire that no query returns any more.
-  const isNeeded = unknown.length > 0 || (adoption.isProvisional && !adoption.hasResult);
-  const found = isNeeded ? await readForState(deps, plan, state, evaluation) : [];
+  const found = unknown.length > 0 ? await readForState(deps, plan, state, evaluation) : [];
   alerts.restore(alertsOf(found, unknown, plan, rule.forMs, timeMs));
-  adoption.hasResult = true;
   // An alert that an incomplete result lacks may be in a later one.
   const mayLack = adoption.isProvisional && !state.isComplete(timeMs, plan.offsetMs, false);
   if (mayLack !== true) state.adoption = undefined;
@@ -53,55 +50,57 @@ export async function adoptAlerts(
 /** Returns what it could read, and ends the adoption if it gives up. */
 async function readForState(
   { io, clock, options }: AdoptionDependencies,
-  { stored, offsetMs, intervalMs }: GroupPlan,
+  plan: GroupPlan,
   state: RuleState,
   { timeMs, signal, warnings }: Evaluation,
 ): Promise<readonly Sample[]> {
-  const { rule, adoption, run } = state;
+  const { rule, adoption } = state;
   // The rule has written nothing while it failed.
   const failedMs = Math.max(0, timeMs - (adoption?.firstMs ?? 0));
   if (adoption === undefined || failedMs > options.forOutageToleranceMs) {
     state.adoption = undefined;
     return [];
   }
-  const isWorthRetrying = (): boolean => {
-    adoption.failedAtMs ??= clock.monotonicMs();
-    return clock.monotonicMs() - adoption.failedAtMs < FAILING_MS_MAX;
-  };
-  const read = async (query: string, lookbackMs: number): Promise<readonly Sample[]> => {
-    const request = { query, timeMs: timeMs - offsetMs, lookbackMs };
-    const { samples, doubt } = await queryOwn(io, stored, request, signal);
+  const query = `ALERTS_FOR_STATE{${matcherText("alertname", rule.name)}}`;
+  const lookbackMs = recentMsOf(plan) + failedMs;
+  try {
+    const request = { query, timeMs: timeMs - plan.offsetMs, lookbackMs };
+    const { samples, doubt } = await queryOwn(io, plan.stored, request, signal);
     // The rule's own query may have waited for the same samples already.
     if (doubt === undefined || warnings.includes(doubt)) return samples;
     const text = `ALERTS_FOR_STATE may lack samples: ${doubt}`;
-    if (isWorthRetrying()) throw new OpError("unavailable", text);
+    if (isWorthRetrying(state, clock)) throw new OpError("unavailable", text);
     warnings.push(`alerts may start anew, because ${text}`);
     return samples;
-  };
-  const name = matcherText("alertname", rule.name);
-  const all = `ALERTS_FOR_STATE{${name}}`;
-  const recentMs = Math.max(LOOKBACK_MS, 2 * intervalMs) + failedMs;
-  let recent: readonly Sample[] | undefined;
-  try {
-    recent = await read(all, recentMs);
-    if (adoption.isProvisional !== true || options.forOutageToleranceMs <= recentMs) return recent;
-    // Not the pending ones, or the downtime would count towards `for`.
-    const query = `${all} and ignoring (alertstate) ALERTS{${name}, alertstate="firing"}`;
-    const firing = await read(query, options.forOutageToleranceMs);
-    if (run !== undefined) run.firing ??= firing;
-    return firing.concat(recent);
   } catch (error) {
     // After a timeout, the next attempt is the next evaluation.
-    const isSoon = isTransient(error) || intervalMs <= FAILING_MS_MAX;
-    if (isWorthRetrying() && isSoon && reasonOf(error) === "operator") throw error;
-    const which = recent === undefined ? "alerts" : "alerts without a recent sample";
+    const isSoon = isTransient(error) || plan.intervalMs <= FAILING_MS_MAX;
+    if (isWorthRetrying(state, clock) && isSoon && reasonOf(error) === "operator") throw error;
     warnings.push(
-      `${which} start anew, because ALERTS_FOR_STATE cannot be read: ${errorMessage(error)}`,
+      `alerts start anew, because ALERTS_FOR_STATE cannot be read: ${errorMessage(error)}`,
     );
-    // A limit may refuse only the second query, which fetches over twice as many series.
-    if (recent === undefined || reasonOf(error) === "operator") state.adoption = undefined;
-    return recent ?? [];
+    state.adoption = undefined;
+    return [];
   }
+}
+
+/** After storage has failed a query for ALERTS_FOR_STATE. */
+export function isWorthRetrying({ adoption }: RuleState, clock: Clock): boolean {
+  if (adoption === undefined) return false;
+  adoption.failedAtMs ??= clock.monotonicMs();
+  return clock.monotonicMs() - adoption.failedAtMs < FAILING_MS_MAX;
+}
+
+/** A sample of ALERTS_FOR_STATE that is younger than this shows no downtime. */
+export function recentMsOf({ intervalMs }: GroupPlan): number {
+  return Math.max(LOOKBACK_MS, 2 * intervalMs);
+}
+
+/** By a sample of ALERTS_FOR_STATE at `timeMs`. NaN if it has no number. */
+export function activeAtOf({ value }: Sample, plan: GroupPlan, timeMs: number): number {
+  const wholeMs = typeof value === "number" ? Math.floor(value) * 1000 : Number.NaN;
+  // The series has whole seconds. If it is ours, the exact time is an evaluation time.
+  return Math.max(wholeMs, evaluationTimeMs(plan, Math.min(wholeMs + 999, timeMs)));
 }
 
 /** The matches that these samples of ALERTS_FOR_STATE continue. */
@@ -113,17 +112,11 @@ export function alertsOf(
   timeMs: number,
 ): StoredAlert[] {
   const { intervalMs } = plan;
-  const seconds = new Map(
-    samples.map(({ labels, value }) => [
-      labelsKey(labels.filter((label) => label.name !== METRIC_NAME)),
-      value,
-    ]),
+  const starts = new Map(
+    samples.map((one) => [keyWithoutName(one.labels), activeAtOf(one, plan, timeMs)]),
   );
   return matches.flatMap((match) => {
-    const value = seconds.get(labelsKey(match.labels));
-    const wholeMs = typeof value === "number" ? Math.floor(value) * 1000 : Number.NaN;
-    // The series has whole seconds. If it is ours, the exact time is an evaluation time.
-    const activeAtMs = Math.max(wholeMs, evaluationTimeMs(plan, Math.min(wholeMs + 999, timeMs)));
+    const activeAtMs = starts.get(labelsKey(match.labels)) ?? Number.NaN;
     if (!(activeAtMs > 0 && activeAtMs <= timeMs)) return [];
     const firedAtMs = activeAtMs + Math.ceil(forMs / intervalMs) * intervalMs;
     return [{ ...match, activeAtMs, firedAtMs: firedAtMs <= timeMs ? firedAtMs : undefined }];

@@ -141,6 +141,11 @@ export class Backlog {
     if (kind === "unwritable") this.unwritableSinceMs = sinceMs;
   }
 
+  /** Nothing was written from `sinceMs` on. If storage fails the rule's first evaluation, it may have since then. */
+  suspectOutage(sinceMs: number): void {
+    this.#recovering ??= { sinceMs, kind: "unwritable", stuckAtMs: Infinity };
+  }
+
   /** An evaluation has been read and written. */
   succeed(): void {
     this.unwritableSinceMs = this.#recovering = undefined;

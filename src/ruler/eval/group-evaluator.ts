@@ -20,6 +20,7 @@ import type { InputRulesOf, InputsOf } from "./rule-inputs.ts";
 import { isTransient, type RuleIo, type RuleResult, reasonOf } from "./rule-io.ts";
 import { carryOver, overLimit, type RuleState } from "./rule-state.ts";
 import { outageOf } from "./stored-alerts.ts";
+import { recallBeforeResult } from "./written-alerts.ts";
 
 export interface EvaluatorDependencies {
   readonly io: RuleIo;
@@ -399,6 +400,7 @@ export class GroupEvaluator {
       if (isRefused) await noteRefusedGap(io, this.#plan, state, attempt);
       return;
     }
+    await recallBeforeResult({ io, clock, options, signal }, this.#plan, state, step.warnings);
     state.replayTo(timeMs);
     // The invariant: only a complete evaluation ends alerts, unless none was for the whole tolerance.
     const isHeldTooLong =
@@ -407,6 +409,7 @@ export class GroupEvaluator {
     // A query such as `a unless b` returns too much where samples are missing.
     const isOver = limit > 0 && result.samples.length > limit;
     const matches = isOver ? undefined : await this.#match(state, result.samples, attempt, step);
+    state.recallSinceMs = undefined;
     // Another ruler's later alerts may have replaced these meanwhile.
     step.isRead = timeMs <= state.alertsAtMs;
     if (step.isRead) return;
@@ -479,6 +482,6 @@ export class GroupEvaluator {
     const { gaps, hasInputs, alerts } = state;
     const isResuming =
       hasInputs && timeMs < attempt.latestMs && timeMs > gaps.inputMs && gaps.affect(timeMs);
-    return isResuming ? alerts.continued(matches) : matches;
+    return isResuming ? alerts.continued(matches) : state.startable(matches, timeMs);
   }
 }

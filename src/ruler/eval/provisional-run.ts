@@ -18,7 +18,7 @@ interface Circumstances {
 /** `stored`: the same rule as the last owner has left it. */
 export function mergeStored(
   state: RuleState,
-  { firstMs = Infinity, firstComplete }: ProvisionalRun,
+  { firstMs = Infinity, firstComplete, ended, unreturned }: ProvisionalRun,
   stored: RuleState,
   { downtimeMs, mayLackSamples, hiddenUntilMs }: Circumstances,
 ): void {
@@ -39,6 +39,8 @@ export function mergeStored(
       alerts.addEarlier(old);
       continue;
     }
+    // An owner that could not store it has ended the alert.
+    if (old.activeAtMs <= (ended?.get(key) ?? -Infinity)) continue;
     // Until its first complete evaluation, the run would have held the alert.
     const completeMs = firstComplete?.timeMs ?? Infinity;
     const absentMs = completeMs > storedMs ? completeMs : state.completeAtMs;
@@ -49,6 +51,8 @@ export function mergeStored(
       // A start before the run is from ALERTS_FOR_STATE, which may be newer than the state.
       const isAdopted = own.activeAtMs < firstMs;
       if (own.resolvedAtMs !== undefined || (isAdopted && own.activeAtMs > storedMs)) continue;
+      if (unreturned.has(key) && old.keepFiringSinceMs !== undefined)
+        own.keepFiringSinceMs = old.keepFiringSinceMs;
       if (old.firedAtMs !== undefined) alerts.backdate(own, old.activeAtMs, old.firedAtMs);
       else if (!isAdopted && own.firedAtMs === undefined)
         alerts.backdate(own, Math.min(own.activeAtMs, old.activeAtMs + downtimeMs), undefined);

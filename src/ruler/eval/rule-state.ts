@@ -6,7 +6,7 @@ import type { Sample } from "../../promql/engine/result-vector.ts";
 import { hashText } from "../../ring/hash-text.ts";
 import type { Rule } from "../rules/types.ts";
 import type { Reached, StoredAlert } from "../store/state-format.ts";
-import { Alerts } from "./alerts.ts";
+import { Alerts, type Match } from "./alerts.ts";
 import { Backlog } from "./backlog.ts";
 import { Gaps, LOOKBACK_MS } from "./gaps.ts";
 import { labelsKey, merged, overlaid } from "./label-sets.ts";
@@ -31,7 +31,6 @@ interface Adoption {
   failedAtMs?: number;
   /** There may be stored state, which could not be read. */
   readonly isProvisional?: true;
-  hasResult?: true;
 }
 
 /** What a rule has done since a takeover without the whole state. */
@@ -40,8 +39,10 @@ export interface ProvisionalRun {
   firstMs?: number;
   /** With the alerts that it had then, which show their end even after the rule has forgotten them. */
   firstComplete?: { readonly timeMs: number; readonly alerts: readonly StoredAlert[] };
-  /** The samples of ALERTS_FOR_STATE of the alerts that were firing when it began. */
-  firing?: readonly Sample[];
+  /** The alerts that earlier owners have ended, with their `activeAt`. Both by `labelsKey`. */
+  ended?: ReadonlyMap<string, number>;
+  /** Those that the last owner did not get from its query either, until a result has them. */
+  readonly unreturned: Set<string>;
   /** The time of the stored alerts that it began with, if it could read them. */
   readonly storedMs: number | undefined;
 }
@@ -90,6 +91,8 @@ export class RuleState {
   alertsAtMs = -Infinity;
   /** While its alerts may still continue from ALERTS_FOR_STATE. */
   adoption: Adoption | undefined;
+  /** An earlier owner may have had alerts after this time that are not stored. Until they have been looked for. */
+  recallSinceMs: number | undefined;
   /** Since when no evaluation of an alerting rule has been complete, on the wall clock. */
   heldSinceMs: number | undefined;
   /** The last complete evaluation time, if its alerts reflect a later one. */
@@ -174,6 +177,8 @@ export class RuleState {
     this.furthestMs = Math.max(this.furthestMs, timeMs - offsetMs);
     if (this.run === undefined) return;
     this.run.firstMs ??= timeMs;
+    for (const { labels, isHeld } of this.run.unreturned.size > 0 ? this.alerts.active : [])
+      if (isHeld === undefined) this.run.unreturned.delete(labelsKey(labels));
     if (this.completeAtMs === timeMs)
       this.run.firstComplete ??= { timeMs, alerts: this.alerts.all };
   }
@@ -188,7 +193,7 @@ export class RuleState {
     this.alertsAtMs = -Infinity;
     this.gaps = new Gaps();
     this.adoption = { firstMs: Infinity };
-    this.heldSinceMs = this.heldAfterMs = undefined;
+    this.heldSinceMs = this.heldAfterMs = this.recallSinceMs = undefined;
   }
 
   /** A new owner leaves out `durationMs` up to `lastMs`, which does not count towards `for`. */
@@ -211,6 +216,15 @@ export class RuleState {
       alertsAtMs: Math.max(timeMs, before?.alertsAtMs ?? timeMs),
       series: new Map([...seriesOf({ alerts }), ...(before?.series ?? [])]),
     };
+  }
+
+  /** Without those that an earlier owner started after `timeMs`, and may have sent with that start. */
+  startable(matches: readonly Match[], timeMs: number): readonly Match[] {
+    const later = this.provisional?.alerts.active.filter(({ activeAtMs }) => activeAtMs > timeMs);
+    if (later === undefined || later.length === 0) return matches;
+    const keys = new Set(later.map(({ labels }) => labelsKey(labels)));
+    const continued = new Set(this.alerts.continued(matches));
+    return matches.filter((one) => continued.has(one) || !keys.has(labelsKey(one.labels)));
   }
 
   /** The replay has come to `timeMs`. It may have had to leave out the times at which provisional alerts began. */

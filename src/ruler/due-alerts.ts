@@ -1,0 +1,51 @@
+/** Which alerts of a group are sent now, and as what. */
+import type { Sending } from "./eval/alerts.ts";
+import type { GroupEvaluator } from "./eval/group-evaluator.ts";
+import type { Notification } from "./notify/types.ts";
+import { evaluationTimeMs } from "./plan.ts";
+import type { RunnerOptions } from "./runner-types.ts";
+import { CLOCK_BEHIND_MS_MAX } from "./store/state-store.ts";
+
+interface Occasion {
+  readonly nowMs: number;
+  /** The last owner may have evaluated, and sent, up to this time without storing it. */
+  readonly takenOverMs: number;
+  readonly which: Exclude<Sending, "firing">;
+  readonly mayRepeat: boolean;
+}
+
+/**
+ * One list for each rule. They count as sent. Firing alerts stay alive in Alertmanager while rules
+ * cannot be evaluated, within the outage tolerance.
+ */
+export function* takeNotifications(
+  { plan, rules, alertsLastMs }: GroupEvaluator,
+  { resendDelayMs, linkTo }: RunnerOptions,
+  { nowMs, takenOverMs, which, mayRepeat }: Occasion,
+): Generator<Notification[]> {
+  const timeMs = evaluationTimeMs(plan, nowMs);
+  const periodMs = Math.max(plan.intervalMs, resendDelayMs);
+  // Alertmanager's clock may be ahead, and would take the alert for resolved.
+  const validUntilMs = timeMs + Math.max(4 * periodMs, 2 * periodMs + CLOCK_BEHIND_MS_MAX);
+  const delivery = { timeMs, nowMs, validUntilMs };
+  const delayMs = mayRepeat ? resendDelayMs : Infinity;
+  const all = rules.flatMap((state) => state.outgoing.map((one) => [state, one] as const));
+  for (const [{ rule, isNotifying, provisional }, { alerts, alertsAtMs }] of all) {
+    const isTooOld = timeMs - alertsAtMs > alertsLastMs;
+    // Or a longer interval, or the end of a replay, would revive them.
+    if (isTooOld || (!isNotifying && provisional !== undefined)) alerts.letExpire();
+    // Until then, an alert that is resolved here may be firing again in Alertmanager.
+    const isCaughtUp = alertsAtMs >= Math.min(takenOverMs, timeMs);
+    const sending = which === "all" && !isCaughtUp ? "firing" : which;
+    const due = isNotifying && !isTooOld ? alerts.takeDue(delivery, delayMs, sending) : [];
+    if (due.length === 0) continue;
+    const generatorUrl = linkTo(plan, rule.expr);
+    yield due.map(({ labels, annotations, firedAtMs = 0, resolvedAtMs }) => ({
+      labels,
+      annotations,
+      startsAtMs: firedAtMs,
+      endsAtMs: resolvedAtMs ?? validUntilMs,
+      generatorUrl,
+    }));
+  }
+}

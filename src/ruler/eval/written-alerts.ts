@@ -1,0 +1,194 @@
+/**
+ * The alerts that the last owner had, by the ALERTS_FOR_STATE that it wrote. Where the stored ones are
+ * unread or may be outdated, a rule starts with these, whatever its query returns now. From there on
+ * they are held, ended and marked stale like any others.
+ */
+import { maxOf } from "../../base/arrays.ts";
+import { errorMessage } from "../../base/errors.ts";
+import type { Sample } from "../../promql/engine/result-vector.ts";
+import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
+import type { Rule } from "../rules/types.ts";
+import type { StoredAlert } from "../store/state-format.ts";
+import { activeAtOf, alertsOf, isWorthRetrying, recentMsOf } from "./adopted-alerts.ts";
+import { matchAlerts } from "./alert-templates.ts";
+import type { Match } from "./alerts.ts";
+import { labelsKey } from "./label-sets.ts";
+import {
+  keyWithoutName,
+  type Lookup,
+  lastWritten,
+  readWritten,
+  TIMES_TRIED_MAX,
+} from "./last-written.ts";
+import { selectorOf } from "./recorded-series.ts";
+import { matcherText } from "./rule-inputs.ts";
+import { isTransient, queryOwn } from "./rule-io.ts";
+import type { RuleState } from "./rule-state.ts";
+
+interface Context extends Lookup {
+  readonly options: { readonly externalUrl: string };
+}
+
+/** After this, a slow rule looks for no further held alerts, so that its evaluations can begin. */
+const HELD_SEARCH_MS = 15_000;
+
+/**
+ * Does nothing unless the rule has `recallSinceMs`. That stays if storage fails or may lack samples,
+ * so that the rule looks again before its first result.
+ */
+export async function recallAlerts(
+  from: Context,
+  plan: GroupPlan,
+  state: RuleState,
+): Promise<void> {
+  const { rule, run, recallSinceMs: sinceMs } = state;
+  if (sinceMs === undefined) return;
+  const doubts: string[] = [];
+  const context = { ...from, doubts };
+  const resultAt = (timeMs: number) => matchesAt(context, plan, rule, timeMs);
+  const last = await lastWritten(context, plan, rule, sinceMs, resultAt);
+  if (last !== undefined)
+    addUnstored(plan, state, await alertsAt(context, plan, rule, last.timeMs), last.timeMs);
+  if (doubts.length === 0) state.recallSinceMs = undefined;
+  if (run !== undefined)
+    run.ended = await endedSince(context, plan, rule, sinceMs).catch(() => new Map());
+}
+
+/** The last chance: later, the series are the rule's own. Rejects if it is worth trying again. */
+export async function recallBeforeResult(
+  context: Context,
+  plan: GroupPlan,
+  state: RuleState,
+  warnings: string[],
+): Promise<void> {
+  try {
+    await recallAlerts(context, plan, state);
+  } catch (error) {
+    if (isTransient(error) && isWorthRetrying(state, context.clock)) throw error;
+    const cause = `ALERTS_FOR_STATE cannot be read: ${errorMessage(error)}`;
+    warnings.push(`alerts that are not stored may start anew, because ${cause}`);
+  }
+}
+
+function addUnstored(
+  plan: GroupPlan,
+  state: RuleState,
+  written: readonly StoredAlert[],
+  timeMs: number,
+): void {
+  const { run, alerts, backlog } = state;
+  const firing = alerts.active.filter(({ firedAtMs }) => firedAtMs !== undefined);
+  const known = new Set(firing.map(({ labels }) => labelsKey(labels)));
+  // A rule that starts without the stored alerts does not make up a downtime.
+  const skippedMs = state.alertsAtMs - timeMs;
+  const shiftMs = skippedMs >= recentMsOf(plan) ? skippedMs : 0;
+  const unstored = written
+    .filter(({ labels }) => !known.has(labelsKey(labels)))
+    .map((one) =>
+      one.firedAtMs === undefined ? { ...one, activeAtMs: one.activeAtMs + shiftMs } : one,
+    );
+  if (unstored.length === 0) return;
+  state.addProvisional(unstored, timeMs);
+  if (run === undefined) return;
+  for (const { labels, isHeld } of unstored) if (isHeld) run.unreturned.add(labelsKey(labels));
+  if (skippedMs > 0) backlog.suspectOutage(timeMs + plan.intervalMs);
+}
+
+/** Repeats the evaluation at `timeMs`, since only that gives the annotations. */
+async function alertsAt(
+  context: Context,
+  plan: GroupPlan,
+  rule: Rule,
+  timeMs: number,
+): Promise<StoredAlert[]> {
+  const matches = await matchesAt(context, plan, rule, timeMs);
+  const samples = await readAt(context, plan, selectorOf(rule), timeMs);
+  const returned = new Set(matches.map(({ labels }) => labelsKey(labels)));
+  const others = samples.filter(({ labels }) => !returned.has(keyWithoutName(labels)));
+  // Old samples may be out of reach, which must not cost the alerts that were found.
+  const held = await heldAt(context, plan, rule, others, timeMs).catch(() => []);
+  return alertsOf(samples, matches, plan, rule.forMs, timeMs).concat(held);
+}
+
+/**
+ * `samples`: of alerts that the result at `timeMs` lacks. They were held or kept firing, or are not
+ * this rule's. Its own were in the result when they became active.
+ */
+async function heldAt(
+  context: Context,
+  plan: GroupPlan,
+  rule: Rule,
+  samples: readonly Sample[],
+  timeMs: number,
+): Promise<StoredAlert[]> {
+  const endMs = context.clock.monotonicMs() + HELD_SEARCH_MS;
+  const held = new Map<string, StoredAlert>();
+  let open = samples.filter((one) => {
+    const atMs = activeAtOf(one, plan, timeMs);
+    return atMs < timeMs && atMs === evaluationTimeMs(plan, atMs);
+  });
+  for (let tries = 0; open.length > 0 && tries < TIMES_TRIED_MAX; tries++) {
+    // Latest first: the older ones are often in that result too.
+    const atMs = maxOf(open.map((one) => activeAtOf(one, plan, timeMs)));
+    const matches = await matchesAt(context, plan, rule, atMs);
+    for (const one of alertsOf(open, matches, plan, rule.forMs, timeMs))
+      held.set(labelsKey(one.labels), one);
+    open = open.filter(
+      (one) => activeAtOf(one, plan, timeMs) < atMs && !held.has(keyWithoutName(one.labels)),
+    );
+    if (context.clock.monotonicMs() > endMs) break;
+  }
+  if (held.size === 0) return [];
+  // A pending alert that is held does not fire, however long ago it began.
+  const name = matcherText("alertname", rule.name);
+  const query = `ALERTS_FOR_STATE{${name}} and ignoring (alertstate) ALERTS{${name}, alertstate="firing"}`;
+  const firing = await readAt(context, plan, query, timeMs);
+  const fired = new Set(firing.map(({ labels }) => keyWithoutName(labels)));
+  return Array.from(held, ([key, one]) => ({
+    ...one,
+    firedAtMs: fired.has(key) ? one.firedAtMs : undefined,
+    isHeld: true,
+  }));
+}
+
+function readAt(
+  context: Context,
+  plan: GroupPlan,
+  query: string,
+  timeMs: number,
+): Promise<readonly Sample[]> {
+  const request = { query, timeMs: timeMs - plan.offsetMs, lookbackMs: plan.intervalMs };
+  return readWritten(context, plan, request);
+}
+
+/** The alerts whose series have been marked stale, with their last `activeAt`. None if in doubt. */
+async function endedSince(
+  { io, clock, signal }: Context,
+  plan: GroupPlan,
+  rule: Rule,
+  sinceMs: number,
+): Promise<Map<string, number>> {
+  const nowMs = clock.nowMs();
+  const [selector, lookbackMs] = [selectorOf(rule), Math.max(1, Math.ceil(nowMs - sinceMs))];
+  const query = `last_over_time(${selector}[${lookbackMs}ms]) unless ${selector}`;
+  const request = { query, timeMs: nowMs - plan.offsetMs, lookbackMs };
+  const { samples, doubt } = await queryOwn(io, plan.stored, request, signal);
+  const ended = doubt === undefined ? samples : [];
+  return new Map(ended.map((one) => [keyWithoutName(one.labels), activeAtOf(one, plan, nowMs)]));
+}
+
+async function matchesAt(
+  { io, clock, options: { externalUrl }, signal }: Context,
+  { stored, offsetMs, externalLabels }: GroupPlan,
+  rule: Rule,
+  timeMs: number,
+): Promise<readonly Match[]> {
+  const read = async (query: string, atMs: number): Promise<readonly Sample[]> =>
+    (await io.query(stored, { query, timeMs: atMs }, signal)).samples;
+  return await matchAlerts(
+    rule,
+    await read(rule.expr, timeMs - offsetMs),
+    { externalLabels, externalUrl, timeMs, query: (expr) => read(expr, timeMs) },
+    { clock, tenant: stored.tenant, signal, warnings: [] },
+  );
+}
