@@ -304,7 +304,7 @@ export class GroupRunner {
       this.#takenOverMs = latestMs;
       for (const state of rules) {
         state.replayTo(Infinity);
-        state.alertsAtMs = state.furthestMs = -Infinity;
+        state.alertsAtMs = state.furthestMs = state.failedWriteMs = -Infinity;
         state.gaps = new Gaps();
       }
     }

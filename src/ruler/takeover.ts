@@ -85,8 +85,15 @@ export function takeOver(
   // A gap that a wrong clock has put into the future would hold alerts until then.
   const gaps = reached?.gaps.filter(({ missedMs }) => missedMs <= nowMs + CLOCK_BEHIND_MS_MAX);
   const gapOf = new Map(gaps?.map(({ name, missedMs }) => [name, missedMs]));
+  const isOwing = isOutage || reached?.isInOutage === true;
+  const shorterMs = isOwing ? (reached?.offsetMs ?? 0) - plan.offsetMs : 0;
   for (const one of evaluator.rules) {
     one.inherited = inherited;
+    if (shorterMs > 0 && one.rule.kind === "record") {
+      one.inherited = { ...inherited, timeMs: inherited.timeMs - shorterMs };
+      one.backlog.owedMs = sinceMs;
+      one.keepOwedSamples(plan, shorterMs);
+    }
     const missedMs = gapOf.get(one.rule.name) ?? gapOf.get(undefined) ?? -Infinity;
     one.gaps.takeOver(evaluationTimeMs(plan, doneMs) + plan.intervalMs, missedMs);
     // If writes have recovered, only the wait for senders is left.
@@ -157,7 +164,7 @@ export function endProvisionalRun(
       const nextMs = evaluationTimeMs(plan, knownMs) + intervalMs;
       const firstMs = Math.max(nextMs, evaluationTimeMs(plan, times.nowMs) - reachMs);
       if (firstMs > nextMs) skipDowntime(evaluator, one, nextMs, firstMs - intervalMs);
-      if (firstMs <= times.doneMs) one.backlog.owedMs = firstMs;
+      if (firstMs <= times.doneMs) one.backlog.owedMs ??= firstMs;
       continue;
     }
     if (run.storedMs === found.alerts?.evaluatedAtMs) continue;

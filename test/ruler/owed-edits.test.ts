@@ -301,20 +301,42 @@ test("an alert is held if an owing input moves and a rule with its name stays", 
   assertUninterrupted(world);
 });
 
-test("a shorter offset skips none of the sample times that it owes", async () => {
-  const world = new World();
-  world.scripts.set("up", () => [sample({})]);
-  await world.put([record("x")], { query_offset: "30s" });
+for (const owner of ["the same", "a new"]) {
+  test(`a shorter offset skips none of the sample times that it owes, on ${owner} owner`, async () => {
+    const world = new World();
+    world.scripts.set("up", () => [sample({})]);
+    await world.put([record("x")], { query_offset: "30s" });
+    await world.start("a");
+    await world.until(105);
+    world.writeFault = UNAVAILABLE;
+    await world.until(130);
+    await world.put([record("y")], { query_offset: "30s" });
+    await world.until(145);
+    await world.put([record("y")]);
+    if (owner === "a new") {
+      await world.until(152);
+      await world.stop("a");
+      await world.start("a");
+    }
+    world.writeFault = undefined;
+    await world.until(200);
+    assert.deepEqual(world.samples('r{env="y"}'), ones(80, 200));
+  });
+}
+
+test("an old series ends even where a failed write of the time of its marker was stored", async () => {
+  const world = withFailingInput(0);
+  await world.put([record("x")]);
   await world.start("a");
   await world.until(105);
   world.writeFault = UNAVAILABLE;
-  await world.until(130);
-  await world.put([record("y")], { query_offset: "30s" });
-  await world.until(145);
+  await world.until(140);
+  world.written.get('r{env="x"}')?.set(110, 1);
   await world.put([record("y")]);
+  await world.until(145);
   world.writeFault = undefined;
   await world.until(200);
-  assert.deepEqual(world.samples('r{env="y"}'), ones(80, 200));
+  assert.deepEqual(world.samples('r{env="x"}'), [...ones(10, 110), [120, "stale"]]);
 });
 
 test("readers have a gap if it leaves and comes back between two of their attempts", async () => {

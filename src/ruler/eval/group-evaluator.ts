@@ -132,11 +132,11 @@ export class GroupEvaluator {
     this.#orphans.add(removed, edited, (some) =>
       remainsOf(some, this.#plan, this.writer.lastSampleMs),
     );
-    // A recording rule still owes the same sample times.
     const shorterMs = this.#plan.offsetMs - plan.offsetMs;
-    for (const { rule, backlog } of shorterMs > 0 ? states : []) {
-      if (rule.kind !== "record" || backlog.owedMs === undefined) continue;
-      backlog.owedMs = evaluationTimeMs(plan, backlog.owedMs - shorterMs - 1) + plan.intervalMs;
+    for (const state of states) {
+      state.keepOwedSamples(plan, shorterMs);
+      // The last owner's samples stay where they are.
+      state.repeatsUntilMs -= shorterMs;
     }
     this.#plan = plan;
     this.#changes++;

@@ -52,8 +52,10 @@ export class GroupWriter {
     for (const [key, labels] of state.series) {
       if (output.has(key)) continue;
       // A longer offset takes a rule back before its last samples.
-      if (sampleMs > state.furthestMs && mayEnd(labels)) points.push({ labels, value: "stale" });
-      else series.set(key, labels);
+      const ends = sampleMs > state.furthestMs && mayEnd(labels);
+      if (ends) points.push({ labels, value: "stale" });
+      // A replica that has stored a failed write of this time refuses the marker, and takes the next.
+      if (!ends || sampleMs <= state.failedWriteMs) series.set(key, labels);
     }
     this.reach(sampleMs);
     try {
@@ -63,7 +65,9 @@ export class GroupWriter {
       return warnings;
     } catch (error) {
       // Some samples may be stored, and some stale markers not.
-      if (isTransient(error)) for (const [key, labels] of state.series) series.set(key, labels);
+      if (!isTransient(error)) throw error;
+      for (const [key, labels] of state.series) series.set(key, labels);
+      state.failedWriteMs = sampleMs;
       throw error;
     } finally {
       state.series = series;

@@ -60,14 +60,13 @@ export class Orphans {
 
   /**
    * Before an evaluation. An edited rule ends its old series itself, unless it has in fact moved out
-   * and another in, it has new labels and another rule may continue the series, or a longer offset
-   * has put its next markers before their last samples.
+   * and another in, or it has new labels and another rule may continue the series. Never both it and
+   * the group: the group's marker could replace a sample that the rule makes up.
    */
   addEdited(plan: GroupPlan, { exists, namesakesOf }: OtherRules): void {
     const { offsetMs } = plan;
     for (const [state, { was, remains }] of this.#edits) {
       const { owedMs = Infinity } = state.backlog;
-      const isInStep = owedMs - offsetMs > remains.lastSampleMs;
       // One that is behind cannot leave them to the group's marker, which would come too late.
       const isBehind = owedMs - remains.plan.offsetMs <= remains.lastSampleMs;
       const mayLeave = !isBehind && ruleKey(was) !== ruleKey(state.rule);
@@ -79,11 +78,9 @@ export class Orphans {
       // Nor may it end those of the last owner, which it has yet to learn.
       if (state.inherited && (hasMoved || offsetMs > remains.plan.offsetMs))
         state.writtenBy = state.rule;
-      if (!hasMoved && isInStep) continue;
+      if (!hasMoved) continue;
       this.#removed.push(remains);
-      // Otherwise it ends them itself once it has passed their last samples. The later marker is
-      // then for replicas that have stored its failed write of that time.
-      if (hasMoved) state.series = new Map();
+      state.series = new Map();
     }
     this.#edits.clear();
   }

@@ -4,6 +4,7 @@ import { OpError } from "../../base/errors.ts";
 import { type Labels, METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { hashText } from "../../ring/hash-text.ts";
+import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import type { Reached, StoredAlert } from "../store/state-format.ts";
 import { Alerts, type Match } from "./alerts.ts";
@@ -79,7 +80,9 @@ export class RuleState {
   series: ReadonlyMap<string, Labels> = new Map();
   /** The sample time of its last acknowledged write. */
   writtenMs: number | undefined;
-  /** Its definition at that write, or else at its start. An edit does not change what was written. */
+  /** The sample time of the last write that storage failed, and may have stored in part. */
+  failedWriteMs = -Infinity;
+  /** Its definition at its last acknowledged write, or else at its start. An edit does not change what was written. */
   writtenBy: Rule;
   /** The sample time of its last evaluation with its present expression and sources. 0: none. */
   lastSampleMs = 0;
@@ -181,6 +184,13 @@ export class RuleState {
       if (isHeld === undefined) this.run.unreturned.delete(labelsKey(labels));
     if (this.completeAtMs === timeMs)
       this.run.firstComplete ??= { timeMs, alerts: this.alerts.all };
+  }
+
+  /** A recording rule still owes the same sample times after its offset has become `shorterMs` shorter. */
+  keepOwedSamples(plan: GroupPlan, shorterMs: number): void {
+    const { backlog } = this;
+    if (this.rule.kind !== "record" || backlog.owedMs === undefined || shorterMs <= 0) return;
+    backlog.owedMs = evaluationTimeMs(plan, backlog.owedMs - shorterMs - 1) + plan.intervalMs;
   }
 
   /** Before a rule that has evaluated nothing continues from stored state. The outages that it knows of remain. */
