@@ -36,14 +36,16 @@ export async function followLastOwner(
   const oldestMs = ownedMs - alertsLastMs;
   const sinceMs = Math.max(isUnread ? -Infinity : doneMs, oldestMs);
   const followRecords = async (state: RuleState): Promise<void> => {
-    const timeMs = await lastRecordedMs(context, plan, state, sinceMs);
+    const timeMs = await lastRecordedMs(context, plan, state, oldestMs);
     if (timeMs === undefined) return;
-    const { backlog } = state;
+    const { backlog, inherited } = state;
     const nextMs = timeMs + plan.intervalMs;
-    state.inherited ??= {
-      timeMs: Math.min(timeMs, evaluationTimeMs(plan, doneMs)),
-      limit: plan.limit,
+    // In a long write outage, progress passes the times that are given up.
+    state.inherited = {
+      timeMs: Math.min(timeMs, inherited?.timeMs ?? evaluationTimeMs(plan, doneMs)),
+      limit: inherited?.limit ?? plan.limit,
     };
+    if (timeMs <= sinceMs) return;
     // A head may refuse samples before its last, so these times are recorded now or never.
     if (nextMs <= doneMs) backlog.owedMs = nextMs;
     if (isDowntime(plan, timeMs, ownedMs)) {

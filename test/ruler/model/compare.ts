@@ -1,7 +1,7 @@
 /** How a run with faults may differ from the same run without them (docs/ruler.md#failures). */
 import { labelValue } from "../../../src/model/labels.ts";
 import { START_MS, secondOf, type World } from "../fixture.ts";
-import { type Definition, END, type Faults, type Setup, type Span } from "./scenario.ts";
+import { CRAWL, type Definition, END, type Faults, type Setup, type Span } from "./scenario.ts";
 import { type Takeover, takeoversWithoutState } from "./unread-state.ts";
 
 /** A reader that is on time may see another group's series this late, or a late one this early. */
@@ -204,7 +204,13 @@ function recordFaults(setup: Setup, faults: Faults, expected: World, actual: Wor
     if (!series.startsWith("r{") && series !== 'm{i="always"}') return [];
     const losses = lossesOf(setup, faults, series[0] ?? "");
     const { offset } = timesOf(setup, series[0] ?? "");
+    // The last slow query is still in flight, and nothing tells the group that the next would be quick.
+    const isCrawling = (at: number): boolean =>
+      faults.outages.some(
+        ({ kind, from, to }) => kind === "crawl" && from <= at + offset && at + offset < to + CRAWL,
+      );
     const isLost = (at: number): boolean =>
+      isCrawling(at) ||
       losses.some(
         ({ from, to }) =>
           from - INTERVAL <= at + offset && at <= to + (series[0] === "m" ? 240 : INTERVAL),

@@ -2,7 +2,7 @@
 import { OpError } from "../../../src/base/errors.ts";
 import type { Sample } from "../../../src/promql/engine/result-vector.ts";
 import { sample, secondOf, UNAVAILABLE, World } from "../fixture.ts";
-import { backlogOf, END, type Faults, type Outage, type Setup } from "./scenario.ts";
+import { backlogOf, CRAWL, END, type Faults, type Outage, type Setup } from "./scenario.ts";
 
 const LOOKBACK = 300;
 
@@ -34,7 +34,7 @@ function script(world: World, { series, range }: Setup, { outages }: Faults): vo
         throw UNAVAILABLE;
       }
       if (kind === "timeout" && isInput) throw new OpError("timeout", "query timed out");
-      const inputMs = kind === "crawl" ? 110_000 : kind === "slow" ? 20_000 : 100;
+      const inputMs = kind === "crawl" ? CRAWL * 1000 : kind === "slow" ? 20_000 : 100;
       const delayMs = isInput ? inputMs : kind === "slow" ? 3_000 : 0;
       if (delayMs > 0) await new Promise<void>((done) => world.clock.after(delayMs, done));
       return read(at);

@@ -48,6 +48,8 @@ export interface Faults {
   readonly unreadable: readonly BucketOutage[];
 }
 
+/** How long a query takes that begins in a `crawl`, even at its very end. */
+export const CRAWL = 110;
 export const FAULTS_END = 3000;
 export const END = 4200;
 
