@@ -115,6 +115,41 @@ test("an alert that only the state has is kept firing, and then resolved", async
   assert.deepEqual(changesOf(world), ["start 10", "end 640"]);
 });
 
+test("an alert that no query returns does not expire, and keeps its annotations and timer", async () => {
+  const world = new World();
+  world.scripts.set("A", (at) => (at < 40 ? [sample({}, 7)] : []));
+  world.scriptForState("A");
+  const annotations = { text: "{{ $value }}" };
+  await world.put([{ alert: "A", expr: "A", keep_firing_for: "10m", annotations }]);
+  await world.start("a");
+  await world.until(55);
+  await world.stop("a");
+  world.failState(() => nowOf(world) < 500);
+  await world.start("a");
+  await world.until(700);
+  assert.deepEqual(changesOf(world), ["start 10", "end 640"]);
+  const firing = world.sent.filter(({ second }) => second <= 640);
+  assert.ok(firing.every((one, at) => secondOf((firing[at - 1] ?? one).endsAtMs) > one.second));
+  assert.ok(firing.every((one) => one.annotations[0]?.value === "7"));
+});
+
+test("it neither sends nor ends an alert that a sender writes with its rule's name", async () => {
+  const world = await restarted({}, () => false, {});
+  const labels = { alertname: "A", site: "x" };
+  world.scriptForState("A", [{ site: "x" }]);
+  const series = 'ALERTS_FOR_STATE{alertname="A", site="x"}';
+  world.push({ __name__: "ALERTS_FOR_STATE", ...labels }, [50]);
+  world.push({ __name__: "ALERTS", alertstate: "firing", ...labels }, [50]);
+  world.written.get(series)?.set(50, START_MS / 1000 + 10);
+  await world.until(700);
+  assert.equal(
+    world.queries.filter(({ query, second }) => query === "A" && second === 10).length,
+    2,
+  );
+  assert.deepEqual(world.sent, []);
+  assert.equal(world.samples(series).length, 1);
+});
+
 test("a series that ended in the hand-over gets its stale marker", async () => {
   const world = new World();
   world.scripts.set("up", (at) => (at < 100 ? [sample({})] : []));

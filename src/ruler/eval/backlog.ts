@@ -30,6 +30,8 @@ function senderWaitMs(outageMs: number, forGracePeriodMs: number): number {
 const OTHER_GROUP_WAIT_MS_MAX = 2 * 60_000;
 export const OTHER_GROUP_POLL_MS = 250;
 const OTHER_GROUP_POLL_MS_MAX = 4_000;
+/** Rules that the same outage has failed notice its end within this time of each other. */
+const RECOVERY_SPREAD_MS = 15_000;
 
 /** An eighth of the wait. Doubling would slow down groups that catch up in step, each waiting for the other's poll. */
 function pollDelayMs(waitedMs: number): number {
@@ -58,6 +60,8 @@ export class Backlog {
   #recovering: Outage | undefined;
   /** On the monotonic clock. */
   resumeAtMs = -Infinity;
+  /** When its last outage ended, on the monotonic clock. */
+  #recoveredAtMs = -Infinity;
   /** Since when results may have lacked samples, on the monotonic clock. */
   #doubtSinceMs: number | undefined;
   /** The same of the rule that this one has waited for. */
@@ -85,7 +89,8 @@ export class Backlog {
     forGracePeriodMs: number,
   ): RuleProgress | undefined {
     const nowMs = clock.monotonicMs();
-    const awaited = behind.filter(({ isStuck }) => !isStuck);
+    const mayRecover = nowMs < this.#recoveredAtMs + RECOVERY_SPREAD_MS;
+    const awaited = behind.filter(({ isStuck }) => mayRecover || !isStuck);
     if (awaited.length > 0) {
       this.#otherGroupSinceMs ??= nowMs;
       for (const { pauseMs } of awaited) {
@@ -173,6 +178,7 @@ export class Backlog {
     const endMs = endsWithWrite ? Math.min(nowMs, writableSinceMs) : nowMs;
     const outageMs = clock.nowMs() - (nowMs - endMs) - this.outage.sinceMs;
     this.#recovering = this.outage;
+    this.#recoveredAtMs = nowMs;
     this.outage = undefined;
     // Its inputs can only catch up from now on, however long it has waited for them.
     this.#otherGroupSinceMs = undefined;

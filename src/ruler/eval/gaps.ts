@@ -11,6 +11,8 @@ export const BRIDGED_MS: number = 2 * 60_000;
 export class Gaps {
   /** The last time for which the rule's inputs lack samples. */
   inputMs = -Infinity;
+  /** The latest evaluation time when a result first met that gap. */
+  #met = { inputMs: -Infinity, latestMs: -Infinity };
   /** The last run of times that were left out, to the time after it. */
   #leftOut = { fromMs: 0, toMs: 0 };
   /** The last time of a run that is not bridged. */
@@ -42,6 +44,15 @@ export class Gaps {
   takeOver(firstMs: number, outputMs: number): void {
     this.#leftOutMs = Math.max(this.#leftOutMs, outputMs);
     this.#leftOut = { fromMs: -Infinity, toMs: firstMs };
+  }
+
+  /**
+   * Whether this time is made up after a gap. One that came after the rule had met the gap is late
+   * for another reason, and is treated as if it were on time.
+   */
+  isResuming(timeMs: number, latestMs: number): boolean {
+    if (this.#met.inputMs !== this.inputMs) this.#met = { inputMs: this.inputMs, latestMs };
+    return timeMs < this.#met.latestMs && timeMs > this.inputMs && this.affect(timeMs);
   }
 
   /** Whether a query at this time may look back into a gap. */

@@ -480,8 +480,7 @@ export class GroupEvaluator {
     signal.throwIfAborted();
     // `absent` would fire on recorded series that are only beginning again.
     const { gaps, hasInputs, alerts } = state;
-    const isResuming =
-      hasInputs && timeMs < attempt.latestMs && timeMs > gaps.inputMs && gaps.affect(timeMs);
+    const isResuming = hasInputs && gaps.isResuming(timeMs, attempt.latestMs);
     return isResuming ? alerts.continued(matches) : state.startable(matches, timeMs);
   }
 }
