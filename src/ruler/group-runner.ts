@@ -6,8 +6,8 @@
  * before alerts. So it has the alerts as of where it continues. Repeating an evaluation writes the
  * same samples and sends the same alerts, which is why two owners do no harm.
  *
- * Nothing is stored before the state has been read. A run without it is provisional: once the state
- * can be read, it is merged into what the run has found.
+ * No state is replaced before it has been read. A run without all of it is provisional: once the
+ * state can be read, it is merged into what the run has found.
  */
 import { maxOf, minOf } from "../base/arrays.ts";
 import { every } from "../base/clock.ts";
@@ -65,6 +65,7 @@ export class GroupRunner {
   #isResuming = true;
   /** While it runs without the whole state. `found`: that has been read meanwhile. */
   #provisional: { found?: Found } | undefined;
+  #hasReadAlerts = false;
   /** The last time that a removed rule still owed. */
   #abandonedMs = -Infinity;
   #wake: (() => void) | undefined;
@@ -209,6 +210,7 @@ export class GroupRunner {
     this.#doneMs = allowForUnread(evaluator, found, times, knownMs);
     this.#isRestored = true;
     this.#provisional = found.whole && {};
+    this.#hasReadAlerts = found.whole === undefined || found.alerts !== undefined;
     void found.whole?.then((whole) => {
       this.#provisional = { found: whole };
       return this.#wake?.();
@@ -239,6 +241,7 @@ export class GroupRunner {
     const times = { ...this.#timesSince(startMs), doneMs: this.#doneMs };
     const knownMs = endProvisionalRun(this.evaluator, found, times, this.#options);
     this.#provisional = undefined;
+    this.#hasReadAlerts = true;
     this.#progressPlan = found.progress.get(plan.stored.id) ?? plan;
     this.#takenOverMs = evaluationTimeMs(plan, times.nowMs);
     this.#progressMs = knownMs ?? this.#progressMs;
@@ -373,7 +376,7 @@ export class GroupRunner {
   }
 
   #refresh(): Promise<boolean> | boolean {
-    return this.#provisional !== undefined || this.#shared.refresh();
+    return !this.#hasReadAlerts || this.#shared.refresh();
   }
 
   #attempt(timeMs: number): Attempt {
@@ -403,7 +406,7 @@ export class GroupRunner {
     const { owedMs } = this;
     const progressMs =
       owedMs > timeMs ? timeMs : Math.max(leastMs, evaluationTimeMs(plan, owedMs - 1));
-    const isStored = this.#provisional === undefined && (await this.#shared.store(progressMs));
+    const isStored = this.#hasReadAlerts && (await this.#shared.store(progressMs));
     if (isStored && progressMs !== this.#progressMs) this.#progressPlan = plan;
     if (isStored) this.#setProgress(progressMs);
     this.#retryStoreAtMs = isStored ? Infinity : this.#deps.clock.monotonicMs() + STORE_RETRY_MS;

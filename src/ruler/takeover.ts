@@ -124,7 +124,7 @@ export function allowForUnread(
   const doneMs = knownMs ?? (progress.hasFailed === true ? ownedMs - OUTAGE_MS : ownedMs);
   const lastMs = evaluationTimeMs(plan, ownedMs);
   for (const one of rules) {
-    if (whole !== undefined) one.run = { storedMs: alerts?.evaluatedAtMs, unreturned: new Set() };
+    if (whole !== undefined) one.run = { hasStored: alerts !== undefined, unreturned: new Set() };
     // Readers must not take what is missing for absent.
     if (isUnknown || progress.hasFailed === true) one.gaps.assumedMs = lastMs;
     if (whole === undefined || one.rule.kind !== "alert") continue;
@@ -167,7 +167,7 @@ export function endProvisionalRun(
       if (firstMs <= times.doneMs) one.backlog.owedMs ??= firstMs;
       continue;
     }
-    if (run.storedMs === found.alerts?.evaluatedAtMs) continue;
+    if (run.hasStored || found.alerts === undefined) continue;
     // A rule with nothing to write does not notice a write outage, and senders need time after one.
     const { outage } = stored.backlog;
     const graceMs = outage?.kind === "unwritable" ? options.forGracePeriodMs : 0;

@@ -44,8 +44,8 @@ export interface ProvisionalRun {
   ended?: ReadonlyMap<string, number>;
   /** Those that the last owner did not get from its query either, until a result has them. */
   readonly unreturned: Set<string>;
-  /** The time of the stored alerts that it began with, if it could read them. */
-  readonly storedMs: number | undefined;
+  /** It began with the stored alerts, and so keeps them up to date. */
+  readonly hasStored: boolean;
 }
 
 interface AlertsAt {

@@ -50,7 +50,7 @@ export async function recallAlerts(
   if (last !== undefined)
     addUnstored(plan, state, await alertsAt(context, plan, rule, last.timeMs), last.timeMs);
   if (doubts.length === 0) state.recallSinceMs = undefined;
-  if (run !== undefined)
+  if (run?.hasStored === false)
     run.ended = await endedSince(context, plan, rule, sinceMs).catch(() => new Map());
 }
 
