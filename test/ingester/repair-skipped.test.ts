@@ -209,3 +209,13 @@ for (const isRestarted of [false, true]) {
     assert.equal(await cluster.counted("a", "receivedBytes"), 0, "a step counts once");
   });
 }
+
+test("a corrupt list of one tenant's deletions does not hold up the repair of another", async () => {
+  const cluster = await RepairCluster.start();
+  for (const tenant of "tu") await cluster.push("abc", tenant, samples("m", 5, [NOW - 1000]));
+  await cluster.bucket.put("t/series-deletions-finished.json", Buffer.from("{"));
+  await cluster.replaceDisk("a");
+  await cluster.clock.advance(10_000);
+  assert.equal(cluster.safety.verdict, "wait");
+  assert.deepEqual(await cluster.read("a", "u"), await cluster.read("b", "u"));
+});

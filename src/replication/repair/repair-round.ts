@@ -1,7 +1,7 @@
 /** One comparison with some peers: tenant by tenant and block range by block range, it copies what they have and this ingester lacks. */
 
 import type { Clock } from "../../base/clock.ts";
-import { OpError } from "../../base/errors.ts";
+import { CorruptionError, OpError } from "../../base/errors.ts";
 import { ulidTimeMs } from "../../base/ulid.ts";
 import { isUlid } from "../../blocks/layout.ts";
 import { compareText } from "../../ring/instance.ts";
@@ -96,7 +96,15 @@ export class RepairRound {
   /** A peer that fails is left out from then on. A failure here, or the signal, rejects. */
   async run(peers: ReadonlyMap<string, RepairPeer>): Promise<RoundResult> {
     const { state, signal } = this.#deps;
-    for (const step of await this.#plan(peers)) await this.#step(step);
+    for (const step of await this.#plan(peers)) {
+      await this.#step(step).catch((error: unknown) => {
+        // A corrupt object of one tenant must not hold up the others.
+        if (!(error instanceof CorruptionError)) throw error;
+        this.#copies = [];
+        this.#copiedBytes = 0;
+        for (const { source } of step.tasks) this.#unsure.set(source.id, error);
+      });
+    }
     for (const source of this.#sources) {
       for (const tenant of source.exemplarTenants) await this.#copyExemplars(source, tenant);
     }
