@@ -257,7 +257,9 @@ export class RingWatch {
 
   /** Older samples are in the bucket. */
   get retainedSinceMs(): number {
-    return this.nowMs() - (this.#options.retentionMs || Number.POSITIVE_INFINITY);
+    // The clock may have been ahead at the start, or be so now.
+    const nowMs = Math.min(this.nowMs(), this.#deps.clock.nowMs());
+    return nowMs - (this.#options.retentionMs || Number.POSITIVE_INFINITY);
   }
 
   #gauges(): RingGauges {

@@ -7,7 +7,7 @@
  *
  * **Reads** look back: who is in the shard now only because others came, went read-only or came back within the lookback is
  * not counted, so all that were in the shard at some time since then are there, as long as they are in the ring. So is
- * every ingester that says it has samples of the tenant: the shard may have been larger, or the ingester had another name.
+ * every ingester that says it has samples of the tenant: the shard may have been larger, or the ingester had another name or a wrong clock.
  */
 
 import { minOf } from "../base/arrays.ts";
@@ -40,7 +40,17 @@ export function shuffleShard(
   const candidates = view.members.filter((member) => mayBeIn(member, sinceMs, replicas));
   const changesMs = view.members.map(({ instance }) => changeAfter(instance, sinceMs));
   const validUntilMs = minOf(changesMs) + (lookBack?.lookBackMs ?? 0);
-  if (size <= 0) return { members: candidates, validUntilMs };
+  const withHolders = (members: readonly Member[]): Shard => {
+    const chosen = new Set(members);
+    const holders = (lookBack === undefined ? [] : view.members).filter(
+      (member) =>
+        !chosen.has(member) &&
+        member.instance.hasData &&
+        replicas?.mayHoldTenant(member.instance, request.tenant),
+    );
+    return { members: [...members, ...holders], validUntilMs };
+  };
+  if (size <= 0) return withHolders(candidates);
   const wanted = Math.max(size, view.options.replicationFactor);
   const perZone = Math.ceil(wanted / Math.max(zoneCount(view, sinceMs), 1));
   const members = view.zones.flatMap((zone) => {
@@ -51,12 +61,7 @@ export function shuffleShard(
       isSteady(member, sinceMs, replicas),
     );
   });
-  if (lookBack === undefined) return { members, validUntilMs };
-  const others = candidates.filter(
-    (member) =>
-      !members.includes(member) && replicas?.mayHoldTenant(member.instance, request.tenant),
-  );
-  return { members: [...members, ...others], validUntilMs };
+  return withHolders(members);
 }
 
 /** Among how many zones, at least, the shard was shared out all the time since then. Fewer zones give more instances each. */

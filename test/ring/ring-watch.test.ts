@@ -188,3 +188,10 @@ test("after `stop` it does not look any more, and holds no timer", async () => {
   await settle();
   assert.equal(node.watch.view.members.length, 0);
 });
+
+test("a clock that was ahead at the start does not make recent gaps count as expired", async (t) => {
+  const { clock, nodes } = await cluster(1, { retentionMs: 3_600_000 });
+  const correctedMs = clock.nowMs() - 86_400_000;
+  t.mock.method(clock, "nowMs", () => correctedMs);
+  assert.equal(nodes[0].watch.retainedSinceMs, correctedMs - 3_600_000);
+});

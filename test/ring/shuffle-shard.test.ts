@@ -2,6 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { must } from "../../src/base/assert.ts";
+import { REPLICA_RULES } from "../../src/replication/rules.ts";
+import { withState } from "../../src/replication/state.ts";
+import { tenantFilter } from "../../src/replication/tenant-filter.ts";
 import type { Instance } from "../../src/ring/instance.ts";
 import type { Member, RingView } from "../../src/ring/ring-view.ts";
 import { shuffleShard } from "../../src/ring/shuffle-shard.ts";
@@ -171,6 +174,18 @@ test("without a size the look-back leaves out only who has been read-only or emp
     "i-0",
     "i-1",
   ]);
+});
+
+test("a read-only instance that has samples of the tenant is read, whatever its clock said", () => {
+  const metadata = withState({}, { tenantFilter: tenantFilter(new Set(["t"])) });
+  const readOnly = plain("i-9", { readOnly: true, readOnlyUpdatedAtMs: 1, metadata });
+  const view = viewOf(alive(plain("i-0"), plain("i-1"), plain("i-2"), readOnly));
+  const lookBack = { nowMs: NOW_MS, lookBackMs: HOUR_MS };
+  for (const size of [0, 3]) {
+    const isRead = (tenant: string): boolean =>
+      ids(shuffleShard(view, { tenant, size, lookBack }, REPLICA_RULES).members).includes("i-9");
+    assert.deepEqual([isRead("t"), isRead("other")], [true, false]);
+  }
 });
 
 /** What happens to a cluster: instances by number, times in minutes after the one before. */
