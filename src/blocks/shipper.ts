@@ -13,7 +13,7 @@ import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
 import { formatBlockMeta } from "../tsdb/block/format-block-meta.ts";
 import { INGESTER, OUT_OF_ORDER_HINT } from "./block-source.ts";
 import { readListedMeta } from "./bucket-index-builder.ts";
-import { tombstonesOfUpload } from "./deletions/repeated-samples.ts";
+import { warnOfReturningSeries } from "./deletions/returning-series.ts";
 import { ensureStamp, withStamp } from "./ingested.ts";
 import { CHUNKS_DIRECTORY, INDEX_FILE, isUlid, META_FILE } from "./layout.ts";
 import { withoutOwnLabels } from "./own-labels.ts";
@@ -124,10 +124,9 @@ export class Shipper {
         if (this.#options.isOwn?.(ulid) === false) continue;
         const meta = await this.#readMeta(ulid);
         if (meta === undefined || meta.compaction.level > this.#options.levelMax) continue;
-        const shipped = new Set([...known, ...kept]);
-        const isStored = isMadeOf(meta, shipped) || this.#parts?.addUpTo(meta);
+        const isStored = isMadeOf(meta, new Set([...known, ...kept])) || this.#parts?.addUpTo(meta);
         if (!isStored && (await this.#hasSamples(meta))) {
-          await this.#upload(meta, shipped, signal);
+          await this.#upload(meta, signal);
           uploaded++;
         } else if (meta.compaction.parents?.length === 1) {
           // Prometheus rewrites a single block only to apply its tombstones, which may have come and gone since the last look.
@@ -205,11 +204,7 @@ export class Shipper {
     return bytes === undefined ? undefined : parseBlockMeta(bytes, file);
   }
 
-  async #upload(
-    meta: BlockMeta,
-    shipped: ReadonlySet<string>,
-    signal: AbortSignal | undefined,
-  ): Promise<void> {
+  async #upload(meta: BlockMeta, signal: AbortSignal | undefined): Promise<void> {
     const { clock, metrics, logger } = this.#deps;
     const { tenant, directory } = this.#options;
     const { ulid } = meta;
@@ -223,16 +218,10 @@ export class Shipper {
         : undefined;
       const metaJson = formatBlockMeta(withStamp({ ...meta, thanos }, stamp));
       const block = { tenant, ulid, directory: `${directory}/${ulid}`, metaJson };
-      const isShipped = (one: string): boolean =>
-        shipped.has(one) || this.#parts?.has(one) === true;
-      const tombstones = async (): Promise<Uint8Array | undefined> =>
-        this.#parts &&
-        tombstonesOfUpload({ ...block, meta: { ...meta, thanos }, isShipped }, this.#deps);
-      await uploadBlock(
-        { ...block, resolutionMs: thanos.resolutionMs, tombstones },
-        this.#deps,
-        signal,
-      );
+      await uploadBlock({ ...block, resolutionMs: thanos.resolutionMs }, this.#deps, signal);
+      if (this.#options.source !== INGESTER) {
+        await warnOfReturningSeries({ ...block, meta: { ...meta, thanos } }, this.#deps);
+      }
     } catch (error) {
       metrics.uploadFailures.inc();
       throw error;

@@ -34,8 +34,6 @@ export interface BlockUpload {
   readonly directory: string;
   /** The meta.json of the bucket, which may say more than that of the directory (labels, files). */
   readonly metaJson: Uint8Array;
-  /** Replaces the directory's file. Called when all other files are in the bucket, so that it is as recent as it can be. */
-  readonly tombstones?: () => Promise<Uint8Array | undefined>;
 }
 
 export interface UploadDependencies {
@@ -59,8 +57,6 @@ export async function uploadBlock(
     const uploaded = await uploadedSizes(bucket, `${blockDirectory(folder, ulid)}/`, signal);
     if (uploaded.has(metaKey)) return "was-there";
     if (await uploadMissing(upload, uploaded, { bucket, files }, signal)) continue;
-    const tombstones = await upload.tombstones?.();
-    if (tombstones) await bucket.put(blockFile(folder, ulid, TOMBSTONES_FILE), tombstones, signal);
     await bucket.put(metaKey, metaJson, signal);
     return "uploaded";
   }

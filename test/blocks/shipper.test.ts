@@ -258,47 +258,52 @@ test("a block whose parents were never seen is skipped if shipped blocks add up 
   }
 });
 
-test("a compacted block does not bring back what a finished deletion took from its uploaded parents", async () => {
-  const old = { ulid: ulid(1), minTimeMs: 0, maxTimeMs: 8 };
-  const backfill = { ulid: ulid(2), minTimeMs: 3, maxTimeMs: 10 };
-  const later = { ulid: ulid(2), minTimeMs: 8, maxTimeMs: 10 };
-  for (const [what, selector, parents, isFinished, expected, warns] of [
-    ["a later parent", '{site="eu"}', [old, later], true, "2-7", false],
-    ["an overlapping parent", 'm{site="eu"}', [old, backfill], true, "2-2", true],
-    ["no uploaded parent", "m", [later], true, undefined, true],
-    ["other labels", 'm{site!="eu"}', [old, backfill], true, undefined, false],
-    ["other series", "n", [old, backfill], true, undefined, false],
-    ["a pending deletion", "m", [old, backfill], false, undefined, false],
+test("a sidecar keeps series that a finished deletion names, and says so", async () => {
+  for (const [selector, minTimeMs, isFinished, warns] of [
+    ['{site="eu"}', 2, true, true],
+    ['m{site="eu"}', 2, true, true],
+    ['m{site!="eu"}', 2, true, false],
+    ["n", 2, true, false],
+    ["m", 10, true, false],
+    ["m", 2, false, false],
   ] as const) {
     const port = new Port();
-    const options = { source: "sidecar", levelMax: Infinity, labels: { site: "eu" } };
-    await port.write(1);
-    await port.shipper(options).ship();
     const deletion = {
       id: ulid(5),
       selectors: [selector],
-      minTimeMs: 2,
-      maxTimeMs: 7,
-      requestedAtMs: 9,
+      minTimeMs,
+      maxTimeMs: 20,
+      requestedAtMs: 20,
     };
     await changeDeletions(port.bucket, "t", () => [deletion]);
     if (isFinished) await finishDeletions(port.bucket, "t", [deletion], 99);
-    await port.files.removeDirectory(`${DIRECTORY}/${ulid(1)}`);
-    await port.write(10, { level: 3, samples: 9, history: { parents }, minTimeMs: 0 });
-    // Neither a corrupt pending list nor a failed attempt before a restart matters.
     await port.bucket.put("t/series-deletions.json", Buffer.from("{"));
-    port.bucket.before = () => Promise.reject(new Error("down"));
-    await assert.rejects(port.shipper(options).ship(), /down/);
-    port.bucket.before = () => undefined;
-    assert.deepEqual(await port.shipper(options).ship(), { uploaded: 1 }, what);
-    const [ranges] = (await readTombstones(port.bucket, "t", ulid(10)))?.tombstones.values() ?? [];
-    assert.equal(ranges?.map((one) => `${one.minTimeMs}-${one.maxTimeMs}`).join(), expected, what);
-    assert.equal(
-      port.logger.lines.some(({ message }) => message.includes("may be a backfill")),
-      warns,
-      what,
+    await port.write(1);
+    await port.shipper({ source: "sidecar", labels: { site: "eu" } }).ship();
+    assert.deepEqual(
+      (await port.keys()).filter((key) => key.includes(ulid(1))),
+      filesOf(1),
     );
+    const hasWarned = port.logger.lines.some(({ message }) =>
+      message.includes("may be a backfill"),
+    );
+    assert.equal(hasWarned, warns, selector);
   }
+});
+
+test("a failed upload does not make a sidecar forget the parents of a later block", async () => {
+  const port = new Port();
+  const options = { source: "sidecar", levelMax: Infinity };
+  await port.write(1);
+  await port.shipper(options).ship();
+  await port.files.removeDirectory(`${DIRECTORY}/${ulid(1)}`);
+  await port.write(2);
+  const parents = [{ ulid: ulid(1), minTimeMs: 0, maxTimeMs: 10 }];
+  await port.write(3, { level: 2, history: { parents }, minTimeMs: 0 });
+  port.bucket.before = () => Promise.reject(new Error("down"));
+  await assert.rejects(port.shipper(options).ship(), /down/);
+  port.bucket.before = () => undefined;
+  assert.deepEqual(await port.shipper(options).ship(), { uploaded: 1 });
 });
 
 test("a block that has lost its index is not taken for an empty one", async () => {
