@@ -57,7 +57,30 @@ test("a step forward just before a request does not put it on hold", async (t) =
   await compactor.clean();
   const atMs = tenant.clock.nowMs() + 300_000;
   t.mock.method(tenant.clock, "nowMs", () => atMs);
-  await deleteSeries(tenant, "up", 0, HOUR_MS);
+  await deleteSeries(tenant, "up", 0, atMs - START_MS);
   await compactor.clean();
   assert.equal((await readDeletions(tenant.bucket, TENANT))[0]?.requestedAtMs, atMs);
+});
+
+test("a compactor that has just started holds only a request whose end is near", async () => {
+  for (const [aheadMs, isHeld] of [
+    [300_000, true],
+    [365 * DAY_MS, false],
+  ] as const) {
+    const tenant = new TestTenant();
+    tenant.options = { ...tenant.options, deleteUptimeMinMs: 600_000 };
+    await uploadHours(tenant);
+    const atMs = START_MS + aheadMs;
+    const request = {
+      id: ulid(1),
+      selectors: ["up"],
+      minTimeMs: 0,
+      maxTimeMs: atMs,
+      requestedAtMs: atMs,
+    };
+    await changeDeletions(tenant.bucket, TENANT, () => [request]);
+    await tenant.compactor().clean();
+    const [stored] = await readDeletions(tenant.bucket, TENANT);
+    assert.equal(stored?.requestedAtMs !== atMs, isHeld);
+  }
 });

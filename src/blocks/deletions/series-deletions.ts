@@ -112,7 +112,10 @@ export const MISDATED_MS = Date.UTC(9999, 0, 1);
 
 /** A clock that was ahead has dated these, so they may reach samples that were written after them. */
 export function misdated(deletions: readonly SeriesDeletion[], latestMs: number): SeriesDeletion[] {
-  return deletions.filter(({ requestedAtMs }) => requestedAtMs > latestMs);
+  return deletions.filter(
+    ({ requestedAtMs, maxTimeMs }) =>
+      requestedAtMs === MISDATED_MS || Math.min(requestedAtMs, maxTimeMs) > latestMs,
+  );
 }
 
 export function misdatedText({ id }: SeriesDeletion): string {

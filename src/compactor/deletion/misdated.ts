@@ -6,7 +6,7 @@ import {
   misdatedText,
   type SeriesDeletion,
 } from "../../blocks/deletions/series-deletions.ts";
-import type { Times } from "./clock-check.ts";
+import { CLOCK_TOLERANCE_MS, type Times } from "./clock-check.ts";
 
 export function misdatedDoubt(
   deletions: readonly SeriesDeletion[],
@@ -16,14 +16,18 @@ export function misdatedDoubt(
   return first && misdatedText(first);
 }
 
-/** Those that have yet to be recorded as misdated. */
+/** Those to record as misdated. With a clock in doubt, only those whose end may come before it is trusted. */
 export function newlyMisdated(
   deletions: readonly SeriesDeletion[],
   times: Times,
+  isClockSure: boolean,
 ): SeriesDeletion[] {
-  return misdated(deletions, latestMs(times)).filter((one) => one.requestedAtMs < MISDATED_MS);
+  const untilMs = isClockSure ? Infinity : times.nowMs + 2 * CLOCK_TOLERANCE_MS;
+  return misdated(deletions, latestMs(times)).filter(
+    ({ requestedAtMs, maxTimeMs }) => requestedAtMs < MISDATED_MS && maxTimeMs < untilMs,
+  );
 }
 
 function latestMs({ bucketNowMs }: Times): number {
-  return bucketNowMs === undefined ? MISDATED_MS - 1 : bucketNowMs + STEP_BACK_MS;
+  return bucketNowMs === undefined ? Infinity : bucketNowMs + STEP_BACK_MS;
 }

@@ -127,7 +127,7 @@ export function planDeletions(
     ...scheduled,
     emptied: emptiedBlocks(inventory, scheduled.deletes, settings),
     finished: pause === undefined ? finishedDeletions(inventory, settings, times) : [],
-    misdated: isClockSure ? newlyMisdated(settings.plan.deletions, times) : [],
+    misdated: newlyMisdated(settings.plan.deletions, times, isClockSure),
     partial,
     doubts,
     compaction: { ...compaction, jobs: deletionsDoubt === undefined ? jobs : [] },

@@ -122,6 +122,11 @@ test("every read warns of a request that is dated in the future", async () => {
   const { bucket, clock, read } = querier(true);
   const requestedAtMs = clock.nowMs() + 86_400_000;
   await changeDeletions(bucket, "t", () => [{ ...DELETION, requestedAtMs }]);
+  assert.deepEqual(await read(), [0, 0], "its end is in the past");
+  await changeDeletions(bucket, "t", () => [
+    { ...DELETION, requestedAtMs, maxTimeMs: requestedAtMs },
+  ]);
+  await clock.advance(STALE_MS);
   assert.deepEqual(await read(), [0, 4]);
 });
 
@@ -129,7 +134,8 @@ test("so do reads right after the clock that dated it is corrected", async (t) =
   const { bucket, clock, deletions, read } = querier(true);
   const requestedAtMs = clock.nowMs() + 86_400_000;
   const ahead = t.mock.method(clock, "nowMs", () => requestedAtMs);
-  deletions.learn("t", await changeDeletions(bucket, "t", () => [{ ...DELETION, requestedAtMs }]));
+  const request = { ...DELETION, requestedAtMs, maxTimeMs: requestedAtMs };
+  deletions.learn("t", await changeDeletions(bucket, "t", () => [request]));
   assert.deepEqual(await read(), [0, 0]);
   ahead.mock.restore();
   assert.deepEqual(await read(), [0, 4]);
