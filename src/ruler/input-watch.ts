@@ -104,6 +104,9 @@ export class InputWatch {
         // On time, any sample will do that the lookback still finds.
         const spareMs = LOOKBACK_MS - source.intervalMs + Math.min(0, lagMs);
         const slackMs = isLate ? 0 : Math.max(0, Math.min(BRIDGED_MS, spareMs));
+        // It finds none of an input that has had no result since a gap.
+        const slackOf = ({ owedMs, missedMs }: RuleProgress): number =>
+          missedMs > 0 && missedMs + source.intervalMs >= owedMs ? 0 : slackMs;
         const unknown = { owedMs: 0, missedMs: 0, pauseMs: 0, isStuck: false };
         const answeredAtMs =
           peer === undefined ? Infinity : this.#reportOf(peer, tenant).answeredAtMs;
@@ -115,7 +118,7 @@ export class InputWatch {
           ...input,
           isStuck: input.isStuck && !isOutdated,
           // With a lag, a reader on time also finds the sample of exactly its own sample time.
-          owedMs: input.owedMs + Math.max(0, lagMs - 1) + slackMs,
+          owedMs: input.owedMs + Math.max(0, lagMs - 1) + slackOf(input),
           // A gap lies in the past, whatever the clock of the input's owner says.
           missedMs:
             input.missedMs > 0 ? Math.min(input.missedMs, clock.nowMs() - 1) + lagMs : -Infinity,

@@ -201,6 +201,21 @@ test("it does not overwrite state that it cannot read", async () => {
   assert.deepEqual(changed, []);
 });
 
+test("it stores the alerts that it has read while the progress is unreadable", async () => {
+  const world = new World();
+  world.scripts.set("A", (at) => (at >= 150 ? ["old", "new"] : ["old"]).map((i) => sample({ i })));
+  await world.put([{ alert: "A", expr: "A" }]);
+  await world.start("a");
+  await world.until(55);
+  await world.stop("a");
+  world.failState(() => true, "progress/");
+  await world.start("a");
+  await world.until(155);
+  const [stored] = await Array.fromAsync(world.bucket.list("__mimir_cluster/muninn-ruler/alerts/"));
+  const bytes = await world.bucket.get(stored?.key ?? "", 1 << 20);
+  assert.match(new TextDecoder().decode(bytes), /"value":"new"/);
+});
+
 test("an invalid object is not waited for, and is replaced", async () => {
   const world = new World();
   world.scripts.set("A", () => ONE);
