@@ -106,6 +106,14 @@ export async function withLineage(
   });
 }
 
+/** A block that names none is its own source. */
+export function sourcesOf({
+  ulid,
+  compaction,
+}: Pick<BlockMeta, "ulid" | "compaction">): readonly string[] {
+  return compaction.sources.length > 0 ? compaction.sources : [ulid];
+}
+
 function historyOf({ ulid, tombstones }: IndexedBlock, descent: Descent): History {
   return withTombstonesHint({ ...descent, ulid }, tombstonesId(tombstones));
 }
@@ -125,9 +133,8 @@ async function relationOf(
     if (fine.source === REWRITTEN_BY_THANOS) return "lacks";
     if (coarse.source === REWRITTEN_BY_THANOS) return "covers";
   }
-  const ofFine = new Set(fineMeta.compaction.sources);
-  const ofCoarse = new Set(coarseMeta.compaction.sources);
-  if (ofFine.size === 0 || ofCoarse.size === 0) return "lacks";
+  const ofFine = new Set(sourcesOf({ ...fineMeta, ulid: fine.ulid }));
+  const ofCoarse = new Set(sourcesOf({ ...coarseMeta, ulid: coarse.ulid }));
   if (ofFine.isDisjointFrom(ofCoarse)) return "unrelated";
   // Thanos merges copies, so several finer blocks may stand for one together. Ours are never merged.
   const hasAll =
@@ -160,9 +167,9 @@ function finerSources(
   const keyOf = ({ fine, coarse }: Pair): string => `${coarse.ulid} ${fine.resolutionMs}`;
   const peers = Map.groupBy(pairs, keyOf);
   const known = new Map<string, Promise<readonly string[]>>();
-  const sourcesOf = ({ ulid }: IndexedBlock): Promise<readonly string[]> => {
+  const read = ({ ulid }: IndexedBlock): Promise<readonly string[]> => {
     const sources =
-      known.get(ulid) ?? descentOf(ulid).then((meta) => meta?.compaction.sources ?? []);
+      known.get(ulid) ?? descentOf(ulid).then((meta) => (meta ? sourcesOf({ ...meta, ulid }) : []));
     known.set(ulid, sources);
     return sources;
   };
@@ -171,7 +178,7 @@ function finerSources(
     const sources = new Set<string>();
     for (const { fine } of peers.get(keyOf(pair)) ?? []) {
       if (fine.maxTimeMs > minTimeMs && fine.maxTimeMs < maxTimeMs) continue;
-      for (const source of await sourcesOf(fine)) sources.add(source);
+      for (const source of await read(fine)) sources.add(source);
     }
     return sources;
   };

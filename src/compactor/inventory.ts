@@ -31,6 +31,7 @@ import {
   NO_COMPACT_MARK_FILE,
   NO_DOWNSAMPLE_MARK_FILE,
 } from "../blocks/layout.ts";
+import { sourcesOf } from "../blocks/lineage.ts";
 import { type NoCompactMark, type NoCompactReason, readNoCompactMark } from "../blocks/marks.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { BlockFile, BlockMeta } from "../tsdb/block/block-meta.ts";
@@ -300,7 +301,7 @@ export class Inventories {
     if (meta === undefined) return undefined;
     const thanos = meta.thanos ?? { labels: {}, resolutionMs: 0, source: "", files: [] };
     // Without a source, no later copy would be compared with those made of this block.
-    const sources = meta.compaction.sources.length > 0 ? meta.compaction.sources : [ulid];
+    const sources = sourcesOf(meta);
     return {
       ...meta,
       compaction: { ...meta.compaction, sources },

@@ -34,6 +34,8 @@ test("a query reads one resolution of each set of sources", async () => {
     ["R12 M1 H1", 3_600_000, "R12"],
     ["R12 M12 H1", 3_600_000, "M12"],
     ["R1 M12", 0, "M12 R1"],
+    ["R M1", 0, "M1 R"],
+    ["R1 M", 0, "M R1"],
     ["M1 M12 H1 H12", 3_600_000, "H12"],
     ["R1 R2 M1 H1", 0, "R1 R2"],
     ["R1 R2 M1 H1", 3_600_000, "H1 R2"],
