@@ -36,6 +36,8 @@ export interface Seen {
   /** The bucket could not be read, so samples outside `olderBlocks` may be newer than a finished deletion. */
   isStale: boolean;
   hasPending: boolean;
+  /** A block is in the range of a pending deletion that may finish soon. */
+  holdsEnding?: boolean;
   /** Blocks that a compactor may not have seen when it finished a deletion. All their tombstones are of finished deletions. */
   escapedBlocks: Set<string>;
   /** By the monotonic clock; undefined until this process has done it. */

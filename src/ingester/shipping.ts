@@ -17,6 +17,7 @@ import type { IngesterOptions } from "./options.ts";
 import { TENANTS_OPENED_AT_ONCE, type Tenants } from "./tenants.ts";
 
 const DELETIONS_CHECK_MS = 60_000;
+const ENDING_CHECK_MS = 5_000;
 const BACK_OFF_MAX_MS = 10 * 60_000;
 /** More than `bucket_index.max_stale_period` and `sync_interval` together. */
 const FOUND_AFTER_MS = 2 * 3_600_000;
@@ -76,6 +77,7 @@ export class Shipping {
       // Apart, so that a slow poll does not look like a pause.
       every(clock, DELETIONS_CHECK_MS, () => this.missedDeletions.noteAwake()),
       every(clock, DELETIONS_CHECK_MS, () => this.missedDeletions.poll()),
+      every(clock, ENDING_CHECK_MS, () => this.missedDeletions.pollEnding()),
     ];
     if (shipIntervalMs === 0) return;
     this.#timer = every(clock, shipIntervalMs, async () => {

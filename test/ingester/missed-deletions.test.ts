@@ -216,7 +216,8 @@ test("so does one that is uploaded hours after it was cut", async () => {
   const [ulid = ""] = (await world.files.list("/data/tsdb/a")).filter(isUlid);
   assert.equal(await readTombstones(world.bucket, "a", ulid), undefined);
   await world.finishDeletion(START + 23 * HOUR + 30_000);
-  await world.clock.advance(61_000);
+  await world.clock.advance(5_000);
+  assert.deepEqual(await world.fixture.read("a"), {});
   assert.deepEqual(await world.names(), []);
   assert.equal((await readTombstones(world.bucket, "a", ulid))?.tombstones.size, 1);
 });
