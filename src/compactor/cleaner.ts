@@ -77,7 +77,7 @@ export class Cleaner {
     if (plan.misdated.length > 0) {
       await this.#executor.apply(
         tenant,
-        { kind: "hold-deletions", deletions: plan.misdated },
+        { kind: "redate-deletions", deletions: plan.misdated },
         signal,
       );
     }

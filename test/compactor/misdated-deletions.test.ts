@@ -84,3 +84,25 @@ test("a compactor that has just started holds only a request whose end is near",
     assert.equal(stored?.requestedAtMs !== atMs, isHeld);
   }
 });
+
+test("a request with a wrong date and an end in the past finishes as usual", async () => {
+  const tenant = new TestTenant();
+  await uploadHours(tenant);
+  await tenant.clock.advance(DAY_MS);
+  const range = { minTimeMs: 0, maxTimeMs: START_MS + 2 * HOUR_MS };
+  const request = {
+    id: ulid(1),
+    selectors: ['{job="a"}'],
+    ...range,
+    requestedAtMs: START_MS + 365 * DAY_MS,
+  };
+  await changeDeletions(tenant.bucket, TENANT, () => [request]);
+  const compactor = tenant.compactor();
+  for (let day = 0; day < 4; day++) {
+    await compactor.compact();
+    await compactor.clean();
+    await tenant.clock.advance(DAY_MS);
+  }
+  assert.deepEqual(await liveCounts(tenant), { [B]: 120 });
+  assert.deepEqual(await readDeletions(tenant.bucket, TENANT), []);
+});

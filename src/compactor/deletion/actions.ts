@@ -72,8 +72,8 @@ export type Action =
   | (OnBlock & { readonly kind: "end-upload" })
   /** Deletes the tenant's record of metric usage if it was last written before this time. */
   | { readonly kind: "expire-usage"; readonly beforeMs: number }
-  /** Records that these are dated in the future. */
-  | { readonly kind: "hold-deletions"; readonly deletions: readonly SeriesDeletion[] }
+  /** For those that are dated in the future (misdated.ts). */
+  | { readonly kind: "redate-deletions"; readonly deletions: readonly SeriesDeletion[] }
   | { readonly kind: "finish-deletions"; readonly deletions: readonly SeriesDeletion[] };
 
 export const DOUBTS = [

@@ -5,10 +5,9 @@
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import { filesId, foldersWithBlock, listBlockFiles } from "../../blocks/block-listing.ts";
-import { readBucketTimeMs, STEP_BACK_MS } from "../../blocks/bucket-time.ts";
+import { readBucketTimeMs } from "../../blocks/bucket-time.ts";
 import { encodeDeletionMark, readDeletionMark } from "../../blocks/deletion-mark.ts";
 import { changeDeletions, finishDeletions } from "../../blocks/deletions/deletions-store.ts";
-import { MISDATED_MS, misdated } from "../../blocks/deletions/series-deletions.ts";
 import {
   blockFile,
   blockFolders,
@@ -31,6 +30,7 @@ import { encodeNoCompactMark, encodeNoDownsampleMark } from "../../blocks/marks.
 import type { Bucket } from "../../objstore/bucket.ts";
 import type { CompactorMetrics } from "../metrics.ts";
 import type { Action, DeleteAction, TenantAction } from "./actions.ts";
+import { redated } from "./misdated.ts";
 import { encodeTenantDeletion, readTenantDeletion, type TenantDeletion } from "./tenant-mark.ts";
 
 export interface ExecutorDependencies {
@@ -62,18 +62,17 @@ export class Executor {
       }
       return true;
     }
-    if (action.kind === "hold-deletions") {
+    if (action.kind === "redate-deletions") {
       // The plan's time is extrapolated from a reading that may be a minute old.
-      const latestMs = (await readBucketTimeMs(bucket, signal)) + STEP_BACK_MS;
-      const ids = new Set(misdated(action.deletions, latestMs).map(({ id }) => id));
-      if (ids.size === 0) return false;
+      const bucketNowMs = await readBucketTimeMs(bucket, signal);
+      const ids = action.deletions
+        .filter((one) => redated(one, bucketNowMs) !== one)
+        .map(({ id }) => id);
+      if (ids.length === 0) return false;
       await changeDeletions(bucket, tenant, (all) =>
-        all.map((one) => (ids.has(one.id) ? { ...one, requestedAtMs: MISDATED_MS } : one)),
+        all.map((one) => (ids.includes(one.id) ? redated(one, bucketNowMs) : one)),
       );
-      logger.warn(
-        { user: tenant, deletions: [...ids] },
-        "series deletions dated in the future are put on hold",
-      );
+      logger.warn({ user: tenant, deletions: ids }, "series deletions are dated in the future");
       return true;
     }
     if (action.kind === "expire-usage") {

@@ -16,16 +16,27 @@ export function misdatedDoubt(
   return first && misdatedText(first);
 }
 
-/** Those to record as misdated. With a clock in doubt, only those whose end may come before it is trusted. */
+/** Those to date again. With a clock in doubt, only those whose end may come before it is trusted. */
 export function newlyMisdated(
   deletions: readonly SeriesDeletion[],
   times: Times,
   isClockSure: boolean,
 ): SeriesDeletion[] {
-  const untilMs = isClockSure ? Infinity : times.nowMs + 2 * CLOCK_TOLERANCE_MS;
-  return misdated(deletions, latestMs(times)).filter(
-    ({ requestedAtMs, maxTimeMs }) => requestedAtMs < MISDATED_MS && maxTimeMs < untilMs,
+  const sinceMs = latestMs(times);
+  const isNear = (endMs: number): boolean =>
+    endMs > sinceMs && endMs < sinceMs + 2 * CLOCK_TOLERANCE_MS;
+  return deletions.filter(
+    ({ requestedAtMs, maxTimeMs }) =>
+      requestedAtMs > sinceMs && requestedAtMs < MISDATED_MS && (isClockSure || isNear(maxTimeMs)),
   );
+}
+
+/** One whose end is in the future goes on hold. Another would only stay active, and delete backfills, until its date. */
+export function redated(deletion: SeriesDeletion, bucketNowMs: number): SeriesDeletion {
+  const sinceMs = bucketNowMs + STEP_BACK_MS;
+  if (deletion.requestedAtMs <= sinceMs) return deletion;
+  const isHeld = misdated([deletion], sinceMs).length > 0;
+  return { ...deletion, requestedAtMs: isHeld ? MISDATED_MS : Math.floor(bucketNowMs) };
 }
 
 function latestMs({ bucketNowMs }: Times): number {
