@@ -301,7 +301,7 @@ export class World {
 
   /** Reads what rules have written. */
   #selector(query: string): Script {
-    const ended = /^last_over_time\(.*\) unless (.*)$/.exec(query)?.[1];
+    const ended = /^max_over_time\(.*\) unless (.*)$/.exec(query)?.[1];
     const inner = ended ?? /^timestamp\((.*)\)$/.exec(query)?.[1];
     const [, metric, text] = /^(ALERTS_FOR_STATE)?\{(.*)\}$/.exec(inner ?? query) ?? [];
     if (text === undefined || (metric !== undefined && inner === undefined && !this.readsForState))
@@ -319,7 +319,7 @@ export class World {
         const isFound = Math.round((at - second) * 1000) < lookbackMs && typeof value === "number";
         return isFound ? { labels, value, second } : [];
       });
-      if (inner === undefined || ended !== undefined) return found;
+      if (inner === undefined) return found;
       return found.map(({ labels, second }) => ({
         labels: labels.filter(({ name }) => name !== "__name__"),
         value: START_MS / 1000 + second,

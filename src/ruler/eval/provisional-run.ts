@@ -39,8 +39,12 @@ export function mergeStored(
       alerts.addEarlier(old);
       continue;
     }
-    // An owner that could not store it has ended the alert.
-    if (old.activeAtMs <= (ended?.get(key) ?? -Infinity)) continue;
+    // An owner that could not store it has ended the alert, and may not have sent that either.
+    const endedMs = ended?.get(key) ?? -Infinity;
+    if (endedMs > (old.firedAtMs ?? old.activeAtMs)) {
+      if (old.firedAtMs !== undefined) alerts.addEarlier({ ...old, resolvedAtMs: endedMs });
+      continue;
+    }
     // Until its first complete evaluation, the run would have held the alert.
     const completeMs = firstComplete?.timeMs ?? Infinity;
     const absentMs = completeMs > storedMs ? completeMs : state.completeAtMs;

@@ -40,7 +40,7 @@ export interface ProvisionalRun {
   firstMs?: number;
   /** With the alerts that it had then, which show their end even after the rule has forgotten them. */
   firstComplete?: { readonly timeMs: number; readonly alerts: readonly StoredAlert[] };
-  /** The alerts that earlier owners have ended, with their `activeAt`. Both by `labelsKey`. */
+  /** The alerts that earlier owners have ended, with the time of the end. Both by `labelsKey`. */
   ended?: ReadonlyMap<string, number>;
   /** Those that the last owner did not get from its query either, until a result has them. */
   readonly unreturned: Set<string>;

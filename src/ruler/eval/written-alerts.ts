@@ -161,7 +161,7 @@ function readAt(
   return readWritten(context, plan, request);
 }
 
-/** The alerts whose series have been marked stale, with their last `activeAt`. None if in doubt. */
+/** The alerts whose series have been marked stale, with the time of their end. None if in doubt. */
 async function endedSince(
   { io, clock, signal }: Context,
   plan: GroupPlan,
@@ -170,11 +170,14 @@ async function endedSince(
 ): Promise<Map<string, number>> {
   const nowMs = clock.nowMs();
   const [selector, lookbackMs] = [selectorOf(rule), Math.max(1, Math.ceil(nowMs - sinceMs))];
-  const query = `last_over_time(${selector}[${lookbackMs}ms]) unless ${selector}`;
+  const times = `timestamp(${selector})[${lookbackMs}ms:${plan.intervalMs}ms]`;
+  const query = `max_over_time(${times}) unless ${selector}`;
   const request = { query, timeMs: nowMs - plan.offsetMs, lookbackMs };
   const { samples, doubt } = await queryOwn(io, plan.stored, request, signal);
   const ended = doubt === undefined ? samples : [];
-  return new Map(ended.map((one) => [keyWithoutName(one.labels), activeAtOf(one, plan, nowMs)]));
+  const endOf = ({ value }: Sample): number =>
+    Math.round(Number(value) * 1000) + plan.offsetMs + plan.intervalMs;
+  return new Map(ended.map((one) => [keyWithoutName(one.labels), endOf(one)]));
 }
 
 async function matchesAt(
