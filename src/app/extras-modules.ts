@@ -30,7 +30,10 @@ const CHECKPOINT_BYTES = 16 * 1024 * 1024;
 export const extrasStoreModule = module(
   "extrasStore",
   ["dataDir", "limits", "deletedTenants", "rings", "rpc", "ingester"],
-  ({ config, machine, registry }, { limits, deletedTenants, rings, rpc, ingester: { member } }) => {
+  (
+    { config, machine, registry },
+    { limits, deletedTenants, rings, rpc, ingester: { member, publisher } },
+  ) => {
     const { ingester, tsdb } = config;
     const { wal } = ingesterOptions(config);
     // With the WAL of samples, whose own loss the tokens file reveals.
@@ -54,6 +57,7 @@ export const extrasStoreModule = module(
       deletedTenants,
       // No sample is gone, so this opens the same gap as a flushed disk.
       onDataLoss: () => member.reportLoss(true),
+      onTenant: (tenant, isHeld) => publisher.noteExtras(tenant, isHeld),
       shareOf: (tenant, globalMax) =>
         localShare(globalMax, limits.forTenant(tenant), rings.ingester, tenant),
     });

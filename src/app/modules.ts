@@ -193,7 +193,7 @@ export const modules: readonly Module<Parts>[] = [
         ),
       });
       return {
-        part: { ingester: part, lifecycler, member, writeCopies: cuts.writeCopies },
+        part: { ingester: part, lifecycler, member, publisher, writeCopies: cuts.writeCopies },
         start: async () => {
           await lifecycler.enter(instanceAddress(context, "ingester", rpc.address));
           await part.start();

@@ -23,6 +23,7 @@ import type { Queriers } from "../query-frontend/scheduler/component.ts";
 import type { ExemplarStore } from "../replication/repair/local-data.ts";
 import type { WriteCopies } from "../replication/repair/write-copies.ts";
 import type { RingMember } from "../replication/ring-member.ts";
+import type { ReplicaStatePublisher } from "../replication/state-publisher.ts";
 import type { Member } from "../ring/ring-view.ts";
 import type { ExemplarMetadataClient, ExemplarMetadataReads } from "../rpc/exemplars-metadata.ts";
 import type { IngesterReads } from "../rpc/ingester.ts";
@@ -58,6 +59,7 @@ export interface Parts {
     readonly ingester: Ingester;
     readonly lifecycler: Lifecycler;
     readonly member: RingMember;
+    readonly publisher: ReplicaStatePublisher;
     readonly writeCopies: WriteCopies;
   };
   readonly repair: undefined;

@@ -40,6 +40,9 @@ export class ReplicaStatePublisher {
   readonly #deps: ReplicaStatePublisherDependencies;
   /** Each with the announcement that its pushes wait for, while that lasts. */
   #tenants = new Map<string, Promise<void> | undefined>();
+  /** Those with exemplars or metadata. */
+  readonly #withExtras = new Set<string>();
+  #isStarted = false;
   #quorum: PastQuorum = { ...SINGLE_COPY, untilMs: 0 };
   #quorumPublished: Promise<void> | undefined;
   /** While a request to copy under-replicated samples is open: no push since then had a weaker quorum than this. */
@@ -58,6 +61,7 @@ export class ReplicaStatePublisher {
     if (this.#quorums.length === 0 && tenants().length > 0) {
       await this.#addQuorum({ ...SINGLE_COPY, untilMs: clock.nowMs() + AHEAD_MS });
     }
+    this.#isStarted = true;
     await this.#refresh();
     await this.#check();
     this.#checkTimer = every(clock, CHECK_MS, () => this.#check());
@@ -77,6 +81,13 @@ export class ReplicaStatePublisher {
     return published === undefined
       ? this.#quorumPublished
       : Promise.all([published, this.#quorumPublished]);
+  }
+
+  /** A tenant can have metadata here and no series. */
+  noteExtras(tenant: string, isHeld: boolean): void {
+    if (!isHeld) return void this.#withExtras.delete(tenant);
+    this.#withExtras.add(tenant);
+    if (this.#isStarted && !this.#tenants.has(tenant)) this.#noteTenant(tenant);
   }
 
   /** The ring may know of drops that a full disk could not record. */
@@ -175,7 +186,9 @@ export class ReplicaStatePublisher {
   async #refresh(): Promise<void> {
     const { member, tenants, localBlocks } = this.#deps;
     const blocks = await localBlocks();
-    this.#tenants = new Map(tenants().map((tenant) => [tenant, this.#tenants.get(tenant)]));
+    this.#tenants = new Map(
+      [...tenants(), ...this.#withExtras].map((tenant) => [tenant, this.#tenants.get(tenant)]),
+    );
     const filter = tenantFilter(new Set(this.#tenants.keys()));
     await member.publishState({ tenantFilter: filter, localBlocks: blocks });
   }

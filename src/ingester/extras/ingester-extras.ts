@@ -59,6 +59,8 @@ export interface IngesterExtrasDependencies {
   /** Awaited before corrupt records are quarantined, or if the WAL is shorter than it was. */
   readonly onDataLoss?: () => Promise<void>;
   readonly deletedTenants?: DeletedTenants;
+  /** Called when a tenant is added or removed. */
+  readonly onTenant?: (tenant: string, isHeld: boolean) => void;
 }
 
 const MAINTENANCE_PERIOD_MS = 15_000;
@@ -345,11 +347,13 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
     const stores = { exemplars: new ExemplarBuffer(), metadata: new MetadataSet() };
     const tenant = { name, createdAtMs, ...stores };
     this.#tenants.set(name, tenant);
+    this.#deps.onTenant?.(name, true);
     return tenant;
   }
 
   #remove(tenant: TenantExtras): void {
     this.#tenants.delete(tenant.name);
+    this.#deps.onTenant?.(tenant.name, false);
     this.#count(tenant, -1);
     this.#mustPurge = true;
   }
