@@ -110,17 +110,20 @@ export class Ring {
   #behindMs(nowMs: number, wallMs: number): Map<string, number> {
     const { heartbeatTimeoutMs, replicas } = this.#options;
     const behind = new Map<string, number>();
+    const unheard: { id: string; ms: number }[] = [];
     const offsets: { id: string; ms: number }[] = [];
     for (const [id, instance] of replicas === undefined ? [] : this.#descriptor) {
       const ms = this.#watch.behindMs(id, nowMs, heartbeatTimeoutMs);
-      const statedMs = replicas?.behindMs(instance);
       if (ms !== undefined) offsets.push({ id, ms });
-      else if (statedMs !== undefined) behind.set(id, statedMs);
+      else unheard.push({ id, ms: replicas?.behindMs(instance) ?? 0 });
     }
     // Clients name the times of their queries, so our clock counts only if it is not behind the median.
     const medianMs = offsets.sort((left, right) => left.ms - right.ms)[(offsets.length - 1) >> 1]
       ?.ms;
     const leadMs = Math.max(wallMs - nowMs, -(medianMs ?? 0));
+    // If our clock is ahead of the members that we hear, it is ahead of the others too.
+    const usualMs = offsets[offsets.length >> 1]?.ms ?? 0;
+    for (const { id, ms } of unheard) offsets.push({ id, ms: Math.max(ms - leadMs, usualMs) });
     for (const { id, ms } of offsets) {
       const steps = Math.round((ms + leadMs) / SKEW_STEP_MS);
       if (steps > 0) behind.set(id, steps * SKEW_STEP_MS);

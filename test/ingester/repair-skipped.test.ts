@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
+import type { RingDescriptor } from "../../src/ring/descriptor.ts";
 import { HOUR_MS, RepairCluster, samples } from "./repair-fixture.ts";
 
 const NOW = 1_700_000_000_000;
@@ -218,4 +219,21 @@ test("a corrupt list of one tenant's deletions does not hold up the repair of an
   await cluster.clock.advance(10_000);
   assert.equal(cluster.safety.verdict, "wait");
   assert.deepEqual(await cluster.read("a", "u"), await cluster.read("b", "u"));
+});
+
+test("an ingester whose clock is hours ahead of a peer's closes no loss", async (t) => {
+  const cluster = await RepairCluster.start();
+  await cluster.push("abc", "t", samples("m", 5, [NOW - 1000]));
+  const update = cluster.ring.update.bind(cluster.ring);
+  const behind = t.mock.method(cluster.ring, "update", (ring: RingDescriptor, nowMs: number) => {
+    const heartbeatMs = nowMs - 14 * HOUR_MS;
+    update(new Map([...ring].map(([id, one]) => [id, { ...one, heartbeatMs }])), nowMs);
+  });
+  await cluster.replaceDisk("a");
+  await cluster.clock.advance(30_000);
+  assert.equal(cluster.ring.view.losses.length, 1);
+  behind.mock.restore();
+  cluster.change("a", {});
+  await cluster.untilSafe();
+  assert.equal(cluster.ring.view.losses.length, 0);
 });

@@ -6,6 +6,7 @@ import { completeSinceMs } from "../../src/querier/sources/ingesters/complete-si
 import { incompleteness, planReads } from "../../src/replication/completeness.ts";
 import { entryOf } from "../../src/replication/identity.ts";
 import { lossMark } from "../../src/replication/losses.ts";
+import { REPLICA_RULES } from "../../src/replication/rules.ts";
 import { type ReplicaState, stateOf, withState } from "../../src/replication/state.ts";
 import { ReplicaStatePublisher } from "../../src/replication/state-publisher.ts";
 import { AHEAD_MS } from "../../src/replication/write-quorums.ts";
@@ -144,4 +145,47 @@ test("a member that restarts with a corrected clock dates its open gaps again", 
   assert.equal(stateOf(entry).unverifiedMs, endMs + HOUR_MS);
   const closed = [lossMark({ id: "i-0", zone: "", lostDataAtMs: endMs })];
   assert.equal(restarted({ ...stated, closed }).lostDataAtMs, endMs);
+});
+
+test("a querier whose clock is ahead still counts a member that left before its start", async () => {
+  const clock = new TestClock(NOW_MS + 14 * HOUR_MS);
+  const { store, watch } = new RingNode("querier", { clock });
+  const gone = tombstone(instance("i-0", { heartbeatMs: NOW_MS - 1 }), NOW_MS);
+  for (const heartbeatMs of [NOW_MS, NOW_MS + 5000]) {
+    const entries = [
+      instance("i-1", { heartbeatMs, lostDataAtMs: NOW_MS }),
+      instance("i-2", { heartbeatMs }),
+    ];
+    store.update(KEY, RING_VALUE, () => ringOf([gone, ...entries]));
+    await clock.advance(5000);
+  }
+  const plan = planReads(watch.view, clock.nowMs() - LOOK_BACK_MS, NOW_MS - 60_000);
+  assert.match(incompleteness(plan, []) ?? "", /i-0, i-1 left the ring or lost/);
+});
+
+test("the tenant filter has the tenants with only metadata, also after a refresh", async () => {
+  const clock = new TestClock(NOW_MS);
+  const member = {
+    instance: instance("i-0"),
+    publishState: async (changes: ReplicaState) => {
+      member.instance = {
+        ...member.instance,
+        metadata: withState(member.instance.metadata, changes),
+      };
+    },
+  };
+  const publisher = new ReplicaStatePublisher({
+    ...{ clock, retentionPeriodMs: LOOK_BACK_MS, tenants: () => [], quorum: () => TWO_COPIES },
+    ...{ member, ring: { view: await viewOf({}) }, localBlocks: async () => undefined },
+  });
+  const held = () =>
+    ["replayed", "pushed"].filter((one) => REPLICA_RULES.mayHoldTenant(member.instance, one));
+  publisher.noteExtras("replayed", true);
+  await publisher.start();
+  publisher.noteExtras("pushed", true);
+  assert.deepEqual(held(), ["replayed", "pushed"]);
+  publisher.noteExtras("replayed", false);
+  await clock.advance(HOUR_MS / 6);
+  publisher.stop();
+  assert.deepEqual(held(), ["pushed"]);
 });

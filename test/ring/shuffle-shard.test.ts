@@ -186,6 +186,11 @@ test("a read-only instance that has samples of the tenant is read, whatever its 
       ids(shuffleShard(view, { tenant, size, lookBack }, REPLICA_RULES).members).includes("i-9");
     assert.deepEqual([isRead("t"), isRead("other")], [true, false]);
   }
+  const stopped = viewOf(alive(plain("i-0"), { ...readOnly, serving: false }));
+  assert.deepEqual(
+    ids(shuffleShard(stopped, { tenant: "t", size: 0, lookBack }, REPLICA_RULES).members),
+    ["i-0"],
+  );
 });
 
 /** What happens to a cluster: instances by number, times in minutes after the one before. */

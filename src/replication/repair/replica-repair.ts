@@ -30,6 +30,7 @@ import type { RepairOptions } from "./options.ts";
 import { RepairRound } from "./repair-round.ts";
 import { RepairStateFile } from "./repair-state.ts";
 
+const CLOCK_LEAD_MAX_MS = 3_600_000;
 const TICK_MS = 500;
 /** A tick that is this late means that the process stood still, and pushes to it have timed out. */
 const STALL_MS = 5000;
@@ -271,7 +272,14 @@ export class ReplicaRepair {
           return { ...loss, quorums: quorums.map((one) => (one.copies > 1 ? one : current)) };
         }),
       );
-    const canClose = !mayHaveCostAllCopies(gone) && uncheckedIds(view, retainedFromMs).length === 0;
+    // With a clock that is ahead, another loss may look expired here. The others then close this one.
+    const isAhead = holders.some(({ instance, isAlive }) => {
+      const { heartbeatMs } = descriptor.get(instance.id) ?? instance;
+      const theirsMs = heartbeatMs + (stateOf(instance).clockBehindMs ?? 0);
+      return isAlive && this.#deps.clock.nowMs() > theirsMs + CLOCK_LEAD_MAX_MS;
+    });
+    const canClose =
+      !isAhead && !mayHaveCostAllCopies(gone) && uncheckedIds(view, retainedFromMs).length === 0;
     const closing = (canClose ? open : [])
       .map(lossMark)
       .filter((mark) =>
