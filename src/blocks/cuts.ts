@@ -55,7 +55,10 @@ export function keepsTombstoned(copy: History, block: History): boolean {
   if (!idsSince(copy, block).some(isTombstones)) return false;
   const raw = copyOf(copy);
   if (raw === undefined) {
-    return !new Set(copy.compaction.sources).isDisjointFrom(new Set(block.compaction.sources));
+    const { sources } = copy.compaction;
+    return (
+      sources.length === 0 || !new Set(sources).isDisjointFrom(new Set(block.compaction.sources))
+    );
   }
   return raw === (copyOf(block) ?? block.ulid) || block.origin?.ancestors.includes(raw) === true;
 }

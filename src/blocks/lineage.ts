@@ -132,9 +132,11 @@ async function relationOf(
   if (haveSameRange(fine, coarse) && coarse.copyOf === undefined) {
     if (fine.source === REWRITTEN_BY_THANOS) return "lacks";
     if (coarse.source === REWRITTEN_BY_THANOS) return "covers";
+    // Release 0.1.0 passed an empty list of sources on to its copies.
+    if (coarseMeta.compaction.sources.length === 0) return "lacks";
   }
-  const ofFine = new Set(sourcesOf({ ...fineMeta, ulid: fine.ulid }));
-  const ofCoarse = new Set(sourcesOf({ ...coarseMeta, ulid: coarse.ulid }));
+  const ofFine = new Set(sourcesOf({ ...fineMeta, ulid: fine.copyOf ?? fine.ulid }));
+  const ofCoarse = new Set(sourcesOf({ ...coarseMeta, ulid: coarse.copyOf ?? coarse.ulid }));
   if (ofFine.isDisjointFrom(ofCoarse)) return "unrelated";
   // Thanos merges copies, so several finer blocks may stand for one together. Ours are never merged.
   const hasAll =
