@@ -99,7 +99,13 @@ async function handedOver(
     return { dataSinceMs: own.data_since_ms, handOver };
   }
   const shippedMs = await claimant.shippedUntilMs();
-  const dataSinceMs = own ? Math.max(own.data_since_ms, noted?.until_ms ?? 0) : shippedMs;
+  // Every upload renews the claim, so one that expired long ago dates them all.
+  const areAllOld = own === undefined || nowMs >= own.expires_at_ms + HAND_OVER_MS;
+  const dataSinceMs = Math.max(
+    own?.data_since_ms ?? 0,
+    noted?.until_ms ?? 0,
+    areAllOld ? shippedMs : 0,
+  );
   return { dataSinceMs, handOver: { until_ms: shippedMs, noted_at_ms: nowMs } };
 }
 

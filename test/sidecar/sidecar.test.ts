@@ -311,6 +311,16 @@ test("samples are left to the bucket hours after their upload, also across a res
   assert.equal(await sinceAfter(4), 8);
 });
 
+test("a sidecar that returns after days leaves its earlier uploads to the bucket at once", async () => {
+  const { clock, published, newSidecar, cut } = newFixture();
+  await cut([], 6);
+  await newSidecar().ship();
+  await clock.advance(48 * HOUR_MS);
+  await cut([], 8);
+  await newSidecar().ship();
+  assert.equal(published.at(-1)?.dataSinceMs, 6 * HOUR_MS);
+});
+
 test("a corrupt meta.json of an uploaded block does not stop later uploads", async () => {
   const { clock, files, newSidecar, cut, uploaded } = newFixture();
   const first = await cut();
