@@ -1,7 +1,7 @@
 /** Reads what the planner needs to know of a tenant, and plans. Compaction, cleanup, the pages and the dry run all start here. */
 import { OpError } from "../base/errors.ts";
 import { type ListedBlock, listTenant } from "../blocks/block-listing.ts";
-import { readDeletions } from "../blocks/deletions/deletions-store.ts";
+import { readDeletions, readFinishedDeletions } from "../blocks/deletions/deletions-store.ts";
 import type { SeriesDeletion } from "../blocks/deletions/series-deletions.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import type { Bucket } from "../objstore/bucket.ts";
@@ -107,7 +107,10 @@ async function deletionsOf(
   signal: AbortSignal,
 ): Promise<readonly SeriesDeletion[] | string> {
   try {
-    return await readDeletions(bucket, tenant, signal);
+    const pending = await readDeletions(bucket, tenant, signal);
+    // They cannot finish while that list is corrupt.
+    if (pending.length > 0) await readFinishedDeletions(bucket, tenant);
+    return pending;
   } catch (error) {
     const isCorrupt =
       error instanceof OpError && ["corruption", "object-too-large"].includes(error.code);

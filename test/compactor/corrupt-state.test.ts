@@ -6,7 +6,9 @@ import { decodeBucketIndex, encodeBucketIndex } from "../../src/blocks/bucket-in
 import { blocksDigest } from "../../src/blocks/views.ts";
 import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
 import { text } from "../blocks/bucket-fixture.ts";
+import { MemoryLogger } from "../testkit/loggers.ts";
 import { blocksQueryable, HOUR_MS, TestTenant } from "./fixture.ts";
+import { deleteSeries } from "./observed-round.ts";
 import { DAY, listing, sampleCounts, uploadHours } from "./small-day.ts";
 import { settle } from "./stored-data.ts";
 
@@ -76,4 +78,15 @@ test("an empty list of tombstones is read once, and changes nothing for caches",
   }
   assert.equal(reads, 1);
   assert.equal(blocksDigest(index, DAY), blocksDigest(without, DAY));
+});
+
+test("a corrupt list of finished deletions pauses deletion while one is pending", async () => {
+  const tenant = new TestTenant();
+  const logger = new MemoryLogger();
+  tenant.logger = logger;
+  await uploadHours(tenant);
+  await deleteSeries(tenant, "up", 0, 0);
+  await tenant.bucket.put("t/series-deletions-finished.json", new Uint8Array(0));
+  await tenant.compactor().clean();
+  assert.match(JSON.stringify(logger.lines), /deletion is paused/);
 });
