@@ -3,24 +3,19 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout } from "node:timers/promises";
 import { parse } from "yaml";
 import { defaultConfig } from "../../src/config/defaults.ts";
-import { loadConfig } from "../../src/config/load.ts";
-import type { GroupStatus } from "../../src/query/rules-service.ts";
 import { parseRuleGroup } from "../../src/ruler/rules/parse.ts";
 import { RuleParser } from "../../src/ruler/rules/parse-thread.ts";
 import { LocalRules } from "../../src/ruler/store/local-rules.ts";
-import type { PostRequest } from "../../src/sys/http-poster.ts";
 import { encodeHistogram } from "../../src/wire/histogram.ts";
-import { during, newApp, portOf, push } from "../app/app-fixture.ts";
+import { during, push } from "../app/app-fixture.ts";
 import { RULE_FILES } from "../testkit/corpora.ts";
 import { bearer, credentialsFile } from "../testkit/credentials.ts";
 import { histogram } from "../testkit/histograms.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { namedSeries } from "../testkit/remote-write.ts";
-import { TestClock } from "../testkit/test-clock.ts";
-import { START_MS } from "./fixture.ts";
+import { start } from "./whole-app.ts";
 
 const CONFIG = "/prometheus/config/v1/rules";
 const GROUP = {
@@ -30,71 +25,6 @@ const GROUP = {
   align_evaluation_time_on_interval: true,
 };
 const FEDERATION = ["-tenant-federation.enabled", "-ruler.tenant-federation.enabled"];
-
-async function start(flags: readonly string[] = [], disk = new MemoryFileSystem()) {
-  const argv = [
-    "-server.http-listen-address=127.0.0.1",
-    "-server.http-listen-port=0",
-    "-auth.multitenancy-enabled",
-    ...flags,
-  ];
-  const loaded = await loadConfig({ argv, readFile: async () => "", env: {} });
-  assert.ok("config" in loaded, JSON.stringify("errors" in loaded && loaded.errors));
-  const posts: PostRequest[] = [];
-  const httpPoster = {
-    post: async (request: PostRequest) => {
-      posts.push(request);
-      return { status: 200, body: "" };
-    },
-    close: async () => undefined,
-  };
-  const machine = { clock: new TestClock(START_MS), httpPoster };
-  const { app, server, clock, logger } = newApp({ config: loaded.config, disk, machine });
-  await during(clock, app.start());
-  const call = async (
-    method: string,
-    path: string,
-    body?: object | string,
-    headers: object = {},
-  ) => {
-    const response = await fetch(`http://127.0.0.1:${portOf(server)}${path}`, {
-      method,
-      headers: { "x-scope-orgid": "t", ...headers },
-      body: typeof body === "object" ? JSON.stringify(body) : (body ?? null),
-    });
-    return { status: response.status, headers: response.headers, text: await response.text() };
-  };
-  const data = async (path: string, headers: object = {}) =>
-    JSON.parse((await call("GET", `/prometheus/api/v1/${path}`, undefined, headers)).text).data;
-  const groups = async (query = ""): Promise<GroupStatus[]> => (await data(`rules${query}`)).groups;
-  /** Queries run in real threads, so virtual time stands still until every rule is evaluated. */
-  const evaluate = async (byMs: number): Promise<void> => {
-    await clock.advance(byMs);
-    const isBehind = () =>
-      app.parts.ruler?.groups.some(
-        ({ counts, plan }) => (counts.last?.timeMs ?? 0) <= clock.nowMs() - plan.intervalMs,
-      );
-    for (let turn = 0; isBehind(); turn++) {
-      assert.ok(turn < 30_000, "the groups are evaluated");
-      await clock.advance(0);
-      await setTimeout(2);
-    }
-  };
-  const toNextTen = () => evaluate(10_000 - (clock.nowMs() % 10_000));
-  return {
-    app,
-    server,
-    clock,
-    logger,
-    posts,
-    call,
-    data,
-    groups,
-    evaluate,
-    toNextTen,
-    stop: () => during(clock, app.stop()),
-  };
-}
 
 test("the page lists the tenant, and the rules whose selectors match no series", async () => {
   const { call, groups, toNextTen, stop } = await start();
