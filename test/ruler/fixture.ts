@@ -1,5 +1,6 @@
 /** Rulers on virtual time, with one bucket in memory, scripted query results and a record of all they send. */
 import assert from "node:assert/strict";
+import { isDeepStrictEqual } from "node:util";
 import { Registry } from "prom-client";
 import { must } from "../../src/base/assert.ts";
 import { OpError } from "../../src/base/errors.ts";
@@ -81,7 +82,7 @@ export class World {
   readonly unwritable = new Set<string>();
   /** A write is stored at once, and acknowledged this much later. */
   writeDelayMs = 0;
-  /** Refuses samples that are older than the last of their series, as a head does. */
+  /** Refuses samples that are older than the last of their series, or would change it, as a head does. */
   dropsOutOfOrder = false;
   /** The last write wins, as it may within the out-of-order window. */
   overwrites = false;
@@ -335,10 +336,14 @@ export class World {
       const stored = this.written.get(formatLabels(labels)) ?? new Map<number, Value>();
       this.written.set(formatLabels(labels), stored);
       for (const { timestampMs, value } of samples) {
-        if (this.dropsOutOfOrder && secondOf(timestampMs) < ([...stored.keys()].at(-1) ?? 0))
-          refused.push({ reason: "sample-out-of-order", count: 1, seriesIndex, timestampMs });
-        else if (this.overwrites || !stored.has(secondOf(timestampMs)))
-          stored.set(secondOf(timestampMs), value);
+        const second = secondOf(timestampMs);
+        const last = this.dropsOutOfOrder ? [...stored.keys()].at(-1) : undefined;
+        const refusal = { count: 1, seriesIndex, timestampMs };
+        if (this.dropsOutOfOrder && second < (last ?? 0))
+          refused.push({ ...refusal, reason: "sample-out-of-order" });
+        else if (second === last && !isDeepStrictEqual(value, stored.get(last)))
+          refused.push({ ...refusal, reason: "sample-duplicate-timestamp" });
+        else if (this.overwrites || !stored.has(second)) stored.set(second, value);
       }
     }
     if (this.writeDelayMs === 0) return refused;
