@@ -14,7 +14,7 @@ import { minOf } from "../base/arrays.ts";
 import { hashText } from "./hash-text.ts";
 import { compareText } from "./instance.ts";
 import type { ReplicaRules } from "./replica-rules.ts";
-import { localTimeMs, type Member, type RingView, servesReads } from "./ring-view.ts";
+import type { Member, RingView } from "./ring-view.ts";
 
 export interface ShardRequest {
   readonly tenant: string;
@@ -37,16 +37,15 @@ export function shuffleShard(
 ): Shard {
   const { size, lookBack } = request;
   const sinceMs = lookBack === undefined ? undefined : lookBack.nowMs - lookBack.lookBackMs;
-  const candidates = view.members.filter((member) => mayBeIn(view, member, sinceMs, replicas));
-  const changesMs = view.members.map(({ instance }) => changeAfter(view, instance, sinceMs));
+  const candidates = view.members.filter((member) => mayBeIn(member, sinceMs, replicas));
+  const changesMs = view.members.map(({ instance }) => changeAfter(instance, sinceMs));
   const validUntilMs = minOf(changesMs) + (lookBack?.lookBackMs ?? 0);
   const withHolders = (members: readonly Member[]): Shard => {
     const chosen = new Set(members);
     const holders = (lookBack === undefined ? [] : view.members).filter(
       (member) =>
         !chosen.has(member) &&
-        // After the look-back, one that is read-only may be stopped.
-        (servesReads(member) || mayBeIn(view, member, sinceMs)) &&
+        member.instance.hasData &&
         replicas?.mayHoldTenant(member.instance, request.tenant),
     );
     return { members: [...members, ...holders], validUntilMs };
@@ -77,18 +76,13 @@ function zoneCount(view: RingView, sinceMs: number | undefined): number {
 
 /** Whether anything may have been written to it since then. */
 function mayBeIn(
-  view: RingView,
   { instance }: Member,
   sinceMs: number | undefined,
   replicas?: ReplicaRules,
 ): boolean {
   if (!instance.hasData) return false;
   // Its tokens may arrive later than its entry, and it has its samples regardless.
-  if (sinceMs !== undefined) {
-    return (
-      !instance.readOnly || localTimeMs(view, instance.id, instance.readOnlyUpdatedAtMs) >= sinceMs
-    );
-  }
+  if (sinceMs !== undefined) return !instance.readOnly || instance.readOnlyUpdatedAtMs >= sinceMs;
   return (
     !instance.readOnly && instance.tokens.length > 0 && replicas?.isUnadmitted(instance) !== true
   );
@@ -137,15 +131,10 @@ function inRankOrder(members: readonly Member[], tenant: string): Member[] {
 
 /** When the instance last changed, if that is after `sinceMs`, so that it will no longer be. */
 function changeAfter(
-  view: RingView,
-  { id, registeredAtMs, readOnlyUpdatedAtMs }: Member["instance"],
+  { registeredAtMs, readOnlyUpdatedAtMs }: Member["instance"],
   sinceMs: number | undefined,
 ): number {
   if (sinceMs === undefined) return Number.POSITIVE_INFINITY;
-  const changes = [
-    registeredAtMs,
-    readOnlyUpdatedAtMs,
-    localTimeMs(view, id, readOnlyUpdatedAtMs),
-  ].filter((atMs) => atMs >= sinceMs);
+  const changes = [registeredAtMs, readOnlyUpdatedAtMs].filter((atMs) => atMs >= sinceMs);
   return minOf(changes);
 }

@@ -178,7 +178,12 @@ test("without a size the look-back leaves out only who has been read-only or emp
 
 test("a read-only instance that has samples of the tenant is read, whatever its clock said", () => {
   const metadata = withState({}, { tenantFilter: tenantFilter(new Set(["t"])) });
-  const readOnly = plain("i-9", { readOnly: true, readOnlyUpdatedAtMs: 1, metadata });
+  const readOnly = plain("i-9", {
+    readOnly: true,
+    readOnlyUpdatedAtMs: 1,
+    metadata,
+    serving: false,
+  });
   const view = viewOf(alive(plain("i-0"), plain("i-1"), plain("i-2"), readOnly));
   const lookBack = { nowMs: NOW_MS, lookBackMs: HOUR_MS };
   for (const size of [0, 3]) {
@@ -186,11 +191,6 @@ test("a read-only instance that has samples of the tenant is read, whatever its 
       ids(shuffleShard(view, { tenant, size, lookBack }, REPLICA_RULES).members).includes("i-9");
     assert.deepEqual([isRead("t"), isRead("other")], [true, false]);
   }
-  const stopped = viewOf(alive(plain("i-0"), { ...readOnly, serving: false }));
-  assert.deepEqual(
-    ids(shuffleShard(stopped, { tenant: "t", size: 0, lookBack }, REPLICA_RULES).members),
-    ["i-0"],
-  );
 });
 
 /** What happens to a cluster: instances by number, times in minutes after the one before. */
