@@ -301,7 +301,8 @@ export class Inventories {
     if (meta === undefined) return undefined;
     const thanos = meta.thanos ?? { labels: {}, resolutionMs: 0, source: "", files: [] };
     // Without a source, no later copy would be compared with those made of this block.
-    const sources = sourcesOf(meta);
+    // A copy without one may be of any block, and has to stay so.
+    const sources = thanos.resolutionMs === 0 ? sourcesOf(meta) : meta.compaction.sources;
     return {
       ...meta,
       compaction: { ...meta.compaction, sources },

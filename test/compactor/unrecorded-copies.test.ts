@@ -97,3 +97,12 @@ test("a restored 5m block replaces the 1h copy of its cut version", async () => 
   assert.deepEqual(await samplesAtRest(tenant), [0, 2, 2]);
   assert.equal((await tenant.blocks()).length, 2);
 });
+
+test("what is made of a copy without sources has none either, since it may be of any block", async () => {
+  const tenant = await upgraded(["whole", FIVE_MINUTES]);
+  await editMeta(tenant, `downsampled/${ulid(1)}`, (meta) => {
+    Object.assign(meta, { compaction: { level: 2, sources: [] } });
+  });
+  assert.deepEqual(await samplesAtRest(tenant), [0, 2, 2]);
+  for (const { compaction } of await tenant.blocks()) assert.deepEqual(compaction.sources, []);
+});
