@@ -32,6 +32,8 @@ export interface Claimant {
   /** For messages. */
   readonly host: string;
   readonly leaseMs: number;
+  /** This process has not held the claim yet. Once it has, an old claim may only mean a jump of the clock. */
+  readonly isStarting: boolean;
   /** End of the blocks that it has uploaded, under whatever labels; 0: none. */
   shippedUntilMs(): Promise<number>;
   hasSamplesBefore(timeMs: number): Promise<boolean>;
@@ -100,7 +102,8 @@ async function handedOver(
   }
   const shippedMs = await claimant.shippedUntilMs();
   // Every upload renews the claim, so one that expired long ago dates them all.
-  const areAllOld = own === undefined || nowMs >= own.expires_at_ms + HAND_OVER_MS;
+  const areAllOld =
+    own === undefined || (claimant.isStarting && nowMs >= own.expires_at_ms + HAND_OVER_MS);
   const dataSinceMs = Math.max(
     own?.data_since_ms ?? 0,
     noted?.until_ms ?? 0,

@@ -321,6 +321,17 @@ test("a sidecar that returns after days leaves its earlier uploads to the bucket
   assert.equal(published.at(-1)?.dataSinceMs, 6 * HOUR_MS);
 });
 
+test("a jump of the clock does not hand over a fresh upload", async (t) => {
+  const { clock, published, newSidecar, cut } = newFixture();
+  await cut([], 6);
+  const sidecar = newSidecar();
+  await sidecar.ship();
+  const laterMs = clock.nowMs() + 5 * HOUR_MS;
+  t.mock.method(clock, "nowMs", () => laterMs);
+  await sidecar.ship();
+  assert.equal(published.at(-1)?.dataSinceMs, 0);
+});
+
 test("a corrupt meta.json of an uploaded block does not stop later uploads", async () => {
   const { clock, files, newSidecar, cut, uploaded } = newFixture();
   const first = await cut();
