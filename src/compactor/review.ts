@@ -1,5 +1,5 @@
 /** Reads what the planner needs to know of a tenant, and plans. Compaction, cleanup, the pages and the dry run all start here. */
-import { OpError } from "../base/errors.ts";
+import { errorMessage, OpError } from "../base/errors.ts";
 import { type ListedBlock, listTenant } from "../blocks/block-listing.ts";
 import { readDeletions, readFinishedDeletions } from "../blocks/deletions/deletions-store.ts";
 import type { SeriesDeletion } from "../blocks/deletions/series-deletions.ts";
@@ -108,9 +108,9 @@ async function deletionsOf(
 ): Promise<readonly SeriesDeletion[] | string> {
   try {
     const pending = await readDeletions(bucket, tenant, signal);
-    // They cannot finish while that list is corrupt.
-    if (pending.length > 0) await readFinishedDeletions(bucket, tenant);
-    return pending;
+    if (pending.length === 0) return pending;
+    // They cannot finish while that list is unreadable.
+    return await readFinishedDeletions(bucket, tenant).then(() => pending, errorMessage);
   } catch (error) {
     const isCorrupt =
       error instanceof OpError && ["corruption", "object-too-large"].includes(error.code);
