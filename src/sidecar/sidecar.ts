@@ -279,7 +279,6 @@ export class Sidecar {
       labels,
       sourceId,
       host: this.#deps.hostName,
-      isStarting: labelled.standing === undefined,
       leaseMs: Math.max(LEASE_MS_MIN, LEASE_INTERVALS * this.#options.shipIntervalMs),
       shippedUntilMs: () => shipper.shippedUntilMs(),
       hasSamplesBefore: async (timeMs: number): Promise<boolean> => {

@@ -53,6 +53,10 @@ class MemoryPrometheus implements HttpClient, HttpByteClient {
   }
 }
 
+function writeIndex(bucket: MemoryBucket): Promise<void> {
+  return bucket.put("team-a/bucket-index.json.gz", new Uint8Array(0));
+}
+
 /** `beside`: another Prometheus on the same bucket. */
 function newFixture(beside?: { clock: TestClock; bucket: MemoryBucket; random: SeededRandom }) {
   const clock = beside?.clock ?? new TestClock();
@@ -296,10 +300,11 @@ test("blocks go up in the order of their samples, and new labels begin where the
 });
 
 test("samples are left to the bucket hours after their upload, also across a restart", async () => {
-  const { clock, published, newSidecar, cut } = newFixture();
+  const { clock, bucket, published, newSidecar, cut } = newFixture();
   await cut([], 6);
   const sinceAfter = async (hours: number) => {
     await clock.advance(hours * HOUR_MS);
+    await writeIndex(bucket);
     await newSidecar().ship();
     return Number(published.at(-1)?.dataSinceMs) / HOUR_MS;
   };
@@ -312,23 +317,28 @@ test("samples are left to the bucket hours after their upload, also across a res
 });
 
 test("a sidecar that returns after days leaves its earlier uploads to the bucket at once", async () => {
-  const { clock, published, newSidecar, cut } = newFixture();
+  const { clock, bucket, published, newSidecar, cut } = newFixture();
   await cut([], 6);
-  await newSidecar().ship();
+  const sidecar = newSidecar();
+  await sidecar.ship();
   await clock.advance(48 * HOUR_MS);
+  await writeIndex(bucket);
   await cut([], 8);
-  await newSidecar().ship();
+  await sidecar.ship();
   assert.equal(published.at(-1)?.dataSinceMs, 6 * HOUR_MS);
 });
 
 test("a jump of the clock does not hand over a fresh upload", async (t) => {
-  const { clock, published, newSidecar, cut } = newFixture();
+  const { clock, bucket, published, newSidecar, cut } = newFixture();
   await cut([], 6);
-  const sidecar = newSidecar();
-  await sidecar.ship();
-  const laterMs = clock.nowMs() + 5 * HOUR_MS;
-  t.mock.method(clock, "nowMs", () => laterMs);
-  await sidecar.ship();
+  await writeIndex(bucket);
+  await newSidecar().ship();
+  const nowMs = clock.nowMs();
+  for (const hours of [5, 0, 5, -5, 0, -5, 0]) {
+    const wrong = t.mock.method(clock, "nowMs", () => nowMs + hours * HOUR_MS);
+    await newSidecar().ship();
+    wrong.mock.restore();
+  }
   assert.equal(published.at(-1)?.dataSinceMs, 0);
 });
 
@@ -344,10 +354,11 @@ test("a corrupt meta.json of an uploaded block does not stop later uploads", asy
 });
 
 test("a block that ends in the future leaves nothing to the bucket", async () => {
-  const { clock, published, newSidecar, cut } = newFixture();
+  const { clock, bucket, published, newSidecar, cut } = newFixture();
   await cut([], 6);
   await cut([], Math.ceil(clock.nowMs() / HOUR_MS) + 1000);
   for (let round = 0; round < 3; round++) {
+    await writeIndex(bucket);
     await newSidecar().ship();
     await clock.advance(4 * HOUR_MS);
   }
