@@ -78,9 +78,14 @@ export async function reviewTenant(
   if (!inventory.isTenant) return { kind: "foreign", foreign: inventory.foreign, inventory };
   // After the blocks: a request that they were rewritten for must not look abandoned.
   const deletions = await deletionsOf(bucket, tenant, signal);
+  const isKnown = typeof deletions !== "string";
+  // They cannot finish while that list is unreadable.
+  const finishFault =
+    isKnown && deletions.length > 0
+      ? await readFinishedDeletions(bucket, tenant).then(() => undefined, errorMessage)
+      : undefined;
   const times = await deps.times.read(signal);
   const limits = deps.limits.forTenant(tenant);
-  const isKnown = typeof deletions !== "string";
   const settings = {
     options,
     plan: {
@@ -89,7 +94,8 @@ export async function reviewTenant(
     },
     partialDelayMs: limits.compactorPartialBlockDeletionDelayMs,
     limitsDoubt: deps.limits.doubt,
-    deletionsDoubt: isKnown ? misdatedDoubt(deletions, times) : deletions,
+    deletionsDoubt: isKnown ? (misdatedDoubt(deletions, times) ?? finishFault) : deletions,
+    areDeletionsKnown: isKnown,
   };
   return {
     kind: "tenant",
@@ -107,10 +113,7 @@ async function deletionsOf(
   signal: AbortSignal,
 ): Promise<readonly SeriesDeletion[] | string> {
   try {
-    const pending = await readDeletions(bucket, tenant, signal);
-    if (pending.length === 0) return pending;
-    // They cannot finish while that list is unreadable.
-    return await readFinishedDeletions(bucket, tenant).then(() => pending, errorMessage);
+    return await readDeletions(bucket, tenant, signal);
   } catch (error) {
     const isCorrupt =
       error instanceof OpError && ["corruption", "object-too-large"].includes(error.code);

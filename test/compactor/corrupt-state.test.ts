@@ -85,8 +85,15 @@ test("a corrupt list of finished deletions pauses deletion while one is pending"
   const logger = new MemoryLogger();
   tenant.logger = logger;
   await uploadHours(tenant);
+  await tenant.clock.advance(3 * 24 * HOUR_MS);
+  const { limits } = tenant;
+  tenant.limits = { ...limits, compactorBlocksRetentionPeriodMs: 24 * HOUR_MS };
+  await tenant.compactor().clean();
+  assert.equal((await tenant.blocks()).length, 0);
+  tenant.limits = limits;
   await deleteSeries(tenant, "up", 0, 0);
   await tenant.bucket.put("t/series-deletions-finished.json", new Uint8Array(0));
   await tenant.compactor().clean();
   assert.match(JSON.stringify(logger.lines), /deletion is paused/);
+  assert.equal((await tenant.blocks()).length, 1, "a corrected retention still restores");
 });

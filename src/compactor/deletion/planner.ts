@@ -44,6 +44,8 @@ export interface DeletionSettings {
   readonly limitsDoubt?: string | undefined;
   /** Why the tenant's series deletions are unknown, or may be wrong. */
   readonly deletionsDoubt?: string | undefined;
+  /** In spite of that doubt, so marks can be reviewed. */
+  readonly areDeletionsKnown?: boolean;
 }
 
 export interface DeletionPlan {
@@ -98,7 +100,7 @@ export function planDeletions(
   const pause = times.doubt ?? deletionsDoubt;
   for (const [ulid, mark] of inventory.marks) {
     const finding =
-      deletionsDoubt === undefined
+      deletionsDoubt === undefined || settings.areDeletionsKnown === true
         ? review.of(ulid)
         : ({ verdict: "unknown", why: deletionsDoubt } as const);
     if (finding.verdict === "fails") {

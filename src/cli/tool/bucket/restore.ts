@@ -76,10 +76,6 @@ export async function restore(
     }
     out(`${seriesDeletion}: the series deletion is abandoned`);
     found = await look();
-    const doubts = found.kind === "tenant" ? found.plan.doubts : [];
-    const hold = doubts.find(({ reason }) => reason === "series-deletions");
-    if (hold)
-      return refuse(harmless(`its blocks return only once this is settled: ${hold.message}`));
   }
   const brokenKeys = ("inventory" in found ? [...found.inventory.listed.values()] : [])
     .filter(({ ulid }) => blocks.length === 0 || blocks.includes(ulid))
