@@ -308,6 +308,8 @@ export class GroupRunner {
       for (const state of rules) {
         state.replayTo(Infinity);
         state.alertsAtMs = state.furthestMs = state.failedWriteMs = -Infinity;
+        state.replacedUntilMs = -Infinity;
+        if (state.rule.kind === "alert") state.repeatsUntilMs = -Infinity;
         state.gaps = new Gaps();
       }
     }

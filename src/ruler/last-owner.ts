@@ -42,6 +42,7 @@ export async function followLastOwner(
     const nextMs = timeMs + plan.intervalMs;
     // In a long write outage, progress passes the times that are given up.
     state.inherited = {
+      ...inherited,
       timeMs: Math.min(timeMs, inherited?.timeMs ?? evaluationTimeMs(plan, doneMs)),
       limit: inherited?.limit ?? plan.limit,
     };

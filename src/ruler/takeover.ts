@@ -78,15 +78,17 @@ export function takeOver(
   const waitsForSenders = isOutage && progress.hasFailed !== true;
   // In a long write outage, progress passes the times that are given up.
   const writtenMs = Math.min(doneMs, outage?.isUnwritable === true ? outage.sinceMs - 1 : doneMs);
+  const offsetMs = reached?.offsetMs ?? 0;
   const inherited = {
     timeMs: evaluationTimeMs(plan, writtenMs),
     limit: reached?.limit ?? plan.limit,
+    sampleTimes: reached && { storedMs: reached.timeMs - offsetMs, latestMs: nowMs - offsetMs },
   };
   // A gap that a wrong clock has put into the future would hold alerts until then.
   const gaps = reached?.gaps.filter(({ missedMs }) => missedMs <= nowMs + CLOCK_BEHIND_MS_MAX);
   const gapOf = new Map(gaps?.map(({ name, missedMs }) => [name, missedMs]));
   const isOwing = isOutage || reached?.isInOutage === true;
-  const shorterMs = isOwing ? (reached?.offsetMs ?? 0) - plan.offsetMs : 0;
+  const shorterMs = isOwing ? offsetMs - plan.offsetMs : 0;
   for (const one of evaluator.rules) {
     one.inherited = inherited;
     if (shorterMs > 0 && one.rule.kind === "record") {

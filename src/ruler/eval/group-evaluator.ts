@@ -15,7 +15,13 @@ import { noteLeftInputs, waitsForInput } from "./input-wait.ts";
 import { labelsKey } from "./label-sets.ts";
 import { Orphans, type Removed, remainsOf } from "./orphans.ts";
 import { pacer } from "./pace.ts";
-import { keepRecorded, noteRefusedGap, recordedAt } from "./recorded-series.ts";
+import {
+  findReplaced,
+  findUnended,
+  keepRecorded,
+  noteRefusedGap,
+  recordedAt,
+} from "./recorded-series.ts";
 import type { InputRulesOf, InputsOf } from "./rule-inputs.ts";
 import { isTransient, type RuleIo, type RuleResult, reasonOf } from "./rule-io.ts";
 import { carryOver, overLimit, type RuleState } from "./rule-state.ts";
@@ -206,13 +212,14 @@ export class GroupEvaluator {
   /** Learns which series the last owner wrote, to mark them stale. If it fails, the lookback ends them. */
   async #recall(state: RuleState, signal: AbortSignal): Promise<void> {
     if (state.inherited === undefined) return;
-    const { timeMs } = state.inherited;
+    const { timeMs, sampleTimes } = state.inherited;
     state.writtenMs = timeMs - this.#plan.offsetMs;
     const was = { rule: state.writtenBy, backlog: state.backlog };
     const result = await this.#query(was, timeMs, signal).catch((error: unknown) =>
       state.noteUnread(errorMessage(error)),
     );
     await state.recall(result?.samples ?? [], pacer(this.#deps.clock, signal));
+    if (sampleTimes) await findReplaced(this.#deps, this.#plan, state, sampleTimes, signal);
   }
 
   async #query(
@@ -401,6 +408,7 @@ export class GroupEvaluator {
       return;
     }
     await recallBeforeResult({ io, clock, options, signal }, this.#plan, state, step.warnings);
+    await findUnended(io, this.#plan, state, attempt);
     state.replayTo(timeMs);
     // The invariant: only a complete evaluation ends alerts, unless none was for the whole tolerance.
     const isHeldTooLong =
@@ -424,6 +432,7 @@ export class GroupEvaluator {
     const count = remaining.filter(({ isHeld }) => isHeld === undefined).length;
     if (limit > 0 && count > limit) state.dropAlerts(limit, count);
     const output = new Map(alerts.samples(remaining).map((one) => [labelsKey(one.labels), one]));
+    if (timeMs <= state.repeatsUntilMs) state.noteEndedEarly(output);
     let hasFailed = false;
     try {
       await this.#write(state, output, attempt, step);

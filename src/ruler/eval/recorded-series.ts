@@ -7,12 +7,12 @@ import type { VectorRequest } from "../../query/vector-service.ts";
 import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import type { StoredGroup } from "../store/source.ts";
-import { BRIDGED_MS } from "./gaps.ts";
+import { BRIDGED_MS, LOOKBACK_MS } from "./gaps.ts";
 import type { MayEnd } from "./group-writer.ts";
-import { labelsKey } from "./label-sets.ts";
+import { labelsKey, overlaid } from "./label-sets.ts";
 import { matcherText } from "./rule-inputs.ts";
 import { type OwnSamples, queryOwn, type RuleIo } from "./rule-io.ts";
-import type { RuleState } from "./rule-state.ts";
+import type { RuleState, SampleTimes } from "./rule-state.ts";
 
 interface Dependencies {
   readonly io: RuleIo;
@@ -72,6 +72,51 @@ export function recordedAt(
 }
 
 /**
+ * After `state.recall`. If the last owner wrote none of those series, an edit has replaced all that it
+ * did write. The rule takes these over, whatever its schedule is now, and ends them after their last sample.
+ */
+export async function findReplaced(
+  { io, clock, namesakesOf }: Dependencies,
+  plan: GroupPlan,
+  state: RuleState,
+  { storedMs, latestMs }: SampleTimes,
+  signal: AbortSignal,
+): Promise<void> {
+  // The group's hashed millisecond tells its samples from a sender's. A whole second does not.
+  if (storedMs % 1000 === 0 || state.series.size === 0) return;
+  const read = (rule: Rule): Promise<OwnSamples> =>
+    recordedAt(io, plan.stored, state, { sampleMs: storedMs, rule }, signal);
+  const selected = await read(state.writtenBy);
+  const isOwn = ({ labels }: Sample): boolean => state.series.has(labelsKey(labels));
+  if (selected.doubt !== undefined || selected.samples.some(isOwn)) return;
+  const byName = { ...state.rule, labels: [] };
+  const named = state.writtenBy.labels.length === 0 ? selected : await read(byName);
+  const others = namesakesOf?.(state.rule, plan) ?? [];
+  const isUnclaimed = ({ labels }: Sample): boolean => !others.some((one) => mayWrite(one, labels));
+  const former = new Set(named.samples.filter(isUnclaimed).map(({ labels }) => labelsKey(labels)));
+  const timeMs = clock.nowMs();
+  if (named.doubt !== undefined || former.size === 0 || timeMs < storedMs) return;
+  const query = `timestamp(${selectorOf(byName)})`;
+  const request = { query, timeMs, lookbackMs: timeMs - storedMs + 1 };
+  const { samples, doubt } = await readBack(io, plan.stored, state, request, signal);
+  const name = [{ name: METRIC_NAME, value: byName.name }];
+  const byLastMs = Map.groupBy(
+    samples.map((one) => ({ ...one, labels: overlaid(one.labels, name) })).filter(isUnclaimed),
+    ({ value }) => Math.round(Number(value) * 1000),
+  );
+  // A rule writes all its series at once. Any other time shows a sender.
+  const [last, second] = [...byLastMs].filter(([, some]) =>
+    some.some(({ labels }) => former.has(labelsKey(labels))),
+  );
+  if (doubt !== undefined || last === undefined || second !== undefined) return;
+  const [lastMs, replaced] = last;
+  if (lastMs > latestMs || replaced.some(isOwn)) return;
+  state.series = new Map(replaced.map(({ labels }) => [labelsKey(labels), labels]));
+  state.replacedUntilMs = lastMs;
+  state.repeatsUntilMs = Math.max(state.repeatsUntilMs, lastMs + plan.offsetMs);
+}
+
+/**
  * Gives `output` the values that the last owner has recorded for this time. The rule may have been
  * edited or read its own series, and ingesters may overwrite samples in the out-of-order window.
  * They are written again, because that owner's write may have reached only some replicas.
@@ -87,6 +132,11 @@ export async function keepRecorded(
   output: Map<string, Sample>,
   { timeMs, signal }: Evaluation,
 ): Promise<MayEnd | undefined> {
+  const leaveOut = (): undefined => {
+    // Readers that were edited with it find no sample of the new series, however far they look back.
+    state.gaps.leaveOut(timeMs - BRIDGED_MS, timeMs, plan.intervalMs);
+  };
+  if (timeMs - plan.offsetMs <= state.replacedUntilMs) return leaveOut();
   if (timeMs > state.repeatsUntilMs || output.size + state.series.size === 0) return () => true;
   const read = (atMs: number): Promise<OwnSamples> =>
     recordedAt(deps.io, plan.stored, state, { sampleMs: atMs - plan.offsetMs }, signal);
@@ -110,9 +160,7 @@ export async function keepRecorded(
     const before = await read(timeMs - plan.intervalMs);
     if (before.doubt === undefined && !before.samples.some(isOwn)) {
       state.series = new Map(former.map(({ labels }) => [labelsKey(labels), labels]));
-      // Readers that were edited with it find no sample of the new series, however far they look back.
-      state.gaps.leaveOut(timeMs - BRIDGED_MS, timeMs, plan.intervalMs);
-      return undefined;
+      return leaveOut();
     }
   }
   if (samples.length === 0 && former?.length === 0) state.repeatsUntilMs = -Infinity;
@@ -150,6 +198,26 @@ async function formerAt(
   const later = await readBack(io, stored, state, request, signal);
   if (later.samples.some(isUnclaimed)) return [];
   return later.doubt === undefined ? former : undefined;
+}
+
+/** After the repeated times, an alerting rule ends again the series that the last owner wrote beyond their marker. */
+export async function findUnended(
+  io: RuleIo,
+  plan: GroupPlan,
+  state: RuleState,
+  { timeMs, signal }: Evaluation,
+): Promise<void> {
+  const { endedEarly, rule } = state;
+  if (endedEarly.size === 0 || timeMs <= state.repeatsUntilMs) return;
+  const query = `{__name__=~"ALERTS|ALERTS_FOR_STATE",${matcherText("alertname", rule.name)}}`;
+  const request = { query, timeMs: timeMs - plan.offsetMs, lookbackMs: LOOKBACK_MS };
+  const found = await queryOwn(io, plan.stored, request, signal).catch(() => undefined);
+  const live = new Set(found?.samples.map(({ labels }) => labelsKey(labels)));
+  // They are the rule's own, so in doubt a second marker does no harm.
+  const isKnown = found !== undefined && found.doubt === undefined;
+  const unended = [...endedEarly].filter(([key]) => !isKnown || live.has(key));
+  state.series = new Map([...unended, ...state.series]);
+  endedEarly.clear();
 }
 
 /**

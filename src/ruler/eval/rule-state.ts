@@ -48,6 +48,20 @@ export interface ProvisionalRun {
   readonly hasStored: boolean;
 }
 
+interface Inherited {
+  readonly timeMs: number;
+  readonly limit: number;
+  readonly sampleTimes?: SampleTimes | undefined;
+}
+
+/** Of the last owner, whose schedule may have been another. */
+export interface SampleTimes {
+  /** That of its stored progress. */
+  readonly storedMs: number;
+  /** The latest that it can have reached. */
+  readonly latestMs: number;
+}
+
 interface AlertsAt {
   readonly alerts: Alerts;
   readonly alertsAtMs: number;
@@ -73,11 +87,15 @@ export class RuleState {
   /** Those rules, as of its last attempt on any ruler. */
   inputRules: readonly InputRules[] | undefined;
   /** The last evaluation of the last owner, until `series` has what it wrote. */
-  inherited: { readonly timeMs: number; readonly limit: number } | undefined;
+  inherited: Inherited | undefined;
+  /** The last sample time of the series that an edit before the takeover has replaced. */
+  replacedUntilMs = -Infinity;
   /** The last owner may have recorded the times up to this one. */
   repeatsUntilMs = -Infinity;
   /** Written by the last successful evaluation, by `labelsKey`. */
   series: ReadonlyMap<string, Labels> = new Map();
+  /** Series of alerts that have ended at a repeated time, after which the last owner may have written them. */
+  readonly endedEarly = new Map<string, Labels>();
   /** The sample time of its last acknowledged write. */
   writtenMs: number | undefined;
   /** The sample time of the last write that storage failed, and may have stored in part. */
@@ -167,6 +185,11 @@ export class RuleState {
     const effect = "so old series may overlap new ones or end late, and samples may differ";
     const text = `the recorded series could not be read back, ${effect}: ${this.#unread.cause}`;
     this.last = { ...outcome, warnings: [...outcome.warnings, text] };
+  }
+
+  /** Before an alerting rule writes `output` at a repeated time. */
+  noteEndedEarly(output: ReadonlyMap<string, Sample>): void {
+    for (const [key, labels] of this.series) if (!output.has(key)) this.endedEarly.set(key, labels);
   }
 
   dropAlerts(limit: number, count: number): never {

@@ -1,0 +1,85 @@
+/** A group is edited after its owner has died and before the next one has it. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { sample, World } from "./fixture.ts";
+
+const HASHED = { align_evaluation_time_on_interval: false };
+
+/** The owner dies at second 100, and has stored no state after `storedUntil`. */
+async function killed(world: World, storedUntil = 75): Promise<void> {
+  world.dropsOutOfOrder = true;
+  world.scripts.set("up", () => [sample({})]);
+  await world.start("a");
+  await world.until(storedUntil);
+  let isDown = true;
+  world.failState(() => isDown);
+  await world.until(100);
+  world.kill("a");
+  isDown = false;
+}
+
+for (const [change, edit] of [
+  ["threshold", { expr: "up > 5" }],
+  ["`for`", { expr: "up", for: "9m" }],
+] as const) {
+  test(`a firing series ends after the last owner's samples if the ${change} is raised`, async () => {
+    const world = new World();
+    await world.put([{ alert: "A", expr: "up" }]);
+    await killed(world);
+    await world.put([{ alert: "A", ...edit }]);
+    await world.start("a");
+    await world.until(150);
+    assert.deepEqual(world.samples('ALERTS{alertname="A", alertstate="firing"}').slice(-2), [
+      [100, 1],
+      [110, "stale"],
+    ]);
+  });
+}
+
+const record = (env: string) => ({ record: "r", expr: "up", labels: { env } });
+
+for (const [change, edit, storedUntil] of [
+  ["a longer interval", { interval: "17s" }, 75],
+  ["a shorter interval", { interval: "7s" }, 75],
+  ["a longer offset", { query_offset: "53s" }, 75],
+  ["a shorter offset", { query_offset: "7s" }, 75],
+  ["no time to repeat", {}, 100],
+] as const) {
+  test(`old series end where new labels begin, with ${change}`, async () => {
+    const world = new World();
+    const group = { ...HASHED, query_offset: "20s", interval: storedUntil === 100 ? "1m" : "10s" };
+    await world.put([record("old")], group);
+    await world.put([record("other")], { ...group, name: "other" });
+    await killed(world, storedUntil);
+    const old = world.samples('r{env="old"}');
+    world.push({ __name__: "r", env: "sender" }, [55, 65, 75]);
+    await world.put([record("new")], { ...group, ...edit });
+    await world.start("a");
+    await world.until(250);
+    const first = world.samples('r{env="new"}')[0]?.[0];
+    assert.deepEqual(world.samples('r{env="old"}'), [...old, [first, "stale"]]);
+    for (const env of ["other", "sender"])
+      assert.ok(world.samples(`r{env="${env}"}`).every(([, value]) => value === 1));
+  });
+}
+
+for (const [which, group, later] of [
+  ["an aligned group", {}, []],
+  ["a group, and later", HASHED, [99]],
+] as const) {
+  test(`new labels end no series of a sender that writes at the times of ${which}`, async () => {
+    const world = new World();
+    const more = { ...group, interval: "1m", query_offset: "20s" };
+    await world.put([record("old")], more);
+    await killed(world, 100);
+    const seconds = [...world.samples('r{env="old"}').map(([second]) => second), ...later];
+    world.push({ __name__: "r", env: "sender" }, seconds);
+    await world.put([record("new")], more);
+    await world.start("a");
+    await world.until(250);
+    assert.deepEqual(
+      world.samples('r{env="sender"}'),
+      seconds.map((second) => [second, 1]),
+    );
+  });
+}
