@@ -58,7 +58,7 @@ export class GroupRunner {
   #retryStoreAtMs = Infinity;
   /** What a next owner is told. */
   #progressMs = -Infinity;
-  #progressPlan: Pick<Reached, "limit" | "offsetMs"> = { limit: 0 };
+  #progressPlan: Pick<Reached, "limit" | "offsetMs" | "intervalMs"> = { limit: 0 };
   /** The last owner may have evaluated, and sent, up to this time without storing it. */
   #takenOverMs = -Infinity;
   /** Until the first evaluation after a takeover. */
@@ -423,8 +423,10 @@ export class GroupRunner {
     const { rules } = this.evaluator;
     const isInOutage =
       outageOf(rules) !== undefined || rules.some(({ backlog }) => backlog.outage !== undefined);
-    const { limit, offsetMs = 0 } = this.#progressPlan;
-    const reached = { timeMs, limit, offsetMs, gaps: gapsByName(rules) };
+    const { limit, offsetMs = 0, intervalMs } = this.#progressPlan;
+    const hasAlerts = intervalMs !== undefined && rules.some(({ rule }) => rule.kind === "alert");
+    const gaps = gapsByName(rules);
+    const reached = { timeMs, limit, offsetMs, gaps, ...(hasAlerts && { intervalMs }) };
     this.#deps.state.setProgress(id, { ...reached, ...(isInOutage && { isInOutage }) });
   }
 

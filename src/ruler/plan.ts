@@ -44,11 +44,30 @@ export function planGroup(
       .filter(isEnabled)
       .map((rule) => ({ ...rule, labels: merged(group.labels, rule.labels) })),
     intervalMs,
-    phaseMs: group.alignEvaluationTimeOnInterval ? 0 : hashText(stored.id) % intervalMs,
+    phaseMs: phaseOf(stored, intervalMs),
     offsetMs: Math.round(ownOffsetMs ?? limits.rulerEvaluationDelayDurationMs),
     limit: limit === Infinity ? 0 : limit,
     externalLabels: labelsOfRecord(limits.rulerExternalLabels),
   };
+}
+
+export function phaseOf({ group, id }: StoredGroup, intervalMs: number): number {
+  return group.alignEvaluationTimeOnInterval ? 0 : hashText(id) % intervalMs;
+}
+
+/** The schedule of an earlier owner, where an edit has changed it since. */
+export interface FormerSchedule extends Pick<GroupPlan, "intervalMs" | "phaseMs" | "offsetMs"> {
+  /** The last time that it may have evaluated. */
+  readonly untilMs: number;
+}
+
+/** The plan by which `timeMs` was evaluated. */
+export function planAt(
+  plan: GroupPlan,
+  former: FormerSchedule | undefined,
+  timeMs: number,
+): GroupPlan {
+  return former !== undefined && timeMs <= former.untilMs ? { ...plan, ...former } : plan;
 }
 
 /** The tenants that its rules read. "" stands for its own, without federation. */

@@ -3,12 +3,12 @@ import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { mergeStored } from "./eval/provisional-run.ts";
 import { RuleState } from "./eval/rule-state.ts";
 import { restoreAlerts, restoreProvisional } from "./eval/stored-alerts.ts";
-import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
+import { evaluationTimeMs, type FormerSchedule, type GroupPlan, phaseOf } from "./plan.ts";
 import type { RunnerOptions } from "./runner-types.ts";
 import { REWRITE_MS } from "./shared-alerts.ts";
 import type { Found } from "./state-reader.ts";
-import type { Progress } from "./store/state-format.ts";
-import { CLOCK_BEHIND_MS_MAX } from "./store/state-store.ts";
+import type { Progress, Reached } from "./store/state-format.ts";
+import { CLOCK_BEHIND_MS_MAX, FLUSH_MS } from "./store/state-store.ts";
 
 /** Longer than a takeover and the age of stored progress together. */
 const OUTAGE_MS = 45_000;
@@ -87,10 +87,12 @@ export function takeOver(
   // A gap that a wrong clock has put into the future would hold alerts until then.
   const gaps = reached?.gaps.filter(({ missedMs }) => missedMs <= nowMs + CLOCK_BEHIND_MS_MAX);
   const gapOf = new Map(gaps?.map(({ name, missedMs }) => [name, missedMs]));
+  const formerSchedule = reached && formerScheduleOf(plan, reached);
   const isOwing = isOutage || reached?.isInOutage === true;
   const shorterMs = isOwing ? offsetMs - plan.offsetMs : 0;
   for (const one of evaluator.rules) {
     one.inherited = inherited;
+    one.formerSchedule = formerSchedule;
     if (shorterMs > 0 && one.rule.kind === "record") {
       one.inherited = { ...inherited, timeMs: inherited.timeMs - shorterMs };
       one.backlog.owedMs = sinceMs;
@@ -109,6 +111,15 @@ export function takeOver(
     if (waits && isUnknownOutage) one.backlog.unwritableSinceMs ??= sinceMs;
   }
   return doneMs;
+}
+
+function formerScheduleOf(
+  plan: GroupPlan,
+  { timeMs, intervalMs = plan.intervalMs, offsetMs = 0 }: Reached,
+): FormerSchedule | undefined {
+  if (intervalMs === plan.intervalMs && offsetMs === plan.offsetMs) return undefined;
+  const untilMs = timeMs + intervalMs + FLUSH_MS;
+  return { intervalMs, phaseMs: phaseOf(plan.stored, intervalMs), offsetMs, untilMs };
 }
 
 /**

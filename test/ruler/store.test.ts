@@ -124,6 +124,9 @@ test("the stored formats are those of the fixtures", () => {
   const offset = decodeProgress(fixture("progress-v1-offset.txt"));
   assert.equal(offset.get(id)?.offsetMs, 60_000);
   assert.deepEqual(Buffer.from(encodeProgress(offset)), fixture("progress-v1-offset.txt"));
+  const interval = decodeProgress(fixture("progress-v1-interval.txt"));
+  assert.equal(interval.get(id)?.intervalMs, 60_000);
+  assert.deepEqual(Buffer.from(encodeProgress(interval)), fixture("progress-v1-interval.txt"));
 });
 
 test("evaluation times and owners are spread, and a ruler that leaves moves only its own groups", () => {

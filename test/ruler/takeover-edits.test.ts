@@ -1,7 +1,8 @@
 /** A group is edited after its owner has died and before the next one has it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { sample, World } from "./fixture.ts";
+import { labelValue } from "../../src/model/labels.ts";
+import { sample, secondOf, World } from "./fixture.ts";
 
 const HASHED = { align_evaluation_time_on_interval: false };
 
@@ -81,5 +82,57 @@ for (const [which, group, later] of [
       world.samples('r{env="sender"}'),
       seconds.map((second) => [second, 1]),
     );
+  });
+}
+
+/** Each alert is sent with its first start, and without a pause that would let it expire. */
+function assertContinued(world: World, alertname: string, sinceSecond: number): void {
+  const sent = world.sent.filter(({ labels }) => labelValue(labels, "alertname") === alertname);
+  assert.equal(new Set(sent.map(({ startsAtMs }) => startsAtMs)).size, 1, alertname);
+  assert.ok(sent.every(({ endsAtMs, second }) => secondOf(endsAtMs) > second));
+  assert.ok(
+    sent.some(({ second }) => second > sinceSecond),
+    `${alertname} is sent`,
+  );
+}
+
+async function withUnreadAlerts(edit: object, unreadable: string): Promise<World> {
+  const world = new World();
+  world.readsForState = true;
+  for (const name of ["A", "Kept"]) world.scriptForState(name);
+  world.scripts.set("brief", (at) => (at > 10 && at <= 20 ? [sample({})] : []));
+  const rules = [
+    { alert: "A", expr: "up", for: "15s" },
+    { alert: "Kept", expr: "brief", keep_firing_for: "1h" },
+  ];
+  const group = { ...HASHED, query_offset: "20s" };
+  await world.put(rules, group);
+  await killed(world, 100);
+  await world.put(rules, { ...group, ...edit });
+  world.failState(() => true, unreadable);
+  await world.start("a");
+  await world.until(200);
+  return world;
+}
+
+for (const edit of [
+  { interval: "17s" },
+  { interval: "3s" },
+  { query_offset: "53s" },
+  { query_offset: "7s" },
+]) {
+  test(`two owners continue unreadable alerts after ${JSON.stringify(edit)}`, async () => {
+    const world = await withUnreadAlerts(edit, "alerts/");
+    for (const name of ["A", "Kept"]) assertContinued(world, name, 100);
+    world.kill("a");
+    await world.start("a");
+    await world.until(300);
+    for (const name of ["A", "Kept"]) assertContinued(world, name, 200);
+  });
+}
+
+for (const interval of ["17s", "3s"]) {
+  test(`an alert is kept firing without any state, after an edit to ${interval}`, async () => {
+    assertContinued(await withUnreadAlerts({ interval }, ""), "Kept", 100);
   });
 }

@@ -2,7 +2,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
-import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
+import { evaluationTimeMs, type GroupPlan, planAt } from "../plan.ts";
 import type { StoredAlert } from "../store/state-format.ts";
 import type { Match } from "./alerts.ts";
 import { LOOKBACK_MS } from "./gaps.ts";
@@ -35,13 +35,13 @@ export async function adoptAlerts(
   matches: readonly Match[],
   evaluation: Evaluation,
 ): Promise<void> {
-  const { adoption, alerts, rule } = state;
+  const { adoption, alerts } = state;
   if (adoption === undefined) return;
   const { timeMs } = evaluation;
   const known = new Set(alerts.continued(matches));
   const unknown = matches.filter((match) => !known.has(match));
   const found = unknown.length > 0 ? await readForState(deps, plan, state, evaluation) : [];
-  alerts.restore(alertsOf(found, unknown, plan, rule.forMs, timeMs));
+  alerts.restore(alertsOf(found, unknown, plan, state, timeMs));
   // An alert that an incomplete result lacks may be in a later one.
   const mayLack = adoption.isProvisional && !state.isComplete(timeMs, plan.offsetMs, false);
   if (mayLack !== true) state.adoption = undefined;
@@ -99,7 +99,10 @@ export function recentMsOf({ intervalMs }: GroupPlan): number {
 /** By a sample of ALERTS_FOR_STATE at `timeMs`. NaN if it has no number. */
 export function activeAtOf({ value }: Sample, plan: GroupPlan, timeMs: number): number {
   const wholeMs = typeof value === "number" ? Math.floor(value) * 1000 : Number.NaN;
-  // The series has whole seconds. If it is ours, the exact time is an evaluation time.
+  // The series has whole seconds. If it is ours, the rest is that of the phase, which is the same
+  // for all intervals of whole seconds.
+  const exactMs = wholeMs + (plan.phaseMs % 1000);
+  if (plan.intervalMs % 1000 === 0) return exactMs <= timeMs ? exactMs : wholeMs;
   return Math.max(wholeMs, evaluationTimeMs(plan, Math.min(wholeMs + 999, timeMs)));
 }
 
@@ -108,17 +111,17 @@ export function alertsOf(
   samples: readonly Sample[],
   matches: readonly Match[],
   plan: GroupPlan,
-  forMs: number,
+  { rule, formerSchedule }: Pick<RuleState, "rule" | "formerSchedule">,
   timeMs: number,
 ): StoredAlert[] {
-  const { intervalMs } = plan;
   const starts = new Map(
     samples.map((one) => [keyWithoutName(one.labels), activeAtOf(one, plan, timeMs)]),
   );
   return matches.flatMap((match) => {
     const activeAtMs = starts.get(labelsKey(match.labels)) ?? Number.NaN;
     if (!(activeAtMs > 0 && activeAtMs <= timeMs)) return [];
-    const firedAtMs = activeAtMs + Math.ceil(forMs / intervalMs) * intervalMs;
+    const { intervalMs } = planAt(plan, formerSchedule, activeAtMs);
+    const firedAtMs = activeAtMs + Math.ceil(rule.forMs / intervalMs) * intervalMs;
     return [{ ...match, activeAtMs, firedAtMs: firedAtMs <= timeMs ? firedAtMs : undefined }];
   });
 }

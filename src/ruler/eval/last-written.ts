@@ -23,7 +23,7 @@ export interface Lookup {
 
 export interface LastWritten {
   readonly timeMs: number;
-  /** False: only its schedule fits. The rule fails or was edited, or it had held all its alerts. */
+  /** False: only its schedule fits, or it is an alerting rule. The rule fails or was edited, or it had held all its alerts. */
   readonly isProven: boolean;
 }
 
@@ -58,14 +58,18 @@ export async function lastWritten(
   const request = { query, timeMs: nowMs - plan.offsetMs, lookbackMs: nowMs - sinceMs };
   const lastMs = new Map<string, number>();
   let scheduledMs: number | undefined;
+  // An alerting rule proves each alert by its query, so it also takes times of another schedule.
+  const isAlert = rule.kind === "alert";
   for (const { labels, value } of await readWritten(lookup, plan, request)) {
     if (typeof value !== "number") continue;
     const writtenMs = Math.round(value * 1000) + plan.offsetMs;
     const timeMs = evaluationTimeMs(plan, writtenMs);
-    lastMs.set(labelsKey(labels), timeMs);
+    lastMs.set(labelsKey(labels), isAlert ? writtenMs : timeMs);
     if (timeMs === writtenMs) scheduledMs = Math.max(scheduledMs ?? timeMs, timeMs);
   }
-  const times = [...new Set(lastMs.values())].sort((a, b) => b - a);
+  const times = [...new Set(lastMs.values().map((one) => evaluationTimeMs(plan, one)))].sort(
+    (a, b) => b - a,
+  );
   // Only its result tells the rule's series from those of other rules and of senders.
   for (const timeMs of times.slice(0, TIMES_TRIED_MAX)) {
     const own = await resultAt(timeMs).catch(() => undefined);
@@ -73,5 +77,7 @@ export async function lastWritten(
     const written = own.flatMap(({ labels }) => lastMs.get(keyWithoutName(labels)) ?? []);
     if (written.length > 0) return { timeMs: maxOf(written), isProven: true };
   }
-  return scheduledMs === undefined ? undefined : { timeMs: scheduledMs, isProven: false };
+  const timeMs =
+    scheduledMs ?? (isAlert && lastMs.size > 0 ? maxOf([...lastMs.values()]) : undefined);
+  return timeMs === undefined ? undefined : { timeMs, isProven: false };
 }

@@ -4,7 +4,7 @@ import { OpError } from "../../base/errors.ts";
 import { type Labels, METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { hashText } from "../../ring/hash-text.ts";
-import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
+import { evaluationTimeMs, type FormerSchedule, type GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import type { Reached, StoredAlert } from "../store/state-format.ts";
 import { Alerts, type Match } from "./alerts.ts";
@@ -114,6 +114,8 @@ export class RuleState {
   adoption: Adoption | undefined;
   /** An earlier owner may have had alerts after this time that are not stored. Until they have been looked for. */
   recallSinceMs: number | undefined;
+  /** By which the alerts in ALERTS_FOR_STATE may have begun. */
+  formerSchedule: FormerSchedule | undefined;
   /** Since when no evaluation of an alerting rule has been complete, on the wall clock. */
   heldSinceMs: number | undefined;
   /** The last complete evaluation time, if its alerts reflect a later one. */

@@ -6,7 +6,7 @@
 import { maxOf } from "../../base/arrays.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
-import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
+import { type GroupPlan, planAt } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import type { StoredAlert } from "../store/state-format.ts";
 import { activeAtOf, alertsOf, isWorthRetrying, recentMsOf } from "./adopted-alerts.ts";
@@ -41,14 +41,20 @@ export async function recallAlerts(
   plan: GroupPlan,
   state: RuleState,
 ): Promise<void> {
-  const { rule, run, recallSinceMs: sinceMs } = state;
+  const { rule, run, recallSinceMs: sinceMs, formerSchedule: former } = state;
   if (sinceMs === undefined) return;
   const doubts: string[] = [];
   const context = { ...from, doubts };
-  const resultAt = (timeMs: number) => matchesAt(context, plan, rule, timeMs);
-  const last = await lastWritten(context, plan, rule, sinceMs, resultAt);
+  const lastBy = async (by: GroupPlan) => {
+    const resultAt = (timeMs: number) => matchesAt(context, by, rule, timeMs);
+    const found = await lastWritten(context, by, rule, sinceMs, resultAt);
+    return found && { by, timeMs: found.timeMs };
+  };
+  // Which evaluation a sample is of depends on the schedule that wrote it.
+  const early = former && (await lastBy({ ...plan, ...former }));
+  const last = former && early && early.timeMs <= former.untilMs ? early : await lastBy(plan);
   if (last !== undefined)
-    addUnstored(plan, state, await alertsAt(context, plan, rule, last.timeMs), last.timeMs);
+    addUnstored(plan, state, await alertsAt(context, last.by, state, last.timeMs), last.timeMs);
   if (doubts.length === 0) state.recallSinceMs = undefined;
   if (run?.hasStored === false)
     run.ended = await endedSince(context, plan, rule, sinceMs).catch(() => new Map());
@@ -98,16 +104,17 @@ function addUnstored(
 async function alertsAt(
   context: Context,
   plan: GroupPlan,
-  rule: Rule,
+  state: RuleState,
   timeMs: number,
 ): Promise<StoredAlert[]> {
+  const { rule } = state;
   const matches = await matchesAt(context, plan, rule, timeMs);
   const samples = await readAt(context, plan, selectorOf(rule), timeMs);
   const returned = new Set(matches.map(({ labels }) => labelsKey(labels)));
   const others = samples.filter(({ labels }) => !returned.has(keyWithoutName(labels)));
   // Old samples may be out of reach, which must not cost the alerts that were found.
-  const held = await heldAt(context, plan, rule, others, timeMs).catch(() => []);
-  return alertsOf(samples, matches, plan, rule.forMs, timeMs).concat(held);
+  const held = await heldAt(context, plan, state, others, timeMs).catch(() => []);
+  return alertsOf(samples, matches, plan, state, timeMs).concat(held);
 }
 
 /**
@@ -117,21 +124,19 @@ async function alertsAt(
 async function heldAt(
   context: Context,
   plan: GroupPlan,
-  rule: Rule,
+  state: RuleState,
   samples: readonly Sample[],
   timeMs: number,
 ): Promise<StoredAlert[]> {
+  const { rule, formerSchedule } = state;
   const endMs = context.clock.monotonicMs() + HELD_SEARCH_MS;
   const held = new Map<string, StoredAlert>();
-  let open = samples.filter((one) => {
-    const atMs = activeAtOf(one, plan, timeMs);
-    return atMs < timeMs && atMs === evaluationTimeMs(plan, atMs);
-  });
+  let open = samples.filter((one) => activeAtOf(one, plan, timeMs) < timeMs);
   for (let tries = 0; open.length > 0 && tries < TIMES_TRIED_MAX; tries++) {
     // Latest first: the older ones are often in that result too.
     const atMs = maxOf(open.map((one) => activeAtOf(one, plan, timeMs)));
-    const matches = await matchesAt(context, plan, rule, atMs);
-    for (const one of alertsOf(open, matches, plan, rule.forMs, timeMs))
+    const matches = await matchesAt(context, planAt(plan, formerSchedule, atMs), rule, atMs);
+    for (const one of alertsOf(open, matches, plan, state, timeMs))
       held.set(labelsKey(one.labels), one);
     open = open.filter(
       (one) => activeAtOf(one, plan, timeMs) < atMs && !held.has(keyWithoutName(one.labels)),

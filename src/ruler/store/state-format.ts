@@ -64,6 +64,8 @@ export interface Reached {
   readonly limit: number;
   /** The query offset of the evaluation, if it had one. */
   readonly offsetMs?: number;
+  /** Its interval, if the group has alerting rules. */
+  readonly intervalMs?: number;
   /** By rule name, the last evaluation time for which its series may lack samples. No name: all other rules. */
   readonly gaps: readonly { readonly name?: string | undefined; readonly missedMs: number }[];
   /** Storage failed a rule on this ruler, or a rule waited for senders. */
@@ -122,6 +124,7 @@ const progress = z.object({
   groups: z.record(z.string(), time),
   limits: z.record(z.string(), z.number()).optional(),
   offsets: z.record(z.string(), z.number()).optional(),
+  intervals: z.record(z.string(), z.int().positive()).optional(),
   gaps: z
     .record(z.string(), z.array(z.object({ name: z.string().optional(), missedMs: z.number() })))
     .optional(),
@@ -140,10 +143,11 @@ export function decodeAlertState(bytes: Uint8Array): AlertState {
 
 export function encodeProgress(all: Progress): Uint8Array {
   const stored: z.infer<typeof progress> = { version: 1, groups: {} };
-  for (const [id, { timeMs, limit, offsetMs = 0, gaps, isInOutage }] of all) {
+  for (const [id, { timeMs, limit, offsetMs = 0, intervalMs, gaps, isInOutage }] of all) {
     stored.groups[id] = timeMs;
     if (limit > 0) (stored.limits ??= {})[id] = limit;
     if (offsetMs > 0) (stored.offsets ??= {})[id] = offsetMs;
+    if (intervalMs !== undefined) (stored.intervals ??= {})[id] = intervalMs;
     if (gaps.length > 0) (stored.gaps ??= {})[id] = [...gaps];
     if (isInOutage) (stored.outages ??= []).push(id);
   }
@@ -152,7 +156,7 @@ export function encodeProgress(all: Progress): Uint8Array {
 
 export function decodeProgress(bytes: Uint8Array): Progress {
   const text = new TextDecoder().decode(bytes);
-  const { groups, limits, offsets, gaps, outages } = progress.parse(JSON.parse(text));
+  const { groups, limits, offsets, intervals, gaps, outages } = progress.parse(JSON.parse(text));
   const inOutage = new Set(outages);
   return new Map(
     Object.entries(groups).map(([id, timeMs]) => [
@@ -161,6 +165,7 @@ export function decodeProgress(bytes: Uint8Array): Progress {
         timeMs,
         limit: limits?.[id] ?? 0,
         ...(offsets?.[id] !== undefined && { offsetMs: offsets[id] }),
+        ...(intervals?.[id] !== undefined && { intervalMs: intervals[id] }),
         gaps: gaps?.[id] ?? [],
         ...(inOutage.has(id) && { isInOutage: true }),
       },
