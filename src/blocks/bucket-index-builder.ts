@@ -35,6 +35,7 @@ import {
 } from "./layout.ts";
 import { changedSince, type Descent, withLineage } from "./lineage.ts";
 import { OUT_OF_ORDER_LABEL, SHARD_LABEL, withoutOwnLabels } from "./own-labels.ts";
+import { withMarkedUploads } from "./upload-ends.ts";
 
 /** Requests at the same time. */
 const REQUESTS_MAX = 32;
@@ -141,14 +142,16 @@ export async function buildBucketIndex(
     const block = listed.get(ulid);
     return resolutionMs > 0 && (block?.folder === tenant || block?.oldCopy !== undefined);
   });
+  const index = {
+    blocks,
+    deletionMarks: withLiveSuccessors(marks, blocks, earlier),
+    ...(damaged.length === 0 ? {} : { damagedBlocks: damaged }),
+    ...(hasDownsampledInRoot && { hasDownsampledInRoot }),
+    updatedAtMs: nowMs,
+  };
+  const uploads = [previous, earlier].flatMap((one) => one?.markedUploads ?? []);
   return {
-    index: {
-      blocks,
-      deletionMarks: withLiveSuccessors(marks, blocks, earlier),
-      ...(damaged.length === 0 ? {} : { damagedBlocks: damaged }),
-      ...(hasDownsampledInRoot && { hasDownsampledInRoot }),
-      updatedAtMs: nowMs,
-    },
+    index: withMarkedUploads(index, uploads),
     ...listing,
     listed,
     unmeasured,

@@ -73,6 +73,9 @@ const indexSchema = z.object({
   emptied_blocks: z
     .array(z.object({ ulid, min_time: time, max_time: time, deletions: z.array(z.string()) }))
     .optional(),
+  marked_uploads: z
+    .array(z.object({ labels: z.record(z.string(), z.string()), until: time }))
+    .optional(),
   updated_at: time,
   written_by: z.string().nullish(),
 });
@@ -136,6 +139,12 @@ export async function encodeBucketIndex(index: BucketIndex): Promise<Uint8Array>
         deletions: [...block.deletions],
       })),
     }),
+    ...(index.markedUploads && {
+      marked_uploads: index.markedUploads.map(({ labels, untilMs }) => ({
+        labels,
+        until: untilMs,
+      })),
+    }),
     updated_at: toSeconds(index.updatedAtMs),
     // Earlier versions would miss these blocks without a warning. They reject null and list the bucket instead.
     written_by: index.hasDownsampledInRoot ? null : WRITER,
@@ -177,6 +186,9 @@ export async function decodeBucketIndex(
           maxTimeMs,
         }),
       ),
+    }),
+    ...(json.marked_uploads && {
+      markedUploads: json.marked_uploads.map(({ labels, until }) => ({ labels, untilMs: until })),
     }),
     updatedAtMs: json.updated_at * 1000,
     ...writerFlags(json),

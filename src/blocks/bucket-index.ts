@@ -11,6 +11,8 @@ export interface BucketIndex {
   readonly partialBlocks?: readonly PartialBlock[];
   /** Deleted blocks of which a pending series deletion left nothing. Absent: none. */
   readonly emptiedBlocks?: readonly EmptiedBlock[];
+  /** Where a sidecar's blocks that were ever marked for deletion end (upload-ends.ts). Absent: there were none. */
+  readonly markedUploads?: readonly UploadEnd[];
   readonly updatedAtMs: number;
   /** Written by Mimir, which does not know resolutions: those of its blocks have to be read from their meta.json. */
   readonly lacksResolutions?: true;
@@ -96,6 +98,10 @@ export interface PartialBlock {
   readonly files: string;
   /** Since when it has been like this, by the bucket's clock. */
   readonly sinceMs: number;
+}
+
+export interface UploadEnd extends Pick<IndexedBlock, "labels"> {
+  readonly untilMs: number;
 }
 
 export interface EmptiedBlock extends Pick<IndexedBlock, "ulid" | "minTimeMs" | "maxTimeMs"> {

@@ -383,6 +383,7 @@ function union(
     ),
     deletionMarks: both(left.deletionMarks, right.deletionMarks),
     damagedBlocks: both(left.damagedBlocks, right.damagedBlocks),
+    markedUploads: [left, right].flatMap(({ markedUploads = [] }) => markedUploads),
     updatedAtMs: right.updatedAtMs,
   };
 }

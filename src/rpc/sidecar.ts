@@ -23,7 +23,7 @@ export interface SidecarSource {
   readonly claimedAtMs: number;
   /** Another source has the label set. */
   readonly isRefused: boolean;
-  /** Older samples are left to the bucket: they were uploaded hours ago, or before it had this label set. */
+  /** Older samples are left to the bucket: they were uploaded before it had this label set. */
   readonly dataSinceMs: number;
   /** The end of its own uploads; 0: none. Earlier releases do not tell. */
   readonly shippedUntilMs?: number | undefined;
@@ -73,9 +73,3 @@ export interface KnownSidecar {
  * overlap is raw data and is deduplicated.
  */
 export const RECENT_MS = 4 * 3_600_000;
-
-/**
- * This long after their upload, samples are left to the bucket; a querier with an older bucket index
- * warns. Twice this is well below the day that a series deletion lasts.
- */
-export const HAND_OVER_MS = 4 * 3_600_000;

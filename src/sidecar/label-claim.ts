@@ -5,9 +5,8 @@
 import { z } from "zod";
 import type { Clock } from "../base/clock.ts";
 import { errorMessage } from "../base/errors.ts";
-import { bucketIndexFile } from "../blocks/layout.ts";
 import type { Bucket } from "../objstore/bucket.ts";
-import { HAND_OVER_MS, type LabelRecord, labelSetId, labelsText } from "../rpc/sidecar.ts";
+import { type LabelRecord, labelSetId, labelsText } from "../rpc/sidecar.ts";
 
 const CLAIM_BYTES_MAX = 1 << 20;
 const ATTEMPTS_MAX = 5;
@@ -21,10 +20,7 @@ const claimFile = z.object({
   expires_at_ms: z.number(),
   data_since_ms: z.number(),
   uploaded_until_ms: z.number(),
-  index_ms: z.number().optional(),
-  hand_over: z
-    .object({ until_ms: z.number(), noted_at_ms: z.number(), index_ms: z.number().optional() })
-    .optional(),
+  shipped_until_ms: z.number().optional(),
 });
 
 type Claim = z.infer<typeof claimFile>;
@@ -42,7 +38,12 @@ export interface Claimant {
 }
 
 export type Standing =
-  | { readonly kind: "held"; readonly claimedAtMs: number; readonly dataSinceMs: number }
+  | {
+      readonly kind: "held";
+      readonly claimedAtMs: number;
+      readonly dataSinceMs: number;
+      readonly shippedUntilMs: number;
+    }
   | { readonly kind: "refused"; readonly reason: string };
 
 interface ClaimDependencies {
@@ -71,11 +72,12 @@ export async function claimLabels(
       const reason = `another Prometheus (sidecar on ${JSON.stringify(found.host)}) has the external labels ${labelsText(labels)} in tenant ${tenant}, and ${obstacle}. Give each Prometheus its own global.external_labels; if this one replaces the other, stop that one's sidecar and delete ${key} in the bucket`;
       return { kind: "refused", reason };
     }
-    const indexMs = await indexTimeMs(bucket, tenant);
-    const { dataSinceMs, handOver } = await handedOver(isOwn ? found : undefined, claimant, {
-      nowMs,
-      indexMs,
-    });
+    const own = isOwn ? found : undefined;
+    // This reads every meta.json, which is too slow to repeat for each upload.
+    const readMs = own !== undefined && uploadsUntilMs > 0 ? 0 : await claimant.shippedUntilMs();
+    // It never goes back: our clock may be behind, or Prometheus may just have replaced its newest block.
+    const shippedUntilMs = Math.max(own?.shipped_until_ms ?? 0, readMs);
+    const dataSinceMs = own?.data_since_ms ?? shippedUntilMs;
     const claim: Claim = {
       version: 1,
       source: sourceId,
@@ -85,52 +87,13 @@ export async function claimLabels(
       expires_at_ms: nowMs + leaseMs,
       data_since_ms: dataSinceMs,
       uploaded_until_ms: Math.max(found?.uploaded_until_ms ?? 0, dataSinceMs, uploadsUntilMs),
-      index_ms: indexMs,
-      hand_over: handOver,
+      shipped_until_ms: shippedUntilMs,
     };
     if (await bucket.putIf(key, new TextEncoder().encode(JSON.stringify(claim)), etag)) {
-      return { kind: "held", claimedAtMs: claim.claimed_at_ms, dataSinceMs };
+      return { kind: "held", claimedAtMs: claim.claimed_at_ms, dataSinceMs, shippedUntilMs };
     }
   }
   throw new Error(`${key} in ${bucket.name} changed ${ATTEMPTS_MAX} times while it was written`);
-}
-
-/**
- * What has been in the bucket for a while is no longer read from Prometheus, so that deletion and retention hold for it. Our clock may
- * be wrong, so the bucket index must have moved on too. `indexMs`: its modification time; 0: there is none.
- */
-async function handedOver(
-  own: Claim | undefined,
-  claimant: Claimant,
-  { nowMs, indexMs }: { readonly nowMs: number; readonly indexMs: number },
-): Promise<{ dataSinceMs: number; handOver: Claim["hand_over"] }> {
-  const isLongAgo = (atMs: number, thenIndexMs = 0): boolean =>
-    nowMs >= atMs + HAND_OVER_MS && indexMs >= thenIndexMs + HAND_OVER_MS / 2;
-  const noted = own?.hand_over;
-  if (own !== undefined && noted !== undefined && !isLongAgo(noted.noted_at_ms, noted.index_ms)) {
-    // A time in the future is from a clock that was wrong.
-    const handOver = {
-      until_ms: noted.until_ms,
-      noted_at_ms: Math.min(noted.noted_at_ms, nowMs),
-      index_ms: indexMs === 0 ? noted.index_ms : Math.min(noted.index_ms ?? 0, indexMs),
-    };
-    return { dataSinceMs: own.data_since_ms, handOver };
-  }
-  const shippedMs = await claimant.shippedUntilMs();
-  // Every upload renews the claim, so one that expired long ago dates them all.
-  const areAllOld = own === undefined || isLongAgo(own.expires_at_ms, own.index_ms);
-  const dataSinceMs = Math.max(
-    own?.data_since_ms ?? 0,
-    noted?.until_ms ?? 0,
-    areAllOld ? shippedMs : 0,
-  );
-  return { dataSinceMs, handOver: { until_ms: shippedMs, noted_at_ms: nowMs, index_ms: indexMs } };
-}
-
-/** An index that cannot be read must not hold up uploads. */
-async function indexTimeMs(bucket: Bucket, tenant: string): Promise<number> {
-  const found = await bucket.attributes(bucketIndexFile(tenant)).catch(() => undefined);
-  return Math.floor(found?.modifiedMs ?? 0);
 }
 
 async function obstacleOf(

@@ -247,7 +247,7 @@ export class Sidecar {
       claimedAtMs: held?.claimedAtMs ?? 0,
       isRefused: standing?.kind === "refused",
       dataSinceMs: held?.dataSinceMs ?? 0,
-      shippedUntilMs,
+      shippedUntilMs: Math.max(shippedUntilMs, held?.shippedUntilMs ?? 0),
     };
     this.#metrics.refused.set(Number(source.isRefused));
     this.#source = source;

@@ -75,6 +75,7 @@ export class TestTenant {
     series: readonly SeriesFixture[],
     { fromMs, toMs }: { readonly fromMs: number; readonly toMs: number },
     labels: Readonly<Record<string, string>> = {},
+    source = "ingester",
   ): Promise<string> {
     const files = new MemoryFileSystem();
     const ulid = newUlid(this.clock.nowMs(), this.#random);
@@ -83,7 +84,7 @@ export class TestTenant {
       minTimeMs: START_MS + fromMs,
       maxTimeMs: START_MS + toMs,
       compaction: { level: 1, sources: [ulid] },
-      thanos: { labels, resolutionMs: 0, source: "ingester" },
+      thanos: { labels, resolutionMs: 0, source },
     });
     const upload = { tenant: TENANT, ulid, directory: "block", metaJson: formatBlockMeta(meta) };
     await uploadBlock(upload, { bucket: this.bucket, files });

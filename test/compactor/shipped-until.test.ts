@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { must } from "../../src/base/assert.ts";
 import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
-import { decodeBucketIndex, encodeBucketIndex } from "../../src/blocks/bucket-index-json.ts";
+import {
+  decodeBucketIndex,
+  encodeBucketIndex,
+  readBucketIndex,
+} from "../../src/blocks/bucket-index-json.ts";
+import { uploadEnds } from "../../src/blocks/upload-ends.ts";
 import { describeOutputs } from "../../src/compactor/jobs/outputs.ts";
 import { NO_EDITS } from "../../src/compactor/plan/edits.ts";
 import type { Job } from "../../src/compactor/plan/job.ts";
@@ -9,6 +15,9 @@ import type { BlockMeta } from "../../src/tsdb/block/block-meta.ts";
 import { formatBlockMeta } from "../../src/tsdb/block/format-block-meta.ts";
 import { ulid } from "../blocks/bucket-fixture.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
+import { cutChunks } from "../testkit/series-set.ts";
+import { columnsOf } from "../testkit/xor.ts";
+import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
 
 const stats = { numSamples: 0, numSeries: 0, numChunks: 0 };
 
@@ -46,4 +55,28 @@ test("the index tells where a sidecar's uploads end in a merged block", async ()
       [expected],
     );
   }
+});
+
+test("the end of a sidecar's uploads outlasts its blocks, restarts and wrong clocks", async () => {
+  const tenant = new TestTenant();
+  const series = [{ labels: { __name__: "up" }, chunks: cutChunks(columnsOf([[START_MS, 1]])) }];
+  await tenant.upload(series, { fromMs: 0, toMs: 2 * HOUR_MS }, { site: "eu" }, "sidecar");
+  await tenant.upload(series, { fromMs: 0, toMs: 4 * HOUR_MS }, { site: "us" }, "receive");
+  tenant.limits = { ...tenant.limits, compactorBlocksRetentionPeriodMs: DAY_MS };
+  const expected = [{ labels: { site: "eu" }, untilMs: START_MS + 2 * HOUR_MS }];
+  for (const skewMs of [0, 0, 0, -400 * DAY_MS, 0]) {
+    await tenant.clock.advance(8 * DAY_MS);
+    tenant.skewMs = skewMs;
+    const compactor = tenant.compactor();
+    await tenant.clock.advance(HOUR_MS);
+    await compactor.clean();
+    const written = must(await readBucketIndex(tenant.bucket, TENANT), "it was cleaned");
+    if (skewMs === 0) assert.deepEqual(uploadEnds(written), expected);
+    const listed = await buildBucketIndex(tenant.bucket, TENANT, undefined, {
+      nowMs: tenant.clock.nowMs(),
+      indexed: written,
+    });
+    assert.deepEqual(uploadEnds(listed.index), expected);
+  }
+  assert.deepEqual(await tenant.blocks({ withMarked: true }), []);
 });

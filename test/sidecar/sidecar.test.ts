@@ -53,10 +53,6 @@ class MemoryPrometheus implements HttpClient, HttpByteClient {
   }
 }
 
-function writeIndex(bucket: MemoryBucket): Promise<void> {
-  return bucket.put("team-a/bucket-index.json.gz", new Uint8Array(0));
-}
-
 /** `beside`: another Prometheus on the same bucket. */
 function newFixture(beside?: { clock: TestClock; bucket: MemoryBucket; random: SeededRandom }) {
   const clock = beside?.clock ?? new TestClock();
@@ -299,47 +295,20 @@ test("blocks go up in the order of their samples, and new labels begin where the
   );
 });
 
-test("samples are left to the bucket hours after their upload, also across a restart", async () => {
-  const { clock, bucket, published, newSidecar, cut } = newFixture();
+test("neither time nor a wrong clock changes what is published of its uploads", async (t) => {
+  const { clock, published, newSidecar, cut } = newFixture();
   await cut([], 6);
-  const sinceAfter = async (hours: number) => {
-    await clock.advance(hours * HOUR_MS);
-    await writeIndex(bucket);
-    await newSidecar().ship();
-    return Number(published.at(-1)?.dataSinceMs) / HOUR_MS;
-  };
-  assert.equal(await sinceAfter(0), 0);
-  assert.equal(await sinceAfter(4), 0);
-  await cut([], 8);
-  assert.equal(await sinceAfter(3), 0);
-  assert.equal(await sinceAfter(1), 6);
-  assert.equal(await sinceAfter(4), 8);
-});
-
-test("a sidecar that returns after days leaves its earlier uploads to the bucket at once", async () => {
-  const { clock, bucket, published, newSidecar, cut } = newFixture();
-  await cut([], 6);
-  const sidecar = newSidecar();
-  await sidecar.ship();
-  await clock.advance(48 * HOUR_MS);
-  await writeIndex(bucket);
-  await cut([], 8);
-  await sidecar.ship();
-  assert.equal(published.at(-1)?.dataSinceMs, 6 * HOUR_MS);
-});
-
-test("a jump of the clock does not hand over a fresh upload", async (t) => {
-  const { clock, bucket, published, newSidecar, cut } = newFixture();
-  await cut([], 6);
-  await writeIndex(bucket);
   await newSidecar().ship();
-  const nowMs = clock.nowMs();
-  for (const hours of [5, 0, 5, -5, 0, -5, 0]) {
-    const wrong = t.mock.method(clock, "nowMs", () => nowMs + hours * HOUR_MS);
+  published.length = 0;
+  for (const nowMs of [0, clock.nowMs() + 48 * HOUR_MS, HOUR_MS]) {
+    const wrong = t.mock.method(clock, "nowMs", () => nowMs);
     await newSidecar().ship();
     wrong.mock.restore();
   }
-  assert.equal(published.at(-1)?.dataSinceMs, 0);
+  assert.deepEqual(
+    published.map(({ dataSinceMs, shippedUntilMs }) => [dataSinceMs, shippedUntilMs]),
+    new Array(3).fill([0, 6 * HOUR_MS]),
+  );
 });
 
 test("a corrupt meta.json of an uploaded block does not stop later uploads", async () => {
@@ -353,16 +322,12 @@ test("a corrupt meta.json of an uploaded block does not stop later uploads", asy
   assert.deepEqual(await uploaded(), [first, second]);
 });
 
-test("a block that ends in the future leaves nothing to the bucket", async () => {
-  const { clock, bucket, published, newSidecar, cut } = newFixture();
+test("a block that ends in the future does not count as progress", async () => {
+  const { clock, published, newSidecar, cut } = newFixture();
   await cut([], 6);
   await cut([], Math.ceil(clock.nowMs() / HOUR_MS) + 1000);
-  for (let round = 0; round < 3; round++) {
-    await writeIndex(bucket);
-    await newSidecar().ship();
-    await clock.advance(4 * HOUR_MS);
-  }
-  assert.equal(published.at(-1)?.dataSinceMs, 6 * HOUR_MS);
+  await newSidecar().ship();
+  assert.equal(published.at(-1)?.shippedUntilMs, 6 * HOUR_MS);
 });
 
 test("the claim and the name of a data directory of format version 1 are read", async () => {

@@ -32,7 +32,7 @@ class Fixture {
   readonly asked = new Map<string, number>();
   readonly faults = new Map<string, (signal: AbortSignal | undefined) => Promise<never>>();
   isDeleting = false;
-  indexedAtMs = this.nowMs;
+  more = {};
   readonly ring = { of: (tenant: string) => (tenant === "t" ? this.sidecars : []) };
   readonly queryable = new WithSidecars({
     others: new MemoryQueryable({}),
@@ -42,7 +42,8 @@ class Fixture {
       get: async () => ({
         blocks: [...this.blocks],
         deletionMarks: [],
-        updatedAtMs: this.indexedAtMs,
+        updatedAtMs: this.nowMs,
+        ...this.more,
       }),
     },
     deletedTenants: { isDeleting: async () => this.isDeleting },
@@ -171,18 +172,20 @@ test("a block that ends in the future does not hide what Prometheus has yet to u
   assert.equal(fixture.asked.get("eu"), 9);
 });
 
-test("an index that may lack what a sidecar has left to the bucket gives a warning", async () => {
+test("Prometheus is not read for the time of blocks that are hidden or deleted", async () => {
   const fixture = new Fixture();
-  fixture.add("eu", "eu", { dataSinceMs: fixture.ago(6) });
-  fixture.addBlock("eu", 12);
-  const warningOf = async (fromHours: number, toHours: number) =>
-    (await fixture.select({ minTimeMs: fixture.ago(fromHours), maxTimeMs: fixture.ago(toHours) }))
-      .warnings;
-  assert.equal(await warningOf(20, 0), undefined);
-  fixture.indexedAtMs = fixture.ago(10);
-  assert.match((await warningOf(20, 0)) ?? "", /may be missing: the bucket index .* sidecar eu/);
-  assert.match((await warningOf(9, 8)) ?? "", /may be missing/);
-  assert.deepEqual([await warningOf(20, 13), await warningOf(5, 0)], [undefined, undefined]);
+  for (const id of ["hidden", "deleted", "ahead"]) fixture.add(id, id);
+  fixture.addBlock("hidden", 6);
+  fixture.more = {
+    hiddenBlocks: fixture.blocks.splice(0),
+    markedUploads: [
+      { labels: { cluster: "deleted" }, untilMs: fixture.ago(7) },
+      { labels: { cluster: "ahead" }, untilMs: fixture.ago(-9) },
+    ],
+  };
+  for (const id of ["hidden", "deleted", "ahead"]) fixture.addBlock(id, 20);
+  await fixture.select({ minTimeMs: fixture.ago(100) });
+  assert.deepEqual(Object.fromEntries(fixture.asked), { hidden: 6, deleted: 7, ahead: 20 });
 });
 
 test("a dead sidecar fails, or warns, exactly where its samples would be missing", async () => {

@@ -1,11 +1,10 @@
 /** Chooses the sidecars that a request reads, and from what time. */
 
-import { mayBeFromSidecar } from "../../../blocks/block-source.ts";
 import type { BucketIndex } from "../../../blocks/bucket-index.ts";
+import { uploadEnds } from "../../../blocks/upload-ends.ts";
 import { compileMatcher } from "../../../model/compiled-matcher.ts";
 import type { Member } from "../../../ring/ring-view.ts";
 import {
-  HAND_OVER_MS,
   type KnownSidecar,
   labelSetId,
   labelsText,
@@ -46,7 +45,6 @@ export function planSidecars(
 ): SidecarPlan {
   const index = bucket?.index;
   const recentSinceMs = bucket === undefined ? -Infinity : bucket.nowMs - RECENT_MS;
-  const isIndexOld = bucket?.index && bucket.index.updatedAtMs < bucket.nowMs - HAND_OVER_MS;
   const reads: SidecarPlan["reads"][number][] = [];
   const warnings: string[] = [];
   const matching = sidecars.filter(({ source }) => mayMatch(source, request.matcherSets));
@@ -61,12 +59,6 @@ export function planSidecars(
       const uploadedUntilMs = Math.min(indexedUntilMs, source.shippedUntilMs ?? Infinity);
       const storedUntilMs = Math.max(source.dataSinceMs, source.isRefused ? 0 : uploadedUntilMs);
       const minTimeMs = Math.max(request.minTimeMs, Math.min(recentSinceMs, storedUntilMs));
-      const unknownSinceMs = Math.max(request.minTimeMs, uploadedUntilMs);
-      if (isIndexOld && unknownSinceMs < minTimeMs && unknownSinceMs <= request.maxTimeMs) {
-        warnings.push(
-          `samples may be missing: the bucket index is too old to have all uploads of ${describeSidecar(sidecar)}; check that a compactor is running`,
-        );
-      }
       if (minTimeMs > request.maxTimeMs) continue;
       if (sidecar === owner) reads.push({ sidecar, minTimeMs });
       else if (isServing(member) || minTimeMs <= heardAtMs) warnings.push(leftOut(sidecar));
@@ -94,22 +86,11 @@ function mayMatch({ labels }: SidecarSource, matcherSets: MatchRequest["matcherS
 
 const BLOCK_ENDS = new WeakMap<BucketIndex, ReadonlyMap<string, number>>();
 
-/** The end of the last uploaded block, by label set. */
+/** By label set. */
 function blockEnds(index: BucketIndex): ReadonlyMap<string, number> {
-  const known = BLOCK_ENDS.get(index);
-  if (known !== undefined) return known;
-  const ends = new Map<string, number>();
-  // A block that ends in the future says nothing of how far uploads have come, nor does an out-of-order one.
-  const uploads = index.blocks.filter(
-    ({ source, maxTimeMs, isOutOfOrder }) =>
-      mayBeFromSidecar(source) && !isOutOfOrder && maxTimeMs <= index.updatedAtMs,
-  );
-  for (const blocks of Map.groupBy(uploads, ({ labels }) => JSON.stringify(labels)).values()) {
-    const labelSet = labelSetId(blocks[0]?.labels ?? {});
-    for (const { maxTimeMs, shippedUntilMs = maxTimeMs } of blocks) {
-      ends.set(labelSet, Math.max(shippedUntilMs, ends.get(labelSet) ?? 0));
-    }
-  }
+  const ends =
+    BLOCK_ENDS.get(index) ??
+    new Map(uploadEnds(index).map(({ labels, untilMs }) => [labelSetId(labels), untilMs]));
   BLOCK_ENDS.set(index, ends);
   return ends;
 }
