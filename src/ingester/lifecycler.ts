@@ -98,7 +98,9 @@ export class Lifecycler {
     publisher?.stop();
     const isFlushed = this.#isPrepared && !this.#isShutDown && (await this.#flushBeforeLeaving());
     // Before the final heartbeat, which says whether the disk is still needed.
-    const drains = isFlushed || (this.#options.flushOnShutdown === true && !this.#isPrepared);
+    const isRemoved = this.#unregister && member.instance?.readOnly === true;
+    const mustFlush = this.#options.flushOnShutdown === true || isRemoved;
+    const drains = isFlushed || (mustFlush && !this.#isPrepared);
     const drain = drains ? () => this.#drain() : undefined;
     await member.leave({ unregister: this.willUnregister, drain });
     await writers?.stop();

@@ -16,6 +16,7 @@ import { entryOf, identify, lossToPersist, sharedUntilMs } from "./identity.ts";
 import { unrepairedBeforeMs } from "./losses.ts";
 import { quorumsText, type ReplicaState, stateOf, withState } from "./state.ts";
 import { replacedBy } from "./succession.ts";
+import { isEmptyFilter } from "./tenant-filter.ts";
 import { isOlderThan, type PersistedTokens, writeTokenFile } from "./token-file.ts";
 import { ANY_SEGMENT, readWalEnd, readWalId, syncWalEnd, type WalIdentity } from "./wal-end.ts";
 import { AHEAD_MS, SINGLE_COPY } from "./write-quorums.ts";
@@ -371,7 +372,8 @@ export class RingMember {
     // A disk that has no record of this stop cannot be told from its earlier snapshots.
     const unrecorded = this.#isUnwritten && { unverifiedMs: Math.ceil(watch.nowMs()) };
     const metadata = withState(own.metadata, { flushedGoneBeforeMs, ...unrecorded });
-    this.#publish(this.#lifecycle.finalHeartbeat(watch.nowMs(), { unregister, metadata }));
+    const final = { unregister, metadata, isEmpty: isEmptyFilter(stateOf(own).tenantFilter) };
+    this.#publish(this.#lifecycle.finalHeartbeat(watch.nowMs(), final));
     for (const resolve of this.#activeWaiters) resolve();
     await this.#writing;
     await this.#announce();

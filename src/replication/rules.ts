@@ -4,7 +4,7 @@ import { decideForget, reasonToKeep } from "./auto-forget.ts";
 import { lossesOf } from "./losses.ts";
 import { stateOf, VOLATILE_KEY } from "./state.ts";
 import { untilReplaced } from "./succession.ts";
-import { mayHoldTenant } from "./tenant-filter.ts";
+import { isEmptyFilter, mayHoldTenant } from "./tenant-filter.ts";
 
 /** For the ingester ring. */
 export const REPLICA_RULES: ReplicaRules = {
@@ -14,6 +14,7 @@ export const REPLICA_RULES: ReplicaRules = {
   behindMs: (instance) => stateOf(instance).clockBehindMs,
   isUnadmitted,
   mayHoldTenant: (instance, tenant) => mayHoldTenant(stateOf(instance).tenantFilter, tenant),
+  holdsNoTenant: (instance) => isEmptyFilter(stateOf(instance).tenantFilter),
   decideForget,
   reasonToKeep,
 };

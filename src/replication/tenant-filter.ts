@@ -35,6 +35,11 @@ export function mayHoldTenant(filter: string | undefined, tenant: string): boole
   );
 }
 
+/** False without a filter: release 0.1.0 publishes none. */
+export function isEmptyFilter(filter: string | undefined): boolean {
+  return filter !== undefined && Buffer.from(filter, "base64url").every((byte) => byte === 0);
+}
+
 function bitsOf(tenant: string, sizeBytes: number): number[] {
   return Array.from({ length: HASHES }, (_, seed) => hashText(tenant, seed) % (8 * sizeBytes));
 }

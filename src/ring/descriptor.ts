@@ -53,18 +53,20 @@ export function ringOf(instances: Iterable<Instance>): RingDescriptor {
 /**
  * The tombstone that removes an instance. It is newer than the entry even if that instance's clock is ahead of ours. A live
  * instance registers again with its next heartbeat. The tokens are retained, in case a newer heartbeat is in flight.
+ * `isEmpty`: it has published that it holds no tenant.
  */
-export function tombstone(instance: Instance, nowMs: number): Instance {
+export function tombstone(instance: Instance, nowMs: number, isEmpty = false): Instance {
   const atMs = Math.max(nowMs, instance.heartbeatMs + 1);
-  // What it took before it became read-only may be all that it has.
-  const lastWriteMs = instance.readOnly ? instance.readOnlyUpdatedAtMs : atMs;
+  // A long time in read-only mode proves nothing by itself: uploads may have failed, or the clock may have been wrong.
+  const { readOnly, readOnlyUpdatedAtMs, lostDataAtMs } = instance;
+  const lastWriteMs = readOnly && isEmpty ? Math.max(readOnlyUpdatedAtMs, lostDataAtMs) : atMs;
   return {
     ...instance,
     state: "LEFT",
     heartbeatMs: atMs,
     serving: false,
     hasData: false,
-    lostDataAtMs: instance.hasData ? lastWriteMs : instance.lostDataAtMs,
+    lostDataAtMs: instance.hasData ? lastWriteMs : lostDataAtMs,
   };
 }
 

@@ -47,6 +47,14 @@ export interface Entry {
     | undefined;
 }
 
+interface Departure {
+  /** It will not come back, and leaves a tombstone with this metadata. */
+  readonly unregister: boolean;
+  readonly metadata?: Metadata;
+  /** It holds no tenant. */
+  readonly isEmpty?: boolean;
+}
+
 export class Lifecycle {
   readonly #options: LifecycleOptions;
   #own: Instance | undefined;
@@ -128,15 +136,12 @@ export class Lifecycle {
     return this.#change({ state: "LEAVING" }, nowMs);
   }
 
-  /** It serves no more. `unregister`: it will not come back, and leaves a tombstone with this metadata. */
-  finalHeartbeat(
-    nowMs: number,
-    { unregister, metadata: final }: { readonly unregister: boolean; readonly metadata?: Metadata },
-  ): Instance {
+  /** It serves no more. */
+  finalHeartbeat(nowMs: number, { unregister, metadata: final, isEmpty }: Departure): Instance {
     this.#isLeaving = true;
     const metadata = final ?? this.#entered.metadata;
     if (!unregister) return this.#change({ state: "LEAVING", serving: false, metadata }, nowMs);
-    this.#own = { ...tombstone(this.#entered, nowMs), metadata };
+    this.#own = { ...tombstone(this.#entered, nowMs, isEmpty), metadata };
     return this.#own;
   }
 

@@ -13,6 +13,7 @@ export interface ReplicaRules {
   behindMs(instance: Instance): number | undefined;
   isUnadmitted(instance: Instance): boolean;
   mayHoldTenant(instance: Instance, tenant: string): boolean;
+  holdsNoTenant(instance: Instance): boolean;
   decideForget(view: RingView, options: ForgetOptions): ForgetDecision;
   /** Why the member must not be forgotten. `sinceMs`: older samples are in the bucket. */
   reasonToKeep(view: RingView, member: Member, sinceMs: number): string | undefined;

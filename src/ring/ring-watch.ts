@@ -235,11 +235,12 @@ export class RingWatch {
 
   #forget(instance: Instance, reason: "auto" | "asked"): void {
     const { store, clock, logger, metrics } = this.#deps;
-    const { key } = this.#options;
+    const { key, replicas } = this.#options;
     store.update(key, RING_VALUE, (ring) => {
       const current = ring.get(instance.id);
       if (current === undefined || !isMember(current)) return undefined;
-      return new Map([[instance.id, tombstone(current, clock.nowMs())]]);
+      const isEmpty = replicas?.holdsNoTenant(current);
+      return new Map([[instance.id, tombstone(current, clock.nowMs(), isEmpty)]]);
     });
     metrics.forgotten.inc({ name: this.name, reason });
     const silentMs = this.#ring.silenceMs(instance.id, this.nowMs());

@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { registerLifecycleRoutes } from "../../src/ingester/lifecycle-routes.ts";
 import { Lifecycler, type LifecyclerOptions } from "../../src/ingester/lifecycler.ts";
+import { goneBeforeMs } from "../../src/replication/losses.ts";
+import { tenantFilter } from "../../src/replication/tenant-filter.ts";
 import { newHttpFixture } from "../http/http-fixture.ts";
 import { RingNode } from "../ring/member-fixture.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
@@ -127,6 +129,30 @@ test("a stop leaves the instance in the ring; prepared or so configured it unreg
   assert.equal(prepared.node.self.state, "LEFT");
   assert.deepEqual(prepared.steps.taken, ["flush", "stop"]);
   await assert.rejects(prepared.node.disk.stat(PREPARED_FILE), "what was prepared is done");
+});
+
+test("however long an ingester was read-only, its departure is a loss unless it is flushed or empty", async () => {
+  for (const [how, tenants, isLost] of [
+    ["flush", ["t"], false],
+    ["failed flush", ["t"], true],
+    ["forget", ["t"], true],
+    ["failed flush", [], false],
+    ["forget", [], false],
+  ] as const) {
+    const options = { unregisterOnShutdown: true, sharesBucket: true };
+    const { lifecycler, node, steps, clock } = await running(options);
+    node.member.setState({ tenantFilter: tenantFilter(new Set(tenants)) });
+    lifecycler.setReadOnly(true);
+    await clock.advance(60_000);
+    const sinceMs = clock.nowMs() - 30_000;
+    if (how === "failed flush") steps.flushing = () => Promise.reject(new Error("no bucket"));
+    if (how === "forget") lifecycler.unregisterOnShutdown = false;
+    await lifecycler.leave();
+    if (how === "forget") node.watch.forget("a");
+    await clock.advance(1000);
+    assert.equal(node.self.state, "LEFT");
+    assert.equal(goneBeforeMs(node.self) > sinceMs, isLost, `${how}, ${tenants.length} tenants`);
+  }
 });
 
 test("a prepared shutdown that cannot upload everything stays prepared", async () => {
