@@ -94,7 +94,7 @@ export async function reviewTenant(
     },
     partialDelayMs: limits.compactorPartialBlockDeletionDelayMs,
     limitsDoubt: deps.limits.doubt,
-    deletionsDoubt: isKnown ? (misdatedDoubt(deletions, times) ?? finishFault) : deletions,
+    deletionsDoubt: isKnown ? (misdatedDoubt(tenant, deletions, times) ?? finishFault) : deletions,
     areDeletionsKnown: isKnown,
   };
   return {

@@ -95,7 +95,7 @@ export class KnownDeletions {
     const isEnabled = limits.forTenant(tenant).adminApiEnabled;
     const { cuts, version, early, failure, knownAtMs } = await this.#current(tenant, isEnabled);
     if (early !== undefined) {
-      const warning = `samples may be missing: ${misdatedText(early)}`;
+      const warning = `samples may be missing: ${misdatedText(tenant, early)}`;
       return { cuts, version: `${version},misdated`, warning };
     }
     if (failure === undefined) return { cuts, version, ...this.#missedBy(tenant, version) };

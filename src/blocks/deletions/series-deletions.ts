@@ -118,8 +118,8 @@ export function misdated(deletions: readonly SeriesDeletion[], latestMs: number)
   );
 }
 
-export function misdatedText({ id }: SeriesDeletion): string {
-  return `series deletion ${id} is dated in the future, so it also covers samples written after it: abandon it with muninn tool bucket restore --series-deletion, and repeat it`;
+export function misdatedText(tenant: string, { id }: SeriesDeletion): string {
+  return `series deletion ${id} is dated in the future, so it also covers samples written after it: abandon it with muninn tool bucket restore ${tenant} --series-deletion=${id}, and repeat it`;
 }
 
 function checksum(rows: unknown, lastRequestedAtMs: number): string {

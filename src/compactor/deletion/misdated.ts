@@ -9,11 +9,12 @@ import {
 import { CLOCK_TOLERANCE_MS, type Times } from "./clock-check.ts";
 
 export function misdatedDoubt(
+  tenant: string,
   deletions: readonly SeriesDeletion[],
   times: Times,
 ): string | undefined {
   const [first] = misdated(deletions, latestMs(times));
-  return first && misdatedText(first);
+  return first && misdatedText(tenant, first);
 }
 
 /** Those to date again. With a clock in doubt, only those whose end may come before it is trusted. */
