@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../base/clock.ts";
+import { CorruptionError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { unlessMissing } from "../base/own-files.ts";
@@ -190,8 +191,10 @@ export class Shipper {
     if (!this.#options.isInTimeOrder) return ulids;
     const blocks: { readonly ulid: string; readonly endMs: number }[] = [];
     for (const ulid of ulids) {
-      // One that cannot be read fails in its turn, after the others.
-      const meta = await this.#readMeta(ulid).catch(() => undefined);
+      // A corrupt one fails in its turn, after the others. Any other that is passed over would leave a gap in queries.
+      const meta = await this.#readMeta(ulid).catch((error: unknown) => {
+        if (!(error instanceof CorruptionError)) throw error;
+      });
       blocks.push({ ulid, endMs: meta?.maxTimeMs ?? Number.MAX_SAFE_INTEGER });
     }
     return blocks.sort((left, right) => left.endMs - right.endMs).map(({ ulid }) => ulid);

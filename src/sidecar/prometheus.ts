@@ -7,6 +7,7 @@ import { errorMessage, OpError } from "../base/errors.ts";
 import { sortInSteps } from "../base/sort-in-steps.ts";
 import { compareText } from "../base/text-order.ts";
 import { inSteps, perform, type Share, type Work } from "../base/work.ts";
+import { withoutOwnLabels } from "../blocks/own-labels.ts";
 import type { Labels } from "../model/labels.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../storage/encoded-series.ts";
 import type { SeriesStore } from "../storage/external-labels.ts";
@@ -70,6 +71,8 @@ export class Prometheus implements SeriesStore {
   readonly #url: string;
   readonly #timeoutMs: number;
   readonly #client: HttpClient & HttpByteClient;
+  /** External labels that are empty or reserved. */
+  #ignored: ReadonlyMap<string, string> = new Map();
 
   constructor({ url, timeoutMs }: PrometheusOptions, client: HttpClient & HttpByteClient) {
     this.#url = `${url.replace(/\/+$/, "")}/api/v1`;
@@ -77,13 +80,16 @@ export class Prometheus implements SeriesStore {
     this.#client = client;
   }
 
-  /** The labels that it gives to all series that leave it, and to none that it answers with. */
-  externalLabels(): Promise<Readonly<Record<string, string>>> {
-    return this.get("status/config", (data) => {
+  /** As queries see them in its blocks. Remote read adds them to each series, and the other APIs do not. */
+  async externalLabels(): Promise<Readonly<Record<string, string>>> {
+    const all = await this.get("status/config", (data) => {
       // Without types: a replica named 1 is the text "1".
       const read: unknown = parse(configText.parse(data).yaml, { schema: "failsafe" });
       return configuration.parse(read ?? {}).global;
     });
+    const labels = withoutOwnLabels(all);
+    this.#ignored = new Map(Object.entries(all).filter(([name]) => !Object.hasOwn(labels, name)));
+    return labels;
   }
 
   async select(request: SelectRequest): Promise<EncodedSeriesSet> {
@@ -109,7 +115,7 @@ export class Prometheus implements SeriesStore {
     });
     const frames = decodeReadAnswerInSteps(response);
     const answer = await this.#parsed("read", response.length, frames, request);
-    const set = await perform(readSeriesSet(answer, limits), share);
+    const set = await perform(readSeriesSet(answer, limits, this.#ignored), share);
     return await perform(onlyShard(set, shard), share);
   }
 

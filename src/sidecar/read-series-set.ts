@@ -8,10 +8,11 @@ import type { ReadChunk, ReadSeries } from "../wire/remote-read.ts";
 
 const STEP_ITEMS = 256;
 
-/** The answer of a remote read as any storage gives it. Throws the OpError of a limit that is passed. */
+/** The answer of a remote read as any storage gives it, without the `ignored` labels. Throws the OpError of a limit that is passed. */
 export function* readSeriesSet(
   answer: readonly ReadSeries[],
   limits: SelectLimits,
+  ignored?: ReadonlyMap<string, string>,
 ): Work<EncodedSeriesSet> {
   const symbols = new Symbols();
   const labels: number[] = [];
@@ -21,10 +22,9 @@ export function* readSeriesSet(
   let before = "";
   let sizeBytes = 0;
   for (const series of answer) {
-    const numbers = series.labels.flatMap(({ name, value }) => [
-      symbols.numberOf(name),
-      symbols.numberOf(value),
-    ]);
+    const numbers = series.labels.flatMap(({ name, value }) =>
+      ignored?.get(name) === value ? [] : [symbols.numberOf(name), symbols.numberOf(value)],
+    );
     const key = numbers.join();
     // A series may go on in the next frame. One that starts over is another, which got the same labels from external ones.
     const startsOver =

@@ -34,3 +34,15 @@ test("a series that goes on in the next frame is one; limits hold; chunks keep t
   assert.deepEqual([...finish(readSeriesSet(twice, NO_LIMITS)).chunkOffsets], [0, 2, 3]);
   assert.equal(finish(readSeriesSet([], NO_LIMITS)).seriesCount, 0);
 });
+
+test("ignored external labels are left out, and a series' own label of that name is not", () => {
+  const answer = ["", "1"].map((value) => ({
+    labels: [
+      { name: "job", value: "a" },
+      { name: "replica", value },
+    ],
+    chunks: [],
+  }));
+  const set = finish(readSeriesSet(answer, NO_LIMITS, new Map([["replica", ""]])));
+  assert.deepEqual([...set.labelOffsets], [0, 1, 3]);
+});

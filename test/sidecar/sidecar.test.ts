@@ -295,6 +295,43 @@ test("blocks go up in the order of their samples, and new labels begin where the
   );
 });
 
+test("labels that come back begin where the uploads under the others end", async () => {
+  const { prometheus, published, newSidecar, cut } = newFixture();
+  for (const [site, hours, since] of [
+    ["a", 2, 0],
+    ["b", 4, 2],
+    ["a", 6, 4],
+    ["a", 8, 4],
+  ] as const) {
+    prometheus.yaml = `global: {external_labels: {site: ${site}}}`;
+    await cut([], hours);
+    await newSidecar().ship();
+    assert.equal(published.at(-1)?.dataSinceMs, since * HOUR_MS);
+  }
+});
+
+test("empty and reserved external labels are no part of the label set", async () => {
+  const { prometheus, published, newSidecar, cut } = newFixture();
+  await cut();
+  prometheus.yaml = 'global: {external_labels: {site: a, replica: "", __org_id__: x}}';
+  await newSidecar().ship();
+  assert.equal(published.at(-1)?.labelSet, labelSetId({ site: "a" }));
+});
+
+test("a block that cannot be read holds up later ones, so that queries have no gap", async (t) => {
+  const { files, newSidecar, cut, uploaded } = newFixture();
+  const [denied, later] = [await cut([], 2), await cut([], 4)];
+  const readFile = files.readFile.bind(files);
+  const fault = t.mock.method(files, "readFile", (path: string) =>
+    path.includes(denied) ? Promise.reject(new Error("EACCES")) : readFile(path),
+  );
+  await assert.rejects(newSidecar().ship(), /EACCES/);
+  assert.deepEqual(await uploaded(), []);
+  fault.mock.restore();
+  await newSidecar().ship();
+  assert.deepEqual(await uploaded(), [denied, later]);
+});
+
 test("neither time nor a wrong clock changes what is published of its uploads", async (t) => {
   const { clock, published, newSidecar, cut } = newFixture();
   await cut([], 6);

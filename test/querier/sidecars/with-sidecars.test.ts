@@ -38,18 +38,15 @@ class Fixture {
     others: new MemoryQueryable({}),
     sidecars: this.ring,
     clientFor: ({ instance }) => this.#client(instance.id),
-    indexes: {
-      get: async () => ({
-        blocks: [...this.blocks],
-        deletionMarks: [],
-        updatedAtMs: this.nowMs,
-        ...this.more,
-      }),
-    },
+    indexes: { get: () => this.index(), getSoon: () => this.index() },
     deletedTenants: { isDeleting: async () => this.isDeleting },
     local: undefined,
     clock: this.clock,
   });
+
+  async index() {
+    return { blocks: [...this.blocks], deletionMarks: [], updatedAtMs: this.nowMs, ...this.more };
+  }
 
   ago(hours: number): number {
     return this.nowMs - hours * HOUR_MS;
@@ -186,6 +183,31 @@ test("Prometheus is not read for the time of blocks that are hidden or deleted",
   for (const id of ["hidden", "deleted", "ahead"]) fixture.addBlock(id, 20);
   await fixture.select({ minTimeMs: fixture.ago(100) });
   assert.deepEqual(Object.fromEntries(fixture.asked), { hidden: 6, deleted: 7, ahead: 20 });
+});
+
+test("recent uploads under earlier labels count once, and queries warn until they are indexed", async () => {
+  const fixture = new Fixture();
+  fixture.add("eu", "eu", { dataSinceMs: fixture.ago(2), claimedAtMs: fixture.ago(0.1) });
+  const warningsSince = async (hours: number) =>
+    (await fixture.select({ minTimeMs: fixture.ago(hours) })).warnings;
+  for (const hours of [3, 100]) {
+    assert.equal(await warningsSince(hours), undefined);
+    assert.equal(fixture.asked.get("eu"), 2);
+  }
+  fixture.more = { updatedAtMs: fixture.ago(0.2) };
+  assert.match((await warningsSince(3)) ?? "", /may be missing: the bucket index .* sidecar eu/);
+  assert.equal(await warningsSince(1), undefined);
+  fixture.addBlock("eu", 2);
+  assert.equal(await warningsSince(3), undefined);
+});
+
+test("without the bucket index, a query that reads Prometheus in full warns", async (t) => {
+  const fixture = new Fixture();
+  fixture.add("eu", "eu");
+  t.mock.method(fixture, "index", () => Promise.reject(new Error("EIO")));
+  const { warnings } = await fixture.select({ minTimeMs: fixture.ago(100) });
+  assert.match(warnings ?? "", /^deleted series may be included: .*EIO/);
+  assert.equal((await fixture.select()).warnings, undefined);
 });
 
 test("a dead sidecar fails, or warns, exactly where its samples would be missing", async () => {

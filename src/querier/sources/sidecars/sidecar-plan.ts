@@ -57,14 +57,32 @@ export function planSidecars(
       const { source, member, heardAtMs } = sidecar;
       // A block that an earlier release merged may end with an out-of-order block, or with another writer's.
       const uploadedUntilMs = Math.min(indexedUntilMs, source.shippedUntilMs ?? Infinity);
-      const storedUntilMs = Math.max(source.dataSinceMs, source.isRefused ? 0 : uploadedUntilMs);
-      const minTimeMs = Math.max(request.minTimeMs, Math.min(recentSinceMs, storedUntilMs));
+      const minTimeMs = Math.max(
+        request.minTimeMs,
+        Math.min(recentSinceMs, source.isRefused ? 0 : uploadedUntilMs),
+        bucket === undefined ? -Infinity : source.dataSinceMs,
+      );
+      const isLeftToBucket =
+        Math.max(request.minTimeMs, uploadedUntilMs) < source.dataSinceMs &&
+        uploadedUntilMs <= request.maxTimeMs;
+      if (bucket !== undefined && isLeftToBucket && !isAfterClaim(bucket, source)) {
+        warnings.push(
+          `samples may be missing: the bucket index may not yet have what ${describeSidecar(sidecar)} uploaded before it claimed these labels`,
+        );
+      }
       if (minTimeMs > request.maxTimeMs) continue;
       if (sidecar === owner) reads.push({ sidecar, minTimeMs });
       else if (isServing(member) || minTimeMs <= heardAtMs) warnings.push(leftOut(sidecar));
     }
   }
   return { reads, warnings };
+}
+
+/** A claim of the future is dated by a wrong clock, and would keep the warning up for as long. */
+function isAfterClaim({ index, nowMs }: BucketRead, { claimedAtMs }: SidecarSource): boolean {
+  return (
+    index !== undefined && (index.updatedAtMs > claimedAtMs || claimedAtMs > nowMs + RECENT_MS)
+  );
 }
 
 function leftOut(sidecar: KnownSidecar): string {

@@ -5,6 +5,7 @@
 import type { Clock } from "../../../base/clock.ts";
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import type { BucketIndex } from "../../../blocks/bucket-index.ts";
+import type { BucketIndexes } from "../../../blocks/bucket-indexes.ts";
 import { type Member, shownState } from "../../../ring/ring-view.ts";
 import { isClientError } from "../../../rpc/request-faults.ts";
 import { type KnownSidecar, labelsText, RECENT_MS } from "../../../rpc/sidecar.ts";
@@ -29,7 +30,7 @@ export interface WithSidecarsDependencies {
   readonly others: Queryable;
   readonly sidecars: { of(tenant: string): readonly KnownSidecar[] };
   readonly clientFor: (member: Member) => Queryable;
-  readonly indexes: { get(tenant: string): Promise<BucketIndex> };
+  readonly indexes: Pick<BucketIndexes, "get" | "getSoon">;
   readonly deletedTenants: { isDeleting(tenant: string): Promise<boolean> };
   /** The in-process sidecar. `entered` rejects until it has joined the ring. */
   readonly local: { readonly tenant: string; entered(): Promise<void> } | undefined;
@@ -93,7 +94,7 @@ export class WithSidecars implements Queryable {
   }
 
   async #plan(tenant: string, request: MatchRequest): Promise<Reads> {
-    const { local, sidecars, indexes, deletedTenants, clock } = this.#deps;
+    const { local, sidecars, deletedTenants, clock } = this.#deps;
     const nowMs = clock.nowMs();
     if (local?.tenant === tenant && request.maxTimeMs >= nowMs - RECENT_MS) {
       await local
@@ -108,17 +109,33 @@ export class WithSidecars implements Queryable {
       request.reportView?.(UNKNOWN_VIEW);
       return [];
     }
-    // Blocks are planned later, with this index or a newer one. That read reports index errors.
-    const index =
-      request.minTimeMs < nowMs - RECENT_MS
-        ? await indexes.get(tenant).catch(() => undefined)
-        : undefined;
+    const index = await this.#indexFor(tenant, request, known, nowMs);
     const { reads, warnings } = planSidecars(known, request, { index, nowMs });
     for (const warning of warnings) request.warn?.(warning);
     // The cache takes only the recent hours to come from Prometheus, which reports no changes.
     if (reads.some(({ minTimeMs }) => minTimeMs < nowMs - RECENT_MS))
       request.reportView?.(UNKNOWN_VIEW);
     return reads;
+  }
+
+  /** Blocks are planned later, with this index or a newer one. A query of recent hours does not wait for the bucket. */
+  async #indexFor(
+    tenant: string,
+    { minTimeMs, warn }: MatchRequest,
+    known: readonly KnownSidecar[],
+    nowMs: number,
+  ): Promise<BucketIndex | undefined> {
+    const { indexes } = this.#deps;
+    if (minTimeMs >= nowMs - RECENT_MS) {
+      const isNeeded = known.some(({ source }) => source.dataSinceMs > minTimeMs);
+      return isNeeded ? await indexes.getSoon(tenant) : undefined;
+    }
+    return await indexes.get(tenant).catch((error: unknown) => {
+      warn?.(
+        `deleted series may be included: sidecars are read in full, because the bucket index cannot be read: ${errorMessage(error)}`,
+      );
+      return undefined;
+    });
   }
 
   async #gather<Result>(
