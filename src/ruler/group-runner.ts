@@ -17,8 +17,9 @@ import { Gaps } from "./eval/gaps.ts";
 import { type Attempt, CATCH_UP_BUDGET_MS, GroupEvaluator } from "./eval/group-evaluator.ts";
 import { gapsByName, type RuleState } from "./eval/rule-state.ts";
 import { outageOf } from "./eval/stored-alerts.ts";
+import { GroupReport } from "./group-report.ts";
 import { followLastOwner, type OwnerTimes } from "./last-owner.ts";
-import { type GroupCounts, newGroupCounts } from "./metrics.ts";
+import type { GroupCounts } from "./metrics.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
 import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
 import { SharedAlerts } from "./shared-alerts.ts";
@@ -37,28 +38,28 @@ const STORE_RETRY_MS = 60_000;
 /** Timers run on the monotonic clock, and the wall clock may be set meanwhile. */
 const SLEEP_MS_MAX = 60_000;
 
+type ProgressPlan = Pick<Reached, "limit" | "offsetMs" | "intervalMs" | "sampleMs">;
+
 export class GroupRunner {
   readonly evaluator: GroupEvaluator;
-  readonly counts: GroupCounts = newGroupCounts();
+  readonly counts: GroupCounts;
   /** Resolves when it has stopped. */
   readonly ended: Promise<void>;
   readonly #options: RunnerOptions;
   readonly #deps: RunnerDependencies;
   readonly #stopped = new AbortController();
   readonly #handedOver = new AbortController();
-  readonly #loggedErrors = new WeakSet<RuleState>();
+  readonly #report: GroupReport;
   readonly #shared: SharedAlerts;
   #plan: GroupPlan;
   /** Everything up to this time has been evaluated, given up, or is in the backlog of a rule. */
   #doneMs: number;
   #behindSinceMs: number | undefined;
-  /** The last time that was counted, so that the rules of a group count it once. */
-  readonly #countedMs = { late: -Infinity, missed: -Infinity };
   /** On the monotonic clock. */
   #retryStoreAtMs = Infinity;
   /** What a next owner is told. */
   #progressMs = -Infinity;
-  #progressPlan: Pick<Reached, "limit" | "offsetMs" | "intervalMs"> = { limit: 0 };
+  #progressPlan: ProgressPlan = { limit: 0 };
   /** The last owner may have evaluated, and sent, up to this time without storing it. */
   #takenOverMs = -Infinity;
   /** Until the first evaluation after a takeover. */
@@ -81,11 +82,13 @@ export class GroupRunner {
     this.#options = options;
     this.#deps = deps;
     this.#doneMs = deps.clock.nowMs();
+    this.#report = new GroupReport(plan, deps);
+    this.counts = this.#report.counts;
     this.evaluator = new GroupEvaluator(plan, {
       ...deps,
       options,
-      onRule: (state, failure) => this.#onRule(state, failure),
-      onBehind: (timeMs, how) => this.#onBehind(timeMs, how),
+      onRule: (state, failure) => this.#report.onRule(state, failure),
+      onBehind: (timeMs, how) => this.#report.onBehind(timeMs, how, this.#plan.intervalMs),
     });
     this.#shared = new SharedAlerts(this.evaluator, deps, this.#stopped.signal);
     this.ended = this.#run(progress).catch((error: unknown) => {
@@ -175,7 +178,13 @@ export class GroupRunner {
         continue;
       }
       const nowMs = clock.nowMs();
+      const before = this.evaluator.plan;
       this.#applyPlan(nowMs);
+      const { intervalMs, offsetMs } = this.evaluator.plan;
+      if (intervalMs !== before.intervalMs || offsetMs !== before.offsetMs) {
+        await this.#keepingAlertsAlive(this.#storeSchedule());
+        continue;
+      }
       this.#renewProgress(nowMs);
       const timeMs = this.#nextTimeMs(nowMs);
       const resumeAtMs = minOf(this.evaluator.behind.map(({ backlog }) => backlog.resumeAtMs));
@@ -183,10 +192,7 @@ export class GroupRunner {
       const storeInMs = this.#retryStoreAtMs - clock.monotonicMs();
       if (timeMs <= nowMs) await this.#evaluate(timeMs);
       else if (resumeInMs <= 0) await this.#makeUp();
-      else if (storeInMs <= 0)
-        await this.#publish(
-          Math.max(evaluationTimeMs(this.evaluator.plan, this.#doneMs), this.#progressMs),
-        );
+      else if (storeInMs <= 0) await this.#publish(this.#reachedMs);
       else {
         const sleep = this.#sleep(Math.min(timeMs - nowMs, resumeInMs, storeInMs, SLEEP_MS_MAX));
         // The last owner's clock may have been ahead.
@@ -263,8 +269,6 @@ export class GroupRunner {
     if (before.intervalMs !== this.#plan.intervalMs) {
       const owedMs = evaluationTimeMs(before, this.#doneMs) + before.intervalMs;
       this.#doneMs = Math.min(nowMs, owedMs - 1);
-      // A next owner must know which interval the group was idle in.
-      this.#retryStoreAtMs = this.#deps.clock.monotonicMs();
       for (const state of this.evaluator.rules) {
         if (state.alertsAtMs < evaluationTimeMs(before, nowMs)) continue;
         state.alertsAtMs = Math.max(state.alertsAtMs, evaluationTimeMs(this.#plan, nowMs));
@@ -284,6 +288,19 @@ export class GroupRunner {
     if (before.intervalMs < this.#plan.intervalMs) this.#notify("repeats");
   }
 
+  /** Before the first evaluation on a new schedule. A next owner would otherwise repeat earlier times on it. */
+  async #storeSchedule(): Promise<void> {
+    const { limit, offsetMs = 0, sampleMs = this.#progressMs - offsetMs } = this.#progressPlan;
+    const { intervalMs } = this.evaluator.plan;
+    const known = Number.isFinite(sampleMs) && { sampleMs };
+    await this.#publish(this.#reachedMs, { limit, offsetMs, intervalMs, ...known });
+    await this.#deps.state.flushSoon();
+  }
+
+  get #reachedMs(): number {
+    return Math.max(evaluationTimeMs(this.evaluator.plan, this.#doneMs), this.#progressMs);
+  }
+
   /** A removed rule may have moved to another group, which does not make up what it owes. */
   abandon(states: readonly RuleState[], plan: GroupPlan): void {
     const firstMs = minOf(states.map(({ backlog }) => backlog.owedMs ?? Infinity));
@@ -291,8 +308,7 @@ export class GroupRunner {
       Math.floor((evaluationTimeMs(plan, this.#doneMs) - firstMs) / plan.intervalMs) + 1;
     if (missed <= 0) return;
     this.#abandonedMs = this.#doneMs;
-    this.counts.missed += missed;
-    this.#deps.logger.warn({ ...this.#names, missed }, "a removed rule has missed evaluations");
+    this.#report.onMissed(missed, "a removed rule has missed evaluations");
   }
 
   /** Gives up the evaluations that are too far behind. */
@@ -303,7 +319,8 @@ export class GroupRunner {
     if (this.#doneMs > nowMs + intervalMs + CLOCK_BEHIND_MS_MAX) {
       // The clock was set back.
       this.#doneMs = nowMs;
-      this.#countedMs.late = this.#countedMs.missed = this.#abandonedMs = -Infinity;
+      this.#report.onClockSetBack();
+      this.#abandonedMs = -Infinity;
       this.#takenOverMs = latestMs;
       for (const state of rules) {
         state.replayTo(Infinity);
@@ -335,8 +352,7 @@ export class GroupRunner {
     const missed = skippedMs / intervalMs;
     this.#isResuming = false;
     this.counts.iterations += missed;
-    this.counts.missed += missed;
-    this.#deps.logger.warn({ ...this.#names, missed }, "rule group has missed evaluations");
+    this.#report.onMissed(missed, "rule group has missed evaluations");
     return nextMs + skippedMs;
   }
 
@@ -394,7 +410,7 @@ export class GroupRunner {
   }
 
   /** Progress stays before every backlog, so that a next owner makes it up too. */
-  async #publish(timeMs: number): Promise<void> {
+  async #publish(timeMs: number, progressPlan?: ProgressPlan): Promise<void> {
     await this.#deps.pauses.check();
     const mayRepeat = await this.#refresh();
     const { plan, rules } = this.evaluator;
@@ -410,6 +426,7 @@ export class GroupRunner {
       owedMs > timeMs ? timeMs : Math.max(leastMs, evaluationTimeMs(plan, owedMs - 1));
     const isStored = this.#hasReadAlerts && (await this.#shared.store(progressMs));
     if (isStored && progressMs !== this.#progressMs) this.#progressPlan = plan;
+    if (isStored && progressPlan !== undefined) this.#progressPlan = progressPlan;
     if (isStored) this.#setProgress(progressMs);
     this.#retryStoreAtMs = isStored ? Infinity : this.#deps.clock.monotonicMs() + STORE_RETRY_MS;
     await this.#deps.pauses.check();
@@ -423,10 +440,10 @@ export class GroupRunner {
     const { rules } = this.evaluator;
     const isInOutage =
       outageOf(rules) !== undefined || rules.some(({ backlog }) => backlog.outage !== undefined);
-    const { limit, offsetMs = 0, intervalMs } = this.#progressPlan;
+    const { limit, offsetMs = 0, intervalMs, sampleMs } = this.#progressPlan;
     const hasAlerts = intervalMs !== undefined && rules.some(({ rule }) => rule.kind === "alert");
     const gaps = gapsByName(rules);
-    const reached = { timeMs, limit, offsetMs, gaps, ...(hasAlerts && { intervalMs }) };
+    const reached = { timeMs, limit, offsetMs, sampleMs, gaps, ...(hasAlerts && { intervalMs }) };
     this.#deps.state.setProgress(id, { ...reached, ...(isInOutage && { isInOutage }) });
   }
 
@@ -443,37 +460,6 @@ export class GroupRunner {
     const occasion = { nowMs: clock.nowMs(), takenOverMs: this.#takenOverMs, which, mayRepeat };
     for (const some of takeNotifications(this.evaluator, this.#options, occasion))
       notifier.send(this.#plan.stored.tenant, some, this.#handedOver.signal);
-  }
-
-  #onBehind(timeMs: number, how: "late" | "missed"): void {
-    const beforeMs = this.#countedMs[how];
-    if (timeMs <= beforeMs) return;
-    this.#countedMs[how] = timeMs;
-    this.counts[how]++;
-    if (how === "missed" && timeMs > beforeMs + this.#plan.intervalMs) {
-      this.#deps.logger.warn(this.#names, "a failing rule has begun to miss evaluations");
-    }
-  }
-
-  #onRule(state: RuleState, failure: "user" | "operator" | undefined): void {
-    const { metrics, logger } = this.#deps;
-    const { last, rule } = state;
-    this.counts.evaluations++;
-    metrics.ruleDuration.observe(
-      { user: this.#plan.stored.tenant },
-      (last?.durationMs ?? 0) / 1000,
-    );
-    if (failure === undefined) return void this.#loggedErrors.delete(state);
-    this.counts.failures[failure]++;
-    // Once until it recovers; the API has the latest error.
-    if (this.#loggedErrors.has(state)) return;
-    this.#loggedErrors.add(state);
-    logger.warn({ ...this.#names, rule: rule.name, error: last?.error }, "rule evaluation failed");
-  }
-
-  get #names(): Record<string, string> {
-    const { tenant, namespace, name } = this.#plan.stored;
-    return { tenant, namespace, group: name };
   }
 
   /** Ends early when the group is updated or stopped. */

@@ -82,7 +82,10 @@ export function takeOver(
   const inherited = {
     timeMs: evaluationTimeMs(plan, writtenMs),
     limit: reached?.limit ?? plan.limit,
-    sampleTimes: reached && { storedMs: reached.timeMs - offsetMs, latestMs: nowMs - offsetMs },
+    sampleTimes: reached && {
+      storedMs: reached.sampleMs ?? reached.timeMs - offsetMs,
+      latestMs: nowMs - offsetMs,
+    },
   };
   // A gap that a wrong clock has put into the future would hold alerts until then.
   const gaps = reached?.gaps.filter(({ missedMs }) => missedMs <= nowMs + CLOCK_BEHIND_MS_MAX);

@@ -136,3 +136,31 @@ for (const interval of ["17s", "3s"]) {
     assertContinued(await withUnreadAlerts({ interval }, ""), "Kept", 100);
   });
 }
+
+for (const [before, edit] of [
+  [{ interval: "15s" }, { interval: "2s" }],
+  [{ interval: "2s" }, { interval: "1500ms" }],
+  [{ interval: "2s" }, { interval: "1m" }],
+  [
+    { interval: "2s", query_offset: "4s" },
+    { interval: "2s", query_offset: "1s" },
+  ],
+]) {
+  test(`a crash soon after new labels and ${JSON.stringify(edit)} doubles no time`, async () => {
+    for (let second = 100; second < 115; second += 2) {
+      const world = new World();
+      world.scripts.set("up", () => [sample({})]);
+      await world.put([record("old")], { ...HASHED, ...before });
+      await world.start("a");
+      await world.until(second);
+      await world.put([record("new")], { ...HASHED, ...edit });
+      await world.until(second + 3);
+      world.kill("a");
+      await world.start("a");
+      await world.until(200);
+      const old = world.samples('r{env="old"}');
+      const first = world.samples('r{env="new"}')[0]?.[0];
+      assert.deepEqual(old.at(-1), [first, "stale"], `edited at ${second}`);
+    }
+  });
+}

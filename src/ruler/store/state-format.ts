@@ -66,6 +66,8 @@ export interface Reached {
   readonly offsetMs?: number;
   /** Its interval, if the group has alerting rules. */
   readonly intervalMs?: number;
+  /** Its last sample time, if the schedule has changed since. `intervalMs` is then the new one. */
+  readonly sampleMs?: number | undefined;
   /** By rule name, the last evaluation time for which its series may lack samples. No name: all other rules. */
   readonly gaps: readonly { readonly name?: string | undefined; readonly missedMs: number }[];
   /** Storage failed a rule on this ruler, or a rule waited for senders. */
@@ -125,6 +127,7 @@ const progress = z.object({
   limits: z.record(z.string(), z.number()).optional(),
   offsets: z.record(z.string(), z.number()).optional(),
   intervals: z.record(z.string(), z.int().positive()).optional(),
+  samples: z.record(z.string(), z.number()).optional(),
   gaps: z
     .record(z.string(), z.array(z.object({ name: z.string().optional(), missedMs: z.number() })))
     .optional(),
@@ -143,11 +146,12 @@ export function decodeAlertState(bytes: Uint8Array): AlertState {
 
 export function encodeProgress(all: Progress): Uint8Array {
   const stored: z.infer<typeof progress> = { version: 1, groups: {} };
-  for (const [id, { timeMs, limit, offsetMs = 0, intervalMs, gaps, isInOutage }] of all) {
+  for (const [id, { timeMs, limit, offsetMs = 0, intervalMs, sampleMs, gaps, isInOutage }] of all) {
     stored.groups[id] = timeMs;
     if (limit > 0) (stored.limits ??= {})[id] = limit;
     if (offsetMs > 0) (stored.offsets ??= {})[id] = offsetMs;
     if (intervalMs !== undefined) (stored.intervals ??= {})[id] = intervalMs;
+    if (sampleMs !== undefined) (stored.samples ??= {})[id] = sampleMs;
     if (gaps.length > 0) (stored.gaps ??= {})[id] = [...gaps];
     if (isInOutage) (stored.outages ??= []).push(id);
   }
@@ -156,7 +160,9 @@ export function encodeProgress(all: Progress): Uint8Array {
 
 export function decodeProgress(bytes: Uint8Array): Progress {
   const text = new TextDecoder().decode(bytes);
-  const { groups, limits, offsets, intervals, gaps, outages } = progress.parse(JSON.parse(text));
+  const { groups, limits, offsets, intervals, samples, gaps, outages } = progress.parse(
+    JSON.parse(text),
+  );
   const inOutage = new Set(outages);
   return new Map(
     Object.entries(groups).map(([id, timeMs]) => [
@@ -166,6 +172,7 @@ export function decodeProgress(bytes: Uint8Array): Progress {
         limit: limits?.[id] ?? 0,
         ...(offsets?.[id] !== undefined && { offsetMs: offsets[id] }),
         ...(intervals?.[id] !== undefined && { intervalMs: intervals[id] }),
+        ...(samples?.[id] !== undefined && { sampleMs: samples[id] }),
         gaps: gaps?.[id] ?? [],
         ...(inOutage.has(id) && { isInOutage: true }),
       },

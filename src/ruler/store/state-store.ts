@@ -68,6 +68,7 @@ export class StateStore {
   #hasFlushFailed = false;
   readonly #flushes = new Serial();
   #flush: { readonly timer: Timer; readonly delayMs: number } | undefined;
+  #nextFlush: Promise<void> | undefined;
   #isOwnRead = false;
   #loggedMs = -Infinity;
 
@@ -219,6 +220,15 @@ export class StateStore {
     if (this.#flush !== undefined && this.#flush.delayMs <= delayMs) return;
     this.#flush?.timer.cancel();
     this.#flush = { delayMs, timer: this.#deps.clock.after(delayMs, () => void this.flush()) };
+  }
+
+  /** Resolves when the present progress is stored, or that has failed. Groups that are edited together share the write. */
+  flushSoon(): Promise<void> {
+    this.#nextFlush ??= this.#flushes.idle.then(() => {
+      this.#nextFlush = undefined;
+      return this.flush();
+    });
+    return this.#nextFlush;
   }
 
   flush(): Promise<void> {

@@ -1,0 +1,53 @@
+/** The counts and log lines of a running group. */
+import type { RuleState } from "./eval/rule-state.ts";
+import { type GroupCounts, newGroupCounts } from "./metrics.ts";
+import type { GroupPlan } from "./plan.ts";
+import type { RunnerDependencies } from "./runner-types.ts";
+
+type Dependencies = Pick<RunnerDependencies, "logger" | "metrics">;
+
+export class GroupReport {
+  readonly counts: GroupCounts = newGroupCounts();
+  readonly #deps: Dependencies;
+  readonly #names: Readonly<Record<"tenant" | "namespace" | "group", string>>;
+  readonly #loggedErrors = new WeakSet<RuleState>();
+  /** The last time that was counted, so that the rules of a group count it once. */
+  readonly #countedMs = { late: -Infinity, missed: -Infinity };
+
+  constructor({ stored: { tenant, namespace, name } }: GroupPlan, deps: Dependencies) {
+    this.#deps = deps;
+    this.#names = { tenant, namespace, group: name };
+  }
+
+  onClockSetBack(): void {
+    this.#countedMs.late = this.#countedMs.missed = -Infinity;
+  }
+
+  onMissed(missed: number, message: string): void {
+    this.counts.missed += missed;
+    this.#deps.logger.warn({ ...this.#names, missed }, message);
+  }
+
+  onBehind(timeMs: number, how: "late" | "missed", intervalMs: number): void {
+    const beforeMs = this.#countedMs[how];
+    if (timeMs <= beforeMs) return;
+    this.#countedMs[how] = timeMs;
+    this.counts[how]++;
+    if (how === "missed" && timeMs > beforeMs + intervalMs) {
+      this.#deps.logger.warn(this.#names, "a failing rule has begun to miss evaluations");
+    }
+  }
+
+  onRule(state: RuleState, failure: "user" | "operator" | undefined): void {
+    const { metrics, logger } = this.#deps;
+    const { last, rule } = state;
+    this.counts.evaluations++;
+    metrics.ruleDuration.observe({ user: this.#names.tenant }, (last?.durationMs ?? 0) / 1000);
+    if (failure === undefined) return void this.#loggedErrors.delete(state);
+    this.counts.failures[failure]++;
+    // Once until it recovers; the API has the latest error.
+    if (this.#loggedErrors.has(state)) return;
+    this.#loggedErrors.add(state);
+    logger.warn({ ...this.#names, rule: rule.name, error: last?.error }, "rule evaluation failed");
+  }
+}
