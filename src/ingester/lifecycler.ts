@@ -44,8 +44,6 @@ export class Lifecycler {
   #isShutDown = false;
   #isDraining = false;
   #hasFailedFlush = false;
-  /** False from the start of a flush on the way out until the next push. */
-  #hasNewSamples = true;
 
   constructor(options: LifecyclerOptions, deps: LifecyclerDependencies) {
     this.#options = options;
@@ -85,7 +83,6 @@ export class Lifecycler {
         "the ingester is leaving the ring; retry, another ingester will handle the request",
       );
     }
-    this.#hasNewSamples = true;
     const { member, publisher, writers } = this.#deps;
     member.noteWrite();
     const [published, recorded] = [publisher?.notePush(tenant), writers?.notePush()];
@@ -113,14 +110,14 @@ export class Lifecycler {
   /** Flushes what came since the first flush. True if queriers find all samples in the bucket then. */
   async #drain(): Promise<boolean> {
     this.#isDraining = true;
-    const isFlushed = !this.#hasNewSamples || (await this.#flushBeforeLeaving());
+    const isFlushed = await this.#flushBeforeLeaving();
     return isFlushed && this.#options.sharesBucket === true;
   }
 
   /** While the ring still sends queries here: later only the bucket has the samples. */
   async #flushBeforeLeaving(): Promise<boolean> {
     try {
-      await this.#flushAll();
+      await this.#deps.ingester.flush();
       return true;
     } catch (err) {
       this.#hasFailedFlush = true;
@@ -130,11 +127,6 @@ export class Lifecycler {
       );
       return false;
     }
-  }
-
-  async #flushAll(): Promise<void> {
-    this.#hasNewSamples = false;
-    await this.#deps.ingester.flush();
   }
 
   /** The registration epoch; undefined before `enter`. Every call names it (rpc/epoch.ts). */
@@ -222,7 +214,7 @@ export class Lifecycler {
   async shutdown(): Promise<void> {
     this.#mustRun();
     const { ingester, member } = this.#deps;
-    await this.#flushAll();
+    await ingester.flush();
     // A concurrent request may have shut it down.
     this.#mustRun();
     this.#isShutDown = true;

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { registerLifecycleRoutes } from "../../src/ingester/lifecycle-routes.ts";
 import { Lifecycler, type LifecyclerOptions } from "../../src/ingester/lifecycler.ts";
 import { goneBeforeMs } from "../../src/replication/losses.ts";
+import { stateOf } from "../../src/replication/state.ts";
 import { tenantFilter } from "../../src/replication/tenant-filter.ts";
 import { newHttpFixture } from "../http/http-fixture.ts";
 import { RingNode } from "../ring/member-fixture.ts";
@@ -127,7 +128,7 @@ test("a stop leaves the instance in the ring; prepared or so configured it unreg
   await prepared.lifecycler.prepareShutdown();
   await prepared.lifecycler.leave();
   assert.equal(prepared.node.self.state, "LEFT");
-  assert.deepEqual(prepared.steps.taken, ["flush", "stop"]);
+  assert.deepEqual(prepared.steps.taken, ["flush", "flush", "stop"]);
   await assert.rejects(prepared.node.disk.stat(PREPARED_FILE), "what was prepared is done");
 });
 
@@ -153,6 +154,14 @@ test("however long an ingester was read-only, its departure is a loss unless it 
     assert.equal(node.self.state, "LEFT");
     assert.equal(goneBeforeMs(node.self) > sinceMs, isLost, `${how}, ${tenants.length} tenants`);
   }
+});
+
+test("a stop after a failed shutdown request does not claim a flush", async () => {
+  const { lifecycler, node, steps } = await running({ flushOnShutdown: true, sharesBucket: true });
+  steps.flushing = () => Promise.reject(new Error("no bucket"));
+  await assert.rejects(lifecycler.shutdown(), /no bucket/);
+  await lifecycler.leave();
+  assert.equal(stateOf(node.self).flushedGoneBeforeMs, undefined);
 });
 
 test("a prepared shutdown that cannot upload everything stays prepared", async () => {
@@ -184,7 +193,7 @@ test("shutdown: flush, out of the ring, stop; then it is not ready, and takes no
   const { lifecycler, node, steps } = fixture;
   await withRoutes(fixture, async (ask) => {
     assert.deepEqual(await ask("POST", "shutdown"), { status: 204, body: "" });
-    assert.deepEqual(steps.taken, ["flush", "stop"]);
+    assert.deepEqual(steps.taken, ["flush", "flush", "stop"]);
     assert.equal(node.self.state, "LEFT");
     assert.match(lifecycler.unready ?? "", /POST \/ingester\/shutdown/);
     assert.equal((await ask("POST", "shutdown")).status, 503);
