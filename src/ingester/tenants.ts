@@ -82,7 +82,7 @@ export function expire(tenant: Tenant): void {
  */
 export class Tenants {
   readonly walPairing: WalPairing;
-  /** The hours from which samples were removed. Unless the bucket has them, results change without any change to its index. */
+  /** The hours from which samples were removed, or that had samples at the start. Unless the bucket has them, results change without any change to its index. */
   readonly removedHours: LateLog;
   readonly #options: IngesterOptions;
   readonly #deps: TenantsDependencies;
@@ -164,6 +164,8 @@ export class Tenants {
   /** Call after the replay, with the result of `openAll`. */
   async finishRecovery(bare: readonly string[]): Promise<void> {
     for (const name of bare) if (!this.#open.has(name)) await this.closeEmpty(name, "start");
+    // Any of these samples may have come late, which the last process knew.
+    for (const tenant of this.all()) this.#noteAllChanged(tenant);
     await this.#inventory.noteNoRollback();
     this.#isRecovered = true;
   }
@@ -382,13 +384,18 @@ export class Tenants {
     return this.#drops.note(untilMs, name);
   }
 
-  closeDeleted({ name, createdAtMs, head, blocks }: Tenant): Promise<void> {
-    // If this ingester learned of the deletion late, frontends may have cached these samples since.
+  #noteAllChanged({ name, head, blocks }: Tenant): void {
     for (const meta of blocks.metas) this.#noteRemoval(name, meta);
     const { minTimeMs: oldestMs, maxTimeMs: newestMs } = head.stats;
     if (oldestMs !== undefined && newestMs !== undefined) {
       this.removedHours.note(name, { oldestMs, newestMs });
     }
+  }
+
+  closeDeleted(tenant: Tenant): Promise<void> {
+    const { name, createdAtMs } = tenant;
+    // If this ingester learned of the deletion late, frontends may have cached these samples since.
+    this.#noteAllChanged(tenant);
     const deletedAtMs = this.#deps.deletedTenants?.deletedAtMs(name) ?? -1;
     return this.#close(name, { reason: "tenant-deleted", createdAtMs, deletedAtMs });
   }

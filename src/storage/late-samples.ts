@@ -6,6 +6,8 @@ import { maxOf, minOf } from "../base/arrays.ts";
 export interface LateSamples {
   /** What came before this is not known. */
   readonly knownSinceMs: number;
+  /** The ingesters that were read may lack samples of any age from before `knownSinceMs`. */
+  readonly isIncomplete?: true;
   /** In the order of time, apart from each other. */
   readonly hours: readonly LateHour[];
   /** No later sample gets an earlier `changedAtMs`. Releases 0.1.0 and 0.2.0 do not report it. */
@@ -31,6 +33,7 @@ export function mergeLateSamples(all: readonly LateSamples[]): LateSamples {
   return {
     knownSinceMs: Math.max(Number.NEGATIVE_INFINITY, maxOf(all.map((one) => one.knownSinceMs))),
     hours: lateHours(changes),
+    ...(all.some(({ isIncomplete }) => isIncomplete) && { isIncomplete: true }),
     ...(timesMs.length > 0 && { nowMs: minOf(timesMs) }),
   };
 }

@@ -98,3 +98,16 @@ test("what was noted while the clock was behind has its true time after the corr
   });
   assert.equal(log.of("other").knownSinceMs, START_MS);
 });
+
+test("after a restart, every hour that the ingester holds counts as changed", async () => {
+  const clock = new TestClock(START_MS);
+  const before = await IngesterFixture.start({ clock });
+  const oldMs = START_MS - 72 * HOUR_MS;
+  await before.push("t", [{ labels: { __name__: "m" }, samples: [[oldMs, 1]] }]);
+  await before.ingester.stop();
+  await clock.advance(HOUR_MS);
+  const { ingester } = await IngesterFixture.start({ clock, files: before.files });
+  const { hours } = await ingester.lateSamples("t");
+  assert.deepEqual(hours, [{ startMs: oldMs, changedAtMs: clock.nowMs() }]);
+  await ingester.stop();
+});

@@ -406,7 +406,8 @@ test("after a loss all are asked and waited for; an answer without one of them s
   for (const path of ["labels", "label/job/values", "series?match[]=up"]) {
     assert.deepEqual((await api.get(path)).body.warnings, body.warnings, path);
   }
-  const { knownSinceMs } = await cut.queryable.lateSamples("t");
+  const { knownSinceMs, isIncomplete } = await cut.queryable.lateSamples("t");
+  assert.equal(isIncomplete, true);
   assert.equal(knownSinceMs, cut.clock.nowMs(), "it may have noted some");
   const before = { changes: { lostDataAtMs: 1_600_000_000_000 } };
   const old = ringFixture(three([before, { behaviour: FAILS }]));

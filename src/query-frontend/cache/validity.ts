@@ -31,8 +31,10 @@ export function isValid(
   state: InvalidationState,
 ): boolean {
   if (blocks === NEVER_VALID || blocks !== state.blocksMark(reads)) return false;
-  // Late samples from before `knownSinceMs` were forgotten with the ingester that tracked them.
-  return !isSince(checkedAtMs, state.late.knownSinceMs) || isSettled(checkedAtMs, reads, lateMs);
+  const { knownSinceMs, isIncomplete } = state.late;
+  if (!isSince(checkedAtMs, knownSinceMs)) return true;
+  // Earlier late samples were forgotten. Very late ones show in the hours that their ingester held at its start.
+  return isIncomplete !== true && isSettled(checkedAtMs, reads, lateMs);
 }
 
 /** The first hour read that has received late samples since validation, if any. */

@@ -139,14 +139,15 @@ export class IngesterQueryable implements IngesterReads {
       source.lateSamples(tenant, ending),
     );
     const merged = mergeLateSamples(results);
+    const nowMs = this.#deps.clock.nowMs();
     // An ingester that did not respond, or has left, may know of more late samples.
-    if (warning !== undefined) return { ...merged, knownSinceMs: this.#deps.clock.nowMs() };
+    if (warning !== undefined) return { ...merged, knownSinceMs: nowMs, isIncomplete: true };
     const { losses, members } = this.#deps.ring.shard({ tenant, size: 0 });
     const leftMs = flushedLosses(losses).map(({ lostDataAtMs }) => lostDataAtMs);
     // So may a single process outside the ring.
-    const nowMs = this.#deps.clock.nowMs();
     const writtenMs = absentWritersOf(members).map(({ untilMs }) => Math.min(nowMs, untilMs));
-    return { ...merged, knownSinceMs: maxOf([merged.knownSinceMs, ...leftMs, ...writtenMs]) };
+    const knownSinceMs = maxOf([merged.knownSinceMs, ...leftMs, ...writtenMs]);
+    return { ...merged, knownSinceMs, ...(writtenMs.length > 0 && { isIncomplete: true }) };
   }
 
   async #read<Result>(read: Read, call: IngesterCall<Result>): Promise<Results<Result>> {
