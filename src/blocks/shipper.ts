@@ -119,8 +119,10 @@ export class Shipper {
     const kept = new Set([...known].filter((ulid) => ulids.includes(ulid)));
     await this.#rememberParts(kept);
     let uploaded = 0;
+    const invalid: unknown[] = [];
     try {
-      for (const ulid of await this.#inOrder(ulids.filter((one) => !kept.has(one)))) {
+      const waiting = ulids.filter((one) => !kept.has(one));
+      for (const ulid of await this.#inOrder(waiting, invalid)) {
         signal?.throwIfAborted();
         if (this.#options.isOwn?.(ulid) === false) continue;
         const meta = await this.#readMeta(ulid);
@@ -149,6 +151,7 @@ export class Shipper {
     }
     const { shipsTombstonesOf = () => true } = this.#options;
     await this.#tombstones.ship(new Set([...kept].filter(shipsTombstonesOf)), signal);
+    if (invalid.length > 0) throw invalid[0];
     return { uploaded };
   }
 
@@ -187,15 +190,19 @@ export class Shipper {
     );
   }
 
-  async #inOrder(ulids: readonly string[]): Promise<readonly string[]> {
+  /** `invalid` gets why Prometheus cannot read a block either. Passing over any other would leave a gap in queries. */
+  async #inOrder(ulids: readonly string[], invalid: unknown[]): Promise<readonly string[]> {
     if (!this.#options.isInTimeOrder) return ulids;
     const blocks: { readonly ulid: string; readonly endMs: number }[] = [];
     for (const ulid of ulids) {
-      // A corrupt one fails in its turn, after the others. Any other that is passed over would leave a gap in queries.
-      const meta = await this.#readMeta(ulid).catch((error: unknown) => {
-        if (!(error instanceof CorruptionError)) throw error;
-      });
-      blocks.push({ ulid, endMs: meta?.maxTimeMs ?? Number.MAX_SAFE_INTEGER });
+      try {
+        const meta = await this.#readMeta(ulid);
+        blocks.push({ ulid, endMs: meta?.maxTimeMs ?? Number.MAX_SAFE_INTEGER });
+      } catch (error) {
+        const isFile = (error as { code?: unknown }).code === "ENOTDIR";
+        if (!isFile && !(error instanceof CorruptionError)) throw error;
+        invalid.push(error);
+      }
     }
     return blocks.sort((left, right) => left.endMs - right.endMs).map(({ ulid }) => ulid);
   }

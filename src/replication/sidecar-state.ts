@@ -24,12 +24,13 @@ export function sidecarState(source: SidecarSource): ReplicaState {
     claim: source.isRefused ? "refused" : source.claimedAtMs,
     dataSinceMs: source.dataSinceMs,
     shippedUntilMs: source.shippedUntilMs,
+    earlier: source.earlier,
   };
 }
 
 /** Unreadable state gets defaults under which the sidecar is queried more often, never less. */
 export function sourceOf(instance: Pick<Instance, "id" | "metadata">): SidecarSource {
-  const { tenant, sourceId, labelSet, labelsJson, claim, dataSinceMs, shippedUntilMs } =
+  const { tenant, sourceId, labelSet, labelsJson, claim, dataSinceMs, shippedUntilMs, earlier } =
     stateOf(instance);
   return {
     tenant: tenant ?? "",
@@ -40,6 +41,7 @@ export function sourceOf(instance: Pick<Instance, "id" | "metadata">): SidecarSo
     isRefused: claim === "refused",
     dataSinceMs: dataSinceMs ?? 0,
     ...(shippedUntilMs !== undefined && { shippedUntilMs }),
+    ...(earlier && { earlier }),
   };
 }
 

@@ -117,6 +117,7 @@ interface Fields {
   claim: number | "refused";
   dataSinceMs: number;
   shippedUntilMs: number;
+  earlier: { readonly untilMs: number; readonly labelSet: string };
 }
 
 /** As a change, undefined removes a field. */
@@ -206,6 +207,11 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   },
   dataSinceMs: number("data_since"),
   shippedUntilMs: number("shipped_until"),
+  earlier: {
+    key: "earlier_uploads",
+    parse: numberAndText((untilMs, labelSet) => ({ untilMs, labelSet })),
+    format: ({ untilMs, labelSet }) => `${untilMs} ${labelSet}`,
+  },
 };
 
 const CODEC_OF = CODECS as Readonly<Record<string, Codec<unknown>>>;

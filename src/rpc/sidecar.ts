@@ -27,6 +27,13 @@ export interface SidecarSource {
   readonly dataSinceMs: number;
   /** The end of its own uploads; 0: none. Earlier releases do not tell. */
   readonly shippedUntilMs?: number | undefined;
+  readonly earlier?: EarlierUploads | undefined;
+}
+
+/** Samples before `untilMs` were uploaded under other labels, the last of them under `labelSet`. */
+export interface EarlierUploads {
+  readonly labelSet: string;
+  readonly untilMs: number;
 }
 
 /**

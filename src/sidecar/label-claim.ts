@@ -77,15 +77,13 @@ export async function claimLabels(
     const readMs = own !== undefined && uploadsUntilMs > 0 ? 0 : await claimant.shippedUntilMs();
     // It never goes back: our clock may be behind, or Prometheus may just have replaced its newest block.
     const shippedUntilMs = Math.max(own?.shipped_until_ms ?? 0, readMs);
-    // Each upload is noted here first, so later ones were made under other labels.
-    const isKept = own !== undefined && shippedUntilMs <= own.uploaded_until_ms;
-    const dataSinceMs = isKept ? own.data_since_ms : shippedUntilMs;
+    const dataSinceMs = own?.data_since_ms ?? shippedUntilMs;
     const claim: Claim = {
       version: 1,
       source: sourceId,
       host,
       labels,
-      claimed_at_ms: isKept ? own.claimed_at_ms : Math.max(nowMs, (found?.claimed_at_ms ?? 0) + 1),
+      claimed_at_ms: isOwn ? found.claimed_at_ms : Math.max(nowMs, (found?.claimed_at_ms ?? 0) + 1),
       expires_at_ms: nowMs + leaseMs,
       data_since_ms: dataSinceMs,
       uploaded_until_ms: Math.max(found?.uploaded_until_ms ?? 0, dataSinceMs, uploadsUntilMs),

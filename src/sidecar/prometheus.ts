@@ -9,6 +9,7 @@ import { compareText } from "../base/text-order.ts";
 import { inSteps, perform, type Share, type Work } from "../base/work.ts";
 import { withoutOwnLabels } from "../blocks/own-labels.ts";
 import type { Labels } from "../model/labels.ts";
+import type { Matcher } from "../model/matchers.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../storage/encoded-series.ts";
 import type { SeriesStore } from "../storage/external-labels.ts";
 import type {
@@ -94,6 +95,10 @@ export class Prometheus implements SeriesStore {
 
   async select(request: SelectRequest): Promise<EncodedSeriesSet> {
     const { matchers, minTimeMs, maxTimeMs, limits, shard, signal, share } = request;
+    // Prometheus would take this matcher for satisfied by its external label.
+    const isIgnored = ({ type, name, value }: Matcher): boolean =>
+      type === "=" && value !== "" && this.#ignored.get(name) === value;
+    if (matchers.some(isIgnored)) return emptySeriesSet();
     const question = { minTimeMs, maxTimeMs, matchers: withNonEmptyMatcher(matchers) };
     const response = await this.#answered("read", async (url): Promise<Uint8Array> => {
       const { status, contentType, body } = await this.#client.exchange({

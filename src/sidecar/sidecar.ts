@@ -18,6 +18,7 @@ import { Shipper } from "../blocks/shipper.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { ExemplarMetadataReads } from "../rpc/exemplars-metadata.ts";
 import {
+  type EarlierUploads,
   type LabelRecord,
   labelSetId,
   type SidecarReads,
@@ -27,6 +28,7 @@ import {
 import { type SeriesStore, withExternalLabels } from "../storage/external-labels.ts";
 import type { HttpByteClient, HttpClient } from "../sys/http-client.ts";
 import { claimLabels, type Standing } from "./label-claim.ts";
+import { noteLabelSet } from "./label-history.ts";
 import { type SidecarMetrics, sidecarMetrics } from "./metrics.ts";
 import type { SidecarOptions } from "./options.ts";
 import { Prometheus } from "./prometheus.ts";
@@ -62,6 +64,7 @@ interface Labelled {
   readonly labelSet: string;
   readonly sourceId: string;
   readonly shipper: Shipper;
+  readonly earlier: EarlierUploads | undefined;
   /** As the bucket last said; undefined: it has not answered yet. */
   standing: Standing | undefined;
   /** The request to the bucket that is under way. */
@@ -237,7 +240,7 @@ export class Sidecar {
     await this.#renew(labelled);
     const shippedUntilMs = await labelled.shipper.shippedUntilMs().catch(() => 0);
     this.#stopped.signal.throwIfAborted();
-    const { labels, labelSet, sourceId, standing } = labelled;
+    const { labels, labelSet, sourceId, standing, earlier } = labelled;
     const held = standing?.kind === "held" ? standing : undefined;
     const source: SidecarSource = {
       tenant: this.tenant,
@@ -248,6 +251,7 @@ export class Sidecar {
       isRefused: standing?.kind === "refused",
       dataSinceMs: held?.dataSinceMs ?? 0,
       shippedUntilMs: Math.max(shippedUntilMs, held?.shippedUntilMs ?? 0),
+      earlier,
     };
     this.#metrics.refused.set(Number(source.isRefused));
     this.#source = source;
@@ -319,8 +323,10 @@ export class Sidecar {
           this.#checkNotRefused(await this.#claim(labelled, maxTimeMs)),
       },
     );
+    const shippedUntilMs = await shipper.shippedUntilMs().catch(() => 0);
+    const earlier = await noteLabelSet(directory, labelSet, shippedUntilMs, this.#deps);
     const unclaimed = { standing: undefined, claiming: undefined };
-    const labelled: Labelled = { labels, labelSet, sourceId, shipper, ...unclaimed };
+    const labelled: Labelled = { labels, labelSet, sourceId, shipper, earlier, ...unclaimed };
     this.#labelled = labelled;
     return labelled;
   }

@@ -295,19 +295,36 @@ test("blocks go up in the order of their samples, and new labels begin where the
   );
 });
 
-test("labels that come back begin where the uploads under the others end", async () => {
+test("it publishes the last uploads under other labels, also when labels come back", async () => {
   const { prometheus, published, newSidecar, cut } = newFixture();
-  for (const [site, hours, since] of [
-    ["a", 2, 0],
-    ["b", 4, 2],
-    ["a", 6, 4],
-    ["a", 8, 4],
+  for (const [site, uploadsUntil, earlier, until] of [
+    ["a", 2, undefined, 0],
+    ["b", 4, "a", 2],
+    ["c", 0, "b", 4],
+    ["a", 6, "b", 4],
+    ["a", 8, "b", 4],
   ] as const) {
     prometheus.yaml = `global: {external_labels: {site: ${site}}}`;
-    await cut([], hours);
+    if (uploadsUntil > 0) await cut([], uploadsUntil);
     await newSidecar().ship();
-    assert.equal(published.at(-1)?.dataSinceMs, since * HOUR_MS);
+    assert.deepEqual(
+      published.at(-1)?.earlier,
+      earlier && { labelSet: labelSetId({ site: earlier }), untilMs: until * HOUR_MS },
+    );
   }
+});
+
+test("after a restore of the bucket, what it has lost is still read from Prometheus", async () => {
+  const { bucket, published, newSidecar, cut } = newFixture();
+  await cut([], 2);
+  await newSidecar().ship();
+  const key = `team-a/sidecar-${published.at(-1)?.labelSet}.json`;
+  const backup = (await bucket.get(key, 1 << 20)) as Uint8Array;
+  await cut([], 4);
+  await newSidecar().ship();
+  await bucket.put(key, backup);
+  await newSidecar().ship();
+  assert.deepEqual([published.at(-1)?.dataSinceMs, published.at(-1)?.earlier], [0, undefined]);
 });
 
 test("empty and reserved external labels are no part of the label set", async () => {
@@ -381,4 +398,14 @@ test("the claim and the name of a data directory of format version 1 are read", 
     published.map(({ claimedAtMs, dataSinceMs }) => [claimedAtMs, dataSinceMs]),
     [[1_700_000_000_000, 7_200_000]],
   );
+});
+
+test("the record of label sets of format version 1 is read", async () => {
+  const { files, published, newSidecar, cut } = newFixture();
+  await cut([], 4);
+  await newSidecar().ship();
+  const fixture = await readFile(new URL("testdata/labels-v1.json", import.meta.url));
+  await files.writeFileAtomic(`${DIRECTORY}/muninn.labels.json`, fixture);
+  await newSidecar().ship();
+  assert.deepEqual(published.at(-1)?.earlier, { labelSet: "0".repeat(32), untilMs: 7_200_000 });
 });

@@ -187,18 +187,24 @@ test("Prometheus is not read for the time of blocks that are hidden or deleted",
 
 test("recent uploads under earlier labels count once, and queries warn until they are indexed", async () => {
   const fixture = new Fixture();
-  fixture.add("eu", "eu", { dataSinceMs: fixture.ago(2), claimedAtMs: fixture.ago(0.1) });
-  const warningsSince = async (hours: number) =>
-    (await fixture.select({ minTimeMs: fixture.ago(hours) })).warnings;
-  for (const hours of [3, 100]) {
-    assert.equal(await warningsSince(hours), undefined);
-    assert.equal(fixture.asked.get("eu"), 2);
-  }
-  fixture.more = { updatedAtMs: fixture.ago(0.2) };
-  assert.match((await warningsSince(3)) ?? "", /may be missing: the bucket index .* sidecar eu/);
+  const earlier = { labelSet: labelSetId({ cluster: "eu" }), untilMs: fixture.ago(2) };
+  fixture.add("us", "us", { earlier });
+  fixture.addBlock("eu", 4);
+  const warningsSince = async (hours: number, matchers: SelectRequest["matchers"] = []) =>
+    (await fixture.select({ minTimeMs: fixture.ago(hours), matchers })).warnings;
+  for (const matchers of [[], EU])
+    assert.match(
+      (await warningsSince(3, matchers)) ?? "",
+      /missing: the bucket index .* sidecar us/,
+    );
   assert.equal(await warningsSince(1), undefined);
   fixture.addBlock("eu", 2);
-  assert.equal(await warningsSince(3), undefined);
+  for (const hours of [3, 100]) {
+    assert.equal(await warningsSince(hours), undefined);
+    assert.equal(fixture.asked.get("us"), 2);
+  }
+  const metadata = withState({}, sidecarState(must(fixture.sidecars[0], "added").source));
+  assert.deepEqual(sourceOf({ id: "us", metadata }).earlier, earlier);
 });
 
 test("without the bucket index, a query that reads Prometheus in full warns", async (t) => {

@@ -46,7 +46,12 @@ export function planSidecars(
   const index = bucket?.index;
   const recentSinceMs = bucket === undefined ? -Infinity : bucket.nowMs - RECENT_MS;
   const reads: SidecarPlan["reads"][number][] = [];
-  const warnings: string[] = [];
+  const warnings = sidecars
+    .filter(({ source }) => bucket !== undefined && lacksEarlierUploads(source, request, index))
+    .map(
+      (sidecar) =>
+        `samples may be missing: the bucket index does not have all that ${describeSidecar(sidecar)} uploaded under its earlier labels`,
+    );
   const matching = sidecars.filter(({ source }) => mayMatch(source, request.matcherSets));
   for (const [labelSet, sameLabels] of Map.groupBy(matching, ({ source }) => source.labelSet)) {
     const [owner] = sameLabels
@@ -57,19 +62,12 @@ export function planSidecars(
       const { source, member, heardAtMs } = sidecar;
       // A block that an earlier release merged may end with an out-of-order block, or with another writer's.
       const uploadedUntilMs = Math.min(indexedUntilMs, source.shippedUntilMs ?? Infinity);
+      const storedUntilMs = Math.max(source.dataSinceMs, source.isRefused ? 0 : uploadedUntilMs);
       const minTimeMs = Math.max(
         request.minTimeMs,
-        Math.min(recentSinceMs, source.isRefused ? 0 : uploadedUntilMs),
-        bucket === undefined ? -Infinity : source.dataSinceMs,
+        Math.min(recentSinceMs, storedUntilMs),
+        (bucket && source.earlier?.untilMs) ?? -Infinity,
       );
-      const isLeftToBucket =
-        Math.max(request.minTimeMs, uploadedUntilMs) < source.dataSinceMs &&
-        uploadedUntilMs <= request.maxTimeMs;
-      if (bucket !== undefined && isLeftToBucket && !isAfterClaim(bucket, source)) {
-        warnings.push(
-          `samples may be missing: the bucket index may not yet have what ${describeSidecar(sidecar)} uploaded before it claimed these labels`,
-        );
-      }
       if (minTimeMs > request.maxTimeMs) continue;
       if (sidecar === owner) reads.push({ sidecar, minTimeMs });
       else if (isServing(member) || minTimeMs <= heardAtMs) warnings.push(leftOut(sidecar));
@@ -78,11 +76,16 @@ export function planSidecars(
   return { reads, warnings };
 }
 
-/** A claim of the future is dated by a wrong clock, and would keep the warning up for as long. */
-function isAfterClaim({ index, nowMs }: BucketRead, { claimedAtMs }: SidecarSource): boolean {
-  return (
-    index !== undefined && (index.updatedAtMs > claimedAtMs || claimedAtMs > nowMs + RECENT_MS)
-  );
+/** Its earlier labels are not known here, so the request may match them. */
+function lacksEarlierUploads(
+  { labelSet, earlier }: SidecarSource,
+  { minTimeMs, maxTimeMs }: Pick<MatchRequest, "minTimeMs" | "maxTimeMs">,
+  index: BucketIndex | undefined,
+): boolean {
+  if (earlier === undefined) return false;
+  const ends = index && blockEnds(index);
+  const indexedUntilMs = Math.max(ends?.get(earlier.labelSet) ?? 0, ends?.get(labelSet) ?? 0);
+  return Math.max(minTimeMs, indexedUntilMs) < earlier.untilMs && indexedUntilMs <= maxTimeMs;
 }
 
 function leftOut(sidecar: KnownSidecar): string {

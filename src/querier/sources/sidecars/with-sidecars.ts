@@ -127,7 +127,7 @@ export class WithSidecars implements Queryable {
   ): Promise<BucketIndex | undefined> {
     const { indexes } = this.#deps;
     if (minTimeMs >= nowMs - RECENT_MS) {
-      const isNeeded = known.some(({ source }) => source.dataSinceMs > minTimeMs);
+      const isNeeded = known.some(({ source }) => (source.earlier?.untilMs ?? 0) > minTimeMs);
       return isNeeded ? await indexes.getSoon(tenant) : undefined;
     }
     return await indexes.get(tenant).catch((error: unknown) => {
