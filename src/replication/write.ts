@@ -137,7 +137,7 @@ export function awaitQuorum<Response>(
     timeoutMs === undefined
       ? undefined
       : clock.after(timeoutMs, () => {
-          const text = `no response within ${Math.round(timeoutMs)} ms`;
+          const text = `no response within ${Math.max(0, Math.round(timeoutMs))} ms`;
           for (const target of pending) onError(target, new OpError("ingester-timeout", text));
         });
   for (const target of plan.targets) {

@@ -79,3 +79,7 @@ export function sourcesOf({ stored: { group } }: GroupPlan): Set<string> {
 export function evaluationTimeMs({ intervalMs, phaseMs }: GroupPlan, timeMs: number): number {
   return Math.floor((timeMs - phaseMs) / intervalMs) * intervalMs + phaseMs;
 }
+
+export function hasSameTimes(left: GroupPlan, right: GroupPlan): boolean {
+  return left.intervalMs === right.intervalMs && left.phaseMs === right.phaseMs;
+}

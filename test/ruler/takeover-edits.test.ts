@@ -141,6 +141,8 @@ for (const [before, edit] of [
   [{ interval: "15s" }, { interval: "2s" }],
   [{ interval: "2s" }, { interval: "1500ms" }],
   [{ interval: "2s" }, { interval: "1m" }],
+  [{ interval: "2s", align_evaluation_time_on_interval: true }, { interval: "2s" }],
+  [{ interval: "2s" }, { interval: "2s", align_evaluation_time_on_interval: true }],
   [
     { interval: "2s", query_offset: "4s" },
     { interval: "2s", query_offset: "1s" },
@@ -163,4 +165,35 @@ for (const [before, edit] of [
       assert.deepEqual(old.at(-1), [first, "stale"], `edited at ${second}`);
     }
   });
+}
+
+for (const edit of [{ interval: "1500ms" }, { query_offset: "1s" }]) {
+  for (const who of ["first", "second"]) {
+    test(`no new series precedes the ${who} owner's marker after ${JSON.stringify(edit)}`, async () => {
+      const world = new World();
+      const group = { ...HASHED, interval: "2s", query_offset: "4s" };
+      world.scripts.set("up", () => [sample({})]);
+      await world.put([record("old")], group);
+      await world.start("a");
+      await world.until(85);
+      const { put } = world.bucket;
+      world.bucket.put = async (key, ...rest) =>
+        key.includes("progress/") ? undefined : await put.call(world.bucket, key, ...rest);
+      await world.until(95);
+      if (who === "first") await world.put([record("new")], group);
+      await world.until(100);
+      world.kill("a");
+      await world.put([record("new")], { ...group, ...edit });
+      if (who === "second") {
+        await world.start("a");
+        await world.until(105);
+        world.kill("a");
+      }
+      await world.start("a");
+      await world.until(150);
+      const times = world.samples('r{env="new"}').map(([second]) => second);
+      assert.deepEqual(world.samples('r{env="old"}').at(-1), [Math.min(...times), "stale"]);
+      assert.ok(Math.max(...times) > 140);
+    });
+  }
 }

@@ -108,12 +108,35 @@ export async function findReplaced(
   const [last, second] = [...byLastMs].filter(([, some]) =>
     some.some(({ labels }) => former.has(labelsKey(labels))),
   );
-  if (doubt !== undefined || last === undefined || second !== undefined) return;
+  if (doubt !== undefined || second !== undefined) return;
+  if (last === undefined) {
+    // An earlier owner has applied the edit and ended them.
+    const isLive = async (atMs: number): Promise<boolean> => {
+      const live = { query: selectorOf(byName), timeMs: atMs, lookbackMs: atMs - storedMs + 1 };
+      const found = await readBack(io, plan.stored, state, live, signal);
+      return found.samples.some(({ labels }) => former.has(labelsKey(labels)));
+    };
+    state.replacedUntilMs = await lastTimeWhen(isLive, storedMs, timeMs);
+    return;
+  }
   const [lastMs, replaced] = last;
   if (lastMs > latestMs || replaced.some(isOwn)) return;
   state.series = new Map(replaced.map(({ labels }) => [labelsKey(labels), labels]));
   state.replacedUntilMs = lastMs;
   state.repeatsUntilMs = Math.max(state.repeatsUntilMs, lastMs + plan.offsetMs);
+}
+
+/** By bisection, because no stable function returns the time of a stale marker. It holds at `fromMs`, and not at `toMs`. */
+async function lastTimeWhen(
+  holds: (timeMs: number) => Promise<boolean>,
+  fromMs: number,
+  toMs: number,
+): Promise<number> {
+  if (toMs - fromMs <= 1) return fromMs;
+  const middleMs = Math.floor((fromMs + toMs) / 2);
+  return (await holds(middleMs))
+    ? await lastTimeWhen(holds, middleMs, toMs)
+    : await lastTimeWhen(holds, fromMs, middleMs);
 }
 
 /**
