@@ -25,6 +25,8 @@ interface Moment {
 
 interface Noted {
   knownSince: Moment;
+  /** Hours were forgotten. */
+  isIncomplete: boolean;
   /** When it changed last, by the start of the hour; in the order of changes. */
   readonly hours: Map<number, Moment>;
 }
@@ -33,6 +35,7 @@ export class LateLog {
   readonly #clock: Clock;
   /** For tenants without an entry. */
   #knownSince: Moment;
+  #isIncomplete = false;
   #latestMs = Number.NEGATIVE_INFINITY;
   readonly #tenants = new Map<string, Noted>();
 
@@ -51,9 +54,11 @@ export class LateLog {
     if (this.#tenants.size >= TENANTS_MAX) {
       this.#tenants.clear();
       this.#knownSince = this.#now();
+      this.#isIncomplete = true;
     }
     const noted = this.#tenants.get(tenant) ?? {
       knownSince: this.#knownSince,
+      isIncomplete: this.#isIncomplete,
       hours: new Map(),
     };
     this.#tenants.set(tenant, noted);
@@ -66,6 +71,7 @@ export class LateLog {
       hours.delete(at * HOUR_MS);
       hours.set(at * HOUR_MS, now);
     }
+    noted.isIncomplete ||= firstMs > oldestMs || hours.size > HOURS_MAX;
     for (const [startMs, changed] of hours) {
       if (hours.size <= HOURS_MAX) break;
       hours.delete(startMs);
@@ -74,10 +80,15 @@ export class LateLog {
   }
 
   of(tenant: string): LateSamples {
-    const { knownSince = this.#knownSince, hours = [] } = this.#tenants.get(tenant) ?? {};
+    const {
+      knownSince = this.#knownSince,
+      isIncomplete = this.#isIncomplete,
+      hours = [],
+    } = this.#tenants.get(tenant) ?? {};
     const changes = new Map([...hours].map(([startMs, at]) => [startMs, this.#timeMs(at)]));
     return {
       knownSinceMs: this.#timeMs(knownSince),
+      ...(isIncomplete && { isIncomplete }),
       hours: lateHours(changes),
       nowMs: this.nowMs(),
     };

@@ -1,6 +1,7 @@
 /** What ingesters say about samples that came when answers about their time could be kept already. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { decodeLateSamples } from "../../src/rpc/http/messages.ts";
 import { LateLog } from "../../src/storage/late-log.ts";
 import { HOUR_MS, mergeLateSamples } from "../../src/storage/late-samples.ts";
 import { TestClock } from "../testkit/test-clock.ts";
@@ -62,9 +63,11 @@ test("what is forgotten is said to be unknown", async () => {
     log.note("t", { oldestMs: hour * HOUR_MS, newestMs: hour * HOUR_MS });
   }
   assert.deepEqual([log.of("t").hours.length, log.of("t").knownSinceMs], [2000, START_MS]);
+  assert.equal(log.of("t").isIncomplete, undefined);
   await clock.advance(MINUTE_MS);
   log.note("t", { oldestMs: 2000 * HOUR_MS, newestMs: 2001 * HOUR_MS });
   assert.equal(log.of("t").hours.length, 2000);
+  assert.equal(decodeLateSamples(Buffer.from(JSON.stringify(log.of("t")))).isIncomplete, true);
   assert.equal(log.of("t").knownSinceMs, START_MS + MINUTE_MS);
   await clock.advance(MINUTE_MS);
   log.note("t", { oldestMs: -1e14, newestMs: 0 });

@@ -28,6 +28,7 @@ class Frontend {
   tenantDeletedAtMs: number | undefined;
   retentionMs = 0;
   ingestersBehindMs = 0;
+  warnsUntilMs = -Infinity;
   readonly clock: TestClock;
   readonly #source: InvalidationSource;
 
@@ -36,7 +37,9 @@ class Frontend {
     this.#source = new InvalidationSource({
       ingesters: {
         lateSamples: async () => {
-          return { knownSinceMs: 0, hours: [], nowMs: this.clock.nowMs() - this.ingestersBehindMs };
+          const nowMs = this.clock.nowMs() - this.ingestersBehindMs;
+          const warnsFrom = (minTimeMs: number) => minTimeMs <= this.warnsUntilMs;
+          return { knownSinceMs: 0, hours: [], nowMs, warnsFrom };
         },
       },
       indexes: {
@@ -202,4 +205,10 @@ test("a frontend whose clock is ahead of the ingesters' does not use the cache",
     frontend.ingestersBehindMs = behindMs;
     assert.equal((await frontend.mark()) !== undefined, isUsed);
   }
+});
+
+test("no result is served for a time at which queries warn of samples outside the ring", async () => {
+  const frontend = new Frontend(100);
+  assert.equal(await frontend.survives(() => (frontend.warnsUntilMs = RANGE.minTimeMs - 1)), true);
+  assert.equal(await frontend.survives(() => (frontend.warnsUntilMs = RANGE.minTimeMs)), false);
 });

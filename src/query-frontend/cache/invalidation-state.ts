@@ -97,6 +97,7 @@ export class InvalidationSource {
       isDeleting: all.some(({ isDeleting }) => isDeleting),
       hasViews: (views) => [...views].every((view) => isOwnView(view, byTenant)),
       blocksMark: (range) => {
+        if (late.some(({ warnsFrom }) => warnsFrom?.(range.minTimeMs))) return NEVER_VALID;
         const texts = all.map(({ textOf }) => textOf(range));
         if (texts.includes(undefined)) return NEVER_VALID;
         return createHash("sha256").update(JSON.stringify(texts)).digest("base64url");

@@ -245,6 +245,7 @@ export function decodePushResponse(body: Buffer): PushResponse {
 
 const lateSamples = z.object({
   knownSinceMs: z.number(),
+  isIncomplete: z.literal(true).optional(),
   hours: z.array(z.object({ startMs: z.number(), changedAtMs: z.number() })),
   nowMs: z.number().optional(),
 });
