@@ -92,16 +92,15 @@ export class Shipper {
   }
 
   /**
-   * How far uploads are known to have come; 0: not at all. Uploaded blocks that can no longer be read, that end in the future
-   * or that are out of order prove nothing.
+   * How far uploads are known to have come; 0: not at all. Uploaded blocks that can no longer be read prove nothing.
    */
   async shippedUntilMs(): Promise<number> {
     const nowMs = this.#deps.clock.nowMs();
     let untilMs = 0;
     for (const ulid of this.#shipped ?? (await this.#read())) {
       const meta = await this.#readMeta(ulid).catch(() => undefined);
-      if (meta === undefined || meta.compaction.hints?.includes(OUT_OF_ORDER_HINT)) continue;
-      if (meta.maxTimeMs <= nowMs) untilMs = Math.max(untilMs, meta.maxTimeMs);
+      if (meta !== undefined && isProgress(meta, nowMs))
+        untilMs = Math.max(untilMs, meta.maxTimeMs);
     }
     return untilMs;
   }
@@ -303,6 +302,11 @@ function isMadeOf(
 
 function isSame(left: ReadonlySet<string>, right: ReadonlySet<string>): boolean {
   return left.size === right.size && [...left].every((ulid) => right.has(ulid));
+}
+
+/** A block that is out of order or ends in the future says nothing of how far uploads have come. */
+export function isProgress({ compaction, maxTimeMs }: BlockMeta, nowMs: number): boolean {
+  return maxTimeMs <= nowMs && compaction.hints?.includes(OUT_OF_ORDER_HINT) !== true;
 }
 
 async function readIfThere(files: FileSystem, path: string): Promise<Uint8Array | undefined> {

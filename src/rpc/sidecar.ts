@@ -30,7 +30,7 @@ export interface SidecarSource {
   readonly earlier?: EarlierUploads | undefined;
 }
 
-/** Samples before `untilMs` were uploaded under other labels, the last of them under `labelSet`. */
+/** Samples before `untilMs` were uploaded under other labels, the last of them under `labelSet`; "": unknown. */
 export interface EarlierUploads {
   readonly labelSet: string;
   readonly untilMs: number;

@@ -1,60 +1,72 @@
 /**
- * The label set under which a Prometheus uploaded before it got its present one. Prometheus returns those samples with its present
- * labels, so queries that also read them from the bucket would count them twice.
+ * The label sets under which a Prometheus' blocks were uploaded (docs/formats/sidecar.md). Prometheus returns all samples with its
+ * present labels, so queries would count twice those that the bucket has under others.
  */
 import { z } from "zod";
-import { errorMessage } from "../base/errors.ts";
+import { errorMessage, OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import type { EarlierUploads } from "../rpc/sidecar.ts";
 
 const LABELS_FILE = "muninn.labels.json";
 
-const labelsFile = z.object({
-  version: z.literal(1),
-  label_set: z.string(),
-  earlier: z.object({ label_set: z.string(), until_ms: z.number() }).optional(),
-});
+const uploads = z.object({ label_set: z.string(), until_ms: z.number() });
+const labelsFile = z.object({ version: z.literal(1), last: uploads, earlier: uploads.optional() });
+
+type Stored = z.infer<typeof labelsFile>;
 
 interface Dependencies {
   readonly files: FileSystem;
   readonly logger: Logger;
 }
 
-/** Call it before the first upload under `labelSet`. Rejects if the file cannot be read. */
-export async function noteLabelSet(
-  directory: string,
-  labelSet: string,
-  shippedUntilMs: number,
-  { files, logger }: Dependencies,
-): Promise<EarlierUploads | undefined> {
-  const file = `${directory}/${LABELS_FILE}`;
-  const found = await read(files, file);
-  let earlier = found?.earlier;
-  if (found && found.label_set !== labelSet && shippedUntilMs > (earlier?.until_ms ?? 0)) {
-    earlier = { label_set: found.label_set, until_ms: shippedUntilMs };
-  }
-  if (found?.label_set !== labelSet) {
-    const text = JSON.stringify({ version: 1, label_set: labelSet, earlier });
-    // Queries need no access to the directory.
-    await files.writeFileAtomic(file, new TextEncoder().encode(text)).catch((error: unknown) => {
-      const fields = { file, reason: errorMessage(error) };
-      logger.warn(fields, "cannot record the external labels; a change may count samples twice");
-    });
-  }
-  return earlier && { labelSet: earlier.label_set, untilMs: earlier.until_ms };
-}
+export class LabelHistory {
+  readonly #file: string;
+  readonly #deps: Dependencies;
+  #stored: Stored | undefined;
 
-async function read(
-  files: FileSystem,
-  file: string,
-): Promise<z.infer<typeof labelsFile> | undefined> {
-  try {
-    return labelsFile.parse(JSON.parse(new TextDecoder().decode(await files.readFile(file))));
-  } catch (cause) {
-    if ((cause as { code?: unknown }).code === "ENOENT") return undefined;
-    throw new Error(`${file} cannot be read; restore or remove it: ${errorMessage(cause)}`, {
-      cause,
+  private constructor(file: string, stored: Stored | undefined, deps: Dependencies) {
+    this.#file = file;
+    this.#stored = stored;
+    this.#deps = deps;
+  }
+
+  static async open(directory: string, deps: Dependencies): Promise<LabelHistory> {
+    const file = `${directory}/${LABELS_FILE}`;
+    try {
+      const text = new TextDecoder().decode(await deps.files.readFile(file));
+      return new LabelHistory(file, labelsFile.parse(JSON.parse(text)), deps);
+    } catch (cause) {
+      const isAbsent = (cause as { code?: unknown }).code === "ENOENT";
+      if (isAbsent) return new LabelHistory(file, undefined, deps);
+      const message = `${file} cannot be read; restore or remove it: ${errorMessage(cause)}`;
+      throw new OpError("sidecar-unavailable", message, {}, { cause });
+    }
+  }
+
+  /** `dataSinceMs`: that of the claim. Without a record, the labels of the uploads before it are unknown. */
+  earlierThan(labelSet: string, dataSinceMs: number): EarlierUploads | undefined {
+    const stored = this.#stored;
+    if (stored === undefined) {
+      return dataSinceMs > 0 ? { labelSet: "", untilMs: dataSinceMs } : undefined;
+    }
+    const earlier = stored.last.label_set === labelSet ? stored.earlier : stored.last;
+    return earlier && { labelSet: earlier.label_set, untilMs: earlier.until_ms };
+  }
+
+  /** Before the upload of an in-order block that ends at `endMs`. */
+  async noteUpload(labelSet: string, dataSinceMs: number, endMs: number): Promise<void> {
+    const { files, logger } = this.#deps;
+    const earlier = this.earlierThan(labelSet, dataSinceMs);
+    this.#stored = {
+      version: 1,
+      last: { label_set: labelSet, until_ms: Math.max(endMs, this.#stored?.last.until_ms ?? 0) },
+      earlier: earlier && { label_set: earlier.labelSet, until_ms: earlier.untilMs },
+    };
+    const bytes = new TextEncoder().encode(JSON.stringify(this.#stored));
+    await files.writeFileAtomic(this.#file, bytes).catch((error: unknown) => {
+      const fields = { file: this.#file, reason: errorMessage(error) };
+      logger.warn(fields, "cannot record the external labels; a change may count samples twice");
     });
   }
 }

@@ -14,11 +14,10 @@ import type { Registry } from "prom-client";
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import { Turns } from "../base/turns.ts";
-import { Shipper } from "../blocks/shipper.ts";
+import { isProgress, Shipper } from "../blocks/shipper.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { ExemplarMetadataReads } from "../rpc/exemplars-metadata.ts";
 import {
-  type EarlierUploads,
   type LabelRecord,
   labelSetId,
   type SidecarReads,
@@ -27,8 +26,9 @@ import {
 } from "../rpc/sidecar.ts";
 import { type SeriesStore, withExternalLabels } from "../storage/external-labels.ts";
 import type { HttpByteClient, HttpClient } from "../sys/http-client.ts";
+import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { claimLabels, type Standing } from "./label-claim.ts";
-import { noteLabelSet } from "./label-history.ts";
+import { LabelHistory } from "./label-history.ts";
 import { type SidecarMetrics, sidecarMetrics } from "./metrics.ts";
 import type { SidecarOptions } from "./options.ts";
 import { Prometheus } from "./prometheus.ts";
@@ -64,7 +64,7 @@ interface Labelled {
   readonly labelSet: string;
   readonly sourceId: string;
   readonly shipper: Shipper;
-  readonly earlier: EarlierUploads | undefined;
+  readonly history: LabelHistory;
   /** As the bucket last said; undefined: it has not answered yet. */
   standing: Standing | undefined;
   /** The request to the bucket that is under way. */
@@ -240,7 +240,7 @@ export class Sidecar {
     await this.#renew(labelled);
     const shippedUntilMs = await labelled.shipper.shippedUntilMs().catch(() => 0);
     this.#stopped.signal.throwIfAborted();
-    const { labels, labelSet, sourceId, standing, earlier } = labelled;
+    const { labels, labelSet, sourceId, standing, history } = labelled;
     const held = standing?.kind === "held" ? standing : undefined;
     const source: SidecarSource = {
       tenant: this.tenant,
@@ -251,7 +251,7 @@ export class Sidecar {
       isRefused: standing?.kind === "refused",
       dataSinceMs: held?.dataSinceMs ?? 0,
       shippedUntilMs: Math.max(shippedUntilMs, held?.shippedUntilMs ?? 0),
-      earlier,
+      earlier: history.earlierThan(labelSet, held?.dataSinceMs ?? 0),
     };
     this.#metrics.refused.set(Number(source.isRefused));
     this.#source = source;
@@ -294,6 +294,14 @@ export class Sidecar {
     return labelled.standing;
   }
 
+  async #beforeUpload(labelled: Labelled, meta: BlockMeta): Promise<void> {
+    const standing = await this.#claim(labelled, meta.maxTimeMs);
+    this.#checkNotRefused(standing);
+    if (labelled !== this.#labelled) throw new Error("the external labels have just changed");
+    if (standing.kind !== "held" || !isProgress(meta, this.#deps.clock.nowMs())) return;
+    await labelled.history.noteUpload(labelled.labelSet, standing.dataSinceMs, meta.maxTimeMs);
+  }
+
   /** Labels last until Prometheus says others: what it has written can be uploaded while it is down. */
   async #readLabels(): Promise<Labelled> {
     const { logger } = this.#deps;
@@ -312,6 +320,7 @@ export class Sidecar {
     if (known?.labelSet === labelSet) return known;
     const { tenant, tsdbDirectory: directory } = this.#options;
     const sourceId = known?.sourceId ?? (await sourceIdOf(directory, this.#deps));
+    const history = known?.history ?? (await LabelHistory.open(directory, this.#deps));
     logger.info({ tenant, directory, labels }, "uploading the blocks of a Prometheus");
     if (Object.keys(labels).length === 0) logger.warn({ tenant }, NO_LABELS);
     const shipper = new Shipper(
@@ -319,14 +328,11 @@ export class Sidecar {
       {
         ...this.#deps,
         metrics: this.#metrics,
-        beforeUpload: async (_tenant, _ulid, { maxTimeMs }) =>
-          this.#checkNotRefused(await this.#claim(labelled, maxTimeMs)),
+        beforeUpload: (_tenant, _ulid, meta) => this.#beforeUpload(labelled, meta),
       },
     );
-    const shippedUntilMs = await shipper.shippedUntilMs().catch(() => 0);
-    const earlier = await noteLabelSet(directory, labelSet, shippedUntilMs, this.#deps);
     const unclaimed = { standing: undefined, claiming: undefined };
-    const labelled: Labelled = { labels, labelSet, sourceId, shipper, earlier, ...unclaimed };
+    const labelled: Labelled = { labels, labelSet, sourceId, shipper, history, ...unclaimed };
     this.#labelled = labelled;
     return labelled;
   }

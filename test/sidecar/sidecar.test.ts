@@ -314,6 +314,43 @@ test("it publishes the last uploads under other labels, also when labels come ba
   }
 });
 
+test("a change of labels ends the uploads under the old ones, and counts the one in flight", async () => {
+  const { clock, bucket, prometheus, published, newSidecar, cut, metaOf } = newFixture();
+  const [first, second] = [await cut([], 2), await cut([], 4)];
+  const slow = Promise.withResolvers<void>();
+  const put = bucket.put.bind(bucket);
+  bucket.put = async (key, ...rest) => {
+    if (key.endsWith(`${first}/meta.json`)) await slow.promise;
+    await put(key, ...rest);
+  };
+  prometheus.yaml = "global: {external_labels: {site: a}}";
+  const sidecar = newSidecar();
+  await sidecar.start();
+  await clock.advance(1000);
+  prometheus.yaml = "global: {external_labels: {site: b}}";
+  await clock.advance(30_000);
+  const earlier = { labelSet: labelSetId({ site: "a" }), untilMs: 2 * HOUR_MS };
+  assert.deepEqual(published.at(-1)?.earlier, earlier);
+  slow.resolve();
+  await sidecar.ship();
+  assert.deepEqual((await metaOf(second)).thanos?.labels, { site: "b" });
+  assert.deepEqual(published.at(-1)?.earlier, earlier);
+  await sidecar.stop();
+});
+
+test("uploads of an earlier release before a change of labels count as under unknown ones", async () => {
+  const { files, prometheus, published, newSidecar, cut } = newFixture();
+  await cut([], 2);
+  await newSidecar().ship();
+  await files.remove(`${DIRECTORY}/muninn.labels.json`);
+  prometheus.yaml = "global: {external_labels: {site: b}}";
+  await cut([], 4);
+  for (const sidecar of [newSidecar(), newSidecar()]) {
+    await sidecar.ship();
+    assert.deepEqual(published.at(-1)?.earlier, { labelSet: "", untilMs: 2 * HOUR_MS });
+  }
+});
+
 test("after a restore of the bucket, what it has lost is still read from Prometheus", async () => {
   const { bucket, published, newSidecar, cut } = newFixture();
   await cut([], 2);
