@@ -20,7 +20,7 @@ import { outageOf } from "./eval/stored-alerts.ts";
 import { GroupReport } from "./group-report.ts";
 import { followLastOwner, type OwnerTimes } from "./last-owner.ts";
 import type { GroupCounts } from "./metrics.ts";
-import { evaluationTimeMs, type GroupPlan, hasSameTimes } from "./plan.ts";
+import { evaluationTimeMs, type GroupPlan, hasSameSchedule } from "./plan.ts";
 import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
 import { SharedAlerts } from "./shared-alerts.ts";
 import type { Found } from "./state-reader.ts";
@@ -180,8 +180,7 @@ export class GroupRunner {
       const nowMs = clock.nowMs();
       const before = this.evaluator.plan;
       this.#applyPlan(nowMs);
-      const { plan } = this.evaluator;
-      if (!hasSameTimes(plan, before) || plan.offsetMs !== before.offsetMs) {
+      if (!hasSameSchedule(this.evaluator.plan, before)) {
         await this.#keepingAlertsAlive(this.#storeSchedule());
         continue;
       }
@@ -266,7 +265,7 @@ export class GroupRunner {
     if (before === this.#plan) return;
     if (this.#doneMs < Math.min(this.#takenOverMs, evaluationTimeMs(before, nowMs))) return;
     // The times of a new schedule were not missed.
-    if (!hasSameTimes(before, this.#plan)) {
+    if (before.intervalMs !== this.#plan.intervalMs) {
       const owedMs = evaluationTimeMs(before, this.#doneMs) + before.intervalMs;
       this.#doneMs = Math.min(nowMs, owedMs - 1);
       for (const state of this.evaluator.rules) {

@@ -80,6 +80,10 @@ export function evaluationTimeMs({ intervalMs, phaseMs }: GroupPlan, timeMs: num
   return Math.floor((timeMs - phaseMs) / intervalMs) * intervalMs + phaseMs;
 }
 
-export function hasSameTimes(left: GroupPlan, right: GroupPlan): boolean {
-  return left.intervalMs === right.intervalMs && left.phaseMs === right.phaseMs;
+export function hasSameSchedule(left: GroupPlan, right: GroupPlan): boolean {
+  return (
+    left.intervalMs === right.intervalMs &&
+    left.phaseMs === right.phaseMs &&
+    left.offsetMs === right.offsetMs
+  );
 }

@@ -322,7 +322,7 @@ export class World {
       });
       if (inner === undefined) return found;
       return found.map(({ labels, second }) => ({
-        labels: labels.filter(({ name }) => name !== "__name__"),
+        labels: labels.filter(({ name }) => !["__name__", "__type__", "__unit__"].includes(name)),
         value: START_MS / 1000 + second,
       }));
     };

@@ -197,3 +197,35 @@ for (const edit of [{ interval: "1500ms" }, { query_offset: "1s" }]) {
     });
   }
 }
+
+test("old series with a type label end where new labels begin", async () => {
+  const world = new World();
+  await world.put([{ ...record("old"), expr: "typed" }], HASHED);
+  world.scripts.set("typed", () => [sample({ __type__: "gauge" })]);
+  await killed(world);
+  const old = world.samples('r{__type__="gauge", env="old"}');
+  await world.until(140);
+  await world.put([{ ...record("new"), expr: "typed" }], HASHED);
+  await world.start("a");
+  await world.until(200);
+  const first = world.samples('r{__type__="gauge", env="new"}')[0]?.[0] ?? 0;
+  assert.equal(Math.round(first - (old.at(-1)?.[0] ?? 0)), 10);
+  assert.deepEqual(world.samples('r{__type__="gauge", env="old"}'), [...old, [first, "stale"]]);
+});
+
+test("a change of alignment leaves at most an interval between samples", async () => {
+  for (let second = 100; second < 110; second++) {
+    const world = new World();
+    world.scripts.set("up", () => [sample({})]);
+    await world.put([record("old")], HASHED);
+    await world.start("a");
+    await world.until(second + 0.5);
+    await world.put([record("old")]);
+    await world.until(150);
+    const times = world.samples('r{env="old"}').map(([time]) => time);
+    assert.ok(
+      times.every((time, at) => time - (times[at - 1] ?? time) < 10.001),
+      times.join(),
+    );
+  }
+});

@@ -6,7 +6,7 @@ import type { Sample } from "../../promql/engine/result-vector.ts";
 import type { VectorRequest } from "../../query/vector-service.ts";
 import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
-import { labelsKey } from "./label-sets.ts";
+import { keyWithoutMetadata, labelsKey } from "./label-sets.ts";
 import { selectorOf } from "./recorded-series.ts";
 import { queryOwn, type RuleIo } from "./rule-io.ts";
 
@@ -74,7 +74,7 @@ export async function lastWritten(
   for (const timeMs of times.slice(0, TIMES_TRIED_MAX)) {
     const own = await resultAt(timeMs).catch(() => undefined);
     if (own === undefined) break;
-    const written = own.flatMap(({ labels }) => lastMs.get(keyWithoutName(labels)) ?? []);
+    const written = own.flatMap(({ labels }) => lastMs.get(keyWithoutMetadata(labels)) ?? []);
     if (written.length > 0) return { timeMs: maxOf(written), isProven: true };
   }
   const timeMs =

@@ -9,7 +9,7 @@ import type { Rule } from "../rules/types.ts";
 import type { StoredGroup } from "../store/source.ts";
 import { BRIDGED_MS, LOOKBACK_MS } from "./gaps.ts";
 import type { MayEnd } from "./group-writer.ts";
-import { labelsKey, overlaid } from "./label-sets.ts";
+import { keyWithoutMetadata, labelsKey } from "./label-sets.ts";
 import { matcherText } from "./rule-inputs.ts";
 import { type OwnSamples, queryOwn, type RuleIo } from "./rule-io.ts";
 import type { RuleState, SampleTimes } from "./rule-state.ts";
@@ -96,29 +96,31 @@ export async function findReplaced(
   const former = new Set(named.samples.filter(isUnclaimed).map(({ labels }) => labelsKey(labels)));
   const timeMs = clock.nowMs();
   if (named.doubt !== undefined || former.size === 0 || timeMs < storedMs) return;
-  const query = `timestamp(${selectorOf(byName)})`;
-  const request = { query, timeMs, lookbackMs: timeMs - storedMs + 1 };
-  const { samples, doubt } = await readBack(io, plan.stored, state, request, signal);
-  const name = [{ name: METRIC_NAME, value: byName.name }];
-  const byLastMs = Map.groupBy(
-    samples.map((one) => ({ ...one, labels: overlaid(one.labels, name) })).filter(isUnclaimed),
-    ({ value }) => Math.round(Number(value) * 1000),
-  );
-  // A rule writes all its series at once. Any other time shows a sender.
-  const [last, second] = [...byLastMs].filter(([, some]) =>
-    some.some(({ labels }) => former.has(labelsKey(labels))),
-  );
-  if (doubt !== undefined || second !== undefined) return;
-  if (last === undefined) {
+  const readAt = (atMs: number, query = selectorOf(byName)): Promise<OwnSamples> => {
+    const request = { query, timeMs: atMs, lookbackMs: atMs - storedMs + 1 };
+    return readBack(io, plan.stored, state, request, signal);
+  };
+  const hasFormer = (some: readonly Sample[]): boolean =>
+    some.some(({ labels }) => former.has(labelsKey(labels)));
+  const live = await readAt(timeMs);
+  if (live.doubt !== undefined) return;
+  if (!hasFormer(live.samples)) {
     // An earlier owner has applied the edit and ended them.
-    const isLive = async (atMs: number): Promise<boolean> => {
-      const live = { query: selectorOf(byName), timeMs: atMs, lookbackMs: atMs - storedMs + 1 };
-      const found = await readBack(io, plan.stored, state, live, signal);
-      return found.samples.some(({ labels }) => former.has(labelsKey(labels)));
+    const isLive = async (atMs: number): Promise<boolean | undefined> => {
+      const found = await readAt(atMs);
+      return found.doubt === undefined ? hasFormer(found.samples) : undefined;
     };
     state.replacedUntilMs = await lastTimeWhen(isLive, storedMs, timeMs);
     return;
   }
+  const { samples, doubt } = await readAt(timeMs, `timestamp(${selectorOf(byName)})`);
+  const times = new Map(samples.map(({ labels, value }) => [labelsKey(labels), Number(value)]));
+  const byLastMs = Map.groupBy(live.samples.filter(isUnclaimed), ({ labels }) =>
+    Math.round((times.get(keyWithoutMetadata(labels)) ?? Infinity) * 1000),
+  );
+  // A rule writes all its series at once. Any other time shows a sender.
+  const [last, second] = [...byLastMs].filter(([, some]) => hasFormer(some));
+  if (doubt !== undefined || last === undefined || second !== undefined) return;
   const [lastMs, replaced] = last;
   if (lastMs > latestMs || replaced.some(isOwn)) return;
   state.series = new Map(replaced.map(({ labels }) => [labelsKey(labels), labels]));
@@ -126,15 +128,17 @@ export async function findReplaced(
   state.repeatsUntilMs = Math.max(state.repeatsUntilMs, lastMs + plan.offsetMs);
 }
 
-/** By bisection, because no stable function returns the time of a stale marker. It holds at `fromMs`, and not at `toMs`. */
+/** By bisection, because no stable function returns the time of a stale marker. It holds at `fromMs`, and not at `toMs`. Stops in doubt. */
 async function lastTimeWhen(
-  holds: (timeMs: number) => Promise<boolean>,
+  holds: (timeMs: number) => Promise<boolean | undefined>,
   fromMs: number,
   toMs: number,
 ): Promise<number> {
   if (toMs - fromMs <= 1) return fromMs;
   const middleMs = Math.floor((fromMs + toMs) / 2);
-  return (await holds(middleMs))
+  const isHeld = await holds(middleMs);
+  if (isHeld === undefined) return fromMs;
+  return isHeld
     ? await lastTimeWhen(holds, middleMs, toMs)
     : await lastTimeWhen(holds, fromMs, middleMs);
 }
