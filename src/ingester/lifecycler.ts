@@ -42,6 +42,8 @@ export class Lifecycler {
   #isPrepared = false;
   #unregister: boolean;
   #isShutDown = false;
+  /** The departure that a shutdown request has begun. */
+  #shuttingDown: Promise<void> | undefined;
   #isDraining = false;
   #hasFailedFlush = false;
 
@@ -92,6 +94,7 @@ export class Lifecycler {
   /** Pushes and queries are still served while the others are notified. */
   async leave(): Promise<void> {
     const { member, publisher, writers, ingester, files } = this.#deps;
+    await this.#shuttingDown?.catch(() => undefined);
     publisher?.stop();
     const isFlushed = this.#isPrepared && !this.#isShutDown && (await this.#flushBeforeLeaving());
     // Before the final heartbeat, which says whether the disk is still needed.
@@ -104,7 +107,8 @@ export class Lifecycler {
     if (!this.#isPrepared) return;
     await ingester.stop({ flush: true });
     // It is done: the same machine may come back as a new instance.
-    if (isFlushed || this.#isShutDown) await discardFile(files, this.#options.preparedFile);
+    if (isFlushed || (this.#isShutDown && !this.#hasFailedFlush))
+      await discardFile(files, this.#options.preparedFile);
   }
 
   /** Flushes what came since the first flush. True if queriers find all samples in the bucket then. */
@@ -218,9 +222,16 @@ export class Lifecycler {
     // A concurrent request may have shut it down.
     this.#mustRun();
     this.#isShutDown = true;
-    await member.leave({ unregister: true, drain: () => this.#drain() });
+    this.#shuttingDown = member.leave({ unregister: true, drain: () => this.#drain() });
+    await this.#shuttingDown;
     await this.#deps.writers?.stop();
     await ingester.stop({ flush: true });
+    if (this.#hasFailedFlush) {
+      throw new OpError(
+        "unavailable",
+        "the ingester has left the ring, but its last upload failed: keep its data directory, and restart it; see its log",
+      );
+    }
     this.#deps.logger.warn(
       {},
       "the ingester was shut down on request; the process is waiting to be terminated",

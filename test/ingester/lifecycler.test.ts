@@ -164,6 +164,23 @@ test("a stop after a failed shutdown request does not claim a flush", async () =
   assert.equal(stateOf(node.self).flushedGoneBeforeMs, undefined);
 });
 
+test("a shutdown request fails if its last upload does, and a stop waits for that upload", async () => {
+  const { lifecycler, node, steps, clock } = await running({ sharesBucket: true });
+  const upload = Promise.withResolvers<void>();
+  steps.flushing = async () => {
+    steps.flushing = () => upload.promise;
+  };
+  const refused = assert.rejects(lifecycler.shutdown(), /keep its data directory/);
+  await clock.advance(1000);
+  let hasLeft = false;
+  const left = lifecycler.leave().then(() => (hasLeft = true));
+  await clock.advance(1000);
+  assert.equal(hasLeft, false);
+  upload.reject(new Error("no bucket"));
+  await Promise.all([refused, left]);
+  assert.ok(goneBeforeMs(node.self) > 0);
+});
+
 test("a prepared shutdown that cannot upload everything stays prepared", async () => {
   const { lifecycler, node, steps } = await running();
   await lifecycler.prepareShutdown();

@@ -4,8 +4,6 @@ import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { OpError } from "../../src/base/errors.ts";
 import { MemoryExhausted } from "../../src/base/memory-budget.ts";
-import { withState } from "../../src/replication/state.ts";
-import { tenantFilter } from "../../src/replication/tenant-filter.ts";
 import {
   decodeSeries,
   labelSetsOf,
@@ -455,8 +453,7 @@ test("late samples: whoever answers, what came to two of three is known", async 
   const ring = ringFixture(three([{}, {}, { behaviour: FAILS }]));
   const late = { startMs: 3_600_000, changedAtMs: 9 };
   ring.ingester("b").late = { knownSinceMs: 4, hours: [late] };
-  const { warnsFrom, ...known } = await ring.queryable.lateSamples("t");
-  assert.deepEqual([known, warnsFrom?.(0)], [{ knownSinceMs: 4, hours: [late] }, false]);
+  assert.deepEqual(await ring.queryable.lateSamples("t"), { knownSinceMs: 4, hours: [late] });
   ring.ingester("a").behaviour = FAILS;
   await assert.rejects(ring.queryable.lateSamples("t"), { code: "too-many-unhealthy-instances" });
 });
@@ -485,11 +482,4 @@ test("late samples are unknown for as long as a single process outside the ring 
   const nowMs = ringFixture([]).clock.nowMs();
   assert.equal(await knownSinceMs(nowMs + 1000), nowMs);
   assert.equal(await knownSinceMs(nowMs - 1000), nowMs - 1000);
-});
-
-test("the cache learns which queries warn of blocks outside the bucket", async () => {
-  const localBlocks = { untilMs: 5000, tenantFilter: tenantFilter(new Set(["t"])) };
-  const ring = ringFixture(three([{ changes: { metadata: withState({}, { localBlocks }) } }]));
-  const { warnsFrom } = await ring.queryable.lateSamples("t");
-  assert.deepEqual([warnsFrom?.(5000), warnsFrom?.(5001)], [true, false]);
 });

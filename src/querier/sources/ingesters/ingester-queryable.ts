@@ -4,7 +4,7 @@ import type { Clock } from "../../../base/clock.ts";
 import { answerFor } from "../../../http/errors.ts";
 import type { LimitsSource } from "../../../model/limits.ts";
 import { absentWritersOf } from "../../../replication/absent-writers.ts";
-import { outsideWarnings, planReads, type ReadPlan } from "../../../replication/completeness.ts";
+import { planReads, type ReadPlan } from "../../../replication/completeness.ts";
 import { LatencyTracker } from "../../../replication/latency-tracker.ts";
 import { flushedLosses } from "../../../replication/losses.ts";
 import {
@@ -147,11 +147,7 @@ export class IngesterQueryable implements IngesterReads {
     // So may a single process outside the ring.
     const writtenMs = absentWritersOf(members).map(({ untilMs }) => Math.min(nowMs, untilMs));
     const knownSinceMs = maxOf([merged.knownSinceMs, ...leftMs, ...writtenMs]);
-    const extraMs = extraAheadMs(this.#deps.limits.forTenant(tenant));
-    const query = { tenant, extraAheadMs: extraMs, retainedSinceMs: Infinity };
-    const warnsFrom = (minTimeMs: number): boolean =>
-      outsideWarnings(this.#deps.ring.view.members, { ...query, minTimeMs }).length > 0;
-    return { ...merged, knownSinceMs, warnsFrom };
+    return { ...merged, knownSinceMs, ...(writtenMs.length > 0 && { isIncomplete: true }) };
   }
 
   async #read<Result>(read: Read, call: IngesterCall<Result>): Promise<Results<Result>> {
