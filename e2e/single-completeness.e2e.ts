@@ -178,3 +178,22 @@ test("a single process on an older snapshot reads later uploads, and warns of th
   await using again = await start("b");
   assert.match((await ahead(again)).warning, /has not uploaded all its samples/);
 });
+
+test("a cached result is not served once queries warn of another single process", async () => {
+  await using folder = await temporaryFolder("single");
+  const flags = [`-blocks-storage.filesystem.dir=${join(folder.path, "bucket")}`];
+  const start = (disk: string): Promise<Muninn> =>
+    Muninn.start({ dataDirectory: join(folder.path, disk), flags });
+  const at = (Math.floor(Date.now() / 3_600_000) - 120) * 3600;
+  const path = `query_range?query=count(m) or vector(0)&start=${at}&end=${at + 600}&step=60`;
+  await using first = await start("first");
+  await pollUntil("a cache hit", TIMEOUT_MS, async () => {
+    await get(first, path);
+    const { body } = await first.request("/metrics");
+    return /^cortex_frontend_query_result_cache_hits_total\S* [1-9]/m.test(body) || undefined;
+  });
+  await using second = await start("second");
+  await push({ muninn: second }, at * 1000);
+  await pollUntil("a warning", TIMEOUT_MS, async () => (await samples(first)).warning || undefined);
+  assert.match((await get(first, path)).warning, /has not uploaded all its samples/);
+});

@@ -34,7 +34,7 @@ import { withSidecarInvalidation } from "../query-frontend/cache/sidecar-invalid
 import { QueryFrontend } from "../query-frontend/frontend.ts";
 import { frontendCacheMetrics, shardingMetrics } from "../query-frontend/metrics.ts";
 import { SchedulerComponent } from "../query-frontend/scheduler/component.ts";
-import { incompleteness, planReads } from "../replication/completeness.ts";
+import { incompleteness, outsideWarnings, planReads } from "../replication/completeness.ts";
 import { extraAheadMs } from "../replication/write-quorums.ts";
 import { registerBackfillHint, registerConfigRoutes } from "../ruler/api/config-routes.ts";
 import { extrasReaderModule } from "./extras-modules.ts";
@@ -112,12 +112,7 @@ export const queryModules: readonly Module<Parts>[] = [
           ingesters: ingesterReads,
           ingesterRing: rings.ingester,
           extraAheadMs: (tenant) => extraAheadMs(limits.forTenant(tenant)),
-          lossWarning: cluster.isSingleProcess
-            ? (minTimeMs) => {
-                const { view, retainedSinceMs } = rings.ingester;
-                return incompleteness(planReads(view, retainedSinceMs, minTimeMs), []);
-              }
-            : undefined,
+          lossWarning: (minTimeMs) => ownLossWarning(parts, minTimeMs),
           isHeld:
             local &&
             heldBySingleProcess(
@@ -297,6 +292,16 @@ function ringStatistics(
   );
 }
 
+/** A single process reads its ingester without a quorum, which would otherwise give this warning. */
+function ownLossWarning(
+  { cluster, rings }: Pick<Parts, "cluster" | "rings">,
+  minTimeMs: number,
+): string | undefined {
+  if (!cluster.isSingleProcess) return undefined;
+  const { view, retainedSinceMs } = rings.ingester;
+  return incompleteness(planReads(view, retainedSinceMs, minTimeMs), []);
+}
+
 /** undefined: nothing is kept. */
 function answerCache(
   config: Config,
@@ -305,6 +310,7 @@ function answerCache(
     Parts,
     | "caches"
     | "cluster"
+    | "rings"
     | "bucketIndexes"
     | "deletions"
     | "deletedTenants"
@@ -320,11 +326,19 @@ function answerCache(
   const kept = caches.open("results-cache", queryFrontend.resultsCache);
   if (kept === undefined) return undefined;
   const isInCluster = !parts.cluster.isSingleProcess;
+  const warnsFrom = (tenant: string, minTimeMs: number): boolean => {
+    const aheadMs = extraAheadMs(parts.limits.forTenant(tenant));
+    const query = { tenant, minTimeMs, extraAheadMs: aheadMs, retainedSinceMs: Infinity };
+    return (
+      outsideWarnings(parts.rings.ingester.view.members, query).length > 0 ||
+      ownLossWarning(parts, minTimeMs - aheadMs) !== undefined
+    );
+  };
   return {
     results: new ResultsCache(kept),
     lists: kept,
     invalidation: withSidecarInvalidation(
-      new InvalidationSource({ ...parts, ingesters, indexes, clock, isInCluster }),
+      new InvalidationSource({ ...parts, ingesters, indexes, clock, isInCluster, warnsFrom }),
       parts.sidecarReads.sidecars,
       clock,
     ),

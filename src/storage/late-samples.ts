@@ -8,8 +8,6 @@ export interface LateSamples {
   readonly knownSinceMs: number;
   /** What is not known may be of any age: hours were forgotten, or ingesters have lost samples. */
   readonly isIncomplete?: true | undefined;
-  /** Added by the querier: whether a query from this time on warns of samples outside the ring. */
-  readonly warnsFrom?: (minTimeMs: number) => boolean;
   /** In the order of time, apart from each other. */
   readonly hours: readonly LateHour[];
   /** No later sample gets an earlier `changedAtMs`. Releases 0.1.0 and 0.2.0 do not report it. */

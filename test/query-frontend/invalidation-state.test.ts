@@ -38,8 +38,7 @@ class Frontend {
       ingesters: {
         lateSamples: async () => {
           const nowMs = this.clock.nowMs() - this.ingestersBehindMs;
-          const warnsFrom = (minTimeMs: number) => minTimeMs <= this.warnsUntilMs;
-          return { knownSinceMs: 0, hours: [], nowMs, warnsFrom };
+          return { knownSinceMs: 0, hours: [], nowMs };
         },
       },
       indexes: {
@@ -52,6 +51,7 @@ class Frontend {
       limits: {
         forTenant: () => ({ ...defaultConfig().limits, compactorRetentionRawMs: this.retentionMs }),
       },
+      warnsFrom: (name, minTimeMs) => name === "b" && minTimeMs <= this.warnsUntilMs,
       isInCluster,
       clock: this.clock,
     });

@@ -41,6 +41,8 @@ export interface InvalidationSourceDependencies {
     of(tenant: string): Promise<Omit<KnownState, "cuts"> & Partial<KnownState>>;
   };
   readonly deletedTenants?: { deletedAtMs(tenant: string): number | undefined };
+  /** Whether a query from this time on warns of samples that the ring knows to be out of reach. */
+  readonly warnsFrom?: (tenant: string, minTimeMs: number) => boolean;
   /** Whether other processes serve reads. */
   readonly isInCluster?: boolean;
   readonly limits?: { forTenant(tenant: string): Limits };
@@ -97,7 +99,7 @@ export class InvalidationSource {
       isDeleting: all.some(({ isDeleting }) => isDeleting),
       hasViews: (views) => [...views].every((view) => isOwnView(view, byTenant)),
       blocksMark: (range) => {
-        if (late.some(({ warnsFrom }) => warnsFrom?.(range.minTimeMs))) return NEVER_VALID;
+        if (tenants.some((one) => this.#deps.warnsFrom?.(one, range.minTimeMs))) return NEVER_VALID;
         const texts = all.map(({ textOf }) => textOf(range));
         if (texts.includes(undefined)) return NEVER_VALID;
         return createHash("sha256").update(JSON.stringify(texts)).digest("base64url");

@@ -251,7 +251,9 @@ const lateSamples = z.object({
 });
 
 export function decodeLateSamples(body: Buffer): LateSamples {
-  return parsed("response", lateSamples, body);
+  const late = parsed("response", lateSamples, body);
+  // Releases 0.1.0 and 0.2.0 do not say whether they have forgotten hours.
+  return late.nowMs === undefined ? { ...late, isIncomplete: true } : late;
 }
 
 export function lastSamplesOf(body: Buffer, frame: Uint8Array): BigInt64Array {

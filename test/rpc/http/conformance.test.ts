@@ -182,9 +182,10 @@ function conformance(name: string, open: (ingester: MemoryIngester) => Promise<O
     test("late samples", async () => {
       const ingester = new MemoryIngester();
       await using opened = await open(ingester);
-      ingester.late = { knownSinceMs: 12, hours: [{ startMs: 7_200_000, changedAtMs: 9_000_000 }] };
+      const hours = [{ startMs: 7_200_000, changedAtMs: 9_000_000 }];
+      ingester.late = { knownSinceMs: 12, hours, nowMs: 9_500_000 };
       assert.deepEqual(await opened.client.lateSamples("team-a"), ingester.late);
-      ingester.late = { ...ingester.late, nowMs: 9_500_000 };
+      ingester.late = { ...ingester.late, isIncomplete: true };
       assert.deepEqual(await opened.client.lateSamples("team-a"), ingester.late);
     });
 

@@ -146,8 +146,7 @@ export class IngesterQueryable implements IngesterReads {
     const leftMs = flushedLosses(losses).map(({ lostDataAtMs }) => lostDataAtMs);
     // So may a single process outside the ring.
     const writtenMs = absentWritersOf(members).map(({ untilMs }) => Math.min(nowMs, untilMs));
-    const knownSinceMs = maxOf([merged.knownSinceMs, ...leftMs, ...writtenMs]);
-    return { ...merged, knownSinceMs, ...(writtenMs.length > 0 && { isIncomplete: true }) };
+    return { ...merged, knownSinceMs: maxOf([merged.knownSinceMs, ...leftMs, ...writtenMs]) };
   }
 
   async #read<Result>(read: Read, call: IngesterCall<Result>): Promise<Results<Result>> {
