@@ -302,7 +302,7 @@ export class World {
 
   /** Reads what rules have written. */
   #selector(query: string): Script {
-    const ended = /^max_over_time\(.*\) unless (.*)$/.exec(query)?.[1];
+    const ended = /^max_over_time\(.*\) unless ignoring \(.*?\) (.*)$/.exec(query)?.[1];
     const inner = ended ?? /^timestamp\((.*)\)$/.exec(query)?.[1];
     const [, metric, text] = /^(ALERTS_FOR_STATE)?\{(.*)\}$/.exec(inner ?? query) ?? [];
     if (text === undefined || (metric !== undefined && inner === undefined && !this.readsForState))

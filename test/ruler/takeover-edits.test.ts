@@ -176,9 +176,9 @@ for (const edit of [{ interval: "1500ms" }, { query_offset: "1s" }]) {
       await world.put([record("old")], group);
       await world.start("a");
       await world.until(85);
-      const { put } = world.bucket;
+      const put = world.bucket.put.bind(world.bucket);
       world.bucket.put = async (key, ...rest) =>
-        key.includes("progress/") ? undefined : await put.call(world.bucket, key, ...rest);
+        key.includes("progress/") ? undefined : await put(key, ...rest);
       await world.until(95);
       if (who === "first") await world.put([record("new")], group);
       await world.until(100);

@@ -1,6 +1,6 @@
 /** Adds the stored alerts to those of a run that began without them. No time is evaluated again. */
 import type { StoredAlert } from "../store/state-format.ts";
-import { labelsKey } from "./label-sets.ts";
+import { keyWithoutMetadata, labelsKey } from "./label-sets.ts";
 import { type ProvisionalRun, type RuleState, seriesOf } from "./rule-state.ts";
 
 const byKey = (alerts: readonly StoredAlert[]): Map<string, StoredAlert> =>
@@ -40,7 +40,7 @@ export function mergeStored(
       continue;
     }
     // An owner that could not store it has ended the alert, and may not have sent that either.
-    const endedMs = ended?.get(key) ?? -Infinity;
+    const endedMs = ended?.get(keyWithoutMetadata(old.labels)) ?? -Infinity;
     if (endedMs > (old.firedAtMs ?? old.activeAtMs)) {
       if (old.firedAtMs !== undefined) alerts.addEarlier({ ...old, resolvedAtMs: endedMs });
       continue;

@@ -40,9 +40,9 @@ export interface ProvisionalRun {
   firstMs?: number;
   /** With the alerts that it had then, which show their end even after the rule has forgotten them. */
   firstComplete?: { readonly timeMs: number; readonly alerts: readonly StoredAlert[] };
-  /** The alerts that earlier owners have ended, with the time of the end. Both by `labelsKey`. */
+  /** The alerts that earlier owners have ended, by `keyWithoutMetadata`, with the time of the end. */
   ended?: ReadonlyMap<string, number>;
-  /** Those that the last owner did not get from its query either, until a result has them. */
+  /** Those that the last owner did not get from its query either, until a result has them. By `labelsKey`. */
   readonly unreturned: Set<string>;
   /** It began with the stored alerts, and so keeps them up to date. */
   readonly hasStored: boolean;

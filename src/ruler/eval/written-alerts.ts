@@ -176,13 +176,13 @@ async function endedSince(
   const nowMs = clock.nowMs();
   const [selector, lookbackMs] = [selectorOf(rule), Math.max(1, Math.ceil(nowMs - sinceMs))];
   const times = `timestamp(${selector})[${lookbackMs}ms:${plan.intervalMs}ms]`;
-  const query = `max_over_time(${times}) unless ${selector}`;
+  const query = `max_over_time(${times}) unless ignoring (__type__, __unit__) ${selector}`;
   const request = { query, timeMs: nowMs - plan.offsetMs, lookbackMs };
   const { samples, doubt } = await queryOwn(io, plan.stored, request, signal);
   const ended = doubt === undefined ? samples : [];
   const endOf = ({ value }: Sample): number =>
     Math.round(Number(value) * 1000) + plan.offsetMs + plan.intervalMs;
-  return new Map(ended.map((one) => [keyWithoutName(one.labels), endOf(one)]));
+  return new Map(ended.map((one) => [labelsKey(one.labels), endOf(one)]));
 }
 
 async function matchesAt(
