@@ -3,10 +3,13 @@
  * present labels, so queries would count twice those that the bucket has under others.
  */
 import { z } from "zod";
+import type { Clock } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
+import { isProgress } from "../blocks/shipper.ts";
 import type { EarlierUploads } from "../rpc/sidecar.ts";
+import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 
 const LABELS_FILE = "muninn.labels.json";
 
@@ -17,6 +20,7 @@ type Stored = z.infer<typeof labelsFile>;
 
 interface Dependencies {
   readonly files: FileSystem;
+  readonly clock: Pick<Clock, "nowMs">;
   readonly logger: Logger;
 }
 
@@ -44,23 +48,33 @@ export class LabelHistory {
     }
   }
 
-  /** `dataSinceMs`: that of the claim. Without a record, the labels of the uploads before it are unknown. */
+  /** `dataSinceMs`: that of the claim. It covers uploads that were not recorded, whose labels are unknown. */
   earlierThan(labelSet: string, dataSinceMs: number): EarlierUploads | undefined {
-    const stored = this.#stored;
-    if (stored === undefined) {
-      return dataSinceMs > 0 ? { labelSet: "", untilMs: dataSinceMs } : undefined;
+    const { last, earlier } = this.#stored ?? {};
+    const found = last?.label_set === labelSet ? earlier : last;
+    if (last?.label_set !== labelSet && dataSinceMs > (last?.until_ms ?? 0)) {
+      return { labelSet: last?.label_set ?? "", untilMs: dataSinceMs };
     }
-    const earlier = stored.last.label_set === labelSet ? stored.earlier : stored.last;
-    return earlier && { labelSet: earlier.label_set, untilMs: earlier.until_ms };
+    return found && { labelSet: found.label_set, untilMs: found.until_ms };
   }
 
-  /** Before the upload of an in-order block that ends at `endMs`. */
-  async noteUpload(labelSet: string, dataSinceMs: number, endMs: number): Promise<void> {
-    const { files, logger } = this.#deps;
+  /** Before each upload. */
+  async noteUpload(labelSet: string, dataSinceMs: number, meta: BlockMeta): Promise<void> {
+    const { files, clock, logger } = this.#deps;
     const earlier = this.earlierThan(labelSet, dataSinceMs);
+    const untilMs = this.#stored?.last.until_ms ?? 0;
+    // A time in the future is from a clock that was wrong.
+    const isBackfill = meta.maxTimeMs < untilMs && untilMs <= clock.nowMs();
+    if (isBackfill || !isProgress(meta, clock.nowMs())) return;
+    if (earlier !== undefined && meta.minTimeMs < earlier.untilMs && meta.compaction.level > 1) {
+      logger.warn(
+        { block: meta.ulid, until: new Date(earlier.untilMs).toISOString() },
+        "this block has samples that were uploaded under other external labels; delete one of the copies with delete_series",
+      );
+    }
     this.#stored = {
       version: 1,
-      last: { label_set: labelSet, until_ms: Math.max(endMs, this.#stored?.last.until_ms ?? 0) },
+      last: { label_set: labelSet, until_ms: meta.maxTimeMs },
       earlier: earlier && { label_set: earlier.labelSet, until_ms: earlier.untilMs },
     };
     const bytes = new TextEncoder().encode(JSON.stringify(this.#stored));

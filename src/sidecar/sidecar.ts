@@ -14,7 +14,7 @@ import type { Registry } from "prom-client";
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import { Turns } from "../base/turns.ts";
-import { isProgress, Shipper } from "../blocks/shipper.ts";
+import { Shipper } from "../blocks/shipper.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { ExemplarMetadataReads } from "../rpc/exemplars-metadata.ts";
 import {
@@ -298,8 +298,8 @@ export class Sidecar {
     const standing = await this.#claim(labelled, meta.maxTimeMs);
     this.#checkNotRefused(standing);
     if (labelled !== this.#labelled) throw new Error("the external labels have just changed");
-    if (standing.kind !== "held" || !isProgress(meta, this.#deps.clock.nowMs())) return;
-    await labelled.history.noteUpload(labelled.labelSet, standing.dataSinceMs, meta.maxTimeMs);
+    if (standing.kind !== "held") return;
+    await labelled.history.noteUpload(labelled.labelSet, standing.dataSinceMs, meta);
   }
 
   /** Labels last until Prometheus says others: what it has written can be uploaded while it is down. */

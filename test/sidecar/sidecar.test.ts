@@ -351,6 +351,36 @@ test("uploads of an earlier release before a change of labels count as under unk
   }
 });
 
+test("a change of labels counts uploads with a slow clock, and no backfill", async (t) => {
+  const { clock, prometheus, published, newSidecar, cut } = newFixture();
+  const shipAs = async (site: string, hours?: number) => {
+    prometheus.yaml = `global: {external_labels: {site: ${site}}}`;
+    if (hours !== undefined) await cut([], hours);
+    await newSidecar().ship();
+    return published.at(-1)?.earlier;
+  };
+  await shipAs("a", 4);
+  await cut([], 6);
+  const slow = t.mock.method(clock, "nowMs", () => 5 * HOUR_MS);
+  await shipAs("a");
+  slow.mock.restore();
+  const earlier = { labelSet: labelSetId({ site: "a" }), untilMs: 6 * HOUR_MS };
+  assert.deepEqual(await shipAs("b", 2), earlier);
+  assert.deepEqual(await shipAs("c"), earlier);
+});
+
+test("a compacted block that has uploads under other labels is logged", async () => {
+  const { files, logger, prometheus, newSidecar, cut } = newFixture();
+  const first = await cut([], 2);
+  await newSidecar().ship();
+  const second = await cut([], 4);
+  await cut([first, second], 4);
+  for (const ulid of [first, second]) await files.removeDirectory(`${DIRECTORY}/${ulid}`);
+  prometheus.yaml = "global: {external_labels: {site: b}}";
+  await newSidecar().ship();
+  assert.match(JSON.stringify(logger.lines), /uploaded under other external labels/);
+});
+
 test("after a restore of the bucket, what it has lost is still read from Prometheus", async () => {
   const { bucket, published, newSidecar, cut } = newFixture();
   await cut([], 2);
