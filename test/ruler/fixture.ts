@@ -302,7 +302,9 @@ export class World {
 
   /** Reads what rules have written. */
   #selector(query: string): Script {
-    const ended = /^max_over_time\(.*\) unless ignoring \(.*?\) (.*)$/.exec(query)?.[1];
+    const ended = /^(?:max|last)_over_time\(.*\) unless (?:ignoring \(.*?\) )?(.*)$/.exec(
+      query,
+    )?.[1];
     const inner = ended ?? /^timestamp\((.*)\)$/.exec(query)?.[1];
     const [, metric, text] = /^(ALERTS_FOR_STATE)?\{(.*)\}$/.exec(inner ?? query) ?? [];
     if (text === undefined || (metric !== undefined && inner === undefined && !this.readsForState))
@@ -320,7 +322,7 @@ export class World {
         const isFound = Math.round((at - second) * 1000) < lookbackMs && typeof value === "number";
         return isFound ? { labels, value, second } : [];
       });
-      if (inner === undefined) return found;
+      if (inner === undefined || query.startsWith("last_over_time")) return found;
       return found.map(({ labels, second }) => ({
         labels: labels.filter(({ name }) => !["__name__", "__type__", "__unit__"].includes(name)),
         value: START_MS / 1000 + second,

@@ -229,3 +229,28 @@ test("a change of alignment leaves at most an interval between samples", async (
     );
   }
 });
+
+test("an alert that ended unstored stays resolved after a shorter offset and unread state", async () => {
+  const world = new World();
+  world.readsForState = true;
+  world.scriptForState("A");
+  world.scripts.set("brief", (at) => (at > 0 && at <= 20 ? [sample({})] : []));
+  const rules = [{ alert: "A", expr: "brief" }];
+  await world.put(rules, { ...HASHED, query_offset: "60s" });
+  await world.start("a");
+  await world.until(75);
+  let isDown = true;
+  world.failState(() => isDown);
+  await world.until(110);
+  world.kill("a");
+  const sentBefore = world.sent.length;
+  assert.ok(secondOf(world.sent.at(-1)?.endsAtMs ?? Infinity) < 110, "it was resolved");
+  await world.put(rules, { ...HASHED, query_offset: "1s" });
+  await world.start("a");
+  await world.until(170);
+  isDown = false;
+  await world.until(260);
+  const later = world.sent.slice(sentBefore);
+  assert.ok(later.length > 0);
+  assert.ok(later.every(({ endsAtMs, second }) => secondOf(endsAtMs) <= second));
+});

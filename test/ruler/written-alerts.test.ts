@@ -5,7 +5,7 @@ import { Registry } from "prom-client";
 import { must } from "../../src/base/assert.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { labelValue } from "../../src/model/labels.ts";
-import { keyWithoutMetadata, labelsKey } from "../../src/ruler/eval/label-sets.ts";
+import { labelsKey } from "../../src/ruler/eval/label-sets.ts";
 import { LiveIo } from "../../src/ruler/eval/rule-io.ts";
 import { RuleState } from "../../src/ruler/eval/rule-state.ts";
 import { recallAlerts } from "../../src/ruler/eval/written-alerts.ts";
@@ -75,9 +75,9 @@ test("each rule finds its own alerts, with their starts and ends, in the series 
     assert.deepEqual(brief(recalled), brief(alerts.active), rule.name);
     const resolved = alerts.all.filter(({ resolvedAtMs }) => resolvedAtMs !== undefined);
     for (const { labels, resolvedAtMs } of resolved)
-      assert.equal(next.run.ended?.get(keyWithoutMetadata(labels)), resolvedAtMs, rule.name);
+      assert.equal(next.run.ended?.get(labelsKey(labels))?.endMs, resolvedAtMs, rule.name);
     for (const { labels } of alerts.active.filter((one) => one.keepFiringSinceMs === undefined))
-      assert.equal(next.run.ended?.get(keyWithoutMetadata(labels)), undefined, rule.name);
+      assert.equal(next.run.ended?.get(labelsKey(labels)), undefined, rule.name);
     const held = recalled
       .filter(({ isHeld }) => isHeld)
       .map(({ labels }) => labelValue(labels, "i"));

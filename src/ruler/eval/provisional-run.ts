@@ -1,6 +1,6 @@
 /** Adds the stored alerts to those of a run that began without them. No time is evaluated again. */
 import type { StoredAlert } from "../store/state-format.ts";
-import { keyWithoutMetadata, labelsKey } from "./label-sets.ts";
+import { labelsKey } from "./label-sets.ts";
 import { type ProvisionalRun, type RuleState, seriesOf } from "./rule-state.ts";
 
 const byKey = (alerts: readonly StoredAlert[]): Map<string, StoredAlert> =>
@@ -40,9 +40,10 @@ export function mergeStored(
       continue;
     }
     // An owner that could not store it has ended the alert, and may not have sent that either.
-    const endedMs = ended?.get(keyWithoutMetadata(old.labels)) ?? -Infinity;
-    if (endedMs > (old.firedAtMs ?? old.activeAtMs)) {
-      if (old.firedAtMs !== undefined) alerts.addEarlier({ ...old, resolvedAtMs: endedMs });
+    const end = ended?.get(key);
+    if (end !== undefined && end.activeSecond >= Math.floor(old.activeAtMs / 1000)) {
+      if (old.firedAtMs !== undefined)
+        alerts.addEarlier({ ...old, resolvedAtMs: Math.max(end.endMs, old.firedAtMs + 1) });
       continue;
     }
     // Until its first complete evaluation, the run would have held the alert.

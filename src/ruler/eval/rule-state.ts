@@ -34,14 +34,20 @@ interface Adoption {
   readonly isProvisional?: true;
 }
 
+export interface Ended {
+  /** The last value of its ALERTS_FOR_STATE, which tells it from a later alert with its labels. */
+  readonly activeSecond: number;
+  readonly endMs: number;
+}
+
 /** What a rule has done since a takeover without the whole state. */
 export interface ProvisionalRun {
   /** The first time that it has evaluated. */
   firstMs?: number;
   /** With the alerts that it had then, which show their end even after the rule has forgotten them. */
   firstComplete?: { readonly timeMs: number; readonly alerts: readonly StoredAlert[] };
-  /** The alerts that earlier owners have ended, by `keyWithoutMetadata`, with the time of the end. */
-  ended?: ReadonlyMap<string, number>;
+  /** The alerts that earlier owners have ended, by `labelsKey`. */
+  ended?: ReadonlyMap<string, Ended>;
   /** Those that the last owner did not get from its query either, until a result has them. By `labelsKey`. */
   readonly unreturned: Set<string>;
   /** It began with the stored alerts, and so keeps them up to date. */

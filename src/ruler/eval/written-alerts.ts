@@ -12,7 +12,7 @@ import type { StoredAlert } from "../store/state-format.ts";
 import { activeAtOf, alertsOf, isWorthRetrying, recentMsOf } from "./adopted-alerts.ts";
 import { matchAlerts } from "./alert-templates.ts";
 import type { Match } from "./alerts.ts";
-import { labelsKey } from "./label-sets.ts";
+import { keyWithoutMetadata, labelsKey } from "./label-sets.ts";
 import {
   keyWithoutName,
   type Lookup,
@@ -23,7 +23,7 @@ import {
 import { selectorOf } from "./recorded-series.ts";
 import { matcherText } from "./rule-inputs.ts";
 import { isTransient, queryOwn } from "./rule-io.ts";
-import type { RuleState } from "./rule-state.ts";
+import type { Ended, RuleState } from "./rule-state.ts";
 
 interface Context extends Lookup {
   readonly options: { readonly externalUrl: string };
@@ -57,7 +57,7 @@ export async function recallAlerts(
     addUnstored(plan, state, await alertsAt(context, last.by, state, last.timeMs), last.timeMs);
   if (doubts.length === 0) state.recallSinceMs = undefined;
   if (run?.hasStored === false)
-    run.ended = await endedSince(context, plan, rule, sinceMs).catch(() => new Map());
+    run.ended = await endedSince(context, plan, state, sinceMs).catch(() => new Map());
 }
 
 /** The last chance: later, the series are the rule's own. Rejects if it is worth trying again. */
@@ -166,23 +166,39 @@ function readAt(
   return readWritten(context, plan, request);
 }
 
-/** The alerts whose series have been marked stale, with the time of their end. None if in doubt. */
+/** The alerts whose series have been marked stale. None if in doubt. */
 async function endedSince(
   { io, clock, signal }: Context,
   plan: GroupPlan,
-  rule: Rule,
+  { rule, formerSchedule }: RuleState,
   sinceMs: number,
-): Promise<Map<string, number>> {
+): Promise<Map<string, Ended>> {
   const nowMs = clock.nowMs();
   const [selector, lookbackMs] = [selectorOf(rule), Math.max(1, Math.ceil(nowMs - sinceMs))];
+  const read = async (query: string): Promise<readonly Sample[]> => {
+    const request = { query, timeMs: nowMs - plan.offsetMs, lookbackMs };
+    const { samples, doubt } = await queryOwn(io, plan.stored, request, signal);
+    return doubt === undefined ? samples : [];
+  };
+  const ended = await read(`last_over_time(${selector}[${lookbackMs}ms]) unless ${selector}`);
+  if (ended.length === 0) return new Map();
+  // Only the time of the end rests on this. It drops labels, and its steps may miss an alert of another schedule.
   const times = `timestamp(${selector})[${lookbackMs}ms:${plan.intervalMs}ms]`;
-  const query = `max_over_time(${times}) unless ignoring (__type__, __unit__) ${selector}`;
-  const request = { query, timeMs: nowMs - plan.offsetMs, lookbackMs };
-  const { samples, doubt } = await queryOwn(io, plan.stored, request, signal);
-  const ended = doubt === undefined ? samples : [];
-  const endOf = ({ value }: Sample): number =>
-    Math.round(Number(value) * 1000) + plan.offsetMs + plan.intervalMs;
-  return new Map(ended.map((one) => [labelsKey(one.labels), endOf(one)]));
+  const last = await read(
+    `max_over_time(${times}) unless ignoring (__type__, __unit__) ${selector}`,
+  ).catch(() => []);
+  const endOf = ({ value }: Sample): number => {
+    const sampleMs = Math.round(Number(value) * 1000);
+    const { offsetMs, intervalMs } = planAt(plan, formerSchedule, sampleMs);
+    return sampleMs + offsetMs + intervalMs;
+  };
+  const endsMs = new Map(last.map((one) => [labelsKey(one.labels), endOf(one)]));
+  return new Map(
+    ended.map(({ labels, value }) => {
+      const endMs = Math.min(nowMs, endsMs.get(keyWithoutMetadata(labels)) ?? nowMs);
+      return [keyWithoutName(labels), { activeSecond: Number(value), endMs }];
+    }),
+  );
 }
 
 async function matchesAt(
