@@ -36,6 +36,9 @@ export interface LifecyclerDependencies {
   readonly logger: Logger;
 }
 
+const FAILED_SHUTDOWN =
+  "the ingester has left the ring, but its last upload failed: keep its data directory, and restart it; see its log";
+
 export class Lifecycler {
   readonly #options: LifecyclerOptions;
   readonly #deps: LifecyclerDependencies;
@@ -151,7 +154,10 @@ export class Lifecycler {
 
   /** Why the process is not ready though all of it runs. */
   get unready(): string | undefined {
-    return this.#isShutDown ? "the ingester was shut down by POST /ingester/shutdown" : undefined;
+    if (!this.#isShutDown) return undefined;
+    return this.#hasFailedFlush
+      ? FAILED_SHUTDOWN
+      : "the ingester was shut down by POST /ingester/shutdown";
   }
 
   get willUnregister(): boolean {
@@ -226,12 +232,7 @@ export class Lifecycler {
     await this.#shuttingDown;
     await this.#deps.writers?.stop();
     await ingester.stop({ flush: true });
-    if (this.#hasFailedFlush) {
-      throw new OpError(
-        "unavailable",
-        "the ingester has left the ring, but its last upload failed: keep its data directory, and restart it; see its log",
-      );
-    }
+    if (this.#hasFailedFlush) throw new OpError("unavailable", FAILED_SHUTDOWN);
     this.#deps.logger.warn(
       {},
       "the ingester was shut down on request; the process is waiting to be terminated",
@@ -239,6 +240,7 @@ export class Lifecycler {
   }
 
   #mustRun(): void {
+    if (this.#isShutDown && this.#hasFailedFlush) throw new OpError("stopping", FAILED_SHUTDOWN);
     if (this.#isShutDown) throw new OpError("stopping", "the ingester was shut down on request");
     const { state } = this.#deps.ingester.status;
     if (state !== "running") {

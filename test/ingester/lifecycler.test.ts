@@ -179,6 +179,8 @@ test("a shutdown request fails if its last upload does, and a stop waits for tha
   upload.reject(new Error("no bucket"));
   await Promise.all([refused, left]);
   assert.ok(goneBeforeMs(node.self) > 0);
+  await assert.rejects(lifecycler.shutdown(), /keep its data directory/);
+  assert.match(lifecycler.unready ?? "", /keep its data directory/);
 });
 
 test("a prepared shutdown that cannot upload everything stays prepared", async () => {
