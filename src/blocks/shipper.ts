@@ -305,7 +305,7 @@ function isSame(left: ReadonlySet<string>, right: ReadonlySet<string>): boolean 
 }
 
 /** A block that is out of order or ends in the future says nothing of how far uploads have come. */
-export function isProgress({ compaction, maxTimeMs }: BlockMeta, nowMs: number): boolean {
+function isProgress({ compaction, maxTimeMs }: BlockMeta, nowMs: number): boolean {
   return maxTimeMs <= nowMs && compaction.hints?.includes(OUT_OF_ORDER_HINT) !== true;
 }
 

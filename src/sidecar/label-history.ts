@@ -7,7 +7,6 @@ import type { Clock } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
-import { isProgress } from "../blocks/shipper.ts";
 import type { EarlierUploads } from "../rpc/sidecar.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 
@@ -58,23 +57,22 @@ export class LabelHistory {
     return found && { labelSet: found.label_set, untilMs: found.until_ms };
   }
 
-  /** Before each upload. */
+  /** Before each upload. Queries warn while the index has no in-order upload that reaches the recorded end. */
   async noteUpload(labelSet: string, dataSinceMs: number, meta: BlockMeta): Promise<void> {
     const { files, clock, logger } = this.#deps;
     const earlier = this.earlierThan(labelSet, dataSinceMs);
-    const untilMs = this.#stored?.last.until_ms ?? 0;
-    // A time in the future is from a clock that was wrong.
-    const isBackfill = meta.maxTimeMs < untilMs && untilMs <= clock.nowMs();
-    if (isBackfill || !isProgress(meta, clock.nowMs())) return;
+    // An out-of-order block may end in the future.
+    const endMs = Math.min(meta.maxTimeMs, clock.nowMs());
+    const untilMs = Math.max(endMs, this.#stored?.last.until_ms ?? 0, earlier?.untilMs ?? 0);
     if (earlier !== undefined && meta.minTimeMs < earlier.untilMs && meta.compaction.level > 1) {
       logger.warn(
         { block: meta.ulid, until: new Date(earlier.untilMs).toISOString() },
-        "this block has samples that were uploaded under other external labels; delete one of the copies with delete_series",
+        "this block may have samples that were uploaded under other external labels; if queries show both copies, delete one with delete_series",
       );
     }
     this.#stored = {
       version: 1,
-      last: { label_set: labelSet, until_ms: meta.maxTimeMs },
+      last: { label_set: labelSet, until_ms: untilMs },
       earlier: earlier && { label_set: earlier.labelSet, until_ms: earlier.untilMs },
     };
     const bytes = new TextEncoder().encode(JSON.stringify(this.#stored));

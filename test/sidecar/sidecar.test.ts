@@ -351,7 +351,7 @@ test("uploads of an earlier release before a change of labels count as under unk
   }
 });
 
-test("a change of labels counts uploads with a slow clock, and no backfill", async (t) => {
+test("a change of labels counts uploads with a slow clock, and backfills", async (t) => {
   const { clock, prometheus, published, newSidecar, cut } = newFixture();
   const shipAs = async (site: string, hours?: number) => {
     prometheus.yaml = `global: {external_labels: {site: ${site}}}`;
@@ -366,7 +366,10 @@ test("a change of labels counts uploads with a slow clock, and no backfill", asy
   slow.mock.restore();
   const earlier = { labelSet: labelSetId({ site: "a" }), untilMs: 6 * HOUR_MS };
   assert.deepEqual(await shipAs("b", 2), earlier);
-  assert.deepEqual(await shipAs("c"), earlier);
+  const backfilled = { ...earlier, labelSet: labelSetId({ site: "b" }) };
+  assert.deepEqual(await shipAs("a"), backfilled);
+  await shipAs("a", Math.ceil(clock.nowMs() / HOUR_MS) + 1000);
+  assert.equal((await shipAs("b"))?.untilMs, clock.nowMs());
 });
 
 test("a compacted block that has uploads under other labels is logged", async () => {
