@@ -183,6 +183,16 @@ test("a failed rule stops the backfill, which resumes there unless the group has
   assert.deepEqual(await rig.stored(), { a: "0134" });
 });
 
+test("a resumed backfill warns of times that have passed the lookback meanwhile", async () => {
+  const rig = new Rig(SMALL_STEPS);
+  await rig.store([RULE], { limit: 1 });
+  rig.script = (minute) => (minute === 2 ? pods("a", "b") : pods("a"));
+  await rig.run(1, /exceeded limit of 1/);
+  rig.script = () => pods();
+  rig.limits = { maxQueryLookbackMs: MINUTE_MS };
+  await rig.run(0, /warning: results may be missing: .* beyond the tenant's max_query_lookback/);
+});
+
 test("an incomplete or failed query is retried and never stored, even where gaps are allowed", async () => {
   const rig = new Rig();
   await rig.store([RULE]);

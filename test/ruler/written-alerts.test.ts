@@ -91,5 +91,11 @@ test("each rule finds its own alerts, with their starts and ends, in the series 
     [2, 1, []],
     [3, 0, ["ends"]],
   ]);
+  const { rule } = must(rules[1], "it has an ended alert");
+  const shared = new RuleState(rule);
+  shared.run = { hasStored: false, unreturned: new Set() };
+  shared.recallSinceMs = START_MS - 3_600_000;
+  await recallAlerts({ ...context, namesakesOf: () => [rule] }, plan, shared);
+  assert.equal(shared.run.ended?.size, 0, "a rule with its name may have written the marker");
   await stop();
 });

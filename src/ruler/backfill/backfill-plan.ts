@@ -68,17 +68,9 @@ export function firstCursor(
 ): Cursor {
   const startMs = timeOf("start", start, nowMs);
   const endMs = end === undefined ? nowMs : timeOf("end", end, nowMs);
-  const { limits, offsetMs, intervalMs } = plan;
-  const periods = [
-    [limits.compactorRetentionRawMs || limits.compactorBlocksRetentionPeriodMs, "retention period"],
-    [limits.maxQueryLookbackMs, "max_query_lookback"],
-  ] as const;
-  for (const [periodMs, what] of periods) {
-    if (periodMs === 0 || startMs >= nowMs - periodMs) continue;
-    throw refusal(
-      `start is beyond the tenant's ${what} of ${formatDuration(periodMs)}; the earliest is ${timeText(nowMs - periodMs)}`,
-    );
-  }
+  const { offsetMs, intervalMs } = plan;
+  const beyond = beyondLimits(plan, startMs, nowMs);
+  if (beyond !== undefined) throw refusal(`start is ${beyond}`);
   const firstMs = evaluationTimeMs(plan, startMs + offsetMs - 1) + intervalMs - offsetMs;
   const lastMs = evaluationTimeMs(plan, Math.min(endMs + offsetMs, nowMs - 1)) - offsetMs;
   if (lastMs < firstMs) {
@@ -88,6 +80,23 @@ export function firstCursor(
   }
   const times = { first_ms: firstMs, last_ms: lastMs, next_ms: firstMs };
   return { digest: digestOf(plan, passes), ...times, pass: 0, inputs: [], outputs: [] };
+}
+
+/** Why queries of this time may find nothing. */
+export function beyondLimits(
+  { limits }: GroupPlan,
+  timeMs: number,
+  nowMs: number,
+): string | undefined {
+  const periods = [
+    [limits.compactorRetentionRawMs || limits.compactorBlocksRetentionPeriodMs, "retention period"],
+    [limits.maxQueryLookbackMs, "max_query_lookback"],
+  ] as const;
+  for (const [periodMs, what] of periods) {
+    if (periodMs === 0 || timeMs >= nowMs - periodMs) continue;
+    return `beyond the tenant's ${what} of ${formatDuration(periodMs)}; the earliest is ${timeText(nowMs - periodMs)}`;
+  }
+  return undefined;
 }
 
 function timeOf(name: string, text: string, nowMs: number): number {

@@ -22,7 +22,14 @@ import { discardBlockOutput } from "../../tsdb/data-remover.ts";
 import { type GroupPlan, planGroup } from "../plan.ts";
 import { quoted } from "../rules/validate.ts";
 import type { StoredGroup } from "../store/source.ts";
-import { checkCursor, firstCursor, passesOf, refusal } from "./backfill-plan.ts";
+import {
+  beyondLimits,
+  checkCursor,
+  firstCursor,
+  passesOf,
+  refusal,
+  timeText,
+} from "./backfill-plan.ts";
 import { evaluateRange, type RangeDependencies } from "./evaluate-range.ts";
 import {
   type BackfillRequest,
@@ -106,6 +113,14 @@ export class Backfiller {
     const { nextMs, ...work } = await this.#inSlot(tenant, (directory) =>
       this.#run(ofPass, before, request, { directory, signal }),
     );
+    // A long or resumed backfill can fall behind a limit that its start was within.
+    const beyond = beyondLimits(plan, before.next_ms, clock.nowMs());
+    if (beyond !== undefined) {
+      work.warnings = [
+        ...work.warnings,
+        `results may be missing: ${timeText(before.next_ms)} is ${beyond}`,
+      ];
+    }
     const cursor = advanced(before, nextMs, work.block);
     if (cursor.pass < passes.length) return { state: "running", cursor, ...outline, ...work };
     const { isSingleProcess, indexDelayMs } = this.#options;

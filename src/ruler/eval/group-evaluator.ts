@@ -407,7 +407,7 @@ export class GroupEvaluator {
       if (isRefused) await noteRefusedGap(io, this.#plan, state, attempt);
       return;
     }
-    await recallBeforeResult({ io, clock, options, signal }, this.#plan, state, step.warnings);
+    await recallBeforeResult({ ...this.#deps, signal }, this.#plan, state, step.warnings);
     await findUnended(io, this.#plan, state, attempt);
     state.replayTo(timeMs);
     // The invariant: only a complete evaluation ends alerts, unless none was for the whole tolerance.

@@ -20,13 +20,14 @@ import {
   readWritten,
   TIMES_TRIED_MAX,
 } from "./last-written.ts";
-import { selectorOf } from "./recorded-series.ts";
+import { mayWrite, selectorOf } from "./recorded-series.ts";
 import { matcherText } from "./rule-inputs.ts";
 import { isTransient, queryOwn } from "./rule-io.ts";
 import type { Ended, RuleState } from "./rule-state.ts";
 
 interface Context extends Lookup {
   readonly options: { readonly externalUrl: string };
+  readonly namesakesOf?: (rule: Rule, plan: GroupPlan) => readonly Rule[];
 }
 
 /** After this, a slow rule looks for no further held alerts, so that its evaluations can begin. */
@@ -168,7 +169,7 @@ function readAt(
 
 /** The alerts whose series have been marked stale. None if in doubt. */
 async function endedSince(
-  { io, clock, signal }: Context,
+  { io, clock, signal, namesakesOf }: Context,
   plan: GroupPlan,
   { rule, formerSchedule }: RuleState,
   sinceMs: number,
@@ -180,7 +181,10 @@ async function endedSince(
     const { samples, doubt } = await queryOwn(io, plan.stored, request, signal);
     return doubt === undefined ? samples : [];
   };
-  const ended = await read(`last_over_time(${selector}[${lookbackMs}ms]) unless ${selector}`);
+  const stale = await read(`last_over_time(${selector}[${lookbackMs}ms]) unless ${selector}`);
+  // The marker of a series that two rules share may be the other one's.
+  const others = namesakesOf?.(rule, plan) ?? [];
+  const ended = stale.filter(({ labels }) => !others.some((one) => mayWrite(one, labels)));
   if (ended.length === 0) return new Map();
   // Only the time of the end rests on this. It drops labels, and its steps may miss an alert of another schedule.
   const times = `timestamp(${selector})[${lookbackMs}ms:${plan.intervalMs}ms]`;
