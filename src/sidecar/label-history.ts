@@ -3,7 +3,6 @@
  * present labels, so queries would count twice those that the bucket has under others.
  */
 import { z } from "zod";
-import type { Clock } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
@@ -19,7 +18,6 @@ type Stored = z.infer<typeof labelsFile>;
 
 interface Dependencies {
   readonly files: FileSystem;
-  readonly clock: Pick<Clock, "nowMs">;
   readonly logger: Logger;
 }
 
@@ -59,11 +57,13 @@ export class LabelHistory {
 
   /** Before each upload. Queries warn while the index has no in-order upload that reaches the recorded end. */
   async noteUpload(labelSet: string, dataSinceMs: number, meta: BlockMeta): Promise<void> {
-    const { files, clock, logger } = this.#deps;
+    const { files, logger } = this.#deps;
     const earlier = this.earlierThan(labelSet, dataSinceMs);
-    // An out-of-order block may end in the future.
-    const endMs = Math.min(meta.maxTimeMs, clock.nowMs());
-    const untilMs = Math.max(endMs, this.#stored?.last.until_ms ?? 0, earlier?.untilMs ?? 0);
+    const untilMs = Math.max(
+      meta.maxTimeMs,
+      this.#stored?.last.until_ms ?? 0,
+      earlier?.untilMs ?? 0,
+    );
     if (earlier !== undefined && meta.minTimeMs < earlier.untilMs && meta.compaction.level > 1) {
       logger.warn(
         { block: meta.ulid, until: new Date(earlier.untilMs).toISOString() },

@@ -368,8 +368,9 @@ test("a change of labels counts uploads with a slow clock, and backfills", async
   assert.deepEqual(await shipAs("b", 2), earlier);
   const backfilled = { ...earlier, labelSet: labelSetId({ site: "b" }) };
   assert.deepEqual(await shipAs("a"), backfilled);
-  await shipAs("a", Math.ceil(clock.nowMs() / HOUR_MS) + 1000);
-  assert.equal((await shipAs("b"))?.untilMs, clock.nowMs());
+  const future = Math.ceil(clock.nowMs() / HOUR_MS) + 1;
+  await shipAs("a", future);
+  assert.equal((await shipAs("b"))?.untilMs, future * HOUR_MS);
 });
 
 test("a compacted block that has uploads under other labels is logged", async () => {
