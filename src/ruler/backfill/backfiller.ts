@@ -26,6 +26,7 @@ import {
   beyondLimits,
   checkCursor,
   firstCursor,
+  handOverWarnings,
   passesOf,
   refusal,
   timeText,
@@ -115,12 +116,11 @@ export class Backfiller {
     );
     // A long or resumed backfill can fall behind a limit that its start was within.
     const beyond = beyondLimits(plan, before.next_ms, clock.nowMs());
-    if (beyond !== undefined) {
-      work.warnings = [
-        ...work.warnings,
-        `results may be missing: ${timeText(before.next_ms)} is ${beyond}`,
-      ];
-    }
+    work.warnings = [
+      ...(beyond ? [`results may be missing: ${timeText(before.next_ms)} is ${beyond}`] : []),
+      ...handOverWarnings(ofPass.rules, passes.slice(0, before.pass).flat()),
+      ...work.warnings,
+    ];
     const cursor = advanced(before, nextMs, work.block);
     if (cursor.pass < passes.length) return { state: "running", cursor, ...outline, ...work };
     const { isSingleProcess, indexDelayMs } = this.#options;

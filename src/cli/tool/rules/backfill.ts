@@ -203,6 +203,8 @@ export class Backfill {
     if (this.#notes.has(text) || this.#notes.size >= NOTES_MAX) return;
     this.#notes.add(text);
     this.#machine.err(printable(text));
+    if (this.#notes.size === NOTES_MAX)
+      this.#machine.err("warning: further warnings are not shown, and results may be incomplete");
   }
 
   #sleep(delayMs: number): Promise<void> {
