@@ -102,9 +102,11 @@ test("merging replicas with gaps, tombstones and deletions leaves each other sam
   );
 });
 
-test("of different samples with one timestamp, the first that is no zero stays, whatever its type", () => {
+test("of different samples with one timestamp, the first that is no zero or stale marker stays, whatever its type", () => {
   const isZero = ([, value]: MixedSample): boolean =>
     typeof value === "number" ? Object.is(value, 0) : value.count === 0 && Object.is(value.sum, 0);
+  const rankOf = (sample: MixedSample): number =>
+    typeof sample[1] === "object" && sample[1].isStale ? 0 : isZero(sample) ? 1 : 2;
   const merger = new ChunkMerger();
   fc.assert(
     fc.property(mixedSeries, mixedSeries, fc.constantFrom(0, 5, 30), (left, other, shiftMs) => {
@@ -120,7 +122,7 @@ test("of different samples with one timestamp, the first that is no zero stays, 
         for (const sample of samples) {
           if (sample[0] < times[0]! || sample[0] > times.at(-1)!) continue;
           const known = model.get(sample[0]);
-          if (!known || (isZero(known) && !isZero(sample))) model.set(sample[0], sample);
+          if (!known || rankOf(known) < rankOf(sample)) model.set(sample[0], sample);
         }
       }
       const set = seriesSet([{ labels: { a: "b" }, chunks: sources.map(({ chunk }) => chunk) }]);

@@ -2,9 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { ChunkMerger } from "../../src/tsdb/block/merge-chunks.ts";
 import { type AnySample, mixedChunks } from "../testkit/encoded-series.ts";
 import { histogram } from "../testkit/histograms.ts";
-import type { ChunkFixture, SeriesFixture } from "../testkit/series-set.ts";
+import { meanings, storedSamples } from "../testkit/mixed-series.ts";
+import { type ChunkFixture, type SeriesFixture, seriesSet } from "../testkit/series-set.ts";
 import { HOUR, windowChunks } from "./downsampled-fixture.ts";
 import { histogramData, SCRAPE_MS, SCRAPES } from "./generator/histogram-data.ts";
 import { pointsOf, type Question, run, textOf } from "./histogram-fixture.ts";
@@ -131,6 +133,37 @@ test("a zero loses to any other sample at its time, whichever chunk is the earli
           textOf(run(at(query, 20), whole)),
         );
       }
+    }
+  }
+});
+
+test("a stale marker loses to any sample at its time, in queries and in merges", () => {
+  const types = [
+    (count: number) => count,
+    (count: number) => (count === 0 ? histogram() : counted(count)),
+  ];
+  const pairs = types.flatMap((one) => types.map((other) => [one, other] as const));
+  for (const [ended, goesOn] of pairs) {
+    for (const [endedMs, goesOnMs, count] of [
+      [0, 5, 0],
+      [5, 0, 0],
+      [0, 5, 7],
+      [5, 0, 7],
+    ] as const) {
+      const earlier: AnySample[] = [[endedMs, ended(3)]];
+      const later: AnySample[] = [
+        [goesOnMs, goesOn(4)],
+        [10, goesOn(count)],
+      ];
+      const whole = seriesOf(mixedChunks([...earlier, ...later].sort(([a], [b]) => a - b)));
+      const split = seriesOf(mixedChunks([...earlier, [10, "stale"]]), mixedChunks(later));
+      for (const query of ["h", "count_over_time(h[1m])"]) {
+        assert.equal(textOf(run(at(query, 10), split)), textOf(run(at(query, 10), whole)));
+      }
+      const [merged, expected] = [split, whole].map((series) =>
+        meanings(storedSamples(new ChunkMerger().merge(seriesSet(series)))),
+      );
+      assert.deepEqual(merged, expected);
     }
   }
 });

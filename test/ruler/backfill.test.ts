@@ -193,12 +193,6 @@ test("a resumed backfill warns of times that have passed the lookback meanwhile"
   await rig.run(0, /warning: results may be missing: .* beyond the tenant's max_query_lookback/);
 });
 
-test("rules that may share a series in different passes get a warning", async () => {
-  const rig = new Rig();
-  await rig.store([RULE, { record: "input", expr: "up" }, { record: "r", expr: "input" }]);
-  await rig.run(0, /warning: rules named "r" run in different passes/);
-});
-
 test("an incomplete or failed query is retried and never stored, even where gaps are allowed", async () => {
   const rig = new Rig();
   await rig.store([RULE]);

@@ -3,7 +3,6 @@ import { createHash } from "node:crypto";
 import { formatDuration, parseDurationMs } from "../../base/duration.ts";
 import { OpError } from "../../base/errors.ts";
 import { parseTimeMs } from "../../http/time-parameter.ts";
-import { labelValue } from "../../model/labels.ts";
 import { maySelect, selectorsOf } from "../eval/rule-inputs.ts";
 import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
@@ -51,19 +50,6 @@ export function passesOf(plan: GroupPlan, names: readonly string[]): Passes {
     (passes[passes.findLastIndex((pass) => pass.some(isRead)) + 1] ??= []).push(rule);
   }
   return passes;
-}
-
-/** Passes go into different blocks, where a stale marker of one may win over a sample of the other. */
-export function handOverWarnings(pass: readonly Rule[], earlier: readonly Rule[]): string[] {
-  const mayShare = (left: Rule, right: Rule): boolean =>
-    left.name === right.name &&
-    left.labels.every(({ name, value }) => (labelValue(right.labels, name) || value) === value);
-  return pass
-    .filter((rule) => earlier.some((other) => mayShare(rule, other)))
-    .map(
-      ({ name }) =>
-        `rules named ${quoted(name)} run in different passes; where a series moves from one to another, a sample may be missing`,
-    );
 }
 
 export function digestOf(plan: GroupPlan, passes: Passes): string {

@@ -26,7 +26,6 @@ import {
   beyondLimits,
   checkCursor,
   firstCursor,
-  handOverWarnings,
   passesOf,
   refusal,
   timeText,
@@ -118,7 +117,6 @@ export class Backfiller {
     const beyond = beyondLimits(plan, before.next_ms, clock.nowMs());
     work.warnings = [
       ...(beyond ? [`results may be missing: ${timeText(before.next_ms)} is ${beyond}`] : []),
-      ...handOverWarnings(ofPass.rules, passes.slice(0, before.pass).flat()),
       ...work.warnings,
     ];
     const cursor = advanced(before, nextMs, work.block);

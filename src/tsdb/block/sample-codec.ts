@@ -8,7 +8,7 @@ import {
 import { decodeHistogramChunk, encodeHistogramChunks } from "../../kernel/host/histogram-chunks.ts";
 import type { HistogramColumn } from "../../model/histogram.ts";
 import { CHUNK_ENCODING, isHistogramEncoding } from "../../storage/encoded-series.ts";
-import { decodeHistogram } from "../../wire/histogram.ts";
+import { decodeHistogram, STALE_BITS } from "../../wire/histogram.ts";
 
 /** Samples of one series by ascending time. Without `histograms`, all are floats. */
 export interface Samples extends Columns {
@@ -40,8 +40,8 @@ export class SampleCodec {
   readonly #kernel = new ChunkKernel();
 
   /**
-   * Merges chunks that are sorted by minimum time. Of two samples with one timestamp, that of the earlier chunk stays, whatever
-   * their types, unless it is a zero and the other is not. Samples that would lose to one of `except` are left out.
+   * Merges chunks that are sorted by minimum time. Of two samples with one timestamp, that of the higher rank stays, or else that of
+   * the earlier chunk, whatever their types. Samples that would lose to one of `except` are left out.
    * Throws OpError "corruption".
    */
   decode(chunks: readonly EncodedChunk[], except?: Samples): Samples {
@@ -55,7 +55,7 @@ export class SampleCodec {
     for (const row of rows) {
       const last = kept.at(-1);
       if (last?.timeMs !== row.timeMs) kept.push(row);
-      else if (isZeroAt(last.source, last.index) && !isZeroAt(row.source, row.index))
+      else if (rankAt(last.source, last.index) < rankAt(row.source, row.index))
         kept[kept.length - 1] = row;
     }
     return samplesOfRows(
@@ -131,6 +131,14 @@ export function isZeroAt(samples: Samples, index: number): boolean {
   return message === undefined || decodeHistogram(message).histogram.count === 0;
 }
 
+/** As in kernel/assembly/chunk/columns.ts: a stale marker, a zero, any other sample. */
+function rankAt(samples: Samples, index: number): number {
+  const { values } = samples;
+  if (!Number.isNaN(values[index])) return isZeroAt(samples, index) ? 1 : 2;
+  const [bits] = new BigUint64Array(values.buffer, values.byteOffset + 8 * index, 1);
+  return bits === STALE_BITS ? 0 : 2;
+}
+
 function samplesOfRows(rows: readonly Row[]): Samples {
   const times = new Float64Array(rows.length);
   const values = new Float64Array(rows.length);
@@ -161,7 +169,7 @@ function addsTo(known: Samples): SampleTest {
   return (samples, index) => {
     const timeMs = samples.times[index] as number;
     while (at < times.length && (times[at] as number) < timeMs) at++;
-    return times[at] !== timeMs || (isZeroAt(known, at) && !isZeroAt(samples, index));
+    return times[at] !== timeMs || rankAt(known, at) < rankAt(samples, index);
   };
 }
 

@@ -138,11 +138,21 @@ export function scratchArea(size: usize): usize {
   return scratchAt;
 }
 
+/** Of two samples with one timestamp, the higher rank stays. A zero may stand for a start timestamp (head/zero-samples.ts). */
+export const RANK_STALE: u32 = 0;
+export const RANK_ZERO: u32 = 1;
+export const RANK_OTHER: u32 = 2;
+
+export function floatRank(i: u32): u32 {
+  const bits = load<u64>(valuesAt + ((<usize>i) << 3));
+  return bits == STALE_BITS ? RANK_STALE : bits == 0 ? RANK_ZERO : RANK_OTHER;
+}
+
 /**
  * Samples [from, count) were appended behind a series whose samples end at or after their first time: brings the
- * columns back in order. At equal times the sample that was there first stays, unless it is a zero and `zerosYield` (head/zero-samples.ts).
+ * columns back in order. At equal times the sample that was there first stays, unless `byRank` and its rank is lower.
  */
-export function mergeTail(from: u32, zerosYield: bool): void {
+export function mergeTail(from: u32, byRank: bool): void {
   const first = load<f64>(timesAt + ((<usize>from) << 3));
   // Only samples at or after the first new one move.
   let low: u32 = 0;
@@ -171,7 +181,7 @@ export function mergeTail(from: u32, zerosYield: bool): void {
       if (oldTime <= freshTime) {
         take = old++;
         if (oldTime == freshTime) {
-          if (zerosYield && load<u64>(valuesAt + ((<usize>take) << 3)) == 0) take = fresh;
+          if (byRank && floatRank(take) < floatRank(fresh)) take = fresh;
           fresh++;
         }
       } else {

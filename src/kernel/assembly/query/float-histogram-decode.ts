@@ -1,6 +1,17 @@
 /** Decodes the histogram chunks of a series into its histogram samples, after `decodeSeries` has decoded its floats. */
 import { bufferLength, putF64, putU32 } from "../base/buffer";
-import { columnCount, columnTimes, columnValues, scratchArea, setColumnCount, tableBase } from "../chunk/columns";
+import {
+  columnCount,
+  columnTimes,
+  columnValues,
+  floatRank,
+  RANK_OTHER,
+  RANK_STALE,
+  RANK_ZERO,
+  scratchArea,
+  setColumnCount,
+  tableBase,
+} from "../chunk/columns";
 import * as F from "./float-histogram";
 import { appendRecord } from "./float-histogram-rows";
 import {
@@ -42,7 +53,7 @@ let iterator: usize = 0;
 
 /**
  * Gives the number of histogram samples, or an error code. With `keepsRecords`, the offsets of earlier calls stay valid. Where chunks
- * have the same timestamp the earlier one wins, also against a float, but a zero loses to any other sample (head/zero-samples.ts).
+ * have the same timestamp the higher rank wins (chunk/columns.ts), or else the earlier one, also against a float.
  */
 export function decodeHistogramSamples(input: usize, chunkCount: u32, keepStale: bool, keepsRecords: bool): i32 {
   if (iterator == 0) iterator = newHistogramIterator();
@@ -80,13 +91,13 @@ function decodeChunk(input: usize, chunk: usize): i32 {
     while (known < before && sampleTime(known) < time) known++;
     const stored = histogramRecord(iterator);
     const isKnown = known < before && sampleTime(known) == time;
-    const isZero = H.isZeroRecord(stored);
-    if (time < load<f64>(chunk, TABLE_MIN_TIME) || (isKnown ? isZero || !isZeroSample(known) : losesToFloat(chunk, time, isZero))) {
+    const rank = H.isStaleRecord(stored) ? RANK_STALE : H.isZeroRecord(stored) ? RANK_ZERO : RANK_OTHER;
+    if (time < load<f64>(chunk, TABLE_MIN_TIME) || (isKnown ? rank <= sampleRank(known) : losesToFloat(chunk, time, rank))) {
       isConsecutive = false;
       continue;
     }
     let offset: u32 = 0;
-    if (!H.isStaleRecord(stored)) {
+    if (rank != RANK_STALE) {
       if (!hasLayout) copyLayout(stored);
       hasLayout = true;
       offset = appendRecord(RECORDS, withCounts(stored));
@@ -148,12 +159,13 @@ function forgetHint(offset: u32): void {
   if (offset != 0 && !F.isGauge(h)) store<u32>(h, F.HINT_UNKNOWN, L.HINT);
 }
 
-function isZeroSample(i: u32): bool {
+function sampleRank(i: u32): u32 {
+  if (sampleOffset(i) == 0) return RANK_STALE;
   const h = recordAtOffset(sampleOffset(i));
-  return sampleOffset(i) != 0 && (load<u64>(h, L.COUNT) | load<u64>(h, L.SUM)) == 0;
+  return (load<u64>(h, L.COUNT) | load<u64>(h, L.SUM)) == 0 ? RANK_ZERO : RANK_OTHER;
 }
 
-function losesToFloat(chunk: usize, time: f64, isZero: bool): bool {
+function losesToFloat(chunk: usize, time: f64, rank: u32): bool {
   let low: u32 = 0;
   let high = columnCount();
   while (low < high) {
@@ -162,7 +174,7 @@ function losesToFloat(chunk: usize, time: f64, isZero: bool): bool {
     else high = middle;
   }
   if (low == columnCount() || timeAt(columnTimes(), low) != time) return false;
-  if (isZero != (load<u64>(columnValues() + (<usize>low << 3)) == 0)) return isZero;
+  if (rank != floatRank(low)) return rank < floatRank(low);
   for (let earlier = tableBase(); earlier < chunk; earlier += TABLE_ENTRY_BYTES) {
     const isRaw = !isHistogramChunk(earlier) && load<u32>(earlier, TABLE_ENCODING) != ENCODING_WINDOWS;
     if (isRaw && load<f64>(earlier, TABLE_MIN_TIME) <= time && time <= load<f64>(earlier, TABLE_MAX_TIME)) return true;
