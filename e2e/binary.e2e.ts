@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { pem } from "../test/testkit/tls/files.ts";
 import { type TemporaryFolder, temporaryFolder } from "./harness/folder.ts";
-import { freePort } from "./harness/free-port.ts";
+import { DEV_CLUSTER_OFFSETS, freePort } from "./harness/free-port.ts";
 import { GcsServer } from "./harness/gcs-server.ts";
 import { assertSum, assertWorks, copyCheckout, push, shell } from "./harness/installed.ts";
 import { pollUntil } from "./harness/poll.ts";
@@ -74,7 +74,7 @@ test("it runs with the launcher's heap growth and compile cache", async () => {
 
 test("its dev-cluster starts copies of the binary, which replicate a push", async (t) => {
   await using data = await temporaryFolder("binary-cluster");
-  const offset = (await freePort()) - 8080;
+  const offset = DEV_CLUSTER_OFFSETS.binary;
   const cluster = new Program({
     name: "dev-cluster",
     command: binary,

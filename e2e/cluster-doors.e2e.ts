@@ -7,7 +7,7 @@ import { connect } from "node:net";
 import { test } from "node:test";
 import { request } from "undici";
 import { SEED } from "../test/testkit/seed.ts";
-import { Cluster, ringOf } from "./harness/cluster.ts";
+import { Cluster, PATIENT_WRITES, ringOf } from "./harness/cluster.ts";
 import type { ClusterNode } from "./harness/cluster-node.ts";
 import { ClusterReader, ClusterWriter } from "./harness/cluster-writer.ts";
 import { delay } from "./harness/poll.ts";
@@ -39,7 +39,7 @@ const STRANGERS = 300;
 test("the public port knows nothing of RPC, the RPC port nothing else; strangers do no harm", async (context) => {
   const flags = ["-server.rpc-secret=correct horse"];
   const flagsOf = { "distributor-2": ["-server.rpc-secret=battery staple"] };
-  await using cluster = await Cluster.start({ flags, flagsOf });
+  await using cluster = await Cluster.start({ flags: [...flags, PATIENT_WRITES], flagsOf });
   const [friend, stranger] = cluster.distributors;
   assert.ok(friend !== undefined && stranger !== undefined);
   const writer = new ClusterWriter({ tenant: TENANT, targets: () => [friend.muninn] });

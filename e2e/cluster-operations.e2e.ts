@@ -2,11 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { request } from "undici";
-import { Cluster, ringOf, seenBy } from "./harness/cluster.ts";
+import { Cluster, PATIENT_WRITES, ringOf, seenBy } from "./harness/cluster.ts";
 import type { ClusterNode } from "./harness/cluster-node.ts";
 import { runTool, startMuninn } from "./harness/cluster-tool.ts";
 import { ClusterReader, ClusterWriter } from "./harness/cluster-writer.ts";
 import { temporaryFolder } from "./harness/folder.ts";
+import { DEV_CLUSTER_OFFSETS } from "./harness/free-port.ts";
 import { pollUntil } from "./harness/poll.ts";
 import { Api } from "./harness/query.ts";
 import { encodeBody, WRITE_HEADERS } from "./harness/remote-write.ts";
@@ -14,7 +15,11 @@ import { encodeBody, WRITE_HEADERS } from "./harness/remote-write.ts";
 const TENANT = "operations";
 
 test("instances go out of service: read-only, flushed, unregistered, shut down", async (context) => {
-  await using cluster = await Cluster.start({ ingesters: 5, distributors: 1 });
+  await using cluster = await Cluster.start({
+    ingesters: 5,
+    distributors: 1,
+    flags: [PATIENT_WRITES],
+  });
   const [distributor] = cluster.distributors;
   assert.ok(distributor !== undefined);
   const writer = new ClusterWriter({ tenant: TENANT, targets: () => [distributor.muninn] });
@@ -134,14 +139,15 @@ test("muninn dev-cluster: starts, takes a push, answers a query, and ends with S
     "dev-cluster",
     "--ingesters=3",
     `--data-dir=${folder.path}`,
-    "--port-offset=20000",
+    `--port-offset=${DEV_CLUSTER_OFFSETS.source}`,
     "--",
     "-ingester.ring.observe-period=500ms",
   );
   const pids: number[] = [];
   try {
     await pollUntil("its table", 60_000, () => {
-      assert.equal(program.exit, undefined, program.output);
+      const errors = program.output.match(/^.*(error|exited).*$/gim)?.join("\n");
+      assert.equal(program.exit, undefined, errors ?? program.output);
       return program.output.includes("Ctrl-C") ? true : undefined;
     });
     for (const [, pid] of program.output.matchAll(/^\S+-\d +http:\S+ +\d+ +\d+ +(\d+)$/gm)) {

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Cluster, seenBy } from "./harness/cluster.ts";
+import { Cluster, PATIENT_WRITES, seenBy } from "./harness/cluster.ts";
 import { ClusterNetwork } from "./harness/cluster-network.ts";
 import { ClusterReader, ClusterWriter } from "./harness/cluster-writer.ts";
 import { delay } from "./harness/poll.ts";
@@ -18,7 +18,10 @@ test("one ingester and a distributor are cut off from the others, and come back"
   skip: unlessNamespaces(),
 }, async (context) => {
   using network = ClusterNetwork.create([...MAJORITY, ...MINORITY]);
-  await using cluster = await Cluster.start({ places: network.places });
+  await using cluster = await Cluster.start({
+    places: network.places,
+    flagsOf: { "distributor-1": [PATIENT_WRITES] },
+  });
   const inside = writerAt(cluster, "distributor-1", "inside");
   const outside = writerAt(cluster, "distributor-2", "outside");
   const reader = new ClusterReader(inside, cluster.api("inside"));

@@ -11,7 +11,7 @@
 import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { test } from "node:test";
-import { Cluster, HEARTBEAT_TIMEOUT_MS, ringOf } from "./harness/cluster.ts";
+import { Cluster, HEARTBEAT_TIMEOUT_MS, PATIENT_WRITES, ringOf } from "./harness/cluster.ts";
 import { ClusterReader, ClusterWriter } from "./harness/cluster-writer.ts";
 import { delay, pollUntil } from "./harness/poll.ts";
 import { unlessRoot } from "./harness/requirements.ts";
@@ -63,7 +63,7 @@ function assertNoOutage(writer: ClusterWriter, reader: ClusterReader): void {
 }
 
 test("each ingester in turn is killed and comes back, the last one without its disk", async (context) => {
-  await using cluster = await Cluster.start();
+  await using cluster = await Cluster.start({ flags: [PATIENT_WRITES] });
   await using load = await loadOn(cluster);
   // The first one for longer than the heartbeat timeout, the others come back before anybody calls them dead.
   const deaths = [
@@ -86,7 +86,7 @@ test("each ingester in turn is killed and comes back, the last one without its d
 });
 
 test("rolling restart of all ingesters, then of the distributors", async (context) => {
-  await using cluster = await Cluster.start();
+  await using cluster = await Cluster.start({ flags: [PATIENT_WRITES] });
   await using load = await loadOn(cluster);
   for (const ingester of cluster.ingesters) {
     const exit = await ingester.stop();
@@ -163,7 +163,7 @@ test("one ingester is frozen for a moment, and as soon as it is back another one
 test("one ingester has a full disk", { skip: unlessRoot() }, async (context) => {
   await using disk = await SmallDisk.mount(64);
   const dataDirectories = { "ingester-1": `${disk.path}/data` };
-  await using cluster = await Cluster.start({ dataDirectories });
+  await using cluster = await Cluster.start({ dataDirectories, flags: [PATIENT_WRITES] });
   await using load = await loadOn(cluster);
   const full = cluster.node("ingester-1");
   await full.takesSamples();

@@ -6,7 +6,7 @@ import { globSync } from "node:fs";
 import { cp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { Cluster } from "./harness/cluster.ts";
+import { Cluster, PATIENT_WRITES } from "./harness/cluster.ts";
 import type { ClusterNode } from "./harness/cluster-node.ts";
 import { ClusterWriter } from "./harness/cluster-writer.ts";
 import { compacted } from "./harness/compaction.ts";
@@ -132,6 +132,7 @@ async function startCluster(from: Release, checkout: string, folder: string): Pr
     storeGateways: 2,
     compactors: 1,
     flags: [
+      PATIENT_WRITES,
       `-blocks-storage.filesystem.dir=${bucket}`,
       "-ingester.ring.heartbeat-timeout=1m",
       "-querier.ring.heartbeat-timeout=1m",

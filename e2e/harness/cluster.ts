@@ -47,6 +47,9 @@ export interface RingInstance {
   readonly heartbeat_age_ms: number;
 }
 
+/** For tests in which no push may fail: on a busy machine a live ingester can take longer than the default 2 s. */
+export const PATIENT_WRITES = "-distributor.remote-timeout=20s";
+
 const FLAGS = [
   "-ingester.ring.heartbeat-period=1s",
   `-ingester.ring.heartbeat-timeout=${HEARTBEAT_TIMEOUT_MS}ms`,

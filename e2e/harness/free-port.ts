@@ -12,6 +12,8 @@ const BLOCK_SIZE = 100;
 /** The S3 server also takes the two ports after its own. */
 const STRIDE = 3;
 const HOST = "127.0.0.1";
+/** `dev-cluster` finds its own ports, from 7946 to about 9200 plus its offset. These keep it below FIRST. */
+export const DEV_CLUSTER_OFFSETS = { source: 2000, binary: 2400 };
 const unused: number[] = [];
 
 /** A port that nothing uses now for TCP or UDP, and that no running test process was given before. */
