@@ -85,6 +85,31 @@ for (const isSharedWithBucket of [false, true]) {
   }
 }
 
+for (const [how, before, after] of [
+  ["is corrected", -DAY_MS, 0],
+  ["stays ahead", 0, DAY_MS],
+] as const) {
+  test(`marks keep their delay if a clock that the bucket shares ${how}`, async () => {
+    const tenant = new TestTenant();
+    tenant.bucket = new MemoryBucket(tenant.wallClock);
+    const { block } = await oldBlock(0, tenant);
+    tenant.skewMs = before;
+    const compactor = tenant.compactor();
+    const mark = { kind: "mark", ulid: block, cause: { reason: "request" }, evidence: "" } as const;
+    await applyAction(tenant.bucket, TENANT, tenant.wallClock.nowMs(), mark);
+    await tenant.clock.advance(2 * HOUR_MS);
+    await compactor.clean();
+    tenant.skewMs = after;
+    const counts = [];
+    for (const hours of [0, 2, 7, 1]) {
+      await tenant.clock.advance(hours * HOUR_MS);
+      await compactor.clean();
+      counts.push((await tenant.blocks({ withMarked: true })).length);
+    }
+    assert.deepEqual(counts, [1, 1, 1, 0]);
+  });
+}
+
 test("a mark has its whole delay, whatever the clock of its writer said", async () => {
   for (const skewMs of [-YEAR_MS, YEAR_MS]) {
     const { tenant, block } = await oldBlock();

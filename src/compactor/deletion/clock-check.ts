@@ -18,6 +18,14 @@ export interface Times {
   readonly uptimeMs: number;
   /** Why nothing may expire or be deleted now. */
   readonly doubt?: string;
+  /** The last jump of the bucket's clock, if that was forward. The time that it skipped counts towards no delay. */
+  readonly skipped?: { readonly byMs: number; readonly toMs: number };
+}
+
+/** A modification time as the bucket's present clock would have given it. One that the jump passed over counts from the jump. */
+export function sinceJumpMs(modifiedMs: number, { skipped }: Times): number {
+  if (skipped === undefined || modifiedMs >= skipped.toMs) return modifiedMs;
+  return Math.min(modifiedMs + skipped.byMs, skipped.toMs);
 }
 
 /** A clock's time at monotonic time 0, and the monotonic time at which that was found. */
@@ -32,6 +40,7 @@ export class ClockCheck {
   readonly #startedAtMs: number;
   #believedOffsetMs: number;
   #jump: Offset | undefined;
+  #skipped: Times["skipped"];
   #probe: (Offset & { readonly wallOffsetMs: number }) | undefined;
 
   constructor({ bucket, clock }: { readonly bucket: Bucket; readonly clock: Clock }) {
@@ -53,8 +62,16 @@ export class ClockCheck {
     const jump = this.#jumpOf({ offsetMs: nowMs - monotonicMs, atMs: monotonicMs });
     if (typeof probe === "string") return { nowMs, uptimeMs, doubt: probe };
     const bucketNowMs = Math.floor(probe + monotonicMs);
-    if (isNear(nowMs, bucketNowMs))
-      return { nowMs, bucketNowMs, uptimeMs, ...(jump && { doubt: jump }) };
+    if (isNear(nowMs, bucketNowMs)) {
+      const skipped = this.#skipped;
+      return {
+        nowMs,
+        bucketNowMs,
+        uptimeMs,
+        ...(jump && { doubt: jump }),
+        ...(skipped && { skipped }),
+      };
+    }
     const side = nowMs > bucketNowMs ? "ahead of" : "behind";
     const doubt = `the clock of this compactor is ${distance(nowMs, bucketNowMs)} ${side} the bucket's`;
     return { nowMs: Math.min(nowMs, bucketNowMs), uptimeMs, doubt };
@@ -81,6 +98,8 @@ export class ClockCheck {
     if (isValid) return known.offsetMs;
     const timeMs = await readBucketTimeMs(this.#bucket, signal);
     const atMs = this.#clock.monotonicMs();
+    const byMs = timeMs - atMs - (known?.offsetMs ?? timeMs - atMs);
+    if (!isNear(byMs, 0)) this.#skipped = byMs > 0 ? { byMs, toMs: timeMs } : undefined;
     this.#probe = { offsetMs: timeMs - atMs, atMs, wallOffsetMs };
     return this.#probe.offsetMs;
   }
