@@ -7,6 +7,7 @@ import type { Limits } from "../../src/model/limits.ts";
 import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
 import { queryFixture } from "../querier/query-fixture.ts";
 import { UP } from "../store-gateway/gateway-fixture.ts";
+import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { blocksQueryable, DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
 import { deleteSeries } from "./observed-round.ts";
 import { uploadHours } from "./small-day.ts";
@@ -34,8 +35,10 @@ async function putTombstonesOn(tenant: TestTenant, resolutionMs: number, minutes
 }
 
 /** Two series of 120 samples, at every resolution. */
-async function downsampledDay(upload: (tenant: TestTenant) => Promise<unknown> = uploadHours) {
-  const tenant = new TestTenant();
+async function downsampledDay(
+  upload: (tenant: TestTenant) => Promise<unknown> = uploadHours,
+  tenant = new TestTenant(),
+) {
   tenant.options = { ...tenant.options, retentionChangeDelayMs: tenant.options.deletionDelayMs };
   const set = (limits: Partial<Limits>) => {
     tenant.limits = { ...tenant.limits, ...limits };
@@ -198,6 +201,25 @@ for (const [expiring, limits] of Object.entries({
       await tenant.clock.advance(6 * HOUR_MS);
     }
     await compactor.clean();
+    await expect(180);
+  });
+}
+
+for (const [state, limits] of Object.entries({ on: ON, off: OFF })) {
+  test(`changed tombstones with an earlier modification time apply: downsampling ${state}`, async () => {
+    const tenant = new TestTenant();
+    tenant.bucket = new MemoryBucket(tenant.wallClock);
+    const { settleWith, set, putTombstones, expect } = await downsampledDay(uploadHours, tenant);
+    await putTombstones(30);
+    await settleWith({});
+    set(limits);
+    tenant.skewMs = -100 * DAY_MS;
+    await putTombstones(60);
+    tenant.skewMs = 0;
+    await uploadHours(tenant, 8 * HOUR_MS);
+    await settleWith({});
+    await expect(180);
+    await settleWith({ compactorRetentionRawMs: DAY_MS });
     await expect(180);
   });
 }
