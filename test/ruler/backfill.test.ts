@@ -193,6 +193,13 @@ test("a resumed backfill warns of times that have passed the lookback meanwhile"
   await rig.run(0, /warning: results may be missing: .* beyond the tenant's max_query_lookback/);
 });
 
+test("a step says when it has more warnings than it shows", async () => {
+  const rig = new Rig();
+  await rig.store(Array.from({ length: 11 }, (_, i) => ({ record: `r${i}`, expr: "up" })));
+  rig.script = () => ({ ...pods("a"), warnings: ["PromQL warning: mixed types"] });
+  await rig.run(0, /more than 10 warnings/);
+});
+
 test("an incomplete or failed query is retried and never stored, even where gaps are allowed", async () => {
   const rig = new Rig();
   await rig.store([RULE]);

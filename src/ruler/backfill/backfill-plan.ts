@@ -70,7 +70,11 @@ export function firstCursor(
   const endMs = end === undefined ? nowMs : timeOf("end", end, nowMs);
   const { offsetMs, intervalMs } = plan;
   const beyond = beyondLimits(plan, startMs, nowMs);
-  if (beyond !== undefined) throw refusal(`start is ${beyond}`);
+  if (beyond !== undefined) {
+    throw refusal(
+      `start is beyond ${beyond.limit}; the earliest is ${timeText(beyond.earliestMs)}`,
+    );
+  }
   const firstMs = evaluationTimeMs(plan, startMs + offsetMs - 1) + intervalMs - offsetMs;
   const lastMs = evaluationTimeMs(plan, Math.min(endMs + offsetMs, nowMs - 1)) - offsetMs;
   if (lastMs < firstMs) {
@@ -87,14 +91,15 @@ export function beyondLimits(
   { limits }: GroupPlan,
   timeMs: number,
   nowMs: number,
-): string | undefined {
+): { readonly limit: string; readonly earliestMs: number } | undefined {
   const periods = [
     [limits.compactorRetentionRawMs || limits.compactorBlocksRetentionPeriodMs, "retention period"],
     [limits.maxQueryLookbackMs, "max_query_lookback"],
   ] as const;
   for (const [periodMs, what] of periods) {
     if (periodMs === 0 || timeMs >= nowMs - periodMs) continue;
-    return `beyond the tenant's ${what} of ${formatDuration(periodMs)}; the earliest is ${timeText(nowMs - periodMs)}`;
+    const limit = `the tenant's ${what} of ${formatDuration(periodMs)}`;
+    return { limit, earliestMs: nowMs - periodMs };
   }
   return undefined;
 }

@@ -115,10 +115,10 @@ export class Backfiller {
     );
     // A long or resumed backfill can fall behind a limit that its start was within.
     const beyond = beyondLimits(plan, before.next_ms, clock.nowMs());
-    work.warnings = [
-      ...(beyond ? [`results may be missing: ${timeText(before.next_ms)} is ${beyond}`] : []),
-      ...work.warnings,
-    ];
+    if (beyond !== undefined) {
+      const warning = `results may be missing: part of the range is now beyond ${beyond.limit}`;
+      work.warnings = [warning, ...work.warnings];
+    }
     const cursor = advanced(before, nextMs, work.block);
     if (cursor.pass < passes.length) return { state: "running", cursor, ...outline, ...work };
     const { isSingleProcess, indexDelayMs } = this.#options;

@@ -56,7 +56,12 @@ export async function evaluateRange(
   const { clock } = deps;
   const buffer = new SampleBuffer();
   const warnings = new Set<string>();
-  const warn = (text: string): void => void (warnings.size < WARNINGS_MAX && warnings.add(text));
+  const warn = (text: string): void => {
+    const isShown = warnings.size < WARNINGS_MAX || warnings.has(text);
+    warnings.add(
+      isShown ? text : `a step had more than ${WARNINGS_MAX} warnings; the others are not shown`,
+    );
+  };
   let failures: Failure[] = [];
   const io = bufferedIo(plan, buffer, options, deps);
   const newEvaluator = (): GroupEvaluator =>
