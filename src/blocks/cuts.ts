@@ -85,12 +85,23 @@ function idsSince(copy: History, block: History): string[] {
   for (const [id = "", ulid = ""] of shared.values().map((cut) => cut.split(" "))) {
     if (own.has(ulid)) through.add(id);
   }
+  // Only recorded tombstones can be superseded: the file that a block has now is its latest, whatever its time.
+  for (const cut of block.origin?.cuts?.filter(isTombstones) ?? []) {
+    if (shared.values().some((other) => isLaterVersion(other, cut))) through.add(idOf(cut));
+  }
   const ids = cuts.filter((cut) => !shared.has(cut)).map(idOf);
   return [...new Set(ids).difference(through)];
 }
 
 function idOf(cut: string): string {
   return cut.split(" ")[0] ?? "";
+}
+
+/** Of the tombstones of one block. Both times are the bucket's, for the same object. */
+function isLaterVersion(cut: string, other: string): boolean {
+  const modifiedMs = (one: string): number => Number(one.split("-")[1]);
+  const isSameFile = isTombstones(cut) && cut.split(" ")[1] === other.split(" ")[1];
+  return isSameFile && modifiedMs(cut) > modifiedMs(other);
 }
 
 function hintedEdits({ compaction: { hints = [] } }: History): string[] {

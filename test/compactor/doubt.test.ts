@@ -85,11 +85,13 @@ for (const isSharedWithBucket of [false, true]) {
   }
 }
 
-for (const [how, before, after] of [
+for (const [how, before, ...after] of [
   ["is corrected", -DAY_MS, 0],
   ["stays ahead", 0, DAY_MS],
+  ["jumps twice", 0, DAY_MS, DAY_MS + 2 * HOUR_MS],
+  ["jumps and steps back", 0, DAY_MS, DAY_MS - 2 * HOUR_MS],
 ] as const) {
-  test(`marks keep their delay if a clock that the bucket shares ${how}`, async () => {
+  test(`delays start again if a clock that the bucket shares ${how}`, async () => {
     const tenant = new TestTenant();
     tenant.bucket = new MemoryBucket(tenant.wallClock);
     const { block } = await oldBlock(0, tenant);
@@ -98,15 +100,17 @@ for (const [how, before, after] of [
     const mark = { kind: "mark", ulid: block, cause: { reason: "request" }, evidence: "" } as const;
     await applyAction(tenant.bucket, TENANT, tenant.wallClock.nowMs(), mark);
     await tenant.clock.advance(2 * HOUR_MS);
-    await compactor.clean();
-    tenant.skewMs = after;
+    for (const skewMs of after) {
+      tenant.skewMs = skewMs;
+      await compactor.clean();
+    }
     const counts = [];
-    for (const hours of [0, 2, 7, 1]) {
+    for (const hours of [2, 9, 1]) {
       await tenant.clock.advance(hours * HOUR_MS);
       await compactor.clean();
       counts.push((await tenant.blocks({ withMarked: true })).length);
     }
-    assert.deepEqual(counts, [1, 1, 1, 0]);
+    assert.deepEqual(counts, [1, 1, 0]);
   });
 }
 

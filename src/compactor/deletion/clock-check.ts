@@ -18,14 +18,14 @@ export interface Times {
   readonly uptimeMs: number;
   /** Why nothing may expire or be deleted now. */
   readonly doubt?: string;
-  /** The last jump of the bucket's clock, if that was forward. The time that it skipped counts towards no delay. */
-  readonly skipped?: { readonly byMs: number; readonly toMs: number };
+  /** Since the wall clock was last found to have jumped. Absent: it never was. */
+  readonly steadyMs?: number;
 }
 
-/** A modification time as the bucket's present clock would have given it. One that the jump passed over counts from the jump. */
-export function sinceJumpMs(modifiedMs: number, { skipped }: Times): number {
-  if (skipped === undefined || modifiedMs >= skipped.toMs) return modifiedMs;
-  return Math.min(modifiedMs + skipped.byMs, skipped.toMs);
+/** Every delay starts again at a jump, since a bucket in a directory jumps too. Both times are the bucket's. */
+export function delayStartMs(modifiedMs: number, times: Times): number {
+  const { nowMs, bucketNowMs = nowMs, steadyMs = Infinity } = times;
+  return Math.max(modifiedMs, bucketNowMs - steadyMs);
 }
 
 /** A clock's time at monotonic time 0, and the monotonic time at which that was found. */
@@ -40,14 +40,15 @@ export class ClockCheck {
   readonly #startedAtMs: number;
   #believedOffsetMs: number;
   #jump: Offset | undefined;
-  #skipped: Times["skipped"];
+  #lastOffsetMs: number;
+  #jumpedAtMs: number | undefined;
   #probe: (Offset & { readonly wallOffsetMs: number }) | undefined;
 
   constructor({ bucket, clock }: { readonly bucket: Bucket; readonly clock: Clock }) {
     this.#bucket = bucket;
     this.#clock = clock;
     this.#startedAtMs = clock.monotonicMs();
-    this.#believedOffsetMs = this.#wallOffsetMs();
+    this.#believedOffsetMs = this.#lastOffsetMs = this.#wallOffsetMs();
   }
 
   /** Rejects only with the signal's reason. */
@@ -63,14 +64,9 @@ export class ClockCheck {
     if (typeof probe === "string") return { nowMs, uptimeMs, doubt: probe };
     const bucketNowMs = Math.floor(probe + monotonicMs);
     if (isNear(nowMs, bucketNowMs)) {
-      const skipped = this.#skipped;
-      return {
-        nowMs,
-        bucketNowMs,
-        uptimeMs,
-        ...(jump && { doubt: jump }),
-        ...(skipped && { skipped }),
-      };
+      const atMs = this.#jumpedAtMs;
+      const steady = atMs !== undefined && { steadyMs: Math.floor(monotonicMs - atMs) };
+      return { nowMs, bucketNowMs, uptimeMs, ...steady, ...(jump && { doubt: jump }) };
     }
     const side = nowMs > bucketNowMs ? "ahead of" : "behind";
     const doubt = `the clock of this compactor is ${distance(nowMs, bucketNowMs)} ${side} the bucket's`;
@@ -78,6 +74,8 @@ export class ClockCheck {
   }
 
   #jumpOf(now: Offset): string | undefined {
+    if (!isNear(this.#lastOffsetMs, now.offsetMs)) this.#jumpedAtMs = now.atMs;
+    this.#lastOffsetMs = now.offsetMs;
     if (this.#jump === undefined || !isNear(this.#jump.offsetMs, now.offsetMs)) this.#jump = now;
     if (!isNear(this.#believedOffsetMs, now.offsetMs) && now.atMs - this.#jump.atMs < STEADY_MS) {
       return `the clock of this compactor jumped by ${distance(now.offsetMs, this.#believedOffsetMs)} within the last hour`;
@@ -98,8 +96,6 @@ export class ClockCheck {
     if (isValid) return known.offsetMs;
     const timeMs = await readBucketTimeMs(this.#bucket, signal);
     const atMs = this.#clock.monotonicMs();
-    const byMs = timeMs - atMs - (known?.offsetMs ?? timeMs - atMs);
-    if (!isNear(byMs, 0)) this.#skipped = byMs > 0 ? { byMs, toMs: timeMs } : undefined;
     this.#probe = { offsetMs: timeMs - atMs, atMs, wallOffsetMs };
     return this.#probe.offsetMs;
   }

@@ -77,10 +77,7 @@ function isLastToKnow(block: BlockMeta, left: readonly BlockMeta[]): boolean {
   );
   const knows = (one: BlockMeta, copy: BlockMeta): boolean =>
     resolutionOf(copy) >= Math.max(1, resolutionOf(one)) && keepsTombstoned(copy, one);
-  // Two copies with different versions of a tombstones file do not show which is the later.
-  const isKnown = (copy: BlockMeta): boolean =>
-    others.some((other) => knows(other, copy) && !keepsTombstoned(other, copy));
-  return others.some((copy) => knows(block, copy) && !isKnown(copy));
+  return others.some((copy) => knows(block, copy) && !others.some((other) => knows(other, copy)));
 }
 
 /** Tells whether blocks of a resolution, of the same time as the block, have had their time. */
