@@ -85,8 +85,9 @@ function idsSince(copy: History, block: History): string[] {
   for (const [id = "", ulid = ""] of shared.values().map((cut) => cut.split(" "))) {
     if (own.has(ulid)) through.add(id);
   }
-  // Only recorded tombstones can be superseded: the file that a block has now is its latest, whatever its time.
-  for (const cut of block.origin?.cuts?.filter(isTombstones) ?? []) {
+  // What a raw block records, and the file that a block has now, are the latest whatever their times.
+  const recorded = copyOf(block) === undefined ? [] : (block.origin?.cuts ?? []);
+  for (const cut of recorded.filter(isTombstones)) {
     if (shared.values().some((other) => isLaterVersion(other, cut))) through.add(idOf(cut));
   }
   const ids = cuts.filter((cut) => !shared.has(cut)).map(idOf);

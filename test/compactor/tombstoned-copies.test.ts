@@ -163,6 +163,22 @@ test("a restored 5 m copy does not replace the only block that knows of tombston
   await expect(/tombstones deleted/);
 });
 
+test("a restored copy from earlier tombstones gets no warning on the current one", async () => {
+  const { tenant, settleWith, putTombstones, expect } = await downsampledDay();
+  await putTombstones(15);
+  await settleWith({});
+  const hourly = (await tenant.blocks()).find(({ thanos }) => thanos?.resolutionMs === HOUR_MS);
+  const backup = await saved(tenant, `t/downsampled/${hourly?.ulid}/`);
+  for (const minutes of [30, 60]) {
+    await putTombstones(minutes);
+    await settleWith({});
+  }
+  await settleWith({ compactorRetentionRawMs: DAY_MS });
+  await putAll(tenant, backup);
+  await settleWith({});
+  await expect(180);
+});
+
 test("queries warn of a copy without a record that has samples which tombstones deleted", async () => {
   const { tenant, settleWith, putTombstones, expect } = await downsampledDay();
   for (const { ulid, thanos } of await tenant.blocks()) {
