@@ -57,11 +57,17 @@ for (const [source, checkpointBytes] of [
   });
 }
 
-for (const place of ["head", "block"] as const) {
-  test(`repair replaces a zero in a ${place} with the sample that the replica missed`, async () => {
+for (const [what, place] of [
+  ["zero", "head"],
+  ["zero", "block"],
+  ["stale marker", "head"],
+  ["stale marker", "block"],
+]) {
+  test(`repair replaces a ${what} in a ${place} with the sample that the replica missed`, async () => {
     const cluster = await RepairCluster.start();
     const fixtureOf = (id: string): IngesterFixture => cluster.node(id).fixture;
     for (const id of "bc") await pushMixed(fixtureOf(id), FIRST);
+    if (what !== "zero") await pushMixed(fixtureOf("a"), { f: [[T, NaN]], h: [[T, NaN]] });
     for (const id of "abc") await pushSecond(fixtureOf(id));
     if (place === "block") await fixtureOf("a").flush();
     for (let restart = 0; restart < 2; restart++) {

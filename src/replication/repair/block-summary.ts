@@ -6,7 +6,7 @@ import type { TimeSpan } from "../../blocks/deletions/time-spans.ts";
 import type { EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
 import type { Block } from "../../tsdb/block/block.ts";
 import { seriesIdOf } from "../../tsdb/block/block-digest.ts";
-import { isZeroAt, type SampleCodec, type Samples } from "../../tsdb/block/sample-codec.ts";
+import { rankAt, type SampleCodec, type Samples } from "../../tsdb/block/sample-codec.ts";
 import { chunksOf } from "../../tsdb/block/series-chunks.ts";
 
 /** About a millisecond of work. */
@@ -23,7 +23,7 @@ export class BlockSummary {
   /** Open addressing: the first 64 bits of a SeriesId, and its row plus one. */
   readonly #slots: Uint32Array;
   readonly #refs: Uint32Array;
-  /** By row: first time, last time, hash of all times and of where the zeros are. */
+  /** By row: first time, last time, hash of all times and of where the zeros and stale markers are. */
   readonly #times: Float64Array;
   #count = 0;
 
@@ -121,13 +121,13 @@ function* neighbours(refs: Uint32Array): Generator<Uint32Array> {
   }
 }
 
-/** 53 bits. The low 31 bits of a time tell it from all others of its block range. */
+/** 53 bits. The low 30 bits of a time tell it from all others of its block range. */
 function hashOf(samples: Samples): number {
   const timesMs = samples.times;
   let high = timesMs.length;
   let low = 0x811c9dc5;
   for (let i = 0; i < timesMs.length; i++) {
-    const time = ((timesMs[i] as number) << 1) | (isZeroAt(samples, i) ? 1 : 0);
+    const time = ((timesMs[i] as number) << 2) | rankAt(samples, i);
     high = Math.imul(high ^ time, 0x85ebca6b);
     high ^= high >>> 15;
     low = Math.imul((low + time) | 0, 0xc2b2ae35);

@@ -5,7 +5,7 @@ import { ChunkList } from "../../tsdb/block/merge-chunks.ts";
 import { SampleCodec, type TypedChunk } from "../../tsdb/block/sample-codec.ts";
 import { chunksOf } from "../../tsdb/block/series-chunks.ts";
 
-/** Subtracts this ingester's samples from a peer's, by timestamp: where the values differ, each keeps its own, unless that is a zero. */
+/** Subtracts this ingester's samples from a peer's, by timestamp: where the values differ, each keeps its own, unless that is a zero or a stale marker. */
 export class MissingSamples {
   readonly #theirs = new SampleCodec();
   /** Free for other uses between calls. */

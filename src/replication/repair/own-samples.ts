@@ -53,7 +53,7 @@ export class OwnSamples {
       if (row < 0) continue;
       const theirs = chunksOf(page, series, summary.spanAt(row));
       if (theirs.length === 0) continue;
-      // With the same timestamps and zeros, the peer's chunks can stand for ours.
+      // With the same timestamps, zeros and stale markers, the peer's chunks can stand for ours.
       const isSame = summary.hasExactly(row, this.#codec.decode(theirs));
       if (isSame) for (const chunk of theirs) found[series]?.push(chunk);
       else seriesByRef.set(summary.refAt(row), series);

@@ -125,14 +125,14 @@ export function histogramAt({ histograms }: Samples, index: number): Uint8Array 
 }
 
 /** It may stand for a start timestamp (kernel/assembly/head/zero-samples.ts). */
-export function isZeroAt(samples: Samples, index: number): boolean {
+function isZeroAt(samples: Samples, index: number): boolean {
   if (!Object.is(samples.values[index], 0)) return false;
   const message = histogramAt(samples, index);
   return message === undefined || decodeHistogram(message).histogram.count === 0;
 }
 
 /** As in kernel/assembly/chunk/columns.ts: a stale marker, a zero, any other sample. */
-function rankAt(samples: Samples, index: number): number {
+export function rankAt(samples: Samples, index: number): number {
   const { values } = samples;
   if (!Number.isNaN(values[index])) return isZeroAt(samples, index) ? 1 : 2;
   const [bits] = new BigUint64Array(values.buffer, values.byteOffset + 8 * index, 1);
