@@ -22,14 +22,7 @@ import { discardBlockOutput } from "../../tsdb/data-remover.ts";
 import { type GroupPlan, planGroup } from "../plan.ts";
 import { quoted } from "../rules/validate.ts";
 import type { StoredGroup } from "../store/source.ts";
-import {
-  beyondLimits,
-  checkCursor,
-  firstCursor,
-  passesOf,
-  refusal,
-  timeText,
-} from "./backfill-plan.ts";
+import { beyondLimits, checkCursor, firstCursor, passesOf, refusal } from "./backfill-plan.ts";
 import { evaluateRange, type RangeDependencies } from "./evaluate-range.ts";
 import {
   type BackfillRequest,
