@@ -7,6 +7,7 @@ import { writeBucketIndex } from "../blocks/bucket-index-json.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { DeleteAction } from "./deletion/actions.ts";
 import { Executor } from "./deletion/executor.ts";
+import type { MarkAges } from "./deletion/mark-ages.ts";
 import type { DeletionPlan } from "./deletion/planner.ts";
 import { DeletionReports } from "./deletion/reports.ts";
 import type { CompactorMetrics } from "./metrics.ts";
@@ -16,6 +17,7 @@ import { type Review, type ReviewDependencies, reviewTenant, type TenantReview }
 const JOB_KINDS = ["merge", "split", "rewrite", "downsample"];
 
 export interface CleanerDependencies extends ReviewDependencies {
+  readonly markAges: MarkAges;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: CompactorMetrics;
@@ -51,6 +53,7 @@ export class Cleaner {
   /** Of a tenant that is somebody else's now. */
   forget(tenant: string): void {
     this.#deps.inventories.forget(tenant);
+    this.#deps.markAges.forget(tenant);
     this.reports.forget(tenant);
     this.#forgetMetrics(tenant);
   }

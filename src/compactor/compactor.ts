@@ -18,6 +18,7 @@ import type { Bucket } from "../objstore/bucket.ts";
 import { Cleaner } from "./cleaner.ts";
 import { ClockCheck } from "./deletion/clock-check.ts";
 import { Executor } from "./deletion/executor.ts";
+import { MarkAges } from "./deletion/mark-ages.ts";
 import { planUsageExpiry } from "./deletion/usage-expiry.ts";
 import { Inventories } from "./inventory.ts";
 import { JobDesk } from "./jobs/job-desk.ts";
@@ -82,7 +83,7 @@ export class Compactor {
       inventories: new Inventories(deps.bucket, deps.clock, "background"),
     });
     this.#reviewDeps = withInventories();
-    this.#cleaner = new Cleaner(options, withInventories());
+    this.#cleaner = new Cleaner(options, { ...withInventories(), markAges: new MarkAges() });
     this.#desk = new JobDesk(deps);
   }
 

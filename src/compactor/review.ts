@@ -6,6 +6,7 @@ import type { SeriesDeletion } from "../blocks/deletions/series-deletions.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { Times } from "./deletion/clock-check.ts";
+import type { MarkAges } from "./deletion/mark-ages.ts";
 import { misdatedDoubt } from "./deletion/misdated.ts";
 import {
   type DeletionPlan,
@@ -23,6 +24,8 @@ export interface ReviewDependencies {
   readonly inventories: Inventories;
   readonly limits: Pick<LimitsSource, "forTenant" | "doubt">;
   readonly times: { read(signal: AbortSignal): Promise<Times> };
+  /** Absent where nothing is deleted. */
+  readonly markAges?: MarkAges;
   /** Members that cannot read `downsampled/`. Absent: there are none. */
   readonly oldMembers?: () => readonly string[];
 }
@@ -65,13 +68,16 @@ export async function reviewTenant(
   deps: ReviewDependencies,
   signal: AbortSignal,
 ): Promise<Review> {
-  const { bucket, inventories } = deps;
+  const { bucket, inventories, markAges } = deps;
   if (!isEnabled(tenant, options)) return { kind: "excluded" };
   const mark = await readTenantDeletion(bucket, tenant, signal);
   if (mark !== undefined) {
     const listing = await listTenant(bucket, tenant, signal);
     const blocks = [...listing.blocks.values()];
-    const plan = planTenantDeletion(mark, listing, options, await deps.times.read(signal));
+    const times = await deps.times.read(signal);
+    const marks = new Map(mark === "unreadable" ? [] : [[tenant, mark]]);
+    const dated = markAges?.dated(tenant, marks, times).get(tenant) ?? mark;
+    const plan = planTenantDeletion(dated, listing, options, times);
     return { kind: "deleted", mark, blocks, plan, foreign: listing.foreign };
   }
   const inventory = await inventories.take(tenant, signal);
@@ -97,10 +103,11 @@ export async function reviewTenant(
     deletionsDoubt: isKnown ? (misdatedDoubt(tenant, deletions, times) ?? finishFault) : deletions,
     areDeletionsKnown: isKnown,
   };
+  const marks = markAges?.dated(tenant, inventory.marks, times) ?? inventory.marks;
   return {
     kind: "tenant",
     inventory,
-    plan: planDeletions(inventory, settings, times),
+    plan: planDeletions({ ...inventory, marks }, settings, times),
     times,
     limits,
   };

@@ -85,32 +85,59 @@ for (const isSharedWithBucket of [false, true]) {
   }
 }
 
-for (const [how, before, ...after] of [
-  ["is corrected", -DAY_MS, 0],
-  ["stays ahead", 0, DAY_MS],
-  ["jumps twice", 0, DAY_MS, DAY_MS + 2 * HOUR_MS],
-  ["jumps and steps back", 0, DAY_MS, DAY_MS - 2 * HOUR_MS],
-] as const) {
-  test(`delays start again if a clock that the bucket shares ${how}`, async () => {
-    const tenant = new TestTenant();
-    tenant.bucket = new MemoryBucket(tenant.wallClock);
-    const { block } = await oldBlock(0, tenant);
-    tenant.skewMs = before;
-    const compactor = tenant.compactor();
-    const mark = { kind: "mark", ulid: block, cause: { reason: "request" }, evidence: "" } as const;
-    await applyAction(tenant.bucket, TENANT, tenant.wallClock.nowMs(), mark);
-    await tenant.clock.advance(2 * HOUR_MS);
-    for (const skewMs of after) {
-      tenant.skewMs = skewMs;
+/** The clock's error at the first cleanup, when the mark is written, and at each cleanup after that. */
+const WRONG_CLOCKS = {
+  "is corrected": [-DAY_MS, -DAY_MS, -DAY_MS, 0],
+  "is behind only between two cleanups": [0, -DAY_MS, 0],
+  "stays ahead": [0, 0, 0, DAY_MS],
+  "jumps twice": [0, 0, 0, DAY_MS, DAY_MS + 2 * HOUR_MS],
+  "jumps and steps back": [0, 0, 0, DAY_MS, DAY_MS - 2 * HOUR_MS],
+  "takes small steps": [0, 0, 0, HOUR_MS / 2, HOUR_MS, 1.5 * HOUR_MS],
+};
+
+for (const [how, [firstMs = 0, markedMs = 0, ...later]] of Object.entries(WRONG_CLOCKS)) {
+  test(`marks of blocks and tenants keep their delay if the bucket's clock ${how}`, async () => {
+    for (const [isShared, isOfTenant] of [
+      [true, true],
+      [true, false],
+      [false, true],
+      [false, false],
+    ]) {
+      // A bucket that stays wrong by itself pauses deletion.
+      if (!isShared && later.at(-1) !== 0) continue;
+      const tenant = new TestTenant();
+      let skewMs = 0;
+      const skew = (byMs: number): void => {
+        skewMs = byMs;
+        if (isShared) tenant.skewMs = byMs;
+      };
+      const nowMs = (): number => tenant.clock.nowMs() + skewMs;
+      tenant.bucket = new MemoryBucket({ nowMs });
+      const { block } = await oldBlock(0, tenant);
+      skew(firstMs);
+      const compactor = tenant.compactor();
       await compactor.clean();
+      skew(markedMs);
+      const mark = {
+        kind: "mark",
+        ulid: block,
+        cause: { reason: "request" },
+        evidence: "",
+      } as const;
+      if (isOfTenant) await writeTenantDeletion(tenant.bucket, TENANT, { requestedAtMs: nowMs() });
+      else await applyAction(tenant.bucket, TENANT, nowMs(), mark);
+      for (const byMs of later) {
+        skew(byMs);
+        await compactor.clean();
+      }
+      const counts = [];
+      for (const hours of [2, 9, 1]) {
+        await tenant.clock.advance(hours * HOUR_MS);
+        await compactor.clean();
+        counts.push((await tenant.blocks({ withMarked: true })).length);
+      }
+      assert.deepEqual(counts, [1, 1, 0], JSON.stringify({ isShared, isOfTenant }));
     }
-    const counts = [];
-    for (const hours of [2, 9, 1]) {
-      await tenant.clock.advance(hours * HOUR_MS);
-      await compactor.clean();
-      counts.push((await tenant.blocks({ withMarked: true })).length);
-    }
-    assert.deepEqual(counts, [1, 1, 0]);
   });
 }
 

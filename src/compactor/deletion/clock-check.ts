@@ -18,14 +18,6 @@ export interface Times {
   readonly uptimeMs: number;
   /** Why nothing may expire or be deleted now. */
   readonly doubt?: string;
-  /** Since the wall clock was last found to have jumped. Absent: it never was. */
-  readonly steadyMs?: number;
-}
-
-/** Every delay starts again at a jump, since a bucket in a directory jumps too. Both times are the bucket's. */
-export function delayStartMs(modifiedMs: number, times: Times): number {
-  const { nowMs, bucketNowMs = nowMs, steadyMs = Infinity } = times;
-  return Math.max(modifiedMs, bucketNowMs - steadyMs);
 }
 
 /** A clock's time at monotonic time 0, and the monotonic time at which that was found. */
@@ -40,15 +32,13 @@ export class ClockCheck {
   readonly #startedAtMs: number;
   #believedOffsetMs: number;
   #jump: Offset | undefined;
-  #lastOffsetMs: number;
-  #jumpedAtMs: number | undefined;
   #probe: (Offset & { readonly wallOffsetMs: number }) | undefined;
 
   constructor({ bucket, clock }: { readonly bucket: Bucket; readonly clock: Clock }) {
     this.#bucket = bucket;
     this.#clock = clock;
     this.#startedAtMs = clock.monotonicMs();
-    this.#believedOffsetMs = this.#lastOffsetMs = this.#wallOffsetMs();
+    this.#believedOffsetMs = this.#wallOffsetMs();
   }
 
   /** Rejects only with the signal's reason. */
@@ -63,19 +53,14 @@ export class ClockCheck {
     const jump = this.#jumpOf({ offsetMs: nowMs - monotonicMs, atMs: monotonicMs });
     if (typeof probe === "string") return { nowMs, uptimeMs, doubt: probe };
     const bucketNowMs = Math.floor(probe + monotonicMs);
-    if (isNear(nowMs, bucketNowMs)) {
-      const atMs = this.#jumpedAtMs;
-      const steady = atMs !== undefined && { steadyMs: Math.floor(monotonicMs - atMs) };
-      return { nowMs, bucketNowMs, uptimeMs, ...steady, ...(jump && { doubt: jump }) };
-    }
+    if (isNear(nowMs, bucketNowMs))
+      return { nowMs, bucketNowMs, uptimeMs, ...(jump && { doubt: jump }) };
     const side = nowMs > bucketNowMs ? "ahead of" : "behind";
     const doubt = `the clock of this compactor is ${distance(nowMs, bucketNowMs)} ${side} the bucket's`;
     return { nowMs: Math.min(nowMs, bucketNowMs), uptimeMs, doubt };
   }
 
   #jumpOf(now: Offset): string | undefined {
-    if (!isNear(this.#lastOffsetMs, now.offsetMs)) this.#jumpedAtMs = now.atMs;
-    this.#lastOffsetMs = now.offsetMs;
     if (this.#jump === undefined || !isNear(this.#jump.offsetMs, now.offsetMs)) this.#jump = now;
     if (!isNear(this.#believedOffsetMs, now.offsetMs) && now.atMs - this.#jump.atMs < STEADY_MS) {
       return `the clock of this compactor jumped by ${distance(now.offsetMs, this.#believedOffsetMs)} within the last hour`;

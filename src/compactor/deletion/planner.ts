@@ -28,7 +28,7 @@ import type {
   TenantAction,
   UnmarkAction,
 } from "./actions.ts";
-import { CLOCK_TOLERANCE_MS, delayStartMs, type Times } from "./clock-check.ts";
+import { CLOCK_TOLERANCE_MS, type Times } from "./clock-check.ts";
 import { isEmptied, MarkReview } from "./mark-review.ts";
 import { newlyMisdated } from "./misdated.ts";
 import type { StoredTenantDeletion } from "./tenant-mark.ts";
@@ -204,7 +204,7 @@ export function planTenantDeletion(
     return { action: { kind: "mark-tenant", requestedAtMs, evidence }, pending: [], doubts: [] };
   }
   // A purge writes the mark again too.
-  const dueAtMs = isAhead ? 0 : delayStartMs(modifiedMs, times) + delayMs;
+  const dueAtMs = isAhead ? 0 : modifiedMs + delayMs;
   const heldBy = times.doubt ?? startupHold(options, times);
   if (heldBy === undefined && dueAtMs <= (times.bucketNowMs ?? 0)) {
     const action: TenantAction =
@@ -397,7 +397,7 @@ function schedule(
     const isWhole = block.files.has(META_FILE);
     const copiedMs = block.files.get(META_FILE)?.modifiedMs ?? 0;
     const isAhead = isOfTheFuture({ timeMs: 0, modifiedMs: copiedMs }, times);
-    const storedMs = delayStartMs(Math.max(mark.modifiedMs, isAhead ? 0 : copiedMs), times);
+    const storedMs = Math.max(mark.modifiedMs, isAhead ? 0 : copiedMs);
     // Without meta.json it is half deleted, or half copied in with old modification times.
     const settledMs = (changedMs.get(ulid) ?? -Infinity) + options.deletionDelayMs;
     const own = {
