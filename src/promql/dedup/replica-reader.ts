@@ -13,6 +13,7 @@ import { type LoadedReplica, setMergedHistograms } from "./histogram-replicas.ts
 import { mergeInstants } from "./instant-replicas.ts";
 import { withDedupMargin } from "./margin.ts";
 import { type MergeOptions, mergeReplicas } from "./merge-replicas.ts";
+import { withoutOtherTypes } from "./mixed-types.ts";
 import { type ReplicaSamples, splitMarkers } from "./track.ts";
 import { readCoverage } from "./window-coverage.ts";
 import { WindowPicks } from "./window-picks.ts";
@@ -64,8 +65,10 @@ export class ReplicaReader implements SeriesReader {
     const nearMs = this.#nearMs;
     const wide = withDedupMargin(range, nearMs);
     const trim = this.#floatTrimmer(kernel, group, wide);
-    const loaded = this.#columnsOf(kernel, group, trim ? { ...wide, lookbackMs: undefined } : wide);
-    const hasHistograms = loaded.some(({ histograms }) => histograms !== undefined);
+    const all = this.#columnsOf(kernel, group, trim ? { ...wide, lookbackMs: undefined } : wide);
+    const hasHistograms = all.some(({ histograms }) => histograms !== undefined);
+    // The samples of downsampled floats are not scrapes, so they cannot be compared with histograms.
+    const loaded = hasHistograms && this.resolutionMs === 0 ? withoutOtherTypes(all, nearMs) : all;
     const replicas = hasHistograms ? loaded.map(splitMarkers) : loaded;
     const [only] = replicas;
     if (only === undefined) return 0;

@@ -127,6 +127,27 @@ test("replicas with different custom bounds make no reset, and each keeps its bo
   assert.equal(early([first, second]).length, early([second]).length);
 });
 
+test("replicas with different types for a series count once, and fill each other's holes", () => {
+  const types = [(timeMs: number) => timeMs, counterAt];
+  for (const [first, second] of [types, types.toReversed()]) {
+    for (const offsetMs of [0, 3000]) {
+      const isAway = (i: number): boolean => i >= 40 && i < 60;
+      const replicas = [
+        scraped(0, (timeMs, i) => (isAway(i) ? undefined : first!(timeMs))),
+        scraped(offsetMs, (timeMs) => second!(timeMs)),
+      ];
+      const expected = replicas
+        .flatMap((samples, replica) =>
+          samples.filter(([ms]) => replica === 0 || isAway(Math.floor(ms / SCRAPE_MS))),
+        )
+        .sort(([a], [b]) => a - b);
+      for (const query of ["count_over_time(h[2m])", "timestamp(h)", "rate(h[1m])"]) {
+        assert.deepEqual(ask(query, replicas), ask(query, [expected]), query);
+      }
+    }
+  }
+});
+
 test("selectors show samples as they are, and a series ends only when all replicas say so", () => {
   const until = (last: number) => (timeMs: number, i: number) => {
     if (i > last) return i === last + 1 ? "stale" : undefined;
