@@ -200,6 +200,17 @@ test("a step says when it has more warnings than it shows", async () => {
   await rig.run(0, /more than 10 warnings/);
 });
 
+test("warnings do not crowd out the failure that leaves a gap", async () => {
+  const rig = new Rig();
+  const rules = Array.from({ length: 11 }, (_, i) => ({ record: `r${i}`, expr: "up" }));
+  await rig.store(rules, { limit: 1 });
+  rig.script = (minute) => ({
+    ...(minute === 2 ? pods("a", "b") : pods("a")),
+    warnings: ["PromQL warning: mixed types"],
+  });
+  await rig.run(0, /rule "r0" failed at .*exceeded limit of 1/, "--allow-gaps");
+});
+
 test("an incomplete or failed query is retried and never stored, even where gaps are allowed", async () => {
   const rig = new Rig();
   await rig.store([RULE]);

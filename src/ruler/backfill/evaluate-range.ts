@@ -114,7 +114,7 @@ export async function evaluateRange(
   do {
     for (const { text } of await evaluate(nextMs)) {
       if (!options.allowGaps) throw new OpError("backfill-rule-failed", text);
-      if (gaps++ === 0) warn(text);
+      if (gaps++ === 0) warnings.add(text);
     }
     nextMs += intervalMs;
     bytesMax ??= buffer.sizeBytes + options.bytesMax;
