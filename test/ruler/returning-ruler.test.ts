@@ -60,6 +60,24 @@ test("a paused ruler does not run a rule that was edited meanwhile", async () =>
   );
 });
 
+test("nor does it if the rules load more slowly than the progress", async () => {
+  const world = recording();
+  await world.put([{ record: "r", expr: "one", labels: { v: "0" } }]);
+  await pause(world, async () => {
+    await world.put([{ record: "r", expr: "two", labels: { v: "1" } }]);
+    const list = world.bucket.list.bind(world.bucket);
+    world.bucket.list = async function* (prefix, options) {
+      if (prefix.startsWith("rules") && secondOf(world.clock.nowMs()) >= 205)
+        await new Promise<void>((done) => world.clock.after(1000, done));
+      yield* list(prefix, options);
+    };
+  });
+  assert.deepEqual(
+    world.queries.filter(({ query, second }) => query === "one" && second > 105),
+    [],
+  );
+});
+
 test("nor does one that was out of the ring", async () => {
   const world = recording();
   await world.put([{ record: "r", expr: "one" }]);
