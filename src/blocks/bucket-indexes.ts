@@ -259,7 +259,7 @@ export class BucketIndexes {
       // The empty index of a deletion is not kept, because the tenant may be restored at any time.
       const isDeleting = deletedTenants !== undefined && (await deletedTenants.isDeleting(tenant));
       entry.index = isDeleting ? undefined : await this.#read(tenant, entry, beganAtMs);
-      entry.changes = changes;
+      if (!isDeleting) entry.changes = changes;
       entry.loadedAt = { wallMs: beganAtMs, monotonicMs: startMs };
       return entry.index ?? { blocks: [], deletionMarks: [], updatedAtMs: beganAtMs };
     } catch (error) {

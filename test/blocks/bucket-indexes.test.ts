@@ -293,3 +293,21 @@ test("no request after a tenant's restore gets the empty index of its deletion",
   bucket.before = () => undefined;
   assert.deepEqual(await Promise.all([count(), count()]), [1, 1]);
 });
+
+test("a block that no index lists yet is found after its tenant's restore", async () => {
+  const { bucket, clock, compact } = fixture();
+  await compact();
+  await putMeta(bucket, "t", ulid(1));
+  let isDeleting = true;
+  const indexes = new BucketIndexes(BUCKET_INDEXES_DEFAULTS, {
+    bucket,
+    clock,
+    logger: new MemoryLogger(),
+    registry: new Registry(),
+    changes: () => "a@1",
+    deletedTenants: { deletedAtMs: () => 1, isDeleting: async () => isDeleting },
+  });
+  assert.equal((await indexes.get("t")).blocks.length, 0);
+  isDeleting = false;
+  assert.equal((await indexes.get("t")).blocks.length, 1);
+});
