@@ -125,3 +125,15 @@ for (const job of ALL) {
     assert.notDeepEqual(await tenant.keys(), before);
   });
 }
+
+test("a lone sample in a block that begins inside its window is downsampled to an hour", async () => {
+  const tenant = new TestTenant();
+  tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
+  const chunks = cutChunks(columnsOf([[START_MS + 7000, 1]]));
+  await tenant.upload([{ labels: { __name__: "up" }, chunks }], { fromMs: 7000, toMs: HOUR_MS });
+  await tenant.clock.advance(3 * DAY_MS);
+  const compactor = tenant.compactor();
+  for (let round = 0; round < 3; round++) await compactor.compact();
+  const resolutions = (await tenant.blocks()).map(({ thanos }) => thanos?.resolutionMs ?? 0);
+  assert.deepEqual(new Set(resolutions), new Set([0, 300_000, HOUR_MS]));
+});

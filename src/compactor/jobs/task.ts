@@ -96,7 +96,7 @@ async function run(
     const sources = blocks.map((block): SeriesSource => {
       if (downsampleToMs === 0) return mergeSource(block);
       const fromMs = block.meta.thanos?.resolutionMs ?? 0;
-      return downsample(block, { fromMs, toMs: downsampleToMs });
+      return downsample(block, { fromMs, toMs: downsampleToMs, minTimeMs: range.minTimeMs });
     });
     const metas = await mergeBlocks(files, sources, outputs, seriesEdits);
     for (const [i, digest] of digests.entries()) {

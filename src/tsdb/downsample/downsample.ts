@@ -17,6 +17,8 @@ export interface DownsampleOptions {
   readonly fromMs: number;
   /** Of the result: a multiple of `fromMs`. */
   readonly toMs: number;
+  /** Of the source block. A chunk that only tells its first window must not begin earlier. */
+  readonly minTimeMs?: number;
 }
 
 /** As Prometheus and Thanos make theirs, about. */
@@ -45,6 +47,7 @@ class Downsampler {
   readonly #kernel = new ChunkKernel();
   readonly #fromMs: number;
   readonly #toMs: number;
+  readonly #minTimeMs: number;
   readonly #windowsPerChunk: number;
   readonly #table: WindowTable;
   readonly #chunk = new ByteWriter();
@@ -54,9 +57,10 @@ class Downsampler {
   /** The end of the last copied chunk, which the next chunk must not overlap. */
   #copiedUntilMs = -Infinity;
 
-  constructor({ fromMs, toMs }: DownsampleOptions, windowsPerChunk: number) {
+  constructor({ fromMs, toMs, minTimeMs = -Infinity }: DownsampleOptions, windowsPerChunk: number) {
     this.#fromMs = fromMs;
     this.#toMs = toMs;
+    this.#minTimeMs = minTimeMs;
     this.#spans = new WindowSpans(toMs);
     this.#windowsPerChunk = windowsPerChunk;
     this.#table = new WindowTable(toMs);
@@ -176,7 +180,11 @@ class Downsampler {
     }
     this.#chunk.length = 0;
     writeAggregates(this.#chunk, parts);
-    const beginMs = Math.max(table.column("beginMs")[from] as number, this.#copiedUntilMs + 1);
+    const beginMs = Math.max(
+      table.column("beginMs")[from] as number,
+      this.#copiedUntilMs + 1,
+      this.#minTimeMs,
+    );
     output.add(beginMs, lastMs, CHUNK_ENCODING.aggregates, this.#chunk.written);
   }
 
