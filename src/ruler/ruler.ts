@@ -60,8 +60,6 @@ export interface RulerDependencies
 const CHECK_PERIOD_MS = 500;
 /** With the 5 s between the retries of a rule, this stays within the 15 s of a takeover. */
 const WAITING_PERIOD_MS = 4_000;
-/** Within the wait for a recovery from a pause. */
-const RELOAD_WAIT_MS = 5_000;
 const STATE_RETRY_PERIOD_MS = 15_000;
 const CLEANUP_PERIOD_MS = 3_600_000;
 /** For so long after the start, the API waits for the rules instead of failing. */
@@ -102,10 +100,9 @@ export class Ruler implements RulerClient {
       onChange: (tenant) => this.#onRules(tenant),
       onTenantDeleted: (tenant) => deps.state.removeTenant(tenant, this.#stopped.signal),
     });
-    this.#pauses = new PauseWatch(deps.clock, () => {
-      const reload = this.#catalog.reloadMissed();
-      return Promise.all([reload, this.#restartOvertaken(() => true, reload)]);
-    });
+    this.#pauses = new PauseWatch(deps.clock, () =>
+      Promise.all([this.#catalog.reloadMissed(), this.#restartOvertaken()]),
+    );
     this.#reader = new StateReader(deps.state, deps.clock, this.#stopped.signal);
     this.#inputs = new InputWatch(options.id, {
       ...deps,
@@ -320,20 +317,10 @@ export class Ruler implements RulerClient {
   }
 
   /** Repeating another ruler's evaluations would send alerts as they were then. */
-  async #restartOvertaken(
-    isChecked: (one: GroupRunner) => boolean,
-    reload?: Promise<void>,
-  ): Promise<void> {
+  async #restartOvertaken(isChecked: (one: GroupRunner) => boolean = () => true): Promise<void> {
     if (!this.groups.some(isChecked)) return;
     const progress = await this.#deps.state.readProgress(this.#stopped.signal);
-    const overtaken = this.groups.filter((one) => isChecked(one) && one.isOvertaken(progress));
-    if (overtaken.length === 0) return;
-    // A new runner keeps its definition until it has caught up, so it must start with the current one.
-    const late = Promise.withResolvers<void>();
-    const timer = this.#deps.clock.after(RELOAD_WAIT_MS, late.resolve);
-    await Promise.race([reload ?? this.#catalog.reloadMissed(), late.promise]);
-    timer.cancel();
-    this.#supersede(overtaken);
+    this.#supersede(this.groups.filter((one) => isChecked(one) && one.isOvertaken(progress)));
   }
 
   /** Lets go of those runners whose groups the owner runs. */

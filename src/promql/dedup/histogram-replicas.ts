@@ -14,27 +14,21 @@ export interface LoadedReplica extends ReplicaSamples {
 
 const NONE = { times: new Float64Array(0), offsets: new Uint32Array(0), counters: undefined };
 
-/** Makes the merged histograms the kernel's histogram samples, with the staleness markers of both types. */
+/** Makes the merged histograms the kernel's histogram samples, with the staleness markers of both types. Those are judged by `whole`. */
 export function setMergedHistograms(
   kernel: QueryHistograms,
   replicas: readonly LoadedReplica[],
+  whole: readonly LoadedReplica[],
   { isCounter, nearMs }: MergeOptions,
 ): void {
-  const tracks = replicas.map(({ histograms: { times, offsets } = NONE }) => ({
-    times: times.filter((_, i) => offsets[i] !== 0),
-    offsets: offsets.filter((offset) => offset !== 0),
-    markers: times.filter((_, i) => offsets[i] === 0),
-  }));
+  const tracks = replicas.map(histogramTrack);
   const picks = pickSamples(tracks, nearMs);
   const times = picks.times.subarray(0, picks.count);
   const offsets = Uint32Array.from(
     times,
     (_, i) => tracks[picks.replicas[i]!]!.offsets[picks.places[i]!]!,
   );
-  const markers = lastingMarkers(
-    replicas.map((replica, i) => joined(splitMarkers(replica), tracks[i]!)),
-    nearMs,
-  );
+  const markers = lastingMarkers(whole.map(timesOfBothTypes), nearMs);
   kernel.setEntries(withMarkers({ times, offsets }, markers));
   // Functions of counters load no markers.
   if (!isCounter) return;
@@ -47,8 +41,19 @@ export function setMergedHistograms(
 
 type Times = Pick<Track, "times" | "markers">;
 
+function histogramTrack({
+  histograms: { times, offsets } = NONE,
+}: LoadedReplica): Times & HistogramEntries {
+  return {
+    times: times.filter((_, i) => offsets[i] !== 0),
+    offsets: offsets.filter((offset) => offset !== 0),
+    markers: times.filter((_, i) => offsets[i] === 0),
+  };
+}
+
 /** A marker of either type ends a series of either type. */
-function joined(floats: Times, histograms: Times): Times {
+export function timesOfBothTypes(replica: LoadedReplica): Times {
+  const [floats, histograms] = [splitMarkers(replica), histogramTrack(replica)];
   const union = (left: Float64Array, right: Float64Array): Float64Array => {
     if (left.length === 0) return right;
     const all = new Float64Array(left.length + right.length);

@@ -79,7 +79,7 @@ export class ReplicaReader implements SeriesReader {
     const merged =
       replicas.length === 1 ? only : mergeFloats(floats, options, windows, range, histograms);
     kernel.loadColumns(merged.times, merged.values, merged.times.length);
-    if (hasHistograms) setMergedHistograms(kernel.histograms, loaded, options);
+    if (hasHistograms) setMergedHistograms(kernel.histograms, loaded, all, options);
     return merged.times.length + kernel.histograms.sampleCount;
   }
 

@@ -148,6 +148,20 @@ test("replicas with different types for a series count once, and fill each other
   }
 });
 
+test("replicas with different types end a series only together", () => {
+  const float = (timeMs: number) => timeMs;
+  const present = (first: (timeMs: number) => AnySample[1], second: typeof first) => {
+    const replicas = [
+      scraped(0, (ms, i) => (i === 30 || i === 50 ? "stale" : i < 50 ? first(ms) : undefined)),
+      scraped(4000, (ms, i) => (i === 70 ? "stale" : i < 70 ? second(ms) : undefined)),
+    ];
+    return ask("count(h)", replicas, 200_000, 1000);
+  };
+  assert.equal(present(float, float).size, 504);
+  assert.deepEqual(present(float, counterAt), present(float, float));
+  assert.deepEqual(present(counterAt, float), present(float, float));
+});
+
 test("selectors show samples as they are, and a series ends only when all replicas say so", () => {
   const until = (last: number) => (timeMs: number, i: number) => {
     if (i > last) return i === last + 1 ? "stale" : undefined;
