@@ -20,6 +20,8 @@ export interface CatalogDependencies {
 
 /** Until the first listing succeeds, no rules run at all. */
 const FIRST_RETRY_MS = 5_000;
+/** Groups must not wait for rule storage for ever. */
+const OUTDATED_MAX_MS = 10_000;
 
 export class Catalog {
   readonly #pollIntervalMs: number;
@@ -29,8 +31,10 @@ export class Catalog {
   readonly #waiting = new Map<string, Promise<void>>();
   readonly #stopped = new AbortController();
   readonly #tenants = new Map<string, TenantRules>();
+  readonly #waits = new Set<Timer>();
   #waitingReload: Promise<void> | undefined;
   #isLoaded = false;
+  #absences = 0;
   #failure: string | undefined;
   #timer: Timer | undefined;
 
@@ -45,6 +49,11 @@ export class Catalog {
 
   get isLoaded(): boolean {
     return this.#isLoaded;
+  }
+
+  /** Other rulers may have applied changes that this one has yet to read. */
+  get isOutdated(): boolean {
+    return this.#absences > 0;
   }
 
   /** Why the last listing failed. */
@@ -76,6 +85,7 @@ export class Catalog {
 
   stop(): void {
     this.#timer?.cancel();
+    for (const timer of this.#waits) timer.cancel();
     this.#stopped.abort();
   }
 
@@ -97,6 +107,32 @@ export class Catalog {
   async reloadMissed(): Promise<void> {
     if (!this.#isLoaded || this.#deps.source.writer === undefined) return;
     await (this.#waitingReload ??= this.#poll("ring-change"));
+  }
+
+  /** Like `reloadMissed`, and the catalog is outdated until it has what changed during an absence. */
+  reloadAfterAbsence(): Promise<void> {
+    const { clock, source, onChange } = this.#deps;
+    const reload = this.reloadMissed();
+    if (!this.#isLoaded) return reload;
+    const after = (ms: number): Promise<void> =>
+      new Promise((resolve) => {
+        const timer = clock.after(ms, () => {
+          this.#waits.delete(timer);
+          resolve();
+        });
+        this.#waits.add(timer);
+      });
+    // A changed file applies only at its second poll.
+    const pollTwice = async (): Promise<void> => {
+      await Promise.all([this.#poll("ring-change"), after(this.#pollIntervalMs)]);
+      await this.#poll("ring-change");
+    };
+    this.#absences++;
+    const current = source.writer === undefined ? pollTwice() : reload;
+    void Promise.race([current, after(OUTDATED_MAX_MS)]).then(() => {
+      if (--this.#absences === 0) onChange();
+    });
+    return reload;
   }
 
   #poll(reason: "initial" | "periodic" | "ring-change"): Promise<void> {

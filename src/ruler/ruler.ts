@@ -101,7 +101,7 @@ export class Ruler implements RulerClient {
       onTenantDeleted: (tenant) => deps.state.removeTenant(tenant, this.#stopped.signal),
     });
     this.#pauses = new PauseWatch(deps.clock, () =>
-      Promise.all([this.#catalog.reloadMissed(), this.#restartOvertaken()]),
+      Promise.all([this.#catalog.reloadAfterAbsence(), this.#restartOvertaken()]),
     );
     this.#reader = new StateReader(deps.state, deps.clock, this.#stopped.signal);
     this.#inputs = new InputWatch(options.id, {
@@ -320,7 +320,9 @@ export class Ruler implements RulerClient {
   async #restartOvertaken(isChecked: (one: GroupRunner) => boolean = () => true): Promise<void> {
     if (!this.groups.some(isChecked)) return;
     const progress = await this.#deps.state.readProgress(this.#stopped.signal);
-    this.#supersede(this.groups.filter((one) => isChecked(one) && one.isOvertaken(progress)));
+    const overtaken = this.groups.filter((one) => isChecked(one) && one.isOvertaken(progress));
+    if (overtaken.length > 0 && !this.#catalog.isOutdated) void this.#catalog.reloadAfterAbsence();
+    this.#supersede(overtaken);
   }
 
   /** Lets go of those runners whose groups the owner runs. */
@@ -345,6 +347,7 @@ export class Ruler implements RulerClient {
   /** Starts, updates and stops runners: of one tenant, or of all. */
   #assign(only: string | undefined): void {
     const { limits, state, liveRulers } = this.#deps;
+    void this.#pauses.check();
     const rulers = liveRulers();
     const ring = JSON.stringify(rulers);
     const all = (): Set<string> =>
@@ -370,6 +373,7 @@ export class Ruler implements RulerClient {
       const before = this.#runners.get(tenant) ?? new Map<string, GroupRunner>();
       const runners = new Map<string, GroupRunner>();
       let isUpdated = false;
+      let isDeferred = false;
       const unreadable = new Set(
         this.#catalog.tenants.get(tenant)?.problems.map(({ namespace }) => namespace),
       );
@@ -384,6 +388,11 @@ export class Ruler implements RulerClient {
           if (!mayBeUnknown || runner === undefined || owner === undefined) continue;
           if (!kept.has(owner)) kept.set(owner, []);
           kept.get(owner)?.push(runner);
+        }
+        // A new runner keeps its definition until it has caught up, so it must start with the current one.
+        if (runner === undefined && this.#catalog.isOutdated) {
+          isDeferred = true;
+          continue;
         }
         isUpdated ||= runner?.plan.stored !== stored;
         if (runner === undefined) {
@@ -406,7 +415,7 @@ export class Ruler implements RulerClient {
       }
       if (runners.size > 0) this.#runners.set(tenant, runners);
       else this.#runners.delete(tenant);
-      if (ids.length > 0 && kept.size === 0) this.#settled.set(tenant, basis);
+      if (ids.length > 0 && kept.size === 0 && !isDeferred) this.#settled.set(tenant, basis);
       else this.#settled.delete(tenant);
       for (const [owner, some] of kept) void this.#release(tenant, owner, some);
       const ended = [...before]

@@ -20,6 +20,7 @@ import { Ruler, type RulerOptions } from "../../src/ruler/ruler.ts";
 import { parseRuleGroup } from "../../src/ruler/rules/parse.ts";
 import type { RuleGroup } from "../../src/ruler/rules/types.ts";
 import { BucketRules } from "../../src/ruler/store/bucket-rules.ts";
+import type { RuleSource } from "../../src/ruler/store/source.ts";
 import { StateStore } from "../../src/ruler/store/state-store.ts";
 import type { TypedSeries } from "../../src/write/series.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
@@ -207,6 +208,7 @@ export class World {
       maxConcurrent?: number;
       skewMs?: number;
       notifier?: Notifier;
+      source?: RuleSource;
     } = {},
   ): Promise<Process> {
     const { bucket, logger, deletedTenants } = this;
@@ -271,7 +273,7 @@ export class World {
           removeTenant: async () => undefined,
           stop: async () => undefined,
         },
-        source: new BucketRules(bucket, clock, 300),
+        source: options.source ?? new BucketRules(bucket, clock, 300),
         deletedTenants,
         limits,
         clock,

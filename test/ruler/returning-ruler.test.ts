@@ -4,9 +4,14 @@ import { test } from "node:test";
 import { everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
 /** Ruler b runs the group while a is paused, from second 35 to 205. */
-async function pause(world: World, meanwhile?: () => Promise<void>): Promise<void> {
-  world.views.set("a", ["a"]).set("b", ["a"]);
-  await world.start("a", { pollIntervalMs: 600_000 });
+async function pause(
+  world: World,
+  meanwhile?: () => Promise<void>,
+  firstOwner = "a",
+  options = {},
+): Promise<void> {
+  world.views.set("a", [firstOwner]).set("b", [firstOwner]);
+  await world.start("a", { pollIntervalMs: 600_000, ...options });
   await world.start("b");
   await world.until(35);
   const resume = world.pause("a");
@@ -15,8 +20,8 @@ async function pause(world: World, meanwhile?: () => Promise<void>): Promise<voi
   await world.until(105);
   await meanwhile?.();
   await world.until(205);
+  world.views.set("a", ["a"]).set("b", ["a"]);
   resume();
-  world.views.set("b", ["a"]);
   await world.until(245);
 }
 
@@ -60,22 +65,42 @@ test("a paused ruler does not run a rule that was edited meanwhile", async () =>
   );
 });
 
-test("nor does it if the rules load more slowly than the progress", async () => {
-  const world = recording();
-  await world.put([{ record: "r", expr: "one", labels: { v: "0" } }]);
-  await pause(world, async () => {
-    await world.put([{ record: "r", expr: "two", labels: { v: "1" } }]);
-    const list = world.bucket.list.bind(world.bucket);
-    world.bucket.list = async function* (prefix, options) {
-      if (prefix.startsWith("rules") && secondOf(world.clock.nowMs()) >= 205)
-        await new Promise<void>((done) => world.clock.after(1000, done));
-      yield* list(prefix, options);
+for (const whose of ["its own", "another's"]) {
+  test(`nor does it if the rules load slowly, and the group was ${whose}`, async () => {
+    const world = recording();
+    await world.put([{ record: "r", expr: "one", labels: { v: "0" } }]);
+    const edit = async () => {
+      await world.put([{ record: "r", expr: "two", labels: { v: "1" } }]);
+      const list = world.bucket.list.bind(world.bucket);
+      world.bucket.list = async function* (prefix, options) {
+        if (prefix.startsWith("rules") && secondOf(world.clock.nowMs()) >= 205)
+          await new Promise<void>((done) => world.clock.after(2000, done));
+        yield* list(prefix, options);
+      };
     };
+    await pause(world, edit, whose === "its own" ? "a" : "b");
+    const later = world.queries.filter(({ second }) => second > 105);
+    assert.ok(later.some(({ query, second }) => query === "two" && second > 230));
+    assert.ok(later.every(({ query }) => query !== "one"));
   });
-  assert.deepEqual(
-    world.queries.filter(({ query, second }) => query === "one" && second > 105),
-    [],
-  );
+}
+
+test("nor does it if a rule file has changed, which takes two polls", async ({ signal }) => {
+  const world = recording();
+  await world.put([{ record: "r", expr: "one" }]);
+  const seen = [await world.rules.loadAll(signal)];
+  const loadAll = async () => {
+    seen.push(await world.rules.loadAll(signal));
+    return seen.shift();
+  };
+  const source = { loadAll, load: (tenant: string) => world.rules.load(tenant, signal) };
+  await pause(world, () => world.put([{ record: "r", expr: "two" }]), "a", {
+    source,
+    pollIntervalMs: 5000,
+  });
+  const later = world.queries.filter(({ second }) => second > 125);
+  assert.ok(later.some(({ query, second }) => query === "two" && second > 230));
+  assert.ok(later.every(({ query }) => query !== "one"));
 });
 
 test("nor does one that was out of the ring", async () => {
