@@ -79,6 +79,19 @@ for (const isMarked of [true, false]) {
   });
 }
 
+test("a corrupt block from a backup does not displace the block that was merged again", async () => {
+  const { tenant, backup, successor } = await merged();
+  await settle(tenant);
+  await flipByte(tenant, `t/${successor}/chunks/000001`);
+  const corrupt = await saved(tenant, `t/${successor}/`);
+  for (const key of corrupt.keys()) await tenant.bucket.delete(key);
+  await putAll(tenant, backup);
+  await settle(tenant);
+  await putAll(tenant, corrupt);
+  await settle(tenant);
+  assert.deepEqual(await liveCounts(tenant, successor), { [A]: 240, [B]: 240 });
+});
+
 const LOSSES: Record<string, (tenant: TestTenant, block: string) => Promise<unknown>> = {
   "a no-compact mark": ({ bucket }, block) =>
     bucket.put(`t/${block}/no-compact-mark.json`, text("{}")),

@@ -28,9 +28,10 @@ export function covers(other: BlockMeta, block: BlockMeta): boolean {
   );
 }
 
-/** `blocks`: sound, unmarked and without tombstones. */
+/** `blocks`: sound, unmarked and without tombstones. `successors`: the ULIDs that deletion marks rest on. */
 export function redundantBlocks(
   blocks: readonly BlockMeta[],
+  successors: ReadonlySet<string>,
   wishes: Wishes,
   nowMs: number,
 ): RedundantBlock[] {
@@ -80,15 +81,28 @@ export function redundantBlocks(
   // A copy that gave way to a replaced twin would be made again, without end.
   const staying = blocks.filter(({ ulid }) => !found.has(ulid));
   for (const twins of Map.groupBy(staying, recipeOf).values()) {
-    // Any choice would do, as long as every compactor makes the same one.
-    const [first, ...others] = twins.sort((left, right) => (left.ulid < right.ulid ? -1 : 1)) as [
-      BlockMeta,
-      ...BlockMeta[],
-    ];
-    for (const other of others)
-      add(other, first, `${first.ulid} was made from the same blocks in the same way`);
+    const kept = twins.length > 1 ? twinToKeep(twins, present, successors) : undefined;
+    if (kept === undefined) continue;
+    for (const other of twins.filter((one) => one !== kept))
+      add(other, kept, `${kept.ulid} was made from the same blocks in the same way`);
   }
   return [...found.values()];
+}
+
+/** Nothing reads it first, and one from a backup may be corrupt. Without a safe choice, raw twins are merged and copies all stay. */
+function twinToKeep(
+  twins: readonly BlockMeta[],
+  present: ReadonlySet<string>,
+  successors: ReadonlySet<string>,
+): BlockMeta | undefined {
+  // The job that marked its inputs had just verified it.
+  const [named, second] = twins.filter(({ ulid }) => successors.has(ulid));
+  if (named !== undefined && second === undefined) return named;
+  // Any copy that can be made again would do, as long as every compactor chooses the same one.
+  const first = twins.reduce((left, right) => (left.ulid < right.ulid ? left : right));
+  const isRemade =
+    resolutionOf(first) > 0 && first.origin?.ancestors.some((one) => present.has(one));
+  return isRemade ? first : undefined;
 }
 
 /** Equal for blocks that two runs of one job made. An input that is uploaded again keeps its ULID, but not its history. */

@@ -305,8 +305,10 @@ test("copies of a block from before and after it was uploaded again are not take
   const origin = { inputs: ["day"], ancestors: ["day"] };
   const copy = { ...ofDay, resolutionMs: 300_000, origin };
   const redundantBeside = (history: BlockFixture): string[] => {
-    const blocks = [block("a 0-24", { ...copy, ...history }), block("b 0-24", copy)];
-    return plan(blocks, { nowHour: 100 }).redundant.map(({ ulid }) => ulid);
+    const blocks = [day, block("a 0-24", { ...copy, ...history }), block("b 0-24", copy)];
+    return plan(blocks, { nowHour: 100, retention: { isDownsampled: true } }).redundant.map(
+      ({ ulid }) => ulid,
+    );
   };
   assert.deepEqual(redundantBeside({}), ["b"]);
   // Only "b" proves anything for the block, so it would be made again and again.
@@ -327,11 +329,12 @@ test("a block does not expire in favour of a descendant that a merge or rewrite 
 
 test("twins are recognised although each has an ingestion stamp with its own ULID", () => {
   const twins = ["a", "b"].map((ulid) => withStamp({ ...fiveMinutes, ulid }, "stamp"));
-  const { redundant } = plan(twins, { nowHour: 100 });
+  const circumstances = { nowHour: 100, retention: { isDownsampled: true } };
   assert.deepEqual(
-    redundant.map(({ ulid }) => ulid),
+    plan([day, ...twins], circumstances).redundant.map(({ ulid }) => ulid),
     ["b"],
   );
+  assert.deepEqual(plan(twins, circumstances).redundant, [], "neither can be made again");
 });
 
 for (const [name, history] of Object.entries({
