@@ -27,7 +27,7 @@ import type { CompactorMetrics } from "./metrics.ts";
 import { Migration, planMigration } from "./migration.ts";
 import type { CompactorOptions } from "./options.ts";
 import type { Ownership } from "./ownership.ts";
-import type { Job } from "./plan/job.ts";
+import { type Job, mergesTwins } from "./plan/job.ts";
 import {
   isEnabled,
   type Review,
@@ -297,7 +297,7 @@ export class Compactor {
           listed: review.inventory.listed,
         };
         const isDone = await this.#desk.run(work, signal);
-        if (!isDone) tried.add(`${tenant}/${job.key}`);
+        if (!isDone || mergesTwins(job)) tried.add(`${tenant}/${job.key}`);
         return isDone;
       });
       const results = [...migrated, ...done];

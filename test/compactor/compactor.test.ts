@@ -78,14 +78,15 @@ test("a day without a sample that counts is downsampled once, and not for ever",
   assert.deepEqual((await compactor.plannedJobs(TENANT)).jobs, []);
 });
 
-test("two that do the same work at the same time leave one block", async () => {
+test("two that do the same work at the same time stop, and one of them then leaves one block", async () => {
   const tenant = new TestTenant();
   await day(tenant);
   const before = await tenant.samples(await tenant.blocks());
   const compactors = [tenant.compactor(), tenant.compactor()];
   await Promise.all(compactors.map((compactor) => compactor.compact()));
   assert.deepEqual(await tenant.samples(await tenant.blocks()), before);
-  for (let round = 0; round < 3; round++) {
+  await compactors[0]?.compact();
+  for (let round = 0; round < 4; round++) {
     await Promise.all(compactors.map((compactor) => compactor.clean()));
     assert.deepEqual(await tenant.samples(await tenant.blocks()), before);
     await tenant.clock.advance(DAY_MS);

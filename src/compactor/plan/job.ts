@@ -38,3 +38,9 @@ export function jobOf(
   const key = `${kind} ${group} ${minTimeMs}-${maxTimeMs}`;
   return { kind, key, minTimeMs, maxTimeMs, blocks, ...more };
 }
+
+/** Two of its blocks were made from the same inputs. Compactors that both merge them leave two such blocks again. */
+export function mergesTwins({ blocks }: Job): boolean {
+  const inputs = blocks.flatMap(({ origin }) => origin?.inputs.join() ?? []);
+  return new Set(inputs).size < inputs.length;
+}

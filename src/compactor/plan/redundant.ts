@@ -1,15 +1,15 @@
 /**
- * Blocks that a job would have marked, had it not been interrupted, repeated or undone. Only `origin` records count. A raw block
- * beside its successor is not listed here: the two are merged again, which also proves that the successor is readable.
+ * Blocks that a job would have marked, had it not been interrupted or undone. Only `origin` records count. A raw block
+ * beside its successor is not listed here: the two are merged again, which also proves that the successor is readable. Nor
+ * are two results of one job, since either may be a corrupt one from a backup.
  */
 
 import { isChangedSince } from "../../blocks/content.ts";
 import { copyOf } from "../../blocks/copy-of.ts";
 import { NO_EDITS_APPLIED } from "../../blocks/deletion-mark.ts";
-import { withStamp } from "../../blocks/ingested.ts";
 import type { AppliedEdits, BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { lostBy, type Wishes, withdrawnEdit } from "./edits.ts";
-import { resolutionOf, seriesKey, streamKey } from "./stream.ts";
+import { resolutionOf, streamKey } from "./stream.ts";
 
 export interface RedundantBlock {
   readonly ulid: string;
@@ -28,10 +28,9 @@ export function covers(other: BlockMeta, block: BlockMeta): boolean {
   );
 }
 
-/** `blocks`: sound, unmarked and without tombstones. `successors`: the ULIDs that deletion marks rest on. */
+/** `blocks`: sound, unmarked and without tombstones. */
 export function redundantBlocks(
   blocks: readonly BlockMeta[],
-  successors: ReadonlySet<string>,
   wishes: Wishes,
   nowMs: number,
 ): RedundantBlock[] {
@@ -78,40 +77,5 @@ export function redundantBlocks(
       } else if (isTrusted) add(copy, older, `it was cut from ${ulid}, which has been restored`);
     }
   }
-  // A copy that gave way to a replaced twin would be made again, without end.
-  const staying = blocks.filter(({ ulid }) => !found.has(ulid));
-  for (const twins of Map.groupBy(staying, recipeOf).values()) {
-    const kept = twins.length > 1 ? twinToKeep(twins, present, successors) : undefined;
-    if (kept === undefined) continue;
-    for (const other of twins.filter((one) => one !== kept))
-      add(other, kept, `${kept.ulid} was made from the same blocks in the same way`);
-  }
   return [...found.values()];
-}
-
-/** Nothing reads it first, and one from a backup may be corrupt. Without a safe choice, raw twins are merged and copies all stay. */
-function twinToKeep(
-  twins: readonly BlockMeta[],
-  present: ReadonlySet<string>,
-  successors: ReadonlySet<string>,
-): BlockMeta | undefined {
-  // The job that marked its inputs had just verified it.
-  const [named, second] = twins.filter(({ ulid }) => successors.has(ulid));
-  if (named !== undefined && second === undefined) return named;
-  // Any copy that can be made again would do, as long as every compactor chooses the same one.
-  const first = twins.reduce((left, right) => (left.ulid < right.ulid ? left : right));
-  const isRemade =
-    resolutionOf(first) > 0 && first.origin?.ancestors.some((one) => present.has(one));
-  return isRemade ? first : undefined;
-}
-
-/** Equal for blocks that two runs of one job made. An input that is uploaded again keeps its ULID, but not its history. */
-function recipeOf(block: BlockMeta): string {
-  const { ulid, origin } = block;
-  if (origin === undefined) return ulid;
-  // The stamp names the block itself.
-  const { level, sources, hints } = withStamp(block, undefined).compaction;
-  const read = origin.inputs.map((input) => origin.contents?.[input.split(" ")[0] ?? ""]);
-  const history = [origin.inputs, read, origin.edits, level, sources, hints, block.content];
-  return JSON.stringify([resolutionOf(block), seriesKey(block), ...history]);
 }

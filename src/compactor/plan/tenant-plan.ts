@@ -66,15 +66,7 @@ export function planTenant(
   const isUntrusted = (ulid: string): boolean =>
     notToCompact.has(ulid) || (unsound?.has(ulid) ?? false);
   const intact = blocks.filter(({ ulid }) => !isUntrusted(ulid) && !tombstoned?.has(ulid));
-  const named = new Set(
-    marks?.values().flatMap(({ cause }) => (cause.reason === "replaced" ? cause.successors : [])),
-  );
-  const redundant = redundantBlocks(
-    hasOldMembers ? intact.filter(isRaw) : intact,
-    named,
-    options,
-    nowMs,
-  );
+  const redundant = redundantBlocks(hasOldMembers ? intact.filter(isRaw) : intact, options, nowMs);
   const replaced = new Set(redundant.map(({ ulid }) => ulid));
   const current = blocks.filter(({ ulid }) => !replaced.has(ulid));
   const retention = hasOldMembers

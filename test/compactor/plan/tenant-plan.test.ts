@@ -1,13 +1,12 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { copyOfHint } from "../../../src/blocks/copy-of.ts";
-import { withStamp } from "../../../src/blocks/ingested.ts";
 import { editsOf } from "../../../src/compactor/plan/edits.ts";
 import { type Retention, seriesExpiry } from "../../../src/compactor/plan/expiry.ts";
 import { hintsAfter } from "../../../src/compactor/plan/hints.ts";
 import { type PlanOptions, planTenant } from "../../../src/compactor/plan/tenant-plan.ts";
 import type { BlockMeta } from "../../../src/tsdb/block/block-meta.ts";
-import { type BlockFixture, block, HOUR_MS, RANGES_MS, shown } from "./blocks.ts";
+import { block, HOUR_MS, RANGES_MS, shown } from "./blocks.ts";
 
 const DAY_MS = 24 * HOUR_MS;
 const FOR_EVER: Retention = {
@@ -301,21 +300,6 @@ test("with members of an earlier release, only raw blocks are compacted and none
   assert.deepEqual(planned(true), { gone: [], kinds: ["merge"] });
 });
 
-test("copies of a block from before and after it was uploaded again are not taken for twins", () => {
-  const origin = { inputs: ["day"], ancestors: ["day"] };
-  const copy = { ...ofDay, resolutionMs: 300_000, origin };
-  const redundantBeside = (history: BlockFixture): string[] => {
-    const blocks = [day, block("a 0-24", { ...copy, ...history }), block("b 0-24", copy)];
-    return plan(blocks, { nowHour: 100, retention: { isDownsampled: true } }).redundant.map(
-      ({ ulid }) => ulid,
-    );
-  };
-  assert.deepEqual(redundantBeside({}), ["b"]);
-  // Only "b" proves anything for the block, so it would be made again and again.
-  assert.deepEqual(redundantBeside({ level: 2 }), []);
-  assert.deepEqual(redundantBeside({ hints: [...ofDay.hints, "muninn:without:x"] }), []);
-});
-
 test("a block does not expire in favour of a descendant that a merge or rewrite may have cut", () => {
   const byResolution = new Map([0, 300_000].map((resolutionMs) => [resolutionMs, DAY_MS]));
   const circumstances = { nowHour: 100, retention: { isDownsampled: true, byResolution } };
@@ -327,14 +311,10 @@ test("a block does not expire in favour of a descendant that a merge or rewrite 
   }
 });
 
-test("twins are recognised although each has an ingestion stamp with its own ULID", () => {
-  const twins = ["a", "b"].map((ulid) => withStamp({ ...fiveMinutes, ulid }, "stamp"));
+test("of two results of one downsampling job neither is marked, since either may be corrupt", () => {
+  const twins = ["a", "b"].map((ulid) => ({ ...fiveMinutes, ulid }));
   const circumstances = { nowHour: 100, retention: { isDownsampled: true } };
-  assert.deepEqual(
-    plan([day, ...twins], circumstances).redundant.map(({ ulid }) => ulid),
-    ["b"],
-  );
-  assert.deepEqual(plan(twins, circumstances).redundant, [], "neither can be made again");
+  assert.deepEqual(plan([day, ...twins], circumstances).redundant, []);
 });
 
 for (const [name, history] of Object.entries({
