@@ -1,4 +1,4 @@
-/** Merges the replicas of a series that has native histograms. Samples of each type are chosen as floats alone would be. */
+/** Merges the replicas of a series that has native histograms. */
 import type { HistogramEntries, QueryHistograms } from "../../kernel/host/query-histograms.ts";
 import { spliceSteps } from "./histogram-splice.ts";
 import { lastingMarkers, type MergeOptions, pickSamples } from "./merge-replicas.ts";
@@ -14,21 +14,20 @@ export interface LoadedReplica extends ReplicaSamples {
 
 const NONE = { times: new Float64Array(0), offsets: new Uint32Array(0), counters: undefined };
 
-/** Makes the merged histograms the kernel's histogram samples, with the staleness markers of both types. Those are judged by `whole`. */
+/** Makes the merged histograms the kernel's histogram samples, with the staleness markers of both types. */
 export function setMergedHistograms(
   kernel: QueryHistograms,
   replicas: readonly LoadedReplica[],
-  whole: readonly LoadedReplica[],
-  { isCounter, nearMs }: MergeOptions,
+  { isCounter, nearMs, picks: chosen }: MergeOptions,
 ): void {
   const tracks = replicas.map(histogramTrack);
-  const picks = pickSamples(tracks, nearMs);
+  const picks = chosen ?? pickSamples(tracks, nearMs);
   const times = picks.times.subarray(0, picks.count);
   const offsets = Uint32Array.from(
     times,
     (_, i) => tracks[picks.replicas[i]!]!.offsets[picks.places[i]!]!,
   );
-  const markers = lastingMarkers(whole.map(timesOfBothTypes), nearMs);
+  const markers = lastingMarkers(replicas.map(timesOfBothTypes), nearMs);
   kernel.setEntries(withMarkers({ times, offsets }, markers));
   // Functions of counters load no markers.
   if (!isCounter) return;
@@ -41,7 +40,7 @@ export function setMergedHistograms(
 
 type Times = Pick<Track, "times" | "markers">;
 
-function histogramTrack({
+export function histogramTrack({
   histograms: { times, offsets } = NONE,
 }: LoadedReplica): Times & HistogramEntries {
   return {

@@ -30,16 +30,18 @@ export interface MergeOptions {
   readonly isCounter: boolean;
   /** How far away samples may be that have a say. */
   readonly nearMs: number;
+  /** The samples to take, if they have been chosen together with those of the other type. */
+  readonly picks?: Picks | undefined;
 }
 
 /** `replicas` in the order of preference, the same for each query. */
 export function mergeReplicas(
   replicas: readonly ReplicaSamples[],
-  { isCounter, nearMs }: MergeOptions,
+  { isCounter, nearMs, picks: chosen }: MergeOptions,
   windows?: WindowPicks,
 ): ReplicaSamples {
   const tracks = replicas.map(splitMarkers);
-  const raw = pickSamples(tracks, nearMs);
+  const raw = chosen ?? pickSamples(tracks, nearMs);
   const picks = windows?.revise(raw, tracks) ?? raw;
   const times = picks.times.slice(0, picks.count);
   const values = isCounter

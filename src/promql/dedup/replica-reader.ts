@@ -13,7 +13,7 @@ import { type LoadedReplica, setMergedHistograms } from "./histogram-replicas.ts
 import { mergeInstants } from "./instant-replicas.ts";
 import { withDedupMargin } from "./margin.ts";
 import { type MergeOptions, mergeReplicas } from "./merge-replicas.ts";
-import { withoutOtherTypes } from "./mixed-types.ts";
+import { picksByType } from "./mixed-types.ts";
 import { type ReplicaSamples, splitMarkers } from "./track.ts";
 import { readCoverage } from "./window-coverage.ts";
 import { WindowPicks } from "./window-picks.ts";
@@ -65,21 +65,24 @@ export class ReplicaReader implements SeriesReader {
     const nearMs = this.#nearMs;
     const wide = withDedupMargin(range, nearMs);
     const trim = this.#floatTrimmer(kernel, group, wide);
-    const all = this.#columnsOf(kernel, group, trim ? { ...wide, lookbackMs: undefined } : wide);
-    const hasHistograms = all.some(({ histograms }) => histograms !== undefined);
-    // The samples of downsampled floats are not scrapes, so they cannot be compared with histograms.
-    const loaded = hasHistograms && this.resolutionMs === 0 ? withoutOtherTypes(all, nearMs) : all;
+    const loaded = this.#columnsOf(kernel, group, trim ? { ...wide, lookbackMs: undefined } : wide);
+    const hasHistograms = loaded.some(({ histograms }) => histograms !== undefined);
     const replicas = hasHistograms ? loaded.map(splitMarkers) : loaded;
     const [only] = replicas;
     if (only === undefined) return 0;
-    const options = { isCounter: range.isCounter === true, nearMs };
+    // The samples of downsampled floats are not scrapes, so they cannot be compared with histograms.
+    const isMixed =
+      hasHistograms && this.resolutionMs === 0 && replicas.some(({ times }) => times.length > 0);
+    const picks = isMixed ? picksByType(loaded, nearMs) : undefined;
+    const options = { isCounter: range.isCounter === true, nearMs, picks: picks?.floats };
     const windows = replicas.length === 1 ? undefined : this.#windowsOf(kernel, loaded, wide);
     const histograms = loaded.flatMap((replica) => replica.histograms?.times ?? []);
     const floats = trim ? replicas.map((one, i) => trim(one, loaded[i]!.member)) : replicas;
     const merged =
       replicas.length === 1 ? only : mergeFloats(floats, options, windows, range, histograms);
     kernel.loadColumns(merged.times, merged.values, merged.times.length);
-    if (hasHistograms) setMergedHistograms(kernel.histograms, loaded, all, options);
+    if (hasHistograms)
+      setMergedHistograms(kernel.histograms, loaded, { ...options, picks: picks?.histograms });
     return merged.times.length + kernel.histograms.sampleCount;
   }
 

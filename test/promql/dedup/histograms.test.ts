@@ -148,6 +148,40 @@ test("replicas with different types for a series count once, and fill each other
   }
 });
 
+test("the samples that are chosen do not depend on their types", () => {
+  const scrape = fc.constantFrom("float", "float", "histogram", "histogram", "missed", "stale");
+  const runs = fc.array(fc.tuple(scrape, fc.integer({ min: 1, max: 12 })), {
+    minLength: 8,
+    maxLength: 30,
+  });
+  const replica = fc.tuple(fc.nat(9), runs);
+  fc.assert(
+    fc.property(fc.array(replica, { minLength: 2, maxLength: 3 }), (drawn) => {
+      const replicas = (histogramAt: (timeMs: number) => AnySample[1]) =>
+        drawn.map(([offset, some]) => {
+          const kinds = some.flatMap(([kind, length]) => Array(length).fill(kind));
+          return scraped(offset * 1000, (ms, i) => {
+            const kind = kinds[i] ?? "missed";
+            if (kind === "missed") return undefined;
+            return kind === "stale" ? kind : kind === "float" ? ms : histogramAt(ms);
+          });
+        });
+      for (const query of ["count_over_time(h[1m])", "timestamp(h)"]) {
+        assert.deepEqual(
+          ask(query, replicas(counterAt), 0, 3000),
+          ask(
+            query,
+            replicas((ms) => ms),
+            0,
+            3000,
+          ),
+        );
+      }
+    }),
+    { numRuns: 60 },
+  );
+});
+
 test("replicas with different types end a series only together", () => {
   const float = (timeMs: number) => timeMs;
   const present = (first: (timeMs: number) => AnySample[1], second: typeof first) => {
