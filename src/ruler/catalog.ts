@@ -20,8 +20,9 @@ export interface CatalogDependencies {
 
 /** Until the first listing succeeds, no rules run at all. */
 const FIRST_RETRY_MS = 5_000;
-/** Groups must not wait for rule storage for ever. */
+/** Groups must not wait for ever, neither for rule storage nor on a machine that keeps stalling. */
 const OUTDATED_MAX_MS = 10_000;
+const ABSENCES_MAX = 3;
 
 export class Catalog {
   readonly #pollIntervalMs: number;
@@ -31,10 +32,12 @@ export class Catalog {
   readonly #waiting = new Map<string, Promise<void>>();
   readonly #stopped = new AbortController();
   readonly #tenants = new Map<string, TenantRules>();
-  readonly #waits = new Set<Timer>();
   #waitingReload: Promise<void> | undefined;
+  #pollsBegun = 0;
+  #outdated:
+    | { readonly absences: number; readonly untilPoll: number; readonly timer: Timer }
+    | undefined;
   #isLoaded = false;
-  #absences = 0;
   #failure: string | undefined;
   #timer: Timer | undefined;
 
@@ -53,7 +56,7 @@ export class Catalog {
 
   /** Other rulers may have applied changes that this one has yet to read. */
   get isOutdated(): boolean {
-    return this.#absences > 0;
+    return this.#outdated !== undefined;
   }
 
   /** Why the last listing failed. */
@@ -85,7 +88,7 @@ export class Catalog {
 
   stop(): void {
     this.#timer?.cancel();
-    for (const timer of this.#waits) timer.cancel();
+    this.#outdated?.timer.cancel();
     this.#stopped.abort();
   }
 
@@ -112,39 +115,35 @@ export class Catalog {
   /** Like `reloadMissed`, and the catalog is outdated until it has what changed during an absence. */
   reloadAfterAbsence(): Promise<void> {
     const { clock, source, onChange } = this.#deps;
-    const reload = this.reloadMissed();
-    if (!this.#isLoaded) return reload;
-    const after = (ms: number): Promise<void> =>
-      new Promise((resolve) => {
-        const timer = clock.after(ms, () => {
-          this.#waits.delete(timer);
-          resolve();
-        });
-        this.#waits.add(timer);
+    const absences = (this.#outdated?.absences ?? 0) + 1;
+    if (this.#isLoaded && absences <= ABSENCES_MAX && !this.#stopped.signal.aborted) {
+      this.#outdated?.timer.cancel();
+      // A changed file applies only at its second periodic poll.
+      const untilPoll = this.#pollsBegun + (source.writer === undefined ? 2 : 1);
+      const timer = clock.after(OUTDATED_MAX_MS, () => {
+        this.#outdated = undefined;
+        onChange();
       });
-    // A changed file applies only at its second poll.
-    const pollTwice = async (): Promise<void> => {
-      await Promise.all([this.#poll("ring-change"), after(this.#pollIntervalMs)]);
-      await this.#poll("ring-change");
-    };
-    this.#absences++;
-    const current = source.writer === undefined ? pollTwice() : reload;
-    void Promise.race([current, after(OUTDATED_MAX_MS)]).then(() => {
-      if (--this.#absences === 0) onChange();
-    });
-    return reload;
+      this.#outdated = { absences, untilPoll, timer };
+    }
+    return this.reloadMissed();
   }
 
   #poll(reason: "initial" | "periodic" | "ring-change"): Promise<void> {
     const { source, onChange } = this.#deps;
     return this.#read(reason, async (signal) => {
       if (reason === "ring-change") this.#waitingReload = undefined;
+      const poll = ++this.#pollsBegun;
       const loaded = await source.loadAll(signal);
       for (const tenant of new Set([...this.#tenants.keys(), ...loaded.keys()])) {
         await this.#take(tenant, loaded.get(tenant));
       }
       this.#isLoaded = true;
       this.#failure = undefined;
+      if (this.#outdated !== undefined && poll >= this.#outdated.untilPoll) {
+        this.#outdated.timer.cancel();
+        this.#outdated = undefined;
+      }
       onChange();
     });
   }

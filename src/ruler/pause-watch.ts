@@ -1,5 +1,5 @@
 /** Notices that the process was paused for so long that other rulers may have taken over. */
-import type { Clock } from "../base/clock.ts";
+import type { Clock, Timer } from "../base/clock.ts";
 
 /** Gossip takes longer to declare a member dead. */
 export const PAUSE_MS = 4_000;
@@ -10,8 +10,9 @@ export class PauseWatch {
   readonly #clock: Clock;
   readonly #recover: () => Promise<unknown>;
   #last = { monotonicMs: Infinity, nowMs: Infinity };
-  #isRecovering = false;
-  #wait: Promise<void> | undefined;
+  #recovery: Promise<unknown> | undefined;
+  #wait: PromiseWithResolvers<void> | undefined;
+  #timer: Timer | undefined;
 
   /** `recover` must not reject. */
   constructor(clock: Clock, recover: () => Promise<unknown>) {
@@ -25,21 +26,30 @@ export class PauseWatch {
     // The monotonic clock may stand still while a machine is suspended.
     const elapsedMs = Math.max(monotonicMs - this.#last.monotonicMs, nowMs - this.#last.nowMs);
     this.#last = { monotonicMs, nowMs };
-    return elapsedMs < PAUSE_MS ? this.#wait : this.recover();
+    return elapsedMs < PAUSE_MS ? this.#wait?.promise : this.#begin();
   }
 
   /** Also for an absence that the clock does not show, such as a network partition. */
   recover(): Promise<void> | undefined {
-    if (this.#isRecovering) return this.#wait;
-    this.#isRecovering = true;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    this.#wait = promise.then(() => (this.#wait = undefined));
-    const timer = this.#clock.after(RECOVERY_WAIT_MS, resolve);
-    void this.#recover().finally(() => {
-      this.#isRecovering = false;
-      timer.cancel();
-      resolve();
+    return this.#recovery === undefined ? this.#begin() : this.#wait?.promise;
+  }
+
+  /** Takes the place of a recovery in flight, which may have read the bucket before this pause. */
+  #begin(): Promise<void> {
+    const wait = (this.#wait ??= Promise.withResolvers<void>());
+    const end = (): void => {
+      this.#timer?.cancel();
+      this.#wait = undefined;
+      wait.resolve();
+    };
+    this.#timer?.cancel();
+    this.#timer = this.#clock.after(RECOVERY_WAIT_MS, end);
+    const recovery = this.#recover().finally(() => {
+      if (this.#recovery !== recovery) return;
+      this.#recovery = undefined;
+      end();
     });
-    return this.#wait;
+    this.#recovery = recovery;
+    return wait.promise;
   }
 }

@@ -1,6 +1,8 @@
 /** Rulers that get groups while they know less than the last owner. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { PauseWatch } from "../../src/ruler/pause-watch.ts";
+import { TestClock } from "../testkit/test-clock.ts";
 import { everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
 /** Ruler b runs the group while a is paused, from second 35 to 205. */
@@ -101,6 +103,53 @@ test("nor does it if a rule file has changed, which takes two polls", async ({ s
   const later = world.queries.filter(({ second }) => second > 125);
   assert.ok(later.some(({ query, second }) => query === "two" && second > 230));
   assert.ok(later.every(({ query }) => query !== "one"));
+});
+
+test("a second pause during the recovery from the first is recovered from too", async () => {
+  const clock = new TestClock(0);
+  const recoveries: PromiseWithResolvers<void>[] = [];
+  const watch = new PauseWatch(clock, () => {
+    recoveries.push(Promise.withResolvers());
+    return recoveries.at(-1)!.promise;
+  });
+  let isOver = false;
+  for (let i = 0; i < 3; i++) {
+    if (i > 0) await clock.advance(4500);
+    void watch.check()?.then(() => (isOver = true));
+  }
+  assert.equal(recoveries.length, 2);
+  recoveries[0]?.resolve();
+  await clock.advance(0);
+  assert.equal(isOver, false);
+  recoveries[1]?.resolve();
+  await clock.advance(0);
+  assert.equal(isOver, true);
+});
+
+test("repeated pauses add no polls of rule files, and do not keep a new group from starting", async ({
+  signal,
+}) => {
+  const world = recording();
+  const pollsMs: number[] = [];
+  const loadAll = () => {
+    pollsMs.push(world.clock.nowMs());
+    return world.rules.loadAll(signal);
+  };
+  const source = { loadAll, load: (tenant: string) => world.rules.load(tenant, signal) };
+  await world.start("a", { source, pollIntervalMs: 5000 });
+  await world.until(2);
+  await world.put([{ record: "r", expr: "one" }]);
+  for (let second = 2; second < 70; second += 7) {
+    const resume = world.pause("a");
+    await world.until(second + 4.5);
+    resume();
+    await world.until(second + 7);
+  }
+  assert.ok(recorded(world).length > 0);
+  assert.ok(
+    pollsMs.every((ms, i) => i === 0 || ms - pollsMs[i - 1]! >= 2000),
+    String(pollsMs),
+  );
 });
 
 test("nor does one that was out of the ring", async () => {
