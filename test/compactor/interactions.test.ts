@@ -147,7 +147,7 @@ test("an earlier release's mark of the future stays readable when it is written 
   const tenant = await downsampled();
   const copy = (await tenant.blocks()).find(({ thanos }) => thanos?.resolutionMs === HOUR_MS);
   const mark = {
-    details: "all of its samples are in other blocks",
+    details: `rewrite into ${ulid(1)}`,
     deletion_time: (START_MS + YEAR_MS) / 1000,
   };
   const folder = `t/downsampled/${copy?.ulid}/`;
@@ -247,7 +247,10 @@ test("restored copies that an earlier release took for duplicates of their rewri
     await markWithoutProof(tenant, copy, "all of its samples are in other blocks");
   }
   await settle(tenant);
-  assert.deepEqual(await seriesCounts(tenant), [2, 2]);
+  const left = await tenant.blocks();
+  assert.ok(copies.every((copy) => left.some((block) => block.ulid === copy)));
+  // The 1 h copy that was made again meanwhile stays beside the restored one.
+  assert.deepEqual(await seriesCounts(tenant), [2, 2, 2]);
 });
 
 const VALUES = { floats: 1, histograms: histogram(), NaNs: Number.NaN } as const;

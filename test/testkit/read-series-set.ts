@@ -1,29 +1,32 @@
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
 import { samplesOfChunk } from "./mixed-series.ts";
-import { decodeXor } from "./xor.ts";
+import { bitsOf, decodeXor, STALE_NAN_BITS } from "./xor.ts";
 
 const decoder = new TextDecoder();
 
 /**
  * What a set holds: per series (labels as text) its samples in time order, the earlier chunk winning at equal
- * times; what is outside of the times of its chunk does not count. Values as text, so that NaN and -0 compare;
+ * times unless it has a float stale marker; what is outside of the times of its chunk does not count. Values as text, so that NaN and -0 compare;
  * a histogram stands for its sum.
  */
 export function readSeriesSet(set: EncodedSeriesSet): Record<string, [number, string][]> {
   const read: Record<string, [number, string][]> = {};
   for (let series = 0; series < set.seriesCount; series++) {
     const samples = new Map<number, string>();
+    const markers = new Set<number>();
     for (
       let c = set.chunkOffsets[series] as number;
       c < (set.chunkOffsets[series + 1] as number);
       c++
     ) {
-      for (const [timeMs, value] of readChunk(set, c)) {
+      for (const [timeMs, value, bits] of readChunk(set, c)) {
         const isOutside =
           timeMs < (set.chunkMinTimesMs[c] as number) ||
           timeMs > (set.chunkMaxTimesMs[c] as number);
         if (isOutside) continue;
-        if (!samples.has(timeMs)) samples.set(timeMs, valueText(value));
+        if (samples.has(timeMs) && !markers.delete(timeMs)) continue;
+        samples.set(timeMs, valueText(value));
+        if (bits === STALE_NAN_BITS) markers.add(timeMs);
       }
     }
     read[labelText(set, series)] = [...samples].sort(([a], [b]) => a - b);
@@ -35,12 +38,16 @@ export function valueText(value: number): string {
   return Object.is(value, -0) ? "-0" : String(value);
 }
 
-function readChunk(set: EncodedSeriesSet, chunk: number): [number, number][] {
+function readChunk(
+  set: EncodedSeriesSet,
+  chunk: number,
+): [number, number, (bigint | undefined)?][] {
   const begin = set.chunkByteOffsets[chunk] as number;
   const bytes = set.data.slice(begin, begin + (set.chunkByteLengths[chunk] as number));
   if (set.chunkEncodings[chunk] === CHUNK_ENCODING.xor) {
     const { timestampsMs, values } = decodeXor(bytes);
-    return Array.from(values, (value, i) => [Number(timestampsMs[i]), value]);
+    const bits = bitsOf(values);
+    return Array.from(values, (value, i) => [Number(timestampsMs[i]), value, bits[i]]);
   }
   const encoding = set.chunkEncodings[chunk] as number;
   if (encoding === CHUNK_ENCODING.histogram || encoding === CHUNK_ENCODING.floatHistogram) {
@@ -53,6 +60,7 @@ function readChunk(set: EncodedSeriesSet, chunk: number): [number, number][] {
   return Array.from({ length: bytes.length / 16 }, (_, i) => [
     Number(view.getBigInt64(i * 16, true)),
     view.getFloat64(i * 16 + 8, true),
+    view.getBigUint64(i * 16 + 8, true),
   ]);
 }
 
