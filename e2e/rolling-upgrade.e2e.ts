@@ -122,6 +122,9 @@ class Load {
 
 /** Eleven processes of the release, on the bucket that it once wrote. */
 async function startCluster(from: Release, checkout: string, folder: string): Promise<Cluster> {
+  // Fills the compile cache. Otherwise every process compiles the sources, which doubles the time of the start.
+  await using first = await Muninn.start({ dataDirectory: join(folder, "warm-up"), checkout });
+  await first.stop();
   const fixture = join(import.meta.dirname, `upgrade/${RELEASES[from]}.tar.gz`);
   execFileSync("tar", ["-xzf", fixture, "-C", folder]);
   const bucket = join(folder, "blocks");

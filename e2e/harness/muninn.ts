@@ -9,6 +9,10 @@ import { encodeBody, type Series, WRITE_HEADERS } from "./remote-write.ts";
 
 const CHECKOUT = join(import.meta.dirname, "../..");
 const TIMEOUT_MS = 60_000;
+/** A dozen processes may start at once on two cores, each of which compiles the sources if the compile cache is cold. */
+const START_TIMEOUT_MS = 240_000;
+/** Polling takes CPU from the processes that are starting. */
+const READY_POLL_MS = 100;
 
 export interface MuninnOptions {
   readonly dataDirectory: string;
@@ -22,7 +26,7 @@ export interface MuninnOptions {
   readonly within?: readonly string[];
   /** Another built checkout to run, such as an earlier release. */
   readonly checkout?: string;
-  /** For the start and for each request. */
+  /** For each request, and for the start if that needs more than START_TIMEOUT_MS. */
   readonly timeoutMs?: number;
   /** Added to the wall clock of the process. Not above 0: files it has just written would look abandoned. */
   readonly clockOffsetMs?: number;
@@ -86,13 +90,19 @@ export class Muninn implements AsyncDisposable {
   }
 
   async ready(): Promise<void> {
-    await pollUntil("muninn to be ready", this.#timeoutMs, async () => {
+    const probe = async (): Promise<"ended" | "ready"> => {
       if (this.program.exit !== undefined) return "ended";
-      const answer = await this.request("/ready");
-      return answer.status === 200 ? "ready" : undefined;
-    }).then((state) => {
-      if (state === "ended") throw new Error(`muninn ended early:\n${this.program.output}`);
-    });
+      const { status, body } = await this.request("/ready");
+      if (status !== 200) throw new Error(`/ready responded ${status}: ${body}`);
+      return "ready";
+    };
+    const timeoutMs = Math.max(this.#timeoutMs, START_TIMEOUT_MS);
+    const state = await pollUntil("muninn to be ready", timeoutMs, probe, READY_POLL_MS).catch(
+      (cause: unknown) => {
+        throw new Error(`muninn did not start:\n${this.program.output.slice(-4000)}`, { cause });
+      },
+    );
+    if (state === "ended") throw new Error(`muninn ended early:\n${this.program.output}`);
   }
 
   async request(path: string, options: RequestOptions = {}): Promise<Answer> {
