@@ -70,19 +70,18 @@ export class ReplicaReader implements SeriesReader {
     const replicas = hasHistograms ? loaded.map(splitMarkers) : loaded;
     const [only] = replicas;
     if (only === undefined) return 0;
-    // The samples of downsampled floats are not scrapes, so they cannot be compared with histograms.
-    const isMixed =
-      hasHistograms && this.resolutionMs === 0 && replicas.some(({ times }) => times.length > 0);
-    const picks = isMixed ? picksByType(loaded, nearMs) : undefined;
-    const options = { isCounter: range.isCounter === true, nearMs, picks: picks?.floats };
     const windows = replicas.length === 1 ? undefined : this.#windowsOf(kernel, loaded, wide);
     const histograms = loaded.flatMap((replica) => replica.histograms?.times ?? []);
-    const floats = trim ? replicas.map((one, i) => trim(one, loaded[i]!.member)) : replicas;
+    const trimmed = trim ? replicas.map((one, i) => trim(one, loaded[i]!.member)) : replicas;
+    const isMixed = hasHistograms && replicas.some(({ times }) => times.length > 0);
+    const picks = isMixed ? picksByType(loaded, trimmed, nearMs, windows) : undefined;
+    const floats = picks?.floats ?? trimmed;
+    const options = { isCounter: range.isCounter === true, nearMs, picks: picks?.floatPicks };
     const merged =
       replicas.length === 1 ? only : mergeFloats(floats, options, windows, range, histograms);
     kernel.loadColumns(merged.times, merged.values, merged.times.length);
     if (hasHistograms)
-      setMergedHistograms(kernel.histograms, loaded, { ...options, picks: picks?.histograms });
+      setMergedHistograms(kernel.histograms, loaded, { ...options, picks: picks?.histogramPicks });
     return merged.times.length + kernel.histograms.sampleCount;
   }
 

@@ -3,6 +3,7 @@
  * share this decision. A false reset or a false match would add a counter's whole value, so both need evidence from a replica's
  * own samples.
  */
+import { HOLE_INTERVALS } from "./scrape-interval.ts";
 import { countBefore } from "./track.ts";
 
 export interface Counter {
@@ -17,7 +18,7 @@ export interface CounterSample {
   readonly place: number;
 }
 
-/** Two samples of one replica that enclose a switch. */
+/** Two samples of one replica that enclose a switch or, failing that, precede it. */
 interface Witness {
   readonly side: "last" | "next";
   readonly from: number;
@@ -65,8 +66,23 @@ export function judgeSwitch(last: CounterSample, next: CounterSample, nearMs: nu
   if (byLast !== undefined && valueOf(next) <= ceiling(last.counter, byLast.to, nextMs, nearMs)) {
     return { ...byLast, kind: "mayReset" };
   }
-  // No replica has seen it grow.
-  return { kind: "otherCounter", side: "next", from: next.place, to: next.place, share: 0 };
+  return (
+    handOver(last, next, nearMs) ?? // No replica has seen it grow.
+    { kind: "otherCounter", side: "next", from: next.place, to: next.place, share: 0 }
+  );
+}
+
+/** One replica ends where the other begins, and no scrape is missing: the counter goes on as in the last interval. */
+function handOver(last: CounterSample, next: CounterSample, nearMs: number): Switch | undefined {
+  const { counter, place: to } = last;
+  const from = to - 1;
+  const spanMs = timeOf(last) - counter.times[from]!;
+  const share = (timeOf(next) - timeOf(last)) / spanMs;
+  if (!(spanMs <= nearMs && share <= HOLE_INTERVALS) || counter.hasReset(from, to))
+    return undefined;
+  const gainMax = Math.max(1, share) * (valueOf(last) - counter.values[from]!);
+  const isSame = valueOf(next) >= valueOf(last) && valueOf(next) <= valueOf(last) + gainMax;
+  return { kind: isSame ? "sameCounter" : "otherCounter", side: "last", from, to, share };
 }
 
 /** False only if the counter's samples around that time rule out the sample's value. */

@@ -43,6 +43,38 @@ export class WindowPicks {
     return this.#starts.has(windowStart(timeMs, this.#resolutionMs));
   }
 
+  /** When a replica was scraped for floats: `times` where they are raw, and evenly spread over each downsampled span. */
+  scrapeTimes(replica: number, times: Float64Array): Float64Array {
+    const { spans, downsampled } = this.#replicas[replica]!;
+    const isRaw = (ms: number): boolean => !downsampled.has(windowStart(ms, this.#resolutionMs));
+    const scrapes = [...times.filter(isRaw)];
+    for (const { firstMs, lastMs, count } of spans) {
+      if (isRaw(firstMs)) continue;
+      const spaces = Math.min(count - 1, lastMs - firstMs);
+      for (let i = 0; i < spaces; i++) scrapes.push(firstMs + (i * (lastMs - firstMs)) / spaces);
+      scrapes.push(lastMs);
+    }
+    return Float64Array.from(scrapes).sort();
+  }
+
+  /** A window cannot be cut, so it is left out if histograms were chosen in place of most of its floats. */
+  hiddenBy(histograms: Picks, floats: Picks): (timeMs: number) => boolean {
+    const countIn = ({ times, count }: Picks, startMs: number): number => {
+      const picked = times.subarray(0, count);
+      return countBefore(picked, startMs + this.#resolutionMs) - countBefore(picked, startMs);
+    };
+    const fullest = new Map<number, number>();
+    for (const { firstMs, count } of this.#replicas.flatMap(({ spans }) => spans)) {
+      const startMs = windowStart(firstMs, this.#resolutionMs);
+      fullest.set(startMs, Math.max(count, fullest.get(startMs) ?? 0));
+    }
+    const isHidden = (startMs: number): boolean =>
+      countIn(histograms, startMs) > 0 &&
+      2 * countIn(floats, startMs) < (fullest.get(startMs) ?? 0);
+    const hidden = new Set([...this.#starts].filter(isHidden));
+    return (timeMs) => hidden.has(windowStart(timeMs, this.#resolutionMs));
+  }
+
   /** Replaces the picks in every window that is downsampled in some replica. */
   revise(raw: Picks, tracks: readonly Track[]): Picks {
     const picks = new Picks(tracks.reduce((sum, { times }) => sum + times.length, 0));

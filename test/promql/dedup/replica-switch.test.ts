@@ -42,6 +42,14 @@ const CASES: Readonly<Record<string, readonly Replica[]>> = {
     { phase: 0, gap: [600, 780], valueAt: (s) => (s <= 600 ? 100_000 + s : s - 700) },
     { phase: 6, gap: [411, 711], valueAt: (s) => 500_000 + s },
   ],
+  "a replica begins where the other one ends": [
+    { phase: 0, gap: [600, END_SECONDS], valueAt: (s) => 100_000 + s },
+    { phase: 7, gap: [-1, 600], valueAt: (s) => 100_000 + s },
+  ],
+  "a replica with its own counter begins where the other one ends": [
+    { phase: 0, gap: [600, END_SECONDS], valueAt: (s) => 100_000 + s },
+    { phase: 7, gap: [-1, 615], valueAt: (s) => 500_000 + s },
+  ],
   "the replica that restarts is the one that counted higher": [
     { phase: 0, gap: [600, 780], valueAt: (s) => (s <= 600 ? 500_000 + s : s - 700) },
     { phase: 6, gap: [411, 711], valueAt: (s) => 100_000 + s },
