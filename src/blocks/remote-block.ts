@@ -1,12 +1,11 @@
 /** A block as it lies in the bucket: what is read of it comes by ranges. */
-import { CorruptionError } from "../../../base/errors.ts";
-import { foldersWithBlock, listBlockFiles } from "../../../blocks/block-listing.ts";
-import { blockFile, CHUNKS_DIRECTORY, INDEX_FILE, META_FILE } from "../../../blocks/layout.ts";
-import type { Bucket } from "../../../objstore/bucket.ts";
-import { objectSource } from "../../../objstore/object-source.ts";
-import { Block } from "../../../tsdb/block/block.ts";
-import { parseBlockMeta } from "../../../tsdb/block/block-meta-json.ts";
-import { CommandError } from "../../command.ts";
+import { CorruptionError, OpError } from "../base/errors.ts";
+import type { Bucket } from "../objstore/bucket.ts";
+import { objectSource } from "../objstore/object-source.ts";
+import { Block } from "../tsdb/block/block.ts";
+import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
+import { foldersWithBlock, listBlockFiles } from "./block-listing.ts";
+import { blockFile, CHUNKS_DIRECTORY, INDEX_FILE, META_FILE } from "./layout.ts";
 
 const META_MAX_BYTES = 16 << 20;
 
@@ -19,8 +18,10 @@ export async function openRemoteBlock(
   const files = await listBlockFiles(bucket, folder, ulid);
   const metaKey = blockFile(folder, ulid, META_FILE);
   const bytes = await bucket.get(metaKey, META_MAX_BYTES);
-  if (bytes === undefined)
-    throw new CommandError(`${bucket.name} has no complete block ${metaKey}`);
+  if (bytes === undefined) {
+    const data = { bucket: bucket.name, key: metaKey };
+    throw new OpError("object-missing", `${bucket.name} has no complete block ${metaKey}`, data);
+  }
   const source = (path: string) => {
     const file = files.get(path);
     if (file !== undefined) return objectSource(bucket, file.key, file.sizeBytes);

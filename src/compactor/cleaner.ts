@@ -10,6 +10,7 @@ import { Executor } from "./deletion/executor.ts";
 import type { MarkAges } from "./deletion/mark-ages.ts";
 import type { DeletionPlan } from "./deletion/planner.ts";
 import { DeletionReports } from "./deletion/reports.ts";
+import { verifiedMarks } from "./deletion/verified-marks.ts";
 import type { CompactorMetrics } from "./metrics.ts";
 import type { CompactorOptions } from "./options.ts";
 import { type Review, type ReviewDependencies, reviewTenant, type TenantReview } from "./review.ts";
@@ -73,7 +74,9 @@ export class Cleaner {
 
   async #cleanBlocks(tenant: string, review: TenantReview, signal: AbortSignal): Promise<void> {
     const { bucket, clock } = this.#deps;
-    const { inventory, plan } = review;
+    const { inventory } = review;
+    const marks = await verifiedMarks(tenant, review, this.#deps, signal);
+    const plan = { ...review.plan, marks };
     for (const action of [...plan.unmarks, ...plan.marks, ...plan.repairs]) {
       await this.#executor.apply(tenant, action, signal);
     }

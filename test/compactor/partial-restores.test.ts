@@ -9,7 +9,7 @@ import { columnsOf } from "../testkit/xor.ts";
 import { blocksQueryable, DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
 import { deleteSeries } from "./observed-round.ts";
 import { compactAndClean, DAY, listing, uploadHours } from "./small-day.ts";
-import { editMeta, putAll, saved, settle } from "./stored-data.ts";
+import { editMeta, flipByte, putAll, saved, settle } from "./stored-data.ts";
 
 const WRONG_RULE = [{ selector: '{job="a"}', periodMs: DAY_MS }];
 
@@ -362,3 +362,32 @@ test("copies that are restored while the wrong rule is still in force return wit
   await settle(tenant, 3);
   assert.equal(await jobsRead(tenant), "a,b");
 });
+
+for (const corrupt of ["restored", "cut"]) {
+  test(`of a restored copy and the one that was cut from it, a corrupt ${corrupt} one replaces nothing`, async () => {
+    const tenant = newTenant();
+    const periods = { compactorRetentionRawMs: DAY_MS, compactorRetention5mMs: DAY_MS };
+    tenant.limits = { ...tenant.limits, ...periods };
+    await uploadHours(tenant);
+    await tenant.compactUntil(3);
+    await settle(tenant, 3);
+    const [restored] = await tenant.blocks();
+    const backup = await backUp(tenant, RESOLUTIONS_MS.hour);
+    tenant.limits = { ...tenant.limits, compactorSeriesRetention: WRONG_RULE };
+    await settle(tenant, 3);
+    const [cut] = await tenant.blocks({ withMarked: true });
+    assert.notEqual(cut.ulid, restored.ulid);
+    if (corrupt === "restored") tenant.limits = { ...tenant.limits, compactorSeriesRetention: [] };
+    await putAll(tenant, backup);
+    const [bad, good] = corrupt === "restored" ? [restored, cut] : [cut, restored];
+    await flipByte(tenant, `t/downsampled/${bad.ulid}/chunks/000001`);
+    await settle(tenant, 3);
+    const others = await tenant.blocks({ except: bad.ulid });
+    assert.deepEqual(
+      others.map(({ stats }) => stats.numSeries),
+      [1],
+      `${good.ulid} or its rewrite stays`,
+    );
+    assert.ok((await tenant.keys()).includes(`t/downsampled/${bad.ulid}/no-compact-mark.json`));
+  });
+}

@@ -9,7 +9,7 @@ import { applyAction } from "../testkit/marks.ts";
 import { DAY_MS, HOUR_MS, TENANT, TestTenant } from "./fixture.ts";
 import { deleteSeries } from "./observed-round.ts";
 import { compactAndClean, uploadHours } from "./small-day.ts";
-import { A, B, editMeta, liveCounts, putAll, saved, settle } from "./stored-data.ts";
+import { A, B, editMeta, flipByte, liveCounts, putAll, saved, settle } from "./stored-data.ts";
 
 /** Two blocks of one day that are ready to be merged. */
 async function twoBlocks() {
@@ -25,11 +25,6 @@ async function merged() {
   await compactAndClean(tenant);
   const [block] = await tenant.blocks();
   return { tenant, sources, backup, successor: block?.ulid ?? "" };
-}
-
-async function flipByte({ bucket }: TestTenant, key: string): Promise<void> {
-  const bytes = (await bucket.get(key, 2 ** 20)) as Uint8Array;
-  await bucket.put(key, bytes.with(20, (bytes[20] as number) ^ 1));
 }
 
 for (const [what, days] of [

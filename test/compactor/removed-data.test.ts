@@ -6,7 +6,7 @@ import { compactorOptions } from "../../src/app/compactor-options.ts";
 import { BUCKET_INDEXES_DEFAULTS, BucketIndexes } from "../../src/blocks/bucket-indexes.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import { changeDeletions, readDeletions } from "../../src/blocks/deletions/deletions-store.ts";
-import { openRemoteBlock } from "../../src/cli/tool/bucket/remote-block.ts";
+import { openRemoteBlock } from "../../src/blocks/remote-block.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import type { Limits } from "../../src/model/limits.ts";
 import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";

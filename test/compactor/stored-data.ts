@@ -48,6 +48,11 @@ export async function putAll(
   for (const [key, bytes] of objects) await bucket.put(key, bytes);
 }
 
+export async function flipByte({ bucket }: TestTenant, key: string): Promise<void> {
+  const bytes = (await bucket.get(key, 2 ** 20)) as Uint8Array;
+  await bucket.put(key, bytes.with(20, (bytes[20] as number) ^ 1));
+}
+
 interface MetaJson {
   maxTime: number;
   compaction: { level: number; sources: string[]; hints?: string[] };

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { changeDeletions } from "../../src/blocks/deletions/deletions-store.ts";
-import { openRemoteBlock } from "../../src/cli/tool/bucket/remote-block.ts";
+import { openRemoteBlock } from "../../src/blocks/remote-block.ts";
 import type { Limits } from "../../src/model/limits.ts";
 import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
 import { queryFixture } from "../querier/query-fixture.ts";

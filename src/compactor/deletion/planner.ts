@@ -273,6 +273,7 @@ function redundantMarks({ redundant }: TenantPlan, blocks: readonly BlockMeta[])
     },
     evidence,
     countsAs: "superseded",
+    unverified: successor,
   }));
 }
 

@@ -7,12 +7,17 @@ import { PostingsCheck } from "../../tsdb/block/postings-check.ts";
 import { compareSeries, type SeriesPlace } from "../merge/series-cursor.ts";
 
 /** Reads all of a block: checksums, structure and postings. Throws a CorruptionError that says what is wrong. */
-export async function verifyOpenBlock(block: Block, name: string): Promise<void> {
+export async function verifyOpenBlock(
+  block: Block,
+  name: string,
+  signal?: AbortSignal,
+): Promise<void> {
   // A stored block's time range is widened to cover its chunks.
   const meta = { ...block.meta, minTimeMs: -Infinity, maxTimeMs: Infinity };
   const structure = new StructureCheck(meta, name);
   const postings = new PostingsCheck(block);
   for await (const { set, refs } of block.withoutTombstones().scan()) {
+    signal?.throwIfAborted();
     structure.add(set);
     postings.addSeries(set, refs);
   }

@@ -1,8 +1,9 @@
 /** `muninn tool bucket inspect`: what is in a block, read in place. */
+import { OpError } from "../../../base/errors.ts";
+import { openRemoteBlock } from "../../../blocks/remote-block.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { inspect as inspectBlock } from "../block/inspect.ts";
 import type { BucketArguments } from "./bucket-arguments.ts";
-import { openRemoteBlock } from "./remote-block.ts";
 import type { Storage } from "./storage.ts";
 
 export async function inspect(
@@ -14,6 +15,10 @@ export async function inspect(
   if (tenant === undefined || ulid === undefined || blocks.length > 1) {
     throw new CommandError("name a tenant and one of its blocks: muninn tool bucket ls TENANT");
   }
-  await inspectBlock(await openRemoteBlock(bucket, tenant, ulid), { top }, machine);
+  const block = await openRemoteBlock(bucket, tenant, ulid).catch((error: unknown) => {
+    const isMissing = error instanceof OpError && error.code === "object-missing";
+    throw isMissing ? new CommandError(error.message) : error;
+  });
+  await inspectBlock(block, { top }, machine);
   return EXIT.ok;
 }

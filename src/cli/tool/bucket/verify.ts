@@ -5,6 +5,7 @@ import { mapConcurrently } from "../../../base/map-concurrently.ts";
 import type { ListedBlock, ListedFiles } from "../../../blocks/block-listing.ts";
 import { readTombstones } from "../../../blocks/bucket-tombstones.ts";
 import { blockFile, CHUNKS_DIRECTORY, INDEX_FILE, META_FILE } from "../../../blocks/layout.ts";
+import { openRemoteBlock } from "../../../blocks/remote-block.ts";
 import { listTenants } from "../../../blocks/tenants.ts";
 import { verifyOpenBlock } from "../../../compactor/jobs/verify-block.ts";
 import type { Bucket } from "../../../objstore/bucket.ts";
@@ -13,7 +14,6 @@ import { parseBlockMeta } from "../../../tsdb/block/block-meta-json.ts";
 import { type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { age, harmless } from "../table.ts";
 import type { BucketArguments } from "./bucket-arguments.ts";
-import { openRemoteBlock } from "./remote-block.ts";
 import type { Storage } from "./storage.ts";
 import { readTenantBlocks, type TenantBlocks } from "./tenant-blocks.ts";
 
