@@ -376,7 +376,7 @@ for (const corrupt of ["restored", "cut"]) {
     tenant.limits = { ...tenant.limits, compactorSeriesRetention: WRONG_RULE };
     await settle(tenant, 3);
     const [cut] = await tenant.blocks({ withMarked: true });
-    assert.notEqual(cut.ulid, restored.ulid);
+    assert.ok(cut !== undefined && restored !== undefined && cut.ulid !== restored.ulid);
     if (corrupt === "restored") tenant.limits = { ...tenant.limits, compactorSeriesRetention: [] };
     await putAll(tenant, backup);
     const [bad, good] = corrupt === "restored" ? [restored, cut] : [cut, restored];

@@ -72,7 +72,9 @@ export class WindowPicks {
       countIn(histograms, startMs) > 0 &&
       2 * countIn(floats, startMs) < (fullest.get(startMs) ?? 0);
     const hidden = new Set([...this.#starts].filter(isHidden));
-    return (timeMs) => hidden.has(windowStart(timeMs, this.#resolutionMs));
+    const isIn = (timeMs: number): boolean => hidden.has(windowStart(timeMs, this.#resolutionMs));
+    // A counter's line has a point where a range ends, which belongs to the window before it.
+    return (timeMs) => isIn(timeMs) || (isIn(timeMs - 1) && this.isDownsampled(timeMs));
   }
 
   /** Replaces the picks in every window that is downsampled in some replica. */
