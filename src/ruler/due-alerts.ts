@@ -37,7 +37,8 @@ export function* takeNotifications(
     // Until then, an alert that is resolved here may be firing again in Alertmanager.
     const isCaughtUp = alertsAtMs >= Math.min(takenOverMs, timeMs);
     const sending = which === "all" && !isCaughtUp ? "firing" : which;
-    const due = isNotifying && !isTooOld ? alerts.takeDue(delivery, delayMs, sending) : [];
+    const taken = isNotifying && !isTooOld ? alerts.takeDue(delivery, delayMs, sending) : [];
+    const due = taken.filter((alert) => provisional?.alerts.hasEnded(alert) !== true);
     if (due.length === 0) continue;
     const generatorUrl = linkTo(plan, rule.expr);
     yield due.map(({ labels, annotations, firedAtMs = 0, resolvedAtMs }) => ({

@@ -35,6 +35,8 @@ const RETRY_MS = 1_000;
 const RENEW_PROGRESS_MS = 30 * 60_000;
 /** A group with a long interval does not wait for its next evaluation to repeat a failed write. */
 const STORE_RETRY_MS = 60_000;
+/** How long stored alerts wait for the check that the last owner has not ended them. */
+const RECALL_WAIT_MS = 5_000;
 /** Timers run on the monotonic clock, and the wall clock may be set meanwhile. */
 const SLEEP_MS_MAX = 60_000;
 
@@ -168,8 +170,11 @@ export class GroupRunner {
     const found = await this.#deps.reader.read(progress, readAlerts, signal);
     signal.throwIfAborted();
     this.counts.restoreMs = clock.monotonicMs() - startMs;
-    this.#restore(found, startMs);
+    const hasRun = this.#restore(found, startMs);
+    const impatient = clock.after(RECALL_WAIT_MS, () => this.#notify());
     await this.#follow(this.evaluator.rules, found, { doneMs: this.#doneMs, ownedMs });
+    impatient.cancel();
+    if (hasRun) this.#notify();
     while (!signal.aborted) {
       await this.#deps.pauses.check();
       if (signal.aborted) return;
@@ -207,7 +212,8 @@ export class GroupRunner {
     return { nowMs, ownedMs: nowMs - Math.ceil(clock.monotonicMs() - startMs) };
   }
 
-  #restore(found: Found, startMs: number): void {
+  /** Whether the group has run before. */
+  #restore(found: Found, startMs: number): boolean {
     const { evaluator } = this;
     const { plan } = evaluator;
     const times = this.#timesSince(startMs);
@@ -228,9 +234,9 @@ export class GroupRunner {
     // With a longer offset, later evaluations come to the same sample times.
     const longerMs = Math.max(0, plan.offsetMs - (this.#progressPlan.offsetMs ?? 0));
     for (const one of evaluator.rules) one.repeatsUntilMs = recordedMs + longerMs;
-    if (knownMs === undefined) return this.#setProgress(this.#doneMs);
-    this.#progressMs = knownMs;
-    this.#notify();
+    if (knownMs === undefined) this.#setProgress(this.#doneMs);
+    else this.#progressMs = knownMs;
+    return knownMs !== undefined;
   }
 
   #follow(rules: readonly RuleState[], found: Found, times: OwnerTimes): Promise<void> {

@@ -106,6 +106,12 @@ export class Alerts {
     }
   }
 
+  /** Whether these show that a firing alert of a replay is over. */
+  hasEnded({ labels, activeAtMs, resolvedAtMs }: StoredAlert): boolean {
+    const endMs = this.#alerts.get(labelsKey(labels))?.resolvedAtMs ?? -Infinity;
+    return resolvedAtMs === undefined && activeAtMs < endMs;
+  }
+
   /** One of its alerts turns out to have begun earlier. */
   backdate(alert: StoredAlert, activeAtMs: number, firedAtMs: number | undefined): void {
     alert.activeAtMs = activeAtMs;

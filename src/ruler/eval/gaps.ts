@@ -25,8 +25,16 @@ export class Gaps {
     return Math.max(this.inputMs, this.#leftOutMs, this.assumedMs);
   }
 
-  lackInput(timeMs: number): void {
+  /** The latest evaluation time when a result first met the gap at `inputMs`, if one has. */
+  get metAtMs(): number | undefined {
+    const { inputMs, latestMs } = this.#met;
+    return inputMs === this.inputMs && latestMs > -Infinity ? latestMs : undefined;
+  }
+
+  /** `metAtMs`: that of an earlier owner. */
+  lackInput(timeMs: number, metAtMs?: number): void {
     this.inputMs = Math.max(this.inputMs, timeMs);
+    if (metAtMs !== undefined) this.#met = { inputMs: timeMs, latestMs: metAtMs };
   }
 
   /** The times from `firstMs` to `lastMs` have no result. That says nothing about the inputs. */

@@ -109,7 +109,8 @@ export class GroupEvaluator {
   /** Differs whenever the alerts have changed in a way that must be stored. */
   get alertsVersion(): string {
     const rules = this.#rules.map(
-      ({ alerts, gaps, heldSinceMs }) => `${alerts.version}:${gaps.inputMs}:${heldSinceMs}`,
+      ({ alerts, gaps, heldSinceMs }) =>
+        `${alerts.version}:${gaps.inputMs}:${gaps.metAtMs}:${heldSinceMs}`,
     );
     return `${this.#changes}/${JSON.stringify(outageOf(this.#rules))}/${rules.join()}`;
   }

@@ -34,7 +34,10 @@ export function alertStateOf(states: readonly RuleState[], evaluatedAtMs: number
         expr: rule.expr,
         alerts: alerts.stored,
         ...(alertsAtMs < evaluatedAtMs && { evaluatedAtMs: Math.max(0, alertsAtMs) }),
-        ...(gaps.affect(Math.max(0, alertsAtMs)) && { gapMs: gaps.inputMs }),
+        ...(gaps.affect(Math.max(0, alertsAtMs)) && {
+          gapMs: gaps.inputMs,
+          gapMetAtMs: gaps.metAtMs,
+        }),
         ...(inputRules.length > 0 && alerts.active.length > 0 && { inputs: inputRules }),
         heldSinceMs,
         ...((heldSinceMs ?? heldAfterMs) !== undefined && {
@@ -70,12 +73,13 @@ export function restoreAlerts(
       alerts = [],
       evaluatedAtMs = timeMs,
       gapMs = -Infinity,
+      gapMetAtMs,
       inputs,
       heldSinceMs,
     } = stored[at] ?? {};
     const isTooOld = timeMs - evaluatedAtMs > toleranceMs;
     one.alerts.restore(isTooOld ? [] : alerts);
-    if (!isFromFuture) one.gaps.lackInput(gapMs);
+    if (!isFromFuture) one.gaps.lackInput(gapMs, gapMetAtMs);
     one.inputRules = inputs;
     one.heldSinceMs = heldSinceMs;
     one.heldAfterMs = heldAfterOf(stored[at], timeMs);

@@ -59,6 +59,26 @@ export async function recallAlerts(
   if (doubts.length === 0) state.recallSinceMs = undefined;
   if (run?.hasStored === false)
     run.ended = await endedSince(context, plan, state, sinceMs).catch(() => new Map());
+  else await addEnded(context, plan, state, sinceMs).catch(() => undefined);
+}
+
+/** The stored alerts that an owner has ended since, without storing that. */
+async function addEnded(
+  context: Context,
+  plan: GroupPlan,
+  state: RuleState,
+  sinceMs: number,
+): Promise<void> {
+  const firing = state.alerts.active.filter(({ firedAtMs }) => firedAtMs !== undefined);
+  if (firing.length === 0) return;
+  const ended = await endedSince(context, plan, state, sinceMs - plan.intervalMs);
+  const resolved = firing.flatMap((alert) => {
+    const { activeSecond = 0, endMs = 0 } = ended.get(labelsKey(alert.labels)) ?? {};
+    const isOver = endMs > state.alertsAtMs && activeSecond >= Math.floor(alert.activeAtMs / 1000);
+    return isOver ? [{ ...alert, resolvedAtMs: endMs }] : [];
+  });
+  if (resolved.length > 0)
+    state.addProvisional(resolved, maxOf(resolved.map(({ resolvedAtMs }) => resolvedAtMs)));
 }
 
 /** The last chance: later, the series are the rule's own. Rejects if it is worth trying again. */

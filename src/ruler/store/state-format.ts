@@ -34,6 +34,8 @@ export interface AlertState {
     readonly evaluatedAtMs?: number | undefined;
     /** The last time for which its inputs lack samples, while that holds its alerts. */
     readonly gapMs?: number | undefined;
+    /** The latest evaluation time when a result first met that gap. */
+    readonly gapMetAtMs?: number | undefined;
     /** While it has alerts, the rules that it reads. */
     readonly inputs?: readonly StoredInputs[] | undefined;
     /** Since when none of its evaluations has been complete. */
@@ -111,6 +113,7 @@ const alertState = z.object({
       alerts,
       evaluatedAtMs: time.optional(),
       gapMs: time.optional(),
+      gapMetAtMs: time.optional(),
       inputs: z
         .array(z.object({ groupId: z.string(), names: z.array(z.string()), lagMs: time }))
         .optional(),
