@@ -18,8 +18,8 @@ export interface CatalogDependencies {
   readonly onTenantDeleted: (tenant: string) => Promise<void>;
 }
 
-/** Until the first listing succeeds, no rules run at all. */
-const FIRST_RETRY_MS = 5_000;
+/** Until the first listing succeeds no rules run, and after an absence old ones. */
+const RETRY_MS = 5_000;
 /** Groups must not wait for ever, neither for rule storage nor on a machine that keeps stalling. */
 const OUTDATED_MAX_MS = 10_000;
 const ABSENCES_MAX = 3;
@@ -37,6 +37,9 @@ export class Catalog {
   #outdated:
     | { readonly absences: number; readonly untilPoll: number; readonly timer: Timer }
     | undefined;
+  /** Resolves when it is no longer outdated. */
+  #current: PromiseWithResolvers<void> | undefined;
+  #reloadRetry: Timer | undefined;
   #isLoaded = false;
   #failure: string | undefined;
   #timer: Timer | undefined;
@@ -77,7 +80,7 @@ export class Catalog {
 
   #retryLater(): Timer {
     const { clock } = this.#deps;
-    const retries = every(clock, Math.min(FIRST_RETRY_MS, this.#pollIntervalMs), async () => {
+    const retries = every(clock, Math.min(RETRY_MS, this.#pollIntervalMs), async () => {
       await this.#poll("initial");
       if (!this.#isLoaded || this.#stopped.signal.aborted) return;
       retries.cancel();
@@ -88,8 +91,9 @@ export class Catalog {
 
   stop(): void {
     this.#timer?.cancel();
-    this.#outdated?.timer.cancel();
+    this.#reloadRetry?.cancel();
     this.#stopped.abort();
+    this.#endOutdated();
   }
 
   /** Reads one tenant's groups now. Never rejects. Calls that are waiting share one read. */
@@ -108,12 +112,16 @@ export class Catalog {
 
   /** Changes through the API are announced only to rulers that count as alive. Never rejects. */
   async reloadMissed(): Promise<void> {
-    if (!this.#isLoaded || this.#deps.source.writer === undefined) return;
+    const { clock, source } = this.#deps;
+    if (!this.#isLoaded || source.writer === undefined) return;
     await (this.#waitingReload ??= this.#poll("ring-change"));
+    this.#reloadRetry?.cancel();
+    if (this.#failure !== undefined && !this.#stopped.signal.aborted)
+      this.#reloadRetry = clock.after(RETRY_MS, () => void this.reloadMissed());
   }
 
-  /** Like `reloadMissed`, and the catalog is outdated until it has what changed during an absence. */
-  reloadAfterAbsence(): Promise<void> {
+  /** Like `reloadMissed`, but the catalog is outdated, and this pending, until it has what changed during an absence. */
+  async reloadAfterAbsence(): Promise<void> {
     const { clock, source, onChange } = this.#deps;
     const absences = (this.#outdated?.absences ?? 0) + 1;
     if (this.#isLoaded && absences <= ABSENCES_MAX && !this.#stopped.signal.aborted) {
@@ -121,12 +129,19 @@ export class Catalog {
       // A changed file applies only at its second periodic poll.
       const untilPoll = this.#pollsBegun + (source.writer === undefined ? 2 : 1);
       const timer = clock.after(OUTDATED_MAX_MS, () => {
-        this.#outdated = undefined;
+        this.#endOutdated();
         onChange();
       });
       this.#outdated = { absences, untilPoll, timer };
+      this.#current ??= Promise.withResolvers();
     }
-    return this.reloadMissed();
+    await Promise.all([this.#current?.promise, this.reloadMissed()]);
+  }
+
+  #endOutdated(): void {
+    this.#outdated?.timer.cancel();
+    this.#current?.resolve();
+    this.#outdated = this.#current = undefined;
   }
 
   #poll(reason: "initial" | "periodic" | "ring-change"): Promise<void> {
@@ -140,10 +155,7 @@ export class Catalog {
       }
       this.#isLoaded = true;
       this.#failure = undefined;
-      if (this.#outdated !== undefined && poll >= this.#outdated.untilPoll) {
-        this.#outdated.timer.cancel();
-        this.#outdated = undefined;
-      }
+      if (poll >= (this.#outdated?.untilPoll ?? Infinity)) this.#endOutdated();
       onChange();
     });
   }

@@ -20,6 +20,10 @@ export class PauseWatch {
     this.#recover = recover;
   }
 
+  get isRecovering(): boolean {
+    return this.#wait !== undefined;
+  }
+
   /** To be called at least every second. After a pause, returns the recovery to wait for. */
   check(): Promise<void> | undefined {
     const [monotonicMs, nowMs] = [this.#clock.monotonicMs(), this.#clock.nowMs()];

@@ -380,7 +380,9 @@ export class Ruler implements RulerClient {
       const kept = new Map<string, GroupRunner[]>();
       for (const [id, stored] of groups) {
         let runner = before.get(id);
-        if (runner !== undefined && this.#superseded.has(runner)) runner = undefined;
+        // Others may have evaluated its backlog before the edit, which only a takeover reads back.
+        const isEditedInAbsence = this.#pauses.isRecovering && runner?.plan.stored !== stored;
+        if (runner && (isEditedInAbsence || this.#superseded.has(runner))) runner = undefined;
         const owner = ownerOf(id);
         if (owner !== this.#options.id) {
           // An owner that started after a file went bad has no good version of it.

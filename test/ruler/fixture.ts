@@ -85,7 +85,7 @@ export class World {
   writeDelayMs = 0;
   /** Refuses samples that are older than the last of their series, or would change it, as a head does. */
   dropsOutOfOrder = false;
-  /** The last write wins, as it may within the out-of-order window. */
+  /** The last write wins, as it may within the out-of-order window, unless it is a stale marker. */
   overwrites = false;
   /** Selectors of ALERTS_FOR_STATE need no script. */
   readsForState = false;
@@ -347,7 +347,8 @@ export class World {
           refused.push({ ...refusal, reason: "sample-out-of-order" });
         else if (second === last && !isDeepStrictEqual(value, stored.get(last)))
           refused.push({ ...refusal, reason: "sample-duplicate-timestamp" });
-        else if (this.overwrites || !stored.has(second)) stored.set(second, value);
+        else if ((this.overwrites && value !== "stale") || !stored.has(second))
+          stored.set(second, value);
       }
     }
     if (this.writeDelayMs === 0) return refused;

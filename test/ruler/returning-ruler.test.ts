@@ -237,3 +237,77 @@ test("a ruler that was cut off does not repeat what another has evaluated", asyn
     ["b"],
   );
 });
+
+test("an edit during a pause does not replace what another ruler has recorded, but not yet stored as progress", async () => {
+  const world = recording();
+  world.overwrites = true;
+  await world.put([{ record: "r", expr: "one", labels: { v: "0" } }]);
+  world.views.set("a", ["a"]).set("b", ["a"]);
+  await world.start("a");
+  await world.start("b");
+  await world.until(35);
+  const resume = world.pause("a");
+  world.live.delete("a");
+  let isUnstored = true;
+  const put = world.bucket.put.bind(world.bucket);
+  world.bucket.put = async (key, ...rest) => {
+    if (!isUnstored || !key.includes("/progress/b")) await put(key, ...rest);
+  };
+  world.views.set("b", ["b"]);
+  await world.until(62);
+  await world.put([{ record: "r", expr: "two", labels: { v: "1" } }]);
+  await world.until(65);
+  world.kill("b");
+  isUnstored = false;
+  resume();
+  await world.until(95);
+  const seconds = (series: string) =>
+    world.samples(series).flatMap(([at, value]) => (value === "stale" ? [] : at));
+  assert.deepEqual(seconds('r{v="0"}'), everyTen(10, 60));
+  assert.deepEqual(seconds('r{v="1"}'), everyTen(70, 90));
+});
+
+test("a paused ruler does not run a group whose file has gone meanwhile", async ({ signal }) => {
+  const world = recording();
+  await world.put([{ record: "r", expr: "one" }]);
+  const seen = [await world.rules.loadAll(signal)];
+  const loadAll = async () => {
+    seen.push(await world.rules.loadAll(signal));
+    return seen.shift();
+  };
+  const source = { loadAll, load: (tenant: string) => world.rules.load(tenant, signal) };
+  await world.start("a", { source, pollIntervalMs: 5000 });
+  await world.until(35);
+  const resume = world.pause("a");
+  await world.rules.remove("t");
+  await world.until(95);
+  resume();
+  await world.until(125);
+  assert.deepEqual(
+    world.queries.filter(({ second }) => second > 35),
+    [],
+  );
+});
+
+test("a reload that fails after a pause is retried before the next poll", async () => {
+  const world = recording();
+  await world.put([{ record: "r", expr: "one" }]);
+  await world.start("a", { pollIntervalMs: 600_000 });
+  await world.until(35);
+  const resume = world.pause("a");
+  world.live.delete("a");
+  await world.put([{ record: "r", expr: "two" }]);
+  const list = world.bucket.list.bind(world.bucket);
+  world.bucket.list = (prefix, options) => {
+    if (prefix.startsWith("rules") && secondOf(world.clock.nowMs()) < 62) throw UNAVAILABLE;
+    return list(prefix, options);
+  };
+  await world.until(45);
+  world.live.add("a");
+  resume();
+  await world.until(85);
+  assert.deepEqual(recorded(world).slice(-2), [
+    [70, 2],
+    [80, 2],
+  ]);
+});
