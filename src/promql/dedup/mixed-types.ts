@@ -1,11 +1,11 @@
 /** Chooses among floats and histograms together, or a replica that has the other type would count beside the preferred one. */
 import { histogramTrack, type LoadedReplica, timesOfBothTypes } from "./histogram-replicas.ts";
 import { pickSamples } from "./merge-replicas.ts";
-import { countBefore, Picks, type ReplicaSamples, splitMarkers } from "./track.ts";
+import { countBefore, lastBefore, Picks, type ReplicaSamples, splitMarkers } from "./track.ts";
 import type { WindowPicks } from "./window-picks.ts";
 
 export interface TypePicks {
-  /** By replica, without the downsampled windows in which histograms were chosen. */
+  /** By replica, less what histograms replace of their downsampled windows. */
   readonly floats: readonly ReplicaSamples[];
   /** Places are those in a replica's samples of that type, without markers. */
   readonly floatPicks: Picks;
@@ -19,9 +19,13 @@ export function picksByType(
   nearMs: number,
   windows: WindowPicks | undefined,
 ): TypePicks {
+  const histograms = replicas.map((replica) => histogramTrack(replica).times);
+  // Further away they have no say, and spreading all windows would undo the gain of downsampling.
+  const isNearHistogram = (ms: number): boolean =>
+    histograms.some((times) => lastBefore(times, ms + 4 * nearMs) > ms - 4 * nearMs);
   const scrapes = replicas.map((replica, i) => {
     const { times } = splitMarkers(replica);
-    return windows?.scrapeTimes(i, times) ?? times;
+    return windows?.scrapeTimes(i, times, isNearHistogram) ?? times;
   });
   const both = pickSamples(
     replicas.map((replica, i) => {
@@ -39,19 +43,23 @@ export function picksByType(
     }
     return picks;
   };
-  const histogramPicks = among(replicas.map((replica) => histogramTrack(replica).times));
-  const isHidden = windows?.hiddenBy(histogramPicks, among(scrapes));
-  const shown = isHidden ? floats.map((one) => without(one, isHidden)) : floats;
+  const histogramPicks = among(histograms);
+  const weightAt = windows?.weights(histogramPicks, among(scrapes));
+  const shown = weightAt ? floats.map((one) => weighted(one, weightAt)) : floats;
   const floatPicks = among(shown.map((one) => splitMarkers(one).times));
   return { floats: shown, floatPicks, histogramPicks };
 }
 
-function without(
+/** Leaves out the samples with the weight 0. */
+function weighted(
   { times, values }: ReplicaSamples,
-  isHidden: (timeMs: number) => boolean,
+  weightAt: (timeMs: number) => number,
 ): ReplicaSamples {
-  const isShown = (_: unknown, i: number): boolean => !isHidden(times[i]!);
+  const weights = times.map(weightAt);
+  const isShown = (_: unknown, i: number): boolean => weights[i] !== 0;
   // As integers, which keeps the bits of staleness markers.
   const bits = new BigUint64Array(values.buffer, values.byteOffset, values.length).filter(isShown);
-  return { times: times.filter(isShown), values: new Float64Array(bits.buffer) };
+  const shown = new Float64Array(bits.buffer);
+  for (const [i, weight] of weights.filter(isShown).entries()) if (weight < 1) shown[i]! *= weight;
+  return { times: times.filter(isShown), values: shown };
 }

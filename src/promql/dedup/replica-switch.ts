@@ -18,7 +18,7 @@ export interface CounterSample {
   readonly place: number;
 }
 
-/** Two samples of one replica that enclose a switch or, failing that, precede it. */
+/** Two samples of one replica that enclose a switch or, failing that, lie in or beside it. */
 interface Witness {
   readonly side: "last" | "next";
   readonly from: number;
@@ -67,22 +67,43 @@ export function judgeSwitch(last: CounterSample, next: CounterSample, nearMs: nu
     return { ...byLast, kind: "mayReset" };
   }
   return (
-    handOver(last, next, nearMs) ?? // No replica has seen it grow.
-    { kind: "otherCounter", side: "next", from: next.place, to: next.place, share: 0 }
+    handOver(last, next, nearMs) ?? { // No replica has seen it grow.
+      kind: "otherCounter",
+      side: "next",
+      from: next.place,
+      to: next.place,
+      share: 0,
+    }
   );
 }
 
-/** One replica ends where the other begins, and no scrape is missing: the counter goes on as in the last interval. */
+/** One replica ends where the other begins, and no scrape is missing: the counter goes on as it does nearby. */
 function handOver(last: CounterSample, next: CounterSample, nearMs: number): Switch | undefined {
-  const { counter, place: to } = last;
-  const from = to - 1;
-  const spanMs = timeOf(last) - counter.times[from]!;
-  const share = (timeOf(next) - timeOf(last)) / spanMs;
-  if (!(spanMs <= nearMs && share <= HOLE_INTERVALS) || counter.hasReset(from, to))
-    return undefined;
-  const gainMax = Math.max(1, share) * (valueOf(last) - counter.values[from]!);
-  const isSame = valueOf(next) >= valueOf(last) && valueOf(next) <= valueOf(last) + gainMax;
-  return { kind: isSame ? "sameCounter" : "otherCounter", side: "last", from, to, share };
+  const [lastMs, nextMs] = [timeOf(last), timeOf(next)];
+  const witness = (side: Witness["side"], from: number, to: number) => {
+    const { counter } = side === "last" ? last : next;
+    const spanMs = counter.times[to]! - counter.times[from]!;
+    const share = (nextMs - lastMs) / spanMs;
+    const growth = counter.values[to]! - counter.values[from]!;
+    const isNear = spanMs > 0 && spanMs <= nearMs && share <= HOLE_INTERVALS;
+    const isSteady = Number.isFinite(growth) && !counter.hasReset(from, to);
+    return isNear && isSteady ? { side, from, to, share, growth } : undefined;
+  };
+  const before = witness("last", last.place - 1, last.place);
+  const after = witness("next", next.place, next.place + 1);
+  // The smaller rate, so that a burst beside the switch does not count twice.
+  const beside =
+    before && after && after.share * after.growth < before.share * before.growth
+      ? after
+      : (before ?? after);
+  const found =
+    witness("next", countBefore(next.counter.times, lastMs), next.place) ??
+    witness("last", last.place, countBefore(last.counter.times, nextMs + 1) - 1) ??
+    beside;
+  if (found === undefined) return undefined;
+  const gain = valueOf(next) - valueOf(last);
+  const isSame = gain >= 0 && gain <= Math.max(1, found.share) * found.growth;
+  return { ...found, kind: isSame ? "sameCounter" : "otherCounter" };
 }
 
 /** False only if the counter's samples around that time rule out the sample's value. */

@@ -43,13 +43,18 @@ export class WindowPicks {
     return this.#starts.has(windowStart(timeMs, this.#resolutionMs));
   }
 
-  /** When a replica was scraped for floats: `times` where they are raw, and evenly spread over each downsampled span. */
-  scrapeTimes(replica: number, times: Float64Array): Float64Array {
+  /** When a replica was scraped for floats: `times`, but evenly spread over the span of each downsampled window that is wanted. */
+  scrapeTimes(
+    replica: number,
+    times: Float64Array,
+    isWanted: (startMs: number) => boolean,
+  ): Float64Array {
     const { spans, downsampled } = this.#replicas[replica]!;
-    const isRaw = (ms: number): boolean => !downsampled.has(windowStart(ms, this.#resolutionMs));
-    const scrapes = [...times.filter(isRaw)];
+    const starts = new Set([...downsampled].filter(isWanted));
+    const isSpread = (ms: number): boolean => starts.has(windowStart(ms, this.#resolutionMs));
+    const scrapes = [...times.filter((ms) => !isSpread(ms))];
     for (const { firstMs, lastMs, count } of spans) {
-      if (isRaw(firstMs)) continue;
+      if (!isSpread(firstMs)) continue;
       const spaces = Math.min(count - 1, lastMs - firstMs);
       for (let i = 0; i < spaces; i++) scrapes.push(firstMs + (i * (lastMs - firstMs)) / spaces);
       scrapes.push(lastMs);
@@ -57,24 +62,27 @@ export class WindowPicks {
     return Float64Array.from(scrapes).sort();
   }
 
-  /** A window cannot be cut, so it is left out if histograms were chosen in place of most of its floats. */
-  hiddenBy(histograms: Picks, floats: Picks): (timeMs: number) => boolean {
+  /**
+   * The factor for the floats at a time, where histograms were chosen too. A window cannot be cut, so its count and sum shrink
+   * to the share of its scrapes that were chosen. 0: none were, and it is left out.
+   */
+  weights(histograms: Picks, floats: Picks): (timeMs: number) => number {
     const countIn = ({ times, count }: Picks, startMs: number): number => {
       const picked = times.subarray(0, count);
       return countBefore(picked, startMs + this.#resolutionMs) - countBefore(picked, startMs);
     };
-    const fullest = new Map<number, number>();
+    const isAdded = this.#shown === "count" || this.#shown === "sum";
+    const weights = new Map<number, number>();
     for (const { firstMs, count } of this.#replicas.flatMap(({ spans }) => spans)) {
       const startMs = windowStart(firstMs, this.#resolutionMs);
-      fullest.set(startMs, Math.max(count, fullest.get(startMs) ?? 0));
+      if (!this.#starts.has(startMs) || countIn(histograms, startMs) === 0) continue;
+      const share = countIn(floats, startMs) / count;
+      const weight = isAdded || share === 0 ? share : 1;
+      weights.set(startMs, Math.min(weight, weights.get(startMs) ?? 1));
     }
-    const isHidden = (startMs: number): boolean =>
-      countIn(histograms, startMs) > 0 &&
-      2 * countIn(floats, startMs) < (fullest.get(startMs) ?? 0);
-    const hidden = new Set([...this.#starts].filter(isHidden));
-    const isIn = (timeMs: number): boolean => hidden.has(windowStart(timeMs, this.#resolutionMs));
+    const at = (ms: number): number => weights.get(windowStart(ms, this.#resolutionMs)) ?? 1;
     // A counter's line has a point where a range ends, which belongs to the window before it.
-    return (timeMs) => isIn(timeMs) || (isIn(timeMs - 1) && this.isDownsampled(timeMs));
+    return (ms) => (at(ms - 1) === 0 && this.isDownsampled(ms) ? 0 : at(ms));
   }
 
   /** Replaces the picks in every window that is downsampled in some replica. */

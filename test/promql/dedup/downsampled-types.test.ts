@@ -27,6 +27,18 @@ function scraped(offsetMs: number, kinds: string): AnySample[] {
   return samples;
 }
 
+test("floats fill holes in the histograms that are shorter than a window", async () => {
+  const store = await DownsampledStore.of(
+    [scraped(3000, "hhhhhh").filter(([ms]) => ms % HOUR < 36 * MINUTE), scraped(23_000, "ffffff")],
+    (i) => ({ __name__: "m", replica: `${i}` }),
+  );
+  for (const query of ["count_over_time(m[5h])", "count(m offset 10m)", "max_over_time(m[5h])"]) {
+    const raw = await store.ask(query, { ...OPTIONS, resolutionMaxMs: 0 });
+    const worst = worstDifference(raw, await store.ask(query, OPTIONS, { finestMs: HOUR }));
+    assert.ok(worst < 0.01, `${query}: ${worst}`);
+  }
+});
+
 for (const kinds of [
   ["ffffff", "hhhhhh"],
   ["hhhhhh", "ffffff"],

@@ -71,3 +71,36 @@ for (const [name, replicas] of Object.entries(CASES)) {
     });
   }
 }
+
+/** Of two replicas that are scraped every minute: the first until second 600, the second from `fromSecond` on. */
+function increaseAcross(
+  first: (seconds: number) => number,
+  second: typeof first,
+  fromSecond: number,
+): number {
+  const scraped = (from: number, count: number, valueAt: typeof first): AnySample[] =>
+    Array.from({ length: count }, (_, i) => [(from + 60 * i) * 1000, valueAt(from + 60 * i)]);
+  const series = [scraped(0, 11, first), scraped(fromSecond, 10, second)].map((samples, i) => ({
+    labels: { __name__: "m", replica: `${i}` },
+    chunks: mixedChunks(samples, 30),
+  }));
+  const times = { startMs: 880_000, endMs: 880_000, stepMs: 1000 };
+  const result = run({ query: "increase(m[5m])", ...times, replicaLabels: ["replica"] }, series);
+  return [...pointsOf(result).values()][0]?.[0] ?? NaN;
+}
+
+test("a hand-over keeps a burst that the next replica has seen", () => {
+  const valueAt = (seconds: number) => (seconds < 640 ? 1000 : 6000);
+  const increase = increaseAcross(valueAt, valueAt, 610);
+  assert.ok(increase >= 5000 && increase <= 6000, String(increase));
+});
+
+test("neither a burst nor a NaN before a hand-over is counted in it", () => {
+  const own = (seconds: number) => 500_000 + seconds;
+  for (const first of [
+    (seconds: number) => seconds + (seconds < 600 ? 0 : 5000),
+    (seconds: number) => (seconds === 540 ? NaN : seconds),
+  ]) {
+    assert.ok(Math.abs(increaseAcross(first, own, 640) - 300) < 1e-9);
+  }
+});
