@@ -5,7 +5,7 @@ import { objectSource } from "../objstore/object-source.ts";
 import { Block } from "../tsdb/block/block.ts";
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
 import { foldersWithBlock, listBlockFiles } from "./block-listing.ts";
-import { blockFile, CHUNKS_DIRECTORY, INDEX_FILE, META_FILE } from "./layout.ts";
+import { blockFile, CHUNKS_DIRECTORY, INDEX_FILE, isDataFile, META_FILE } from "./layout.ts";
 
 const META_MAX_BYTES = 16 << 20;
 
@@ -27,7 +27,9 @@ export async function openRemoteBlock(
     if (file !== undefined) return objectSource(bucket, file.key, file.sizeBytes);
     throw new CorruptionError(`the block has no ${path}`, { file: metaKey, offsetBytes: 0 });
   };
-  const segments = [...files.keys()].filter((path) => path.startsWith(`${CHUNKS_DIRECTORY}/`));
+  const segments = [...files.keys()].filter(
+    (path) => path.startsWith(`${CHUNKS_DIRECTORY}/`) && isDataFile(path),
+  );
   return await Block.open({
     meta: parseBlockMeta(bytes, metaKey),
     index: source(INDEX_FILE),

@@ -249,8 +249,8 @@ test("restored copies that an earlier release took for duplicates of their rewri
   await settle(tenant);
   const left = await tenant.blocks();
   assert.ok(copies.every((copy) => left.some((block) => block.ulid === copy)));
-  // The 1 h copy that was made again meanwhile stays beside the restored one.
-  assert.deepEqual(await seriesCounts(tenant), [2, 2, 2]);
+  // The 1 h copy that was made of the cut one stays beside the restored one.
+  assert.deepEqual(await seriesCounts(tenant), [2, 2, 1]);
 });
 
 const VALUES = { floats: 1, histograms: histogram(), NaNs: Number.NaN } as const;

@@ -9,7 +9,7 @@ import { columnsOf } from "../testkit/xor.ts";
 import { blocksQueryable, DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
 import { deleteSeries } from "./observed-round.ts";
 import { compactAndClean, DAY, listing, uploadHours } from "./small-day.ts";
-import { editMeta, flipByte, putAll, saved, settle } from "./stored-data.ts";
+import { A, B, editMeta, flipByte, liveCounts, putAll, saved, settle } from "./stored-data.ts";
 
 const WRONG_RULE = [{ selector: '{job="a"}', periodMs: DAY_MS }];
 
@@ -391,3 +391,50 @@ for (const corrupt of ["restored", "cut"]) {
     assert.ok((await tenant.keys()).includes(`t/downsampled/${bad.ulid}/no-compact-mark.json`));
   });
 }
+
+async function corruptOne(tenant: TestTenant, resolutionMs: number): Promise<string> {
+  const block = (await tenant.blocks()).find(({ thanos }) => thanos?.resolutionMs === resolutionMs);
+  const folder = `t/${resolutionMs === 0 ? "" : "downsampled/"}${block?.ulid}`;
+  await flipByte(tenant, `${folder}/chunks/000001`);
+  return block?.ulid ?? "";
+}
+
+test("a raw block does not expire in favour of a corrupt copy", async () => {
+  const tenant = newTenant();
+  await uploadHours(tenant);
+  await tenant.compactUntil(3);
+  const corrupt = await corruptOne(tenant, RESOLUTIONS_MS.fiveMinutes);
+  tenant.limits = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
+  await settle(tenant, 3);
+  assert.deepEqual(await liveCounts(tenant, corrupt), { [A]: 120, [B]: 120 });
+});
+
+test("restored copies are not given up because a corrupt raw block could make them again", async () => {
+  const tenant = newTenant();
+  await uploadHours(tenant);
+  await tenant.compactUntil(3);
+  const copies = await saved(tenant, "t/downsampled/");
+  const raw = await backUp(tenant, 0);
+  await CUTS["a corrected rule"]!(tenant);
+  await putAll(tenant, new Map([...copies, ...raw]));
+  await flipByte(tenant, [...raw.keys()].find((key) => key.endsWith("chunks/000001"))!);
+  await settle(tenant, 4);
+  const keys = await tenant.keys();
+  assert.deepEqual(
+    [...copies.keys()].filter((key) => key.endsWith("meta.json") && !keys.includes(key)),
+    [],
+  );
+});
+
+test("a foreign file among the chunks does not make a copy corrupt", async () => {
+  const tenant = newTenant();
+  await uploadHours(tenant);
+  await tenant.compactUntil(3);
+  for (const key of await tenant.keys()) {
+    if (key.startsWith("t/downsampled/") && key.endsWith("chunks/000001"))
+      await tenant.bucket.put(key.replace("000001", ".DS_Store"), Buffer.from("other"));
+  }
+  tenant.limits = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
+  await settle(tenant, 3);
+  assert.deepEqual(await liveCounts(tenant), {});
+});

@@ -273,7 +273,7 @@ test("a paused ruler does not run a group whose file has gone meanwhile", async 
   const seen = [await world.rules.loadAll(signal)];
   const loadAll = async () => {
     seen.push(await world.rules.loadAll(signal));
-    return seen.shift();
+    return seen.shift()!;
   };
   const source = { loadAll, load: (tenant: string) => world.rules.load(tenant, signal) };
   await world.start("a", { source, pollIntervalMs: 5000 });

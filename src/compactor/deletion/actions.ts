@@ -15,7 +15,7 @@ export interface MarkAction extends OnBlock {
   readonly cause: MarkCause;
   /** The label of `cortex_compactor_blocks_marked_for_deletion_total`. Absent: not counted. */
   readonly countsAs?: "compaction" | "retention" | "superseded" | "partial";
-  /** A successor that no job has just verified. It may be a corrupt one from a backup, so it is read before the mark is set. */
+  /** The successor or coarser copy, if no job has just verified it. It may be corrupt, so it is read before the mark is set. */
   readonly unverified?: string;
 }
 

@@ -289,12 +289,13 @@ function retentionMarks(expired: readonly ExpiredBlock[], nowMs: number): MarkAc
     spansMs.some((spanMs) => spanMs > DAY_MS) || expired.some(({ atMs }) => nowMs - atMs >= DAY_MS);
   return expired
     .toSorted((left, right) => right.atMs - left.atMs)
-    .map(({ ulid, atMs, evidence }) => ({
+    .map(({ ulid, atMs, evidence, copy }) => ({
       kind: "mark",
       ulid,
       cause: { reason: "retention", expiration: { atMs, isBulk } },
       evidence,
       countsAs: "retention",
+      ...(copy !== undefined && { unverified: copy }),
     }));
 }
 

@@ -1,4 +1,5 @@
 /** Reads the successors that planned marks rest on and that no job has verified. */
+import type { Clock } from "../../base/clock.ts";
 import { CorruptionError } from "../../base/errors.ts";
 import { sizesId } from "../../blocks/block-version.ts";
 import { openRemoteBlock } from "../../blocks/remote-block.ts";
@@ -8,24 +9,29 @@ import type { TenantReview } from "../review.ts";
 import type { MarkAction } from "./actions.ts";
 import { Executor, type ExecutorDependencies } from "./executor.ts";
 
+/** The bucket index waits for the marks. After this time, the rest are left to the next cleanup. */
+const VERIFY_MS_MAX = 60_000;
+
 /** The plan's marks, less those whose successor cannot be read. A corrupt one is marked no-compact, so no later plan rests on it. */
 export async function verifiedMarks(
   tenant: string,
   { plan, inventory }: TenantReview,
-  deps: ExecutorDependencies & { readonly metrics: CompactorMetrics },
+  deps: ExecutorDependencies & { readonly clock: Clock; readonly metrics: CompactorMetrics },
   signal: AbortSignal,
 ): Promise<MarkAction[]> {
-  const { bucket, logger, metrics } = deps;
-  const unreadable = new Set<string | undefined>();
+  const { bucket, clock, logger, metrics } = deps;
+  const endMs = clock.monotonicMs() + VERIFY_MS_MAX;
+  const verified = new Set<string>();
   for (const ulid of new Set(plan.marks.flatMap(({ unverified }) => unverified ?? []))) {
+    if (clock.monotonicMs() > endMs) break;
     try {
       await verifyOpenBlock(await openRemoteBlock(bucket, tenant, ulid), ulid, signal);
+      verified.add(ulid);
     } catch (error) {
       signal.throwIfAborted();
-      unreadable.add(ulid);
       logger.warn(
         { user: tenant, block: ulid, err: error },
-        "failed to verify a block; the copies that it would replace are kept",
+        "failed to verify a block; the blocks that it would replace are kept",
       );
       if (!(error instanceof CorruptionError)) continue;
       const files = inventory.listed.get(ulid)?.files;
@@ -39,5 +45,7 @@ export async function verifiedMarks(
       metrics.markedNotToCompact.inc({ reason: mark.reason });
     }
   }
-  return plan.marks.filter(({ unverified }) => !unreadable.has(unverified));
+  return plan.marks.filter(
+    ({ unverified }) => unverified === undefined || verified.has(unverified),
+  );
 }

@@ -21,7 +21,9 @@ export async function verifyOpenBlock(
     structure.add(set);
     postings.addSeries(set, refs);
   }
-  structure.finish();
+  // Other programs may leave out the counts, and queries do not need them.
+  const { numSeries, numChunks } = meta.stats;
+  if (numSeries > 0 && numChunks > 0) structure.finish();
   await postings.finish();
 }
 

@@ -5,7 +5,6 @@
  */
 
 import { isChangedSince } from "../../blocks/content.ts";
-import { copyOf } from "../../blocks/copy-of.ts";
 import { NO_EDITS_APPLIED } from "../../blocks/deletion-mark.ts";
 import type { AppliedEdits, BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { lostBy, type Wishes, withdrawnEdit } from "./edits.ts";
@@ -47,8 +46,7 @@ export function redundantBlocks(
   const copies = new Map(
     blocks.filter((block) => resolutionOf(block) > 0).map((block) => [block.ulid, block]),
   );
-  const present = new Set(blocks.map(({ ulid }) => ulid));
-  // Settings or a clock in doubt prove neither that series have expired nor that a copy will be made again.
+  // Settings or a clock in doubt prove neither that series have expired nor that a cut was withdrawn.
   const isTrusted = wishes.isExpiryPaused !== true;
   const isInForce = (edits: AppliedEdits, block: BlockMeta): boolean =>
     (isTrusted || edits.expiry === undefined) &&
@@ -60,11 +58,8 @@ export function redundantBlocks(
       const older = copies.get(ulid);
       if (older === undefined || isChangedSince(copy.origin, older)) continue;
       if (!ancestors.includes(ulid)) {
-        // Unless it can be made again, it may have the only copy of what the edits cut.
-        const parents = [copyOf(older), older.origin?.ancestors[0]];
-        const hasParent = ancestors.some((one) => parents.includes(one) && present.has(one));
-        const isRemade = hasParent && isTrusted && wishes.retention.isDownsampled;
-        const excused = isRemade ? NO_EDITS_APPLIED : lostBy(older, edits);
+        // It may have the only readable copy of what the edits cut, even if its parent is there.
+        const excused = lostBy(older, edits);
         if (isInForce(excused, older)) {
           add(older, copy, `downsampled again into ${copy.ulid}`, excused);
         }

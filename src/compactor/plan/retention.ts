@@ -19,6 +19,8 @@ export interface ExpiredBlock {
   /** When its period ended. */
   readonly atMs: number;
   readonly evidence: string;
+  /** The ULID of the coarser block in whose favour it goes. */
+  readonly copy?: string;
 }
 
 /** `unsound`: ULIDs of blocks that do not count as a copy. `marked`: of those that have a retention mark. */
@@ -51,7 +53,8 @@ export function expiredBlocks(
     if (proof === undefined) return [];
     const copy = proof === "unneeded" ? "no coarser copy is retained" : `its copy is ${proof.ulid}`;
     const ownMs = retention.byResolution.get(resolutionOf(block)) ?? 0;
-    return expired(ownMs, ` for its resolution; ${copy}`);
+    const all = expired(ownMs, ` for its resolution; ${copy}`);
+    return proof === "unneeded" ? all : all.map((one) => ({ ...one, copy: proof.ulid }));
   });
   // A block waits for a restored ancestor to be merged with it. Apart, each would get copies of its own.
   const gone = new Set(found.map(({ ulid }) => ulid));
