@@ -169,6 +169,14 @@ test("stale markers do not depend on where steps end, also after an evaluation o
   }
 });
 
+test("a series that moves to a later rule of the group keeps its sample", async () => {
+  const rig = new Rig();
+  await rig.store([RULE, { record: "r", expr: "other" }]);
+  rig.script = (minute, query) => (minute < 2 === (query === "up") ? pods("a") : pods());
+  await rig.run(0, /Wrote 5 samples/);
+  assert.deepEqual(await rig.stored(), { a: "01234" });
+});
+
 test("a failed rule stops the backfill, which resumes there unless the group has changed", async () => {
   const rig = new Rig(SMALL_STEPS);
   await rig.store([RULE], { limit: 1 });

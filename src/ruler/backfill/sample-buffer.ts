@@ -40,7 +40,7 @@ export class SampleBuffer implements SeriesSource {
     return this.#series.size === 0;
   }
 
-  /** Times must not descend. False: the series has a sample at this time, which stays, as in an ingester. */
+  /** Times must not descend. False: the series has a sample at this time, which stays. A stale marker gives way. */
   add({ labels, value }: Point, timeMs: number): boolean {
     const key = labelsKey(labels);
     let series = this.#series.get(key);
@@ -50,7 +50,14 @@ export class SampleBuffer implements SeriesSource {
       for (const label of labels) this.#texts.add(label.name).add(label.value);
       this.sizeBytes += SERIES_BYTES + 3 * key.length;
     }
-    if (series.timesMs.at(-1) === timeMs) return false;
+    if (series.timesMs.at(-1) === timeMs) {
+      const last = series.timesMs.length - 1;
+      if (value === "stale" || series.others?.get(last) !== "stale") return false;
+      // The series has moved to a later rule of the group.
+      series.others.delete(last);
+      series.timesMs.pop();
+      series.values.pop();
+    }
     if (typeof value !== "number") {
       const other = value === "stale" ? value : Uint8Array.from(encodeHistogram(value));
       (series.others ??= new Map()).set(series.timesMs.length, other);
