@@ -10,7 +10,7 @@ import { Executor } from "./deletion/executor.ts";
 import type { MarkAges } from "./deletion/mark-ages.ts";
 import type { DeletionPlan } from "./deletion/planner.ts";
 import { DeletionReports } from "./deletion/reports.ts";
-import { verifiedMarks } from "./deletion/verified-marks.ts";
+import { type VerifyBudget, verifiedMarks } from "./deletion/verified-marks.ts";
 import type { CompactorMetrics } from "./metrics.ts";
 import type { CompactorOptions } from "./options.ts";
 import { type Review, type ReviewDependencies, reviewTenant, type TenantReview } from "./review.ts";
@@ -39,10 +39,10 @@ export class Cleaner {
   }
 
   /** Rejects with what the bucket threw, or the signal's reason; what was done until then stays done. */
-  async clean(tenant: string, signal: AbortSignal): Promise<void> {
+  async clean(tenant: string, budget: VerifyBudget, signal: AbortSignal): Promise<void> {
     const review = await this.#confirmedReview(tenant, signal);
     this.reports.note(tenant, review);
-    if (review.kind === "tenant") return await this.#cleanBlocks(tenant, review, signal);
+    if (review.kind === "tenant") return await this.#cleanBlocks(tenant, review, budget, signal);
     this.#deps.inventories.forget(tenant);
     this.#forgetMetrics(tenant);
     if (review.kind !== "deleted" || review.mark === "unreadable") return;
@@ -72,10 +72,15 @@ export class Cleaner {
     return { ...second, plan: { ...second.plan, unmarks, deletes } };
   }
 
-  async #cleanBlocks(tenant: string, review: TenantReview, signal: AbortSignal): Promise<void> {
+  async #cleanBlocks(
+    tenant: string,
+    review: TenantReview,
+    budget: VerifyBudget,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { bucket, clock } = this.#deps;
     const { inventory } = review;
-    const marks = await verifiedMarks(tenant, review, this.#deps, signal);
+    const marks = await verifiedMarks(tenant, review, this.#deps, budget, signal);
     const plan = { ...review.plan, marks };
     for (const action of [...plan.unmarks, ...plan.marks, ...plan.repairs]) {
       await this.#executor.apply(tenant, action, signal);

@@ -20,6 +20,7 @@ import { ClockCheck } from "./deletion/clock-check.ts";
 import { Executor } from "./deletion/executor.ts";
 import { MarkAges } from "./deletion/mark-ages.ts";
 import { planUsageExpiry } from "./deletion/usage-expiry.ts";
+import { VerifyBudget } from "./deletion/verified-marks.ts";
 import { Inventories } from "./inventory.ts";
 import { JobDesk } from "./jobs/job-desk.ts";
 import type { JobRunner } from "./jobs/job-runner.ts";
@@ -163,9 +164,10 @@ export class Compactor {
     }
     this.#cleaned = new Set(tenants);
     let failures = 0;
+    const budget = new VerifyBudget();
     for (const tenant of tenants) {
       try {
-        await this.#cleanTenant(tenant);
+        await this.#cleanTenant(tenant, budget);
       } catch (error) {
         signal.throwIfAborted();
         failures++;
@@ -199,13 +201,13 @@ export class Compactor {
     if (!this.#deps.ownership.ownsTenant(tenant)) return;
     // One that is under way may have listed the bucket too early.
     await this.#cleaning.get(tenant)?.catch(() => undefined);
-    await this.#cleanTenant(tenant);
+    await this.#cleanTenant(tenant, new VerifyBudget());
   }
 
-  #cleanTenant(tenant: string): Promise<void> {
+  #cleanTenant(tenant: string, budget: VerifyBudget): Promise<void> {
     const cleaning =
       this.#cleaning.get(tenant) ??
-      this.#cleaner.clean(tenant, this.#stopping.signal).finally(() => {
+      this.#cleaner.clean(tenant, budget, this.#stopping.signal).finally(() => {
         this.#cleaning.delete(tenant);
       });
     this.#cleaning.set(tenant, cleaning);

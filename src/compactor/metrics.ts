@@ -139,7 +139,7 @@ export function compactorMetrics(registry: Registry) {
     blocksCleaned: counter("cortex_compactor_blocks_cleaned_total", "Blocks deleted."),
     cleanupFailures: counter(
       "cortex_compactor_block_cleanup_failures_total",
-      "Blocks that could not be deleted.",
+      "Blocks that could not be deleted, or read to prove a deletion.",
     ),
     blocks: byUser("cortex_bucket_blocks_count", "Blocks in the bucket, marked ones included."),
     blocksMarked: byUser(

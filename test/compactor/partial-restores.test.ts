@@ -438,3 +438,24 @@ test("a foreign file among the chunks does not make a copy corrupt", async () =>
   await settle(tenant, 3);
   assert.deepEqual(await liveCounts(tenant), {});
 });
+
+test("a cleanup that has spent its time on reading copies leaves the other marks to the next", async () => {
+  const tenant = newTenant();
+  await uploadHours(tenant);
+  await tenant.compactUntil(3);
+  const periods = { compactorRetentionRawMs: DAY_MS, compactorRetention5mMs: DAY_MS };
+  tenant.limits = { ...tenant.limits, ...periods };
+  const compactor = tenant.compactor();
+  const getRange = tenant.bucket.getRange.bind(tenant.bucket);
+  let isSlow = true;
+  tenant.bucket.getRange = async (key, ...rest) => {
+    if (isSlow && key.includes("/downsampled/") && key.includes("/chunks/"))
+      await tenant.clock.advance(6 * 60_000);
+    return await getRange(key, ...rest);
+  };
+  await compactor.clean();
+  assert.equal((await tenant.blocks()).length, 2);
+  isSlow = false;
+  await compactor.clean();
+  assert.equal((await tenant.blocks()).length, 1);
+});

@@ -9,26 +9,30 @@ import type { TenantReview } from "../review.ts";
 import type { MarkAction } from "./actions.ts";
 import { Executor, type ExecutorDependencies } from "./executor.ts";
 
-/** The bucket index waits for the marks. After this time, the rest are left to the next cleanup. */
-const VERIFY_MS_MAX = 60_000;
+/** Bucket indexes wait for the marks. Once a cleanup of all tenants has spent this, the rest are left to the next. */
+export class VerifyBudget {
+  leftMs: number = 5 * 60_000;
+}
 
 /** The plan's marks, less those whose successor cannot be read. A corrupt one is marked no-compact, so no later plan rests on it. */
 export async function verifiedMarks(
   tenant: string,
   { plan, inventory }: TenantReview,
   deps: ExecutorDependencies & { readonly clock: Clock; readonly metrics: CompactorMetrics },
+  budget: VerifyBudget,
   signal: AbortSignal,
 ): Promise<MarkAction[]> {
   const { bucket, clock, logger, metrics } = deps;
-  const endMs = clock.monotonicMs() + VERIFY_MS_MAX;
+  const endMs = clock.monotonicMs() + budget.leftMs;
   const verified = new Set<string>();
   for (const ulid of new Set(plan.marks.flatMap(({ unverified }) => unverified ?? []))) {
-    if (clock.monotonicMs() > endMs) break;
+    if (clock.monotonicMs() >= endMs) break;
     try {
       await verifyOpenBlock(await openRemoteBlock(bucket, tenant, ulid), ulid, signal);
       verified.add(ulid);
     } catch (error) {
       signal.throwIfAborted();
+      metrics.cleanupFailures.inc();
       logger.warn(
         { user: tenant, block: ulid, err: error },
         "failed to verify a block; the blocks that it would replace are kept",
@@ -45,6 +49,7 @@ export async function verifiedMarks(
       metrics.markedNotToCompact.inc({ reason: mark.reason });
     }
   }
+  budget.leftMs = endMs - clock.monotonicMs();
   return plan.marks.filter(
     ({ unverified }) => unverified === undefined || verified.has(unverified),
   );
