@@ -85,7 +85,7 @@ function fillHoles(
     takeUpTo(timeMs);
     const beforeMs = at === 0 ? -Infinity : base.times[at - 1]!;
     const afterMs = at === base.count ? Infinity : base.times[at]!;
-    if (isInHole(timeMs, [beforeMs, afterMs], times, interval)) {
+    if (isInHole(timeMs, [beforeMs, afterMs], interval)) {
       filled.add(timeMs, replica, place);
     }
   }
@@ -93,11 +93,10 @@ function fillHoles(
   return filled;
 }
 
-/** `neighbours`: of the samples that are taken already, the last one before and the first one after it. `times`: of its own replica. */
+/** `neighbours`: of the samples that are taken already, the last one before and the first one after it. */
 function isInHole(
   timeMs: number,
   [beforeMs, afterMs]: readonly [number, number],
-  times: Float64Array,
   interval: ScrapeInterval,
 ): boolean {
   const { nearMs } = interval;
@@ -107,9 +106,9 @@ function isInHole(
   const intervalMs = interval.at(timeMs);
   if (Math.min(timeMs - beforeMs, afterMs - timeMs) < intervalMs / 2) return false;
   if (!isNearBefore) return true;
-  // At the end the next sample may be on its way, as long as this replica has no later one either.
-  const endMs = isNearAfter ? afterMs : lastBefore(times, timeMs + nearMs);
-  return endMs - beforeMs > HOLE_INTERVALS * intervalMs;
+  const dueMs = beforeMs + HOLE_INTERVALS * intervalMs;
+  // At the end the next sample may be on its way, as long as no replica has a later one either.
+  return isNearAfter ? afterMs > dueMs : interval.hasScrape(dueMs, timeMs + nearMs);
 }
 
 /**

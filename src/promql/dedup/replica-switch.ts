@@ -67,7 +67,8 @@ export function judgeSwitch(last: CounterSample, next: CounterSample, nearMs: nu
     return { ...byLast, kind: "mayReset" };
   }
   return (
-    handOver(last, next, nearMs) ?? { // No replica has seen it grow.
+    handOver(last, next, nearMs) ?? {
+      // No replica has seen it grow.
       kind: "otherCounter",
       side: "next",
       from: next.place,

@@ -1,4 +1,4 @@
-import { countBefore, type Track } from "./track.ts";
+import { countBefore, lastBefore, type Track } from "./track.ts";
 
 /** Without a sample for so many intervals a replica has a hole. */
 export const HOLE_INTERVALS = 1.5;
@@ -29,6 +29,11 @@ export class ScrapeInterval {
     const intervalMs = this.#inPeriod(period);
     this.#intervalsMs.set(period, intervalMs);
     return intervalMs;
+  }
+
+  /** Whether any replica has a sample strictly between the two times. */
+  hasScrape(afterMs: number, beforeMs: number): boolean {
+    return this.#tracks.some(({ times }) => lastBefore(times, beforeMs) > afterMs);
   }
 
   #inPeriod(period: number): number {

@@ -104,3 +104,13 @@ test("neither a burst nor a NaN before a hand-over is counted in it", () => {
     assert.ok(Math.abs(increaseAcross(first, own, 640) - 300) < 1e-9);
   }
 });
+
+test("a single sample of a third replica bridges a hand-over", () => {
+  const series = [[0, 60, 120], [180], [240, 300, 360]].map((seconds, i) => ({
+    labels: { __name__: "m", replica: `${i}` },
+    chunks: mixedChunks(seconds.map((one): AnySample => [one * 1000, 1000 + one])),
+  }));
+  const times = { startMs: 360_000, endMs: 360_000, stepMs: 1000 };
+  const result = run({ query: "increase(m[6m])", ...times, replicaLabels: ["replica"] }, series);
+  assert.deepEqual([...pointsOf(result).values()], [[360]]);
+});
