@@ -108,7 +108,8 @@ export class Alerts {
 
   /** Whether these show that a firing alert of a replay is over. */
   hasEnded({ labels, activeAtMs, resolvedAtMs }: StoredAlert): boolean {
-    const endMs = this.#alerts.get(labelsKey(labels))?.resolvedAtMs ?? -Infinity;
+    const key = labelsKey(labels);
+    const endMs = this.#alerts.get(key)?.resolvedAtMs ?? this.#replaced.get(key)?.resolvedAtMs ?? 0;
     return resolvedAtMs === undefined && activeAtMs < endMs;
   }
 

@@ -38,6 +38,8 @@ export interface Ended {
   /** The last value of its ALERTS_FOR_STATE, which tells it from a later alert with its labels. */
   readonly activeSecond: number;
   readonly endMs: number;
+  /** False: `endMs` is only the time of the search. */
+  readonly isDated: boolean;
 }
 
 /** What a rule has done since a takeover without the whole state. */

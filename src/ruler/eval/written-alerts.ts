@@ -6,7 +6,7 @@
 import { maxOf } from "../../base/arrays.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
-import { type GroupPlan, planAt } from "../plan.ts";
+import { evaluationTimeMs, type GroupPlan, planAt } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import type { StoredAlert } from "../store/state-format.ts";
 import { activeAtOf, alertsOf, isWorthRetrying, recentMsOf } from "./adopted-alerts.ts";
@@ -54,31 +54,49 @@ export async function recallAlerts(
   // Which evaluation a sample is of depends on the schedule that wrote it.
   const early = former && (await lastBy({ ...plan, ...former }));
   const last = former && early && early.timeMs <= former.untilMs ? early : await lastBy(plan);
-  if (last !== undefined)
-    addUnstored(plan, state, await alertsAt(context, last.by, state, last.timeMs), last.timeMs);
+  const written = last && (await alertsAt(context, last.by, state, last.timeMs));
+  if (last && written) addUnstored(plan, state, written, last.timeMs);
   if (doubts.length === 0) state.recallSinceMs = undefined;
   if (run?.hasStored === false)
     run.ended = await endedSince(context, plan, state, sinceMs).catch(() => new Map());
-  else await addEnded(context, plan, state, sinceMs).catch(() => undefined);
+  else await addEnded(context, plan, state, written ?? [], sinceMs).catch(() => undefined);
 }
 
-/** The stored alerts that an owner has ended since, without storing that. */
+/**
+ * The stored alerts that an owner has ended since, without storing that. Others may write their series
+ * too, so those only give a time, at which the rule's own query must lack the alert.
+ */
 async function addEnded(
   context: Context,
   plan: GroupPlan,
   state: RuleState,
+  written: readonly StoredAlert[],
   sinceMs: number,
 ): Promise<void> {
   const firing = state.alerts.active.filter(({ firedAtMs }) => firedAtMs !== undefined);
   if (firing.length === 0) return;
   const ended = await endedSince(context, plan, state, sinceMs - plan.intervalMs);
-  const resolved = firing.flatMap((alert) => {
-    const { activeSecond = 0, endMs = 0 } = ended.get(labelsKey(alert.labels)) ?? {};
-    const isOver = endMs > state.alertsAtMs && activeSecond >= Math.floor(alert.activeAtMs / 1000);
-    return isOver ? [{ ...alert, resolvedAtMs: endMs }] : [];
-  });
-  if (resolved.length > 0)
-    state.addProvisional(resolved, maxOf(resolved.map(({ resolvedAtMs }) => resolvedAtMs)));
+  const latest = new Map(written.map((one) => [labelsKey(one.labels), one]));
+  const overAtMs = ({ labels, activeAtMs }: StoredAlert): number => {
+    const [end, live] = [ended.get(labelsKey(labels)), latest.get(labelsKey(labels))];
+    const second = end?.activeSecond ?? Math.floor((live?.activeAtMs ?? 0) / 1000);
+    const ownSecond = Math.floor(activeAtMs / 1000);
+    // It has become active again, so it was over by then.
+    if (second > ownSecond) return evaluationTimeMs(plan, second * 1000 - 1);
+    return second === ownSecond && end?.isDated === true ? end.endMs : -Infinity;
+  };
+  const byTime = [...Map.groupBy(firing, overAtMs)].filter(([ms]) => ms > state.alertsAtMs);
+  const found: StoredAlert[] = [];
+  for (const [resolvedAtMs, some] of byTime.slice(0, TIMES_TRIED_MAX)) {
+    const matches = await matchesAt(context, plan, state.rule, resolvedAtMs);
+    const returned = new Set(matches.map(({ labels }) => labelsKey(labels)));
+    for (const alert of some.filter(({ labels }) => !returned.has(labelsKey(labels)))) {
+      const again = latest.get(labelsKey(alert.labels));
+      found.push({ ...alert, resolvedAtMs }, ...(again ? [again] : []));
+    }
+  }
+  const timesMs = found.map((one) => one.resolvedAtMs ?? one.firedAtMs ?? one.activeAtMs);
+  if (found.length > 0) state.addProvisional(found, maxOf(timesMs));
 }
 
 /** The last chance: later, the series are the rule's own. Rejects if it is worth trying again. */
@@ -219,8 +237,9 @@ async function endedSince(
   const endsMs = new Map(last.map((one) => [labelsKey(one.labels), endOf(one)]));
   return new Map(
     ended.map(({ labels, value }) => {
-      const endMs = Math.min(nowMs, endsMs.get(keyWithoutMetadata(labels)) ?? nowMs);
-      return [keyWithoutName(labels), { activeSecond: Number(value), endMs }];
+      const foundMs = endsMs.get(keyWithoutMetadata(labels)) ?? Infinity;
+      const end = { endMs: Math.min(nowMs, foundMs), isDated: foundMs <= nowMs };
+      return [keyWithoutName(labels), { activeSecond: Number(value), ...end }];
     }),
   );
 }
