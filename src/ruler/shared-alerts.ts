@@ -157,7 +157,9 @@ export class SharedAlerts {
       startMs - this.#hadAlertsAtMs <= alertsLastMs + REWRITE_MS ||
       // While progress is held back, only this time keeps a next owner from repeating ended alerts.
       (before.hasAlerts && (behind.length > 0 || state.outage !== undefined)) ||
-      state.outage?.isUnwritable === true;
+      state.outage?.isUnwritable === true ||
+      // A next owner would take the gap for a new one, and start no alert in the times that it makes up.
+      state.rules.some(({ gapMetAtMs }) => gapMetAtMs !== undefined);
     const alerts = isKept ? state : undefined;
     if (alerts !== undefined || before.hasAlerts) {
       // A write that fails may still have happened.

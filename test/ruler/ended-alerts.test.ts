@@ -1,7 +1,7 @@
 /** A new owner whose stored alerts are outdated, because the last one could not store their ends. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+import { START_MS, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
 function newWorld(): World {
   const world = new World();
@@ -21,13 +21,13 @@ function sentFrom(world: World, second: number): string[] {
 }
 
 /** The owner cannot store from second 45 on and dies at 105. Returns before the next one starts, at 700. */
-async function afterUnstored(isOn: (second: number) => boolean): Promise<World> {
+async function afterUnstored(isOn: (second: number) => boolean, more = {}): Promise<World> {
   const world = newWorld();
   let isDown = false;
   world.failState(() => isDown);
   world.scripts.set("x", (at) => (isOn(at) ? [sample({})] : []));
   await world.start("a");
-  await world.put([{ alert: "A", expr: "x", for: "20s" }]);
+  await world.put([{ alert: "A", expr: "x", for: "20s", ...more }]);
   await world.until(45);
   isDown = true;
   await world.until(105);
@@ -81,3 +81,29 @@ test("the stale marker of a deleted rule with the same name ends no alert", asyn
   await world.until(800);
   assert.deepEqual(sentFrom(world, 520), ["310-"]);
 });
+
+test("one that has ended and is pending again beyond the catch-up is resolved before its next start", async () => {
+  const world = await afterUnstored((at) => at < 70 || (at >= 100 && at < 400));
+  await world.start("b", { maxCatchUpMs: 120_000 });
+  await world.until(900);
+  assert.deepEqual(sentFrom(world, 700), ["30-90"]);
+});
+
+for (const [name, isOn, more] of [
+  ["is kept firing", (at) => at < 140 || at >= 160, { keep_firing_for: "10m" }],
+  ["lacks samples that senders hold", (at, now) => at < 110 || now > 800, {}],
+] as [string, (at: number, now: number) => boolean, object][]) {
+  test(`a sender's series does not silence an alert that ${name}`, async () => {
+    const world = await afterUnstored(() => true, more);
+    const now = () => secondOf(world.clock.nowMs());
+    world.scripts.set("x", (at) => (isOn(at, now()) ? [sample({})] : []));
+    world.push({ __name__: "ALERTS_FOR_STATE", alertname: "A" }, [170]);
+    const series = world.written.get('ALERTS_FOR_STATE{alertname="A"}');
+    series?.set(170, START_MS / 1000 + 160).set(180, "stale");
+    await world.start("b");
+    await world.until(705);
+    assert.deepEqual(sentFrom(world, 700), ["30-"]);
+    await world.until(900);
+    assert.deepEqual(sentFrom(world, 700), ["30-"]);
+  });
+}

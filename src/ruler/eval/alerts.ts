@@ -81,7 +81,7 @@ export class Alerts {
 
   /** After a replay: no alert begins later than the earlier owner has found, and none that it ended is revived. */
   reconcile(before: Alerts): void {
-    for (const [key, other] of before.#alerts) {
+    for (const [key, other] of [...before.#replaced, ...before.#alerts]) {
       const own = this.#alerts.get(key);
       if (own === undefined || other.activeAtMs > (own.resolvedAtMs ?? Infinity)) {
         this.#add(key, other);

@@ -138,7 +138,7 @@ export function takeNewerAlerts(
     one.alertsAtMs = Math.min(latestMs, evaluatedAtMs);
     one.heldAfterMs = heldAfterOf(stored, latestMs);
     one.heldSinceMs = stored.heldSinceMs;
-    one.gaps.lackInput(Math.min(latestMs, stored.gapMs ?? -Infinity));
+    one.gaps.lackInput(Math.min(latestMs, stored.gapMs ?? -Infinity), stored.gapMetAtMs);
     one.adoption = undefined;
     hasTaken = true;
   }

@@ -12,6 +12,7 @@ import type { StoredAlert } from "../store/state-format.ts";
 import { activeAtOf, alertsOf, isWorthRetrying, recentMsOf } from "./adopted-alerts.ts";
 import { matchAlerts } from "./alert-templates.ts";
 import type { Match } from "./alerts.ts";
+import { liveDoubtOf } from "./backlog.ts";
 import { keyWithoutMetadata, labelsKey } from "./label-sets.ts";
 import {
   keyWithoutName,
@@ -62,9 +63,16 @@ export async function recallAlerts(
   else await addEnded(context, plan, state, written ?? [], sinceMs).catch(() => undefined);
 }
 
+/** Times at which the rule's query must lack an alert, and one at which it must have it. */
+interface EndProof {
+  readonly endMs: number;
+  readonly absentMs: number;
+  readonly presentMs: number;
+}
+
 /**
  * The stored alerts that an owner has ended since, without storing that. Others may write their series
- * too, so those only give a time, at which the rule's own query must lack the alert.
+ * too, so those only give the times of a change, which the rule's own query must show. In doubt they fire.
  */
 async function addEnded(
   context: Context,
@@ -73,30 +81,60 @@ async function addEnded(
   written: readonly StoredAlert[],
   sinceMs: number,
 ): Promise<void> {
-  const firing = state.alerts.active.filter(({ firedAtMs }) => firedAtMs !== undefined);
+  const { rule } = state;
+  const others = context.namesakesOf?.(rule, plan) ?? [];
+  const firing = state.alerts.active.filter(
+    ({ labels, firedAtMs }) =>
+      firedAtMs !== undefined && !others.some((one) => mayWrite(one, labels)),
+  );
   if (firing.length === 0) return;
   const ended = await endedSince(context, plan, state, sinceMs - plan.intervalMs);
   const latest = new Map(written.map((one) => [labelsKey(one.labels), one]));
-  const overAtMs = ({ labels, activeAtMs }: StoredAlert): number => {
-    const [end, live] = [ended.get(labelsKey(labels)), latest.get(labelsKey(labels))];
-    const second = end?.activeSecond ?? Math.floor((live?.activeAtMs ?? 0) / 1000);
-    const ownSecond = Math.floor(activeAtMs / 1000);
-    // It has become active again, so it was over by then.
-    if (second > ownSecond) return evaluationTimeMs(plan, second * 1000 - 1);
-    return second === ownSecond && end?.isDated === true ? end.endMs : -Infinity;
-  };
-  const byTime = [...Map.groupBy(firing, overAtMs)].filter(([ms]) => ms > state.alertsAtMs);
-  const found: StoredAlert[] = [];
-  for (const [resolvedAtMs, some] of byTime.slice(0, TIMES_TRIED_MAX)) {
-    const matches = await matchesAt(context, plan, state.rule, resolvedAtMs);
-    const returned = new Set(matches.map(({ labels }) => labelsKey(labels)));
-    for (const alert of some.filter(({ labels }) => !returned.has(labelsKey(labels)))) {
-      const again = latest.get(labelsKey(alert.labels));
-      found.push({ ...alert, resolvedAtMs }, ...(again ? [again] : []));
+  const results = new Map<number, ReadonlySet<string>>();
+  const doubts: string[] = [];
+  const isReturned = async (key: string, timeMs: number): Promise<boolean | undefined> => {
+    if (!results.has(timeMs) && results.size < 2 * TIMES_TRIED_MAX) {
+      const matches = await matchesAt(context, plan, rule, timeMs, doubts);
+      results.set(timeMs, new Set(matches.map(({ labels }) => labelsKey(labels))));
     }
+    return results.get(timeMs)?.has(key);
+  };
+  const found: StoredAlert[] = [];
+  for (const alert of firing) {
+    const key = labelsKey(alert.labels);
+    const again = latest.get(key);
+    const proof = proofOfEnd(plan, rule, alert, ended.get(key), again);
+    if (proof === undefined || proof.endMs <= state.alertsAtMs) continue;
+    const isOver =
+      (await isReturned(key, proof.endMs)) === false &&
+      (await isReturned(key, proof.absentMs)) === false &&
+      (await isReturned(key, proof.presentMs)) === true;
+    if (isOver) found.push({ ...alert, resolvedAtMs: proof.endMs }, ...(again ? [again] : []));
   }
   const timesMs = found.map((one) => one.resolvedAtMs ?? one.firedAtMs ?? one.activeAtMs);
-  if (found.length > 0) state.addProvisional(found, maxOf(timesMs));
+  if (found.length > 0 && doubts.length === 0) state.addProvisional(found, maxOf(timesMs));
+}
+
+/** `end`, `again`: what its series shows, if that is stale or goes on. */
+function proofOfEnd(
+  plan: GroupPlan,
+  { keepFiringForMs }: Rule,
+  { activeAtMs }: StoredAlert,
+  end: Ended | undefined,
+  again: StoredAlert | undefined,
+): EndProof | undefined {
+  const { intervalMs } = plan;
+  const keptMs = Math.ceil(keepFiringForMs / intervalMs) * intervalMs;
+  const second = end?.activeSecond ?? Math.floor((again?.activeAtMs ?? 0) / 1000);
+  const ownSecond = Math.floor(activeAtMs / 1000);
+  if (second > ownSecond) {
+    // It has become active again, so it was over by then.
+    const endMs = evaluationTimeMs(plan, second * 1000 - 1);
+    return { endMs, absentMs: endMs - keptMs, presentMs: endMs + intervalMs };
+  }
+  if (second < ownSecond || end?.isDated !== true) return undefined;
+  const absentMs = end.endMs - keptMs;
+  return { endMs: end.endMs, absentMs, presentMs: absentMs - intervalMs };
 }
 
 /** The last chance: later, the series are the rule's own. Rejects if it is worth trying again. */
@@ -249,9 +287,14 @@ async function matchesAt(
   { stored, offsetMs, externalLabels }: GroupPlan,
   rule: Rule,
   timeMs: number,
+  doubts: string[] = [],
 ): Promise<readonly Match[]> {
-  const read = async (query: string, atMs: number): Promise<readonly Sample[]> =>
-    (await io.query(stored, { query, timeMs: atMs }, signal)).samples;
+  const read = async (query: string, atMs: number): Promise<readonly Sample[]> => {
+    const result = await io.query(stored, { query, timeMs: atMs }, signal);
+    const doubt = liveDoubtOf(result);
+    if (doubt !== undefined) doubts.push(doubt);
+    return result.samples;
+  };
   return await matchAlerts(
     rule,
     await read(rule.expr, timeMs - offsetMs),
