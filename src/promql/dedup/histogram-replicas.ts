@@ -18,16 +18,19 @@ const NONE = { times: new Float64Array(0), offsets: new Uint32Array(0), counters
 export function setMergedHistograms(
   kernel: QueryHistograms,
   replicas: readonly LoadedReplica[],
-  { isCounter, nearMs, picks: chosen }: MergeOptions,
+  options: MergeOptions,
 ): void {
   const tracks = replicas.map(histogramTrack);
-  const picks = chosen ?? pickSamples(tracks, nearMs);
+  const { isCounter, nearMs } = options;
+  const both = replicas.map(timesOfBothTypes);
+  // Without picks there are no floats, but their markers still count.
+  const picks = options.picks ?? pickSamples(both, options);
   const times = picks.times.subarray(0, picks.count);
   const offsets = Uint32Array.from(
     times,
     (_, i) => tracks[picks.replicas[i]!]!.offsets[picks.places[i]!]!,
   );
-  const markers = lastingMarkers(replicas.map(timesOfBothTypes), nearMs);
+  const markers = lastingMarkers(both, nearMs);
   kernel.setEntries(withMarkers({ times, offsets }, markers));
   // Functions of counters load no markers.
   if (!isCounter) return;

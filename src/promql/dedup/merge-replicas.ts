@@ -30,6 +30,8 @@ export interface MergeOptions {
   readonly isCounter: boolean;
   /** How far away samples may be that have a say. */
   readonly nearMs: number;
+  /** For an instant selector, which must see the series as soon as any replica has it, and counts no samples. */
+  readonly isInstant?: boolean;
   /** The samples to take, if they have been chosen together with those of the other type. */
   readonly picks?: Picks | undefined;
 }
@@ -37,11 +39,12 @@ export interface MergeOptions {
 /** `replicas` in the order of preference, the same for each query. */
 export function mergeReplicas(
   replicas: readonly ReplicaSamples[],
-  { isCounter, nearMs, picks: chosen }: MergeOptions,
+  options: MergeOptions,
   windows?: WindowPicks,
 ): ReplicaSamples {
+  const { isCounter, nearMs } = options;
   const tracks = replicas.map(splitMarkers);
-  const raw = chosen ?? pickSamples(tracks, nearMs);
+  const raw = options.picks ?? pickSamples(tracks, options);
   const picks = windows?.revise(raw, tracks) ?? raw;
   const times = picks.times.slice(0, picks.count);
   const values = isCounter
@@ -50,10 +53,14 @@ export function mergeReplicas(
   return withMarkers({ times, values }, lastingMarkers(tracks, nearMs));
 }
 
-export function pickSamples(tracks: readonly Pick<Track, "times">[], nearMs: number): Picks {
+export function pickSamples(
+  tracks: readonly Omit<Track, "values">[],
+  { nearMs, isInstant }: Pick<MergeOptions, "nearMs" | "isInstant">,
+): Picks {
   const interval = new ScrapeInterval(tracks, nearMs);
+  const ends = isInstant === true ? lastingMarkers(tracks, nearMs) : undefined;
   return tracks.reduce<Picks>(
-    (merged, { times }, replica) => fillHoles(merged, times, replica, interval),
+    (merged, { times }, replica) => fillHoles(merged, times, replica, interval, ends),
     new Picks(0),
   );
 }
@@ -66,12 +73,13 @@ function rawValues(tracks: readonly Track[], picks: Picks): Float64Array {
   return values;
 }
 
-/** `times`: those of the replica. */
+/** `times`: those of the replica. With `ends`, a sample is also taken if the series would be absent without it, or soon after. */
 function fillHoles(
   base: Picks,
   times: Float64Array,
   replica: number,
   interval: ScrapeInterval,
+  ends: Float64Array | undefined,
 ): Picks {
   const filled = new Picks(base.count + times.length);
   let at = 0;
@@ -85,7 +93,10 @@ function fillHoles(
     takeUpTo(timeMs);
     const beforeMs = at === 0 ? -Infinity : base.times[at - 1]!;
     const afterMs = at === base.count ? Infinity : base.times[at]!;
-    if (isInHole(timeMs, [beforeMs, afterMs], interval)) {
+    const isAbsent =
+      ends !== undefined &&
+      (timeMs - beforeMs >= interval.nearMs / 2 || lastBefore(ends, timeMs) > beforeMs);
+    if (isAbsent || isInHole(timeMs, [beforeMs, afterMs], interval)) {
       filled.add(timeMs, replica, place);
     }
   }

@@ -1,6 +1,6 @@
 /** Chooses among floats and histograms together, or a replica that has the other type would count beside the preferred one. */
 import { histogramTrack, type LoadedReplica, timesOfBothTypes } from "./histogram-replicas.ts";
-import { pickSamples } from "./merge-replicas.ts";
+import { type MergeOptions, pickSamples } from "./merge-replicas.ts";
 import { countBefore, lastBefore, Picks, type ReplicaSamples, splitMarkers } from "./track.ts";
 import type { WindowPicks } from "./window-picks.ts";
 
@@ -16,9 +16,10 @@ export interface TypePicks {
 export function picksByType(
   replicas: readonly LoadedReplica[],
   floats: readonly ReplicaSamples[],
-  nearMs: number,
+  options: MergeOptions,
   windows: WindowPicks | undefined,
 ): TypePicks {
+  const { nearMs } = options;
   const histograms = replicas.map((replica) => histogramTrack(replica).times);
   // Further away they have no say, and spreading all windows would undo the gain of downsampling.
   const isNearHistogram = (ms: number): boolean =>
@@ -30,9 +31,10 @@ export function picksByType(
   const both = pickSamples(
     replicas.map((replica, i) => {
       const times = scrapes[i]!;
-      return timesOfBothTypes({ ...replica, times, values: new Float64Array(times.length) });
+      const spread = { ...replica, times, values: new Float64Array(times.length) };
+      return { times: timesOfBothTypes(spread).times, markers: timesOfBothTypes(replica).markers };
     }),
-    nearMs,
+    options,
   );
   const among = (tracks: readonly Float64Array[]): Picks => {
     const picks = new Picks(both.count);

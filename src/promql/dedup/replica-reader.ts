@@ -74,9 +74,11 @@ export class ReplicaReader implements SeriesReader {
     const histograms = loaded.flatMap((replica) => replica.histograms?.times ?? []);
     const trimmed = trim ? replicas.map((one, i) => trim(one, loaded[i]!.member)) : replicas;
     const isMixed = hasHistograms && replicas.some(({ times }) => times.length > 0);
-    const picks = isMixed ? picksByType(loaded, trimmed, nearMs, windows) : undefined;
+    const isInstant = range.lookbackMs !== undefined;
+    const common = { isCounter: range.isCounter === true, nearMs, isInstant };
+    const picks = isMixed ? picksByType(loaded, trimmed, common, windows) : undefined;
     const floats = picks?.floats ?? trimmed;
-    const options = { isCounter: range.isCounter === true, nearMs, picks: picks?.floatPicks };
+    const options = { ...common, picks: picks?.floatPicks };
     const merged =
       replicas.length === 1 ? only : mergeFloats(floats, options, windows, range, histograms);
     kernel.loadColumns(merged.times, merged.values, merged.times.length);

@@ -205,3 +205,17 @@ test("selectors show samples as they are, and a series ends only when all replic
   assert.deepEqual(firstNumbers(ask("h", replicas)), [7, 750, 900, 1032, 1182, 1332]);
   assert.deepEqual(firstNumbers(ask("count_over_time(h[20m])", replicas, END_MS)), [48]);
 });
+
+test("a selector sees a series as soon as any replica has it", () => {
+  for (const valueAt of [(timeMs: number) => timeMs, counterAt]) {
+    const replica = (offsetMs: number) =>
+      scraped(offsetMs, (ms, i) => (i === 30 ? "stale" : i < 25 ? undefined : valueAt(ms)));
+    const [late, early] = [replica(4000), replica(0)];
+    const present = (...replicas: AnySample[][]) => ask("count(h)", replicas, 200_000, 1000);
+    const [both, alone] = [present(late, early), present(early)];
+    assert.deepEqual(
+      [...alone.keys()].filter((key) => !both.has(key)),
+      [],
+    );
+  }
+});
