@@ -135,7 +135,7 @@ export class Overrides implements LimitsSource {
     const [error] = this.#errors;
     if (error !== undefined) return `the runtime configuration failed to reload: ${error}`;
     const empty = this.#options.runtimeConfig.files.find(
-      (_, i) => this.#loaded.versions[i]?.isEmpty,
+      (_, i) => this.#loaded.versions[i]?.isEmpty || this.#loaded.versions[i]?.isBare,
     );
     return (
       empty &&

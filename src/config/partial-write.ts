@@ -7,6 +7,8 @@ export interface FileVersion {
   readonly text: string;
   /** It has comments at most. */
   readonly isEmpty: boolean;
+  /** It ends after `overrides:`, like a file that is cut off or a template that has rendered no tenant. */
+  readonly isBare?: boolean;
   /** Of the settings in it: "overrides.team-a.ingestion_rate". */
   readonly names: ReadonlySet<string>;
 }

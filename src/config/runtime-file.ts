@@ -107,7 +107,8 @@ class RuntimeReader {
     const file = new YamlFile(path, text);
     const root = file.root();
     const first = this.#settings.length;
-    for (const { key, keyNode, value } of root === undefined ? [] : file.entries(root)) {
+    const entries = root === undefined ? [] : [...file.entries(root)];
+    for (const { key, keyNode, value } of entries) {
       if (key === "overrides") this.#readTenants(file, value);
       else if (key === "distributor_limits" || key === "ingester_limits") {
         this.#readInto(this.#instance, file, value, { keys: instanceKeys[key], prefix: key });
@@ -118,6 +119,7 @@ class RuntimeReader {
     this.#versions.push({
       text,
       isEmpty: root === undefined,
+      isBare: entries.length === 1 && entries[0]?.key === "overrides" && isEmpty(entries[0].value),
       names: new Set(this.#settings.slice(first).map(({ name }) => name)),
     });
   }

@@ -353,6 +353,7 @@ test("limits are in doubt while a file is empty or its reload fails", async () =
   assert.match(overrides.doubt ?? "", /r.yaml is empty/);
   for (const [text, doubt] of [
     ["# overrides follow\n", /r.yaml is empty/],
+    ["overrides:\n", /r.yaml is empty/],
     ["overrides: {}\n", /^$/],
     ["overrides: [\n", /failed to reload: r.yaml/],
     [teamA, /^$/],
