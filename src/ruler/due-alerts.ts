@@ -35,7 +35,8 @@ export function* takeNotifications(
     // Or a longer interval, or the end of a replay, would revive them.
     if (isTooOld || (!isNotifying && provisional !== undefined)) alerts.letExpire();
     // Until then, an alert that is resolved here may be firing again in Alertmanager.
-    const isCaughtUp = alertsAtMs >= Math.min(takenOverMs, timeMs);
+    const isCaughtUp =
+      alerts !== provisional?.alerts && alertsAtMs >= Math.min(takenOverMs, timeMs);
     const sending = which === "all" && !isCaughtUp ? "firing" : which;
     const taken = isNotifying && !isTooOld ? alerts.takeDue(delivery, delayMs, sending) : [];
     const due = taken.filter((alert) => provisional?.alerts.hasEnded(alert) !== true);

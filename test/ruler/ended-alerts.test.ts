@@ -91,12 +91,13 @@ test("one that has ended and is pending again beyond the catch-up is resolved be
 
 for (const [name, isOn, more] of [
   ["is kept firing", (at) => at < 140 || at >= 160, { keep_firing_for: "10m" }],
+  ["is kept firing and young", (at) => at < 140 || at >= 160, { keep_firing_for: "1h" }],
   ["lacks samples that senders hold", (at, now) => at < 110 || now > 800, {}],
 ] as [string, (at: number, now: number) => boolean, object][]) {
   test(`a sender's series does not silence an alert that ${name}`, async () => {
     const world = await afterUnstored(() => true, more);
     const now = () => secondOf(world.clock.nowMs());
-    world.scripts.set("x", (at) => (isOn(at, now()) ? [sample({})] : []));
+    world.scripts.set("x", (at) => (at > 0 && isOn(at, now()) ? [sample({})] : []));
     world.push({ __name__: "ALERTS_FOR_STATE", alertname: "A" }, [170]);
     const series = world.written.get('ALERTS_FOR_STATE{alertname="A"}');
     series?.set(170, START_MS / 1000 + 160).set(180, "stale");
@@ -107,3 +108,24 @@ for (const [name, isOn, more] of [
     assert.deepEqual(sentFrom(world, 700), ["30-"]);
   });
 }
+
+test("after a quick takeover, an alert that has fired again is sent only with its new start", async () => {
+  const world = newWorld();
+  let isDown = false;
+  world.failState(() => isDown);
+  world.scripts.set("x", (at) => [
+    ...(at < 60 || at >= 100 ? [sample({})] : []),
+    ...(at >= 100 ? [sample({ i: "unstored" })] : []),
+  ]);
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "x" }]);
+  await world.until(45);
+  isDown = true;
+  await world.until(402);
+  world.kill("a");
+  world.live.delete("a");
+  isDown = false;
+  await world.start("b");
+  await world.until(700);
+  assert.deepEqual(sentFrom(world, 402), ["100-"]);
+});

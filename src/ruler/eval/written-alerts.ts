@@ -128,9 +128,11 @@ function proofOfEnd(
   const second = end?.activeSecond ?? Math.floor((again?.activeAtMs ?? 0) / 1000);
   const ownSecond = Math.floor(activeAtMs / 1000);
   if (second > ownSecond) {
+    // Two results cannot tell an end from dips that `keep_firing_for` has bridged.
+    if (keptMs > 0) return undefined;
     // It has become active again, so it was over by then.
     const endMs = evaluationTimeMs(plan, second * 1000 - 1);
-    return { endMs, absentMs: endMs - keptMs, presentMs: endMs + intervalMs };
+    return { endMs, absentMs: endMs, presentMs: endMs + intervalMs };
   }
   if (second < ownSecond || end?.isDated !== true) return undefined;
   const absentMs = end.endMs - keptMs;
