@@ -30,8 +30,8 @@ export interface MergeOptions {
   readonly isCounter: boolean;
   /** How far away samples may be that have a say. */
   readonly nearMs: number;
-  /** For an instant selector, which must see the series as soon as any replica has it, and counts no samples. */
-  readonly isInstant?: boolean;
+  /** Of an instant selector, which must see the series whenever a replica has it, and counts no samples. */
+  readonly lookbackMs?: number | undefined;
   /** The samples to take, if they have been chosen together with those of the other type. */
   readonly picks?: Picks | undefined;
 }
@@ -55,12 +55,13 @@ export function mergeReplicas(
 
 export function pickSamples(
   tracks: readonly Omit<Track, "values">[],
-  { nearMs, isInstant }: Pick<MergeOptions, "nearMs" | "isInstant">,
+  { nearMs, lookbackMs }: Pick<MergeOptions, "nearMs" | "lookbackMs">,
 ): Picks {
   const interval = new ScrapeInterval(tracks, nearMs);
-  const ends = isInstant === true ? lastingMarkers(tracks, nearMs) : undefined;
+  const instant =
+    lookbackMs === undefined ? undefined : { lookbackMs, ends: lastingMarkers(tracks, nearMs) };
   return tracks.reduce<Picks>(
-    (merged, { times }, replica) => fillHoles(merged, times, replica, interval, ends),
+    (merged, { times }, replica) => fillHoles(merged, times, replica, interval, instant),
     new Picks(0),
   );
 }
@@ -73,13 +74,13 @@ function rawValues(tracks: readonly Track[], picks: Picks): Float64Array {
   return values;
 }
 
-/** `times`: those of the replica. With `ends`, a sample is also taken if the series would be absent without it, or soon after. */
+/** `times`: those of the replica. With `instant`, a sample is also taken if the series would be absent without it, or soon after. */
 function fillHoles(
   base: Picks,
   times: Float64Array,
   replica: number,
   interval: ScrapeInterval,
-  ends: Float64Array | undefined,
+  instant: { readonly lookbackMs: number; readonly ends: Float64Array } | undefined,
 ): Picks {
   const filled = new Picks(base.count + times.length);
   let at = 0;
@@ -93,9 +94,13 @@ function fillHoles(
     takeUpTo(timeMs);
     const beforeMs = at === 0 ? -Infinity : base.times[at - 1]!;
     const afterMs = at === base.count ? Infinity : base.times[at]!;
+    const nextMs = times[place + 1] ?? Infinity;
+    const untilMs = nextMs - timeMs <= interval.nearMs ? Math.min(afterMs, nextMs) : timeMs;
     const isAbsent =
-      ends !== undefined &&
-      (timeMs - beforeMs >= interval.nearMs / 2 || lastBefore(ends, timeMs) > beforeMs);
+      instant !== undefined &&
+      timeMs > beforeMs &&
+      (untilMs - beforeMs > Math.min(instant.lookbackMs, interval.nearMs) ||
+        lastBefore(instant.ends, timeMs) > beforeMs);
     if (isAbsent || isInHole(timeMs, [beforeMs, afterMs], interval)) {
       filled.add(timeMs, replica, place);
     }

@@ -74,8 +74,7 @@ export class ReplicaReader implements SeriesReader {
     const histograms = loaded.flatMap((replica) => replica.histograms?.times ?? []);
     const trimmed = trim ? replicas.map((one, i) => trim(one, loaded[i]!.member)) : replicas;
     const isMixed = hasHistograms && replicas.some(({ times }) => times.length > 0);
-    const isInstant = range.lookbackMs !== undefined;
-    const common = { isCounter: range.isCounter === true, nearMs, isInstant };
+    const common = { isCounter: range.isCounter === true, nearMs, lookbackMs: range.lookbackMs };
     const picks = isMixed ? picksByType(loaded, trimmed, common, windows) : undefined;
     const floats = picks?.floats ?? trimmed;
     const options = { ...common, picks: picks?.floatPicks };
