@@ -107,6 +107,11 @@ export class GroupRunner {
     return this.#isRestored;
   }
 
+  /** Whether a next owner would know all that this one does. */
+  get hasStoredState(): boolean {
+    return this.#retryStoreAtMs === Infinity && this.#provisional === undefined;
+  }
+
   /** The oldest evaluation that a rule has begun or must make up. Infinity: none. */
   get owedMs(): number {
     return minOf(this.evaluator.behind.map(({ backlog }) => backlog.owedMs ?? Infinity));

@@ -380,9 +380,7 @@ export class Ruler implements RulerClient {
       const kept = new Map<string, GroupRunner[]>();
       for (const [id, stored] of groups) {
         let runner = before.get(id);
-        // Others may have evaluated its backlog before the edit, which only a takeover reads back.
-        const isEditedInAbsence = this.#pauses.isRecovering && runner?.plan.stored !== stored;
-        if (runner && (isEditedInAbsence || this.#superseded.has(runner))) runner = undefined;
+        if (runner !== undefined && this.#mustRestart(runner, stored)) runner = undefined;
         const owner = ownerOf(id);
         if (owner !== this.#options.id) {
           // An owner that started after a file went bad has no good version of it.
@@ -435,6 +433,13 @@ export class Ruler implements RulerClient {
     }
     // Only now are the groups of all source tenants known.
     for (const plan of takenOver) this.#inputs.noteTakeover(plan);
+  }
+
+  /** In a pause, others may have evaluated its backlog before an edit, which only a takeover reads back. */
+  #mustRestart(runner: GroupRunner, stored: StoredGroup): boolean {
+    const isSafe = this.#pauses.isRecovering && runner.hasStoredState;
+    const isEdited = isSafe && versionOf(runner.plan.stored) !== versionOf(stored);
+    return isEdited || this.#superseded.has(runner);
   }
 
   /** The group no longer exists. Its firing alerts expire in Alertmanager, as in Prometheus. */

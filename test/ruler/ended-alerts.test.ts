@@ -129,3 +129,13 @@ test("after a quick takeover, an alert that has fired again is sent only with it
   await world.until(700);
   assert.deepEqual(sentFrom(world, 402), ["100-"]);
 });
+
+for (const schedule of [{ interval: "7s" }, { query_offset: "60s" }]) {
+  test(`an ended alert is not sent as firing after an edit to ${JSON.stringify(schedule)}`, async () => {
+    const world = await afterUnstored((at) => at >= 0 && at < 70);
+    await world.put([{ alert: "A", expr: "x", for: "20s" }], schedule);
+    await world.start("b");
+    await world.until(900);
+    assert.deepEqual(sentFrom(world, 700), ["30-70"]);
+  });
+}

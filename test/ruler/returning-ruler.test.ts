@@ -311,3 +311,30 @@ test("a reload that fails after a pause is retried before the next poll", async 
     [80, 2],
   ]);
 });
+
+for (const [name, expr, isStateDown] of [
+  ["is read again unchanged", "one", false],
+  ["is edited while its state cannot be stored", "two", true],
+] as const) {
+  test(`a group that ${name} in a pause keeps its runner`, async ({ signal }) => {
+    const world = recording();
+    world.failState(() => isStateDown && secondOf(world.clock.nowMs()) > 5);
+    await world.put([{ alert: "A", expr: "one" }]);
+    const source = {
+      loadAll: async () => structuredClone(await world.rules.loadAll(signal)),
+      load: (tenant: string) => world.rules.load(tenant, signal),
+    };
+    const { ruler } = await world.start("a", { source, pollIntervalMs: 5000 });
+    await world.until(35);
+    const [runner] = ruler.groups;
+    const resume = world.pause("a");
+    world.live.delete("a");
+    await world.put([{ alert: "A", expr }]);
+    world.live.add("a");
+    await world.until(41);
+    resume();
+    await world.until(65);
+    assert.ok(runner !== undefined && ruler.groups[0] === runner);
+    assert.equal(world.queries.at(-1)?.query, expr);
+  });
+}

@@ -58,9 +58,13 @@ export async function recallAlerts(
   const written = last && (await alertsAt(context, last.by, state, last.timeMs));
   if (last && written) addUnstored(plan, state, written, last.timeMs);
   if (doubts.length === 0) state.recallSinceMs = undefined;
-  if (run?.hasStored === false)
+  if (run?.hasStored === false) {
     run.ended = await endedSince(context, plan, state, sinceMs).catch(() => new Map());
-  else await addEnded(context, plan, state, written ?? [], sinceMs).catch(() => undefined);
+    return;
+  }
+  // The last owner may or may not have had an edit of the schedule.
+  for (const by of former ? [{ ...plan, ...former }, plan] : [plan])
+    await addEnded(context, by, state, written ?? [], sinceMs).catch(() => undefined);
 }
 
 /** Times at which the rule's query must lack an alert, and one at which it must have it. */
@@ -84,8 +88,10 @@ async function addEnded(
   const { rule } = state;
   const others = context.namesakesOf?.(rule, plan) ?? [];
   const firing = state.alerts.active.filter(
-    ({ labels, firedAtMs }) =>
-      firedAtMs !== undefined && !others.some((one) => mayWrite(one, labels)),
+    (alert) =>
+      alert.firedAtMs !== undefined &&
+      state.provisional?.alerts.hasEnded(alert) !== true &&
+      !others.some((one) => mayWrite(one, alert.labels)),
   );
   if (firing.length === 0) return;
   const ended = await endedSince(context, plan, state, sinceMs - plan.intervalMs);
