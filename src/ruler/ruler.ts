@@ -100,9 +100,7 @@ export class Ruler implements RulerClient {
       onChange: (tenant) => this.#onRules(tenant),
       onTenantDeleted: (tenant) => deps.state.removeTenant(tenant, this.#stopped.signal),
     });
-    this.#pauses = new PauseWatch(deps.clock, () =>
-      Promise.all([this.#catalog.reloadAfterAbsence(), this.#restartOvertaken()]),
-    );
+    this.#pauses = new PauseWatch(deps.clock, () => this.#recoverFromPause());
     this.#reader = new StateReader(deps.state, deps.clock, this.#stopped.signal);
     this.#inputs = new InputWatch(options.id, {
       ...deps,
@@ -312,17 +310,28 @@ export class Ruler implements RulerClient {
   }
 
   /** If another ruler has run a group during its outage, the outage was this ruler's, not the senders'. */
-  #checkWaiting(): Promise<void> {
-    return this.#restartOvertaken((runner) => runner.isWaitingForSenders);
+  async #checkWaiting(): Promise<void> {
+    await this.#restartOvertaken((runner) => runner.isWaitingForSenders);
   }
 
-  /** Repeating another ruler's evaluations would send alerts as they were then. */
-  async #restartOvertaken(isChecked: (one: GroupRunner) => boolean = () => true): Promise<void> {
-    if (!this.groups.some(isChecked)) return;
+  /** Others may have evaluated a group's backlog before an edit, which only a takeover reads back. That needs the state. */
+  async #recoverFromPause(): Promise<void> {
+    const reloaded = this.#catalog.reloadAfterAbsence();
+    const [isReadable] = await Promise.all([this.#restartOvertaken(), reloaded]);
+    if (!isReadable || !this.#pauses.isRecovering) return;
+    const isEdited = ({ plan, evaluator }: GroupRunner): boolean =>
+      versionOf(plan.stored) !== versionOf(evaluator.plan.stored);
+    this.#supersede(this.groups.filter((one) => one.hasStoredState && isEdited(one)));
+  }
+
+  /** Repeating another ruler's evaluations would send alerts as they were then. Returns whether it has read the progress. */
+  async #restartOvertaken(isChecked: (one: GroupRunner) => boolean = () => true): Promise<boolean> {
+    if (!this.groups.some(isChecked)) return false;
     const progress = await this.#deps.state.readProgress(this.#stopped.signal);
     const overtaken = this.groups.filter((one) => isChecked(one) && one.isOvertaken(progress));
     if (overtaken.length > 0 && !this.#catalog.isOutdated) void this.#catalog.reloadAfterAbsence();
     this.#supersede(overtaken);
+    return progress.hasFailed !== true;
   }
 
   /** Lets go of those runners whose groups the owner runs. */
@@ -380,7 +389,7 @@ export class Ruler implements RulerClient {
       const kept = new Map<string, GroupRunner[]>();
       for (const [id, stored] of groups) {
         let runner = before.get(id);
-        if (runner !== undefined && this.#mustRestart(runner, stored)) runner = undefined;
+        if (runner !== undefined && this.#superseded.has(runner)) runner = undefined;
         const owner = ownerOf(id);
         if (owner !== this.#options.id) {
           // An owner that started after a file went bad has no good version of it.
@@ -433,13 +442,6 @@ export class Ruler implements RulerClient {
     }
     // Only now are the groups of all source tenants known.
     for (const plan of takenOver) this.#inputs.noteTakeover(plan);
-  }
-
-  /** In a pause, others may have evaluated its backlog before an edit, which only a takeover reads back. */
-  #mustRestart(runner: GroupRunner, stored: StoredGroup): boolean {
-    const isSafe = this.#pauses.isRecovering && runner.hasStoredState;
-    const isEdited = isSafe && versionOf(runner.plan.stored) !== versionOf(stored);
-    return isEdited || this.#superseded.has(runner);
   }
 
   /** The group no longer exists. Its firing alerts expire in Alertmanager, as in Prometheus. */

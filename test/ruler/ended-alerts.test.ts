@@ -130,12 +130,16 @@ test("after a quick takeover, an alert that has fired again is sent only with it
   assert.deepEqual(sentFrom(world, 402), ["100-"]);
 });
 
-for (const schedule of [{ interval: "7s" }, { query_offset: "60s" }]) {
+for (const [schedule, resolution] of [
+  [{ interval: "7s" }, "30-70"],
+  // A longer offset evaluates the last minute of the alert again.
+  [{ query_offset: "60s" }, "90-130"],
+] as const) {
   test(`an ended alert is not sent as firing after an edit to ${JSON.stringify(schedule)}`, async () => {
     const world = await afterUnstored((at) => at >= 0 && at < 70);
     await world.put([{ alert: "A", expr: "x", for: "20s" }], schedule);
     await world.start("b");
     await world.until(900);
-    assert.deepEqual(sentFrom(world, 700), ["30-70"]);
+    assert.deepEqual(sentFrom(world, 700), [resolution]);
   });
 }

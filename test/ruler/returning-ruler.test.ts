@@ -312,13 +312,14 @@ test("a reload that fails after a pause is retried before the next poll", async 
   ]);
 });
 
-for (const [name, expr, isStateDown] of [
-  ["is read again unchanged", "one", false],
-  ["is edited while its state cannot be stored", "two", true],
+for (const [name, expr, downAfter] of [
+  ["is read again unchanged", "one", Infinity],
+  ["is edited while its state cannot be stored", "two", 5],
+  ["is edited while its state cannot be read", "two", 36],
 ] as const) {
   test(`a group that ${name} in a pause keeps its runner`, async ({ signal }) => {
     const world = recording();
-    world.failState(() => isStateDown && secondOf(world.clock.nowMs()) > 5);
+    world.failState(() => secondOf(world.clock.nowMs()) > downAfter);
     await world.put([{ alert: "A", expr: "one" }]);
     const source = {
       loadAll: async () => structuredClone(await world.rules.loadAll(signal)),

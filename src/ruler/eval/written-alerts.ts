@@ -115,7 +115,9 @@ async function addEnded(
       (await isReturned(key, proof.endMs)) === false &&
       (await isReturned(key, proof.absentMs)) === false &&
       (await isReturned(key, proof.presentMs)) === true;
-    if (isOver) found.push({ ...alert, resolvedAtMs: proof.endMs }, ...(again ? [again] : []));
+    if (!isOver) continue;
+    found.push({ ...alert, resolvedAtMs: proof.endMs });
+    if (again !== undefined) found.push(again);
   }
   const timesMs = found.map((one) => one.resolvedAtMs ?? one.firedAtMs ?? one.activeAtMs);
   if (found.length > 0 && doubts.length === 0) state.addProvisional(found, maxOf(timesMs));
