@@ -5,6 +5,7 @@ import type { Logger } from "../base/logger.ts";
 import { Serial } from "../base/serial.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { TenantMetrics } from "./metrics.ts";
+import { RECOVERY_WAIT_MS } from "./pause-watch.ts";
 import type { RuleSource, TenantRules } from "./store/source.ts";
 
 export interface CatalogDependencies {
@@ -20,8 +21,8 @@ export interface CatalogDependencies {
 
 /** Until the first listing succeeds no rules run, and after an absence old ones. */
 const RETRY_MS = 5_000;
-/** Groups must not wait for ever, neither for rule storage nor on a machine that keeps stalling. */
-const OUTDATED_MAX_MS = 10_000;
+/** Groups must not wait for ever, neither for rule storage nor on a machine that keeps stalling. It ends while they still wait. */
+const OUTDATED_MAX_MS = RECOVERY_WAIT_MS - 1_000;
 const ABSENCES_MAX = 3;
 
 export class Catalog {

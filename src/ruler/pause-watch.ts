@@ -4,7 +4,7 @@ import type { Clock, Timer } from "../base/clock.ts";
 /** Gossip takes longer to declare a member dead. */
 export const PAUSE_MS = 4_000;
 /** Rules go on without the bucket. */
-const RECOVERY_WAIT_MS = 10_000;
+export const RECOVERY_WAIT_MS = 10_000;
 
 export class PauseWatch {
   readonly #clock: Clock;

@@ -321,7 +321,12 @@ export class Ruler implements RulerClient {
     if (!isReadable || !this.#pauses.isRecovering) return;
     const isEdited = ({ plan, evaluator }: GroupRunner): boolean =>
       versionOf(plan.stored) !== versionOf(evaluator.plan.stored);
-    this.#supersede(this.groups.filter((one) => one.hasStoredState && isEdited(one)));
+    const edited = this.groups.filter((one) => one.hasStoredState && isEdited(one));
+    const read = await mapConcurrently(edited, 16, ({ plan }) =>
+      this.#deps.state.readAlerts(plan.stored.id, this.#stopped.signal),
+    );
+    if (this.#pauses.isRecovering)
+      this.#supersede(edited.filter((_, at) => read[at] !== undefined));
   }
 
   /** Repeating another ruler's evaluations would send alerts as they were then. Returns whether it has read the progress. */

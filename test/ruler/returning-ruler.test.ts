@@ -312,14 +312,15 @@ test("a reload that fails after a pause is retried before the next poll", async 
   ]);
 });
 
-for (const [name, expr, downAfter] of [
+for (const [name, expr, downAfter, prefix] of [
   ["is read again unchanged", "one", Infinity],
   ["is edited while its state cannot be stored", "two", 5],
   ["is edited while its state cannot be read", "two", 36],
+  ["is edited while only its alerts cannot be read", "two", 36, "alerts/"],
 ] as const) {
   test(`a group that ${name} in a pause keeps its runner`, async ({ signal }) => {
     const world = recording();
-    world.failState(() => secondOf(world.clock.nowMs()) > downAfter);
+    world.failState(() => secondOf(world.clock.nowMs()) > downAfter, prefix);
     await world.put([{ alert: "A", expr: "one" }]);
     const source = {
       loadAll: async () => structuredClone(await world.rules.loadAll(signal)),
