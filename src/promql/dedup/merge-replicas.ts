@@ -99,7 +99,8 @@ function fillHoles(
     const isAbsent =
       instant !== undefined &&
       timeMs > beforeMs &&
-      (untilMs - beforeMs > Math.min(instant.lookbackMs, interval.nearMs) ||
+      (timeMs - beforeMs >= interval.nearMs / 2 ||
+        untilMs - beforeMs > Math.min(instant.lookbackMs, interval.nearMs) ||
         lastBefore(instant.ends, timeMs) > beforeMs);
     if (isAbsent || isInHole(timeMs, [beforeMs, afterMs], interval)) {
       filled.add(timeMs, replica, place);

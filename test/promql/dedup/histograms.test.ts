@@ -225,3 +225,9 @@ test("a selector sees no hole where replicas with rare scrapes take turns", () =
   const second = [100_000, 340_000, 580_000, 820_000].map((ms): AnySample => [ms, 2]);
   assert.equal(ask("h", [first, second], 0, 10_000).size, 101);
 });
+
+test("nor where the other replica has one rare scrape more", () => {
+  const first: AnySample[] = [[0, 1]];
+  const second = [33_000, 273_000].map((ms): AnySample => [ms, 2]);
+  assert.equal(ask("h", [first, second], 0, 10_000).size, 58);
+});
