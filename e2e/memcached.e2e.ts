@@ -10,6 +10,7 @@ import { Program } from "./harness/program.ts";
 import { boundsFrom, writeBlocks } from "./harness/promtool-blocks.ts";
 import { Api } from "./harness/query.ts";
 import { unlessInstalled } from "./harness/requirements.ts";
+import { startWarm } from "./harness/start-warm.ts";
 
 const TENANT = "team-a";
 const CACHES = {
@@ -31,7 +32,7 @@ test("processes share every cache through Memcached, and do without it when it h
   await mkdir(bucket);
   const bounds = boundsFrom(await writeBlocks(folder.path, join(bucket, TENANT)));
   const start = (life: string): Promise<Muninn> =>
-    Muninn.start({
+    startWarm(TENANT, {
       dataDirectory: join(folder.path, life),
       flags: [
         `-blocks-storage.filesystem.dir=${bucket}`,

@@ -5,12 +5,13 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { temporaryFolder } from "./harness/folder.ts";
 import { freePort } from "./harness/free-port.ts";
-import { Muninn } from "./harness/muninn.ts";
+import type { Muninn } from "./harness/muninn.ts";
 import { delay, pollUntil } from "./harness/poll.ts";
 import { Program } from "./harness/program.ts";
 import { boundsFrom, HOUR_S, writeBlocks } from "./harness/promtool-blocks.ts";
 import { Api, seconds } from "./harness/query.ts";
 import { unlessInstalled } from "./harness/requirements.ts";
+import { startWarm } from "./harness/start-warm.ts";
 
 const TENANT = "team-a";
 const QUERY = "sum by (room) (rate(requests_total[5m]))";
@@ -40,7 +41,7 @@ for (const { name, flag, other } of CACHES) {
     const port = await freePort();
     const redis = redisAt(port, folder.path);
     const start = (life: string): Promise<Muninn> =>
-      Muninn.start({
+      startWarm(TENANT, {
         dataDirectory: join(folder.path, life),
         flags: [`-blocks-storage.filesystem.dir=${bucket}`, ...redisFlags(flag, port), other],
       });
@@ -73,7 +74,7 @@ test("the cardinality API: what one process has told is what the next one says, 
   const port = await freePort();
   const redis = redisAt(port, folder.path);
   const start = (life: string): Promise<Muninn> =>
-    Muninn.start({
+    startWarm(TENANT, {
       dataDirectory: join(folder.path, life),
       flags: [
         "-query-frontend.results-cache-ttl-for-cardinality-query=10m",
@@ -96,7 +97,7 @@ test("the cardinality API: what one process has told is what the next one says, 
   try {
     await using first = await start("first");
     const labels = { __name__: "temperature", room: "cellar" };
-    await first.push(TENANT, [{ labels, samples: [{ timestampMs: Date.now(), value: 8 }] }]);
+    await first.deliver(TENANT, [{ labels, samples: [{ timestampMs: Date.now(), value: 8 }] }]);
     const told = await ask(first);
     for (const answer of told) assert.match(answer, /room/);
     // It has no series at all.
@@ -168,19 +169,13 @@ class Month {
   }
 
   async start(life: string, readTimeout = "5s"): Promise<Muninn> {
-    const muninn = await Muninn.start({
+    return await startWarm(TENANT, {
       dataDirectory: join(this.#folder, life),
       flags: [
         `-blocks-storage.filesystem.dir=${join(this.#folder, "blocks")}`,
         ...redisFlags("-query-frontend.results-cache", this.#port, readTimeout),
       ],
     });
-    // A query bypasses the cache if the first load of the bucket index takes over a second.
-    await new Api(`${muninn.url}/prometheus`, TENANT).instant(
-      "no_such_metric",
-      this.#startS * 1000,
-    );
-    return muninn;
   }
 
   async ask(muninn: Muninn, when?: string): Promise<{ answer: string; samples: number }> {
