@@ -1,5 +1,6 @@
 /** What the planner decides and the executor does. */
 import type { ListedBlock } from "../../blocks/block-listing.ts";
+import type { UploadEnd } from "../../blocks/bucket-index.ts";
 import type { DeletionMark, MarkCause } from "../../blocks/deletion-mark.ts";
 import type { SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
 import type { NoCompactReason } from "../../blocks/marks.ts";
@@ -74,6 +75,8 @@ export type Action =
   | (OnBlock & { readonly kind: "end-upload" })
   /** Deletes the tenant's record of metric usage if it was last written before this time. */
   | { readonly kind: "expire-usage"; readonly beforeMs: number }
+  /** Tells sidecars that Prometheus must not be read in place of blocks that are about to be deleted. */
+  | { readonly kind: "record-upload-ends"; readonly ends: readonly UploadEnd[] }
   /** For those that are dated in the future (misdated.ts). */
   | { readonly kind: "redate-deletions"; readonly deletions: readonly SeriesDeletion[] }
   | { readonly kind: "finish-deletions"; readonly deletions: readonly SeriesDeletion[] };

@@ -27,7 +27,9 @@ import {
   VALIDATION_FILE,
 } from "../../blocks/layout.ts";
 import { encodeNoCompactMark, encodeNoDownsampleMark } from "../../blocks/marks.ts";
+import { claimKey, recordDeletedUploads } from "../../blocks/sidecar-claim.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
+import { labelSetId } from "../../rpc/sidecar.ts";
 import type { CompactorMetrics } from "../metrics.ts";
 import type { Action, DeleteAction, TenantAction } from "./actions.ts";
 import { redated } from "./misdated.ts";
@@ -73,6 +75,12 @@ export class Executor {
         all.map((one) => (ids.includes(one.id) ? redated(one, bucketNowMs) : one)),
       );
       logger.warn({ user: tenant, deletions: ids }, "series deletions are dated in the future");
+      return true;
+    }
+    if (action.kind === "record-upload-ends") {
+      for (const { labels, untilMs } of action.ends) {
+        await recordDeletedUploads(bucket, claimKey(tenant, labelSetId(labels)), untilMs);
+      }
       return true;
     }
     if (action.kind === "expire-usage") {
