@@ -11,7 +11,7 @@ const CLOCK_GRACE_MS = 10 * 60_000;
 /** Where Mimir has no limit: each validation takes a thread. */
 const VALIDATIONS_MAX = 16;
 
-export function compactorOptions({ compactor, tsdb }: Config): CompactorComponentOptions {
+export function compactorOptions({ compactor, tsdb, storage }: Config): CompactorComponentOptions {
   return {
     directory: compactor.dataDir,
     blockRangesMs: compactor.blockRangesMs,
@@ -23,6 +23,7 @@ export function compactorOptions({ compactor, tsdb }: Config): CompactorComponen
     deletionDelayMs: compactor.deletionDelayMs,
     retentionChangeDelayMs: compactor.retentionChangeDeletionDelayMs,
     deleteUptimeMinMs: Math.min(compactor.deletionDelayMs, CLOCK_GRACE_MS),
+    sharesBucketClock: storage.backend === "filesystem",
     tenantCleanupDelayMs: compactor.tenantCleanupDelayMs,
     enabledTenants: compactor.enabledTenants,
     disabledTenants: compactor.disabledTenants,

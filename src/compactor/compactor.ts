@@ -77,7 +77,7 @@ export class Compactor {
   constructor(options: CompactorOptions, deps: CompactorDependencies) {
     this.#options = options;
     this.#deps = deps;
-    const times = new ClockCheck(deps);
+    const times = new ClockCheck(options, deps);
     const withInventories = () => ({
       ...deps,
       times,

@@ -21,6 +21,8 @@ export interface CompactorOptions {
   readonly retentionChangeDelayMs: number;
   /** Nothing is deleted this soon after a start. */
   readonly deleteUptimeMinMs: number;
+  /** The bucket is a directory, whose modification times may come from our own clock. */
+  readonly sharesBucketClock: boolean;
   /** How long the mark of a deleted tenant stays. */
   readonly tenantCleanupDelayMs: number;
   /** Empty: all. */
@@ -44,6 +46,7 @@ export const COMPACTOR_DEFAULTS: Omit<CompactorOptions, "directory"> = {
   deletionDelayMs: 12 * HOUR_MS,
   retentionChangeDelayMs: 7 * 24 * HOUR_MS,
   deleteUptimeMinMs: 0,
+  sharesBucketClock: false,
   tenantCleanupDelayMs: 6 * HOUR_MS,
   enabledTenants: [],
   disabledTenants: [],

@@ -2,8 +2,11 @@
 import type { Clock } from "../../base/clock.ts";
 import { formatDuration } from "../../base/duration.ts";
 import { errorMessage } from "../../base/errors.ts";
+import type { Logger } from "../../base/logger.ts";
 import { readBucketTimeMs } from "../../blocks/bucket-time.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
+import type { CompactorOptions } from "../options.ts";
+import { ClockGaps, type Gap } from "./clock-gaps.ts";
 
 export const CLOCK_TOLERANCE_MS = 3_600_000;
 /** A clock that stays where it jumped to is believed after this long. */
@@ -16,6 +19,8 @@ export interface Times {
   /** To compare with modification times. Absent: it is unknown, or disagrees with the wall clock. */
   readonly bucketNowMs?: number;
   readonly uptimeMs: number;
+  /** Of the bucket's clock: a delay counts from `afterGaps` of its start. */
+  readonly gaps?: readonly Gap[];
   /** Why nothing may expire or be deleted now. */
   readonly doubt?: string;
 }
@@ -26,15 +31,29 @@ interface Offset {
   readonly atMs: number;
 }
 
+interface Probe extends Offset {
+  readonly wallOffsetMs: number;
+  readonly gaps: readonly Gap[];
+}
+
+interface ClockCheckDependencies {
+  readonly bucket: Bucket;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
 export class ClockCheck {
+  readonly #gaps: ClockGaps;
   readonly #bucket: Bucket;
   readonly #clock: Clock;
   readonly #startedAtMs: number;
   #believedOffsetMs: number;
   #jump: Offset | undefined;
-  #probe: (Offset & { readonly wallOffsetMs: number }) | undefined;
+  #probe: Probe | undefined;
 
-  constructor({ bucket, clock }: { readonly bucket: Bucket; readonly clock: Clock }) {
+  constructor(options: Pick<CompactorOptions, "sharesBucketClock">, deps: ClockCheckDependencies) {
+    const { bucket, clock } = deps;
+    this.#gaps = new ClockGaps(options.sharesBucketClock, deps);
     this.#bucket = bucket;
     this.#clock = clock;
     this.#startedAtMs = clock.monotonicMs();
@@ -43,7 +62,7 @@ export class ClockCheck {
 
   /** Rejects only with the signal's reason. */
   async read(signal: AbortSignal): Promise<Times> {
-    const probe = await this.#bucketOffsetMs(signal).catch((error: unknown) => {
+    const probe = await this.#probeBucket(signal).catch((error: unknown) => {
       signal.throwIfAborted();
       return `the bucket's clock cannot be read: ${errorMessage(error)}`;
     });
@@ -52,12 +71,12 @@ export class ClockCheck {
     const uptimeMs = monotonicMs - this.#startedAtMs;
     const jump = this.#jumpOf({ offsetMs: nowMs - monotonicMs, atMs: monotonicMs });
     if (typeof probe === "string") return { nowMs, uptimeMs, doubt: probe };
-    const bucketNowMs = Math.floor(probe + monotonicMs);
+    const bucketNowMs = Math.floor(probe.offsetMs + monotonicMs);
     if (isNear(nowMs, bucketNowMs))
-      return { nowMs, bucketNowMs, uptimeMs, ...(jump && { doubt: jump }) };
+      return { nowMs, bucketNowMs, uptimeMs, gaps: probe.gaps, ...(jump && { doubt: jump }) };
     const side = nowMs > bucketNowMs ? "ahead of" : "behind";
     const doubt = `the clock of this compactor is ${distance(nowMs, bucketNowMs)} ${side} the bucket's`;
-    return { nowMs: Math.min(nowMs, bucketNowMs), uptimeMs, doubt };
+    return { nowMs: Math.min(nowMs, bucketNowMs), uptimeMs, gaps: probe.gaps, doubt };
   }
 
   #jumpOf(now: Offset): string | undefined {
@@ -70,7 +89,7 @@ export class ClockCheck {
     return undefined;
   }
 
-  async #bucketOffsetMs(signal: AbortSignal): Promise<number> {
+  async #probeBucket(signal: AbortSignal): Promise<Probe> {
     const known = this.#probe;
     const wallOffsetMs = this.#wallOffsetMs();
     // A bucket in a directory shares our clock, and jumps with it.
@@ -78,11 +97,12 @@ export class ClockCheck {
       known !== undefined &&
       this.#clock.monotonicMs() - known.atMs < PROBE_PERIOD_MS &&
       isNear(known.wallOffsetMs, wallOffsetMs);
-    if (isValid) return known.offsetMs;
+    if (isValid) return known;
     const timeMs = await readBucketTimeMs(this.#bucket, signal);
     const atMs = this.#clock.monotonicMs();
-    this.#probe = { offsetMs: timeMs - atMs, atMs, wallOffsetMs };
-    return this.#probe.offsetMs;
+    const gaps = await this.#gaps.note(Math.floor(timeMs), atMs, signal);
+    this.#probe = { offsetMs: timeMs - atMs, atMs, wallOffsetMs, gaps };
+    return this.#probe;
   }
 
   #wallOffsetMs(): number {

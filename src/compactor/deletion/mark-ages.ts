@@ -3,6 +3,7 @@
  * clock from when it is first seen, and is no older than the last review that did not find it.
  */
 import type { Times } from "./clock-check.ts";
+import { afterGaps } from "./clock-gaps.ts";
 
 interface Seen {
   readonly uptimeMs: number;
@@ -17,14 +18,14 @@ export class MarkAges {
   dated<Mark extends { readonly modifiedMs: number }>(
     tenant: string,
     marks: ReadonlyMap<string, Mark>,
-    { nowMs, bucketNowMs = nowMs, uptimeMs }: Times,
+    { nowMs, bucketNowMs = nowMs, uptimeMs, gaps }: Times,
   ): Map<string, Mark> {
     const last = this.#tenants.get(tenant);
     const writtenMs = new Map<string, number>();
     const dated = new Map<string, Mark>();
     for (const [name, mark] of marks) {
       const key = `${name} ${mark.modifiedMs}`;
-      const claimedMs = uptimeMs - Math.max(0, bucketNowMs - mark.modifiedMs);
+      const claimedMs = uptimeMs - Math.max(0, bucketNowMs - afterGaps(mark.modifiedMs, gaps));
       const atMs = last?.writtenMs.get(key) ?? Math.max(claimedMs, last?.uptimeMs ?? -Infinity);
       writtenMs.set(key, atMs);
       const modifiedMs = Math.max(mark.modifiedMs, Math.floor(bucketNowMs - (uptimeMs - atMs)));

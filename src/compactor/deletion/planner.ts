@@ -29,6 +29,7 @@ import type {
   UnmarkAction,
 } from "./actions.ts";
 import { CLOCK_TOLERANCE_MS, type Times } from "./clock-check.ts";
+import { afterGaps } from "./clock-gaps.ts";
 import { isEmptied, MarkReview } from "./mark-review.ts";
 import { newlyMisdated } from "./misdated.ts";
 import type { StoredTenantDeletion } from "./tenant-mark.ts";
@@ -317,12 +318,14 @@ function abandonedMarks(
   { marks, unreadableMarks }: Inventory,
   partial: readonly PartialBlock[],
   delayMs: number,
-  { bucketNowMs = 0 }: Times,
+  { bucketNowMs = 0, gaps }: Times,
 ): MarkAction[] {
   return partial
     .filter(
       ({ ulid, sinceMs }) =>
-        sinceMs + delayMs <= bucketNowMs && !marks.has(ulid) && !unreadableMarks.has(ulid),
+        afterGaps(sinceMs, gaps) + delayMs <= bucketNowMs &&
+        !marks.has(ulid) &&
+        !unreadableMarks.has(ulid),
     )
     .map(({ ulid, files, sinceMs }) => ({
       kind: "mark",
@@ -353,7 +356,7 @@ function schedule(
   options: CompactorOptions,
   times: Times,
 ): Pick<DeletionPlan, "repairs" | "deletes" | "pending"> {
-  const { nowMs, bucketNowMs = nowMs } = times;
+  const { nowMs, bucketNowMs = nowMs, gaps } = times;
   const marks = new Map(stored);
   for (const { ulid } of unmarks) marks.delete(ulid);
   for (const { ulid, cause, evidence } of added) {
@@ -375,7 +378,7 @@ function schedule(
     const expired = origin?.ancestors.filter((one) => marks.get(one)?.cause.reason === "retention");
     restingOn.set(ulid, [...(restingOn.get(ulid) ?? []), ...(expired ?? [])]);
   }
-  const changedMs = new Map(partial.map(({ ulid, sinceMs }) => [ulid, sinceMs]));
+  const changedMs = new Map(partial.map(({ ulid, sinceMs }) => [ulid, afterGaps(sinceMs, gaps)]));
   const deletes: DeleteAction[] = [];
   // Such a mark would hide and then delete a copy of the block from a backup.
   const repairs = strayMarks.map(
@@ -399,7 +402,7 @@ function schedule(
     const isWhole = block.files.has(META_FILE);
     const copiedMs = block.files.get(META_FILE)?.modifiedMs ?? 0;
     const isAhead = isOfTheFuture({ timeMs: 0, modifiedMs: copiedMs }, times);
-    const storedMs = Math.max(mark.modifiedMs, isAhead ? 0 : copiedMs);
+    const storedMs = Math.max(mark.modifiedMs, isAhead ? 0 : afterGaps(copiedMs, gaps));
     // Without meta.json it is half deleted, or half copied in with old modification times.
     const settledMs = (changedMs.get(ulid) ?? -Infinity) + options.deletionDelayMs;
     const own = {
@@ -476,7 +479,7 @@ function finishedDeletions(
   if (times.uptimeMs < options.deletionUptimeMinMs || unmeasured.size > 0) return [];
   return plan.deletions.filter(
     (deletion) =>
-      deletion.requestedAtMs + options.deletionSettlingMs <= times.nowMs &&
+      afterGaps(deletion.requestedAtMs, times.gaps) + options.deletionSettlingMs <= times.nowMs &&
       damaged.every(({ range }) => range !== undefined && !isTouchedBy(range, deletion)) &&
       metas.every((meta) => !isTouchedBy(meta, deletion) || hasBeenThrough(meta, deletion.id)),
   );
