@@ -95,12 +95,13 @@ function fillHoles(
     const beforeMs = at === 0 ? -Infinity : base.times[at - 1]!;
     const afterMs = at === base.count ? Infinity : base.times[at]!;
     const nextMs = times[place + 1] ?? Infinity;
-    const untilMs = nextMs - timeMs <= interval.nearMs ? Math.min(afterMs, nextMs) : timeMs;
+    // A sample stands for its replica until the next scrape, even if that never came.
+    const dueMs = nextMs - timeMs <= interval.nearMs ? nextMs : timeMs + interval.at(timeMs);
+    const untilMs = Math.min(afterMs, dueMs);
     const isAbsent =
       instant !== undefined &&
       timeMs > beforeMs &&
-      (timeMs - beforeMs >= interval.nearMs / 2 ||
-        untilMs - beforeMs > Math.min(instant.lookbackMs, interval.nearMs) ||
+      (untilMs - beforeMs > Math.min(instant.lookbackMs, interval.nearMs) ||
         lastBefore(instant.ends, timeMs) > beforeMs);
     if (isAbsent || isInHole(timeMs, [beforeMs, afterMs], interval)) {
       filled.add(timeMs, replica, place);

@@ -231,3 +231,10 @@ test("nor where the other replica has one rare scrape more", () => {
   const second = [33_000, 273_000].map((ms): AnySample => [ms, 2]);
   assert.equal(ask("h", [first, second], 0, 10_000).size, 58);
 });
+
+test("nor before the next scrape of a replica that has stopped", () => {
+  const first = [0, 240_000, 720_000].map((ms): AnySample => [ms, 1]);
+  const second = [107_000, 347_000].map((ms): AnySample => [ms, 2]);
+  // No replica has it from 650 s to 710 s.
+  assert.equal(ask("h", [first, second], 0, 10_000).size, 94);
+});
