@@ -16,6 +16,7 @@ import {
   MARKERS_DIRECTORY,
   META_FILE,
   markersDirectory,
+  UPLOAD_ENDS_FILE,
 } from "./layout.ts";
 
 export interface ListedFile extends Omit<ObjectAttributes, "etag"> {
@@ -47,6 +48,7 @@ export interface TenantListing {
   readonly foreign: readonly string[];
   /** There is a bucket index, or another of our objects outside the blocks. */
   readonly hasTenantFiles: boolean;
+  readonly hasUploadEnds: boolean;
   /** ULIDs that have a deletion mark in `markers/`, and no block. */
   readonly strayMarks: readonly string[];
 }
@@ -189,6 +191,7 @@ async function listDirectories(bucket: Bucket, tenant: string, signal: AbortSign
   const foreign = new Set<string>();
   const links = new Map<string, string[]>();
   let hasTenantFiles = false;
+  let hasUploadEnds = false;
   const downsampled = `${downsampledFolder(tenant)}/`;
   const options = { withBrokenLinks: true, ...(signal && { signal }) };
   for await (const { key, attributes, error } of bucket.list(`${tenant}/`, options)) {
@@ -198,6 +201,7 @@ async function listDirectories(bucket: Bucket, tenant: string, signal: AbortSign
     // Consoles of S3 make such objects to show a folder.
     if (key.endsWith("/")) continue;
     const name = key.slice(begin, end === -1 ? undefined : end);
+    hasUploadEnds ||= name === UPLOAD_ENDS_FILE && end === -1;
     const directories = isDownsampled ? inDownsampled : inRoot;
     if (error !== undefined) {
       // Any block may be behind it.
@@ -225,5 +229,5 @@ async function listDirectories(bucket: Bucket, tenant: string, signal: AbortSign
     const { sizeBytes, modifiedMs } = attributes;
     directories.set(name, files.set(key.slice(end + 1), { key, sizeBytes, modifiedMs }));
   }
-  return { inRoot, inDownsampled, foreign: [...foreign], links, hasTenantFiles };
+  return { inRoot, inDownsampled, foreign: [...foreign], links, hasTenantFiles, hasUploadEnds };
 }

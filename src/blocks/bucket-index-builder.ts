@@ -36,6 +36,7 @@ import {
 import { changedSince, type Descent, withLineage } from "./lineage.ts";
 import { OUT_OF_ORDER_LABEL, SHARD_LABEL, withoutOwnLabels } from "./own-labels.ts";
 import { withMarkedUploads } from "./upload-ends.ts";
+import { readUploadEnds } from "./upload-ends-store.ts";
 
 /** Requests at the same time. */
 const REQUESTS_MAX = 32;
@@ -142,16 +143,18 @@ export async function buildBucketIndex(
     const block = listed.get(ulid);
     return resolutionMs > 0 && (block?.folder === tenant || block?.oldCopy !== undefined);
   });
+  const stored = listing.hasUploadEnds ? await readUploadEnds(bucket, tenant, signal) : [];
   const index = {
     blocks,
     deletionMarks: withLiveSuccessors(marks, blocks, earlier),
     ...(damaged.length === 0 ? {} : { damagedBlocks: damaged }),
     ...(hasDownsampledInRoot && { hasDownsampledInRoot }),
+    ...(typeof stored === "string" && { uploadEndsFault: stored }),
     updatedAtMs: nowMs,
   };
   const uploads = [previous, earlier].flatMap((one) => one?.markedUploads ?? []);
   return {
-    index: withMarkedUploads(index, uploads),
+    index: withMarkedUploads(index, typeof stored === "string" ? uploads : stored.concat(uploads)),
     ...listing,
     listed,
     unmeasured,

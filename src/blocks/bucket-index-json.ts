@@ -76,6 +76,7 @@ const indexSchema = z.object({
   marked_uploads: z
     .array(z.object({ labels: z.record(z.string(), z.string()), until: time }))
     .optional(),
+  marked_uploads_fault: z.string().optional(),
   updated_at: time,
   written_by: z.string().nullish(),
 });
@@ -145,6 +146,7 @@ export async function encodeBucketIndex(index: BucketIndex): Promise<Uint8Array>
         until: untilMs,
       })),
     }),
+    ...(index.uploadEndsFault && { marked_uploads_fault: index.uploadEndsFault }),
     updated_at: toSeconds(index.updatedAtMs),
     // Earlier versions would miss these blocks without a warning. They reject null and list the bucket instead.
     written_by: index.hasDownsampledInRoot ? null : WRITER,
@@ -190,6 +192,7 @@ export async function decodeBucketIndex(
     ...(json.marked_uploads && {
       markedUploads: json.marked_uploads.map(({ labels, until }) => ({ labels, untilMs: until })),
     }),
+    ...(json.marked_uploads_fault && { uploadEndsFault: json.marked_uploads_fault }),
     updatedAtMs: json.updated_at * 1000,
     ...writerFlags(json),
   };

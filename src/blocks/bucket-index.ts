@@ -13,6 +13,8 @@ export interface BucketIndex {
   readonly emptiedBlocks?: readonly EmptiedBlock[];
   /** Where a sidecar's blocks that were ever marked for deletion end (upload-ends.ts). Absent: there were none. */
   readonly markedUploads?: readonly UploadEnd[];
+  /** Why `markedUploads` may be incomplete. */
+  readonly uploadEndsFault?: string;
   readonly updatedAtMs: number;
   /** Written by Mimir, which does not know resolutions: those of its blocks have to be read from their meta.json. */
   readonly lacksResolutions?: true;

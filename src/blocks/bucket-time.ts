@@ -1,7 +1,9 @@
 import type { Clock } from "../base/clock.ts";
+import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { missing } from "../objstore/errors.ts";
+import { bucketIndexFile } from "./layout.ts";
 
 const KEY = "__mimir_cluster/muninn-clock";
 /** S3 gives times in whole seconds. */
@@ -36,4 +38,21 @@ export async function checkedNowMs({
   if (aheadMs <= CLOCK_TOLERANCE_MS && -aheadMs <= CLOCK_TOLERANCE_MS + tookMs) return nowMs;
   logger.warn({ aheadMs }, "the clock differs from the bucket's; deleting by the bucket's time");
   return bucketMs;
+}
+
+/** Throws if the tenant's bucket index was written after `nowMs`. */
+export async function checkNotBehind(
+  bucket: Bucket,
+  tenant: string,
+  nowMs: number,
+  advice = "",
+): Promise<void> {
+  const key = bucketIndexFile(tenant);
+  const writtenMs = (await bucket.attributes(key))?.modifiedMs ?? 0;
+  if (writtenMs <= nowMs + STEP_BACK_MS) return;
+  const [written, now] = [writtenMs, nowMs].map((ms) => new Date(ms).toJSON());
+  throw new OpError(
+    "clock-stepped-back",
+    `the bucket's clock has stepped back: ${key} was written at ${written}, and it is now ${now}. Nothing was deleted. Correct the clock, or if it is right, wait for the compactor's next cleanup${advice}`,
+  );
 }

@@ -12,6 +12,7 @@ export const MARK_FILES = [NO_COMPACT_MARK_FILE, NO_DOWNSAMPLE_MARK_FILE, DELETI
 export const UPLOADING_META_FILE = "uploading-meta.json";
 export const VALIDATION_FILE = "validation.json";
 const BUCKET_INDEX_FILE = "bucket-index.json.gz";
+export const UPLOAD_ENDS_FILE = "sidecar-uploads.json";
 export const MARKERS_DIRECTORY = "markers";
 
 /** What lies beside the tenants in a bucket and is none. */

@@ -28,18 +28,6 @@ export function withMarkedUploads(index: BucketIndex, earlier: readonly UploadEn
   return markedUploads.length === 0 ? index : { ...index, markedUploads };
 }
 
-/** The ends that no block would show once these are deleted. */
-export function endsLostWith(index: BucketIndex, ulids: ReadonlySet<string>): UploadEnd[] {
-  const { blocks, updatedAtMs } = index;
-  const ends = (isDeleted: boolean): UploadEnd[] =>
-    endsOf(
-      blocks.filter(({ ulid }) => ulids.has(ulid) === isDeleted),
-      updatedAtMs,
-    );
-  const lost = new Set(ends(true));
-  return latest([...ends(false), ...lost]).filter((end) => lost.has(end));
-}
-
 /** A block that ends in the future says nothing of how far uploads have come, nor does an out-of-order one. */
 function endsOf(blocks: readonly IndexedBlock[], nowMs: number): UploadEnd[] {
   return blocks

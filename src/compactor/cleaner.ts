@@ -5,7 +5,7 @@ import type { BucketIndex } from "../blocks/bucket-index.ts";
 import { indexedMark } from "../blocks/bucket-index-builder.ts";
 import { writeBucketIndex } from "../blocks/bucket-index-json.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
-import { endsLostWith } from "../blocks/upload-ends.ts";
+import { storeUploadEnds } from "../blocks/upload-ends-store.ts";
 import type { DeleteAction } from "./deletion/actions.ts";
 import { Executor } from "./deletion/executor.ts";
 import type { MarkAges } from "./deletion/mark-ages.ts";
@@ -82,10 +82,7 @@ export class Cleaner {
     const { bucket, clock } = this.#deps;
     const { inventory } = review;
     const marks = await verifiedMarks(tenant, review, this.#deps, budget, signal);
-    const deletes = (await this.#recordUploadEnds(tenant, review, signal))
-      ? review.plan.deletes
-      : [];
-    const plan = { ...review.plan, marks, deletes };
+    const plan = { ...review.plan, marks };
     for (const action of [...plan.unmarks, ...plan.marks, ...plan.repairs]) {
       await this.#executor.apply(tenant, action, signal);
     }
@@ -99,29 +96,10 @@ export class Cleaner {
     const index = indexAfter(inventory.index, plan, clock.nowMs());
     // First: deleting may take hours, and nobody should look for what is about to go.
     await writeBucketIndex(bucket, tenant, index);
-    await this.#delete(tenant, { ...review, plan }, signal);
+    await storeUploadEnds(bucket, tenant, index);
+    await this.#delete(tenant, review, signal);
     if (plan.finished.length > 0) await this.#finishRequests(tenant, signal);
     this.#measure(tenant, index, review);
-  }
-
-  /** The index records them too, but it can be lost. False: the blocks must stay for now. */
-  async #recordUploadEnds(
-    tenant: string,
-    { inventory, plan }: TenantReview,
-    signal: AbortSignal,
-  ): Promise<boolean> {
-    const ends = endsLostWith(inventory.index, new Set(plan.deletes.map(({ ulid }) => ulid)));
-    try {
-      return await this.#executor.apply(tenant, { kind: "record-upload-ends", ends }, signal);
-    } catch (err) {
-      signal.throwIfAborted();
-      this.#deps.metrics.cleanupFailures.inc();
-      this.#deps.logger.warn(
-        { user: tenant, err },
-        "failed to update a sidecar's claim; deletion waits",
-      );
-      return false;
-    }
   }
 
   /** Deleting may have taken hours, in which a block with deleted series may have arrived. */

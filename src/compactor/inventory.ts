@@ -44,6 +44,7 @@ const UNSUPPORTED: NoCompactReason = "unsupported-chunk-encoding";
 export interface StoredMark extends DeletionMark {
   /** Of the later of its two copies, by the bucket's clock. */
   readonly modifiedMs: number;
+  readonly isBackdated?: boolean;
 }
 
 export interface Inventory {

@@ -8,13 +8,9 @@ import type { Bucket } from "../objstore/bucket.ts";
 import type { Times } from "./deletion/clock-check.ts";
 import type { MarkAges } from "./deletion/mark-ages.ts";
 import { misdatedDoubt } from "./deletion/misdated.ts";
-import {
-  type DeletionPlan,
-  planDeletions,
-  planTenantDeletion,
-  type TenantDeletionPlan,
-} from "./deletion/planner.ts";
+import { type DeletionPlan, planDeletions } from "./deletion/planner.ts";
 import { readTenantDeletion, type StoredTenantDeletion } from "./deletion/tenant-mark.ts";
+import { planTenantDeletion, type TenantDeletionPlan } from "./deletion/tenant-planner.ts";
 import type { Inventories, Inventory } from "./inventory.ts";
 import type { CompactorOptions } from "./options.ts";
 import { planOptionsOf } from "./policy.ts";
@@ -100,7 +96,9 @@ export async function reviewTenant(
     },
     partialDelayMs: limits.compactorPartialBlockDeletionDelayMs,
     limitsDoubt: deps.limits.doubt,
-    deletionsDoubt: isKnown ? (misdatedDoubt(tenant, deletions, times) ?? finishFault) : deletions,
+    deletionsDoubt: isKnown
+      ? (misdatedDoubt(tenant, deletions, times) ?? finishFault ?? inventory.index.uploadEndsFault)
+      : deletions,
     areDeletionsKnown: isKnown,
   };
   const marks = markAges?.dated(tenant, inventory.marks, times) ?? inventory.marks;

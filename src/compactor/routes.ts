@@ -5,7 +5,7 @@ import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { listTenant } from "../blocks/block-listing.ts";
-import { checkedNowMs } from "../blocks/bucket-time.ts";
+import { checkedNowMs, checkNotBehind } from "../blocks/bucket-time.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { namesText } from "../replication/state.ts";
@@ -42,7 +42,7 @@ export function registerCompactorRoutes(
       const requestedAtMs =
         typeof earlier === "object"
           ? earlier.requestedAtMs
-          : Math.max(await checkedNowMs({ bucket, clock, logger }), afterMs);
+          : Math.max(await markTimeMs(tenant, { bucket, clock, logger }), afterMs);
       if (typeof earlier !== "object") {
         const action = {
           kind: "mark-tenant",
@@ -60,6 +60,13 @@ export function registerCompactorRoutes(
     tenant_id: tenant,
     blocks_deleted: (await listTenant(bucket, tenant)).blocks.size === 0,
   }));
+}
+
+/** A mark that is dated too early would lose its delay. */
+async function markTimeMs(tenant: string, deps: CompactorRoutesDependencies): Promise<number> {
+  const nowMs = await checkedNowMs(deps);
+  await checkNotBehind(deps.bucket, tenant, nowMs);
+  return nowMs;
 }
 
 /** Old ingesters would learn of the deletion only when they are upgraded, and then drop what the tenant has pushed since. */

@@ -23,7 +23,7 @@ export interface SidecarSource {
   readonly claimedAtMs: number;
   /** Another source has the label set. */
   readonly isRefused: boolean;
-  /** Older samples are left to the bucket: they were uploaded before it had this label set, or have been deleted there. */
+  /** Older samples are left to the bucket: they were uploaded before it had this label set. */
   readonly dataSinceMs: number;
   /** The end of its own uploads; 0: none. Earlier releases do not tell. */
   readonly shippedUntilMs?: number | undefined;

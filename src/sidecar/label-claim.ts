@@ -2,10 +2,28 @@
  * Which Prometheus has the right to a set of external labels: one object in the bucket (docs/formats/sidecar.md), because sidecars
  * need share nothing else. Blocks of two with one set would be compacted into the same series, which cannot be undone.
  */
+import { z } from "zod";
 import type { Clock } from "../base/clock.ts";
-import { type Claim, changeClaim, claimKey } from "../blocks/sidecar-claim.ts";
+import { errorMessage } from "../base/errors.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { type LabelRecord, labelSetId, labelsText } from "../rpc/sidecar.ts";
+
+const CLAIM_BYTES_MAX = 1 << 20;
+const ATTEMPTS_MAX = 5;
+
+const claimFile = z.object({
+  version: z.literal(1),
+  source: z.string(),
+  host: z.string(),
+  labels: z.record(z.string(), z.string()),
+  claimed_at_ms: z.number(),
+  expires_at_ms: z.number(),
+  data_since_ms: z.number(),
+  uploaded_until_ms: z.number(),
+  shipped_until_ms: z.number().optional(),
+});
+
+type Claim = z.infer<typeof claimFile>;
 
 export interface Claimant {
   readonly tenant: string;
@@ -25,7 +43,6 @@ export type Standing =
       readonly claimedAtMs: number;
       readonly dataSinceMs: number;
       readonly shippedUntilMs: number;
-      readonly deletedUntilMs: number;
     }
   | { readonly kind: "refused"; readonly reason: string };
 
@@ -44,15 +61,16 @@ export async function claimLabels(
   { bucket, clock }: ClaimDependencies,
 ): Promise<Standing> {
   const { tenant, labels, sourceId, host, leaseMs } = claimant;
-  const key = claimKey(tenant, labelSetId(labels));
-  let reason = "";
-  const claim = await changeClaim(bucket, key, async (found) => {
+  const key = `${tenant}/sidecar-${labelSetId(labels)}.json`;
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    const etag = (await bucket.attributes(key))?.etag;
+    const found = etag === undefined ? undefined : await readClaim(bucket, key);
     const nowMs = clock.nowMs();
     const isOwn = found?.source === sourceId;
     const obstacle = found && !isOwn ? await obstacleOf(found, claimant, nowMs) : undefined;
     if (found !== undefined && obstacle !== undefined) {
-      reason = `another Prometheus (sidecar on ${JSON.stringify(found.host)}) has the external labels ${labelsText(labels)} in tenant ${tenant}, and ${obstacle}. Give each Prometheus its own global.external_labels; if this one replaces the other, stop that one's sidecar and delete ${key} in the bucket`;
-      return undefined;
+      const reason = `another Prometheus (sidecar on ${JSON.stringify(found.host)}) has the external labels ${labelsText(labels)} in tenant ${tenant}, and ${obstacle}. Give each Prometheus its own global.external_labels; if this one replaces the other, stop that one's sidecar and delete ${key} in the bucket`;
+      return { kind: "refused", reason };
     }
     const own = isOwn ? found : undefined;
     // This reads every meta.json, which is too slow to repeat for each upload.
@@ -60,7 +78,7 @@ export async function claimLabels(
     // It never goes back: our clock may be behind, or Prometheus may just have replaced its newest block.
     const shippedUntilMs = Math.max(own?.shipped_until_ms ?? 0, readMs);
     const dataSinceMs = own?.data_since_ms ?? shippedUntilMs;
-    return {
+    const claim: Claim = {
       version: 1,
       source: sourceId,
       host,
@@ -70,19 +88,12 @@ export async function claimLabels(
       data_since_ms: dataSinceMs,
       uploaded_until_ms: Math.max(found?.uploaded_until_ms ?? 0, dataSinceMs, uploadsUntilMs),
       shipped_until_ms: shippedUntilMs,
-      deleted_until_ms: own?.deleted_until_ms,
     };
-  });
-  if (claim === undefined) return { kind: "refused", reason };
-  const { shipped_until_ms: shippedUntilMs = 0, deleted_until_ms: deletedUntilMs = 0 } = claim;
-  return {
-    kind: "held",
-    claimedAtMs: claim.claimed_at_ms,
-    dataSinceMs: claim.data_since_ms,
-    shippedUntilMs,
-    // A deleted block may have been another writer's.
-    deletedUntilMs: Math.min(deletedUntilMs, shippedUntilMs),
-  };
+    if (await bucket.putIf(key, new TextEncoder().encode(JSON.stringify(claim)), etag)) {
+      return { kind: "held", claimedAtMs: claim.claimed_at_ms, dataSinceMs, shippedUntilMs };
+    }
+  }
+  throw new Error(`${key} in ${bucket.name} changed ${ATTEMPTS_MAX} times while it was written`);
 }
 
 async function obstacleOf(
@@ -93,4 +104,15 @@ async function obstacleOf(
   if (nowMs < expiresAtMs) return "its claim has not expired";
   if (untilMs === 0 || !(await claimant.hasSamplesBefore(untilMs))) return undefined;
   return `has uploaded samples until ${new Date(untilMs).toISOString()}, which overlap with this one's`;
+}
+
+async function readClaim(bucket: Bucket, key: string): Promise<Claim | undefined> {
+  const bytes = await bucket.get(key, CLAIM_BYTES_MAX);
+  if (bytes === undefined) return undefined;
+  try {
+    return claimFile.parse(JSON.parse(new TextDecoder().decode(bytes)));
+  } catch (cause) {
+    const message = `${key} in ${bucket.name} cannot be read; delete it if no other sidecar has these labels`;
+    throw new Error(`${message}: ${errorMessage(cause)}`, { cause });
+  }
 }

@@ -249,7 +249,7 @@ export class Sidecar {
       labels,
       claimedAtMs: held?.claimedAtMs ?? 0,
       isRefused: standing?.kind === "refused",
-      dataSinceMs: held ? Math.max(held.dataSinceMs, held.deletedUntilMs) : 0,
+      dataSinceMs: held?.dataSinceMs ?? 0,
       shippedUntilMs: Math.max(shippedUntilMs, held?.shippedUntilMs ?? 0),
       earlier: history.earlierThan(labelSet, held?.dataSinceMs ?? 0),
     };

@@ -3,8 +3,11 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import test from "node:test";
 import { readDeletions } from "../../src/blocks/deletions/deletions-store.ts";
-import { afterGaps, ClockGaps } from "../../src/compactor/deletion/clock-gaps.ts";
+import { afterGaps, ClockGaps, readGaps } from "../../src/compactor/deletion/clock-gaps.ts";
+import { readTenantDeletion } from "../../src/compactor/deletion/tenant-mark.ts";
+import { registerCompactorRoutes } from "../../src/compactor/routes.ts";
 import { text } from "../blocks/bucket-fixture.ts";
+import { newHttpFixture } from "../http/http-fixture.ts";
 import { SILENT } from "../testkit/loggers.ts";
 import { applyAction, writeTenantDeletion } from "../testkit/marks.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
@@ -16,15 +19,15 @@ const KEY = "__mimir_cluster/muninn-clock-gaps.json";
 const YEAR_MS = 365 * DAY_MS;
 const { signal } = new AbortController();
 
-/** Each returns whether it is still pending, and has this many hours. */
+/** Each returns its hours, and a check whether it is still pending. */
 const DELAYS = {
   "a block's mark": async (tenant: TestTenant, ulid: string) => {
     const mark = { kind: "mark", ulid, cause: { reason: "request" }, evidence: "" } as const;
-    await applyAction(tenant.bucket, TENANT, tenant.clock.nowMs(), mark);
+    await applyAction(tenant.bucket, TENANT, tenant.wallClock.nowMs(), mark);
     return [12, async () => (await tenant.blocks({ withMarked: true })).length > 0] as const;
   },
   "a tenant's mark": async (tenant: TestTenant) => {
-    await writeTenantDeletion(tenant.bucket, TENANT, { requestedAtMs: tenant.clock.nowMs() });
+    await writeTenantDeletion(tenant.bucket, TENANT, { requestedAtMs: tenant.wallClock.nowMs() });
     return [12, async () => (await tenant.blocks({ withMarked: true })).length > 0] as const;
   },
   "a series deletion": async (tenant: TestTenant) => {
@@ -66,6 +69,63 @@ for (const [what, begin] of Object.entries(DELAYS)) {
   }
 }
 
+for (const what of ["a block's mark", "a tenant's mark"] as const) {
+  for (const [how, [markedMs, ...later]] of Object.entries({
+    "was behind only while it was written": [-YEAR_MS, 0],
+    "took many small steps": Array.from({ length: 80 }, (_, step) => step * 600_000),
+  })) {
+    test(`${what} keeps its delay on the next compactor if the clock ${how}`, async () => {
+      const tenant = new TestTenant();
+      tenant.bucket = new MemoryBucket(tenant.wallClock);
+      tenant.skewMs = -2 * YEAR_MS;
+      const ulid = await uploadHours(tenant);
+      tenant.skewMs = 0;
+      const first = tenant.compactor();
+      await first.clean();
+      tenant.skewMs = markedMs ?? 0;
+      const [, isPending] = await DELAYS[what](tenant, ulid);
+      for (const skewMs of later) {
+        tenant.skewMs = skewMs;
+        await tenant.clock.advance(60_000);
+        await first.clean();
+      }
+      const pending = [];
+      for (const hours of [0, 10, 2]) {
+        await tenant.clock.advance(hours * HOUR_MS);
+        await tenant.compactor().clean();
+        pending.push(await isPending());
+      }
+      assert.deepEqual(pending, [true, true, false]);
+    });
+  }
+}
+
+test("a tenant is not deleted by a clock that has stepped back", async () => {
+  const tenant = new TestTenant();
+  tenant.bucket = new MemoryBucket(tenant.wallClock);
+  await uploadHours(tenant);
+  await tenant.compactor().clean();
+  const { server } = newHttpFixture();
+  const deps = { bucket: tenant.bucket, clock: tenant.wallClock, logger: SILENT };
+  server.routes((app) => registerCompactorRoutes(app, deps));
+  await using app = server.app;
+  const found = [];
+  for (const skewMs of [-DAY_MS, 0]) {
+    tenant.skewMs = skewMs;
+    const headers = { "x-scope-orgid": TENANT };
+    const { statusCode } = await app.inject({
+      method: "POST",
+      url: "/compactor/delete_tenant",
+      headers,
+    });
+    found.push([statusCode, (await readTenantDeletion(tenant.bucket, TENANT)) !== undefined]);
+  }
+  assert.deepEqual(found, [
+    [503, false],
+    [200, true],
+  ]);
+});
+
 test("a machine that runs five hours a day still deletes", async () => {
   const tenant = new TestTenant();
   tenant.options = { ...tenant.options, sharesBucketClock: true };
@@ -94,7 +154,7 @@ test("a gap ends where the clock steps back to, and their number is limited", as
   assert.ok(afterGaps(0, found) >= 300 * (DAY_MS - HOUR_MS));
 });
 
-test("version 1 is read, and a corrupt object restarts all delays", async () => {
+test("version 1 is read, and a corrupt or missing object restarts all delays", async () => {
   const bucket = new MemoryBucket();
   const nowMs = 1_700_090_000_000;
   const read = () => new ClockGaps(true, { bucket, logger: SILENT }).note(nowMs, 0, signal);
@@ -104,6 +164,10 @@ test("version 1 is read, and a corrupt object restarts all delays", async () => 
     await bucket.put(KEY, text(corrupt));
     for (let start = 0; start < 2; start++) assert.deepEqual(await read(), [[0, nowMs]]);
   }
+  await bucket.delete(KEY);
+  assert.deepEqual(await readGaps(bucket, true, nowMs), [[0, nowMs]]);
+  assert.deepEqual(await readGaps(bucket, false, nowMs), []);
+  assert.deepEqual(await read(), [[0, nowMs]]);
 });
 
 test("a failed write stops nothing and is repeated", async (t) => {

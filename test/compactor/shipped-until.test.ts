@@ -8,12 +8,10 @@ import {
   encodeBucketIndex,
   readBucketIndex,
 } from "../../src/blocks/bucket-index-json.ts";
-import { claimKey } from "../../src/blocks/sidecar-claim.ts";
 import { uploadEnds } from "../../src/blocks/upload-ends.ts";
 import { describeOutputs } from "../../src/compactor/jobs/outputs.ts";
 import { NO_EDITS } from "../../src/compactor/plan/edits.ts";
 import type { Job } from "../../src/compactor/plan/job.ts";
-import { labelSetId } from "../../src/rpc/sidecar.ts";
 import type { BlockMeta } from "../../src/tsdb/block/block-meta.ts";
 import { formatBlockMeta } from "../../src/tsdb/block/format-block-meta.ts";
 import { text, ulid } from "../blocks/bucket-fixture.ts";
@@ -21,6 +19,7 @@ import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { cutChunks } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
+import { uploadHours } from "./small-day.ts";
 import { settle } from "./stored-data.ts";
 
 const stats = { numSamples: 0, numSeries: 0, numChunks: 0 };
@@ -85,29 +84,43 @@ test("the end of a sidecar's uploads outlasts its blocks, restarts and wrong clo
   assert.deepEqual(await tenant.blocks({ withMarked: true }), []);
 });
 
-for (const claim of ["intact", "corrupt", "unreachable"]) {
-  test(`a sidecar's claim records the end of its newest block before that is deleted: it is ${claim}`, async (t) => {
-    const tenant = new TestTenant();
-    const series = [{ labels: { __name__: "up" }, chunks: cutChunks(columnsOf([[START_MS, 1]])) }];
-    await tenant.upload(series, { fromMs: 0, toMs: 2 * HOUR_MS }, { site: "eu" }, "sidecar");
-    const key = claimKey(TENANT, labelSetId({ site: "eu" }));
-    const stored = await readFile(new URL("../sidecar/testdata/claim-v1.json", import.meta.url));
-    await tenant.bucket.put(key, claim === "corrupt" ? text("{") : stored);
-    tenant.limits = { ...tenant.limits, compactorBlocksRetentionPeriodMs: DAY_MS };
-    const compactor = tenant.compactor();
-    if (claim === "unreachable") {
-      const putIf = t.mock.method(tenant.bucket, "putIf", () => Promise.reject(new Error("503")));
-      await settle(tenant, 11, compactor);
-      const index = await readBucketIndex(tenant.bucket, TENANT);
-      assert.equal(index?.updatedAtMs, tenant.clock.nowMs() - DAY_MS);
-      assert.equal((await tenant.blocks({ withMarked: true })).length, 1);
-      putIf.mock.restore();
-    }
-    await settle(tenant, 11, compactor);
-    assert.deepEqual(await tenant.blocks({ withMarked: true }), []);
-    const after = new TextDecoder().decode(await tenant.bucket.get(key, 1000));
-    if (claim === "corrupt") return assert.equal(after, "{");
-    const expected = { ...JSON.parse(String(stored)), deleted_until_ms: START_MS + 2 * HOUR_MS };
-    assert.deepEqual(JSON.parse(after), expected);
-  });
-}
+const ENDS = `${TENANT}/sidecar-uploads.json`;
+
+test("the end of deleted uploads outlasts the loss of the index or of its own object", async () => {
+  const tenant = new TestTenant();
+  const series = [{ labels: { __name__: "up" }, chunks: cutChunks(columnsOf([[START_MS, 1]])) }];
+  await tenant.upload(series, { fromMs: 0, toMs: 2 * HOUR_MS }, { site: "eu" }, "sidecar");
+  tenant.limits = { ...tenant.limits, compactorBlocksRetentionPeriodMs: DAY_MS };
+  await settle(tenant, 11);
+  assert.deepEqual(await tenant.blocks({ withMarked: true }), []);
+  const expected = [{ labels: { site: "eu" }, untilMs: START_MS + 2 * HOUR_MS }];
+  for (const key of [ENDS, `${TENANT}/bucket-index.json.gz`]) {
+    await tenant.bucket.delete(key);
+    await tenant.compactor().clean();
+    const nowMs = tenant.clock.nowMs();
+    const listed = await buildBucketIndex(tenant.bucket, TENANT, undefined, { nowMs });
+    assert.deepEqual(uploadEnds(listed.index), expected);
+    assert.deepEqual((await readBucketIndex(tenant.bucket, TENANT))?.markedUploads, expected);
+  }
+});
+
+test("a corrupt record of deleted uploads is kept and pauses deletion, until version 1 is restored", async () => {
+  const tenant = new TestTenant();
+  await uploadHours(tenant);
+  const compactor = tenant.compactor();
+  const clean = async (bytes: Uint8Array) => {
+    await tenant.bucket.put(ENDS, bytes);
+    await compactor.clean();
+    assert.deepEqual(await tenant.bucket.get(ENDS, 1000), bytes);
+    const index = must(await readBucketIndex(tenant.bucket, TENANT), "it was cleaned");
+    const doubts = compactor.status.deletions.flatMap((one) => one.doubts.map((d) => d.message));
+    return { ends: index.markedUploads, fault: index.uploadEndsFault, doubts };
+  };
+  const fault = `${ENDS} is corrupt or has an unknown version; restore or remove it`;
+  for (const corrupt of ["{", '{"version":2}']) {
+    assert.deepEqual(await clean(text(corrupt)), { ends: undefined, fault, doubts: [fault] });
+  }
+  const stored = await readFile(new URL("../sidecar/testdata/uploads-v1.json", import.meta.url));
+  const ends = [{ labels: { site: "eu" }, untilMs: 1_700_000_000_000 }];
+  assert.deepEqual(await clean(new Uint8Array(stored)), { ends, fault: undefined, doubts: [] });
+});

@@ -1,11 +1,7 @@
-import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
-import { test } from "node:test";
 import { Registry } from "prom-client";
 import { SeededRandom } from "../../src/base/random.ts";
 import { newUlid } from "../../src/base/ulid.ts";
-import { claimKey, recordDeletedUploads } from "../../src/blocks/sidecar-claim.ts";
-import { labelSetId, type SidecarSource } from "../../src/rpc/sidecar.ts";
+import { type SidecarSource } from "../../src/rpc/sidecar.ts";
 import { Sidecar } from "../../src/sidecar/sidecar.ts";
 import type {
   HttpAnswer,

@@ -1,28 +1,7 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
-import { Registry } from "prom-client";
-import { SeededRandom } from "../../src/base/random.ts";
-import { newUlid } from "../../src/base/ulid.ts";
-import { claimKey, recordDeletedUploads } from "../../src/blocks/sidecar-claim.ts";
-import { labelSetId, type SidecarSource } from "../../src/rpc/sidecar.ts";
-import { Sidecar } from "../../src/sidecar/sidecar.ts";
-import type {
-  HttpAnswer,
-  HttpByteClient,
-  HttpBytes,
-  HttpClient,
-  HttpRequest,
-} from "../../src/sys/http-client.ts";
-import { parseBlockMeta } from "../../src/tsdb/block/block-meta-json.ts";
-import { writeBlock } from "../../src/tsdb/block/block-writer.ts";
-import { MemoryLogger } from "../testkit/loggers.ts";
-import { MemoryBucket } from "../testkit/memory-bucket.ts";
-import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
-import { cutChunks } from "../testkit/series-set.ts";
-import { seriesSource } from "../testkit/series-source.ts";
-import { TestClock } from "../testkit/test-clock.ts";
-import { columnsOf } from "../testkit/xor.ts";
+import { labelSetId } from "../../src/rpc/sidecar.ts";
 import { DIRECTORY, HOUR_MS, newFixture } from "./fixture.ts";
 
 test("blocks go up with the external labels, once, and the list is that of Thanos", async () => {
@@ -359,23 +338,4 @@ test("the record of label sets of format version 1 is read", async () => {
   await files.writeFileAtomic(`${DIRECTORY}/muninn.labels.json`, fixture);
   await newSidecar().ship();
   assert.deepEqual(published.at(-1)?.earlier, { labelSet: "0".repeat(32), untilMs: 7_200_000 });
-});
-
-test("Prometheus is not read in place of deleted uploads, also after a restart", async () => {
-  const { bucket, published, newSidecar, cut } = newFixture();
-  const sidecar = newSidecar();
-  await cut([], 4);
-  await sidecar.ship();
-  const key = claimKey("team-a", published.at(-1)?.labelSet ?? "");
-  for (const [deletedHours, hours, shipping] of [
-    [2, 2, sidecar],
-    [1, 2, newSidecar()],
-    // Another writer's block ends later than its own uploads.
-    [6, 4, newSidecar()],
-  ] as const) {
-    await recordDeletedUploads(bucket, key, deletedHours * HOUR_MS);
-    await shipping.ship();
-    const { dataSinceMs, earlier } = published.at(-1) ?? {};
-    assert.deepEqual([dataSinceMs, earlier], [hours * HOUR_MS, undefined]);
-  }
 });

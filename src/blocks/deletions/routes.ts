@@ -11,8 +11,7 @@ import type { Limits } from "../../model/limits.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import { quoteGo } from "../../promql/syntax/go-text.ts";
 import { parseSeriesSelector } from "../../promql/syntax/series-selector.ts";
-import { checkedNowMs, STEP_BACK_MS } from "../bucket-time.ts";
-import { bucketIndexFile } from "../layout.ts";
+import { checkedNowMs, checkNotBehind } from "../bucket-time.ts";
 import { changeDeletions } from "./deletions-store.ts";
 import type { KnownDeletions } from "./known-deletions.ts";
 import type { SeriesDeletion } from "./series-deletions.ts";
@@ -70,7 +69,9 @@ async function deleteSeries(
   const { tenant } = request;
   const nowMs = await checkedNowMs(deps);
   const wish = { id: newUlid(nowMs, random), requestedAtMs: nowMs, ...wishOf(request, nowMs) };
-  if (wish.maxTimeMs === nowMs) await checkNotBehind(bucket, tenant, nowMs);
+  // A request ends now at the latest, so with a clock that is behind it would leave the newest samples.
+  if (wish.maxTimeMs === nowMs)
+    await checkNotBehind(bucket, tenant, nowMs, " or give an earlier end");
   // All of it is still to come.
   if (wish.minTimeMs > wish.maxTimeMs) return;
   const all = await changeDeletions(bucket, tenant, (pending) => {
@@ -84,18 +85,6 @@ async function deleteSeries(
   logger.info(
     { user: tenant, deletion: wish.id, selectors: wish.selectors, maxTimeMs: wish.maxTimeMs },
     "series marked for deletion",
-  );
-}
-
-/** A request ends now at the latest, so with a clock that is behind it would leave the newest samples. */
-async function checkNotBehind(bucket: Bucket, tenant: string, nowMs: number): Promise<void> {
-  const key = bucketIndexFile(tenant);
-  const writtenMs = (await bucket.attributes(key))?.modifiedMs ?? 0;
-  if (writtenMs <= nowMs + STEP_BACK_MS) return;
-  const [written, now] = [writtenMs, nowMs].map((ms) => new Date(ms).toJSON());
-  throw new OpError(
-    "clock-stepped-back",
-    `the bucket's clock has stepped back: ${key} was written at ${written}, and it is now ${now}. Nothing was deleted. Correct the clock, or if it is right, wait for the compactor's next cleanup or give an earlier end`,
   );
 }
 

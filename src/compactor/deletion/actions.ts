@@ -1,6 +1,5 @@
 /** What the planner decides and the executor does. */
 import type { ListedBlock } from "../../blocks/block-listing.ts";
-import type { UploadEnd } from "../../blocks/bucket-index.ts";
 import type { DeletionMark, MarkCause } from "../../blocks/deletion-mark.ts";
 import type { SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
 import type { NoCompactReason } from "../../blocks/marks.ts";
@@ -36,7 +35,7 @@ export interface DeleteAction extends OnBlock {
 
 /** Brings a block's marks in line with the block and with each other. */
 export type RepairAction =
-  /** Stores a mark that is only in `markers/` beside the block. */
+  /** Stores a mark beside the block, which starts its delay again: it is only in `markers/`, or backdated. */
   | (Omit<DeleteAction, "kind" | "after"> & { readonly kind: "copy-mark" })
   | (OnBlock & { readonly kind: "remove-stray-mark" })
   | (OnBlock & { readonly kind: "allow-compaction" });
@@ -44,7 +43,7 @@ export type RepairAction =
 export type BlockAction = MarkAction | UnmarkAction | DeleteAction;
 
 export type TenantAction = { readonly requestedAtMs: number; readonly evidence: string } & (
-  | { readonly kind: "mark-tenant" | "unmark-tenant" }
+  | { readonly kind: "mark-tenant" | "renew-tenant-mark" | "unmark-tenant" }
   /** Deletes these blocks and our other objects, except the tenant's mark. */
   | {
       readonly kind: "purge-tenant";
@@ -75,8 +74,6 @@ export type Action =
   | (OnBlock & { readonly kind: "end-upload" })
   /** Deletes the tenant's record of metric usage if it was last written before this time. */
   | { readonly kind: "expire-usage"; readonly beforeMs: number }
-  /** Tells sidecars that Prometheus must not be read in place of blocks that are about to be deleted. */
-  | { readonly kind: "record-upload-ends"; readonly ends: readonly UploadEnd[] }
   /** For those that are dated in the future (misdated.ts). */
   | { readonly kind: "redate-deletions"; readonly deletions: readonly SeriesDeletion[] }
   | { readonly kind: "finish-deletions"; readonly deletions: readonly SeriesDeletion[] };

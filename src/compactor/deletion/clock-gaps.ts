@@ -10,7 +10,9 @@ import type { Bucket } from "../../objstore/bucket.ts";
 const KEY = "__mimir_cluster/muninn-clock-gaps.json";
 const BYTES_MAX = 65_536;
 const GAPS_MAX = 200;
-const GAP_MS_MIN = 30 * 60_000;
+/** Longer than a reading of the clock takes. */
+const JUMP_MS_MIN = 2 * 60_000;
+const DOWNTIME_MS_MIN = 30 * 60_000;
 const HEARTBEAT_MS = 10 * 60_000;
 
 const gapsFile = z.object({
@@ -18,6 +20,8 @@ const gapsFile = z.object({
   seen_at_ms: z.number(),
   gaps: z.array(z.tuple([z.number(), z.number()])),
 });
+
+type Stored = z.infer<typeof gapsFile> | "corrupt" | undefined;
 
 export type Gap = readonly [fromMs: number, toMs: number];
 
@@ -50,27 +54,28 @@ export class ClockGaps {
   /** Takes a reading of both clocks, and returns all gaps up to it. Rejects if the stored ones cannot be fetched. */
   async note(nowMs: number, monotonicMs: number, signal: AbortSignal): Promise<readonly Gap[]> {
     const { bucket, logger } = this.#deps;
-    const stored = await this.#read(signal);
+    const stored = await readStored(bucket, signal);
     const seenAtMs = stored === "corrupt" ? undefined : stored?.seen_at_ms;
-    let expectedMs = (this.#isClockShared ? seenAtMs : undefined) ?? nowMs;
-    if (this.#offsetMs !== undefined) expectedMs = Math.floor(this.#offsetMs + monotonicMs);
+    const offsetMs = this.#offsetMs;
     this.#offsetMs = nowMs - monotonicMs;
-    const found: Gap[] = stored === "corrupt" ? [[0, nowMs]] : [];
-    if (stored === "corrupt") logger.warn({ key: KEY }, "corrupt object: deletion delays restart");
-    if (nowMs - expectedMs >= GAP_MS_MIN) {
-      found.push([expectedMs, nowMs]);
+    const found = offsetMs === undefined ? gapsAtStart(stored, this.#isClockShared, nowMs) : [];
+    const expectedMs = offsetMs === undefined ? nowMs : Math.floor(offsetMs + monotonicMs);
+    if (nowMs - expectedMs >= JUMP_MS_MIN) found.push([expectedMs, nowMs]);
+    for (const [fromMs, toMs] of found.filter(([fromMs]) => fromMs > 0)) {
       logger.info(
-        { fromMs: expectedMs, toMs: nowMs },
+        { fromMs, toMs },
         "downtime or a clock jump does not count towards deletion delays",
       );
     }
+    if (stored === "corrupt") found.push([0, nowMs]);
+    if (stored === "corrupt") logger.warn({ key: KEY }, "corrupt object: deletion delays restart");
     const before = typeof stored === "object" ? stored.gaps : [];
     const gaps = union([...before, ...this.#gaps, ...found], nowMs);
     this.#gaps = gaps;
     const isDue = this.#isClockShared && Math.abs(nowMs - (seenAtMs ?? -Infinity)) >= HEARTBEAT_MS;
     if (isDue || JSON.stringify(gaps) !== JSON.stringify(before)) {
       const text = JSON.stringify({ version: 1, seen_at_ms: nowMs, gaps });
-      // A full disk must not stop deletion. The next reading repeats a write that failed or was overwritten.
+      // The next reading repeats a write that failed or was overwritten.
       await bucket.put(KEY, new TextEncoder().encode(text), signal).catch((err: unknown) => {
         signal.throwIfAborted();
         logger.warn({ key: KEY, err }, "failed to store the gaps of the clock");
@@ -78,17 +83,34 @@ export class ClockGaps {
     }
     return gaps;
   }
+}
 
-  async #read(signal: AbortSignal): Promise<z.infer<typeof gapsFile> | "corrupt" | undefined> {
-    try {
-      const bytes = await this.#deps.bucket.get(KEY, BYTES_MAX, signal);
-      if (bytes === undefined) return undefined;
-      return gapsFile.safeParse(JSON.parse(new TextDecoder().decode(bytes))).data ?? "corrupt";
-    } catch (error) {
-      const isTooLarge = error instanceof OpError && error.code === "object-too-large";
-      if (isTooLarge || error instanceof SyntaxError) return "corrupt";
-      throw error;
-    }
+/** Those of a compactor that starts now. Writes nothing. */
+export async function readGaps(
+  bucket: Bucket,
+  isClockShared: boolean,
+  nowMs: number,
+): Promise<Gap[]> {
+  const stored = await readStored(bucket);
+  const before = typeof stored === "object" ? stored.gaps : [];
+  return union([...before, ...gapsAtStart(stored, isClockShared, nowMs)], nowMs);
+}
+
+function gapsAtStart(stored: Stored, isClockShared: boolean, nowMs: number): Gap[] {
+  if (stored === "corrupt") return [[0, nowMs]];
+  const seenAtMs = stored?.seen_at_ms ?? 0;
+  return isClockShared && nowMs - seenAtMs >= DOWNTIME_MS_MIN ? [[seenAtMs, nowMs]] : [];
+}
+
+async function readStored(bucket: Bucket, signal?: AbortSignal): Promise<Stored> {
+  try {
+    const bytes = await bucket.get(KEY, BYTES_MAX, signal);
+    if (bytes === undefined) return undefined;
+    return gapsFile.safeParse(JSON.parse(new TextDecoder().decode(bytes))).data ?? "corrupt";
+  } catch (error) {
+    const isTooLarge = error instanceof OpError && error.code === "object-too-large";
+    if (isTooLarge || error instanceof SyntaxError) return "corrupt";
+    throw error;
   }
 }
 

@@ -27,9 +27,7 @@ import {
   VALIDATION_FILE,
 } from "../../blocks/layout.ts";
 import { encodeNoCompactMark, encodeNoDownsampleMark } from "../../blocks/marks.ts";
-import { claimKey, recordDeletedUploads } from "../../blocks/sidecar-claim.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
-import { labelSetId } from "../../rpc/sidecar.ts";
 import type { CompactorMetrics } from "../metrics.ts";
 import type { Action, DeleteAction, TenantAction } from "./actions.ts";
 import { redated } from "./misdated.ts";
@@ -75,12 +73,6 @@ export class Executor {
         all.map((one) => (ids.includes(one.id) ? redated(one, bucketNowMs) : one)),
       );
       logger.warn({ user: tenant, deletions: ids }, "series deletions are dated in the future");
-      return true;
-    }
-    if (action.kind === "record-upload-ends") {
-      for (const { labels, untilMs } of action.ends) {
-        await recordDeletedUploads(bucket, claimKey(tenant, labelSetId(labels)), untilMs);
-      }
       return true;
     }
     if (action.kind === "expire-usage") {
@@ -193,6 +185,10 @@ export class Executor {
     switch (action.kind) {
       case "mark-tenant":
         await bucket.put(key, encodeTenantDeletion({ requestedAtMs }));
+        logger.warn(about, "tenant marked for deletion");
+        return true;
+      case "renew-tenant-mark":
+        if (!(await changeMark({ requestedAtMs }))) return false;
         logger.warn(about, "tenant marked for deletion");
         return true;
       case "unmark-tenant": {

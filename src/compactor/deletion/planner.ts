@@ -3,7 +3,7 @@
  * go in, and actions with their reason and evidence come out. `executor.ts` carries them out.
  */
 import { maxOf, minOf, pushAll } from "../../base/arrays.ts";
-import { filesId, type ListedBlock, type TenantListing } from "../../blocks/block-listing.ts";
+import { filesId, type ListedBlock } from "../../blocks/block-listing.ts";
 import type { EmptiedBlock, PartialBlock } from "../../blocks/bucket-index.ts";
 import { contentsOf } from "../../blocks/content.ts";
 import { type Expiration, NO_EDITS_APPLIED } from "../../blocks/deletion-mark.ts";
@@ -25,14 +25,12 @@ import type {
   MarkAction,
   PendingDeletion,
   RepairAction,
-  TenantAction,
   UnmarkAction,
 } from "./actions.ts";
 import { CLOCK_TOLERANCE_MS, type Times } from "./clock-check.ts";
 import { afterGaps } from "./clock-gaps.ts";
 import { isEmptied, MarkReview } from "./mark-review.ts";
 import { newlyMisdated } from "./misdated.ts";
-import type { StoredTenantDeletion } from "./tenant-mark.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -178,60 +176,6 @@ export function planReplacement(
   });
 }
 
-export interface TenantDeletionPlan extends Pick<DeletionPlan, "pending" | "doubts"> {
-  readonly action?: TenantAction;
-}
-
-/** For a tenant that has a deletion mark. */
-export function planTenantDeletion(
-  mark: StoredTenantDeletion | "unreadable",
-  listing: TenantListing,
-  options: CompactorOptions,
-  times: Times,
-): TenantDeletionPlan {
-  if (mark === "unreadable") {
-    const message =
-      "markers/tenant-deletion-mark.json is corrupt: request the deletion again, or remove the mark with muninn tool bucket restore";
-    return { pending: [], doubts: [{ reason: "tenant-mark", message }] };
-  }
-  const { requestedAtMs, finishedAtMs, modifiedMs } = mark;
-  const evidence = `the deletion of the tenant was requested at ${timeText(requestedAtMs)}`;
-  const blocks = [...listing.blocks.values()];
-  const isOver = finishedAtMs !== undefined && blocks.length === 0;
-  let delayMs = isOver ? options.tenantCleanupDelayMs : 0;
-  if (finishedAtMs === undefined && blocks.length > 0) delayMs = options.deletionDelayMs;
-  const isAhead = times.doubt === undefined && isOfTheFuture({ timeMs: 0, modifiedMs }, times);
-  if (isAhead && finishedAtMs === undefined) {
-    return { action: { kind: "mark-tenant", requestedAtMs, evidence }, pending: [], doubts: [] };
-  }
-  // A purge writes the mark again too.
-  const dueAtMs = isAhead ? 0 : modifiedMs + delayMs;
-  const heldBy = times.doubt ?? startupHold(options, times);
-  if (heldBy === undefined && dueAtMs <= (times.bucketNowMs ?? 0)) {
-    const action: TenantAction =
-      isOver && !isAhead
-        ? { kind: "release-tenant", requestedAtMs, evidence }
-        : {
-            kind: "purge-tenant",
-            requestedAtMs,
-            evidence,
-            blocks: [...listing.blocks.keys()],
-            brokenLinks: listing.brokenKeys,
-          };
-    return { action, pending: [], doubts: [] };
-  }
-  const common = {
-    reason: "tenant-deleted",
-    evidence,
-    dueAtMs,
-    ...(heldBy && { heldBy }),
-  } as const;
-  return {
-    pending: blocks.map((block) => ({ ...common, ulid: block.ulid, sizeBytes: sizeOf(block) })),
-    doubts: times.doubt === undefined ? [] : [{ reason: "clock", message: times.doubt }],
-  };
-}
-
 function doubtsOf(inventory: Inventory, settings: DeletionSettings, times: Times): Doubt[] {
   const { unmeasured } = inventory;
   const [first] = unmeasured;
@@ -337,7 +281,7 @@ function abandonedMarks(
 }
 
 /** Written with a wrong clock. It is written again, or its delay would never end. */
-function isOfTheFuture(
+export function isOfTheFuture(
   { timeMs, modifiedMs }: Pick<StoredMark, "timeMs" | "modifiedMs">,
   { nowMs }: Times,
 ): boolean {
@@ -425,10 +369,11 @@ function schedule(
       (dueAtMs <= nowMs ? startupHold(options, times) : undefined);
     const isDue =
       dueAtMs <= nowMs && heldBy === undefined && before.length === 0 && !isNew.has(ulid);
-    if (isDue && isWhole && !block.files.has(DELETION_MARK_FILE)) {
-      // A mark in `markers/` alone may be that of an earlier copy of the block.
+    // A mark in `markers/` alone may be that of an earlier copy of the block.
+    const isUnproved = isDue && isWhole && !block.files.has(DELETION_MARK_FILE);
+    if (isUnproved || (mark.isBackdated === true && times.doubt === undefined)) {
       repairs.push({ kind: "copy-mark", ulid, evidence, listed: block, mark });
-      pending.set(ulid, { ...own, dueAtMs: nowMs + delayMs });
+      pending.set(ulid, { ...own, dueAtMs: nowMs + delayMs, ...(heldBy && { heldBy }) });
       return pending.get(ulid);
     }
     if (isDue) deletes.push({ kind: "delete", ulid, evidence, listed: block, mark, after });
@@ -463,7 +408,7 @@ function emptiedBlocks(
 }
 
 /** A machine can start with a wrong clock that a bucket on its own disk confirms. */
-function startupHold(
+export function startupHold(
   { deleteUptimeMinMs }: CompactorOptions,
   { uptimeMs }: Times,
 ): string | undefined {
@@ -489,10 +434,10 @@ function expirationOf({ cause }: StoredMark): Expiration | undefined {
   return "expiration" in cause ? cause.expiration : undefined;
 }
 
-function sizeOf({ files }: ListedBlock): number {
+export function sizeOf({ files }: ListedBlock): number {
   return files.values().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
 }
 
-function timeText(timeMs: number): string {
+export function timeText(timeMs: number): string {
   return new Date(timeMs).toJSON() ?? `${timeMs} ms`;
 }

@@ -185,6 +185,17 @@ test("Prometheus is not read for the time of blocks that are hidden or deleted",
   assert.deepEqual(Object.fromEntries(fixture.asked), { hidden: 6, deleted: 7, ahead: 20 });
 });
 
+test("a query warns if it reads old samples from Prometheus while the end of deleted uploads is unknown", async () => {
+  const fixture = new Fixture();
+  fixture.add("eu", "eu");
+  fixture.addBlock("eu", 20);
+  fixture.more = { uploadEndsFault: "it is corrupt" };
+  const warningsSince = async (hours: number) =>
+    (await fixture.select({ minTimeMs: fixture.ago(hours) })).warnings;
+  assert.equal(await warningsSince(5), "deleted series may be included: it is corrupt");
+  assert.equal(await warningsSince(3), undefined);
+});
+
 test("recent uploads under earlier labels count once, and queries warn until they are indexed", async () => {
   const fixture = new Fixture();
   const earlier = { labelSet: labelSetId({ cluster: "eu" }), untilMs: fixture.ago(2) };

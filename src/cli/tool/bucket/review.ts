@@ -1,5 +1,6 @@
 import { compactorOptions } from "../../../app/compactor-options.ts";
 import type { Clock } from "../../../base/clock.ts";
+import { readGaps } from "../../../compactor/deletion/clock-gaps.ts";
 import { Inventories } from "../../../compactor/inventory.ts";
 import { COMPACTOR_DEFAULTS, type CompactorOptions } from "../../../compactor/options.ts";
 import { type Review, reviewTenant } from "../../../compactor/review.ts";
@@ -17,6 +18,7 @@ export function review(
     nowMs: clock.nowMs(),
     bucketNowMs: clock.nowMs(),
     uptimeMs: Infinity,
+    gaps: await readGaps(bucket, options.sharesBucketClock, clock.nowMs()),
   });
   const deps = {
     bucket,

@@ -1,0 +1,66 @@
+/** The planner's part for a tenant that is being deleted. */
+import type { TenantListing } from "../../blocks/block-listing.ts";
+import type { CompactorOptions } from "../options.ts";
+import type { TenantAction } from "./actions.ts";
+import type { Times } from "./clock-check.ts";
+import type { Dated } from "./mark-ages.ts";
+import { type DeletionPlan, isOfTheFuture, sizeOf, startupHold, timeText } from "./planner.ts";
+import type { StoredTenantDeletion } from "./tenant-mark.ts";
+
+export interface TenantDeletionPlan extends Pick<DeletionPlan, "pending" | "doubts"> {
+  readonly action?: TenantAction;
+}
+
+export function planTenantDeletion(
+  mark: Dated<StoredTenantDeletion> | "unreadable",
+  listing: TenantListing,
+  options: CompactorOptions,
+  times: Times,
+): TenantDeletionPlan {
+  if (mark === "unreadable") {
+    const message =
+      "markers/tenant-deletion-mark.json is corrupt: request the deletion again, or remove the mark with muninn tool bucket restore";
+    return { pending: [], doubts: [{ reason: "tenant-mark", message }] };
+  }
+  const { requestedAtMs, finishedAtMs, modifiedMs } = mark;
+  const evidence = `the deletion of the tenant was requested at ${timeText(requestedAtMs)}`;
+  const blocks = [...listing.blocks.values()];
+  const isOver = finishedAtMs !== undefined && blocks.length === 0;
+  let delayMs = isOver ? options.tenantCleanupDelayMs : 0;
+  if (finishedAtMs === undefined && blocks.length > 0) delayMs = options.deletionDelayMs;
+  const isAhead = times.doubt === undefined && isOfTheFuture({ timeMs: 0, modifiedMs }, times);
+  const isBackdated = times.doubt === undefined && mark.isBackdated === true;
+  if ((isAhead || isBackdated) && finishedAtMs === undefined) {
+    return {
+      action: { kind: "renew-tenant-mark", requestedAtMs, evidence },
+      pending: [],
+      doubts: [],
+    };
+  }
+  // A purge writes the mark again too.
+  const dueAtMs = isAhead ? 0 : modifiedMs + delayMs;
+  const heldBy = times.doubt ?? startupHold(options, times);
+  if (heldBy === undefined && dueAtMs <= (times.bucketNowMs ?? 0)) {
+    const action: TenantAction =
+      isOver && !isAhead
+        ? { kind: "release-tenant", requestedAtMs, evidence }
+        : {
+            kind: "purge-tenant",
+            requestedAtMs,
+            evidence,
+            blocks: [...listing.blocks.keys()],
+            brokenLinks: listing.brokenKeys,
+          };
+    return { action, pending: [], doubts: [] };
+  }
+  const common = {
+    reason: "tenant-deleted",
+    evidence,
+    dueAtMs,
+    ...(heldBy && { heldBy }),
+  } as const;
+  return {
+    pending: blocks.map((block) => ({ ...common, ulid: block.ulid, sizeBytes: sizeOf(block) })),
+    doubts: times.doubt === undefined ? [] : [{ reason: "clock", message: times.doubt }],
+  };
+}
