@@ -13,20 +13,26 @@ import { maxOf, minOf } from "../base/arrays.ts";
 import { every } from "../base/clock.ts";
 import type { GroupProgress } from "../rpc/ruler.ts";
 import { takeNotifications } from "./due-alerts.ts";
-import { Gaps } from "./eval/gaps.ts";
 import { type Attempt, CATCH_UP_BUDGET_MS, GroupEvaluator } from "./eval/group-evaluator.ts";
 import { gapsByName, type RuleState } from "./eval/rule-state.ts";
 import { outageOf } from "./eval/stored-alerts.ts";
 import { GroupReport } from "./group-report.ts";
 import { followLastOwner, type OwnerTimes } from "./last-owner.ts";
 import type { GroupCounts } from "./metrics.ts";
+import type { Pause } from "./pause-watch.ts";
 import { evaluationTimeMs, type GroupPlan, hasSameSchedule } from "./plan.ts";
 import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
 import { SharedAlerts } from "./shared-alerts.ts";
 import type { Found } from "./state-reader.ts";
 import type { Progress, Reached } from "./store/state-format.ts";
 import { CLOCK_BEHIND_MS_MAX, FLUSH_MS } from "./store/state-store.ts";
-import { allowForUnread, endProvisionalRun, mayHaveAlertState, takeOver } from "./takeover.ts";
+import {
+  allowForPause,
+  allowForUnread,
+  endProvisionalRun,
+  mayHaveAlertState,
+  takeOver,
+} from "./takeover.ts";
 
 /** How long after its time a failed rule is retried while the group's other rules wait. */
 const RETRY_BUDGET_MS = 15_000;
@@ -165,9 +171,10 @@ export class GroupRunner {
   }
 
   async #run(progress: Promise<Progress>): Promise<void> {
-    const { clock } = this.#deps;
+    const { clock, pauses } = this.#deps;
     const { signal } = this.#stopped;
     const [startMs, ownedMs] = [clock.monotonicMs(), clock.nowMs()];
+    let pause = pauses.latest;
     const readAlerts = async (read: Progress) =>
       mayHaveAlertState(this.evaluator.plan, read, clock.nowMs())
         ? await this.#shared.read()
@@ -181,8 +188,11 @@ export class GroupRunner {
     impatient.cancel();
     if (hasRun) this.#notify();
     while (!signal.aborted) {
-      await this.#deps.pauses.check();
+      await pauses.check();
       if (signal.aborted) return;
+      if (pauses.latest !== pause)
+        allowForPause(this.evaluator, pauses.latest as Pause, this.#options);
+      pause = pauses.latest;
       if (this.#provisional?.found !== undefined) {
         await this.#recover(this.#provisional.found, startMs);
         continue;
@@ -332,13 +342,7 @@ export class GroupRunner {
       this.#report.onClockSetBack();
       this.#abandonedMs = -Infinity;
       this.#takenOverMs = latestMs;
-      for (const state of rules) {
-        state.replayTo(Infinity);
-        state.alertsAtMs = state.furthestMs = state.failedWriteMs = -Infinity;
-        state.replacedUntilMs = -Infinity;
-        if (state.rule.kind === "alert") state.repeatsUntilMs = -Infinity;
-        state.gaps = new Gaps();
-      }
+      for (const state of rules) state.forgetTimes();
     }
     const nextMs = evaluationTimeMs(plan, this.#doneMs) + intervalMs;
     // Time that storage takes to fail does not make a group slow.
@@ -453,7 +457,15 @@ export class GroupRunner {
     const { limit, offsetMs = 0, intervalMs, sampleMs } = this.#progressPlan;
     const hasAlerts = intervalMs !== undefined && rules.some(({ rule }) => rule.kind === "alert");
     const gaps = gapsByName(rules);
-    const reached = { timeMs, limit, offsetMs, sampleMs, gaps, ...(hasAlerts && { intervalMs }) };
+    const reached = {
+      timeMs,
+      limit,
+      offsetMs,
+      sampleMs,
+      alertsMs: this.#shared.writtenMs,
+      gaps,
+      ...(hasAlerts && { intervalMs }),
+    };
     this.#deps.state.setProgress(id, { ...reached, ...(isInOutage && { isInOutage }) });
   }
 

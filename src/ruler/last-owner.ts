@@ -61,11 +61,14 @@ export async function followLastOwner(
     io.inTurn(plan.stored.tenant, signal, work, false).catch(() => undefined);
   for (const state of rules) {
     const { rule, backlog, alertsAtMs, provisional } = state;
+    // The stored alerts are older than the progress says.
+    const isReplaced = state.recallSinceMs === alertsAtMs;
     if (rule.kind === "record") {
       const isUnsure = whole !== undefined && (isUnread || backlog.outage !== undefined);
       if (isUnsure) await inTurn(() => followRecords(state));
-    } else if (whole !== undefined || backlog.outage !== undefined) {
-      const knownMs = Math.max(sinceMs, alertsAtMs, provisional?.alertsAtMs ?? sinceMs);
+    } else if (whole !== undefined || backlog.outage !== undefined || isReplaced) {
+      const doneUntilMs = isReplaced ? oldestMs : sinceMs;
+      const knownMs = Math.max(doneUntilMs, alertsAtMs, provisional?.alertsAtMs ?? doneUntilMs);
       state.recallSinceMs = whole !== undefined && alerts === undefined ? oldestMs : knownMs;
       await inTurn(() => recallAlerts(context, plan, state));
     }

@@ -1,12 +1,21 @@
 /** Notices that the process was paused for so long that other rulers may have taken over. */
 import type { Clock, Timer } from "../base/clock.ts";
+import { senderWaitMs } from "./eval/backlog.ts";
 
 /** Gossip takes longer to declare a member dead. */
 export const PAUSE_MS = 4_000;
 /** Rules go on without the bucket. */
 export const RECOVERY_WAIT_MS = 10_000;
 
+/** By the wall clock. */
+export interface Pause {
+  readonly fromMs: number;
+  readonly untilMs: number;
+}
+
 export class PauseWatch {
+  /** Includes earlier ones whose backlog senders cannot have delivered in between. */
+  latest: Pause | undefined;
   readonly #clock: Clock;
   readonly #recover: () => Promise<unknown>;
   #last = { monotonicMs: Infinity, nowMs: Infinity };
@@ -30,7 +39,12 @@ export class PauseWatch {
     // The monotonic clock may stand still while a machine is suspended.
     const elapsedMs = Math.max(monotonicMs - this.#last.monotonicMs, nowMs - this.#last.nowMs);
     this.#last = { monotonicMs, nowMs };
-    return elapsedMs < PAUSE_MS ? this.#wait?.promise : this.#begin();
+    if (elapsedMs < PAUSE_MS) return this.#wait?.promise;
+    const [before, fromMs] = [this.latest, nowMs - Math.ceil(elapsedMs)];
+    const isJoined =
+      before && fromMs - before.untilMs < senderWaitMs(before.untilMs - before.fromMs, Infinity);
+    this.latest = { fromMs: isJoined ? Math.min(fromMs, before.fromMs) : fromMs, untilMs: nowMs };
+    return this.#begin();
   }
 
   /** Also for an absence that the clock does not show, such as a network partition. */

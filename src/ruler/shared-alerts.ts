@@ -29,6 +29,8 @@ const BACKOFF = 4;
 type Dependencies = Pick<RunnerDependencies, "state" | "clock">;
 
 export class SharedAlerts {
+  /** The time of the alerts that this ruler last wrote. Undefined: it has written none, or deleted them. */
+  writtenMs: number | undefined;
   readonly #evaluator: GroupEvaluator;
   readonly #deps: Dependencies;
   readonly #signal: AbortSignal;
@@ -170,6 +172,7 @@ export class SharedAlerts {
         return false;
       }
       this.#knownTimes = timesOf(alerts);
+      this.writtenMs = alerts?.evaluatedAtMs;
     }
     this.#stored = { version, atMs: timeMs, hasAlerts: alerts !== undefined };
     return true;

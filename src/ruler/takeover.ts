@@ -1,8 +1,10 @@
 /** Where a group continues, by the state that its last owner has left (docs/ruler.md#failures). */
+import { outlastsOffset } from "./eval/backlog.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { mergeStored } from "./eval/provisional-run.ts";
 import { RuleState } from "./eval/rule-state.ts";
 import { restoreAlerts, restoreProvisional } from "./eval/stored-alerts.ts";
+import type { Pause } from "./pause-watch.ts";
 import { evaluationTimeMs, type FormerSchedule, type GroupPlan, phaseOf } from "./plan.ts";
 import type { RunnerOptions } from "./runner-types.ts";
 import { REWRITE_MS } from "./shared-alerts.ts";
@@ -29,7 +31,25 @@ export function mayHaveAlertState(plan: GroupPlan, progress: Progress, nowMs: nu
 
 /** Whether a hand-over does not explain the time since the evaluation at `doneMs`. */
 export function isDowntime(plan: GroupPlan, doneMs: number, ownedMs: number): boolean {
-  return ownedMs - doneMs - plan.intervalMs > plan.offsetMs + OUTAGE_MS;
+  const overdueMs = ownedMs - doneMs - plan.intervalMs;
+  return overdueMs > OUTAGE_MS && outlastsOffset(overdueMs, plan.offsetMs);
+}
+
+/** Ingesters may have been paused with the ruler, so a long pause is a downtime. */
+export function allowForPause(
+  { plan, rules, writer }: GroupEvaluator,
+  { fromMs, untilMs }: Pause,
+  { forGracePeriodMs }: RunnerOptions,
+): void {
+  if (!outlastsOffset(untilMs - fromMs, plan.offsetMs)) return;
+  writer.writableSinceMs = Infinity;
+  for (const { backlog } of rules) {
+    const sinceMs = Math.min(
+      fromMs,
+      backlog.outage?.sinceMs ?? backlog.undeliveredSinceMs ?? fromMs,
+    );
+    backlog.inherit(backlog.outage?.kind ?? "unreadable", sinceMs, untilMs + forGracePeriodMs);
+  }
 }
 
 /** Gives the rules the stored state. Returns the time after which they continue, if the group has run before. */
@@ -60,7 +80,14 @@ export function takeOver(
   const doneMs = Math.min(progressMs ?? lastMs, lastMs);
   for (const one of evaluator.rules) one.rewind();
   // Without stored alerts, the series ALERTS_FOR_STATE has the last word.
-  if (isCurrent) restoreAlerts(evaluator.rules, alerts, lastMs, evaluator.alertsLastMs);
+  // The late write of a paused or cut-off ruler may have replaced newer ones.
+  const isReplaced = isCurrent && storedMs < Math.min(lastMs, reached?.alertsMs ?? -Infinity);
+  if (isCurrent)
+    restoreAlerts(evaluator.rules, alerts, isReplaced ? storedMs : lastMs, evaluator.alertsLastMs);
+  for (const one of evaluator.rules.filter(({ rule }) => isReplaced && rule.kind === "alert")) {
+    one.backlog.owedMs = evaluationTimeMs(plan, storedMs) + plan.intervalMs;
+    one.recallSinceMs = storedMs;
+  }
   const oldestMs = nowMs - evaluator.alertsLastMs;
   restoreProvisional(evaluator.rules, alerts, { oldestMs, latestMs: nowMs });
   // Senders may not have delivered either. Rules would take the samples that they hold for absent.

@@ -22,8 +22,13 @@ export function liveDoubtOf(result: VectorResult): string | undefined {
 }
 
 /** After an outage, senders get this long to deliver the samples that they still hold. */
-function senderWaitMs(outageMs: number, forGracePeriodMs: number): number {
+export function senderWaitMs(outageMs: number, forGracePeriodMs: number): number {
   return Math.min(forGracePeriodMs, outageMs / 4);
+}
+
+/** Whether queries reach into an outage before senders have delivered its samples. */
+export function outlastsOffset(outageMs: number, offsetMs: number): boolean {
+  return outageMs + senderWaitMs(outageMs, Infinity) > offsetMs;
 }
 
 /** Twice the time that a group may take to catch up. A rule that is stuck must not stop other groups. */
@@ -163,8 +168,7 @@ export class Backlog {
 
   /**
    * The wait for senders counts from the end of the outage, not from when the rule learns of it, so
-   * waits do not add up. `writableSinceMs`: that of its group. An outage shorter than the offset
-   * hides no sample from a query.
+   * waits do not add up. `writableSinceMs`: that of its group.
    */
   endOutage(
     clock: Clock,
@@ -182,7 +186,7 @@ export class Backlog {
     this.outage = undefined;
     // Its inputs can only catch up from now on, however long it has waited for them.
     this.#otherGroupSinceMs = undefined;
-    if (outageMs <= offsetMs) return;
+    if (!outlastsOffset(outageMs, offsetMs)) return;
     this.resumeAtMs = endMs + senderWaitMs(outageMs, forGracePeriodMs);
     this.sendersUntilMs = this.resumeAtMs;
   }

@@ -270,6 +270,14 @@ export class RuleState {
     return matches.filter((one) => continued.has(one) || !keys.has(labelsKey(one.labels)));
   }
 
+  /** The clock was set back, so the times that it has evaluated come again. */
+  forgetTimes(): void {
+    this.replayTo(Infinity);
+    this.alertsAtMs = this.furthestMs = this.failedWriteMs = this.replacedUntilMs = -Infinity;
+    if (this.rule.kind === "alert") this.repeatsUntilMs = -Infinity;
+    this.gaps = new Gaps();
+  }
+
   /** The replay has come to `timeMs`. It may have had to leave out the times at which provisional alerts began. */
   replayTo(timeMs: number): void {
     if (this.provisional === undefined) return;

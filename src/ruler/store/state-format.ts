@@ -70,6 +70,8 @@ export interface Reached {
   readonly intervalMs?: number;
   /** Its last sample time, if the schedule has changed since. `intervalMs` is then the new one. */
   readonly sampleMs?: number | undefined;
+  /** The time of the alerts that this ruler has stored, if the group has any. */
+  readonly alertsMs?: number | undefined;
   /** By rule name, the last evaluation time for which its series may lack samples. No name: all other rules. */
   readonly gaps: readonly { readonly name?: string | undefined; readonly missedMs: number }[];
   /** Storage failed a rule on this ruler, or a rule waited for senders. */
@@ -131,6 +133,7 @@ const progress = z.object({
   offsets: z.record(z.string(), z.number()).optional(),
   intervals: z.record(z.string(), z.int().positive()).optional(),
   samples: z.record(z.string(), z.number()).optional(),
+  alerts: z.record(z.string(), z.number()).optional(),
   gaps: z
     .record(z.string(), z.array(z.object({ name: z.string().optional(), missedMs: z.number() })))
     .optional(),
@@ -149,12 +152,23 @@ export function decodeAlertState(bytes: Uint8Array): AlertState {
 
 export function encodeProgress(all: Progress): Uint8Array {
   const stored: z.infer<typeof progress> = { version: 1, groups: {} };
-  for (const [id, { timeMs, limit, offsetMs = 0, intervalMs, sampleMs, gaps, isInOutage }] of all) {
+  for (const [id, reached] of all) {
+    const {
+      timeMs,
+      limit,
+      offsetMs = 0,
+      intervalMs,
+      sampleMs,
+      alertsMs,
+      gaps,
+      isInOutage,
+    } = reached;
     stored.groups[id] = timeMs;
     if (limit > 0) (stored.limits ??= {})[id] = limit;
     if (offsetMs > 0) (stored.offsets ??= {})[id] = offsetMs;
     if (intervalMs !== undefined) (stored.intervals ??= {})[id] = intervalMs;
     if (sampleMs !== undefined) (stored.samples ??= {})[id] = sampleMs;
+    if (alertsMs !== undefined) (stored.alerts ??= {})[id] = alertsMs;
     if (gaps.length > 0) (stored.gaps ??= {})[id] = [...gaps];
     if (isInOutage) (stored.outages ??= []).push(id);
   }
@@ -163,7 +177,7 @@ export function encodeProgress(all: Progress): Uint8Array {
 
 export function decodeProgress(bytes: Uint8Array): Progress {
   const text = new TextDecoder().decode(bytes);
-  const { groups, limits, offsets, intervals, samples, gaps, outages } = progress.parse(
+  const { groups, limits, offsets, intervals, samples, alerts, gaps, outages } = progress.parse(
     JSON.parse(text),
   );
   const inOutage = new Set(outages);
@@ -176,6 +190,7 @@ export function decodeProgress(bytes: Uint8Array): Progress {
         ...(offsets?.[id] !== undefined && { offsetMs: offsets[id] }),
         ...(intervals?.[id] !== undefined && { intervalMs: intervals[id] }),
         ...(samples?.[id] !== undefined && { sampleMs: samples[id] }),
+        ...(alerts?.[id] !== undefined && { alertsMs: alerts[id] }),
         gaps: gaps?.[id] ?? [],
         ...(inOutage.has(id) && { isInOutage: true }),
       },
