@@ -7,6 +7,8 @@ export const PAUSE_MS = 4_000;
 /** Rules go on without the bucket. */
 export const RECOVERY_WAIT_MS = 10_000;
 
+const RETRY_MS = 1_000;
+
 /** By the wall clock. */
 export interface Pause {
   readonly fromMs: number;
@@ -50,6 +52,15 @@ export class PauseWatch {
   /** Also for an absence that the clock does not show, such as a network partition. */
   recover(): Promise<void> | undefined {
     return this.#recovery === undefined ? this.#begin() : this.#wait?.promise;
+  }
+
+  /** Repeats a step of the recovery until it succeeds, or groups no longer wait. Returns whether it has. */
+  async retry(step: () => Promise<boolean>): Promise<boolean> {
+    while (!(await step())) {
+      await new Promise<void>((resolve) => this.#clock.after(RETRY_MS, resolve));
+      if (!this.isRecovering) return false;
+    }
+    return true;
   }
 
   /** Takes the place of a recovery in flight, which may have read the bucket before this pause. */

@@ -317,7 +317,10 @@ export class Ruler implements RulerClient {
   /** Others may have evaluated a group's backlog before an edit, which only a takeover reads back. That needs the state. */
   async #recoverFromPause(): Promise<void> {
     const reloaded = this.#catalog.reloadAfterAbsence();
-    const [isReadable] = await Promise.all([this.#restartOvertaken(), reloaded]);
+    const [isReadable] = await Promise.all([
+      this.#pauses.retry(() => this.#restartOvertaken()),
+      reloaded,
+    ]);
     if (!isReadable || !this.#pauses.isRecovering) return;
     const isEdited = ({ plan, evaluator }: GroupRunner): boolean =>
       versionOf(plan.stored) !== versionOf(evaluator.plan.stored);
@@ -331,7 +334,7 @@ export class Ruler implements RulerClient {
 
   /** Repeating another ruler's evaluations would send alerts as they were then. Returns whether it has read the progress. */
   async #restartOvertaken(isChecked: (one: GroupRunner) => boolean = () => true): Promise<boolean> {
-    if (!this.groups.some(isChecked)) return false;
+    if (this.#stopped.signal.aborted || !this.groups.some(isChecked)) return true;
     const progress = await this.#deps.state.readProgress(this.#stopped.signal);
     const overtaken = this.groups.filter((one) => isChecked(one) && one.isOvertaken(progress));
     if (overtaken.length > 0 && !this.#catalog.isOutdated) void this.#catalog.reloadAfterAbsence();

@@ -88,3 +88,42 @@ for (const [what, isActive, expected] of [
     );
   });
 }
+
+for (const how of ["the first read of the progress fails", "the rule is in a file"]) {
+  test(`an edit during a pause does not double what another ruler has recorded if ${how}`, async ({
+    signal,
+  }) => {
+    const world = new World();
+    world.overwrites = true;
+    world.scripts.set("one", () => [sample({})]);
+    const put = (v: string) => world.put([{ record: "r", expr: "one", labels: { v } }]);
+    await put("0");
+    world.views.set("a", ["a"]).set("b", ["a"]);
+    // A changed file applies at its second poll.
+    const seen = [await world.rules.loadAll(signal)];
+    const loadAll = async () => {
+      seen.push(await world.rules.loadAll(signal));
+      return seen.shift();
+    };
+    const source = { loadAll, load: (tenant: string) => world.rules.load(tenant, signal) };
+    const isFile = how === "the rule is in a file";
+    await world.until(0.2);
+    await world.start("a", isFile ? { source, pollIntervalMs: 5000 } : {});
+    await world.start("b");
+    await world.until(35.3);
+    const resume = world.pause("a");
+    world.live.delete("a");
+    world.views.set("b", ["b"]);
+    world.failState(() => secondOf(world.clock.nowMs()) < 63, "progress/b");
+    await world.until(62);
+    await put("1");
+    await world.until(63);
+    world.kill("b");
+    world.failState(() => !isFile && secondOf(world.clock.nowMs()) < 63.5, "progress/");
+    resume();
+    await world.until(125);
+    const seconds = (v: string) =>
+      world.samples(`r{v="${v}"}`).flatMap(([at, value]) => (value === "stale" ? [] : at));
+    assert.deepEqual([...seconds("0"), ...seconds("1")], everyTen(10, 120));
+  });
+}
