@@ -223,7 +223,8 @@ async function listDirectories(bucket: Bucket, tenant: string, signal: AbortSign
     if (!isOurs && foreign.size < FOREIGN_MAX) {
       foreign.add(end === -1 || isBlock ? key : key.slice(0, end + 1));
     }
-    hasTenantFiles ||= isOurs && end === -1;
+    // Another program may use that name too.
+    hasTenantFiles ||= isOurs && end === -1 && name !== UPLOAD_ENDS_FILE;
     if (!isOurs || end === -1) continue;
     const files = directories.get(name) ?? new Map<string, ListedFile>();
     const { sizeBytes, modifiedMs } = attributes;

@@ -37,7 +37,7 @@ const OTHER_BLOCK_FILES: ReadonlySet<string> = new Set([
   "index.cache.json",
 ]);
 const TENANT_FILE =
-  /^(?:bucket-index\.json\.gz|series-deletions(?:-finished)?\.json|sidecar-[^/]+\.json)$/;
+  /^(?:bucket-index\.json\.gz|series-deletions(?:-finished)?\.json|sidecar-(?:[0-9a-f]{32}|uploads)\.json)$/;
 
 /** The index or a chunk file. `path` is within the block's folder. */
 export function isDataFile(path: string): boolean {

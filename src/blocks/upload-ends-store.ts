@@ -4,6 +4,7 @@ import { OpError } from "../base/errors.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { BucketIndex, UploadEnd } from "./bucket-index.ts";
 import { UPLOAD_ENDS_FILE } from "./layout.ts";
+import { withMarkedUploads } from "./upload-ends.ts";
 
 const BYTES_MAX = 64 * 1024 * 1024;
 
@@ -35,12 +36,15 @@ export async function readUploadEnds(
 export async function storeUploadEnds(
   bucket: Bucket,
   tenant: string,
-  { markedUploads, uploadEndsFault }: BucketIndex,
+  index: BucketIndex,
 ): Promise<void> {
-  if (markedUploads === undefined || uploadEndsFault !== undefined) return;
+  if (index.markedUploads === undefined || index.uploadEndsFault !== undefined) return;
   const stored = await readUploadEnds(bucket, tenant);
+  if (typeof stored === "string") return;
+  // Another compactor may have added to it since the index was built.
+  const { markedUploads = [] } = withMarkedUploads(index, stored.concat(index.markedUploads));
   const text = textOf(markedUploads);
-  if (typeof stored === "string" || textOf(stored) === text) return;
+  if (textOf(stored) === text) return;
   await bucket.put(`${tenant}/${UPLOAD_ENDS_FILE}`, new TextEncoder().encode(text));
 }
 

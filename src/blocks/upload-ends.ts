@@ -22,7 +22,12 @@ export function uploadEnds(index: BucketIndex): UploadEnd[] {
 export function withMarkedUploads(index: BucketIndex, earlier: readonly UploadEnd[]): BucketIndex {
   const marked = new Set(index.deletionMarks.map(({ ulid }) => ulid));
   const blocks = index.blocks.filter(({ ulid }) => marked.has(ulid));
-  const markedUploads = latest([...earlier, ...endsOf(blocks, index.updatedAtMs)])
+  const ends = [...earlier, ...endsOf(blocks, index.updatedAtMs)];
+  // One that is in the future by this clock counts for nothing yet, so it must not displace another.
+  const markedUploads = [
+    ...Map.groupBy(ends, ({ untilMs }) => untilMs > index.updatedAtMs).values(),
+  ]
+    .flatMap(latest)
     .sort((left, right) => right.untilMs - left.untilMs)
     .slice(0, RECORDED_MAX);
   return markedUploads.length === 0 ? index : { ...index, markedUploads };

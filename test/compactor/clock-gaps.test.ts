@@ -126,6 +126,46 @@ test("a tenant is not deleted by a clock that has stepped back", async () => {
   ]);
 });
 
+test("steps too small for a gap do not keep a mark for ever", async () => {
+  const tenant = new TestTenant();
+  tenant.bucket = new MemoryBucket(tenant.wallClock);
+  const compactor = tenant.compactor();
+  const [, isPending] = await DELAYS["a block's mark"](tenant, await uploadHours(tenant));
+  for (let hour = 0; hour <= 12; hour++) {
+    await compactor.clean();
+    tenant.skewMs += 100_000;
+    await tenant.clock.advance(HOUR_MS);
+  }
+  assert.equal(await isPending(), false);
+});
+
+for (const method of ["put", "putIf"] as const) {
+  test(`a restore is not undone by the ${method} that writes a backdated mark again`, async (t) => {
+    const tenant = new TestTenant();
+    const bucket = (tenant.bucket = new MemoryBucket(tenant.wallClock));
+    const ulid = await uploadHours(tenant);
+    const compactor = tenant.compactor();
+    await compactor.clean();
+    tenant.skewMs = -DAY_MS;
+    await DELAYS["a block's mark"](tenant, ulid);
+    tenant.skewMs = 0;
+    const beside = `${TENANT}/${ulid}/deletion-mark.json`;
+    if (method === "put") await bucket.delete(beside);
+    const write = bucket[method].bind(bucket) as (...all: unknown[]) => Promise<unknown>;
+    let restores = 0;
+    t.mock.method(bucket, method, async (key: string, ...rest: unknown[]) => {
+      const unmark = { kind: "unmark", ulid, reason: "request", evidence: "" } as const;
+      if (key === beside && restores++ === 0) await applyAction(bucket, TENANT, 0, unmark);
+      return await write(key, ...rest);
+    });
+    for (let day = 0; day < 3; day++) {
+      await compactor.clean();
+      await tenant.clock.advance(DAY_MS);
+    }
+    assert.deepEqual([restores, (await tenant.blocks()).length], [1, 1]);
+  });
+}
+
 test("a machine that runs five hours a day still deletes", async () => {
   const tenant = new TestTenant();
   tenant.options = { ...tenant.options, sharesBucketClock: true };

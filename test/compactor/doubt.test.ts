@@ -270,6 +270,9 @@ test("objects of other programs are left alone, and reported once", async () => 
     `t/${ulid(2)}/report.pdf`,
     `t/${block}/notes.txt`,
     "t/README",
+    "t/sidecar-config.json",
+    "uploads/sidecar-config.json",
+    "uploads/sidecar-uploads.json",
     "t/markers/notes.txt",
     "t/exports/a.csv",
   ];

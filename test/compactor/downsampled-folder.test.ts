@@ -197,7 +197,7 @@ test("a block marked during its migration is deleted from both folders", async (
     evidence: "",
   });
   await migrate(tenant);
-  assert.deepEqual(await tenant.keys(), [INDEX]);
+  assert.deepEqual(await tenant.keys(), [INDEX, `${TENANT}/sidecar-uploads.json`]);
 });
 
 test("Thanos' downsampled blocks are read where they are", async () => {

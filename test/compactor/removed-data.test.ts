@@ -211,7 +211,9 @@ test("a series deletion outlives the ingesters' local blocks, also after an outa
   const tenant = new TestTenant();
   const config = defaultConfig();
   const tsdb = { ...config.tsdb, retentionPeriodMs: 3 * DAY_MS };
-  tenant.options = { ...tenant.options, ...compactorOptions({ ...config, tsdb }) };
+  // With a directory, an outage does not count at all (clock-gaps.test.ts).
+  const storage = { ...config.storage, backend: "s3" } as const;
+  tenant.options = { ...tenant.options, ...compactorOptions({ ...config, tsdb, storage }) };
   const deletion = {
     id: ulid(1),
     selectors: ["up"],

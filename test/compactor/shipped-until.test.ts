@@ -8,7 +8,7 @@ import {
   encodeBucketIndex,
   readBucketIndex,
 } from "../../src/blocks/bucket-index-json.ts";
-import { uploadEnds } from "../../src/blocks/upload-ends.ts";
+import { uploadEnds, withMarkedUploads } from "../../src/blocks/upload-ends.ts";
 import { describeOutputs } from "../../src/compactor/jobs/outputs.ts";
 import { NO_EDITS } from "../../src/compactor/plan/edits.ts";
 import type { Job } from "../../src/compactor/plan/job.ts";
@@ -90,6 +90,7 @@ test("the end of deleted uploads outlasts the loss of the index or of its own ob
   const tenant = new TestTenant();
   const series = [{ labels: { __name__: "up" }, chunks: cutChunks(columnsOf([[START_MS, 1]])) }];
   await tenant.upload(series, { fromMs: 0, toMs: 2 * HOUR_MS }, { site: "eu" }, "sidecar");
+  await tenant.bucket.put(`${TENANT}/sidecar-${"0".repeat(32)}.json`, text("the claim"));
   tenant.limits = { ...tenant.limits, compactorBlocksRetentionPeriodMs: DAY_MS };
   await settle(tenant, 11);
   assert.deepEqual(await tenant.blocks({ withMarked: true }), []);
@@ -123,4 +124,11 @@ test("a corrupt record of deleted uploads is kept and pauses deletion, until ver
   const stored = await readFile(new URL("../sidecar/testdata/uploads-v1.json", import.meta.url));
   const ends = [{ labels: { site: "eu" }, untilMs: 1_700_000_000_000 }];
   assert.deepEqual(await clean(new Uint8Array(stored)), { ends, fault: undefined, doubts: [] });
+});
+
+test("an end in the future does not displace a past one", () => {
+  const ends = [5, 900, 7].map((untilMs) => ({ labels: { site: "eu" }, untilMs }));
+  const index = withMarkedUploads({ blocks: [], deletionMarks: [], updatedAtMs: 10 }, ends);
+  assert.deepEqual(uploadEnds(index), [ends[2]]);
+  assert.deepEqual(uploadEnds({ ...index, updatedAtMs: 1000 }), [ends[1]]);
 });

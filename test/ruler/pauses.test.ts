@@ -103,7 +103,7 @@ for (const how of ["the first read of the progress fails", "the rule is in a fil
     const seen = [await world.rules.loadAll(signal)];
     const loadAll = async () => {
       seen.push(await world.rules.loadAll(signal));
-      return seen.shift();
+      return seen.shift()!;
     };
     const source = { loadAll, load: (tenant: string) => world.rules.load(tenant, signal) };
     const isFile = how === "the rule is in a file";

@@ -99,6 +99,9 @@ export class Executor {
       }
       case "unmark":
         await this.#removeMark(tenant, ulid, DELETION_MARK_FILE);
+        // A cleanup may have copied it from `markers/` between the two deletes.
+        for (const folder of blockFolders(tenant))
+          await bucket.delete(blockFile(folder, ulid, DELETION_MARK_FILE));
         metrics?.blocksRestored.inc();
         return log(action.reason, "block restored");
       case "delete":
@@ -110,13 +113,11 @@ export class Executor {
         }
         await this.#deleteBlock(tenant, ulid);
         return log(action.mark.cause.reason, "block deleted");
-      case "copy-mark": {
-        const { listed, mark } = action;
-        if (!(await this.#isStillMarked(action))) return false;
-        const key = blockFile(listed.folder, ulid, DELETION_MARK_FILE);
-        await bucket.put(key, encodeDeletionMark(ulid, mark));
-        return log(mark.cause.reason, "block marked for deletion");
-      }
+      case "copy-mark":
+        return (
+          (await this.#copyMark(action)) &&
+          log(action.mark.cause.reason, "block marked for deletion")
+        );
       case "remove-stray-mark":
         if ((await this.#foldersWithFiles(tenant, ulid)).length > 0) return false;
         for (const folder of blockFolders(tenant)) {
@@ -228,6 +229,22 @@ export class Executor {
         logger.info(about, "tenant deletion finished");
         return true;
     }
+  }
+
+  /** It must not undo a restore that comes between the check and the write. */
+  async #copyMark(action: Pick<DeleteAction, "listed" | "mark">): Promise<boolean> {
+    const { bucket } = this.#deps;
+    const { folder, ulid, marks } = action.listed;
+    const key = blockFile(folder, ulid, DELETION_MARK_FILE);
+    const bytes = encodeDeletionMark(ulid, action.mark);
+    const etag = (await bucket.attributes(key))?.etag;
+    if (!(await this.#isStillMarked(action))) return false;
+    if (etag !== undefined) return await bucket.putIf(key, bytes, etag);
+    await bucket.put(key, bytes);
+    const copy = marks.get(DELETION_MARK_FILE)?.key ?? key;
+    if (copy !== key && (await bucket.attributes(copy)) !== undefined) return true;
+    await bucket.delete(key);
+    return false;
   }
 
   async #isStillMarked({ listed, mark }: Pick<DeleteAction, "listed" | "mark">): Promise<boolean> {

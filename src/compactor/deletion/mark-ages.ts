@@ -12,8 +12,14 @@ export type Dated<Mark> = Mark & { readonly isBackdated?: boolean };
 
 interface Seen {
   readonly uptimeMs: number;
-  /** By mark and modification time: the earliest uptime at which it can have been written. */
-  readonly writtenMs: ReadonlyMap<string, number>;
+  /** By mark and modification time. */
+  readonly ages: ReadonlyMap<string, Age>;
+}
+
+interface Age {
+  /** The earliest uptime at which it can have been written. */
+  readonly atMs: number;
+  readonly isBackdated: boolean;
 }
 
 export class MarkAges {
@@ -26,18 +32,22 @@ export class MarkAges {
     { nowMs, bucketNowMs = nowMs, uptimeMs, gaps }: Times,
   ): Map<string, Dated<Mark>> {
     const last = this.#tenants.get(tenant);
-    const writtenMs = new Map<string, number>();
+    const ages = new Map<string, Age>();
     const dated = new Map<string, Dated<Mark>>();
     for (const [name, mark] of marks) {
       const key = `${name} ${mark.modifiedMs}`;
       const storedMs = afterGaps(mark.modifiedMs, gaps);
       const claimedMs = uptimeMs - Math.max(0, bucketNowMs - storedMs);
-      const atMs = last?.writtenMs.get(key) ?? Math.max(claimedMs, last?.uptimeMs ?? -Infinity);
-      writtenMs.set(key, atMs);
+      const earliestMs = last?.uptimeMs ?? -Infinity;
+      const { atMs, isBackdated } = last?.ages.get(key) ?? {
+        atMs: Math.max(claimedMs, earliestMs),
+        isBackdated: claimedMs < earliestMs - BACKDATED_MS,
+      };
+      ages.set(key, { atMs, isBackdated });
       const modifiedMs = Math.max(mark.modifiedMs, Math.floor(bucketNowMs - (uptimeMs - atMs)));
-      dated.set(name, { ...mark, modifiedMs, isBackdated: modifiedMs > storedMs + BACKDATED_MS });
+      dated.set(name, { ...mark, modifiedMs, isBackdated });
     }
-    this.#tenants.set(tenant, { uptimeMs, writtenMs });
+    this.#tenants.set(tenant, { uptimeMs, ages });
     return dated;
   }
 
