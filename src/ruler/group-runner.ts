@@ -19,20 +19,13 @@ import { outageOf } from "./eval/stored-alerts.ts";
 import { GroupReport } from "./group-report.ts";
 import { followLastOwner, type OwnerTimes } from "./last-owner.ts";
 import type { GroupCounts } from "./metrics.ts";
-import type { Pause } from "./pause-watch.ts";
 import { evaluationTimeMs, type GroupPlan, hasSameSchedule } from "./plan.ts";
 import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
 import { SharedAlerts } from "./shared-alerts.ts";
 import type { Found } from "./state-reader.ts";
 import type { Progress, Reached } from "./store/state-format.ts";
 import { CLOCK_BEHIND_MS_MAX, FLUSH_MS } from "./store/state-store.ts";
-import {
-  allowForPause,
-  allowForUnread,
-  endProvisionalRun,
-  mayHaveAlertState,
-  takeOver,
-} from "./takeover.ts";
+import { allowForUnread, endProvisionalRun, mayHaveAlertState, takeOver } from "./takeover.ts";
 
 /** How long after its time a failed rule is retried while the group's other rules wait. */
 const RETRY_BUDGET_MS = 15_000;
@@ -79,6 +72,8 @@ export class GroupRunner {
   #abandonedMs = -Infinity;
   #wake: (() => void) | undefined;
   #isRestored = false;
+  /** Of a group that has not run before. */
+  #createdMs = -Infinity;
 
   constructor(
     plan: GroupPlan,
@@ -95,6 +90,7 @@ export class GroupRunner {
     this.evaluator = new GroupEvaluator(plan, {
       ...deps,
       options,
+      senderWaitMs: (sampleMs) => deps.senders.waitMs(sampleMs, this.#createdMs),
       onRule: (state, failure) => this.#report.onRule(state, failure),
       onBehind: (timeMs, how) => this.#report.onBehind(timeMs, how, this.#plan.intervalMs),
     });
@@ -174,7 +170,6 @@ export class GroupRunner {
     const { clock, pauses } = this.#deps;
     const { signal } = this.#stopped;
     const [startMs, ownedMs] = [clock.monotonicMs(), clock.nowMs()];
-    let pause = pauses.latest;
     const readAlerts = async (read: Progress) =>
       mayHaveAlertState(this.evaluator.plan, read, clock.nowMs())
         ? await this.#shared.read()
@@ -187,12 +182,10 @@ export class GroupRunner {
     await this.#follow(this.evaluator.rules, found, { doneMs: this.#doneMs, ownedMs });
     impatient.cancel();
     if (hasRun) this.#notify();
+    else this.#createdMs = ownedMs;
     while (!signal.aborted) {
       await pauses.check();
       if (signal.aborted) return;
-      if (pauses.latest !== pause)
-        allowForPause(this.evaluator, pauses.latest as Pause, this.#options);
-      pause = pauses.latest;
       if (this.#provisional?.found !== undefined) {
         await this.#recover(this.#provisional.found, startMs);
         continue;

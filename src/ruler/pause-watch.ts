@@ -1,6 +1,5 @@
 /** Notices that the process was paused for so long that other rulers may have taken over. */
 import type { Clock, Timer } from "../base/clock.ts";
-import { senderWaitMs } from "./eval/backlog.ts";
 
 /** Gossip takes longer to declare a member dead. */
 export const PAUSE_MS = 4_000;
@@ -9,24 +8,18 @@ export const RECOVERY_WAIT_MS = 10_000;
 
 const RETRY_MS = 1_000;
 
-/** By the wall clock. */
-export interface Pause {
-  readonly fromMs: number;
-  readonly untilMs: number;
-}
-
 export class PauseWatch {
-  /** Includes earlier ones whose backlog senders cannot have delivered in between. */
-  latest: Pause | undefined;
   readonly #clock: Clock;
   readonly #recover: () => Promise<unknown>;
+  readonly #onPause: ((lengthMs: number) => void) | undefined;
   #last = { monotonicMs: Infinity, nowMs: Infinity };
   #recovery: Promise<unknown> | undefined;
   #wait: PromiseWithResolvers<void> | undefined;
   #timer: Timer | undefined;
 
   /** `recover` must not reject. */
-  constructor(clock: Clock, recover: () => Promise<unknown>) {
+  constructor(clock: Clock, recover: () => Promise<unknown>, onPause?: (lengthMs: number) => void) {
+    this.#onPause = onPause;
     this.#clock = clock;
     this.#recover = recover;
   }
@@ -42,10 +35,7 @@ export class PauseWatch {
     const elapsedMs = Math.max(monotonicMs - this.#last.monotonicMs, nowMs - this.#last.nowMs);
     this.#last = { monotonicMs, nowMs };
     if (elapsedMs < PAUSE_MS) return this.#wait?.promise;
-    const [before, fromMs] = [this.latest, nowMs - Math.ceil(elapsedMs)];
-    const isJoined =
-      before && fromMs - before.untilMs < senderWaitMs(before.untilMs - before.fromMs, Infinity);
-    this.latest = { fromMs: isJoined ? Math.min(fromMs, before.fromMs) : fromMs, untilMs: nowMs };
+    this.#onPause?.(elapsedMs);
     return this.#begin();
   }
 

@@ -24,6 +24,7 @@ import { type GroupPlan, planGroup } from "./plan.ts";
 import { Retirement, type RetirementDependencies } from "./retirement.ts";
 import { ownersOf } from "./ruler-ring.ts";
 import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
+import { SenderBacklog } from "./sender-backlog.ts";
 import { StateReader } from "./state-reader.ts";
 import { groupStatus, isSelected } from "./status.ts";
 import { type StoredGroup, versionOf } from "./store/source.ts";
@@ -43,7 +44,14 @@ export interface RulerOptions extends RunnerOptions {
 export interface RulerDependencies
   extends Omit<
       RunnerDependencies,
-      "inputsOf" | "inputRulesOf" | "exists" | "namesakesOf" | "onRemoved" | "pauses" | "reader"
+      | "inputsOf"
+      | "inputRulesOf"
+      | "exists"
+      | "namesakesOf"
+      | "onRemoved"
+      | "pauses"
+      | "reader"
+      | "senders"
     >,
     Pick<InputWatchDependencies, "progressOf">,
     Pick<RetirementDependencies, "outputsOf">,
@@ -78,6 +86,7 @@ export class Ruler implements RulerClient {
   readonly #inputs: InputWatch;
   readonly #retirement: Retirement;
   readonly #pauses: PauseWatch;
+  readonly #senders: SenderBacklog;
   readonly #reader: StateReader;
   /** Another ruler has run their group, so their state is outdated. */
   readonly #superseded = new WeakSet<GroupRunner>();
@@ -100,7 +109,9 @@ export class Ruler implements RulerClient {
       onChange: (tenant) => this.#onRules(tenant),
       onTenantDeleted: (tenant) => deps.state.removeTenant(tenant, this.#stopped.signal),
     });
-    this.#pauses = new PauseWatch(deps.clock, () => this.#recoverFromPause());
+    this.#senders = new SenderBacklog(deps, options.forGracePeriodMs);
+    const onPause = (lengthMs: number): void => this.#senders.notePause(lengthMs);
+    this.#pauses = new PauseWatch(deps.clock, () => this.#recoverFromPause(), onPause);
     this.#reader = new StateReader(deps.state, deps.clock, this.#stopped.signal);
     this.#inputs = new InputWatch(options.id, {
       ...deps,
@@ -296,6 +307,7 @@ export class Ruler implements RulerClient {
     const basis = JSON.stringify([rulers, this.#deps.limits.version]);
     if (this.#stopped.signal.aborted) return;
     void this.#pauses.check();
+    if (this.#runners.size > 0) this.#senders.notePresence();
     if (rulers.length === 0 && this.#hasJoined) this.#deps.metrics.ringCheckErrors.inc();
     if (basis === this.#basis) return;
     this.#basis = basis;
@@ -417,6 +429,7 @@ export class Ruler implements RulerClient {
           runner = new GroupRunner(this.#planOf(stored), progress, this.#options, {
             ...this.#deps,
             pauses: this.#pauses,
+            senders: this.#senders,
             reader: this.#reader,
             inputsOf: (reader, plan, evaluation) => this.#inputs.inputsOf(reader, plan, evaluation),
             inputRulesOf: (reader, plan, timeMs) => this.#inputs.inputRulesOf(reader, plan, timeMs),

@@ -7,6 +7,7 @@ import type { TenantMetrics } from "./metrics.ts";
 import type { Notifier } from "./notify/types.ts";
 import type { PauseWatch } from "./pause-watch.ts";
 import type { GroupPlan } from "./plan.ts";
+import type { SenderBacklog } from "./sender-backlog.ts";
 import type { StateReader } from "./state-reader.ts";
 import type { StateStore } from "./store/state-store.ts";
 
@@ -28,6 +29,7 @@ export interface RunnerDependencies
     >
   > {
   readonly io: RuleIo;
+  readonly senders: Pick<SenderBacklog, "waitMs">;
   readonly pauses: PauseWatch;
   readonly state: StateStore;
   readonly reader: StateReader;

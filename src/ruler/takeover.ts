@@ -1,10 +1,8 @@
 /** Where a group continues, by the state that its last owner has left (docs/ruler.md#failures). */
-import { outlastsOffset } from "./eval/backlog.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { mergeStored } from "./eval/provisional-run.ts";
 import { RuleState } from "./eval/rule-state.ts";
 import { restoreAlerts, restoreProvisional } from "./eval/stored-alerts.ts";
-import type { Pause } from "./pause-watch.ts";
 import { evaluationTimeMs, type FormerSchedule, type GroupPlan, phaseOf } from "./plan.ts";
 import type { RunnerOptions } from "./runner-types.ts";
 import { REWRITE_MS } from "./shared-alerts.ts";
@@ -31,25 +29,7 @@ export function mayHaveAlertState(plan: GroupPlan, progress: Progress, nowMs: nu
 
 /** Whether a hand-over does not explain the time since the evaluation at `doneMs`. */
 export function isDowntime(plan: GroupPlan, doneMs: number, ownedMs: number): boolean {
-  const overdueMs = ownedMs - doneMs - plan.intervalMs;
-  return overdueMs > OUTAGE_MS && outlastsOffset(overdueMs, plan.offsetMs);
-}
-
-/** Ingesters may have been paused with the ruler, so a long pause is a downtime. */
-export function allowForPause(
-  { plan, rules, writer }: GroupEvaluator,
-  { fromMs, untilMs }: Pause,
-  { forGracePeriodMs }: RunnerOptions,
-): void {
-  if (!outlastsOffset(untilMs - fromMs, plan.offsetMs)) return;
-  writer.writableSinceMs = Infinity;
-  for (const { backlog } of rules) {
-    const sinceMs = Math.min(
-      fromMs,
-      backlog.outage?.sinceMs ?? backlog.undeliveredSinceMs ?? fromMs,
-    );
-    backlog.inherit(backlog.outage?.kind ?? "unreadable", sinceMs, untilMs + forGracePeriodMs);
-  }
+  return ownedMs - doneMs - plan.intervalMs > plan.offsetMs + OUTAGE_MS;
 }
 
 /** Gives the rules the stored state. Returns the time after which they continue, if the group has run before. */

@@ -4,10 +4,12 @@ import { test } from "node:test";
 import { everyTen, sample, secondOf, World } from "./fixture.ts";
 
 /** Nothing is ingested from second 95 on. Afterwards senders take a fifth of that time to deliver. */
-async function withSenders(backSecond: number): Promise<World> {
+async function withSenders(
+  backSecond: number,
+  deliveredSecond = backSecond + (backSecond - 95) / 5,
+): Promise<World> {
   const world = new World();
   world.setLimits({ rulerEvaluationDelayDurationMs: 60_000 });
-  const deliveredSecond = backSecond + (backSecond - 95) / 5;
   const has = (at: number) => at < 95 || secondOf(world.clock.nowMs()) >= deliveredSecond;
   world.scripts.set("up", (at) => (has(at) ? [sample({})] : []));
   world.scripts.set("absent(up)", (at) => (has(at) ? [] : [sample({})]));
@@ -22,10 +24,10 @@ async function withSenders(backSecond: number): Promise<World> {
 }
 
 async function assertUninterrupted(world: World): Promise<void> {
-  await world.until(405);
+  await world.until(455);
   assert.deepEqual(
     world.samples("r"),
-    everyTen(-50, 340).map((at) => [at, 1]),
+    everyTen(-50, 390).map((at) => [at, 1]),
   );
   const sent = world.sent.map(({ startsAtMs, endsAtMs, second }) =>
     [secondOf(startsAtMs), secondOf(endsAtMs) > second].join(),
@@ -53,6 +55,78 @@ for (const backSecond of [152, 170, 225]) {
     });
   }
 }
+
+/** Pauses or kills the ruler between the two seconds. */
+async function away(world: World, how: string, from: number, to: number): Promise<void> {
+  await world.until(from);
+  const resume = how === "pause" ? world.pause("a") : world.kill("a");
+  await world.until(to);
+  await (resume ? resume() : world.start("a"));
+}
+
+for (const how of ["pause", "crash"]) {
+  test(`a short ${how} does not use up the wait for senders`, async () => {
+    const world = await withSenders(295, 385);
+    await away(world, "crash", 95, 295);
+    await away(world, how, 300, 346);
+    await assertUninterrupted(world);
+  });
+}
+
+test("stalls after a long pause do not prolong the wait for ever", async () => {
+  const world = await withSenders(225);
+  await away(world, "pause", 95, 225);
+  for (let second = 235; second < 440; second += 15) await away(world, "pause", second, second + 5);
+  await assertUninterrupted(world);
+});
+
+/** An evaluation every 5 minutes, from second 300 on. */
+async function withLongInterval(isDelivered: (second: number) => boolean): Promise<World> {
+  const world = new World();
+  world.setLimits({ rulerEvaluationDelayDurationMs: 60_000 });
+  world.scripts.set("up", () => (isDelivered(secondOf(world.clock.nowMs())) ? [sample({})] : []));
+  await world.put([{ record: "r", expr: "up" }], { interval: "5m" });
+  await world.start("a");
+  return world;
+}
+
+for (const how of ["pause", "crash"]) {
+  test(`a ${how} between two evaluations makes the second wait only while senders may be behind`, async () => {
+    const near = await withLongInterval((second) => second < 311 || second > 650);
+    await away(near, how, 311, 598);
+    await near.until(700);
+    assert.deepEqual(near.samples("r"), [
+      [240, 1],
+      [540, 1],
+    ]);
+    const far = await withLongInterval(() => true);
+    await away(far, how, 311, 450);
+    await far.until(601);
+    assert.deepEqual(far.samples("r"), [
+      [240, 1],
+      [540, 1],
+    ]);
+  });
+
+  test(`a ruler does not wait after a ${how} in which another one ran`, async () => {
+    const world = await withLongInterval(() => true);
+    world.views.set("a", ["a"]).set("b", ["b"]);
+    await world.start("b");
+    await away(world, how, 311, 598);
+    await world.until(601);
+    assert.ok(world.queries.some(({ by, second }) => by === "a" && second === 540));
+  });
+}
+
+test("a new group does not wait for a downtime before it", async () => {
+  const world = await withSenders(2000);
+  await away(world, "crash", 95, 2000);
+  await world.until(2005);
+  world.scripts.set("one", () => [sample({})]);
+  await world.put([{ record: "new", expr: "one" }], { name: "new" });
+  await world.until(2011);
+  assert.deepEqual(world.samples("new"), [[1950, 1]]);
+});
 
 for (const [what, isActive, expected] of [
   ["was pending", (at: number) => at >= 20, ["40,true"]],

@@ -27,7 +27,7 @@ export function senderWaitMs(outageMs: number, forGracePeriodMs: number): number
 }
 
 /** Whether queries reach into an outage before senders have delivered its samples. */
-export function outlastsOffset(outageMs: number, offsetMs: number): boolean {
+function outlastsOffset(outageMs: number, offsetMs: number): boolean {
   return outageMs + senderWaitMs(outageMs, Infinity) > offsetMs;
 }
 
@@ -154,6 +154,12 @@ export class Backlog {
   /** Nothing was written from `sinceMs` on. If storage fails the rule's first evaluation, it may have since then. */
   suspectOutage(sinceMs: number): void {
     this.#recovering ??= { sinceMs, kind: "unwritable", stuckAtMs: Infinity };
+  }
+
+  /** For an outage that only the ruler's own absence shows. */
+  waitForSenders(waitMs: number, clock: Clock): void {
+    if (waitMs <= 0 || this.outage !== undefined) return;
+    this.resumeAtMs = this.sendersUntilMs = Math.max(this.resumeAtMs, clock.monotonicMs() + waitMs);
   }
 
   /** An evaluation has been read and written. */

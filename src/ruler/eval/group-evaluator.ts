@@ -41,6 +41,7 @@ export interface EvaluatorDependencies {
   readonly onRule: (state: RuleState, failure: "user" | "operator" | undefined) => void;
   /** A rule was evaluated after the next time was due, or has given a time up. */
   readonly onBehind: (timeMs: number, how: "late" | "missed") => void;
+  readonly senderWaitMs?: (sampleMs: number) => number;
   readonly inputsOf?: InputsOf;
   readonly inputRulesOf?: InputRulesOf;
   /** Whether any group of the tenant has the same rule, with a source of this plan. */
@@ -313,6 +314,7 @@ export class GroupEvaluator {
       backlog.fail(probe, timeMs, latestMs);
       if (rule.kind === "record") backlog.resumeAtMs = retryAtMs();
     }
+    backlog.waitForSenders(this.#deps.senderWaitMs?.(timeMs - this.#plan.offsetMs) ?? 0, clock);
     if (isPaused()) return false;
     if (waitsForInput(this.#deps, this, state, attempt, held)) {
       if (backlog.outage?.kind === "unreadable") backlog.resumeAtMs = retryAtMs();

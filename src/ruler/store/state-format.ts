@@ -78,8 +78,17 @@ export interface Reached {
   readonly isInOutage?: true;
 }
 
+/** When a ruler last ran groups. */
+export interface Presence {
+  readonly aliveMs: number;
+  /** Senders may hold the samples from `sinceMs` on, and have until `untilMs` to deliver them. */
+  readonly held?: { readonly sinceMs: number; readonly untilMs: number } | undefined;
+}
+
 /** By group id. */
 export type Progress = ReadonlyMap<string, Reached> & {
+  /** `isOwn`: of this ruler, before it started. */
+  readonly presences?: readonly (Presence & { readonly isOwn?: boolean })[];
   /** An object is invalid, so a group that this lacks may have run before. */
   readonly isPartial?: boolean;
   /** The bucket has failed a request, so a later read may find more. */
@@ -138,6 +147,12 @@ const progress = z.object({
     .record(z.string(), z.array(z.object({ name: z.string().optional(), missedMs: z.number() })))
     .optional(),
   outages: z.array(z.string()).optional(),
+  presence: z
+    .object({
+      aliveMs: z.number(),
+      held: z.object({ sinceMs: z.number(), untilMs: z.number() }).optional(),
+    })
+    .optional(),
 });
 
 export function encodeAlertState(state: AlertState): Uint8Array {
@@ -150,8 +165,8 @@ export function decodeAlertState(bytes: Uint8Array): AlertState {
   return state;
 }
 
-export function encodeProgress(all: Progress): Uint8Array {
-  const stored: z.infer<typeof progress> = { version: 1, groups: {} };
+export function encodeProgress(all: Progress, presence?: Presence): Uint8Array {
+  const stored: z.infer<typeof progress> = { version: 1, groups: {}, presence };
   for (const [id, reached] of all) {
     const {
       timeMs,
@@ -177,11 +192,10 @@ export function encodeProgress(all: Progress): Uint8Array {
 
 export function decodeProgress(bytes: Uint8Array): Progress {
   const text = new TextDecoder().decode(bytes);
-  const { groups, limits, offsets, intervals, samples, alerts, gaps, outages } = progress.parse(
-    JSON.parse(text),
-  );
+  const { groups, limits, offsets, intervals, samples, alerts, gaps, outages, presence } =
+    progress.parse(JSON.parse(text));
   const inOutage = new Set(outages);
-  return new Map(
+  const all = new Map<string, Reached>(
     Object.entries(groups).map(([id, timeMs]) => [
       id,
       {
@@ -196,4 +210,5 @@ export function decodeProgress(bytes: Uint8Array): Progress {
       },
     ]),
   );
+  return presence === undefined ? all : Object.assign(all, { presences: [presence] });
 }

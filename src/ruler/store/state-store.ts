@@ -14,6 +14,7 @@ import {
   decodeProgress,
   encodeAlertState,
   encodeProgress,
+  type Presence,
   type Progress,
   type Reached,
 } from "./state-format.ts";
@@ -43,6 +44,8 @@ const READ_TIMEOUT_MS = 30_000;
 const WRITE_TIMEOUT_MS = 5_000;
 const CONCURRENCY = 32;
 export const FLUSH_MS = 10_000;
+/** The progress is written this often even if it has not changed, to show that the ruler runs. */
+export const HEARTBEAT_MS = 20_000;
 /** Until a group's first progress is stored, its next owner would take it for a new one. */
 const FIRST_FLUSH_MS = 500;
 /** Running groups rewrite their state, so an object this old belongs to none. */
@@ -50,6 +53,8 @@ const ORPHAN_AGE_MS = 14 * 86_400_000;
 const LOG_PERIOD_MS = 60_000;
 
 export class StateStore {
+  /** Called with each result of `readProgress`, before its caller gets it. */
+  onProgress: ((progress: Progress) => void) | undefined;
   readonly #deps: StateStoreDependencies;
   readonly #ownKey: string;
   readonly #keptMs: number;
@@ -70,6 +75,9 @@ export class StateStore {
   #flush: { readonly timer: Timer; readonly delayMs: number } | undefined;
   #nextFlush: Promise<void> | undefined;
   #isOwnRead = false;
+  #presence: Presence | undefined;
+  /** On the monotonic clock. */
+  #flushedMs: number;
   #loggedMs = -Infinity;
 
   /** `keptMs`: how long progress is of use. */
@@ -77,6 +85,7 @@ export class StateStore {
     this.#deps = deps;
     this.#ownKey = `${PROGRESS}${encodeURIComponent(rulerId)}.json`;
     this.#keptMs = keptMs;
+    this.#flushedMs = deps.clock.monotonicMs();
   }
 
   /** Undefined: the bucket has failed. */
@@ -125,11 +134,16 @@ export class StateStore {
     });
     const latest = new Map(this.#progress);
     let isPartial = false;
+    const presences: (Presence & { isOwn: boolean })[] = [];
     const read = await mapConcurrently(keys ?? [], CONCURRENCY, (key) =>
       this.#call(`read ${key}`, READ_TIMEOUT_MS, signal, async (limited) => {
         const bytes = await bucket.get(key, OBJECT_BYTES_MAX, limited);
         const isInherited = key === this.#ownKey && !this.#isOwnRead;
-        const stored = bytes === undefined ? [] : this.#decode(key, bytes, decodeProgress);
+        const stored: Progress | undefined =
+          bytes === undefined ? new Map() : this.#decode(key, bytes, decodeProgress);
+        const [presence] = stored?.presences ?? [];
+        if (presence && (isInherited || key !== this.#ownKey))
+          presences.push({ ...presence, isOwn: isInherited });
         isPartial ||= stored === undefined;
         for (const [id, reached] of stored ?? []) {
           if (this.#isOfRemoved(id, reached.timeMs)) continue;
@@ -142,7 +156,9 @@ export class StateStore {
     );
     const hasFailed = keys === undefined || read.includes(undefined);
     this.#isOwnRead ||= !hasFailed;
-    return Object.assign(latest, { isPartial, hasFailed });
+    const progress = Object.assign(latest, { isPartial, hasFailed, presences });
+    this.onProgress?.(progress);
+    return progress;
   }
 
   /** Waiting does not repair an invalid object, so it does not fail the read. */
@@ -172,6 +188,14 @@ export class StateStore {
     this.#flushWithin(this.#progress.has(id) ? FLUSH_MS : FIRST_FLUSH_MS);
     const gaps = reached.gaps.filter(({ missedMs }) => missedMs >= reached.timeMs - this.#keptMs);
     this.#progress.set(id, { ...reached, gaps });
+  }
+
+  /** Stored with the progress. */
+  setPresence(presence: Presence): void {
+    const isNew = presence.held?.untilMs !== this.#presence?.held?.untilMs;
+    this.#presence = presence;
+    if (isNew || this.#deps.clock.monotonicMs() - this.#flushedMs > HEARTBEAT_MS)
+      this.#flushWithin(0);
   }
 
   /** The group no longer exists. If it is created again, it starts anew. */
@@ -236,6 +260,7 @@ export class StateStore {
     if (this.#flush === undefined) return this.#flushes.idle;
     this.#flush.timer.cancel();
     this.#flush = undefined;
+    this.#flushedMs = clock.monotonicMs();
     return this.#flushes.run(async () => {
       const isStored = await this.#call(
         "store progress",
@@ -245,7 +270,7 @@ export class StateStore {
           for (const [id, { timeMs }] of this.#progress) {
             if (timeMs < clock.nowMs() - this.#keptMs) this.#progress.delete(id);
           }
-          await bucket.put(this.#ownKey, encodeProgress(this.#progress), limited);
+          await bucket.put(this.#ownKey, encodeProgress(this.#progress, this.#presence), limited);
           return true;
         },
       );
