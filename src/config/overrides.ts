@@ -134,6 +134,7 @@ export class Overrides implements LimitsSource {
   get doubt(): string | undefined {
     const [error] = this.#errors;
     if (error !== undefined) return `the runtime configuration failed to reload: ${error}`;
+    if (this.#held !== undefined) return "a change of the runtime configuration is held back";
     const empty = this.#options.runtimeConfig.files.find(
       (_, i) => this.#loaded.versions[i]?.isEmpty || this.#loaded.versions[i]?.isBare,
     );

@@ -132,3 +132,12 @@ test("an end in the future does not displace a past one", () => {
   assert.deepEqual(uploadEnds(index), [ends[2]]);
   assert.deepEqual(uploadEnds({ ...index, updatedAtMs: 1000 }), [ends[1]]);
 });
+
+test("nor does it by a clock that is far ahead or behind", () => {
+  const ends = [1, 2, 90, 91].map((day) => ({ labels: { site: "eu" }, untilMs: day * DAY_MS }));
+  for (const updatedAtMs of [0, 365 * DAY_MS]) {
+    const index = withMarkedUploads({ blocks: [], deletionMarks: [], updatedAtMs }, ends);
+    assert.deepEqual(index.markedUploads, [ends[3], ends[1]]);
+    assert.deepEqual(uploadEnds({ ...index, updatedAtMs: 3 * DAY_MS }), [ends[1]]);
+  }
+});

@@ -325,7 +325,9 @@ test("a removal takes effect once the file has stayed the same for five seconds"
   await clock.advance(5_000);
   assert.deepEqual(overrides.forTenant("b").queryReplicaLabels, ["x", "y"]);
   assert.match(overrides.page("diff"), /^# a change is held back/m);
+  assert.match(overrides.doubt ?? "", /held back/);
   await clock.advance(1_000);
+  assert.equal(overrides.doubt, undefined);
   assert.deepEqual(overrides.forTenant("b").queryReplicaLabels, []);
   assert.doesNotMatch(overrides.page("diff"), /held back/);
   await overrides.stop();
