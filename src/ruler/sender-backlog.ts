@@ -5,10 +5,8 @@
 import type { Clock } from "../base/clock.ts";
 import { senderWaitMs } from "./eval/backlog.ts";
 import type { Presence, Progress } from "./store/state-format.ts";
-import { CLOCK_BEHIND_MS_MAX, HEARTBEAT_MS, type StateStore } from "./store/state-store.ts";
-
-/** A running ruler's stored presence is no older. */
-const ALIVE_MS = HEARTBEAT_MS + 10_000;
+import { CLOCK_BEHIND_MS_MAX, type StateStore } from "./store/state-store.ts";
+import { OUTAGE_MS } from "./takeover.ts";
 
 export class SenderBacklog {
   readonly #clock: Clock;
@@ -50,8 +48,10 @@ export class SenderBacklog {
       .filter(({ aliveMs }) => aliveMs <= latestMs && aliveMs > (before?.aliveMs ?? -Infinity))
       .sort((left, right) => right.aliveMs - left.aliveMs);
     if (last === undefined) return;
-    const isRunning = !last.isOwn && this.#backMs - last.aliveMs <= ALIVE_MS;
-    this.#held = isRunning ? last.held : this.#after(last);
+    const isBrief = this.#backMs - last.aliveMs <= OUTAGE_MS;
+    // Its own earlier run has ended for certain, and senders have not used that time.
+    const isCutShort = last.isOwn === true && (last.held?.untilMs ?? 0) > last.aliveMs;
+    this.#held = isBrief && !isCutShort ? last.held : this.#after(last);
   }
 
   /** How long an evaluation with this sample time waits. A group does not wait for an absence before `createdMs`. */

@@ -11,7 +11,7 @@ import type { Progress, Reached } from "./store/state-format.ts";
 import { CLOCK_BEHIND_MS_MAX, FLUSH_MS } from "./store/state-store.ts";
 
 /** Longer than a takeover and the age of stored progress together. */
-const OUTAGE_MS = 45_000;
+export const OUTAGE_MS = 45_000;
 
 interface Times {
   readonly nowMs: number;

@@ -63,7 +63,7 @@ for (const emptyAt of [30, 60]) {
 
 for (const change of ["gets new labels", "is removed"]) {
   test(`a rule that ${change} while it repeats times keeps the last owner's samples`, async () => {
-    const world = await repeated("unstored", 65);
+    const world = await repeated("unstored", 75);
     world.writeDelayMs = 700;
     await world.start("a");
     await world.until(106);
@@ -132,7 +132,7 @@ for (const [change, edit] of [
 }
 
 test("a group that is deleted while it repeats times keeps the last owner's samples", async () => {
-  const world = await repeated("unstored", 65);
+  const world = await repeated("unstored", 75);
   world.writeDelayMs = 700;
   await world.start("a");
   await world.until(106);
@@ -301,7 +301,7 @@ test("series are read back up to the first time that the last owner has not writ
 test("evaluations are made up if the series cannot be read back", async () => {
   const world = await repeated("killed");
   world.scripts.set('{__name__="r"}', () => Promise.reject(UNAVAILABLE));
-  await world.until(145);
+  await world.until(125);
   await world.start("a");
   await world.until(150);
   assert.deepEqual(

@@ -13,14 +13,14 @@ async function warningsOf(world: World): Promise<string> {
   return (await world.status()).flatMap(({ rules }) => rules[0]?.warnings ?? []).join();
 }
 
-/** `r{i="a"}` is recorded up to second 100, and progress stored up to 60 at most. */
+/** `r{i="a"}` is recorded up to second 100, and progress stored up to 70 at most. */
 async function killedAt100(): Promise<World> {
   const world = new World();
   world.overwrites = true;
   world.scripts.set("up", () => [sample({ i: "a" })]);
   await world.put([{ record: "r", expr: "up" }]);
   await world.start("a");
-  await world.until(65);
+  await world.until(75);
   let isDown = true;
   world.failState(() => isDown);
   await world.until(100);
