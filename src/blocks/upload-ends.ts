@@ -6,9 +6,10 @@ import { compareText } from "../base/text-order.ts";
 import { mayBeFromSidecar } from "./block-source.ts";
 import type { BucketIndex, IndexedBlock, UploadEnd } from "./bucket-index.ts";
 
-const DAY_MS = 86_400_000;
-/** Of a tenant. The oldest are dropped. */
-const RECORDED_MAX = 10_000;
+/** Of a tenant. Those that stopped uploading first are dropped. */
+const LABEL_SETS_MAX = 10_000;
+/** Of a label set. The latest may be in the future and count for nothing, which a wrong clock cannot tell. */
+const ENDS_MAX = 12;
 
 /** By everything that the index has or had, one for each label set. */
 export function uploadEnds(index: BucketIndex): UploadEnd[] {
@@ -24,20 +25,15 @@ export function withMarkedUploads(index: BucketIndex, earlier: readonly UploadEn
   const marked = new Set(index.deletionMarks.map(({ ulid }) => ulid));
   const blocks = index.blocks.filter(({ ulid }) => marked.has(ulid));
   const ends = [...earlier, ...endsOf(blocks, index.updatedAtMs)];
+  ends.sort((left, right) => right.untilMs - left.untilMs);
   const markedUploads = [...Map.groupBy(ends, labelsKey).values()]
-    .flatMap((some) => withoutPassed(some, index.updatedAtMs))
-    .sort((left, right) => right.untilMs - left.untilMs)
-    .slice(0, RECORDED_MAX);
+    .slice(0, LABEL_SETS_MAX)
+    .flatMap((all) =>
+      all
+        .filter(({ untilMs }, at) => untilMs > 0 && untilMs !== all[at - 1]?.untilMs)
+        .slice(0, ENDS_MAX),
+    );
   return markedUploads.length === 0 ? index : { ...index, markedUploads };
-}
-
-/** An end in the future counts for nothing, and the clock may be wrong. So only one that follows closely displaces another. */
-function withoutPassed(ends: readonly UploadEnd[], nowMs: number): UploadEnd[] {
-  const sorted = ends.toSorted((left, right) => left.untilMs - right.untilMs);
-  return sorted.filter(({ untilMs }, at) => {
-    const nextMs = sorted[at + 1]?.untilMs ?? Infinity;
-    return nextMs - untilMs > DAY_MS || (untilMs <= nowMs && nextMs > nowMs);
-  });
 }
 
 /** A block that ends in the future says nothing of how far uploads have come, nor does an out-of-order one. */

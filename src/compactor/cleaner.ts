@@ -118,7 +118,7 @@ export class Cleaner {
     const isReady = ({ after }: DeleteAction): boolean => after.every((ulid) => gone.has(ulid));
     for (const action of review.plan.deletes) {
       // A rule that is corrected now saves what is left.
-      if (limits.forTenant(tenant) !== review.limits) return;
+      if (limits.forTenant(tenant) !== review.limits || limits.doubt !== review.limitsDoubt) return;
       try {
         if (!isReady(action)) continue;
         if (await this.#executor.apply(tenant, action, signal)) gone.add(action.ulid);

@@ -33,6 +33,7 @@ export interface TenantReview {
   readonly times: Times;
   /** As they were when it was planned. */
   readonly limits: Limits;
+  readonly limitsDoubt: string | undefined;
 }
 
 export type Review =
@@ -108,6 +109,7 @@ export async function reviewTenant(
     plan: planDeletions({ ...inventory, marks }, settings, times),
     times,
     limits,
+    limitsDoubt: settings.limitsDoubt,
   };
 }
 

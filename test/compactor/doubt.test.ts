@@ -49,6 +49,21 @@ test("nothing expires while the limits are in doubt, and merging goes on", async
   assert.deepEqual([reasons(compactor), await liveCounts(tenant)], [[], {}]);
 });
 
+test("a doubt about the limits stops a cleanup that has begun to delete", async (t) => {
+  const { tenant } = await oldBlock(DAY_MS);
+  await uploadHours(tenant, 2 * HOUR_MS);
+  const compactor = tenant.compactor();
+  await compactor.clean();
+  await tenant.clock.advance(8 * DAY_MS);
+  const remove = tenant.bucket.delete.bind(tenant.bucket);
+  t.mock.method(tenant.bucket, "delete", (key: string) => {
+    tenant.limitsDoubt = "a change is held back";
+    return remove(key);
+  });
+  await compactor.clean();
+  assert.equal((await tenant.blocks({ withMarked: true })).length, 1);
+});
+
 for (const isSharedWithBucket of [false, true]) {
   for (const isAtStart of [false, true]) {
     test(`a clock that is a year ahead for 3 s loses nothing: bucket too ${isSharedWithBucket}, at the start ${isAtStart}`, async () => {

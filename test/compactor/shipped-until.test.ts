@@ -133,11 +133,20 @@ test("an end in the future does not displace a past one", () => {
   assert.deepEqual(uploadEnds({ ...index, updatedAtMs: 1000 }), [ends[1]]);
 });
 
-test("nor does it by a clock that is far ahead or behind", () => {
-  const ends = [1, 2, 90, 91].map((day) => ({ labels: { site: "eu" }, untilMs: day * DAY_MS }));
-  for (const updatedAtMs of [0, 365 * DAY_MS]) {
-    const index = withMarkedUploads({ blocks: [], deletionMarks: [], updatedAtMs }, ends);
-    assert.deepEqual(index.markedUploads, [ends[3], ends[1]]);
-    assert.deepEqual(uploadEnds({ ...index, updatedAtMs: 3 * DAY_MS }), [ends[1]]);
+test("nor does it by a wrong clock, and a busy sidecar does not displace a quiet one", () => {
+  const endsOf = (site: string, hours: number[]) =>
+    hours.map((hour) => ({ labels: { site }, untilMs: hour * HOUR_MS }));
+  const busy = endsOf(
+    "us",
+    Array.from({ length: 20_000 }, (_, at) => 100 + at),
+  );
+  const ends = endsOf("eu", [2, 4, 4, 6, 900]);
+  for (const updatedAtMs of [0, 7 * HOUR_MS, 365 * DAY_MS]) {
+    const index = withMarkedUploads(
+      { blocks: [], deletionMarks: [], updatedAtMs },
+      busy.concat(ends),
+    );
+    assert.equal(index.markedUploads?.length, 12 + 4);
+    assert.deepEqual(uploadEnds({ ...index, updatedAtMs: 5 * HOUR_MS }), [ends[1]]);
   }
 });
