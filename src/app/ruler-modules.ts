@@ -182,6 +182,7 @@ export const rulerModules: readonly Module<Parts>[] = [
         outputsOf: async (id, tenant, names) =>
           (await parts.rulerPeers.live().get(id)?.outputs(tenant, names)) ?? [],
         join: parts.rulerRing.activate,
+        isWritable: () => rings.ingester.view.hasWriteQuorum,
       });
       rpc.serve(rulerRoutes(part));
       const stored = new StoredRuleUses(parts.metricUsage);

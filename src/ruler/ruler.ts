@@ -24,7 +24,7 @@ import { type GroupPlan, planGroup } from "./plan.ts";
 import { Retirement, type RetirementDependencies } from "./retirement.ts";
 import { ownersOf } from "./ruler-ring.ts";
 import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
-import { SenderBacklog } from "./sender-backlog.ts";
+import { SenderBacklog, type SenderBacklogDependencies } from "./sender-backlog.ts";
 import { StateReader } from "./state-reader.ts";
 import { groupStatus, isSelected } from "./status.ts";
 import { type StoredGroup, versionOf } from "./store/source.ts";
@@ -55,6 +55,7 @@ export interface RulerDependencies
     >,
     Pick<InputWatchDependencies, "progressOf">,
     Pick<RetirementDependencies, "outputsOf">,
+    Pick<SenderBacklogDependencies, "isWritable">,
     Pick<CatalogDependencies, "source" | "deletedTenants"> {
   readonly notifier: Notifier;
   readonly limits: LimitsSource;
@@ -307,7 +308,7 @@ export class Ruler implements RulerClient {
     const basis = JSON.stringify([rulers, this.#deps.limits.version]);
     if (this.#stopped.signal.aborted) return;
     void this.#pauses.check();
-    if (this.#runners.size > 0) this.#senders.notePresence();
+    this.#senders.check(this.#runners.size > 0, this.#stopped.signal);
     if (rulers.length === 0 && this.#hasJoined) this.#deps.metrics.ringCheckErrors.inc();
     if (basis === this.#basis) return;
     this.#basis = basis;

@@ -1,66 +1,109 @@
 /**
- * Ingesters may have been away whenever no ruler was running, as when a process with both restarts or is paused. Senders then
- * hold samples, and evaluations that would read them wait. All times are on the wall clock.
+ * Senders hold samples after ingesters were away, and evaluations that would read those wait. Ingesters may have been away
+ * whenever no ruler was running, as when a process with both restarts or is paused. Times are on the wall clock.
  */
 import type { Clock } from "../base/clock.ts";
 import { senderWaitMs } from "./eval/backlog.ts";
+import { PAUSE_MS } from "./pause-watch.ts";
 import type { Presence, Progress } from "./store/state-format.ts";
-import { CLOCK_BEHIND_MS_MAX, type StateStore } from "./store/state-store.ts";
-import { OUTAGE_MS } from "./takeover.ts";
+import {
+  CLOCK_BEHIND_MS_MAX,
+  HEARTBEAT_MS,
+  OUTAGE_MS,
+  type StateStore,
+} from "./store/state-store.ts";
+
+/** A running ruler's stored presence is no older. */
+const ALIVE_MS = HEARTBEAT_MS + 10_000;
+const READ_AGAIN_MS = 15_000;
+
+export interface SenderBacklogDependencies {
+  readonly clock: Clock;
+  readonly state: StateStore;
+  /** Whether the ring has enough ingesters for a write. */
+  readonly isWritable: () => boolean;
+}
 
 export class SenderBacklog {
-  readonly #clock: Clock;
-  readonly #state: StateStore;
+  readonly #deps: SenderBacklogDependencies;
   readonly #graceMs: number;
   #held: Presence["held"];
-  /** The end of this process's last absence. */
+  /** The end of the last absence. */
   #backMs: number;
-  /** Until the stored presences show whether another ruler ran meanwhile. `before`: its own. */
-  #unchecked: { readonly before?: Presence } | undefined = {};
+  #wasPause = false;
+  /** Until the stored presences show whether another ruler ran meanwhile: when this one last did. */
+  #uncheckedSinceMs: number | undefined = -Infinity;
+  /** Both on the monotonic clock. A process is not writable while it starts. */
+  #unwritableSinceMs: number | undefined;
+  #readAtMs: number;
 
-  constructor({ clock, state }: { clock: Clock; state: StateStore }, forGracePeriodMs: number) {
-    this.#state = state;
-    state.onProgress = (progress) => this.#noteProgress(progress);
-    this.#clock = clock;
+  constructor(deps: SenderBacklogDependencies, forGracePeriodMs: number) {
+    this.#deps = deps;
     this.#graceMs = forGracePeriodMs;
-    this.#backMs = clock.nowMs();
+    this.#backMs = deps.clock.nowMs();
+    this.#unwritableSinceMs = deps.clock.monotonicMs();
+    this.#readAtMs = this.#unwritableSinceMs + READ_AGAIN_MS;
+    deps.state.onProgress = (progress) => this.#noteProgress(progress);
   }
 
-  /** For other rulers and its next start. It must not hide an absence that it has not measured yet. */
-  notePresence(): void {
-    if (this.#unchecked !== undefined) return;
-    this.#state.setPresence({ aliveMs: this.#clock.nowMs(), held: this.#held });
+  /** To be called at least every second. The stored presence must not hide an absence that is not measured yet. */
+  check(hasGroups: boolean, signal: AbortSignal): void {
+    const { clock, state, isWritable } = this.#deps;
+    const monotonicMs = clock.monotonicMs();
+    if (!isWritable()) {
+      this.#unwritableSinceMs ??= monotonicMs;
+      return;
+    }
+    const unwritableMs = monotonicMs - (this.#unwritableSinceMs ?? monotonicMs);
+    this.#unwritableSinceMs = undefined;
+    if (unwritableMs >= PAUSE_MS) this.#noteAbsence(unwritableMs, false);
+    if (!hasGroups) return;
+    if (this.#uncheckedSinceMs === undefined) {
+      state.setPresence({ aliveMs: clock.nowMs(), held: this.#held });
+    } else if (monotonicMs >= this.#readAtMs) {
+      this.#readAtMs = Infinity;
+      void state.readProgress(signal);
+    }
   }
 
   notePause(lengthMs: number): void {
-    this.#backMs = this.#clock.nowMs();
-    const before = { aliveMs: this.#backMs - Math.ceil(lengthMs), held: this.#held };
-    this.#held = this.#after(before);
-    this.#unchecked = { before };
-  }
-
-  #noteProgress({ presences = [], hasFailed }: Progress): void {
-    if (this.#unchecked === undefined || hasFailed === true) return;
-    const { before } = this.#unchecked;
-    this.#unchecked = undefined;
-    const latestMs = this.#clock.nowMs() + CLOCK_BEHIND_MS_MAX;
-    const [last] = presences
-      .filter(({ aliveMs }) => aliveMs <= latestMs && aliveMs > (before?.aliveMs ?? -Infinity))
-      .sort((left, right) => right.aliveMs - left.aliveMs);
-    if (last === undefined) return;
-    const isBrief = this.#backMs - last.aliveMs <= OUTAGE_MS;
-    // Its own earlier run has ended for certain, and senders have not used that time.
-    const isCutShort = last.isOwn === true && (last.held?.untilMs ?? 0) > last.aliveMs;
-    this.#held = isBrief && !isCutShort ? last.held : this.#after(last);
+    this.#noteAbsence(lengthMs, true);
   }
 
   /** How long an evaluation with this sample time waits. A group does not wait for an absence before `createdMs`. */
   waitMs(sampleMs: number, createdMs: number): number {
     const held = this.#held;
     if (held === undefined || sampleMs < held.sinceMs || createdMs > this.#backMs) return 0;
-    const waitMs = held.untilMs - this.#clock.nowMs();
+    // Or every takeover by a new process would wait.
+    if (!this.#wasPause && this.#backMs - held.sinceMs <= OUTAGE_MS) return 0;
+    const waitMs = held.untilMs - this.#deps.clock.nowMs();
     // The clock has been set back.
     return waitMs > this.#graceMs ? 0 : Math.max(0, waitMs);
+  }
+
+  #noteAbsence(lengthMs: number, isPause: boolean): void {
+    const { clock } = this.#deps;
+    this.#backMs = clock.nowMs();
+    this.#wasPause = isPause;
+    const aliveMs = this.#backMs - Math.ceil(lengthMs);
+    this.#held = this.#after({ aliveMs, held: this.#held });
+    this.#uncheckedSinceMs ??= aliveMs;
+    this.#readAtMs = clock.monotonicMs() + READ_AGAIN_MS;
+  }
+
+  #noteProgress({ presences = [], hasFailed }: Progress): void {
+    const { clock } = this.#deps;
+    this.#readAtMs = clock.monotonicMs() + READ_AGAIN_MS;
+    const sinceMs = this.#uncheckedSinceMs;
+    if (sinceMs === undefined || hasFailed === true) return;
+    this.#uncheckedSinceMs = undefined;
+    const latestMs = clock.nowMs() + CLOCK_BEHIND_MS_MAX;
+    const [last] = presences
+      .filter(({ aliveMs }) => aliveMs > sinceMs && aliveMs <= latestMs)
+      .sort((left, right) => right.aliveMs - left.aliveMs);
+    if (last === undefined) return;
+    const isRunning = last.isOwn !== true && this.#backMs - last.aliveMs <= ALIVE_MS;
+    this.#held = isRunning ? last.held : this.#after(last);
   }
 
   /** An absence adds to what is left of the wait, and only running uses it up. */

@@ -8,10 +8,7 @@ import type { RunnerOptions } from "./runner-types.ts";
 import { REWRITE_MS } from "./shared-alerts.ts";
 import type { Found } from "./state-reader.ts";
 import type { Progress, Reached } from "./store/state-format.ts";
-import { CLOCK_BEHIND_MS_MAX, FLUSH_MS } from "./store/state-store.ts";
-
-/** Longer than a takeover and the age of stored progress together. */
-export const OUTAGE_MS = 45_000;
+import { CLOCK_BEHIND_MS_MAX, FLUSH_MS, OUTAGE_MS } from "./store/state-store.ts";
 
 interface Times {
   readonly nowMs: number;

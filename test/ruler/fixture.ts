@@ -78,6 +78,8 @@ export class World {
   readonly views = new Map<string, readonly string[]>();
   readonly processes = new Map<string, Process>();
   progressCalls = 0;
+  /** Of ingesters, by the ring. */
+  hasQuorum = true;
   writeFault: OpError | undefined;
   /** Rulers whose writes alone fail. */
   readonly unwritable = new Set<string>();
@@ -293,6 +295,7 @@ export class World {
           return await other.ruler.outputs(tenant, names);
         },
         join: async () => void this.live.add(id),
+        isWritable: () => this.hasQuorum,
       },
     );
     const process: Process = { ruler, registry, isKilled: false };

@@ -118,6 +118,42 @@ for (const how of ["pause", "crash"]) {
   });
 }
 
+for (const [from, to] of [
+  [0, 0],
+  [311, 313],
+  [311, 500],
+  [400, 450],
+] as const) {
+  test(`ingesters that are down between two evaluations make the second wait: no ruler from ${from} to ${to}`, async () => {
+    const world = await withLongInterval((second) => second < 311 || second > 650);
+    await world.until(311);
+    world.hasQuorum = false;
+    if (to > 0) await away(world, "crash", from, to);
+    await world.until(598);
+    world.hasQuorum = true;
+    await world.until(700);
+    assert.deepEqual(world.samples("r"), [
+      [240, 1],
+      [540, 1],
+    ]);
+  });
+}
+
+test("restarts in a row add up", async () => {
+  const world = await withSenders(219);
+  for (const second of [95, 137, 179]) await away(world, "crash", second, second + 40);
+  await assertUninterrupted(world);
+});
+
+test("the heartbeat goes on after a pause in which the bucket failed", async () => {
+  const world = await withLongInterval(() => true);
+  world.failState(() => Math.abs(secondOf(world.clock.nowMs()) - 120) < 20);
+  await away(world, "pause", 101, 106);
+  await world.until(290);
+  const stored = await world.bucket.get("__mimir_cluster/muninn-ruler/progress/a.json", 1 << 20);
+  assert.ok(secondOf(JSON.parse(Buffer.from(stored ?? []).toString()).presence.aliveMs) > 265);
+});
+
 test("a new group does not wait for a downtime before it", async () => {
   const world = await withSenders(2000);
   await away(world, "crash", 95, 2000);

@@ -80,6 +80,7 @@ export class SimRuler {
       progressOf: () => Promise.reject(new Error("no group of the model reads another")),
       outputsOf: () => Promise.reject(new Error("no rule of the model is removed")),
       join: () => this.#member.ready(),
+      isWritable: () => rings.ingester.view.hasWriteQuorum,
     });
   }
 

@@ -44,8 +44,10 @@ const READ_TIMEOUT_MS = 30_000;
 const WRITE_TIMEOUT_MS = 5_000;
 const CONCURRENCY = 32;
 export const FLUSH_MS = 10_000;
+/** Longer than a takeover and the age of stored progress together. */
+export const OUTAGE_MS = 45_000;
 /** The progress is written this often even if it has not changed, to show that the ruler runs. */
-const HEARTBEAT_MS = 20_000;
+export const HEARTBEAT_MS = 20_000;
 /** Until a group's first progress is stored, its next owner would take it for a new one. */
 const FIRST_FLUSH_MS = 500;
 /** Running groups rewrite their state, so an object this old belongs to none. */
