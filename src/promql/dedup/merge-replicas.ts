@@ -30,7 +30,7 @@ export interface MergeOptions {
   readonly isCounter: boolean;
   /** How far away samples may be that have a say. */
   readonly nearMs: number;
-  /** Of an instant selector, which must see the series whenever a replica has it, and counts no samples. */
+  /** Of an instant selector, which must see the series while a replica scrapes it, and counts no samples. */
   readonly lookbackMs?: number | undefined;
   /** The samples to take, if they have been chosen together with those of the other type. */
   readonly picks?: Picks | undefined;
@@ -101,7 +101,8 @@ function fillHoles(
     const isAbsent =
       instant !== undefined &&
       timeMs > beforeMs &&
-      (untilMs - beforeMs > Math.min(instant.lookbackMs, interval.nearMs) ||
+      (timeMs - beforeMs >= interval.nearMs / 2 ||
+        untilMs - beforeMs > Math.min(instant.lookbackMs, interval.nearMs) ||
         lastBefore(instant.ends, timeMs) > beforeMs);
     if (isAbsent || isInHole(timeMs, [beforeMs, afterMs], interval)) {
       filled.add(timeMs, replica, place);

@@ -238,3 +238,9 @@ test("nor before the next scrape of a replica that has stopped", () => {
   // No replica has it from 650 s to 710 s.
   assert.equal(ask("h", [first, second], 0, 10_000).size, 94);
 });
+
+test("a series ends with the replica whose last scrape is much later", () => {
+  const first = [0, 120_000, 240_000].map((ms): AnySample => [ms, 1]);
+  const second = [50_000, 170_000, 290_000, 410_000].map((ms): AnySample => [ms, 2]);
+  assert.equal(ask("h", [first, second], 0, 10_000).size, 71);
+});
