@@ -1,7 +1,7 @@
 /** What the runner of a group is given. */
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
-import type { EvaluatorDependencies } from "./eval/group-evaluator.ts";
+import type { EvaluatorDependencies } from "./eval/evaluator-dependencies.ts";
 import type { RuleIo } from "./eval/rule-io.ts";
 import type { TenantMetrics } from "./metrics.ts";
 import type { Notifier } from "./notify/types.ts";

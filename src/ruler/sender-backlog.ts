@@ -48,19 +48,11 @@ export class SenderBacklog {
 
   /** To be called at least every second. The stored presence must not hide an absence that is not measured yet. */
   check(hasGroups: boolean, signal: AbortSignal): void {
-    const { clock, state, isWritable } = this.#deps;
-    const monotonicMs = clock.monotonicMs();
-    if (!isWritable()) {
-      this.#unwritableSinceMs ??= monotonicMs;
-      return;
-    }
-    const unwritableMs = monotonicMs - (this.#unwritableSinceMs ?? monotonicMs);
-    this.#unwritableSinceMs = undefined;
-    if (unwritableMs >= PAUSE_MS) this.#noteAbsence(unwritableMs, false);
-    if (!hasGroups) return;
+    const { clock, state } = this.#deps;
+    if (!this.#checkWritable() || !hasGroups) return;
     if (this.#uncheckedSinceMs === undefined) {
       state.setPresence({ aliveMs: clock.nowMs(), held: this.#held });
-    } else if (monotonicMs >= this.#readAtMs) {
+    } else if (clock.monotonicMs() >= this.#readAtMs) {
       this.#readAtMs = Infinity;
       void state.readProgress(signal);
     }
@@ -72,6 +64,7 @@ export class SenderBacklog {
 
   /** How long an evaluation with this sample time waits. A group does not wait for an absence before `createdMs`. */
   waitMs(sampleMs: number, createdMs: number): number {
+    if (this.#unwritableSinceMs !== undefined) this.#checkWritable();
     const held = this.#held;
     if (held === undefined || sampleMs < held.sinceMs || createdMs > this.#backMs) return 0;
     // Or every takeover by a new process would wait.
@@ -79,6 +72,18 @@ export class SenderBacklog {
     const waitMs = held.untilMs - this.#deps.clock.nowMs();
     // The clock has been set back.
     return waitMs > this.#graceMs ? 0 : Math.max(0, waitMs);
+  }
+
+  #checkWritable(): boolean {
+    const monotonicMs = this.#deps.clock.monotonicMs();
+    if (!this.#deps.isWritable()) {
+      this.#unwritableSinceMs ??= monotonicMs;
+      return false;
+    }
+    const unwritableMs = monotonicMs - (this.#unwritableSinceMs ?? monotonicMs);
+    this.#unwritableSinceMs = undefined;
+    if (unwritableMs >= PAUSE_MS) this.#noteAbsence(unwritableMs, false);
+    return true;
   }
 
   #noteAbsence(lengthMs: number, isPause: boolean): void {

@@ -1,7 +1,7 @@
 /** What a pause or a short downtime does to senders and to the stored alerts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { everyTen, sample, secondOf, World } from "./fixture.ts";
+import { everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
 /** Nothing is ingested from second 95 on. Afterwards senders take a fifth of that time to deliver. */
 async function withSenders(
@@ -132,6 +132,24 @@ for (const [from, to] of [
     await world.until(598);
     world.hasQuorum = true;
     await world.until(700);
+    assert.deepEqual(world.samples("r"), [
+      [240, 1],
+      [540, 1],
+    ]);
+  });
+}
+
+for (const backSecond of [599.9, 602.2, 614.2]) {
+  test(`an evaluation at 600 waits for senders if the ingesters return at ${backSecond}`, async () => {
+    const world = await withLongInterval((second) => {
+      if (!world.hasQuorum) throw UNAVAILABLE;
+      return second < 311 || second > 660;
+    });
+    await world.until(311);
+    world.hasQuorum = false;
+    await world.until(backSecond);
+    world.hasQuorum = true;
+    await world.until(720);
     assert.deepEqual(world.samples("r"), [
       [240, 1],
       [540, 1],

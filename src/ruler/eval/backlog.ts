@@ -156,10 +156,11 @@ export class Backlog {
     this.#recovering ??= { sinceMs, kind: "unwritable", stuckAtMs: Infinity };
   }
 
-  /** For an outage that only the ruler's own absence shows. */
-  waitForSenders(waitMs: number, clock: Clock): void {
-    if (waitMs <= 0 || this.outage !== undefined) return;
+  /** For an outage that the rule has not met itself. Returns whether it waits. */
+  waitForSenders(waitMs: number, clock: Clock): boolean {
+    if (waitMs <= 0 || this.outage !== undefined) return false;
     this.resumeAtMs = this.sendersUntilMs = Math.max(this.resumeAtMs, clock.monotonicMs() + waitMs);
+    return true;
   }
 
   /** An evaluation has been read and written. */

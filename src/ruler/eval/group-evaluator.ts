@@ -1,14 +1,13 @@
 /** Evaluates the rules of one group at given times. When, and who is told, is the runner's matter. */
-import type { Clock } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { pause } from "../../base/turns.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { evaluationTimeMs, type GroupPlan, sourcesOf } from "../plan.ts";
-import type { Rule } from "../rules/types.ts";
 import { adoptAlerts } from "./adopted-alerts.ts";
 import { matchAlerts } from "./alert-templates.ts";
 import type { Match } from "./alerts.ts";
 import { liveDoubtOf } from "./backlog.ts";
+import type { EvaluatorDependencies } from "./evaluator-dependencies.ts";
 import { BRIDGED_MS } from "./gaps.ts";
 import { GroupWriter, type MayEnd } from "./group-writer.ts";
 import { noteLeftInputs, waitsForInput } from "./input-wait.ts";
@@ -22,35 +21,10 @@ import {
   noteRefusedGap,
   recordedAt,
 } from "./recorded-series.ts";
-import type { InputRulesOf, InputsOf } from "./rule-inputs.ts";
-import { isTransient, type RuleIo, type RuleResult, reasonOf } from "./rule-io.ts";
+import { isTransient, type RuleResult, reasonOf } from "./rule-io.ts";
 import { carryOver, overLimit, type RuleState } from "./rule-state.ts";
 import { outageOf } from "./stored-alerts.ts";
 import { recallBeforeResult } from "./written-alerts.ts";
-
-export interface EvaluatorDependencies {
-  readonly io: RuleIo;
-  readonly clock: Clock;
-  readonly options: {
-    readonly externalUrl: string;
-    readonly maxCatchUpMs: number;
-    readonly forGracePeriodMs: number;
-    readonly forOutageToleranceMs: number;
-  };
-  /** After each evaluation of a rule. `failure`: undefined if it succeeded. */
-  readonly onRule: (state: RuleState, failure: "user" | "operator" | undefined) => void;
-  /** A rule was evaluated after the next time was due, or has given a time up. */
-  readonly onBehind: (timeMs: number, how: "late" | "missed") => void;
-  readonly senderWaitMs?: (sampleMs: number) => number;
-  readonly inputsOf?: InputsOf;
-  readonly inputRulesOf?: InputRulesOf;
-  /** Whether any group of the tenant has the same rule, with a source of this plan. */
-  readonly exists?: (rule: Rule, plan: GroupPlan) => boolean;
-  /** The tenant's other rules of this kind and name. */
-  readonly namesakesOf?: (rule: Rule, plan: GroupPlan) => readonly Rule[];
-  /** After the first evaluation without these rules. */
-  readonly onRemoved?: (removed: Removed) => void;
-}
 
 export interface Attempt {
   readonly timeMs: number;
@@ -68,6 +42,7 @@ type Outcome = "done" | "untried" | "unreadable" | "unwritable";
 
 /** What one attempt at a rule has come to so far. */
 interface Step {
+  isHeld?: boolean;
   isRead: boolean;
   samples: number;
   fetchedSeries?: number;
@@ -314,8 +289,7 @@ export class GroupEvaluator {
       backlog.fail(probe, timeMs, latestMs);
       if (rule.kind === "record") backlog.resumeAtMs = retryAtMs();
     }
-    backlog.waitForSenders(this.#deps.senderWaitMs?.(timeMs - this.#plan.offsetMs) ?? 0, clock);
-    if (isPaused()) return false;
+    if (this.#waitsForSenders(state, timeMs) || isPaused()) return false;
     if (waitsForInput(this.#deps, this, state, attempt, held)) {
       if (backlog.outage?.kind === "unreadable") backlog.resumeAtMs = retryAtMs();
       return false;
@@ -334,6 +308,7 @@ export class GroupEvaluator {
         return true;
       }
     }
+    if (outcome === "held") return false;
     if (outcome === "untried") state.gaps.leaveOut(timeMs, timeMs, this.#plan.intervalMs);
     else if (outcome !== "done") backlog.fail(outcome, timeMs, latestMs);
     else {
@@ -350,7 +325,13 @@ export class GroupEvaluator {
     return true;
   }
 
-  async #evaluateRule(state: RuleState, attempt: Attempt): Promise<Outcome> {
+  #waitsForSenders({ backlog }: RuleState, timeMs: number): boolean {
+    const waitMs = this.#deps.senderWaitMs?.(timeMs - this.#plan.offsetMs) ?? 0;
+    return backlog.waitForSenders(waitMs, this.#deps.clock);
+  }
+
+  /** "held": an outage has ended while the rule waited for its turn or a retry. */
+  async #evaluateRule(state: RuleState, attempt: Attempt): Promise<Outcome | "held"> {
     const { io, clock, options, onRule } = this.#deps;
     const { timeMs, signal } = attempt;
     for (;;) {
@@ -358,13 +339,15 @@ export class GroupEvaluator {
       let startMs = clock.monotonicMs();
       const run = async (): Promise<void> => {
         startMs = clock.monotonicMs();
-        await this.#run(state, attempt, step);
+        step.isHeld = this.#waitsForSenders(state, timeMs);
+        if (!step.isHeld) await this.#run(state, attempt, step);
       };
       const failure = await io.inTurn(this.#plan.stored.tenant, signal, run, state.isQuick).then(
         () => undefined,
         (error: unknown) => ({ error }),
       );
       signal.throwIfAborted();
+      if (step.isHeld === true) return "held";
       const isPassing = failure !== undefined && isTransient(failure.error);
       // A notification does not wait for the write of ALERTS.
       const hasAlerted = step.isRead && state.rule.kind === "alert";

@@ -1,0 +1,32 @@
+/** What the evaluator of a group is given. */
+import type { Clock } from "../../base/clock.ts";
+import type { GroupPlan } from "../plan.ts";
+import type { Rule } from "../rules/types.ts";
+import type { Removed } from "./orphans.ts";
+import type { InputRulesOf, InputsOf } from "./rule-inputs.ts";
+import type { RuleIo } from "./rule-io.ts";
+import type { RuleState } from "./rule-state.ts";
+
+export interface EvaluatorDependencies {
+  readonly io: RuleIo;
+  readonly clock: Clock;
+  readonly options: {
+    readonly externalUrl: string;
+    readonly maxCatchUpMs: number;
+    readonly forGracePeriodMs: number;
+    readonly forOutageToleranceMs: number;
+  };
+  /** After each evaluation of a rule. `failure`: undefined if it succeeded. */
+  readonly onRule: (state: RuleState, failure: "user" | "operator" | undefined) => void;
+  /** A rule was evaluated after the next time was due, or has given a time up. */
+  readonly onBehind: (timeMs: number, how: "late" | "missed") => void;
+  readonly senderWaitMs?: (sampleMs: number) => number;
+  readonly inputsOf?: InputsOf;
+  readonly inputRulesOf?: InputRulesOf;
+  /** Whether any group of the tenant has the same rule, with a source of this plan. */
+  readonly exists?: (rule: Rule, plan: GroupPlan) => boolean;
+  /** The tenant's other rules of this kind and name. */
+  readonly namesakesOf?: (rule: Rule, plan: GroupPlan) => readonly Rule[];
+  /** After the first evaluation without these rules. */
+  readonly onRemoved?: (removed: Removed) => void;
+}
