@@ -28,12 +28,17 @@ export function withMarkedUploads(index: BucketIndex, earlier: readonly UploadEn
   ends.sort((left, right) => right.untilMs - left.untilMs);
   const markedUploads = [...Map.groupBy(ends, labelsKey).values()]
     .slice(0, LABEL_SETS_MAX)
-    .flatMap((all) =>
-      all
-        .filter(({ untilMs }, at) => untilMs > 0 && untilMs !== all[at - 1]?.untilMs)
-        .slice(0, ENDS_MAX),
-    );
+    .flatMap((all) => worthKeeping(all, index.updatedAtMs));
   return markedUploads.length === 0 ? index : { ...index, markedUploads };
+}
+
+/** `ends`: of one label set, latest first. The one that counts now always stays. */
+function worthKeeping(ends: readonly UploadEnd[], nowMs: number): UploadEnd[] {
+  const distinct = ends.filter(
+    ({ untilMs }, at) => untilMs > 0 && untilMs !== ends[at - 1]?.untilMs,
+  );
+  const current = distinct.find(({ untilMs }) => untilMs <= nowMs);
+  return distinct.filter((end, at) => at < ENDS_MAX || end === current);
 }
 
 /** A block that ends in the future says nothing of how far uploads have come, nor does an out-of-order one. */

@@ -133,6 +133,12 @@ test("an end in the future does not displace a past one", () => {
   assert.deepEqual(uploadEnds({ ...index, updatedAtMs: 1000 }), [ends[1]]);
 });
 
+test("nor do many", () => {
+  const ends = Array.from({ length: 30 }, (_, at) => ({ labels: {}, untilMs: 5 + 100 * at }));
+  const index = withMarkedUploads({ blocks: [], deletionMarks: [], updatedAtMs: 10 }, ends);
+  assert.deepEqual([uploadEnds(index), index.markedUploads?.length], [[ends[0]], 13]);
+});
+
 test("nor does it by a wrong clock, and a busy sidecar does not displace a quiet one", () => {
   const endsOf = (site: string, hours: number[]) =>
     hours.map((hour) => ({ labels: { site }, untilMs: hour * HOUR_MS }));
@@ -146,7 +152,7 @@ test("nor does it by a wrong clock, and a busy sidecar does not displace a quiet
       { blocks: [], deletionMarks: [], updatedAtMs },
       busy.concat(ends),
     );
-    assert.equal(index.markedUploads?.length, 12 + 4);
+    assert.equal(index.markedUploads?.length, 12 + 4 + Number(updatedAtMs > 100 * HOUR_MS));
     assert.deepEqual(uploadEnds({ ...index, updatedAtMs: 5 * HOUR_MS }), [ends[1]]);
   }
 });
