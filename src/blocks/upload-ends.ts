@@ -20,6 +20,17 @@ export function uploadEnds(index: BucketIndex): UploadEnd[] {
   ]);
 }
 
+/** The label sets whose real end may have been displaced by ends in the future. */
+export function displacedEnds({
+  markedUploads = [],
+  updatedAtMs,
+}: BucketIndex): UploadEnd["labels"][] {
+  const future = markedUploads.filter(({ untilMs }) => untilMs > updatedAtMs);
+  return [...Map.groupBy(future, labelsKey).values()].flatMap(
+    (ends) => ends[ENDS_MAX - 1]?.labels ?? [],
+  );
+}
+
 /** Every block is indexed with its mark before it is deleted, so this misses none that a compactor deletes. */
 export function withMarkedUploads(index: BucketIndex, earlier: readonly UploadEnd[]): BucketIndex {
   const marked = new Set(index.deletionMarks.map(({ ulid }) => ulid));

@@ -37,7 +37,7 @@ export const STORAGE_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "clock-stepped-back": rule(
     503,
     "unavailable",
-    "A series deletion up to now is refused, because the tenant's bucket index is dated later. Correct the clock, or wait for the compactor's next cleanup.",
+    "The deletion of a tenant, or of series up to now, is refused, because the tenant's bucket index is dated later. Correct the clock, or wait for the compactor's next cleanup.",
   ),
   "upgrade-incomplete": rule(
     409,

@@ -194,6 +194,18 @@ test("a query warns if it reads old samples from Prometheus while the end of del
     (await fixture.select({ minTimeMs: fixture.ago(hours) })).warnings;
   assert.equal(await warningsSince(5), "deleted series may be included: it is corrupt");
   assert.equal(await warningsSince(3), undefined);
+  for (const [cluster, length, expected] of [
+    ["eu", 11, /^$/],
+    ["us", 12, /^$/],
+    ["eu", 12, /included: sidecar eu .* end in the future/],
+  ] as const) {
+    const endOf = (_: unknown, at: number) => ({
+      labels: { cluster },
+      untilMs: fixture.ago(-9 - at),
+    });
+    fixture.more = { markedUploads: Array.from({ length }, endOf) };
+    assert.match((await warningsSince(5)) ?? "", expected);
+  }
 });
 
 test("recent uploads under earlier labels count once, and queries warn until they are indexed", async () => {

@@ -1,7 +1,7 @@
 /** Chooses the sidecars that a request reads, and from what time. */
 
 import type { BucketIndex } from "../../../blocks/bucket-index.ts";
-import { uploadEnds } from "../../../blocks/upload-ends.ts";
+import { displacedEnds, uploadEnds } from "../../../blocks/upload-ends.ts";
 import { compileMatcher } from "../../../model/compiled-matcher.ts";
 import type { Member } from "../../../ring/ring-view.ts";
 import {
@@ -73,7 +73,20 @@ export function planSidecars(
       else if (isServing(member) || minTimeMs <= heardAtMs) warnings.push(leftOut(sidecar));
     }
   }
+  const old = reads.filter(({ minTimeMs }) => minTimeMs < recentSinceMs);
+  const doubt = index && old.length > 0 ? doubtOfEnds(index, old) : undefined;
+  if (doubt !== undefined) warnings.push(`deleted series may be included: ${doubt}`);
   return { reads, warnings };
+}
+
+/** Why these reads may begin before the end of uploads that were deleted. */
+function doubtOfEnds(index: BucketIndex, reads: SidecarPlan["reads"]): string | undefined {
+  const displaced = new Set(displacedEnds(index).map(labelSetId));
+  const read = reads.find(({ sidecar }) => displaced.has(sidecar.source.labelSet));
+  return (
+    index.uploadEndsFault ??
+    (read && `${describeSidecar(read.sidecar)} has uploaded blocks that end in the future`)
+  );
 }
 
 /** Its earlier labels are not known here, so the request may match them. */

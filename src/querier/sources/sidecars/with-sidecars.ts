@@ -113,11 +113,8 @@ export class WithSidecars implements Queryable {
     const { reads, warnings } = planSidecars(known, request, { index, nowMs });
     for (const warning of warnings) request.warn?.(warning);
     // The cache takes only the recent hours to come from Prometheus, which reports no changes.
-    if (reads.some(({ minTimeMs }) => minTimeMs < nowMs - RECENT_MS)) {
+    if (reads.some(({ minTimeMs }) => minTimeMs < nowMs - RECENT_MS))
       request.reportView?.(UNKNOWN_VIEW);
-      const fault = index?.uploadEndsFault;
-      if (fault !== undefined) request.warn?.(`deleted series may be included: ${fault}`);
-    }
     return reads;
   }
 
