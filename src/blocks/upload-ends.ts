@@ -35,7 +35,7 @@ export function displacedEnds({
 export function withMarkedUploads(index: BucketIndex, earlier: readonly UploadEnd[]): BucketIndex {
   const marked = new Set(index.deletionMarks.map(({ ulid }) => ulid));
   const blocks = index.blocks.filter(({ ulid }) => marked.has(ulid));
-  const ends = [...earlier, ...endsOf(blocks, index.updatedAtMs)];
+  const ends = [...earlier, ...endsOf(blocks, Infinity)];
   ends.sort((left, right) => right.untilMs - left.untilMs);
   const markedUploads = [...Map.groupBy(ends, labelsKey).values()]
     .slice(0, LABEL_SETS_MAX)

@@ -15,6 +15,7 @@ import type { Job } from "../../src/compactor/plan/job.ts";
 import type { BlockMeta } from "../../src/tsdb/block/block-meta.ts";
 import { formatBlockMeta } from "../../src/tsdb/block/format-block-meta.ts";
 import { text, ulid } from "../blocks/bucket-fixture.ts";
+import { applyAction } from "../testkit/marks.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { cutChunks } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";
@@ -155,4 +156,19 @@ test("nor does it by a wrong clock, and a busy sidecar does not displace a quiet
     assert.equal(index.markedUploads?.length, 12 + 4 + Number(updatedAtMs > 100 * HOUR_MS));
     assert.deepEqual(uploadEnds({ ...index, updatedAtMs: 5 * HOUR_MS }), [ends[1]]);
   }
+});
+
+test("a block that is deleted while it ends in the future counts once its time has come", async () => {
+  const bucket = new MemoryBucket();
+  await bucket.put(`t/${ulid(50)}/meta.json`, formatBlockMeta(block(50, "sidecar")));
+  const mark = {
+    kind: "mark",
+    ulid: ulid(50),
+    cause: { reason: "request" },
+    evidence: "",
+  } as const;
+  await applyAction(bucket, "t", 10, mark);
+  const { index } = await buildBucketIndex(bucket, "t", undefined, { nowMs: 10 });
+  const endsAt = (updatedAtMs: number) => uploadEnds({ ...index, blocks: [], updatedAtMs });
+  assert.deepEqual([endsAt(10), endsAt(60)], [[], [{ labels: {}, untilMs: 50 }]]);
 });
