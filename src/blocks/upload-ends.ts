@@ -2,6 +2,7 @@
  * Where the uploads of each sidecar end. A querier reads Prometheus from there on, so the end must not move back when
  * blocks are deleted: Prometheus still has the samples that a deletion or retention removed.
  */
+import { maxOf } from "../base/arrays.ts";
 import { compareText } from "../base/text-order.ts";
 import { mayBeFromSidecar } from "./block-source.ts";
 import type { BucketIndex, IndexedBlock, UploadEnd } from "./bucket-index.ts";
@@ -10,12 +11,14 @@ import type { BucketIndex, IndexedBlock, UploadEnd } from "./bucket-index.ts";
 const LABEL_SETS_MAX = 10_000;
 /** Of a label set. The latest may be in the future and count for nothing, which a wrong clock cannot tell. */
 const ENDS_MAX = 12;
+/** More than clocks differ, or scrapes are apart. */
+const EARLY_MS = 3_600_000;
 
 /** By everything that the index has or had, one for each label set. */
 export function uploadEnds(index: BucketIndex): UploadEnd[] {
   const { blocks, hiddenBlocks = [], markedUploads = [], updatedAtMs } = index;
   return latest([
-    ...endsOf([...blocks, ...hiddenBlocks], updatedAtMs),
+    ...progressOf([...blocks, ...hiddenBlocks], updatedAtMs).map(endOf),
     ...markedUploads.filter(({ untilMs }) => untilMs <= updatedAtMs),
   ]);
 }
@@ -34,8 +37,8 @@ export function displacedEnds({
 /** Every block is indexed with its mark before it is deleted, so this misses none that a compactor deletes. */
 export function withMarkedUploads(index: BucketIndex, earlier: readonly UploadEnd[]): BucketIndex {
   const marked = new Set(index.deletionMarks.map(({ ulid }) => ulid));
-  const blocks = index.blocks.filter(({ ulid }) => marked.has(ulid));
-  const ends = [...earlier, ...endsOf(blocks, Infinity)];
+  const blocks = progressOf(index.blocks, index.updatedAtMs).filter(({ ulid }) => marked.has(ulid));
+  const ends = [...earlier, ...blocks.map(endOf)];
   ends.sort((left, right) => right.untilMs - left.untilMs);
   const markedUploads = [...Map.groupBy(ends, labelsKey).values()]
     .slice(0, LABEL_SETS_MAX)
@@ -52,14 +55,35 @@ function worthKeeping(ends: readonly UploadEnd[], nowMs: number): UploadEnd[] {
   return distinct.filter((end, at) => at < ENDS_MAX || end === current);
 }
 
-/** A block that ends in the future says nothing of how far uploads have come, nor does an out-of-order one. */
-function endsOf(blocks: readonly IndexedBlock[], nowMs: number): UploadEnd[] {
-  return blocks
-    .filter((one) => mayBeFromSidecar(one.source) && !one.isOutOfOrder && one.maxTimeMs <= nowMs)
-    .map(({ labels, maxTimeMs, shippedUntilMs }) => ({
-      labels,
-      untilMs: shippedUntilMs ?? maxTimeMs,
-    }));
+/** The blocks that show how far uploads have come. One that ends in the future does not, nor does an out-of-order one. */
+function progressOf(blocks: readonly IndexedBlock[], nowMs: number): IndexedBlock[] {
+  const all = blocks.filter(
+    (one) => mayBeFromSidecar(one.source) && !one.isOutOfOrder && one.maxTimeMs <= nowMs,
+  );
+  if (!all.some(wasEarly)) return all;
+  return [...Map.groupBy(all, labelsKey).values()].flatMap(withoutEarly);
+}
+
+function wasEarly({ maxTimeMs, uploadedAtMs }: IndexedBlock): boolean {
+  return maxTimeMs > uploadedAtMs + EARLY_MS;
+}
+
+/** A block that was uploaded before its time says nothing of what precedes it, so it counts only once the others reach it. */
+function withoutEarly(blocks: readonly IndexedBlock[]): readonly IndexedBlock[] {
+  const counted = blocks.filter((one) => !wasEarly(one));
+  // Then the bucket's clock is the wrong one.
+  if (counted.length === 0) return blocks;
+  let untilMs = maxOf(counted.map((one) => endOf(one).untilMs));
+  for (const block of blocks.filter(wasEarly).sort((a, b) => a.minTimeMs - b.minTimeMs)) {
+    if (block.minTimeMs > untilMs + EARLY_MS) break;
+    untilMs = Math.max(untilMs, endOf(block).untilMs);
+    counted.push(block);
+  }
+  return counted;
+}
+
+function endOf({ labels, maxTimeMs, shippedUntilMs }: IndexedBlock): UploadEnd {
+  return { labels, untilMs: shippedUntilMs ?? maxTimeMs };
 }
 
 function latest(ends: readonly UploadEnd[]): UploadEnd[] {
@@ -71,6 +95,6 @@ function latest(ends: readonly UploadEnd[]): UploadEnd[] {
   return [...byLabels.values()];
 }
 
-function labelsKey({ labels }: UploadEnd): string {
+function labelsKey({ labels }: Pick<UploadEnd, "labels">): string {
   return JSON.stringify(Object.entries(labels).sort(([a], [b]) => compareText(a, b)));
 }

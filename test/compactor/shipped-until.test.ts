@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
+import type { IndexedBlock } from "../../src/blocks/bucket-index.ts";
 import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
 import {
   decodeBucketIndex,
@@ -15,7 +16,6 @@ import type { Job } from "../../src/compactor/plan/job.ts";
 import type { BlockMeta } from "../../src/tsdb/block/block-meta.ts";
 import { formatBlockMeta } from "../../src/tsdb/block/format-block-meta.ts";
 import { text, ulid } from "../blocks/bucket-fixture.ts";
-import { applyAction } from "../testkit/marks.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { cutChunks } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";
@@ -158,17 +158,27 @@ test("nor does it by a wrong clock, and a busy sidecar does not displace a quiet
   }
 });
 
-test("a block that is deleted while it ends in the future counts once its time has come", async () => {
-  const bucket = new MemoryBucket();
-  await bucket.put(`t/${ulid(50)}/meta.json`, formatBlockMeta(block(50, "sidecar")));
-  const mark = {
-    kind: "mark",
-    ulid: ulid(50),
-    cause: { reason: "request" },
-    evidence: "",
-  } as const;
-  await applyAction(bucket, "t", 10, mark);
-  const { index } = await buildBucketIndex(bucket, "t", undefined, { nowMs: 10 });
-  const endsAt = (updatedAtMs: number) => uploadEnds({ ...index, blocks: [], updatedAtMs });
-  assert.deepEqual([endsAt(10), endsAt(60)], [[], [{ labels: {}, untilMs: 50 }]]);
+test("a block that was uploaded before its time counts only once the others reach it", () => {
+  const at = (from: number, uploaded: number) =>
+    ({
+      ulid: ulid(from),
+      source: "sidecar",
+      labels: {},
+      minTimeMs: from * HOUR_MS,
+      maxTimeMs: (from + 2) * HOUR_MS,
+      uploadedAtMs: uploaded * HOUR_MS,
+    }) as IndexedBlock;
+  for (const [blocks, hours] of [
+    [[at(0, 3), at(50, 3)], 2],
+    [[at(0, 3), at(50, 3), at(52, 3), at(48, 51)], 54],
+    [[at(0, 0), at(50, 3)], 52],
+  ] as const) {
+    const deletionMarks = blocks.map((one) => ({ ulid: one.ulid, deletionTimeMs: 0 }));
+    const index = withMarkedUploads({ blocks, deletionMarks, updatedAtMs: 60 * HOUR_MS }, []);
+    const expected = [{ labels: {}, untilMs: hours * HOUR_MS }];
+    assert.deepEqual(
+      [uploadEnds(index), uploadEnds({ ...index, blocks: [] })],
+      [expected, expected],
+    );
+  }
 });
