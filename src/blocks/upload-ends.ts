@@ -29,8 +29,8 @@ export function displacedEnds({
   updatedAtMs,
 }: BucketIndex): UploadEnd["labels"][] {
   const future = markedUploads.filter(({ untilMs }) => untilMs > updatedAtMs);
-  return [...Map.groupBy(future, labelsKey).values()].flatMap(
-    (ends) => ends[ENDS_MAX - 1]?.labels ?? [],
+  return [...Map.groupBy(future, labelsKey).values()].flatMap((ends) =>
+    ends.slice(ENDS_MAX - 1, ENDS_MAX).map(({ labels }) => labels),
   );
 }
 
