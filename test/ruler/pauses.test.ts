@@ -198,9 +198,10 @@ for (const [what, isActive, expected] of [
     ]);
     await world.start("a");
     await world.until(35);
-    const [{ key = "" } = {}] = await Array.fromAsync(
+    const [listed] = await Array.fromAsync(
       world.bucket.list("__mimir_cluster/muninn-ruler/alerts/"),
     );
+    const { key } = listed!;
     const late = (await world.bucket.get(key, 1 << 20)) as Uint8Array;
     await world.until(105);
     await world.stop("a");
