@@ -74,7 +74,13 @@ const indexSchema = z.object({
     .array(z.object({ ulid, min_time: time, max_time: time, deletions: z.array(z.string()) }))
     .optional(),
   marked_uploads: z
-    .array(z.object({ labels: z.record(z.string(), z.string()), until: time }))
+    .array(
+      z.object({
+        labels: z.record(z.string(), z.string()),
+        until: time,
+        early: z.boolean().optional(),
+      }),
+    )
     .optional(),
   marked_uploads_fault: z.string().optional(),
   updated_at: time,
@@ -141,9 +147,10 @@ export async function encodeBucketIndex(index: BucketIndex): Promise<Uint8Array>
       })),
     }),
     ...(index.markedUploads && {
-      marked_uploads: index.markedUploads.map(({ labels, untilMs }) => ({
+      marked_uploads: index.markedUploads.map(({ labels, untilMs, isEarly }) => ({
         labels,
         until: untilMs,
+        early: isEarly,
       })),
     }),
     ...(index.uploadEndsFault && { marked_uploads_fault: index.uploadEndsFault }),
@@ -190,7 +197,11 @@ export async function decodeBucketIndex(
       ),
     }),
     ...(json.marked_uploads && {
-      markedUploads: json.marked_uploads.map(({ labels, until }) => ({ labels, untilMs: until })),
+      markedUploads: json.marked_uploads.map(({ labels, until, early }) => ({
+        labels,
+        untilMs: until,
+        ...(early && { isEarly: true }),
+      })),
     }),
     ...(json.marked_uploads_fault && { uploadEndsFault: json.marked_uploads_fault }),
     updatedAtMs: json.updated_at * 1000,

@@ -104,6 +104,8 @@ export interface PartialBlock {
 
 export interface UploadEnd extends Pick<IndexedBlock, "labels"> {
   readonly untilMs: number;
+  /** It was seen far in the future, and never counts as progress. */
+  readonly isEarly?: boolean;
 }
 
 export interface EmptiedBlock extends Pick<IndexedBlock, "ulid" | "minTimeMs" | "maxTimeMs"> {

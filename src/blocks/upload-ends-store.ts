@@ -10,7 +10,13 @@ const BYTES_MAX = 64 * 1024 * 1024;
 
 const endsFile = z.object({
   version: z.literal(1),
-  uploads: z.array(z.object({ labels: z.record(z.string(), z.string()), until_ms: z.number() })),
+  uploads: z.array(
+    z.object({
+      labels: z.record(z.string(), z.string()),
+      until_ms: z.number(),
+      early: z.boolean().optional(),
+    }),
+  ),
 });
 
 /** Or why the object is corrupt. Rejects with what the bucket threw. */
@@ -24,7 +30,11 @@ export async function readUploadEnds(
     const bytes = await bucket.get(key, BYTES_MAX, signal);
     if (bytes === undefined) return [];
     const { uploads } = endsFile.parse(JSON.parse(new TextDecoder().decode(bytes)));
-    return uploads.map(({ labels, until_ms: untilMs }) => ({ labels, untilMs }));
+    return uploads.map(({ labels, until_ms: untilMs, early }) => ({
+      labels,
+      untilMs,
+      ...(early && { isEarly: true }),
+    }));
   } catch (error) {
     const isTooLarge = error instanceof OpError && error.code === "object-too-large";
     if (!isTooLarge && !(error instanceof SyntaxError || error instanceof z.ZodError)) throw error;
@@ -49,6 +59,10 @@ export async function storeUploadEnds(
 }
 
 function textOf(ends: readonly UploadEnd[]): string {
-  const uploads = ends.map(({ labels, untilMs }) => ({ labels, until_ms: untilMs }));
+  const uploads = ends.map(({ labels, untilMs, isEarly }) => ({
+    labels,
+    until_ms: untilMs,
+    early: isEarly,
+  }));
   return JSON.stringify({ version: 1, uploads });
 }

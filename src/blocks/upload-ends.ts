@@ -2,7 +2,6 @@
  * Where the uploads of each sidecar end. A querier reads Prometheus from there on, so the end must not move back when
  * blocks are deleted: Prometheus still has the samples that a deletion or retention removed.
  */
-import { maxOf } from "../base/arrays.ts";
 import { compareText } from "../base/text-order.ts";
 import { mayBeFromSidecar } from "./block-source.ts";
 import type { BucketIndex, IndexedBlock, UploadEnd } from "./bucket-index.ts";
@@ -11,38 +10,47 @@ import type { BucketIndex, IndexedBlock, UploadEnd } from "./bucket-index.ts";
 const LABEL_SETS_MAX = 10_000;
 /** Of a label set. The latest may be in the future and count for nothing, which a wrong clock cannot tell. */
 const ENDS_MAX = 12;
-/** More than clocks differ, or scrapes are apart. */
+/** More than clocks differ. */
 const EARLY_MS = 3_600_000;
 
 /** By everything that the index has or had, one for each label set. */
 export function uploadEnds(index: BucketIndex): UploadEnd[] {
   const { blocks, hiddenBlocks = [], markedUploads = [], updatedAtMs } = index;
-  return latest([
-    ...progressOf([...blocks, ...hiddenBlocks], updatedAtMs).map(endOf),
-    ...markedUploads.filter(({ untilMs }) => untilMs <= updatedAtMs),
-  ]);
+  const keyOf = (end: UploadEnd): string => `${end.untilMs} ${labelsKey(end)}`;
+  const early = new Set(markedUploads.filter(({ isEarly }) => isEarly).map(keyOf));
+  const past = [...blocks, ...hiddenBlocks].filter(({ maxTimeMs }) => maxTimeMs <= updatedAtMs);
+  const ends = [...endsOf(past), ...markedUploads.filter(({ untilMs }) => untilMs <= updatedAtMs)];
+  return latest(early.size === 0 ? ends : ends.filter((end) => !early.has(keyOf(end))));
 }
 
-/** The label sets whose real end may have been displaced by ends in the future. */
-export function displacedEnds({
-  markedUploads = [],
-  updatedAtMs,
-}: BucketIndex): UploadEnd["labels"][] {
+/** The label sets that may have deleted uploads after their end: ends in the future have displaced it, or an early one has passed. */
+export function doubtfulEnds(index: BucketIndex): UploadEnd["labels"][] {
+  const { markedUploads = [], updatedAtMs } = index;
   const future = markedUploads.filter(({ untilMs }) => untilMs > updatedAtMs);
-  return [...Map.groupBy(future, labelsKey).values()].flatMap((ends) =>
-    ends.slice(ENDS_MAX - 1, ENDS_MAX).map(({ labels }) => labels),
+  const displaced = [...Map.groupBy(future, labelsKey).values()].flatMap((ends) =>
+    ends.slice(ENDS_MAX - 1, ENDS_MAX),
   );
+  const passed = markedUploads.filter(({ untilMs, isEarly }) => isEarly && untilMs <= updatedAtMs);
+  const unreached = passed.length === 0 ? [] : latest([...uploadEnds(index), ...passed]);
+  return [...displaced, ...unreached.filter(({ isEarly }) => isEarly)].map(({ labels }) => labels);
 }
 
 /** Every block is indexed with its mark before it is deleted, so this misses none that a compactor deletes. */
 export function withMarkedUploads(index: BucketIndex, earlier: readonly UploadEnd[]): BucketIndex {
-  const marked = new Set(index.deletionMarks.map(({ ulid }) => ulid));
-  const blocks = progressOf(index.blocks, index.updatedAtMs).filter(({ ulid }) => marked.has(ulid));
-  const ends = [...earlier, ...blocks.map(endOf)];
-  ends.sort((left, right) => right.untilMs - left.untilMs);
+  const { blocks, deletionMarks, updatedAtMs } = index;
+  const marked = new Set(deletionMarks.map(({ ulid }) => ulid));
+  // Such a block says nothing of what precedes it, even once its time has come.
+  const isEarly = ({ untilMs }: UploadEnd): boolean => untilMs > updatedAtMs + EARLY_MS;
+  const ends = [
+    ...endsOf(blocks)
+      .filter(isEarly)
+      .map((end) => ({ ...end, isEarly: true })),
+    ...earlier,
+    ...endsOf(blocks.filter(({ ulid }) => marked.has(ulid))),
+  ].sort((a, b) => b.untilMs - a.untilMs || Number(b.isEarly ?? 0) - Number(a.isEarly ?? 0));
   const markedUploads = [...Map.groupBy(ends, labelsKey).values()]
     .slice(0, LABEL_SETS_MAX)
-    .flatMap((all) => worthKeeping(all, index.updatedAtMs));
+    .flatMap((all) => worthKeeping(all, updatedAtMs));
   return markedUploads.length === 0 ? index : { ...index, markedUploads };
 }
 
@@ -51,39 +59,18 @@ function worthKeeping(ends: readonly UploadEnd[], nowMs: number): UploadEnd[] {
   const distinct = ends.filter(
     ({ untilMs }, at) => untilMs > 0 && untilMs !== ends[at - 1]?.untilMs,
   );
-  const current = distinct.find(({ untilMs }) => untilMs <= nowMs);
+  const current = distinct.find(({ untilMs, isEarly }) => untilMs <= nowMs && !isEarly);
   return distinct.filter((end, at) => at < ENDS_MAX || end === current);
 }
 
-/** The blocks that show how far uploads have come. One that ends in the future does not, nor does an out-of-order one. */
-function progressOf(blocks: readonly IndexedBlock[], nowMs: number): IndexedBlock[] {
-  const all = blocks.filter(
-    (one) => mayBeFromSidecar(one.source) && !one.isOutOfOrder && one.maxTimeMs <= nowMs,
-  );
-  if (!all.some(wasEarly)) return all;
-  return [...Map.groupBy(all, labelsKey).values()].flatMap(withoutEarly);
-}
-
-function wasEarly({ maxTimeMs, uploadedAtMs }: IndexedBlock): boolean {
-  return maxTimeMs > uploadedAtMs + EARLY_MS;
-}
-
-/** A block that was uploaded before its time says nothing of what precedes it, so it counts only once the others reach it. */
-function withoutEarly(blocks: readonly IndexedBlock[]): readonly IndexedBlock[] {
-  const counted = blocks.filter((one) => !wasEarly(one));
-  // Then the bucket's clock is the wrong one.
-  if (counted.length === 0) return blocks;
-  let untilMs = maxOf(counted.map((one) => endOf(one).untilMs));
-  for (const block of blocks.filter(wasEarly).sort((a, b) => a.minTimeMs - b.minTimeMs)) {
-    if (block.minTimeMs > untilMs + EARLY_MS) break;
-    untilMs = Math.max(untilMs, endOf(block).untilMs);
-    counted.push(block);
-  }
-  return counted;
-}
-
-function endOf({ labels, maxTimeMs, shippedUntilMs }: IndexedBlock): UploadEnd {
-  return { labels, untilMs: shippedUntilMs ?? maxTimeMs };
+/** An out-of-order block says nothing of how far uploads have come. */
+function endsOf(blocks: readonly IndexedBlock[]): UploadEnd[] {
+  return blocks
+    .filter((one) => mayBeFromSidecar(one.source) && !one.isOutOfOrder)
+    .map(({ labels, maxTimeMs, shippedUntilMs }) => ({
+      labels,
+      untilMs: shippedUntilMs ?? maxTimeMs,
+    }));
 }
 
 function latest(ends: readonly UploadEnd[]): UploadEnd[] {
@@ -95,6 +82,6 @@ function latest(ends: readonly UploadEnd[]): UploadEnd[] {
   return [...byLabels.values()];
 }
 
-function labelsKey({ labels }: Pick<UploadEnd, "labels">): string {
+function labelsKey({ labels }: UploadEnd): string {
   return JSON.stringify(Object.entries(labels).sort(([a], [b]) => compareText(a, b)));
 }

@@ -2,20 +2,20 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import type { IndexedBlock } from "../../src/blocks/bucket-index.ts";
 import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
 import {
   decodeBucketIndex,
   encodeBucketIndex,
   readBucketIndex,
 } from "../../src/blocks/bucket-index-json.ts";
-import { uploadEnds, withMarkedUploads } from "../../src/blocks/upload-ends.ts";
+import { doubtfulEnds, uploadEnds, withMarkedUploads } from "../../src/blocks/upload-ends.ts";
 import { describeOutputs } from "../../src/compactor/jobs/outputs.ts";
 import { NO_EDITS } from "../../src/compactor/plan/edits.ts";
 import type { Job } from "../../src/compactor/plan/job.ts";
 import type { BlockMeta } from "../../src/tsdb/block/block-meta.ts";
 import { formatBlockMeta } from "../../src/tsdb/block/format-block-meta.ts";
 import { text, ulid } from "../blocks/bucket-fixture.ts";
+import { applyAction } from "../testkit/marks.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { cutChunks } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";
@@ -89,6 +89,7 @@ const ENDS = `${TENANT}/sidecar-uploads.json`;
 
 test("the end of deleted uploads outlasts the loss of the index or of its own object", async () => {
   const tenant = new TestTenant();
+  await tenant.clock.advance(3 * HOUR_MS);
   const series = [{ labels: { __name__: "up" }, chunks: cutChunks(columnsOf([[START_MS, 1]])) }];
   await tenant.upload(series, { fromMs: 0, toMs: 2 * HOUR_MS }, { site: "eu" }, "sidecar");
   await tenant.bucket.put(`${TENANT}/sidecar-${"0".repeat(32)}.json`, text("the claim"));
@@ -158,27 +159,37 @@ test("nor does it by a wrong clock, and a busy sidecar does not displace a quiet
   }
 });
 
-test("a block that was uploaded before its time counts only once the others reach it", () => {
-  const at = (from: number, uploaded: number) =>
-    ({
-      ulid: ulid(from),
-      source: "sidecar",
-      labels: {},
-      minTimeMs: from * HOUR_MS,
-      maxTimeMs: (from + 2) * HOUR_MS,
-      uploadedAtMs: uploaded * HOUR_MS,
-    }) as IndexedBlock;
-  for (const [blocks, hours] of [
-    [[at(0, 3), at(50, 3)], 2],
-    [[at(0, 3), at(50, 3), at(52, 3), at(48, 51)], 54],
-    [[at(0, 0), at(50, 3)], 52],
-  ] as const) {
-    const deletionMarks = blocks.map((one) => ({ ulid: one.ulid, deletionTimeMs: 0 }));
-    const index = withMarkedUploads({ blocks, deletionMarks, updatedAtMs: 60 * HOUR_MS }, []);
-    const expected = [{ labels: {}, untilMs: hours * HOUR_MS }];
-    assert.deepEqual(
-      [uploadEnds(index), uploadEnds({ ...index, blocks: [] })],
-      [expected, expected],
-    );
-  }
-});
+for (const isDeleted of [false, true]) {
+  test(`a block from the future is no progress once its time has come, and queries warn: deleted ${isDeleted}`, async () => {
+    const tenant = new TestTenant();
+    const series = [{ labels: { __name__: "up" }, chunks: cutChunks(columnsOf([[START_MS, 1]])) }];
+    const upload = (hour: number) =>
+      tenant.upload(
+        hour === 0 ? series : [],
+        { fromMs: hour * HOUR_MS, toMs: (hour + 2) * HOUR_MS },
+        { site: "eu" },
+        "sidecar",
+      );
+    const compactor = tenant.compactor();
+    const after = async (hours: number) => {
+      await tenant.clock.advance(hours * HOUR_MS);
+      await tenant.bucket.delete(`${TENANT}/bucket-index.json.gz`);
+      await tenant.compactor().clean();
+      const index = must(await readBucketIndex(tenant.bucket, TENANT), "it was cleaned");
+      return [
+        uploadEnds(index).map(({ untilMs }) => (untilMs - START_MS) / HOUR_MS),
+        doubtfulEnds(index).length,
+      ];
+    };
+    await tenant.clock.advance(3 * HOUR_MS);
+    await upload(0);
+    const early = await upload(50);
+    const mark = { kind: "mark", ulid: early, cause: { reason: "request" }, evidence: "" } as const;
+    if (isDeleted) await applyAction(tenant.bucket, TENANT, tenant.clock.nowMs(), mark);
+    await compactor.clean();
+    assert.deepEqual(await after(20), [[2], 0]);
+    assert.deepEqual(await after(40), [[2], 1]);
+    await upload(56);
+    assert.deepEqual(await after(1), [[58], 0]);
+  });
+}

@@ -197,7 +197,7 @@ test("a query warns if it reads old samples from Prometheus while the end of del
   for (const [cluster, length, expected] of [
     ["eu", 11, /^$/],
     ["us", 12, /^$/],
-    ["eu", 12, /included: sidecar eu .* end in the future/],
+    ["eu", 12, /included: sidecar eu .* in the future/],
   ] as const) {
     const endOf = (_: unknown, at: number) => ({
       labels: { cluster },

@@ -1,7 +1,7 @@
 /** Chooses the sidecars that a request reads, and from what time. */
 
 import type { BucketIndex } from "../../../blocks/bucket-index.ts";
-import { displacedEnds, uploadEnds } from "../../../blocks/upload-ends.ts";
+import { doubtfulEnds, uploadEnds } from "../../../blocks/upload-ends.ts";
 import { compileMatcher } from "../../../model/compiled-matcher.ts";
 import type { Member } from "../../../ring/ring-view.ts";
 import {
@@ -81,11 +81,11 @@ export function planSidecars(
 
 /** Why these reads may begin before the end of uploads that were deleted. */
 function doubtOfEnds(index: BucketIndex, reads: SidecarPlan["reads"]): string | undefined {
-  const displaced = new Set(displacedEnds(index).map(labelSetId));
-  const read = reads.find(({ sidecar }) => displaced.has(sidecar.source.labelSet));
+  const doubtful = new Set(doubtfulEnds(index).map(labelSetId));
+  const read = reads.find(({ sidecar }) => doubtful.has(sidecar.source.labelSet));
   return (
     index.uploadEndsFault ??
-    (read && `${describeSidecar(read.sidecar)} has uploaded blocks that end in the future`)
+    (read && `${describeSidecar(read.sidecar)} has uploaded blocks that were dated in the future`)
   );
 }
 
