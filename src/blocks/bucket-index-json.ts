@@ -78,7 +78,7 @@ const indexSchema = z.object({
       z.object({
         labels: z.record(z.string(), z.string()),
         until: time,
-        early: z.boolean().optional(),
+        early_since: time.optional(),
       }),
     )
     .optional(),
@@ -147,10 +147,10 @@ export async function encodeBucketIndex(index: BucketIndex): Promise<Uint8Array>
       })),
     }),
     ...(index.markedUploads && {
-      marked_uploads: index.markedUploads.map(({ labels, untilMs, isEarly }) => ({
+      marked_uploads: index.markedUploads.map(({ labels, untilMs, earlySinceMs }) => ({
         labels,
         until: untilMs,
-        early: isEarly,
+        early_since: earlySinceMs,
       })),
     }),
     ...(index.uploadEndsFault && { marked_uploads_fault: index.uploadEndsFault }),
@@ -197,10 +197,10 @@ export async function decodeBucketIndex(
       ),
     }),
     ...(json.marked_uploads && {
-      markedUploads: json.marked_uploads.map(({ labels, until, early }) => ({
+      markedUploads: json.marked_uploads.map(({ labels, until, early_since }) => ({
         labels,
         untilMs: until,
-        ...(early && { isEarly: true }),
+        ...(early_since !== undefined && { earlySinceMs: early_since }),
       })),
     }),
     ...(json.marked_uploads_fault && { uploadEndsFault: json.marked_uploads_fault }),

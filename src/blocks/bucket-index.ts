@@ -104,8 +104,8 @@ export interface PartialBlock {
 
 export interface UploadEnd extends Pick<IndexedBlock, "labels"> {
   readonly untilMs: number;
-  /** It was seen far in the future, and never counts as progress. */
-  readonly isEarly?: boolean;
+  /** It was seen far in the future, and never counts as progress. The start of its block. */
+  readonly earlySinceMs?: number;
 }
 
 export interface EmptiedBlock extends Pick<IndexedBlock, "ulid" | "minTimeMs" | "maxTimeMs"> {

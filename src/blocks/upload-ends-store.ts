@@ -14,7 +14,7 @@ const endsFile = z.object({
     z.object({
       labels: z.record(z.string(), z.string()),
       until_ms: z.number(),
-      early: z.boolean().optional(),
+      early_since_ms: z.number().optional(),
     }),
   ),
 });
@@ -30,10 +30,10 @@ export async function readUploadEnds(
     const bytes = await bucket.get(key, BYTES_MAX, signal);
     if (bytes === undefined) return [];
     const { uploads } = endsFile.parse(JSON.parse(new TextDecoder().decode(bytes)));
-    return uploads.map(({ labels, until_ms: untilMs, early }) => ({
+    return uploads.map(({ labels, until_ms: untilMs, early_since_ms: earlySinceMs }) => ({
       labels,
       untilMs,
-      ...(early && { isEarly: true }),
+      ...(earlySinceMs !== undefined && { earlySinceMs }),
     }));
   } catch (error) {
     const isTooLarge = error instanceof OpError && error.code === "object-too-large";
@@ -59,10 +59,10 @@ export async function storeUploadEnds(
 }
 
 function textOf(ends: readonly UploadEnd[]): string {
-  const uploads = ends.map(({ labels, untilMs, isEarly }) => ({
+  const uploads = ends.map(({ labels, untilMs, earlySinceMs }) => ({
     labels,
     until_ms: untilMs,
-    early: isEarly,
+    early_since_ms: earlySinceMs,
   }));
   return JSON.stringify({ version: 1, uploads });
 }

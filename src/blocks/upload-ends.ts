@@ -17,22 +17,22 @@ const EARLY_MS = 3_600_000;
 export function uploadEnds(index: BucketIndex): UploadEnd[] {
   const { blocks, hiddenBlocks = [], markedUploads = [], updatedAtMs } = index;
   const keyOf = (end: UploadEnd): string => `${end.untilMs} ${labelsKey(end)}`;
-  const early = new Set(markedUploads.filter(({ isEarly }) => isEarly).map(keyOf));
+  const early = new Set(markedUploads.filter(isEarly).map(keyOf));
   const past = [...blocks, ...hiddenBlocks].filter(({ maxTimeMs }) => maxTimeMs <= updatedAtMs);
   const ends = [...endsOf(past), ...markedUploads.filter(({ untilMs }) => untilMs <= updatedAtMs)];
   return latest(early.size === 0 ? ends : ends.filter((end) => !early.has(keyOf(end))));
 }
 
-/** The label sets that may have deleted uploads after their end: ends in the future have displaced it, or an early one has passed. */
+/** The label sets that may have deleted uploads after their end: ends in the future have displaced it, or an early block has begun. */
 export function doubtfulEnds(index: BucketIndex): UploadEnd["labels"][] {
   const { markedUploads = [], updatedAtMs } = index;
   const future = markedUploads.filter(({ untilMs }) => untilMs > updatedAtMs);
   const displaced = [...Map.groupBy(future, labelsKey).values()].flatMap((ends) =>
     ends.slice(ENDS_MAX - 1, ENDS_MAX),
   );
-  const passed = markedUploads.filter(({ untilMs, isEarly }) => isEarly && untilMs <= updatedAtMs);
-  const unreached = passed.length === 0 ? [] : latest([...uploadEnds(index), ...passed]);
-  return [...displaced, ...unreached.filter(({ isEarly }) => isEarly)].map(({ labels }) => labels);
+  const begun = markedUploads.filter((end) => sinceOf(end) <= updatedAtMs);
+  const unreached = begun.length === 0 ? [] : latest([...uploadEnds(index), ...begun]);
+  return [...displaced, ...unreached.filter(isEarly)].map(({ labels }) => labels);
 }
 
 /** Every block is indexed with its mark before it is deleted, so this misses none that a compactor deletes. */
@@ -40,14 +40,16 @@ export function withMarkedUploads(index: BucketIndex, earlier: readonly UploadEn
   const { blocks, deletionMarks, updatedAtMs } = index;
   const marked = new Set(deletionMarks.map(({ ulid }) => ulid));
   // Such a block says nothing of what precedes it, even once its time has come.
-  const isEarly = ({ untilMs }: UploadEnd): boolean => untilMs > updatedAtMs + EARLY_MS;
+  const isAhead = ({ untilMs }: UploadEnd): boolean => untilMs > updatedAtMs + EARLY_MS;
   const ends = [
-    ...endsOf(blocks)
-      .filter(isEarly)
-      .map((end) => ({ ...end, isEarly: true })),
+    ...blocks.flatMap((block) =>
+      endsOf([block])
+        .filter(isAhead)
+        .map((end) => ({ ...end, earlySinceMs: block.minTimeMs })),
+    ),
     ...earlier,
     ...endsOf(blocks.filter(({ ulid }) => marked.has(ulid))),
-  ].sort((a, b) => b.untilMs - a.untilMs || Number(b.isEarly ?? 0) - Number(a.isEarly ?? 0));
+  ].sort((a, b) => b.untilMs - a.untilMs || sinceOf(a) - sinceOf(b));
   const markedUploads = [...Map.groupBy(ends, labelsKey).values()]
     .slice(0, LABEL_SETS_MAX)
     .flatMap((all) => worthKeeping(all, updatedAtMs));
@@ -59,8 +61,16 @@ function worthKeeping(ends: readonly UploadEnd[], nowMs: number): UploadEnd[] {
   const distinct = ends.filter(
     ({ untilMs }, at) => untilMs > 0 && untilMs !== ends[at - 1]?.untilMs,
   );
-  const current = distinct.find(({ untilMs, isEarly }) => untilMs <= nowMs && !isEarly);
+  const current = distinct.find((end) => end.untilMs <= nowMs && !isEarly(end));
   return distinct.filter((end, at) => at < ENDS_MAX || end === current);
+}
+
+function isEarly({ earlySinceMs }: UploadEnd): boolean {
+  return earlySinceMs !== undefined;
+}
+
+function sinceOf({ earlySinceMs }: UploadEnd): number {
+  return earlySinceMs ?? Number.MAX_SAFE_INTEGER;
 }
 
 /** An out-of-order block says nothing of how far uploads have come. */

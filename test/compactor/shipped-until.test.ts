@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
+import type { IndexedBlock } from "../../src/blocks/bucket-index.ts";
 import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
 import {
   decodeBucketIndex,
@@ -193,3 +194,15 @@ for (const isDeleted of [false, true]) {
     assert.deepEqual(await after(1), [[58], 0]);
   });
 }
+
+test("an early block is in doubt from its start", () => {
+  const long = {
+    ulid: ulid(1),
+    source: "sidecar",
+    labels: {},
+    minTimeMs: 0,
+    maxTimeMs: 9 * HOUR_MS,
+  } as IndexedBlock;
+  const empty = { blocks: [], deletionMarks: [], updatedAtMs: 2 * HOUR_MS };
+  assert.deepEqual(doubtfulEnds(withMarkedUploads({ ...empty, blocks: [long] }, [])), [{}]);
+});
