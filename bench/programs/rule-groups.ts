@@ -60,6 +60,7 @@ export const ruleGroups: BenchProgram = {
       ...MUNINN,
       arguments: async (...place) => [
         ...(await MUNINN.arguments(...place)),
+        "-distributor.remote-timeout=1m",
         "-ruler-storage.backend=local",
         `-ruler-storage.local.directory=${folder.path}`,
         `-ruler.poll-interval=${Math.min(5, intervalSeconds / 2)}s`,
