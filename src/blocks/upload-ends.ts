@@ -23,16 +23,23 @@ export function uploadEnds(index: BucketIndex): UploadEnd[] {
   return latest(early.size === 0 ? ends : ends.filter((end) => !early.has(keyOf(end))));
 }
 
-/** The label sets that may have deleted uploads after their end: ends in the future have displaced it, or an early block has begun. */
+/**
+ * The label sets that may have deleted uploads after their end. A recorded end either counts, or is of a block that has not
+ * begun, or is in doubt. Ends in the future may also have displaced it.
+ */
 export function doubtfulEnds(index: BucketIndex): UploadEnd["labels"][] {
   const { markedUploads = [], updatedAtMs } = index;
   const future = markedUploads.filter(({ untilMs }) => untilMs > updatedAtMs);
   const displaced = [...Map.groupBy(future, labelsKey).values()].flatMap((ends) =>
     ends.slice(ENDS_MAX - 1, ENDS_MAX),
   );
-  const begun = markedUploads.filter((end) => sinceOf(end) <= updatedAtMs);
-  const unreached = begun.length === 0 ? [] : latest([...uploadEnds(index), ...begun]);
-  return [...displaced, ...unreached.filter(isEarly)].map(({ labels }) => labels);
+  const uncounted = new Set(
+    markedUploads.filter((end) =>
+      isEarly(end) ? sinceOf(end) <= updatedAtMs : end.untilMs > updatedAtMs,
+    ),
+  );
+  const last = uncounted.size === 0 ? [] : latest([...uploadEnds(index), ...uncounted]);
+  return [...displaced, ...last.filter((end) => uncounted.has(end))].map(({ labels }) => labels);
 }
 
 /** Every block is indexed with its mark before it is deleted, so this misses none that a compactor deletes. */

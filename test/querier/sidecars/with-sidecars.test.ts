@@ -202,10 +202,14 @@ test("a query warns if it reads old samples from Prometheus while the end of del
     const endOf = (_: unknown, at: number) => ({
       labels: { cluster },
       untilMs: fixture.ago(-9 - at),
+      earlySinceMs: fixture.ago(-8 - at),
     });
     fixture.more = { markedUploads: Array.from({ length }, endOf) };
     assert.match((await warningsSince(5)) ?? "", expected);
   }
+  // Its block may have begun long ago.
+  fixture.more = { markedUploads: [{ labels: { cluster: "eu" }, untilMs: fixture.ago(-0.5) }] };
+  assert.match((await warningsSince(5)) ?? "", /included: sidecar eu .* in the future/);
 });
 
 test("recent uploads under earlier labels count once, and queries warn until they are indexed", async () => {
