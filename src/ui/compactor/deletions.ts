@@ -20,7 +20,7 @@ const ADVICE: Readonly<Record<string, string>> = {
     "Correct the clock of this machine or of the object store. Deletion resumes by itself, at most an hour later.",
   settings: "Correct the runtime file. Retention resumes with its next reload.",
   "series-deletions":
-    "Abandon and repeat a request that is dated in the future. Restore an unreadable list of deletions, or delete it; deleting series-deletions.json abandons all pending requests.",
+    "Abandon and repeat a request that is dated in the future. Restore or delete the unreadable object that is named above, and no other; deleting series-deletions.json abandons all pending requests.",
   "tenant-mark":
     "Request the tenant's deletion again, or remove the mark with muninn tool bucket restore.",
   block:
