@@ -221,8 +221,8 @@ test("separate roles with shuffle shards tolerate one lost ingester", async () =
 });
 
 test("an upgrade from 06bb0de and a rollback", { skip: unlessHistory() }, async () => {
-  await using release = await buildRelease();
-  await using cluster = await Cluster.start({ distributors: 1, checkout: release.path });
+  const release = await buildRelease();
+  await using cluster = await Cluster.start({ distributors: 1, checkout: release });
   const restart = async (name: string, checkout?: string): Promise<void> => {
     const node = cluster.node(name);
     await node.stop();
@@ -248,7 +248,7 @@ test("an upgrade from 06bb0de and a rollback", { skip: unlessHistory() }, async 
   assertOk(await pushMetrics(writer, ["b"]));
   assert.deepEqual(await stored(reader), [["b"], ["b"]]);
 
-  await restart("ingester-1", release.path);
+  await restart("ingester-1", release);
   assert.equal((await cluster.api(TENANT).instant('{__name__=~"a|b"}', NOW_MS)).result.length, 2);
   await restart("ingester-1");
   assert.deepEqual(await stored(reader), [["b"], ["b"]]);

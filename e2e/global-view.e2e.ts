@@ -268,9 +268,9 @@ test("a member of release 06bb0de passes the sidecar ring on, and goes on workin
   skip: unlessInstalled("prometheus") || unlessHistory(),
 }, async () => {
   await using stack = new AsyncDisposableStack();
-  const release = stack.use(await buildRelease());
+  const release = await buildRelease();
   const site = new Site(stack, stack.use(await temporaryFolder("global-view-mixed")).path);
-  const old = await site.node("old", "all", undefined, release.path);
+  const old = await site.node("old", "all", undefined, release);
   const prometheus = await site.prometheus("eu", { cluster: "eu", replica: "a" });
   await old.muninn.ready();
   const sidecar = await site.node("eu", "sidecar", prometheus);

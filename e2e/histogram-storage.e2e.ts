@@ -58,7 +58,7 @@ test("06bb0de refuses a WAL with histograms, and loses nothing of it", {
   skip: unlessHistory(),
 }, async () => {
   await using folder = await temporaryFolder("histogram-rollback");
-  await using release = await buildRelease();
+  const release = await buildRelease();
   const dataDirectory = folder.path;
   await using first = await Muninn.start({ dataDirectory });
   await pushHour(first);
@@ -66,7 +66,7 @@ test("06bb0de refuses a WAL with histograms, and loses nothing of it", {
   assert.equal(expected.result.length, 1);
   await first.stop("SIGKILL");
   await assert.rejects(
-    Muninn.start({ dataDirectory, checkout: release.path }),
+    Muninn.start({ dataDirectory, checkout: release }),
     /cannot read (rows|entries)/,
   );
   await using again = await Muninn.start({ dataDirectory });

@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { globSync } from "node:fs";
 import { cp, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { Cluster, PATIENT_WRITES } from "./harness/cluster.ts";
 import type { ClusterNode } from "./harness/cluster-node.ts";
 import { ClusterWriter } from "./harness/cluster-writer.ts";
@@ -19,9 +19,7 @@ import { BATCHES, DOWNSAMPLED_ONLY, HOUR_MS, TENANTS } from "./upgrade/model.ts"
 import { buildRelease, RELEASES, type Release, unlessHistory } from "./upgrade/release.ts";
 
 const skip = unlessHistory();
-const release = skip === false ? await buildRelease() : undefined;
-const OLD = release?.path ?? "";
-after(() => release?.[Symbol.asyncDispose]());
+const OLD = skip === false ? await buildRelease() : "";
 
 const TENANT = "load";
 const WAIT_MS = 120_000;
@@ -151,9 +149,9 @@ async function startCluster(from: Release, checkout: string, folder: string): Pr
 test("a cluster of 0.2.0 under load is upgraded and rolled back, and no write or query fails", {
   skip,
 }, async () => {
-  await using old = await buildRelease("0.2.0");
+  const old = await buildRelease("0.2.0");
   await using folder = await temporaryFolder("rolling");
-  await using cluster = await startCluster("0.2.0", old.path, folder.path);
+  await using cluster = await startCluster("0.2.0", old, folder.path);
   await compacted(cluster.node("compactor-1").muninn);
   await using load = new Load(cluster);
 
@@ -162,7 +160,7 @@ test("a cluster of 0.2.0 under load is upgraded and rolled back, and no write or
   await compacted(cluster.node("compactor-1").muninn);
   await load.check("upgraded");
 
-  for (const node of inOrder(cluster)) await load.replace(node, old.path);
+  for (const node of inOrder(cluster)) await load.replace(node, old);
   await load[Symbol.asyncDispose]();
   const api = cluster.node("query-frontend-1").api(TENANT);
   assert.equal(await load.writer.verify(api), load.writer.acknowledgedSamples);

@@ -1,8 +1,6 @@
 /** `muninn tool …` as a person runs it. */
-import { join } from "node:path";
+import { LAUNCHER, SOURCE_LAUNCHER } from "./launcher.ts";
 import { Program } from "./program.ts";
-
-const LAUNCHER = join(import.meta.dirname, "../../bin/muninn.js");
 
 export interface ToolResult {
   readonly code: number | null;
@@ -21,6 +19,7 @@ export function startMuninn(...words: readonly string[]): Program {
   return new Program({
     name: `muninn ${words[0] ?? ""}`,
     command: process.execPath,
-    arguments: [LAUNCHER, ...words],
+    // dev-cluster starts bin/muninn.js, which the bundle does not have.
+    arguments: [words[0] === "dev-cluster" ? SOURCE_LAUNCHER : LAUNCHER, ...words],
   });
 }

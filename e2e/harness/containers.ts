@@ -3,12 +3,10 @@
  * folders and the manifest's addresses become free ports; everything else stays as rendered.
  */
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import { ClusterNode, type NodePlace } from "./cluster-node.ts";
+import { LAUNCHER } from "./launcher.ts";
 import { pollUntil } from "./poll.ts";
 import { Program } from "./program.ts";
-
-const LAUNCHER = join(import.meta.dirname, "../../bin/muninn.js");
 
 export interface Container {
   readonly hostname: string;

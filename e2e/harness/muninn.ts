@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { Agent, request } from "undici";
 import { freePort } from "./free-port.ts";
+import { LAUNCHER } from "./launcher.ts";
 import { pollUntil } from "./poll.ts";
 import { type Exit, Program } from "./program.ts";
 import { encodeBody, type Series, WRITE_HEADERS } from "./remote-write.ts";
 
-const CHECKOUT = join(import.meta.dirname, "../..");
 const TIMEOUT_MS = 60_000;
 /** A dozen processes may start at once on two cores, each of which compiles the sources if the compile cache is cold. */
 const START_TIMEOUT_MS = 240_000;
@@ -71,7 +71,7 @@ export class Muninn implements AsyncDisposable {
       arguments: [
         ...words,
         ...(options.clockOffsetMs ? [shiftClock(options.clockOffsetMs)] : []),
-        join(options.checkout ?? CHECKOUT, "bin/muninn.js"),
+        options.checkout === undefined ? LAUNCHER : join(options.checkout, "bin/muninn.js"),
         `-data-dir=${options.dataDirectory}`,
         `-server.http-listen-address=${host}`,
         `-server.http-listen-port=${port}`,

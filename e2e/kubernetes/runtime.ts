@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { Agent, request } from "undici";
 import { temporaryFolder } from "../harness/folder.ts";
 import { freePort } from "../harness/free-port.ts";
-import { ROOT } from "../harness/installed.ts";
+import { LAUNCHER } from "../harness/launcher.ts";
 import { pollUntil } from "../harness/poll.ts";
 import { Program } from "../harness/program.ts";
 import { type ControlPlane, WAIT_MS } from "./control-plane.ts";
@@ -20,7 +20,6 @@ import { decoded, matches, type Pod, type Resource, type Strings, type Volume } 
 type Service = Resource<{ clusterIP: string; selector: Strings; publishNotReadyAddresses?: true }>;
 
 const PRELOAD = `--import=${join(import.meta.dirname, "cluster-dns.ts")}`;
-const LAUNCHER = join(ROOT, "bin/muninn.js");
 /** Node's default, named so that the preloaded file and the chart's programs are cached too. */
 const COMPILE_CACHE = { NODE_COMPILE_CACHE: join(tmpdir(), "node-compile-cache") };
 

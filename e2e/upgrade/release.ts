@@ -1,9 +1,9 @@
 /** An earlier release, built from the git history with this checkout's packages. */
 import { execFile, spawnSync } from "node:child_process";
-import { symlink } from "node:fs/promises";
-import { join } from "node:path";
+import { existsSync } from "node:fs";
+import { mkdir, mkdtemp, rename, rm } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { type TemporaryFolder, temporaryFolder } from "../harness/folder.ts";
 import { skipUnless } from "../harness/requirements.ts";
 
 export const RELEASES = { "0.1.0": "06bb0de", "0.2.0": "2eccfe18" } as const;
@@ -21,15 +21,27 @@ export function unlessHistory(): string | false {
   return skipUnless(absent.length === 0, `commit ${absent[0]} is not in the git history`);
 }
 
-export async function buildRelease(release: Release = "0.1.0"): Promise<TemporaryFolder> {
-  const folder = await temporaryFolder("release");
-  const cwd = folder.path;
-  const archive = join(cwd, "release.tar");
-  await run("git", ["archive", "--output", archive, RELEASES[release]], { cwd: CHECKOUT });
-  await run("tar", ["-xf", archive], { cwd });
-  await symlink(join(CHECKOUT, "node_modules"), join(cwd, "node_modules"));
-  for (const tool of ["tools/build-kernel.ts", "tools/build-explore.ts"]) {
-    await run(process.execPath, [tool], { cwd });
+/** Returns the release's folder. It is built once and kept in tmp/, from where Node finds this checkout's packages. */
+export async function buildRelease(release: Release = "0.1.0"): Promise<string> {
+  const commit = RELEASES[release];
+  const folder = join(CHECKOUT, "tmp/releases", commit);
+  if (existsSync(folder)) return folder;
+  await mkdir(dirname(folder), { recursive: true });
+  const cwd = await mkdtemp(`${folder}-`);
+  try {
+    const archive = join(cwd, "release.tar");
+    await run("git", ["archive", "--output", archive, commit], { cwd: CHECKOUT });
+    await run("tar", ["-xf", archive], { cwd });
+    await rm(archive);
+    for (const tool of ["tools/build-kernel.ts", "tools/build-explore.ts"]) {
+      await run(process.execPath, [tool], { cwd });
+    }
+    await rename(cwd, folder).catch((error: unknown) => {
+      // Another test file may have built it meanwhile.
+      if (!existsSync(folder)) throw error;
+    });
+  } finally {
+    await rm(cwd, { recursive: true, force: true });
   }
   return folder;
 }
