@@ -10,8 +10,10 @@ import type { BucketIndex, IndexedBlock, UploadEnd } from "./bucket-index.ts";
 const LABEL_SETS_MAX = 10_000;
 /** Of a label set. The latest may be in the future and count for nothing, which a wrong clock cannot tell. */
 const ENDS_MAX = 12;
+/** Of a label set: 83 days of two-hour blocks. */
+const EARLY_ENDS_MAX = 1000;
 /** More than clocks differ. */
-const EARLY_MS = 3_600_000;
+export const EARLY_MS = 3_600_000;
 
 /** By everything that the index has or had, one for each label set. */
 export function uploadEnds(index: BucketIndex): UploadEnd[] {
@@ -25,21 +27,17 @@ export function uploadEnds(index: BucketIndex): UploadEnd[] {
 
 /**
  * The label sets that may have deleted uploads after their end. A recorded end either counts, or is of a block that has not
- * begun, or is in doubt. Ends in the future may also have displaced it.
+ * begun, or is in doubt.
  */
 export function doubtfulEnds(index: BucketIndex): UploadEnd["labels"][] {
   const { markedUploads = [], updatedAtMs } = index;
-  const future = markedUploads.filter(({ untilMs }) => untilMs > updatedAtMs);
-  const displaced = [...Map.groupBy(future, labelsKey).values()].flatMap((ends) =>
-    ends.slice(ENDS_MAX - 1, ENDS_MAX),
-  );
   const uncounted = new Set(
     markedUploads.filter((end) =>
       isEarly(end) ? sinceOf(end) <= updatedAtMs : end.untilMs > updatedAtMs,
     ),
   );
   const last = uncounted.size === 0 ? [] : latest([...uploadEnds(index), ...uncounted]);
-  return [...displaced, ...last.filter((end) => uncounted.has(end))].map(({ labels }) => labels);
+  return last.filter((end) => uncounted.has(end)).map(({ labels }) => labels);
 }
 
 /** Every block is indexed with its mark before it is deleted, so this misses none that a compactor deletes. */
@@ -68,8 +66,11 @@ function worthKeeping(ends: readonly UploadEnd[], nowMs: number): UploadEnd[] {
   const distinct = ends.filter(
     ({ untilMs }, at) => untilMs > 0 && untilMs !== ends[at - 1]?.untilMs,
   );
-  const current = distinct.find((end) => end.untilMs <= nowMs && !isEarly(end));
-  return distinct.filter((end, at) => at < ENDS_MAX || end === current);
+  const plain = distinct.filter((end) => !isEarly(end));
+  const current = plain.find(({ untilMs }) => untilMs <= nowMs);
+  const early = distinct.filter((end) => isEarly(end) && end.untilMs > (current?.untilMs ?? 0));
+  const kept = new Set([...plain.slice(0, ENDS_MAX), current, ...early.slice(-EARLY_ENDS_MAX)]);
+  return distinct.filter((end) => kept.has(end));
 }
 
 function isEarly({ earlySinceMs }: UploadEnd): boolean {

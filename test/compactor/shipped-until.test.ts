@@ -206,3 +206,17 @@ test("an early block is in doubt from its start", () => {
   const empty = { blocks: [], deletionMarks: [], updatedAtMs: 2 * HOUR_MS };
   assert.deepEqual(doubtfulEnds(withMarkedUploads({ ...empty, blocks: [long] }, [])), [{}]);
 });
+
+test("none of many early blocks counts when its time comes, nor displaces a deleted end", () => {
+  const blocks = Array.from({ length: 100 }, (_, at) => ({
+    ulid: ulid(at),
+    source: "sidecar",
+    labels: {},
+    minTimeMs: (50 + 2 * at) * HOUR_MS,
+    maxTimeMs: (52 + 2 * at) * HOUR_MS,
+  })) as IndexedBlock[];
+  const deleted = { labels: {}, untilMs: 20 * HOUR_MS };
+  const seen = withMarkedUploads({ blocks, deletionMarks: [], updatedAtMs: 0 }, [deleted]);
+  const later = { ...seen, updatedAtMs: 60 * HOUR_MS };
+  assert.deepEqual([uploadEnds(later), doubtfulEnds(later)], [[deleted], [{}]]);
+});

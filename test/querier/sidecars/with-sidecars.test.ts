@@ -194,22 +194,31 @@ test("a query warns if it reads old samples from Prometheus while the end of del
     (await fixture.select({ minTimeMs: fixture.ago(hours) })).warnings;
   assert.equal(await warningsSince(5), "deleted series may be included: it is corrupt");
   assert.equal(await warningsSince(3), undefined);
-  for (const [cluster, length, expected] of [
-    ["eu", 11, /^$/],
-    ["us", 12, /^$/],
-    ["eu", 12, /included: sidecar eu .* in the future/],
+  for (const [cluster, hours, expected] of [
+    ["eu", -8, /^$/],
+    ["us", 8, /^$/],
+    ["eu", 8, /included: sidecar eu .* in the future/],
   ] as const) {
     const endOf = (_: unknown, at: number) => ({
       labels: { cluster },
-      untilMs: fixture.ago(-9 - at),
-      earlySinceMs: fixture.ago(-8 - at),
+      untilMs: fixture.ago(hours - 1 - at),
+      earlySinceMs: fixture.ago(hours - at),
     });
-    fixture.more = { markedUploads: Array.from({ length }, endOf) };
+    fixture.more = { markedUploads: Array.from({ length: 30 }, endOf) };
     assert.match((await warningsSince(5)) ?? "", expected);
   }
   // Its block may have begun long ago.
   fixture.more = { markedUploads: [{ labels: { cluster: "eu" }, untilMs: fixture.ago(-0.5) }] };
   assert.match((await warningsSince(5)) ?? "", /included: sidecar eu .* in the future/);
+});
+
+test("a querier whose clock is behind the uploads warns that it reads them from Prometheus", async () => {
+  const fixture = new Fixture();
+  fixture.add("eu", "eu", { shippedUntilMs: fixture.ago(-24) });
+  fixture.add("us", "us", { shippedUntilMs: fixture.ago(-0.5) });
+  assert.match((await fixture.select()).warnings ?? "", /included: sidecar eu .* querier's clock/);
+  const later = { minTimeMs: fixture.ago(-24), maxTimeMs: fixture.ago(-25) };
+  assert.equal((await fixture.select(later)).warnings, undefined);
 });
 
 test("recent uploads under earlier labels count once, and queries warn until they are indexed", async () => {

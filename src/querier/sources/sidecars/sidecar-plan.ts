@@ -1,7 +1,7 @@
 /** Chooses the sidecars that a request reads, and from what time. */
 
 import type { BucketIndex } from "../../../blocks/bucket-index.ts";
-import { doubtfulEnds, uploadEnds } from "../../../blocks/upload-ends.ts";
+import { doubtfulEnds, EARLY_MS, uploadEnds } from "../../../blocks/upload-ends.ts";
 import { compileMatcher } from "../../../model/compiled-matcher.ts";
 import type { Member } from "../../../ring/ring-view.ts";
 import {
@@ -74,9 +74,21 @@ export function planSidecars(
     }
   }
   const old = reads.filter(({ minTimeMs }) => minTimeMs < recentSinceMs);
-  const doubt = index && old.length > 0 ? doubtOfEnds(index, old) : undefined;
+  const doubt =
+    (bucket && doubtOfClock(reads, bucket.nowMs)) ??
+    (index && old.length > 0 ? doubtOfEnds(index, old) : undefined);
   if (doubt !== undefined) warnings.push(`deleted series may be included: ${doubt}`);
   return { reads, warnings };
+}
+
+/** With a clock that is behind, the recent hours reach far into the uploads. */
+function doubtOfClock(reads: SidecarPlan["reads"], nowMs: number): string | undefined {
+  for (const { sidecar, minTimeMs } of reads) {
+    const { tenant, labelSet, shippedUntilMs = 0 } = sidecar.source;
+    if (shippedUntilMs <= Math.max(nowMs + EARLY_MS, minTimeMs)) continue;
+    return `${describeSidecar(sidecar)} has uploaded samples that are in the future by the querier's clock. Correct that clock, or if the sidecar's was ahead, delete ${tenant}/sidecar-${labelSet}.json in the bucket`;
+  }
+  return undefined;
 }
 
 /** Why these reads may begin before the end of uploads that were deleted. */
