@@ -18,10 +18,12 @@ export function isLiveAt(gossip: Gossip, address: string): boolean {
   return addressesOf(others(gossip)).includes(address);
 }
 
+const DECODER = new TextDecoder("utf-8", { fatal: true });
+
 /** Empty for metadata in another format, such as that of other programs. */
 export function parseMeta(meta: Uint8Array): Readonly<Record<string, string>> {
   try {
-    const parsed: unknown = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(meta));
+    const parsed: unknown = JSON.parse(DECODER.decode(meta));
     if (typeof parsed !== "object" || parsed === null) return {};
     return Object.fromEntries(
       Object.entries(parsed).filter(

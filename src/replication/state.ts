@@ -216,6 +216,10 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
 
 const CODEC_OF = CODECS as Readonly<Record<string, Codec<unknown>>>;
 
+const FIELD_OF_KEY = new Map(
+  Object.entries(CODEC_OF).map(([name, { key, parse }]) => [key, { name, parse }]),
+);
+
 /** Changes as often as the heartbeat, and no lookup depends on it. */
 export const VOLATILE_KEY = CODECS.progressMs.key;
 
@@ -226,10 +230,12 @@ export function stateOf({ metadata }: { readonly metadata?: Metadata }): Replica
   if (metadata === undefined) return {};
   let state = parsed.get(metadata);
   if (state === undefined) {
-    const fields = Object.entries(CODEC_OF).filter(([, { key }]) => metadata[key] !== undefined);
-    state = Object.fromEntries(
-      fields.map(([name, { key, parse }]) => [name, parse(metadata[key] as string)]),
-    );
+    const fields: Record<string, unknown> = {};
+    for (const key of Object.keys(metadata)) {
+      const field = FIELD_OF_KEY.get(key);
+      if (field !== undefined) fields[field.name] = field.parse(metadata[key] as string);
+    }
+    state = fields;
     parsed.set(metadata, state);
   }
   return state;

@@ -195,7 +195,8 @@ export class MemoryFileSystem implements FileSystem {
       throw failure(failed.code, path);
     }
     const growth = Math.max(offset + bytes.length - file.live.length, 0);
-    const missing = this.usedBytes + growth - this.capacityBytes;
+    const missing =
+      this.capacityBytes === Infinity ? 0 : this.usedBytes + growth - this.capacityBytes;
     if (growth > 0 && missing > 0) {
       file.write(bytes.subarray(0, Math.max(bytes.length - missing, 0)), offset);
       throw failure("ENOSPC", path);

@@ -8,7 +8,8 @@ import { ProtocolError } from "./protocol-error.ts";
 /** No bytes are no address: "". */
 export function hostFromBytes(bytes: Uint8Array): string {
   if (bytes.length === 0) return "";
-  if (bytes.length !== 4 && bytes.length !== 16) {
+  if (bytes.length === 4) return bytes.join(".");
+  if (bytes.length !== 16) {
     throw new ProtocolError("malformed", `an IP address of ${bytes.length} bytes`);
   }
   return unmapped(ipaddr.fromByteArray([...bytes])).toString();
