@@ -16,6 +16,7 @@ import type { DataDirLock } from "../sys/data-dir-lock.ts";
 import type { DiskSpace } from "../sys/disk-space.ts";
 import type { HttpByteClient, HttpClient } from "../sys/http-client.ts";
 import type { HttpPoster } from "../sys/http-poster.ts";
+import type { openWorkerPool } from "../sys/worker-pool.ts";
 
 export interface Machine {
   readonly clock: Clock;
@@ -43,6 +44,8 @@ export interface Machine {
   readonly lockDirectory: (path: string) => Promise<DataDirLock>;
   /** Starts no thread before there is a block to write. */
   readonly openCutThread: () => CutThread;
+  /** Absent: each querier starts threads of its own. */
+  readonly openQueryPool?: typeof openWorkerPool;
   /** Where the compactor works; absent: threads, on the disk of the machine. */
   readonly workshop?: Workshop;
   /** For other programs: the Prometheus beside a sidecar. */

@@ -145,6 +145,7 @@ export const queryModules: readonly Module<Parts>[] = [
         {
           sources: [new WithoutDeleted(withSidecars, deletions)],
           turns: machine.turns,
+          openPool: machine.openQueryPool,
           limits,
           clock: machine.clock,
           registry,

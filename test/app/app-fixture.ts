@@ -16,6 +16,7 @@ import { MemoryLogger } from "../testkit/loggers.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { namedSeries, writeBody } from "../testkit/remote-write.ts";
+import { openReusedPool } from "../testkit/reused-pools.ts";
 import { SimNetwork } from "../testkit/sim-network.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 
@@ -57,6 +58,7 @@ export function newApp(
       hostName: "muninn-1",
       lockDirectory: async () => ({ release: async () => undefined }),
       openCutThread: () => cutHere(disk),
+      openQueryPool: openReusedPool,
       workshop: workshopOn(disk),
       httpClient: { request: refused, exchange: refused },
       openS3: () => new MemoryBucket(),

@@ -24,6 +24,8 @@ test("what one process stored, the next one on the same disk has", async () => {
   assert.equal(tenants[0].seriesCount, 1);
   assert.equal(tenants[0].samplesCount, 1);
   await first.app.stop();
+  // A destroyed socket emits "close" in the next turn of the event loop.
+  await first.clock.advance(0);
   assert.equal(first.clock.timersWaiting, 0, "everything started is stopped");
 
   const second = newApp({ disk });

@@ -5,12 +5,15 @@ import {
   type WorkerPoolOptions,
 } from "../../src/sys/worker-pool.ts";
 
-const idle = new Map<string, WorkerPool>();
+/** Enough for a small cluster. */
+const IDLE_MAX = 4;
+const idle = new Map<string, WorkerPool[]>();
 
 export function openReusedPool(options: WorkerPoolOptions): WorkerPool {
   const key = JSON.stringify(options);
-  const pool = idle.get(key) ?? openWorkerPool(options);
-  idle.delete(key);
+  const pools = idle.get(key) ?? [];
+  idle.set(key, pools);
+  const pool = pools.pop() ?? openWorkerPool(options);
   let isReturned = false;
   return {
     run: (...args) => pool.run(...args),
@@ -23,8 +26,8 @@ export function openReusedPool(options: WorkerPoolOptions): WorkerPool {
     },
     close: async () => {
       if (isReturned) return;
-      isReturned = pool.busyCount === 0 && !idle.has(key);
-      if (isReturned) idle.set(key, pool);
+      isReturned = pool.busyCount === 0 && pools.length < IDLE_MAX;
+      if (isReturned) pools.push(pool);
       else await pool.close();
     },
   };
