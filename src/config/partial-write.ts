@@ -9,6 +9,8 @@ export interface FileVersion {
   readonly isEmpty: boolean;
   /** It ends after `overrides:`, like a file that is cut off or a template that has rendered no tenant. */
   readonly isBare?: boolean;
+  /** A retention key without a value, as from a template with an unset variable: "r.yaml:3:5: overrides.a.…". */
+  readonly blankRetention?: string | undefined;
   /** Of the settings in it: "overrides.team-a.ingestion_rate". */
   readonly names: ReadonlySet<string>;
 }

@@ -7,7 +7,7 @@
  *     distributor_limits: { <instance limit>: <value> }
  *     ingester_limits: { <instance limit>: <value> }
  */
-import { isMap, type Node } from "yaml";
+import { isMap, isScalar, type Node } from "yaml";
 import { pushAll } from "../base/arrays.ts";
 import type { Limits } from "../model/limits.ts";
 import { limitFaults, relabelFaults } from "./checks.ts";
@@ -94,6 +94,19 @@ export function readRuntimeFiles(
   return reader.result(defaults);
 }
 
+/** An explicit `null` is taken to mean the default. */
+function blankRetention(file: YamlFile, tenants: Node | null | undefined): string | undefined {
+  for (const { key: tenant, value: limits } of isMap(tenants) ? file.entries(tenants) : []) {
+    for (const { key, keyNode, value } of isMap(limits) ? file.entries(limits) : []) {
+      const isBlank = value === null || (isScalar(value) && value.value === null && !value.source);
+      if (isBlank && /^compactor_.*retention/.test(key)) {
+        return `${file.where(keyNode)}: overrides.${tenant}.${key}`;
+      }
+    }
+  }
+  return undefined;
+}
+
 class RuntimeReader {
   readonly #errors: string[] = [];
   readonly #warnings: string[] = [];
@@ -120,6 +133,7 @@ class RuntimeReader {
       text,
       isEmpty: root === undefined,
       isBare: entries.length === 1 && entries[0]?.key === "overrides" && isEmpty(entries[0].value),
+      blankRetention: blankRetention(file, entries.find(({ key }) => key === "overrides")?.value),
       names: new Set(this.#settings.slice(first).map(({ name }) => name)),
     });
   }

@@ -358,6 +358,11 @@ test("limits are in doubt while a file is empty or its reload fails", async () =
     ["overrides:\n", /r.yaml is empty/],
     ["overrides: {}\n", /^$/],
     ["overrides: [\n", /failed to reload: r.yaml/],
+    ["overrides:\n  a:\n    compactor_retention_raw: null\n", /^$/],
+    [
+      "overrides:\n  a:\n    compactor_retention_raw:\n",
+      /^r.yaml:3:5: overrides.a.compactor_retention_raw has no value/,
+    ],
     [teamA, /^$/],
   ] as const) {
     await write("r.yaml", text);
