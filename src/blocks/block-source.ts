@@ -8,7 +8,7 @@ const SHIPPED_HINT = "muninn:shipped-until:";
 export const INGESTER = "receive";
 const COMPACTOR = "compactor";
 const COMPACTOR_OF_UPLOADS = "compactor-uploads";
-const SIDECAR = "sidecar";
+export const SIDECAR = "sidecar";
 
 /** The block has samples that were never pushed here: of a sidecar, of promtool, or compacted from such blocks. */
 export function isUpload(source: string): boolean {

@@ -35,7 +35,7 @@ import {
 } from "./layout.ts";
 import { changedSince, type Descent, withLineage } from "./lineage.ts";
 import { OUT_OF_ORDER_LABEL, SHARD_LABEL, withoutOwnLabels } from "./own-labels.ts";
-import { withMarkedUploads } from "./upload-ends.ts";
+import { withMarkedUploads, withMisdatedEnds } from "./upload-ends.ts";
 import { readUploadEnds } from "./upload-ends-store.ts";
 
 /** Requests at the same time. */
@@ -153,8 +153,9 @@ export async function buildBucketIndex(
     updatedAtMs: nowMs,
   };
   const uploads = [previous, earlier].flatMap((one) => one?.markedUploads ?? []);
+  const ends = typeof stored === "string" ? uploads : stored.concat(uploads);
   return {
-    index: withMarkedUploads(index, typeof stored === "string" ? uploads : stored.concat(uploads)),
+    index: withMarkedUploads(index, withMisdatedEnds(ends, index, earlier)),
     ...listing,
     listed,
     unmeasured,

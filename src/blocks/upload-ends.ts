@@ -3,7 +3,7 @@
  * blocks are deleted: Prometheus still has the samples that a deletion or retention removed.
  */
 import { compareText } from "../base/text-order.ts";
-import { mayBeFromSidecar } from "./block-source.ts";
+import { mayBeFromSidecar, SIDECAR } from "./block-source.ts";
 import type { BucketIndex, IndexedBlock, UploadEnd } from "./bucket-index.ts";
 
 /** Of a tenant. Those that stopped uploading first are dropped. */
@@ -14,6 +14,8 @@ const ENDS_MAX = 12;
 const EARLY_ENDS_MAX = 1000;
 /** More than clocks differ. */
 export const EARLY_MS = 3_600_000;
+/** Prometheus cuts a block an hour after its end, and the upload and the index take some more. */
+const PRESENT_MS = 4 * 3_600_000;
 
 /** By everything that the index has or had, one for each label set. */
 export function uploadEnds(index: BucketIndex): UploadEnd[] {
@@ -38,6 +40,37 @@ export function doubtfulEnds(index: BucketIndex): UploadEnd["labels"][] {
   );
   const last = uncounted.size === 0 ? [] : latest([...uploadEnds(index), ...uncounted]);
   return last.filter((end) => uncounted.has(end)).map(({ labels }) => labels);
+}
+
+/** The recorded ends that are ahead of `nowMs`, unless their block is known to start after `maxTimeMs`. */
+export function futureEnds(index: BucketIndex, nowMs: number, maxTimeMs: number): UploadEnd[] {
+  return (index.markedUploads ?? []).filter(
+    ({ untilMs, earlySinceMs = -Infinity }) =>
+      untilMs > nowMs + EARLY_MS && earlySinceMs <= maxTimeMs,
+  );
+}
+
+/**
+ * A recorded end in the future means that our clock is behind, or that it was ahead. A new upload of the last hours shows that
+ * it is right now, so those ends become early.
+ */
+export function withMisdatedEnds(
+  ends: readonly UploadEnd[],
+  { blocks, updatedAtMs }: BucketIndex,
+  before: BucketIndex | undefined,
+): readonly UploadEnd[] {
+  const isAhead = (end: UploadEnd): boolean =>
+    !isEarly(end) && end.untilMs > updatedAtMs + EARLY_MS;
+  if (before === undefined || !ends.some(isAhead)) return ends;
+  const known = new Set(before.blocks.map(({ ulid }) => ulid));
+  const present = new Set(
+    endsOf(blocks.filter(({ ulid, source }) => source === SIDECAR && !known.has(ulid)))
+      .filter(({ untilMs }) => untilMs <= updatedAtMs && untilMs > updatedAtMs - PRESENT_MS)
+      .map(labelsKey),
+  );
+  return ends.map((end) =>
+    isAhead(end) && present.has(labelsKey(end)) ? { ...end, earlySinceMs: end.untilMs } : end,
+  );
 }
 
 /** Every block is indexed with its mark before it is deleted, so this misses none that a compactor deletes. */

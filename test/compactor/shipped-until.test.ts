@@ -2,14 +2,19 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import type { IndexedBlock } from "../../src/blocks/bucket-index.ts";
+import type { BucketIndex, IndexedBlock } from "../../src/blocks/bucket-index.ts";
 import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
 import {
   decodeBucketIndex,
   encodeBucketIndex,
   readBucketIndex,
 } from "../../src/blocks/bucket-index-json.ts";
-import { doubtfulEnds, uploadEnds, withMarkedUploads } from "../../src/blocks/upload-ends.ts";
+import {
+  doubtfulEnds,
+  futureEnds,
+  uploadEnds,
+  withMarkedUploads,
+} from "../../src/blocks/upload-ends.ts";
 import { describeOutputs } from "../../src/compactor/jobs/outputs.ts";
 import { NO_EDITS } from "../../src/compactor/plan/edits.ts";
 import type { Job } from "../../src/compactor/plan/job.ts";
@@ -219,4 +224,30 @@ test("none of many early blocks counts when its time comes, nor displaces a dele
   const seen = withMarkedUploads({ blocks, deletionMarks: [], updatedAtMs: 0 }, [deleted]);
   const later = { ...seen, updatedAtMs: 60 * HOUR_MS };
   assert.deepEqual([uploadEnds(later), doubtfulEnds(later)], [[deleted], [{}]]);
+});
+
+test("ends that were recorded while all clocks were ahead are early once a current block is uploaded", async () => {
+  const tenant = new TestTenant();
+  const ahead = { labels: { site: "eu" }, until_ms: START_MS + 52 * HOUR_MS };
+  const record = JSON.stringify({ version: 1, uploads: [ahead] });
+  await tenant.bucket.put(`${TENANT}/sidecar-uploads.json`, new TextEncoder().encode(record));
+  const indexAfter = async (hour?: number, site = "eu") => {
+    if (hour !== undefined) {
+      const range = { fromMs: hour * HOUR_MS, toMs: (hour + 2) * HOUR_MS };
+      await tenant.upload([], range, { site }, "sidecar");
+    }
+    await tenant.compactor().clean();
+    return must(await readBucketIndex(tenant.bucket, TENANT), "it was cleaned");
+  };
+  const doubts = (index: BucketIndex) =>
+    futureEnds(index, index.updatedAtMs, index.updatedAtMs).length;
+  await tenant.clock.advance(13 * HOUR_MS);
+  assert.equal(doubts(await indexAfter(8)), 1, "a first index cannot tell what is new");
+  assert.equal(doubts(await indexAfter(0)), 1);
+  assert.equal(doubts(await indexAfter(10, "us")), 1);
+  assert.equal(doubts(await indexAfter(10)), 0);
+  await tenant.clock.advance(48 * HOUR_MS);
+  await tenant.bucket.delete(`${TENANT}/bucket-index.json.gz`);
+  const ends = uploadEnds(await indexAfter()).map(({ untilMs }) => (untilMs - START_MS) / HOUR_MS);
+  assert.deepEqual(ends, [12, 12]);
 });

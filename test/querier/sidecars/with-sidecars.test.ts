@@ -38,7 +38,7 @@ class Fixture {
     others: new MemoryQueryable({}),
     sidecars: this.ring,
     clientFor: ({ instance }) => this.#client(instance.id),
-    indexes: { get: () => this.index(), getSoon: () => this.index() },
+    indexes: { get: () => this.index(), getSoon: () => this.index().catch(() => undefined) },
     deletedTenants: { isDeleting: async () => this.isDeleting },
     local: undefined,
     clock: this.clock,
@@ -212,13 +212,24 @@ test("a query warns if it reads old samples from Prometheus while the end of del
   assert.match((await warningsSince(5)) ?? "", /included: sidecar eu .* in the future/);
 });
 
-test("a querier whose clock is behind the uploads warns that it reads them from Prometheus", async () => {
+test("a querier whose clock is behind warns that it reads uploaded samples from Prometheus", async () => {
   const fixture = new Fixture();
-  fixture.add("eu", "eu", { shippedUntilMs: fixture.ago(-24) });
-  fixture.add("us", "us", { shippedUntilMs: fixture.ago(-0.5) });
-  assert.match((await fixture.select()).warnings ?? "", /included: sidecar eu .* querier's clock/);
-  const later = { minTimeMs: fixture.ago(-24), maxTimeMs: fixture.ago(-25) };
-  assert.equal((await fixture.select(later)).warnings, undefined);
+  fixture.add("eu", "eu");
+  const warningsWith = async (aheadHours: number, end: object, request = {}) => {
+    const markedUploads = [{ labels: { cluster: "eu" }, ...end }];
+    fixture.more = { updatedAtMs: fixture.ago(-aheadHours), markedUploads };
+    return (await fixture.select(request)).warnings ?? "";
+  };
+  const warning = /deleted series may be included: .* sidecar eu .* querier's clock/;
+  assert.match(await warningsWith(30, { untilMs: fixture.ago(0.5) }), warning);
+  assert.equal(await warningsWith(0.5, { untilMs: fixture.ago(0.5) }), "");
+  assert.equal(await warningsWith(30, { untilMs: fixture.ago(2) }), "");
+  // The compactor's clock is behind too.
+  assert.match(await warningsWith(0, { untilMs: fixture.ago(-24) }), warning);
+  assert.equal(await warningsWith(0, { untilMs: fixture.ago(-24), labels: { cluster: "us" } }), "");
+  const early = { untilMs: fixture.ago(-24), earlySinceMs: fixture.ago(-22) };
+  assert.equal(await warningsWith(0, early), "");
+  assert.match(await warningsWith(0, early, { maxTimeMs: fixture.ago(-23) }), warning);
 });
 
 test("recent uploads under earlier labels count once, and queries warn until they are indexed", async () => {

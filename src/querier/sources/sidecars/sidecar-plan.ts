@@ -1,7 +1,7 @@
 /** Chooses the sidecars that a request reads, and from what time. */
 
 import type { BucketIndex } from "../../../blocks/bucket-index.ts";
-import { doubtfulEnds, EARLY_MS, uploadEnds } from "../../../blocks/upload-ends.ts";
+import { doubtfulEnds, EARLY_MS, futureEnds, uploadEnds } from "../../../blocks/upload-ends.ts";
 import { compileMatcher } from "../../../model/compiled-matcher.ts";
 import type { Member } from "../../../ring/ring-view.ts";
 import {
@@ -75,20 +75,32 @@ export function planSidecars(
   }
   const old = reads.filter(({ minTimeMs }) => minTimeMs < recentSinceMs);
   const doubt =
-    (bucket && doubtOfClock(reads, bucket.nowMs)) ??
-    (index && old.length > 0 ? doubtOfEnds(index, old) : undefined);
+    bucket?.index &&
+    ((old.length > 0 ? doubtOfEnds(bucket.index, old) : undefined) ??
+      doubtOfClock(bucket.index, reads, bucket.nowMs, request.maxTimeMs));
   if (doubt !== undefined) warnings.push(`deleted series may be included: ${doubt}`);
   return { reads, warnings };
 }
 
-/** With a clock that is behind, the recent hours reach far into the uploads. */
-function doubtOfClock(reads: SidecarPlan["reads"], nowMs: number): string | undefined {
-  for (const { sidecar, minTimeMs } of reads) {
-    const { tenant, labelSet, shippedUntilMs = 0 } = sidecar.source;
-    if (shippedUntilMs <= Math.max(nowMs + EARLY_MS, minTimeMs)) continue;
-    return `${describeSidecar(sidecar)} has uploaded samples that are in the future by the querier's clock. Correct that clock, or if the sidecar's was ahead, delete ${tenant}/sidecar-${labelSet}.json in the bucket`;
-  }
-  return undefined;
+/** With a clock that is behind, the recent hours reach far into uploads that may have been deleted. */
+function doubtOfClock(
+  index: BucketIndex,
+  reads: SidecarPlan["reads"],
+  nowMs: number,
+  maxTimeMs: number,
+): string | undefined {
+  const ends = [
+    ...(index.updatedAtMs > nowMs + EARLY_MS ? uploadEnds(index) : []),
+    ...futureEnds(index, nowMs, maxTimeMs),
+  ];
+  const byLabelSet = Map.groupBy(ends, ({ labels }) => labelSetId(labels));
+  const read = reads.find(({ sidecar, minTimeMs }) =>
+    byLabelSet.get(sidecar.source.labelSet)?.some(({ untilMs }) => untilMs > minTimeMs),
+  );
+  return (
+    read &&
+    `the bucket index, or the uploads of ${describeSidecar(read.sidecar)}, are in the future by the querier's clock`
+  );
 }
 
 /** Why these reads may begin before the end of uploads that were deleted. */

@@ -109,7 +109,7 @@ export class WithSidecars implements Queryable {
       request.reportView?.(UNKNOWN_VIEW);
       return [];
     }
-    const index = await this.#indexFor(tenant, request, known, nowMs);
+    const index = await this.#indexFor(tenant, request, nowMs);
     const { reads, warnings } = planSidecars(known, request, { index, nowMs });
     for (const warning of warnings) request.warn?.(warning);
     // The cache takes only the recent hours to come from Prometheus, which reports no changes.
@@ -118,18 +118,14 @@ export class WithSidecars implements Queryable {
     return reads;
   }
 
-  /** Blocks are planned later, with this index or a newer one. A query of recent hours does not wait for the bucket. */
+  /** Blocks are planned later, with this index or a newer one. A query of recent hours waits only a moment for the bucket. */
   async #indexFor(
     tenant: string,
     { minTimeMs, warn }: MatchRequest,
-    known: readonly KnownSidecar[],
     nowMs: number,
   ): Promise<BucketIndex | undefined> {
     const { indexes } = this.#deps;
-    if (minTimeMs >= nowMs - RECENT_MS) {
-      const isNeeded = known.some(({ source }) => (source.earlier?.untilMs ?? 0) > minTimeMs);
-      return isNeeded ? await indexes.getSoon(tenant) : undefined;
-    }
+    if (minTimeMs >= nowMs - RECENT_MS) return await indexes.getSoon(tenant);
     return await indexes.get(tenant).catch((error: unknown) => {
       warn?.(
         `deleted series may be included: sidecars are read in full, because the bucket index cannot be read: ${errorMessage(error)}`,
