@@ -135,7 +135,7 @@ export class Overrides implements LimitsSource {
     const [error] = this.#errors;
     if (error !== undefined) return `the runtime configuration failed to reload: ${error}`;
     if (this.#held !== undefined) return "a change of the runtime configuration is held back";
-    const blank = this.#loaded.versions.find((one) => one.blankRetention)?.blankRetention;
+    const blank = this.#loaded.versions.find((one) => one.blankKey)?.blankKey;
     if (blank !== undefined) return `${blank} has no value; set one, or remove the key`;
     const empty = this.#options.runtimeConfig.files.find(
       (_, i) => this.#loaded.versions[i]?.isEmpty || this.#loaded.versions[i]?.isBare,

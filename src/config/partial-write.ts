@@ -9,8 +9,8 @@ export interface FileVersion {
   readonly isEmpty: boolean;
   /** It ends after `overrides:`, like a file that is cut off or a template that has rendered no tenant. */
   readonly isBare?: boolean;
-  /** A retention key without a value, as from a template with an unset variable: "r.yaml:3:5: overrides.a.…". */
-  readonly blankRetention?: string | undefined;
+  /** A key without a value that may have hidden a retention period: "r.yaml:3:5: overrides.a.…". */
+  readonly blankKey?: string | undefined;
   /** Of the settings in it: "overrides.team-a.ingestion_rate". */
   readonly names: ReadonlySet<string>;
 }

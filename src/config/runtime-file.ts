@@ -94,13 +94,22 @@ export function readRuntimeFiles(
   return reader.result(defaults);
 }
 
-/** An explicit `null` is taken to mean the default. */
-function blankRetention(file: YamlFile, tenants: Node | null | undefined): string | undefined {
-  for (const { key: tenant, value: limits } of isMap(tenants) ? file.entries(tenants) : []) {
-    for (const { key, keyNode, value } of isMap(limits) ? file.entries(limits) : []) {
-      const isBlank = value === null || (isScalar(value) && value.value === null && !value.source);
-      if (isBlank && /^compactor_.*retention/.test(key)) {
-        return `${file.where(keyNode)}: overrides.${tenant}.${key}`;
+/** A retention key from a template with an unset variable, or the tenant or key at which the file was cut off. An explicit `null` is neither. */
+function blankKey(
+  file: YamlFile,
+  text: string,
+  tenants: Node | null | undefined,
+): string | undefined {
+  const endAt = text.trimEnd().length;
+  const isLast = (keyNode: Node): boolean => keyNode.range?.[1] === endAt - 1;
+  const isBlank = (value: Node | null): boolean =>
+    value === null || (isScalar(value) && value.value === null && !value.source);
+  for (const tenant of isMap(tenants) ? file.entries(tenants) : []) {
+    const name = `overrides.${tenant.key}`;
+    if (isLast(tenant.keyNode)) return `${file.where(tenant.keyNode)}: ${name}`;
+    for (const { key, keyNode, value } of isMap(tenant.value) ? file.entries(tenant.value) : []) {
+      if (isLast(keyNode) || (isBlank(value) && /^compactor_.*retention/.test(key))) {
+        return `${file.where(keyNode)}: ${name}.${key}`;
       }
     }
   }
@@ -133,7 +142,7 @@ class RuntimeReader {
       text,
       isEmpty: root === undefined,
       isBare: entries.length === 1 && entries[0]?.key === "overrides" && isEmpty(entries[0].value),
-      blankRetention: blankRetention(file, entries.find(({ key }) => key === "overrides")?.value),
+      blankKey: blankKey(file, text, entries.find(({ key }) => key === "overrides")?.value),
       names: new Set(this.#settings.slice(first).map(({ name }) => name)),
     });
   }
