@@ -186,3 +186,21 @@ test("a deleted tenant leaves nothing behind", async () => {
   await compactor.clean();
   assert.deepEqual(await tenant.keys(), []);
 });
+
+test("the finished mark of an earlier deletion gives a reused tenant's blocks the whole delay", async () => {
+  const reused = new TestTenant();
+  const key = `${TENANT}/markers/tenant-deletion-mark.json`;
+  const second = START_MS / 1000;
+  const mark = JSON.stringify({ deletion_time: second - 86_400, finished_time: second });
+  await reused.bucket.put(key, new TextEncoder().encode(mark));
+  await reused.clock.advance(30 * DAY_MS);
+  const block = await reused.upload([], { fromMs: 0, toMs: 2 * HOUR_MS });
+  const compactor = reused.compactor();
+  const isKeptAfter = async (hours: number) => {
+    await reused.clock.advance(hours * HOUR_MS);
+    await compactor.clean();
+    return (await reused.keys()).some((one) => one.includes(block));
+  };
+  assert.deepEqual([await isKeptAfter(1), await isKeptAfter(11)], [true, true]);
+  assert.equal(await isKeptAfter(1), false);
+});

@@ -43,7 +43,8 @@ export type RepairAction =
 export type BlockAction = MarkAction | UnmarkAction | DeleteAction;
 
 export type TenantAction = { readonly requestedAtMs: number; readonly evidence: string } & (
-  | { readonly kind: "mark-tenant" | "renew-tenant-mark" | "unmark-tenant" }
+  | { readonly kind: "mark-tenant" | "unmark-tenant" }
+  | { readonly kind: "renew-tenant-mark"; readonly hasLateBlocks: boolean }
   /** Deletes these blocks and our other objects, except the tenant's mark. */
   | {
       readonly kind: "purge-tenant";

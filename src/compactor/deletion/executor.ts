@@ -189,7 +189,7 @@ export class Executor {
         logger.warn(about, "tenant marked for deletion");
         return true;
       case "renew-tenant-mark":
-        if (!(await changeMark({ requestedAtMs }))) return false;
+        if (!(await changeMark({ requestedAtMs }, action.hasLateBlocks))) return false;
         logger.warn(about, "tenant marked for deletion");
         return true;
       case "unmark-tenant": {

@@ -30,9 +30,14 @@ export function planTenantDeletion(
   if (finishedAtMs === undefined && blocks.length > 0) delayMs = options.deletionDelayMs;
   const isAhead = times.doubt === undefined && isOfTheFuture({ timeMs: 0, modifiedMs }, times);
   const isBackdated = times.doubt === undefined && mark.isBackdated === true;
-  if ((isAhead || isBackdated) && finishedAtMs === undefined) {
+  // Blocks from after a purge have had no delay. The mark may be an old one from a backup, and the tenant ID reused.
+  const hasLateBlocks =
+    finishedAtMs !== undefined &&
+    blocks.some(({ files }) => files.values().some((one) => one.modifiedMs >= finishedAtMs + 1000));
+  const isMisdated = (isAhead || isBackdated) && finishedAtMs === undefined;
+  if (isMisdated || (hasLateBlocks && times.doubt === undefined)) {
     return {
-      action: { kind: "renew-tenant-mark", requestedAtMs, evidence },
+      action: { kind: "renew-tenant-mark", requestedAtMs, evidence, hasLateBlocks },
       pending: [],
       doubts: [],
     };
