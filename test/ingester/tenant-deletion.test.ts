@@ -358,3 +358,24 @@ test("a drop that a full disk did not record is published again after a crash", 
   const next = await start(bucket, node.files.copy());
   assert.deepEqual([next.drops, next.losses], [[droppedBy(START + 1, "gone")], []]);
 });
+
+for (const [when, offsetMs, expected] of [
+  ["before", -60_000, []],
+  ["after", 60_000, ["up"]],
+] as const) {
+  test(`samples from ${when} a deletion are dated by their time if only the WAL has them`, async () => {
+    const bucket = new MemoryBucket();
+    const node = await start(bucket);
+    await node.push("gone", "up", START + offsetMs);
+    await node.fixture.ingester.stop();
+    await deleteTenant(bucket);
+    await bucket.delete(MARK);
+    let files = node.files.copy();
+    await files.removeDirectory("/data/tsdb/gone");
+    for (let restarts = 0; restarts < 2; restarts++) {
+      const again = await start(bucket, files);
+      assert.deepEqual(await again.names("gone"), expected);
+      files = again.files.copy();
+    }
+  });
+}
