@@ -22,6 +22,8 @@ export interface BucketIndex {
   readonly isOldFormat?: true;
   /** Some downsampled blocks are in the tenant's own folder: Thanos', or ours until they are migrated. */
   readonly hasDownsampledInRoot?: true;
+  /** In memory only: the time of the stored index, if this one was listed in its place. */
+  readonly writtenAtMs?: number;
   /** In memory only: blocks taken out of `blocks` because they were marked for deletion too long ago to be queried. */
   readonly hiddenBlocks?: readonly IndexedBlock[];
 }

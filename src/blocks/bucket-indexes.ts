@@ -308,7 +308,9 @@ export class BucketIndexes {
     for (const { ulid, message } of built.damaged) {
       this.#deps.logger.warn({ user: tenant, block: ulid, reason: message }, "skipped block");
     }
-    return built.index;
+    return written === undefined
+      ? built.index
+      : { ...built.index, writtenAtMs: written.updatedAtMs };
   }
 
   async #markOf(entry: Entry, block: ListedBlock): Promise<ReadMark> {

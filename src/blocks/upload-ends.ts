@@ -14,6 +14,7 @@ const ENDS_MAX = 12;
 const EARLY_ENDS_MAX = 1000;
 /** More than clocks differ. */
 export const EARLY_MS = 3_600_000;
+const BLOCK_MS = 2 * 3_600_000;
 /** Prometheus cuts a block an hour after its end, and the upload and the index take some more. */
 const PRESENT_MS = 4 * 3_600_000;
 
@@ -69,7 +70,9 @@ export function withMisdatedEnds(
       .map(labelsKey),
   );
   return ends.map((end) =>
-    isAhead(end) && present.has(labelsKey(end)) ? { ...end, earlySinceMs: end.untilMs } : end,
+    isAhead(end) && present.has(labelsKey(end))
+      ? { ...end, earlySinceMs: end.untilMs - BLOCK_MS }
+      : end,
   );
 }
 

@@ -311,3 +311,11 @@ test("a block that no index lists yet is found after its tenant's restore", asyn
   isDeleting = false;
   assert.equal((await indexes.get("t")).blocks.length, 1);
 });
+
+test("a listing in place of an index from the future tells that index's time", async () => {
+  const { bucket, indexes, clock } = fixture();
+  const nowMs = clock.nowMs() + 600 * MINUTE_MS;
+  await writeBucketIndex(bucket, "t", { blocks: [], deletionMarks: [], updatedAtMs: nowMs });
+  const { updatedAtMs, writtenAtMs } = await indexes.get("t");
+  assert.deepEqual([updatedAtMs, writtenAtMs], [clock.nowMs(), nowMs]);
+});

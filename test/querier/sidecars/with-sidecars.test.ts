@@ -217,7 +217,7 @@ test("a querier whose clock is behind warns that it reads uploaded samples from 
   fixture.add("eu", "eu");
   const warningsWith = async (aheadHours: number, end: object, request = {}) => {
     const markedUploads = [{ labels: { cluster: "eu" }, ...end }];
-    fixture.more = { updatedAtMs: fixture.ago(-aheadHours), markedUploads };
+    fixture.more = { writtenAtMs: fixture.ago(-aheadHours), markedUploads };
     return (await fixture.select(request)).warnings ?? "";
   };
   const warning = /deleted series may be included: .* sidecar eu .* querier's clock/;

@@ -89,8 +89,9 @@ function doubtOfClock(
   nowMs: number,
   maxTimeMs: number,
 ): string | undefined {
+  const { updatedAtMs, writtenAtMs = updatedAtMs } = index;
   const ends = [
-    ...(index.updatedAtMs > nowMs + EARLY_MS ? uploadEnds(index) : []),
+    ...(writtenAtMs > nowMs + EARLY_MS ? uploadEnds({ ...index, updatedAtMs: writtenAtMs }) : []),
     ...futureEnds(index, nowMs, maxTimeMs),
   ];
   const byLabelSet = Map.groupBy(ends, ({ labels }) => labelSetId(labels));
