@@ -4,6 +4,8 @@ import { setTimeout as delay } from "node:timers/promises";
 export { delay };
 
 const POLL_MS = 25;
+/** A long wait polls less often: the requests take CPU from the processes that it waits for. */
+const SLOW_POLL_MS = 100;
 
 /** Runs `probe` until it gives something other than undefined; a probe that throws counts as "not yet". */
 export async function pollUntil<T>(
@@ -12,7 +14,8 @@ export async function pollUntil<T>(
   probe: () => Promise<T | undefined> | T | undefined,
   periodMs = POLL_MS,
 ): Promise<T> {
-  const deadline = performance.now() + timeoutMs;
+  const startMs = performance.now();
+  const deadline = startMs + timeoutMs;
   let last: unknown;
   for (;;) {
     try {
@@ -25,6 +28,6 @@ export async function pollUntil<T>(
     if (performance.now() > deadline) {
       throw new Error(`waited ${timeoutMs} ms in vain for ${what}`, { cause: last });
     }
-    await delay(periodMs);
+    await delay(Math.max(periodMs, Math.min(SLOW_POLL_MS, (performance.now() - startMs) / 20)));
   }
 }
