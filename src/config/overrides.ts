@@ -135,15 +135,13 @@ export class Overrides implements LimitsSource {
     const [error] = this.#errors;
     if (error !== undefined) return `the runtime configuration failed to reload: ${error}`;
     if (this.#held !== undefined) return "a change of the runtime configuration is held back";
-    const blank = this.#loaded.versions.find((one) => one.blankKey)?.blankKey;
-    if (blank !== undefined) return `${blank} has no value; set one, or remove the key`;
     const empty = this.#options.runtimeConfig.files.find(
       (_, i) => this.#loaded.versions[i]?.isEmpty || this.#loaded.versions[i]?.isBare,
     );
-    return (
-      empty &&
-      `the runtime file ${empty} is empty; if there are no overrides, write "overrides: {}"`
-    );
+    if (empty)
+      return `the runtime file ${empty} is empty; if there are no overrides, write "overrides: {}"`;
+    const blank = this.#loaded.versions.find((one) => one.blankKey)?.blankKey;
+    return blank && `${blank} has no value; set one, or remove the key`;
   }
 
   /** Limits of this process as a whole, which the runtime file can change too. */

@@ -94,24 +94,26 @@ export function readRuntimeFiles(
   return reader.result(defaults);
 }
 
-/** A retention key from a template with an unset variable, or the tenant or key at which the file was cut off. An explicit `null` is neither. */
+/** `key:` and nothing else. An explicit `null` is meant. */
+function isBlank(value: Node | null): boolean {
+  return value === null || (isScalar(value) && value.value === null && !value.source);
+}
+
+/** The last key if it is blank, as in a file that is cut off, or a blank retention key, as from a template with an unset variable. */
 function blankKey(
   file: YamlFile,
-  text: string,
-  tenants: Node | null | undefined,
+  map: Node | null | undefined,
+  path: readonly string[] = [],
+  isLast = true,
 ): string | undefined {
-  const endAt = text.trimEnd().length;
-  const isLast = (keyNode: Node): boolean => keyNode.range?.[1] === endAt - 1;
-  const isBlank = (value: Node | null): boolean =>
-    value === null || (isScalar(value) && value.value === null && !value.source);
-  for (const tenant of isMap(tenants) ? file.entries(tenants) : []) {
-    const name = `overrides.${tenant.key}`;
-    if (isLast(tenant.keyNode)) return `${file.where(tenant.keyNode)}: ${name}`;
-    for (const { key, keyNode, value } of isMap(tenant.value) ? file.entries(tenant.value) : []) {
-      if (isLast(keyNode) || (isBlank(value) && /^compactor_.*retention/.test(key))) {
-        return `${file.where(keyNode)}: ${name}.${key}`;
-      }
-    }
+  const entries = isMap(map) && path.length < 3 ? file.entries(map) : [];
+  const lastKey = isLast && isMap(map) ? map.items.at(-1)?.key : undefined;
+  for (const { key, keyNode, value } of entries) {
+    const isSuspect =
+      keyNode === lastKey || (path.length === 2 && /^compactor_.*retention/.test(key));
+    if (isSuspect && isBlank(value)) return `${file.where(keyNode)}: ${[...path, key].join(".")}`;
+    const inner = blankKey(file, value, [...path, key], keyNode === lastKey);
+    if (inner !== undefined) return inner;
   }
   return undefined;
 }
@@ -142,7 +144,7 @@ class RuntimeReader {
       text,
       isEmpty: root === undefined,
       isBare: entries.length === 1 && entries[0]?.key === "overrides" && isEmpty(entries[0].value),
-      blankKey: blankKey(file, text, entries.find(({ key }) => key === "overrides")?.value),
+      blankKey: blankKey(file, root),
       names: new Set(this.#settings.slice(first).map(({ name }) => name)),
     });
   }

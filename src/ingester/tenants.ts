@@ -97,8 +97,6 @@ export class Tenants {
   readonly #remover: DataRemover;
   readonly #inventory: BlockInventory;
   readonly #drops: DropRecord;
-  /** Reused tenant IDs whose folder was gone at the start, so that only the WAL's timestamps can date their samples. */
-  readonly #withoutFolder = new Set<string>();
   #isRecovered = false;
   #allocationFailure: { readonly atMs: number; readonly tenants: number } | undefined;
 
@@ -121,7 +119,7 @@ export class Tenants {
     return this.#open.get(name);
   }
 
-  all(): MapIterator<Tenant> {
+  all(): IterableIterator<Tenant> {
     return this.#open.values();
   }
 
@@ -166,10 +164,6 @@ export class Tenants {
   /** Call after the replay, with the result of `openAll`. */
   async finishRecovery(bare: readonly string[]): Promise<void> {
     for (const name of bare) if (!this.#open.has(name)) await this.closeEmpty(name, "start");
-    for (const tenant of this.all().filter(({ name }) => this.#withoutFolder.has(name))) {
-      if ((tenant.head.maxTimeMs ?? Infinity) < tenant.createdAtMs) expire(tenant);
-      else await this.#storeCreationTime(tenant.name, tenant.createdAtMs);
-    }
     // Any of these samples may have come late, which the last process knew.
     for (const tenant of this.all()) this.#noteAllChanged(tenant);
     await this.#inventory.noteNoRollback();
@@ -273,10 +267,8 @@ export class Tenants {
     this.#remover.reportKept(found.foreign, name);
     const storedMs = await this.#storedCreationTime(directory, found);
     const createdAtMs = storedMs ?? openedAtMs;
-    if (storedMs === undefined && createdAtMs !== 0) {
-      if (this.#isRecovered || isGuess) await this.#storeCreationTime(name, createdAtMs);
-      else this.#withoutFolder.add(name);
-    }
+    if (storedMs === undefined && createdAtMs !== 0)
+      await this.#storeCreationTime(name, createdAtMs);
     const chunkFiles = await HeadChunkFiles.open(
       `${directory}/${HEAD_CHUNKS_DIRECTORY}`,
       headChunkOptions(this.#options.headChunkWriteBufferBytes),

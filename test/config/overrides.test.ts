@@ -359,7 +359,10 @@ test("limits are in doubt while a file is empty or its reload fails", async () =
     ["overrides: {}\n", /^$/],
     ["overrides: [\n", /failed to reload: r.yaml/],
     ["overrides:\n  a:\n", /^r.yaml:2:3: overrides.a has no value/],
-    ["overrides:\n  a:\n    # ingestion_rate:\n", /^$/],
+    ["overrides:\n  a:\n    # ingestion_rate:\n", /overrides.a has no value/],
+    ["overrides:\n  a: &long\n", /overrides.a has no value/],
+    ["overrides:\n  a:\n  b: {}\n", /^$/],
+    ["ingester_limits:\n  max_series: 5\noverrides:\n", /: overrides has no value/],
     ["overrides:\n  a:\n    ingestion_rate:", /overrides.a.ingestion_rate has no value/],
     ["overrides:\n  a:\n    compactor_retention_raw: null\n", /^$/],
     [
