@@ -97,6 +97,8 @@ export class Tenants {
   readonly #remover: DataRemover;
   readonly #inventory: BlockInventory;
   readonly #drops: DropRecord;
+  /** Tenants that were deleted once, and whose folder was gone at the start. */
+  readonly #withoutFolder = new Set<string>();
   #isRecovered = false;
   #allocationFailure: { readonly atMs: number; readonly tenants: number } | undefined;
 
@@ -164,6 +166,13 @@ export class Tenants {
   /** Call after the replay, with the result of `openAll`. */
   async finishRecovery(bare: readonly string[]): Promise<void> {
     for (const name of bare) if (!this.#open.has(name)) await this.closeEmpty(name, "start");
+    for (const user of this.#withoutFolder) {
+      if (this.#open.get(user)?.head.maxTimeMs === undefined) continue;
+      this.#deps.logger.warn(
+        { user },
+        "kept samples from the WAL that may precede the tenant's deletion, because its folder is gone; delete the tenant again if they do",
+      );
+    }
     // Any of these samples may have come late, which the last process knew.
     for (const tenant of this.all()) this.#noteAllChanged(tenant);
     await this.#inventory.noteNoRollback();
@@ -267,8 +276,11 @@ export class Tenants {
     this.#remover.reportKept(found.foreign, name);
     const storedMs = await this.#storedCreationTime(directory, found);
     const createdAtMs = storedMs ?? openedAtMs;
-    if (storedMs === undefined && createdAtMs !== 0)
+    if (storedMs === undefined && createdAtMs !== 0) {
       await this.#storeCreationTime(name, createdAtMs);
+      const wasDeleted = this.#deps.deletedTenants?.deletedAtMs(name) !== undefined;
+      if (wasDeleted && !this.#isRecovered) this.#withoutFolder.add(name);
+    }
     const chunkFiles = await HeadChunkFiles.open(
       `${directory}/${HEAD_CHUNKS_DIRECTORY}`,
       headChunkOptions(this.#options.headChunkWriteBufferBytes),
@@ -339,7 +351,9 @@ export class Tenants {
       throw new CorruptionError("expected a Unix time in milliseconds", { file, offsetBytes: 0 });
     }
     // Until the replay is over, the WAL may have samples for a folder without any. Later, only foreign files can be left in one.
-    const isInUse = this.#isRecovered ? hasSamples(found) : names.length > 0;
+    const isInUse = this.#isRecovered
+      ? hasSamples(found)
+      : names.some((one) => !one.startsWith(`${CREATED_AT_FILE}.`));
     return isInUse ? 0 : undefined;
   }
 

@@ -359,23 +359,20 @@ test("a drop that a full disk did not record is published again after a crash", 
   assert.deepEqual([next.drops, next.losses], [[droppedBy(START + 1, "gone")], []]);
 });
 
-for (const [when, offsetMs, expected] of [
-  ["before", -60_000, []],
-  ["after", 60_000, ["up"]],
-] as const) {
-  test(`samples from ${when} a deletion are dated by their time if only the WAL has them`, async () => {
-    const bucket = new MemoryBucket();
-    const node = await start(bucket);
-    await node.push("gone", "up", START + offsetMs);
-    await node.fixture.ingester.stop();
-    await deleteTenant(bucket);
-    await bucket.delete(MARK);
-    let files = node.files.copy();
-    await files.removeDirectory("/data/tsdb/gone");
-    for (let restarts = 0; restarts < 2; restarts++) {
-      const again = await start(bucket, files);
-      assert.deepEqual(await again.names("gone"), expected);
-      files = again.files.copy();
-    }
-  });
-}
+test("samples that only the WAL has are kept with a warning: their time does not say when they came", async () => {
+  const bucket = new MemoryBucket();
+  await deleteTenant(bucket);
+  await bucket.delete(MARK);
+  const node = await start(bucket);
+  await node.push("gone", "up", START - 60_000);
+  await node.fixture.ingester.stop();
+  const files = node.files.copy();
+  await files.removeDirectory("/data/tsdb/gone");
+  const crashed: MemoryFileSystem[] = [];
+  files.pause = async () => void crashed.push(files.crash(new SeededRandom(crashed.length)));
+  const again = await start(bucket, files);
+  assert.match(JSON.stringify(again.fixture.logger.lines), /may precede the tenant's deletion/);
+  assert.ok(crashed.length > 0);
+  for (const disk of [files.copy(), ...crashed])
+    assert.deepEqual(await (await start(bucket, disk)).names("gone"), ["up"]);
+});
