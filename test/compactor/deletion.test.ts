@@ -9,6 +9,11 @@ import {
 } from "../../src/blocks/deletions/known-deletions.ts";
 import { registerDeletionRoutes } from "../../src/blocks/deletions/routes.ts";
 import { WithoutDeleted } from "../../src/blocks/deletions/without-deleted.ts";
+import { tenantDeletionMark } from "../../src/blocks/layout.ts";
+import {
+  encodeTenantDeletion,
+  readTenantDeletion,
+} from "../../src/compactor/deletion/tenant-mark.ts";
 import { registerCompactorRoutes } from "../../src/compactor/routes.ts";
 import { newHttpFixture } from "../http/http-fixture.ts";
 import { SILENT } from "../testkit/loggers.ts";
@@ -189,12 +194,13 @@ test("a deleted tenant leaves nothing behind", async () => {
 
 test("the finished mark of an earlier deletion gives a reused tenant's blocks the whole delay", async () => {
   const reused = new TestTenant();
-  const key = `${TENANT}/markers/tenant-deletion-mark.json`;
+  const key = tenantDeletionMark(TENANT);
   const second = START_MS / 1000;
   const mark = JSON.stringify({ deletion_time: second - 86_400, finished_time: second });
   await reused.bucket.put(key, new TextEncoder().encode(mark));
-  await reused.clock.advance(30 * DAY_MS);
+  // Its files are as old as the mark, like those that are copied with their times.
   const block = await reused.upload([], { fromMs: 0, toMs: 2 * HOUR_MS });
+  await reused.clock.advance(30 * DAY_MS);
   const compactor = reused.compactor();
   const isKeptAfter = async (hours: number) => {
     await reused.clock.advance(hours * HOUR_MS);
@@ -203,4 +209,35 @@ test("the finished mark of an earlier deletion gives a reused tenant's blocks th
   };
   assert.deepEqual([await isKeptAfter(1), await isKeptAfter(11)], [true, true]);
   assert.equal(await isKeptAfter(1), false);
+});
+
+test("a purge that was interrupted goes on at once, and never looks as if it had not begun", async () => {
+  const half = new TestTenant();
+  const mark = async () => {
+    const stored = await readTenantDeletion(half.bucket, TENANT);
+    assert.ok(typeof stored === "object");
+    return [stored.finishedAtMs !== undefined, stored.isPurging === true];
+  };
+  const block = await half.upload([], { fromMs: 0, toMs: 2 * HOUR_MS });
+  await half.bucket.put(
+    tenantDeletionMark(TENANT),
+    encodeTenantDeletion({ requestedAtMs: START_MS }),
+  );
+  const compactor = half.compactor();
+  await half.clock.advance(13 * HOUR_MS);
+  const remove = half.bucket.delete.bind(half.bucket);
+  half.bucket.delete = (key) =>
+    key.includes(block) ? Promise.reject(new Error("EIO")) : remove(key);
+  await compactor.clean();
+  await half.clock.advance(HOUR_MS);
+  await half.upload([], { fromMs: 0, toMs: 2 * HOUR_MS });
+  await compactor.clean();
+  assert.deepEqual(await mark(), [true, true]);
+  half.bucket.delete = remove;
+  await compactor.clean();
+  assert.deepEqual(await mark(), [true, false]);
+  assert.deepEqual(
+    (await half.keys()).filter((key) => key.endsWith("meta.json")),
+    [],
+  );
 });

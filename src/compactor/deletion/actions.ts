@@ -44,7 +44,8 @@ export type BlockAction = MarkAction | UnmarkAction | DeleteAction;
 
 export type TenantAction = { readonly requestedAtMs: number; readonly evidence: string } & (
   | { readonly kind: "mark-tenant" | "unmark-tenant" }
-  | { readonly kind: "renew-tenant-mark"; readonly hasLateBlocks: boolean }
+  /** `finishedAtMs`: of a complete purge, after which more blocks have come. */
+  | { readonly kind: "renew-tenant-mark"; readonly finishedAtMs?: number }
   /** Deletes these blocks and our other objects, except the tenant's mark. */
   | {
       readonly kind: "purge-tenant";

@@ -172,26 +172,30 @@ export class Executor {
       const mark = await readTenantDeletion(bucket, tenant, signal);
       return typeof mark === "object" && mark.requestedAtMs === requestedAtMs;
     };
+    const hasNotBegun = (mark: TenantDeletion): boolean => mark.finishedAtMs === undefined;
     // Of a purge and a restore, the one that changes the mark first goes ahead.
-    const changeMark = async (next: TenantDeletion, mayHaveBegun = false): Promise<boolean> => {
+    const changeMark = async (next: TenantDeletion, isExpected = hasNotBegun): Promise<boolean> => {
       const etag = (await bucket.attributes(key, signal))?.etag;
       const mark = await readTenantDeletion(bucket, tenant, signal);
       if (etag === undefined || typeof mark !== "object") return false;
       if (mark.requestedAtMs !== requestedAtMs) return false;
-      if (mark.finishedAtMs !== undefined && !mayHaveBegun) return false;
+      if (!isExpected(mark)) return false;
       return await bucket.putIf(key, encodeTenantDeletion(next), etag);
     };
-    const noteProgress = (): Promise<boolean> =>
-      changeMark({ requestedAtMs, finishedAtMs: clock.nowMs() }, true);
+    const noteProgress = (isPurging: boolean): Promise<boolean> =>
+      changeMark({ requestedAtMs, finishedAtMs: clock.nowMs(), isPurging }, () => true);
     switch (action.kind) {
       case "mark-tenant":
         await bucket.put(key, encodeTenantDeletion({ requestedAtMs }));
         logger.warn(about, "tenant marked for deletion");
         return true;
-      case "renew-tenant-mark":
-        if (!(await changeMark({ requestedAtMs }, action.hasLateBlocks))) return false;
+      case "renew-tenant-mark": {
+        const isUnchanged = (mark: TenantDeletion): boolean =>
+          mark.finishedAtMs === action.finishedAtMs && mark.isPurging !== true;
+        if (!(await changeMark({ requestedAtMs }, isUnchanged))) return false;
         logger.warn(about, "tenant marked for deletion");
         return true;
+      }
       case "unmark-tenant": {
         // There is no conditional delete. Another time cancels a planned purge; a later one would be a new deletion.
         const isCorrupt = (await readTenantDeletion(bucket, tenant, signal)) === "unreadable";
@@ -203,7 +207,7 @@ export class Executor {
       }
       case "purge-tenant":
         // From here on the tenant cannot be restored.
-        if (!(await noteProgress())) return false;
+        if (!(await noteProgress(action.blocks.length > 0))) return false;
         // The index goes first: queries do not look for blocks that are about to go.
         await this.#deleteTenantFiles(tenant);
         // A block cannot be listed until these are gone.
@@ -217,7 +221,7 @@ export class Executor {
           await this.#deleteBlock(tenant, ulid);
           logger.info({ ...about, block: ulid }, "block deleted");
         }
-        if (action.blocks.length > 0) await noteProgress();
+        if (action.blocks.length > 0) await noteProgress(false);
         return true;
       case "release-tenant":
         if (!(await isMarked())) return false;

@@ -12,6 +12,8 @@ export interface TenantDeletion {
   readonly requestedAtMs: number;
   /** Absent: nothing has been deleted yet. */
   readonly finishedAtMs?: number;
+  /** The deletion of its blocks has begun and is not complete. */
+  readonly isPurging?: boolean;
 }
 
 export interface StoredTenantDeletion extends TenantDeletion {
@@ -22,6 +24,7 @@ export interface StoredTenantDeletion extends TenantDeletion {
 const schema = z.object({
   deletion_time: z.number(),
   finished_time: z.number().default(0),
+  muninn_purging: z.boolean().default(false),
 });
 
 export async function readTenantDeletion(
@@ -40,6 +43,7 @@ export async function readTenantDeletion(
     return {
       requestedAtMs: mark.deletion_time * 1000,
       ...(mark.finished_time !== 0 && { finishedAtMs: mark.finished_time * 1000 }),
+      ...(mark.muninn_purging && { isPurging: true }),
       modifiedMs: attributes.modifiedMs,
     };
   } catch {
@@ -50,10 +54,12 @@ export async function readTenantDeletion(
 export function encodeTenantDeletion({
   requestedAtMs,
   finishedAtMs = 0,
+  isPurging = false,
 }: TenantDeletion): Uint8Array {
   const json = {
     deletion_time: Math.floor(requestedAtMs / 1000),
     finished_time: Math.floor(finishedAtMs / 1000),
+    ...(isPurging && { muninn_purging: true }),
   };
   return new TextEncoder().encode(JSON.stringify(json));
 }

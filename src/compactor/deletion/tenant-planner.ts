@@ -25,19 +25,23 @@ export function planTenantDeletion(
   const { requestedAtMs, finishedAtMs, modifiedMs } = mark;
   const evidence = `the deletion of the tenant was requested at ${timeText(requestedAtMs)}`;
   const blocks = [...listing.blocks.values()];
-  const isOver = finishedAtMs !== undefined && blocks.length === 0;
+  const isPurged = finishedAtMs !== undefined && mark.isPurging !== true;
+  const isOver = isPurged && blocks.length === 0;
   let delayMs = isOver ? options.tenantCleanupDelayMs : 0;
-  if (finishedAtMs === undefined && blocks.length > 0) delayMs = options.deletionDelayMs;
+  if (mark.isPurging !== true && blocks.length > 0) delayMs = options.deletionDelayMs;
   const isAhead = times.doubt === undefined && isOfTheFuture({ timeMs: 0, modifiedMs }, times);
   const isBackdated = times.doubt === undefined && mark.isBackdated === true;
   // Blocks from after a purge have had no delay. The mark may be an old one from a backup, and the tenant ID reused.
-  const hasLateBlocks =
-    finishedAtMs !== undefined &&
-    blocks.some(({ files }) => files.values().some((one) => one.modifiedMs >= finishedAtMs + 1000));
+  const hasLateBlocks = isPurged && blocks.length > 0;
   const isMisdated = (isAhead || isBackdated) && finishedAtMs === undefined;
   if (isMisdated || (hasLateBlocks && times.doubt === undefined)) {
     return {
-      action: { kind: "renew-tenant-mark", requestedAtMs, evidence, hasLateBlocks },
+      action: {
+        kind: "renew-tenant-mark",
+        requestedAtMs,
+        evidence,
+        ...(hasLateBlocks && { finishedAtMs }),
+      },
       pending: [],
       doubts: [],
     };
