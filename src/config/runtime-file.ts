@@ -7,7 +7,7 @@
  *     distributor_limits: { <instance limit>: <value> }
  *     ingester_limits: { <instance limit>: <value> }
  */
-import { isMap, isScalar, type Node } from "yaml";
+import { isCollection, isMap, isScalar, type Node } from "yaml";
 import { pushAll } from "../base/arrays.ts";
 import type { Limits } from "../model/limits.ts";
 import { limitFaults, relabelFaults } from "./checks.ts";
@@ -27,7 +27,7 @@ import { readMapping } from "./read-yaml.ts";
 import { type Config, placedOptions } from "./schema.ts";
 import { ranks, type Setting, type Unhonoured } from "./setting.ts";
 import { lacksHaTracker, NO_HA_TRACKER, retentionWarnings } from "./warnings.ts";
-import { isEmpty, YamlFile } from "./yaml-file.ts";
+import { isEmpty, scalarText, YamlFile } from "./yaml-file.ts";
 
 export interface InstanceLimits {
   readonly distributor: Config["distributor"]["instanceLimits"];
@@ -99,19 +99,27 @@ function isBlank(value: Node | null): boolean {
   return value === null || (isScalar(value) && value.value === null && !value.source);
 }
 
-/** The last key if it is blank, as in a file that is cut off, or a blank retention key, as from a template with an unset variable. */
+/**
+ * A blank key that may hide a retention period: the last one, as in a file that is cut off, or one that a template has failed to
+ * fill. A merge key counts as blank unless it has mappings.
+ */
 function blankKey(
   file: YamlFile,
   map: Node | null | undefined,
   path: readonly string[] = [],
   isLast = true,
 ): string | undefined {
-  const entries = isMap(map) && path.length < 3 ? file.entries(map) : [];
-  const lastKey = isLast && isMap(map) ? map.items.at(-1)?.key : undefined;
-  for (const { key, keyNode, value } of entries) {
-    const isSuspect =
-      keyNode === lastKey || (path.length === 2 && /^compactor_.*retention/.test(key));
-    if (isSuspect && isBlank(value)) return `${file.where(keyNode)}: ${[...path, key].join(".")}`;
+  if (!isMap(map) || path.length > 2) return undefined;
+  const named = (keyNode: Node, key: string): string =>
+    `${file.where(keyNode)}: ${[...path, key].join(".")}`;
+  for (const { key, value } of map.items) {
+    if (isScalar(key) && scalarText(key) === "<<" && !isCollection(file.resolve(value)))
+      return named(key, "<<");
+  }
+  const lastKey = isLast ? map.items.at(-1)?.key : undefined;
+  for (const { key, keyNode, value } of file.entries(map)) {
+    const isSuspect = keyNode === lastKey || /^overrides$|^compactor_.*retention/.test(key);
+    if (isSuspect && isBlank(value)) return named(keyNode, key);
     const inner = blankKey(file, value, [...path, key], keyNode === lastKey);
     if (inner !== undefined) return inner;
   }
