@@ -7,7 +7,7 @@
  *     distributor_limits: { <instance limit>: <value> }
  *     ingester_limits: { <instance limit>: <value> }
  */
-import { isCollection, isMap, isScalar, type Node } from "yaml";
+import { isMap, isScalar, isSeq, type Node } from "yaml";
 import { pushAll } from "../base/arrays.ts";
 import type { Limits } from "../model/limits.ts";
 import { limitFaults, relabelFaults } from "./checks.ts";
@@ -99,6 +99,12 @@ function isBlank(value: Node | null): boolean {
   return value === null || (isScalar(value) && value.value === null && !value.source);
 }
 
+function hasMappings(file: YamlFile, value: unknown): boolean {
+  const node = file.resolve(value);
+  const items = isSeq(node) ? node.items.map((item) => file.resolve(item)) : [node];
+  return items.length > 0 && items.every(isMap);
+}
+
 /**
  * A blank key that may hide a retention period: the last one, as in a file that is cut off, or one that a template has failed to
  * fill. A merge key counts as blank unless it has mappings.
@@ -113,7 +119,7 @@ function blankKey(
   const named = (keyNode: Node, key: string): string =>
     `${file.where(keyNode)}: ${[...path, key].join(".")}`;
   for (const { key, value } of map.items) {
-    if (isScalar(key) && scalarText(key) === "<<" && !isCollection(file.resolve(value)))
+    if (isScalar(key) && scalarText(key) === "<<" && !hasMappings(file, value))
       return named(key, "<<");
   }
   const lastKey = isLast ? map.items.at(-1)?.key : undefined;
