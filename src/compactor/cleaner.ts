@@ -11,7 +11,7 @@ import { Executor } from "./deletion/executor.ts";
 import type { MarkAges } from "./deletion/mark-ages.ts";
 import type { DeletionPlan } from "./deletion/planner.ts";
 import { DeletionReports } from "./deletion/reports.ts";
-import { type VerifyBudget, verifiedMarks } from "./deletion/verified-marks.ts";
+import { type VerifyBudget, verifiedPlan } from "./deletion/verified-plan.ts";
 import type { CompactorMetrics } from "./metrics.ts";
 import type { CompactorOptions } from "./options.ts";
 import { type Review, type ReviewDependencies, reviewTenant, type TenantReview } from "./review.ts";
@@ -81,8 +81,7 @@ export class Cleaner {
   ): Promise<void> {
     const { bucket, clock } = this.#deps;
     const { inventory } = review;
-    const marks = await verifiedMarks(tenant, review, this.#deps, budget, signal);
-    const plan = { ...review.plan, marks };
+    const plan = await verifiedPlan(tenant, review, this.#deps, budget, signal);
     for (const action of [...plan.unmarks, ...plan.marks, ...plan.repairs]) {
       await this.#executor.apply(tenant, action, signal);
     }
@@ -97,7 +96,7 @@ export class Cleaner {
     // First: deleting may take hours, and nobody should look for what is about to go.
     await writeBucketIndex(bucket, tenant, index);
     await storeUploadEnds(bucket, tenant, index);
-    await this.#delete(tenant, review, signal);
+    await this.#delete(tenant, { ...review, plan }, signal);
     if (plan.finished.length > 0) await this.#finishRequests(tenant, signal);
     this.#measure(tenant, index, review);
   }

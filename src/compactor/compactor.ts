@@ -20,7 +20,7 @@ import { ClockCheck } from "./deletion/clock-check.ts";
 import { Executor } from "./deletion/executor.ts";
 import { MarkAges } from "./deletion/mark-ages.ts";
 import { planUsageExpiry } from "./deletion/usage-expiry.ts";
-import { VerifyBudget } from "./deletion/verified-marks.ts";
+import { VerifyBudget } from "./deletion/verified-plan.ts";
 import { Inventories } from "./inventory.ts";
 import { JobDesk } from "./jobs/job-desk.ts";
 import type { JobRunner } from "./jobs/job-runner.ts";

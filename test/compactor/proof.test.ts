@@ -111,6 +111,31 @@ for (const [what, lose] of Object.entries(LOSSES)) {
   });
 }
 
+for (const hours of [0, 24]) {
+  test(`an operator's mark on a corrupt successor brings its sources back: first cleanup after ${hours} h`, async () => {
+    const { tenant, successor } = await merged();
+    await flipByte(tenant, `t/${successor}/chunks/000001`);
+    const cause = { reason: "request" } as const;
+    const mark = { kind: "mark", ulid: successor, cause, evidence: "" } as const;
+    await applyAction(tenant.bucket, TENANT, tenant.clock.nowMs(), mark);
+    await tenant.clock.advance(hours * HOUR_MS);
+    await tenant.compactor().clean();
+    await tenant.compactor().clean();
+    assert.deepEqual(await liveCounts(tenant, successor), { [A]: 240, [B]: 240 });
+  });
+}
+
+test("a job's first failure on a corrupt successor saves its sources", async () => {
+  const { tenant, successor } = await merged();
+  await flipByte(tenant, `t/${successor}/chunks/000001`);
+  await uploadHours(tenant, 4 * HOUR_MS);
+  await tenant.clock.advance(11 * HOUR_MS);
+  await compactAndClean(tenant);
+  await tenant.clock.advance(2 * HOUR_MS);
+  await tenant.compactor().clean();
+  assert.deepEqual(await liveCounts(tenant, successor), { [A]: 360, [B]: 360 });
+});
+
 test("an operator's mark on a sound successor does not bring its sources back", async () => {
   const { tenant, successor } = await merged();
   const mark = {

@@ -137,11 +137,13 @@ export class JobDesk {
 
   /** True: the block is left as it is until its files change, and the others can go on without it. */
   async #setAside(
-    { tenant, listed }: TenantJob,
+    { tenant, job, listed }: TenantJob,
     { ulid, message }: Extract<JobOutcome, { kind: "damaged" }>,
   ): Promise<boolean> {
     const { logger, metrics } = this.#deps;
-    if (!this.#suspects.delete(ulid)) {
+    // The blocks that it replaced could be deleted before a second attempt.
+    const replaced = job.blocks.find((block) => block.ulid === ulid)?.origin?.replaces ?? [];
+    if (!this.#suspects.delete(ulid) && !replaced.some((one) => listed?.has(one))) {
       this.#suspects.add(ulid);
       return false;
     }
