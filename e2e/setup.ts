@@ -1,5 +1,5 @@
 /**
- * Runs once before `npm run test:e2e`. The tests start about a thousand processes, and the bundle that the binary contains starts
+ * Runs once before `npm run test:e2e`. The tests start hundreds of processes, and the bundle that the binary contains starts
  * with a third less CPU than the sources. A test file that is run by itself uses the sources.
  */
 import { execFileSync } from "node:child_process";
