@@ -11,7 +11,7 @@ import { Executor } from "./deletion/executor.ts";
 import type { MarkAges } from "./deletion/mark-ages.ts";
 import type { DeletionPlan } from "./deletion/planner.ts";
 import { DeletionReports } from "./deletion/reports.ts";
-import { type VerifyBudget, verifiedPlan } from "./deletion/verified-plan.ts";
+import { type Holds, type VerifyBudget, verifiedPlan } from "./deletion/verified-plan.ts";
 import type { CompactorMetrics } from "./metrics.ts";
 import type { CompactorOptions } from "./options.ts";
 import { type Review, type ReviewDependencies, reviewTenant, type TenantReview } from "./review.ts";
@@ -31,6 +31,7 @@ export class Cleaner {
   readonly #options: CompactorOptions;
   readonly #deps: CleanerDependencies;
   readonly #executor: Executor;
+  readonly #holds = new Map<string, Holds>();
 
   constructor(options: CompactorOptions, deps: CleanerDependencies) {
     this.#options = options;
@@ -42,8 +43,14 @@ export class Cleaner {
   /** Rejects with what the bucket threw, or the signal's reason; what was done until then stays done. */
   async clean(tenant: string, budget: VerifyBudget, signal: AbortSignal): Promise<void> {
     const review = await this.#confirmedReview(tenant, signal);
+    if (review.kind === "tenant") {
+      const { plan, holds } = await verifiedPlan(tenant, review, this.#deps, budget, signal);
+      this.#holds.set(tenant, holds);
+      this.reports.note(tenant, { ...review, plan });
+      return await this.#cleanBlocks(tenant, { ...review, plan }, signal);
+    }
+    this.#holds.delete(tenant);
     this.reports.note(tenant, review);
-    if (review.kind === "tenant") return await this.#cleanBlocks(tenant, review, budget, signal);
     this.#deps.inventories.forget(tenant);
     this.#forgetMetrics(tenant);
     if (review.kind !== "deleted" || review.mark === "unreadable") return;
@@ -52,8 +59,14 @@ export class Cleaner {
     if (review.plan.action) await this.#executor.apply(tenant, review.plan.action, signal);
   }
 
+  /** As the tenant's last cleanup here found them. */
+  holdsOf(tenant: string): Holds {
+    return this.#holds.get(tenant) ?? { pending: [], doubts: [] };
+  }
+
   /** Of a tenant that is somebody else's now. */
   forget(tenant: string): void {
+    this.#holds.delete(tenant);
     this.#deps.inventories.forget(tenant);
     this.#deps.markAges.forget(tenant);
     this.reports.forget(tenant);
@@ -73,15 +86,9 @@ export class Cleaner {
     return { ...second, plan: { ...second.plan, unmarks, deletes } };
   }
 
-  async #cleanBlocks(
-    tenant: string,
-    review: TenantReview,
-    budget: VerifyBudget,
-    signal: AbortSignal,
-  ): Promise<void> {
+  async #cleanBlocks(tenant: string, review: TenantReview, signal: AbortSignal): Promise<void> {
     const { bucket, clock } = this.#deps;
-    const { inventory } = review;
-    const plan = await verifiedPlan(tenant, review, this.#deps, budget, signal);
+    const { inventory, plan } = review;
     for (const action of [...plan.unmarks, ...plan.marks, ...plan.repairs]) {
       await this.#executor.apply(tenant, action, signal);
     }
@@ -96,7 +103,7 @@ export class Cleaner {
     // First: deleting may take hours, and nobody should look for what is about to go.
     await writeBucketIndex(bucket, tenant, index);
     await storeUploadEnds(bucket, tenant, index);
-    await this.#delete(tenant, { ...review, plan }, signal);
+    await this.#delete(tenant, review, signal);
     if (plan.finished.length > 0) await this.#finishRequests(tenant, signal);
     this.#measure(tenant, index, review);
   }

@@ -232,6 +232,8 @@ export class Compactor {
       return { jobs: [], ofTheFuture: [], damaged: [], notToCompact: [], pending, doubts };
     const { plan, inventory } = review;
     const { ownership } = this.#deps;
+    const holds = this.#cleaner.holdsOf(tenant);
+    const due = new Set(plan.deletes.map(({ ulid }) => ulid));
     return {
       jobs: plan.compaction.jobs.map((job) => ({
         ...viewOf(job),
@@ -240,8 +242,8 @@ export class Compactor {
       ofTheFuture: plan.compaction.ofTheFuture,
       damaged: inventory.damaged,
       notToCompact: [...inventory.notToCompact],
-      pending,
-      doubts,
+      pending: [...pending, ...holds.pending.filter(({ ulid }) => due.has(ulid))],
+      doubts: [...doubts, ...holds.doubts],
     };
   }
 

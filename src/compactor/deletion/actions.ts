@@ -31,12 +31,14 @@ export interface DeleteAction extends OnBlock {
   readonly mark: DeletionMark;
   /** Blocks that must be gone first, because their marks name this one as a successor. */
   readonly after: readonly string[];
+  /** Its successors, or the coarser copy in whose favour it expired. They are read first. */
+  readonly restsOn: readonly string[];
 }
 
 /** Brings a block's marks in line with the block and with each other. */
 export type RepairAction =
   /** Stores a mark beside the block, which starts its delay again: it is only in `markers/`, or backdated. */
-  | (Omit<DeleteAction, "kind" | "after"> & { readonly kind: "copy-mark" })
+  | (Omit<DeleteAction, "kind" | "after" | "restsOn"> & { readonly kind: "copy-mark" })
   | (OnBlock & { readonly kind: "remove-stray-mark" })
   | (OnBlock & { readonly kind: "allow-compaction" });
 

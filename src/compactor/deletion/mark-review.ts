@@ -34,7 +34,8 @@ export class MarkReview {
   readonly #inventory: Inventory;
   readonly #options: ReviewOptions;
   readonly #metas: ReadonlyMap<string, BlockMeta>;
-  #expired: ReadonlySet<string> | undefined;
+  /** With the copy in whose favour each expires. */
+  #expired: ReadonlyMap<string, string | undefined> | undefined;
   readonly #findings = new Map<string, Finding>();
 
   constructor(inventory: Inventory, options: ReviewOptions) {
@@ -53,6 +54,16 @@ export class MarkReview {
   isExpired(ulid: string): boolean {
     this.#expired ??= this.#findExpired();
     return this.#expired.has(ulid);
+  }
+
+  /** The blocks that have a marked block's samples. None once its deletion has begun. */
+  proofOf(ulid: string): readonly string[] {
+    const cause = this.#inventory.marks.get(ulid)?.cause;
+    if (!this.#metas.has(ulid)) return [];
+    if (cause?.reason === "replaced") return cause.successors;
+    const isExpired = cause?.reason === "retention" && this.isExpired(ulid);
+    const copy = isExpired ? this.#expired?.get(ulid) : undefined;
+    return copy === undefined ? [] : [copy];
   }
 
   #review(ulid: string): Finding {
@@ -77,7 +88,7 @@ export class MarkReview {
     return this.isExpired(ulid) ? HOLDS : fails("retention no longer expires it");
   }
 
-  #findExpired(): ReadonlySet<string> {
+  #findExpired(): ReadonlyMap<string, string | undefined> {
     const { metas, marks, unsound, notToCompact } = this.#inventory;
     // A copy with a retention mark is either about to be restored, or of a resolution that is no longer needed.
     const blocks = metas.filter(({ ulid }) => {
@@ -89,7 +100,7 @@ export class MarkReview {
     const untrusted = { has: (ulid: string) => unsound.has(ulid) || notToCompact.has(ulid) };
     const marked = { has: (ulid: string) => marks.get(ulid)?.cause.reason === "retention" };
     const expired = expiredBlocks(blocks, untrusted, this.#options, this.#options.nowMs, marked);
-    return new Set(expired.map(({ ulid }) => ulid));
+    return new Map(expired.map(({ ulid, copy }) => [ulid, copy]));
   }
 
   #replacement(meta: BlockMeta, cause: Replaced): Finding {

@@ -120,7 +120,8 @@ export function planDeletions(
   pushAll(marks, retentionMarks(expired, times.nowMs));
   if (mayExpire && partialDelayMs > 0)
     pushAll(marks, abandonedMarks(inventory, partial, partialDelayMs, times));
-  const scheduled = schedule(inventory, { unmarks, marks, held, partial }, settings.options, times);
+  const changes = { unmarks, marks, held, partial, review };
+  const scheduled = schedule(inventory, changes, settings.options, times);
   const isClockSure = (times.doubt ?? startupHold(settings.options, times)) === undefined;
   return {
     unmarks,
@@ -291,12 +292,13 @@ export function isOfTheFuture(
 interface Changes extends Pick<DeletionPlan, "marks" | "unmarks" | "partial"> {
   /** Why each of these marked blocks must stay. */
   readonly held: ReadonlyMap<string, string>;
+  readonly review: MarkReview;
 }
 
 /** When each marked block goes. */
 function schedule(
   { marks: stored, listed, strayMarks, repaired, metas }: Inventory,
-  { marks: added, unmarks, held, partial }: Changes,
+  { marks: added, unmarks, held, partial, review }: Changes,
   options: CompactorOptions,
   times: Times,
 ): Pick<DeletionPlan, "repairs" | "deletes" | "pending"> {
@@ -376,7 +378,10 @@ function schedule(
       pending.set(ulid, { ...own, dueAtMs: nowMs + delayMs, ...(heldBy && { heldBy }) });
       return pending.get(ulid);
     }
-    if (isDue) deletes.push({ kind: "delete", ulid, evidence, listed: block, mark, after });
+    if (isDue) {
+      const restsOn = review.proofOf(ulid);
+      deletes.push({ kind: "delete", ulid, evidence, listed: block, mark, after, restsOn });
+    }
     pending.set(ulid, isDue ? undefined : { ...own, dueAtMs, ...(heldBy && { heldBy }) });
     return pending.get(ulid);
   };
