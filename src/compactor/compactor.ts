@@ -65,6 +65,8 @@ export class Compactor {
   readonly #stopping = new AbortController();
   /** Tenants that were cleaned here last. */
   #cleaned: ReadonlySet<string> = new Set();
+  /** The last tenant that had time to verify blocks. The next cleanup starts after it, so that none is starved. */
+  #verifiedLast: string | undefined;
   /** By tenant. */
   readonly #cleaning = new Map<string, Promise<void>>();
   #round: RoundStatus = { failures: 0 };
@@ -165,7 +167,9 @@ export class Compactor {
     this.#cleaned = new Set(tenants);
     let failures = 0;
     const budget = new VerifyBudget();
-    for (const tenant of tenants) {
+    const first = tenants.indexOf(this.#verifiedLast ?? "") + 1;
+    for (const tenant of [...tenants.slice(first), ...tenants.slice(0, first)]) {
+      if (budget.leftMs > 0) this.#verifiedLast = tenant;
       try {
         await this.#cleanTenant(tenant, budget);
       } catch (error) {
@@ -174,6 +178,7 @@ export class Compactor {
         logger.warn({ user: tenant, err: error }, "failed to clean up the tenant's blocks");
       }
     }
+    if (budget.leftMs > 0) this.#verifiedLast = undefined;
     await this.#expireUsage(new Set(all)).catch((error: unknown) => {
       signal.throwIfAborted();
       failures++;

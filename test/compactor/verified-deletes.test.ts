@@ -2,10 +2,12 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { readBucketIndex } from "../../src/blocks/bucket-index-json.ts";
+import { changeDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { applyAction } from "../testkit/marks.ts";
 import { DAY_MS, HOUR_MS, TENANT, TestTenant } from "./fixture.ts";
+import { deleteSeries } from "./observed-round.ts";
 import { compactAndClean, uploadHours } from "./small-day.ts";
-import { A, B, flipByte, liveCounts, settle } from "./stored-data.ts";
+import { A, B, flipByte, liveCounts, saved, settle } from "./stored-data.ts";
 
 const ulids = async (tenant: TestTenant, withMarked = false) =>
   (await tenant.blocks({ withMarked })).map(({ ulid }) => ulid).toSorted();
@@ -91,4 +93,55 @@ test("an expired raw block comes back if its copy is corrupt when it is due", as
   await tenant.clock.advance(8 * DAY_MS);
   for (let round = 0; round < 3; round++) await tenant.compactor().clean();
   assert.ok((await ulids(tenant)).includes(raw));
+});
+
+test("sources outlive a corrupt successor whose rewrite can still be withdrawn", async () => {
+  const { tenant, successor } = await merged();
+  await deleteSeries(tenant, '{job="a"}', 0, DAY_MS);
+  await tenant.clock.advance(11 * HOUR_MS);
+  await compactAndClean(tenant);
+  await flipByte(tenant, `t/${successor}/chunks/000001`);
+  await tenant.clock.advance(2 * HOUR_MS);
+  for (let round = 0; round < 2; round++) await tenant.compactor().clean();
+  await changeDeletions(tenant.bucket, TENANT, () => []);
+  await settle(tenant);
+  assert.deepEqual(await liveCounts(tenant, successor), { [A]: 240, [B]: 240 });
+});
+
+/** Each block takes longer to read than a cleanup allows for all. */
+function slowReads(tenant: TestTenant) {
+  tenant.bucket.before = async ({ operation, key }) => {
+    if (operation.startsWith("get") && key.includes("/chunks/"))
+      await tenant.clock.advance(360_000);
+  };
+}
+
+test("a split whose shards take longer to read than a cleanup allows is still cleaned up", async () => {
+  const tenant = new TestTenant();
+  tenant.limits = { ...tenant.limits, compactorSplitAndMergeShards: 16 };
+  const source = await uploadHours(tenant);
+  await tenant.clock.advance(2 * DAY_MS);
+  await compactAndClean(tenant);
+  assert.equal((await ulids(tenant)).length, 2);
+  await tenant.clock.advance(DAY_MS);
+  slowReads(tenant);
+  await tenant.compactor().clean();
+  assert.equal((await ulids(tenant, true)).includes(source), false);
+});
+
+test("a tenant whose reads use up every cleanup's time does not starve the next", async () => {
+  const { tenant, successor } = await merged();
+  for (const [key, bytes] of await saved(tenant, "t/")) await tenant.bucket.put(`a${key}`, bytes);
+  tenant.bucket.before = async ({ operation, key }) => {
+    if (!operation.startsWith("get") || !key.startsWith(`at/${successor}/chunks/`)) return;
+    await tenant.clock.advance(360_000);
+    throw new Error("EIO");
+  };
+  await tenant.clock.advance(DAY_MS);
+  const compactor = tenant.compactor();
+  await compactor.clean();
+  const report = compactor.status.deletions.find((one) => one.tenant === TENANT);
+  assert.match(report?.doubts[0]?.message ?? "", /left to a later cleanup/);
+  await compactor.clean();
+  assert.deepEqual(await ulids(tenant, true), [successor]);
 });

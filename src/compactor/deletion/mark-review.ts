@@ -150,7 +150,7 @@ export class MarkReview {
     if (successor === undefined) return listed.has(ulid) ? "has no readable meta.json" : "is gone";
     if (!covers(successor, block)) return "does not cover its time range and labels";
     const fault = unsound.get(ulid);
-    const isReplaced = marks.get(ulid)?.cause.reason === "replaced";
+    const isReplaced = losslessSuccessors(marks.get(ulid)?.cause) !== undefined;
     return fault !== undefined && isReplaced && this.of(ulid).verdict !== "fails"
       ? undefined
       : fault;
@@ -162,6 +162,13 @@ export class MarkReview {
     seen.add(ulid);
     return cause.successors.some((next) => next === target || this.#restsOn(next, target, seen));
   }
+}
+
+/** The blocks that can stand in for a replaced one. Not if an edit cut samples, since it may yet be withdrawn. */
+export function losslessSuccessors(cause: MarkCause | undefined): readonly string[] | undefined {
+  if (cause?.reason !== "replaced") return undefined;
+  const { deletions, expiry } = cause.edits;
+  return deletions.length === 0 && expiry === undefined ? cause.successors : undefined;
 }
 
 export function isEmptied(cause: MarkCause): boolean {

@@ -6,8 +6,9 @@ import { openRemoteBlock } from "../../blocks/remote-block.ts";
 import { verifyOpenBlock } from "../jobs/verify-block.ts";
 import type { CompactorMetrics } from "../metrics.ts";
 import type { TenantReview } from "../review.ts";
-import type { DeleteAction, Doubt, PendingDeletion } from "./actions.ts";
+import type { DeleteAction, Doubt, MarkAction, PendingDeletion } from "./actions.ts";
 import { Executor, type ExecutorDependencies } from "./executor.ts";
+import { losslessSuccessors } from "./mark-review.ts";
 import { type DeletionPlan, sizeOf } from "./planner.ts";
 
 /** Bucket indexes wait for these reads. Once a cleanup of all tenants has spent this, the rest are left to the next. */
@@ -20,6 +21,14 @@ export interface Holds {
   readonly pending: readonly PendingDeletion[];
   readonly doubts: readonly Doubt[];
 }
+
+interface Fault {
+  readonly message: string;
+  /** False: the next plan restores what rests on the block. */
+  readonly isDoubt: boolean;
+}
+
+const NO_TIME: Fault = { message: "the reads are left to a later cleanup", isDoubt: true };
 
 type Dependencies = ExecutorDependencies & {
   readonly clock: Clock;
@@ -36,29 +45,35 @@ export async function verifiedPlan(
 ): Promise<{ plan: DeletionPlan; holds: Holds }> {
   const { plan, inventory, times } = review;
   const reader = new SuccessorReader(tenant, review, deps, budget, signal);
-  const marks = [];
+  const marks: MarkAction[] = [];
   for (const mark of plan.marks) {
-    if (mark.unverified === undefined || (await reader.faultOf(mark.unverified)) === undefined)
-      marks.push(mark);
+    const restsOn = mark.unverified === undefined ? [] : [mark.unverified];
+    if ((await reader.check(restsOn)) === undefined) marks.push(mark);
   }
   const deletes: DeleteAction[] = [];
   const held = new Map<string, PendingDeletion>();
   for (const action of plan.deletes) {
     const { ulid, evidence, mark, listed, after, restsOn } = action;
     const heldBy =
-      after.map((one) => held.get(one)?.heldBy).find(Boolean) ??
-      (await reader.faultOfData(restsOn));
+      after.map((one) => held.get(one)?.heldBy).find(Boolean) ?? (await reader.check(restsOn));
     const about = { ulid, evidence, reason: mark.cause.reason, sizeBytes: sizeOf(listed) };
     if (heldBy === undefined) deletes.push(action);
     else held.set(ulid, { ...about, dueAtMs: times.nowMs, heldBy });
   }
   // An operator may have marked a successor because it is corrupt. Its sources should not stay hidden until they are due.
   for (const { ulid } of plan.pending) {
-    for (const one of reader.successorsOf(ulid) ?? []) {
-      if (inventory.marks.get(one)?.cause.reason === "request") await reader.faultOf(one);
+    const cause = inventory.marks.get(ulid)?.cause;
+    for (const one of cause?.reason === "replaced" ? cause.successors : []) {
+      if (inventory.marks.get(one)?.cause.reason === "request") await reader.check([one]);
     }
   }
-  const holds = { pending: [...held.values()], doubts: reader.doubts };
+  const holds: Holds = {
+    pending: [...held.values()],
+    doubts: Array.from(reader.doubts, (why) => ({
+      reason: "block",
+      message: `blocks are kept until what replaces them is verified; ${why}`,
+    })),
+  };
   const pending = [...plan.pending, ...holds.pending];
   const doubts = [...plan.doubts, ...holds.doubts];
   return { plan: { ...plan, marks, deletes, pending, doubts }, holds };
@@ -66,14 +81,14 @@ export async function verifiedPlan(
 
 /** Reads each block at most once. */
 class SuccessorReader {
-  readonly doubts: Doubt[] = [];
+  readonly doubts = new Set<string>();
   readonly #tenant: string;
   readonly #inventory: TenantReview["inventory"];
   readonly #restored: ReadonlySet<string>;
   readonly #deps: Dependencies;
   readonly #budget: VerifyBudget;
   readonly #signal: AbortSignal;
-  readonly #faults = new Map<string, string | undefined>();
+  readonly #faults = new Map<string, Fault | undefined>();
 
   constructor(
     tenant: string,
@@ -90,37 +105,32 @@ class SuccessorReader {
     this.#signal = signal;
   }
 
-  /** Undefined: the block is not replaced. */
-  successorsOf(ulid: string): readonly string[] | undefined {
-    const cause = this.#inventory.marks.get(ulid)?.cause;
-    return cause?.reason === "replaced" && !this.#restored.has(ulid) ? cause.successors : undefined;
+  /** Why the samples of these blocks are not known to be readable. Once begun, all are read, or a large split would never pass. */
+  async check(ulids: readonly string[]): Promise<string | undefined> {
+    const isLate = this.#budget.leftMs <= 0 && ulids.some((ulid) => !this.#faults.has(ulid));
+    const fault = isLate ? NO_TIME : await this.#faultOf(ulids, []);
+    if (fault?.isDoubt) this.doubts.add(fault.message);
+    return fault?.message;
   }
 
-  /** Why the samples of these blocks can be read neither from them nor from the blocks that have replaced them. */
-  async faultOfData(
-    ulids: readonly string[],
-    path: readonly string[] = [],
-  ): Promise<string | undefined> {
+  /** An unreadable block does no harm if the blocks that have replaced it have all of its samples. */
+  async #faultOf(ulids: readonly string[], path: readonly string[]): Promise<Fault | undefined> {
     for (const ulid of ulids) {
-      const own = await this.faultOf(ulid);
+      if (!this.#faults.has(ulid)) this.#faults.set(ulid, await this.#read(ulid));
+      const own = this.#faults.get(ulid);
       if (own === undefined) continue;
-      const next = path.includes(ulid) ? undefined : this.successorsOf(ulid);
-      const fault = next === undefined ? own : await this.faultOfData(next, [...path, ulid]);
+      const isFinal = path.includes(ulid) || this.#restored.has(ulid);
+      const next = isFinal ? undefined : losslessSuccessors(this.#inventory.marks.get(ulid)?.cause);
+      const fault = next === undefined ? own : await this.#faultOf(next, [...path, ulid]);
       if (fault !== undefined) return fault;
     }
     return undefined;
   }
 
-  async faultOf(ulid: string): Promise<string | undefined> {
-    if (!this.#faults.has(ulid)) this.#faults.set(ulid, await this.#read(ulid));
-    return this.#faults.get(ulid);
-  }
-
-  async #read(ulid: string): Promise<string | undefined> {
+  async #read(ulid: string): Promise<Fault | undefined> {
     const { bucket, clock, logger, metrics } = this.#deps;
     const unsound = this.#inventory.unsound.get(ulid);
-    if (unsound !== undefined) return `block ${ulid} ${unsound}`;
-    if (this.#budget.leftMs <= 0) return `block ${ulid} has yet to be verified`;
+    if (unsound !== undefined) return { message: `block ${ulid} ${unsound}`, isDoubt: false };
     const startMs = clock.monotonicMs();
     try {
       await verifyOpenBlock(await openRemoteBlock(bucket, this.#tenant, ulid), ulid, this.#signal);
@@ -130,15 +140,14 @@ class SuccessorReader {
       metrics.cleanupFailures.inc();
       logger.warn(
         { user: this.#tenant, block: ulid, err: error },
-        "failed to verify a block; the blocks that it would replace are kept",
+        "failed to verify a block that replaces others",
       );
-      const fault = `block ${ulid} cannot be read`;
-      if (error instanceof CorruptionError) await this.#markCorrupt(ulid, error.message);
-      else {
-        const message = `${fault}, so the blocks that it replaces are kept: ${errorMessage(error)}`;
-        this.doubts.push({ reason: "block", message });
-      }
-      return fault;
+      const isCorrupt = error instanceof CorruptionError;
+      if (isCorrupt) await this.#markCorrupt(ulid, error.message);
+      return {
+        message: `block ${ulid} cannot be read: ${errorMessage(error)}`,
+        isDoubt: !isCorrupt,
+      };
     } finally {
       this.#budget.leftMs -= clock.monotonicMs() - startMs;
     }
