@@ -52,6 +52,8 @@ for (const isMarked of [false, true]) {
     assert.deepEqual(pending.map(({ ulid }) => ulid).toSorted(), isMarked ? all : sources);
     assert.ok(pending.every(({ heldBy }) => heldBy?.includes(successor)));
     assert.match(doubts[0]?.message ?? "", new RegExp(`${successor} cannot be read.*EIO`));
+    // The page's advice for "block" is to mark it for deletion.
+    assert.equal(doubts[0]?.reason, "successor");
     assert.deepEqual(compactor.status.deletions[0]?.doubts, doubts);
 
     tenant.bucket.before = () => undefined;

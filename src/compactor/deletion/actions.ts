@@ -89,6 +89,7 @@ export const DOUBTS = [
   "tenant-mark",
   "block",
   "labels",
+  "successor",
 ] as const;
 
 /** Why something is kept that might otherwise be destroyed. */

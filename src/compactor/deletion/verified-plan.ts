@@ -70,7 +70,7 @@ export async function verifiedPlan(
   const holds: Holds = {
     pending: [...held.values()],
     doubts: Array.from(reader.doubts, (why) => ({
-      reason: "block",
+      reason: "successor",
       message: `blocks are kept until what replaces them is verified; ${why}`,
     })),
   };

@@ -27,6 +27,8 @@ const ADVICE: Readonly<Record<string, string>> = {
     "Restore the block's meta.json or mark. If it can go, run muninn tool bucket mark --as=deletion. For a broken symbolic link, restore its target or remove the link instead.",
   labels:
     "Give these blocks the same external labels in meta.json; compaction and series deletions wait for that. Mark one for deletion instead only if corrected blocks have all of its samples.",
+  successor:
+    "Deletion resumes by itself once a cleanup has read the block. If a read error lasts, run muninn tool bucket mark --as=no-compact on that block, which restores those that it replaced.",
 };
 
 /** Undefined: nothing is paused. */
