@@ -146,3 +146,12 @@ export async function readDeletionMark(
   }
   return found;
 }
+
+/** False: the block's successors have all of its samples. */
+export function losesSamples(cause: MarkCause): boolean {
+  return (
+    cause.reason !== "replaced" ||
+    cause.edits.deletions.length > 0 ||
+    cause.edits.expiry !== undefined
+  );
+}

@@ -2,7 +2,7 @@
 
 import { filesId } from "../../blocks/block-listing.ts";
 import { isChangedSince } from "../../blocks/content.ts";
-import type { MarkCause } from "../../blocks/deletion-mark.ts";
+import { losesSamples, type MarkCause } from "../../blocks/deletion-mark.ts";
 import { META_FILE } from "../../blocks/layout.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import type { Inventory } from "../inventory.ts";
@@ -166,9 +166,7 @@ export class MarkReview {
 
 /** The blocks that can stand in for a replaced one. Not if an edit cut samples, since it may yet be withdrawn. */
 export function losslessSuccessors(cause: MarkCause | undefined): readonly string[] | undefined {
-  if (cause?.reason !== "replaced") return undefined;
-  const { deletions, expiry } = cause.edits;
-  return deletions.length === 0 && expiry === undefined ? cause.successors : undefined;
+  return cause?.reason === "replaced" && !losesSamples(cause) ? cause.successors : undefined;
 }
 
 export function isEmptied(cause: MarkCause): boolean {

@@ -2,7 +2,7 @@
 
 import { listTenant } from "../../../blocks/block-listing.ts";
 import type { EmptiedBlock } from "../../../blocks/bucket-index.ts";
-import type { MarkCause } from "../../../blocks/deletion-mark.ts";
+import { losesSamples } from "../../../blocks/deletion-mark.ts";
 import { changeDeletions, readDeletionHistory } from "../../../blocks/deletions/deletions-store.ts";
 import { META_FILE } from "../../../blocks/layout.ts";
 import { Executor } from "../../../compactor/deletion/executor.ts";
@@ -190,14 +190,6 @@ function lossText(
 ): string {
   const [from, to] = [minTimeMs, maxTimeMs].map((ms) => new Date(ms).toJSON());
   return `${ulid}: deleted samples from ${from} to ${to} cannot be brought back, as ${why}`;
-}
-
-function losesSamples(cause: MarkCause): boolean {
-  return (
-    cause.reason !== "replaced" ||
-    cause.edits.deletions.length > 0 ||
-    cause.edits.expiry !== undefined
-  );
 }
 
 async function abandon({ bucket }: Storage, tenant: string, id: string): Promise<boolean> {
