@@ -90,6 +90,8 @@ export const DOUBTS = [
   "block",
   "labels",
   "successor",
+  "tombstones",
+  "no-compact",
 ] as const;
 
 /** Why something is kept that might otherwise be destroyed. */

@@ -7,16 +7,15 @@ import { META_FILE } from "../../blocks/layout.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import type { Inventory } from "../inventory.ts";
 import { type Wishes, withdrawnEdit } from "../plan/edits.ts";
-import { isExpiryInForce } from "../plan/expiry.ts";
-import { hasOwnExpiry, ownDeletions } from "../plan/hints.ts";
 import { covers } from "../plan/redundant.ts";
 import { expiredBlocks } from "../plan/retention.ts";
-import { externalLabels } from "../plan/stream.ts";
+import type { Doubt } from "./actions.ts";
 
 export type Finding =
   | { readonly verdict: "holds" }
-  /** "unknown": the block is neither deleted nor restored. */
-  | { readonly verdict: "fails" | "unknown"; readonly why: string };
+  | { readonly verdict: "fails"; readonly why: string }
+  /** The block is neither deleted nor restored. `pause`: nothing but this finding reports that. */
+  | { readonly verdict: "unknown"; readonly why: string; readonly pause?: Doubt["reason"] };
 
 export interface ReviewOptions extends Wishes {
   /** 0: unfinished uploads are kept. */
@@ -48,6 +47,15 @@ export class MarkReview {
     const finding = this.#findings.get(ulid) ?? this.#review(ulid);
     this.#findings.set(ulid, finding);
     return finding;
+  }
+
+  /** Of the marks that have been reviewed. */
+  get doubts(): Doubt[] {
+    const reasons = new Map<string, Doubt["reason"]>();
+    for (const finding of this.#findings.values()) {
+      if (finding.verdict === "unknown" && finding.pause) reasons.set(finding.why, finding.pause);
+    }
+    return Array.from(reasons, ([message, reason]) => ({ reason, message }));
   }
 
   /** A retention mark on the block would hold. */
@@ -109,7 +117,7 @@ export class MarkReview {
       return fails("it and its successor are each marked in favour of the other");
     }
     for (const ulid of successors) {
-      const fault = this.#faultOf(ulid, meta);
+      const fault = this.#mismatchOf(ulid, meta);
       if (fault !== undefined) return fails(`its successor ${ulid} ${fault}`);
     }
     const made = successors.map((ulid) => this.#metas.get(ulid) as BlockMeta);
@@ -117,43 +125,55 @@ export class MarkReview {
     if (changed !== undefined) {
       return fails(`the external labels or files of ${changed.ulid} have changed`);
     }
-    const unrecorded = made
-      .map((successor) => this.#unrecordedEdits(meta, successor))
-      .find(({ verdict }) => verdict !== "holds");
-    if (unrecorded !== undefined) return unrecorded;
     const { doubt, nowMs } = this.#options;
-    if (edits.expiry !== undefined && doubt !== undefined) return unknown(doubt);
+    const editsDoubt = edits.expiry === undefined ? undefined : doubt;
     const withdrawn = withdrawnEdit(edits, meta, this.#options, nowMs);
-    return withdrawn === undefined ? HOLDS : fails(withdrawn);
-  }
-
-  /** Earlier releases recorded edits only in the successor's hints. */
-  #unrecordedEdits(block: BlockMeta, successor: BlockMeta): Finding {
-    if (successor.origin !== undefined) return HOLDS;
-    if (mayHaveBlindEdits(successor)) {
-      return fails("the release that replaced it matched selectors without external labels");
+    if (withdrawn !== undefined && editsDoubt === undefined) return fails(withdrawn);
+    for (const successor of made) {
+      const fault = this.#faultOf(successor);
+      if (fault === undefined) continue;
+      const why = `its successor ${successor.ulid} ${fault}`;
+      // Queries of a successor that is still there are right or fail. With the block back they would be silently wrong.
+      const [cut] = made.some(({ ulid }) => this.#isGivenUp(ulid)) ? [] : this.#tombstoned(cause);
+      if (cut === undefined) return fails(why);
+      const message = `blocks are neither deleted nor restored: their successor ${successor.ulid} ${fault}, and a restore would undo the tombstones of ${cut}`;
+      return { verdict: "unknown", why: message, pause: "tombstones" };
     }
-    const { doubt, retention, nowMs } = this.#options;
-    const deletions = ownDeletions(successor, block);
-    const withdrawn = withdrawnEdit({ deletions }, block, this.#options, nowMs);
-    if (withdrawn !== undefined) return fails(withdrawn);
-    if (!hasOwnExpiry(successor, block)) return HOLDS;
-    if (doubt !== undefined) return unknown(doubt);
-    return isExpiryInForce(successor, retention, nowMs)
-      ? HOLDS
-      : fails("series retention has changed since it was rewritten");
+    return editsDoubt === undefined ? HOLDS : unknown(editsDoubt);
   }
 
-  #faultOf(ulid: string, block: BlockMeta): string | undefined {
-    const { marks, unsound, listed } = this.#inventory;
+  #mismatchOf(ulid: string, block: BlockMeta): string | undefined {
     const successor = this.#metas.get(ulid);
-    if (successor === undefined) return listed.has(ulid) ? "has no readable meta.json" : "is gone";
-    if (!covers(successor, block)) return "does not cover its time range and labels";
+    if (successor === undefined) {
+      return this.#inventory.listed.has(ulid) ? "has no readable meta.json" : "is gone";
+    }
+    return covers(successor, block) ? undefined : "does not cover its time range and labels";
+  }
+
+  /** Why the successor may lack samples of the blocks that it replaced. */
+  #faultOf({ ulid, origin }: BlockMeta): string | undefined {
+    const { marks, unsound } = this.#inventory;
     const fault = unsound.get(ulid);
     const isReplaced = losslessSuccessors(marks.get(ulid)?.cause) !== undefined;
-    return fault !== undefined && isReplaced && this.of(ulid).verdict !== "fails"
-      ? undefined
-      : fault;
+    if (fault !== undefined && !(isReplaced && this.of(ulid).verdict !== "fails")) return fault;
+    // Earlier releases could cut the wrong series, and 0.1.0 drops histograms.
+    const isUnproved = origin === undefined && !this.#isGivenUp(ulid);
+    return isUnproved ? "has no record of what it was made from" : undefined;
+  }
+
+  #isGivenUp(ulid: string): boolean {
+    return this.#inventory.marks.get(ulid)?.cause.reason === "request";
+  }
+
+  /** The successors, and theirs in turn, that have tombstones. */
+  #tombstoned({ successors }: Replaced): string[] {
+    const { marks, tombstoned } = this.#inventory;
+    const all = new Set(successors);
+    for (const ulid of all) {
+      const cause = marks.get(ulid)?.cause;
+      if (cause?.reason === "replaced") for (const next of cause.successors) all.add(next);
+    }
+    return [...all].filter((ulid) => tombstoned.has(ulid) && !this.#isGivenUp(ulid));
   }
 
   #restsOn(ulid: string, target: string, seen: Set<string>): boolean {
@@ -171,11 +191,6 @@ export function losslessSuccessors(cause: MarkCause | undefined): readonly strin
 
 export function isEmptied(cause: MarkCause): boolean {
   return cause.reason === "replaced" && cause.successors.length === 0;
-}
-
-/** Earlier releases matched selectors without external labels, so they may have cut the wrong series from such a block. */
-function mayHaveBlindEdits(block: BlockMeta): boolean {
-  return block.origin === undefined && Object.keys(externalLabels(block)).length > 0;
 }
 
 function fails(why: string): Finding {

@@ -8,7 +8,7 @@ import type { EmptiedBlock, PartialBlock } from "../../blocks/bucket-index.ts";
 import { contentsOf } from "../../blocks/content.ts";
 import { type Expiration, NO_EDITS_APPLIED } from "../../blocks/deletion-mark.ts";
 import type { SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
-import { DELETION_MARK_FILE, META_FILE } from "../../blocks/layout.ts";
+import { DELETION_MARK_FILE, META_FILE, NO_COMPACT_MARK_FILE } from "../../blocks/layout.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import type { Inventory, StoredMark } from "../inventory.ts";
 import type { CompactorOptions } from "../options.ts";
@@ -71,7 +71,6 @@ export function planDeletions(
   times: Times,
 ): DeletionPlan {
   const { limitsDoubt, deletionsDoubt, partialDelayMs } = settings;
-  const doubts = doubtsOf(inventory, settings, times);
   const mayExpire = (times.doubt ?? limitsDoubt ?? deletionsDoubt) === undefined;
   // The tenant may have turned it off, and then no period would expire the copies.
   const isDownsampled = settings.plan.retention.isDownsampled && limitsDoubt === undefined;
@@ -131,7 +130,7 @@ export function planDeletions(
     finished: pause === undefined ? finishedDeletions(inventory, settings, times) : [],
     misdated: newlyMisdated(settings.plan.deletions, times, isClockSure),
     partial,
-    doubts,
+    doubts: [...doubtsOf(inventory, settings, times), ...review.doubts],
     compaction: { ...compaction, jobs: deletionsDoubt === undefined ? jobs : [] },
     wishes,
   };
@@ -190,6 +189,7 @@ function doubtsOf(inventory: Inventory, settings: DeletionSettings, times: Times
         `blocks are kept until their time range is checked (${unmeasured.size} left); ${first.join(": ")}`,
     ],
     ...Array.from(inventory.labelConflicts.values(), (message) => ["labels", message] as const),
+    ...settings.plan.deletions.map((one) => ["no-compact", blockedBy(one, inventory)] as const),
     ...inventory.damaged
       .filter(
         ({ ulid }) =>
@@ -202,6 +202,25 @@ function doubtsOf(inventory: Inventory, settings: DeletionSettings, times: Times
     ),
   ];
   return all.flatMap(([reason, message]) => (message === undefined ? [] : [{ reason, message }]));
+}
+
+/** No job rewrites a block with a no-compact mark, so the request never finishes. */
+function blockedBy(
+  deletion: SeriesDeletion,
+  { metas, marks, listed, rewritable }: Inventory,
+): string | undefined {
+  const block = metas.find(
+    (meta) =>
+      listed.get(meta.ulid)?.marks.has(NO_COMPACT_MARK_FILE) &&
+      !rewritable.has(meta.ulid) &&
+      !marks.has(meta.ulid) &&
+      isTouchedBy(meta, deletion) &&
+      !hasBeenThrough(meta, deletion.id),
+  );
+  return (
+    block &&
+    `series deletion ${deletion.id} waits for block ${block.ulid}, which is marked no-compact`
+  );
 }
 
 function redundantMarks({ redundant }: TenantPlan, blocks: readonly BlockMeta[]): MarkAction[] {

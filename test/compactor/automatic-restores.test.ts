@@ -1,0 +1,143 @@
+/** When a cleanup restores the sources of a merged block by itself, and when it waits for an operator. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import { openRemoteBlock } from "../../src/blocks/remote-block.ts";
+import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
+import { text } from "../blocks/bucket-fixture.ts";
+import { UP } from "../store-gateway/gateway-fixture.ts";
+import { mixedChunks } from "../testkit/encoded-series.ts";
+import { applyAction } from "../testkit/marks.ts";
+import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
+import { deleteSeries } from "./observed-round.ts";
+import { compactAndClean, uploadHours } from "./small-day.ts";
+import { A, B, editMeta, flipByte, liveCounts, settle } from "./stored-data.ts";
+
+const ulids = async (tenant: TestTenant, withMarked = false) =>
+  (await tenant.blocks({ withMarked })).map(({ ulid }) => ulid).toSorted();
+
+async function merged() {
+  const tenant = new TestTenant();
+  const sources = [await uploadHours(tenant), await uploadHours(tenant, 2 * HOUR_MS)].toSorted();
+  await tenant.clock.advance(2 * DAY_MS);
+  await compactAndClean(tenant);
+  const [successor = ""] = await ulids(tenant);
+  return { tenant, sources, successor };
+}
+
+async function markAsEarlierRelease(tenant: TestTenant, block: string, details: string) {
+  const mark = text(JSON.stringify({ details, deletion_time: tenant.clock.nowMs() / 1000 }));
+  await tenant.bucket.put(`t/${block}/deletion-mark.json`, mark);
+  await tenant.bucket.put(`t/markers/${block}-deletion-mark.json`, mark);
+}
+
+const dropRecord = (tenant: TestTenant, block: string) =>
+  editMeta(tenant, block, (meta) => {
+    meta.muninn = undefined;
+  });
+
+const markByHand = (tenant: TestTenant, ulid: string) =>
+  applyAction(tenant.bucket, TENANT, tenant.clock.nowMs(), {
+    kind: "mark",
+    ulid,
+    cause: { reason: "request" },
+    evidence: "",
+  });
+
+const markNoCompact = (tenant: TestTenant, ulid: string) =>
+  applyAction(tenant.bucket, TENANT, tenant.clock.nowMs(), {
+    kind: "no-compact",
+    ulid,
+    reason: "manual",
+    evidence: "",
+  });
+
+async function putTombstones(tenant: TestTenant, block: string): Promise<string> {
+  const [ref = 0] = await (await openRemoteBlock(tenant.bucket, TENANT, block)).refs(UP);
+  const ranges = [{ minTimeMs: 0, maxTimeMs: START_MS + HOUR_MS - 1 }];
+  await tenant.bucket.put(`t/${block}/tombstones`, formatTombstones(new Map([[ref, ranges]])));
+  return `t/${block}/tombstones`;
+}
+
+for (const verb of ["merge", "split", "rewrite"]) {
+  test(`samples that an earlier release's ${verb} dropped come back from its source`, async () => {
+    const tenant = new TestTenant();
+    const source = await uploadHours(tenant);
+    const lossy = await tenant.upload(
+      [{ labels: { __name__: "up", job: "c" }, chunks: mixedChunks([[START_MS, 1]]) }],
+      { fromMs: 0, toMs: 2 * HOUR_MS },
+    );
+    await tenant.clock.advance(2 * DAY_MS);
+    await markAsEarlierRelease(tenant, source, `${verb} into ${lossy}`);
+    await settle(tenant);
+    assert.deepEqual(await liveCounts(tenant), { [A]: 120, [B]: 120, "__name__=up,job=c": 1 });
+    assert.equal((await ulids(tenant, true)).length, 1);
+  });
+}
+
+test("sources go with a successor without a record that an operator has marked", async () => {
+  const { tenant, successor } = await merged();
+  await dropRecord(tenant, successor);
+  await markByHand(tenant, successor);
+  await settle(tenant);
+  assert.deepEqual(await ulids(tenant, true), []);
+});
+
+const DISTRUSTED = {
+  "is corrupt": (tenant: TestTenant, block: string) => flipByte(tenant, `t/${block}/chunks/000001`),
+  "is marked no-compact": markNoCompact,
+  "has no record": dropRecord,
+};
+
+for (const [fault, spoil] of Object.entries(DISTRUSTED)) {
+  for (const action of ["removes them", "marks it"]) {
+    test(`sources wait behind the tombstones of a successor that ${fault}, until an operator ${action}`, async () => {
+      const { tenant, sources, successor } = await merged();
+      const key = await putTombstones(tenant, successor);
+      await spoil(tenant, successor);
+      const compactor = tenant.compactor();
+      await settle(tenant, 4, compactor);
+      assert.deepEqual(await ulids(tenant), [successor]);
+      assert.deepEqual(await ulids(tenant, true), [...sources, successor].toSorted());
+      const doubts = compactor.status.deletions[0]?.doubts ?? [];
+      assert.deepEqual(
+        doubts.map(({ reason }) => reason),
+        ["tombstones"],
+      );
+      assert.match(doubts[0]?.message ?? "", new RegExp(`undo the tombstones of ${successor}`));
+
+      if (action === "marks it") await markByHand(tenant, successor);
+      else await tenant.bucket.delete(key);
+      await settle(tenant, 4, compactor);
+      const isKept = fault !== "has no record" || action !== "marks it";
+      assert.deepEqual(await liveCounts(tenant, successor), isKept ? { [A]: 240, [B]: 240 } : {});
+      assert.deepEqual(compactor.status.deletions, []);
+    });
+  }
+}
+
+test("tombstones that a later merge has applied still keep the first sources from coming back", async () => {
+  const { tenant, successor } = await merged();
+  await uploadHours(tenant, 4 * HOUR_MS);
+  await tenant.clock.advance(HOUR_MS);
+  await compactAndClean(tenant);
+  const [last = ""] = await ulids(tenant);
+  await putTombstones(tenant, last);
+  await dropRecord(tenant, successor);
+  await settle(tenant);
+  assert.deepEqual(await ulids(tenant), [last]);
+});
+
+test("a series deletion that waits for a no-compact block is reported", async () => {
+  const tenant = new TestTenant();
+  const block = await uploadHours(tenant);
+  await tenant.clock.advance(2 * DAY_MS);
+  await markNoCompact(tenant, block);
+  const compactor = tenant.compactor();
+  await compactor.clean();
+  assert.deepEqual(compactor.status.deletions, []);
+  await deleteSeries(tenant, '{job="a"}', 0, DAY_MS);
+  await compactor.clean();
+  const [doubt] = compactor.status.deletions[0]?.doubts ?? [];
+  assert.equal(doubt?.reason, "no-compact");
+  assert.match(doubt?.message ?? "", new RegExp(block));
+});
