@@ -90,7 +90,7 @@ export class GroupRunner {
     this.evaluator = new GroupEvaluator(plan, {
       ...deps,
       options,
-      senderWaitMs: (sampleMs) => deps.senders.waitMs(sampleMs, this.#createdMs),
+      senderWaitMs: (timeMs) => deps.senders.waitMs(timeMs, this.#createdMs),
       onRule: (state, failure) => this.#report.onRule(state, failure),
       onBehind: (timeMs, how) => this.#report.onBehind(timeMs, how, this.#plan.intervalMs),
     });

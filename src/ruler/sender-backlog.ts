@@ -62,11 +62,14 @@ export class SenderBacklog {
     this.#noteAbsence(lengthMs, true);
   }
 
-  /** How long an evaluation with this sample time waits. A group does not wait for an absence before `createdMs`. */
-  waitMs(sampleMs: number, createdMs: number): number {
+  /**
+   * How long the evaluation at this time waits. Its sample time does not count, since senders may use up the whole query offset.
+   * A group does not wait for an absence before `createdMs`.
+   */
+  waitMs(timeMs: number, createdMs: number): number {
     if (this.#unwritableSinceMs !== undefined) this.#checkWritable();
     const held = this.#held;
-    if (held === undefined || sampleMs < held.sinceMs || createdMs > this.#backMs) return 0;
+    if (held === undefined || timeMs < held.sinceMs || createdMs > this.#backMs) return 0;
     // Or every takeover by a new process would wait.
     if (!this.#wasPause && this.#backMs - held.sinceMs <= OUTAGE_MS) return 0;
     const waitMs = held.untilMs - this.#deps.clock.nowMs();

@@ -3,14 +3,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
-/** Nothing is ingested from second 95 on. Afterwards senders take a fifth of that time to deliver. */
+/** Nothing is ingested from second 95 on, when senders are `lag` behind. Afterwards senders take a fifth of that time to deliver. */
 async function withSenders(
   backSecond: number,
   deliveredSecond = backSecond + (backSecond - 95) / 5,
+  lag = 0,
 ): Promise<World> {
   const world = new World();
   world.setLimits({ rulerEvaluationDelayDurationMs: 60_000 });
-  const has = (at: number) => at < 95 || secondOf(world.clock.nowMs()) >= deliveredSecond;
+  const has = (at: number) => at < 95 - lag || secondOf(world.clock.nowMs()) >= deliveredSecond;
   world.scripts.set("up", (at) => (has(at) ? [sample({})] : []));
   world.scripts.set("absent(up)", (at) => (has(at) ? [] : [sample({})]));
   await world.put([
@@ -69,6 +70,22 @@ for (const how of ["pause", "crash"]) {
     const world = await withSenders(295, 385);
     await away(world, "crash", 95, 295);
     await away(world, how, 300, 346);
+    await assertUninterrupted(world);
+  });
+}
+
+for (const how of ["pause", "crash", "lost quorum"]) {
+  test(`rules wait for what senders already held when a ${how} began`, async () => {
+    const world = await withSenders(160, 166, 50);
+    if (how === "lost quorum") {
+      [world.hasQuorum, world.writeFault] = [false, UNAVAILABLE];
+      for (const [query, read] of world.scripts)
+        world.scripts.set(query, (at) =>
+          world.hasQuorum ? read(at) : Promise.reject(UNAVAILABLE),
+        );
+      await world.until(160);
+      [world.hasQuorum, world.writeFault] = [true, undefined];
+    } else await away(world, how, 95, 160);
     await assertUninterrupted(world);
   });
 }

@@ -20,7 +20,7 @@ export interface EvaluatorDependencies {
   readonly onRule: (state: RuleState, failure: "user" | "operator" | undefined) => void;
   /** A rule was evaluated after the next time was due, or has given a time up. */
   readonly onBehind: (timeMs: number, how: "late" | "missed") => void;
-  readonly senderWaitMs?: (sampleMs: number) => number;
+  readonly senderWaitMs?: (timeMs: number) => number;
   readonly inputsOf?: InputsOf;
   readonly inputRulesOf?: InputRulesOf;
   /** Whether any group of the tenant has the same rule, with a source of this plan. */

@@ -326,7 +326,7 @@ export class GroupEvaluator {
   }
 
   #waitsForSenders({ backlog }: RuleState, timeMs: number): boolean {
-    const waitMs = this.#deps.senderWaitMs?.(timeMs - this.#plan.offsetMs) ?? 0;
+    const waitMs = this.#deps.senderWaitMs?.(timeMs) ?? 0;
     return backlog.waitForSenders(waitMs, this.#deps.clock);
   }
 
