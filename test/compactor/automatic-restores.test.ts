@@ -1,6 +1,7 @@
 /** When a cleanup restores the sources of a merged block by itself, and when it waits for an operator. */
 import assert from "node:assert/strict";
 import test from "node:test";
+import { readBucketIndex } from "../../src/blocks/bucket-index-json.ts";
 import { openRemoteBlock } from "../../src/blocks/remote-block.ts";
 import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
 import { text } from "../blocks/bucket-fixture.ts";
@@ -101,7 +102,7 @@ for (const [fault, spoil] of Object.entries(DISTRUSTED)) {
       const doubts = compactor.status.deletions[0]?.doubts ?? [];
       assert.deepEqual(
         doubts.map(({ reason }) => reason),
-        ["tombstones"],
+        ["restore"],
       );
       assert.match(doubts[0]?.message ?? "", new RegExp(`undo the tombstones of ${successor}`));
 
@@ -126,6 +127,55 @@ test("tombstones that a later merge has applied still keep the first sources fro
   await settle(tenant);
   assert.deepEqual(await ulids(tenant), [last]);
 });
+
+test("sources go with the last of an earlier release's merges if an operator has marked it", async () => {
+  const { tenant, successor } = await merged();
+  await uploadHours(tenant, 4 * HOUR_MS);
+  await tenant.clock.advance(HOUR_MS);
+  await compactAndClean(tenant);
+  const [last = ""] = await ulids(tenant);
+  for (const ulid of [successor, last]) await dropRecord(tenant, ulid);
+  await markByHand(tenant, last);
+  await settle(tenant);
+  assert.deepEqual(await ulids(tenant, true), []);
+});
+
+const LOST = {
+  ...DISTRUSTED,
+  "is corrupt and marked": async (tenant: TestTenant, block: string) => {
+    await DISTRUSTED["is corrupt"](tenant, block);
+    await markByHand(tenant, block);
+  },
+  "has lost its meta.json": (tenant: TestTenant, block: string) =>
+    tenant.bucket.delete(`t/${block}/meta.json`),
+};
+
+for (const [fault, spoil] of Object.entries(LOST)) {
+  for (const [edit, apply] of Object.entries({
+    tombstones: putTombstones,
+    "deletion mark": markByHand,
+  })) {
+    test(`a shard that ${fault} does not undo the ${edit} of another`, async () => {
+      const tenant = new TestTenant();
+      tenant.limits = { ...tenant.limits, compactorSplitAndMergeShards: 16 };
+      const source = await uploadHours(tenant);
+      await tenant.clock.advance(2 * DAY_MS);
+      await compactAndClean(tenant);
+      const [edited = "", spoilt = ""] = await ulids(tenant);
+      await apply(tenant, edited);
+      await spoil(tenant, spoilt);
+      const compactor = tenant.compactor();
+      await settle(tenant, 4, compactor);
+      const index = await readBucketIndex(tenant.bucket, TENANT);
+      assert.ok(index?.blocks.some(({ ulid }) => ulid === source));
+      assert.ok(index?.deletionMarks.some(({ ulid }) => ulid === source));
+      const doubt = compactor.status.deletions[0]?.doubts.find(
+        ({ reason }) => reason === "restore",
+      );
+      assert.match(doubt?.message ?? "", new RegExp(`${spoilt}.*undo the ${edit} of ${edited}`));
+    });
+  }
+}
 
 test("a series deletion that waits for a no-compact block is reported", async () => {
   const tenant = new TestTenant();

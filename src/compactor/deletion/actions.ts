@@ -90,7 +90,7 @@ export const DOUBTS = [
   "block",
   "labels",
   "successor",
-  "tombstones",
+  "restore",
   "no-compact",
 ] as const;
 

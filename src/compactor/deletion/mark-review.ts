@@ -112,75 +112,86 @@ export class MarkReview {
   }
 
   #replacement(meta: BlockMeta, cause: Replaced): Finding {
-    const { successors, edits } = cause;
     if (this.#restsOn(meta.ulid, meta.ulid, new Set())) {
       return fails("it and its successor are each marked in favour of the other");
     }
-    for (const ulid of successors) {
-      const fault = this.#mismatchOf(ulid, meta);
-      if (fault !== undefined) return fails(`its successor ${ulid} ${fault}`);
-    }
-    const made = successors.map((ulid) => this.#metas.get(ulid) as BlockMeta);
-    const changed = [meta, ...made].find((block) => isChangedSince(cause, block));
-    if (changed !== undefined) {
-      return fails(`the external labels or files of ${changed.ulid} have changed`);
-    }
     const { doubt, nowMs } = this.#options;
-    const editsDoubt = edits.expiry === undefined ? undefined : doubt;
-    const withdrawn = withdrawnEdit(edits, meta, this.#options, nowMs);
+    const editsDoubt = cause.edits.expiry === undefined ? undefined : doubt;
+    const withdrawn = withdrawnEdit(cause.edits, meta, this.#options, nowMs);
     if (withdrawn !== undefined && editsDoubt === undefined) return fails(withdrawn);
-    for (const successor of made) {
-      const fault = this.#faultOf(successor);
-      if (fault === undefined) continue;
-      const why = `its successor ${successor.ulid} ${fault}`;
-      // Queries of a successor that is still there are right or fail. With the block back they would be silently wrong.
-      const [cut] = made.some(({ ulid }) => this.#isGivenUp(ulid)) ? [] : this.#tombstoned(cause);
-      if (cut === undefined) return fails(why);
-      const message = `blocks are neither deleted nor restored: their successor ${successor.ulid} ${fault}, and a restore would undo the tombstones of ${cut}`;
-      return { verdict: "unknown", why: message, pause: "tombstones" };
-    }
-    return editsDoubt === undefined ? HOLDS : unknown(editsDoubt);
+    const fault = this.#faultOf(meta, cause);
+    if (fault === undefined) return editsDoubt === undefined ? HOLDS : unknown(editsDoubt);
+    // A restored block is merged in for good, so what an operator has removed since would silently return.
+    const edit = this.#descendants(cause)
+      .map((ulid) => this.#manualEditOf(ulid))
+      .find(Boolean);
+    if (edit === undefined) return fails(fault);
+    const why = `a replaced block is neither deleted nor restored: ${fault}, and a restore would undo ${edit}`;
+    return { verdict: "unknown", why, pause: "restore" };
   }
 
-  #mismatchOf(ulid: string, block: BlockMeta): string | undefined {
+  /** Why the successors may lack samples of the block. */
+  #faultOf(block: BlockMeta, cause: Replaced): string | undefined {
+    for (const ulid of cause.successors) {
+      const fault = this.#successorFault(ulid, block);
+      if (fault !== undefined) return `its successor ${ulid} ${fault}`;
+    }
+    const made = cause.successors.map((ulid) => this.#metas.get(ulid) as BlockMeta);
+    const changed = [block, ...made].find((one) => isChangedSince(cause, one));
+    if (changed !== undefined)
+      return `the external labels or files of ${changed.ulid} have changed`;
+    // Earlier releases could cut the wrong series, and 0.1.0 drops histograms.
+    const unrecorded = made.find(({ origin }) => origin === undefined);
+    const isWanted = (ulid: string): boolean =>
+      this.#successorsOf(ulid).length === 0 && !this.#isUnwanted(ulid);
+    return unrecorded !== undefined && this.#descendants(cause).some(isWanted)
+      ? `its successor ${unrecorded.ulid} has no record of what it was made from`
+      : undefined;
+  }
+
+  #successorFault(ulid: string, block: BlockMeta): string | undefined {
+    const { marks, unsound, listed } = this.#inventory;
     const successor = this.#metas.get(ulid);
-    if (successor === undefined) {
-      return this.#inventory.listed.has(ulid) ? "has no readable meta.json" : "is gone";
-    }
-    return covers(successor, block) ? undefined : "does not cover its time range and labels";
-  }
-
-  /** Why the successor may lack samples of the blocks that it replaced. */
-  #faultOf({ ulid, origin }: BlockMeta): string | undefined {
-    const { marks, unsound } = this.#inventory;
+    if (successor === undefined) return listed.has(ulid) ? "has no readable meta.json" : "is gone";
+    if (!covers(successor, block)) return "does not cover its time range and labels";
     const fault = unsound.get(ulid);
     const isReplaced = losslessSuccessors(marks.get(ulid)?.cause) !== undefined;
-    if (fault !== undefined && !(isReplaced && this.of(ulid).verdict !== "fails")) return fault;
-    // Earlier releases could cut the wrong series, and 0.1.0 drops histograms.
-    const isUnproved = origin === undefined && !this.#isGivenUp(ulid);
-    return isUnproved ? "has no record of what it was made from" : undefined;
+    return fault !== undefined && isReplaced && this.of(ulid).verdict !== "fails"
+      ? undefined
+      : fault;
   }
 
-  #isGivenUp(ulid: string): boolean {
-    return this.#inventory.marks.get(ulid)?.cause.reason === "request";
-  }
-
-  /** The successors, and theirs in turn, that have tombstones. */
-  #tombstoned({ successors }: Replaced): string[] {
+  #manualEditOf(ulid: string): string | undefined {
     const { marks, tombstoned } = this.#inventory;
+    if (this.#isUnwanted(ulid)) return `the deletion mark of ${ulid}`;
+    const isCut = tombstoned.has(ulid) && marks.get(ulid)?.cause.reason !== "request";
+    return isCut ? `the tombstones of ${ulid}` : undefined;
+  }
+
+  /** A block that an operator has marked because it is corrupt was not meant to take its samples along. */
+  #isUnwanted(ulid: string): boolean {
+    const { marks, unsound } = this.#inventory;
+    const isSound = this.#metas.has(ulid) && !unsound.has(ulid);
+    return isSound && marks.get(ulid)?.cause.reason === "request";
+  }
+
+  #descendants({ successors }: Replaced): string[] {
     const all = new Set(successors);
-    for (const ulid of all) {
-      const cause = marks.get(ulid)?.cause;
-      if (cause?.reason === "replaced") for (const next of cause.successors) all.add(next);
-    }
-    return [...all].filter((ulid) => tombstoned.has(ulid) && !this.#isGivenUp(ulid));
+    for (const ulid of all) for (const next of this.#successorsOf(ulid)) all.add(next);
+    return [...all];
+  }
+
+  #successorsOf(ulid: string): readonly string[] {
+    const cause = this.#inventory.marks.get(ulid)?.cause;
+    return cause?.reason === "replaced" ? cause.successors : [];
   }
 
   #restsOn(ulid: string, target: string, seen: Set<string>): boolean {
-    const cause = this.#inventory.marks.get(ulid)?.cause;
-    if (cause?.reason !== "replaced" || seen.has(ulid)) return false;
+    if (seen.has(ulid)) return false;
     seen.add(ulid);
-    return cause.successors.some((next) => next === target || this.#restsOn(next, target, seen));
+    return this.#successorsOf(ulid).some(
+      (next) => next === target || this.#restsOn(next, target, seen),
+    );
   }
 }
 

@@ -29,8 +29,8 @@ const ADVICE: Readonly<Record<string, string>> = {
     "Give these blocks the same external labels in meta.json; compaction and series deletions wait for that. Mark one for deletion instead only if corrected blocks have all of its samples.",
   successor:
     "Deletion resumes by itself once a cleanup has read the block. If a read error lasts, run muninn tool bucket mark --as=no-compact on that block, which restores those that it replaced.",
-  tombstones:
-    "Delete the same samples with delete_series, then remove that block's tombstones file. The next cleanup restores the blocks.",
+  restore:
+    "Queries may lack the samples of these blocks. Delete what should stay deleted with delete_series, then remove the tombstones file or deletion mark that is named above. The next cleanup restores the blocks.",
   "no-compact":
     "Queries hide the samples meanwhile. Check the block with muninn tool bucket verify --deep, and remove its no-compact mark if it is intact.",
 };

@@ -15,6 +15,7 @@ import type { Bucket } from "../../../src/objstore/bucket.ts";
 import { FileBucket } from "../../../src/objstore/file-bucket.ts";
 import { lockDataDirectory } from "../../../src/sys/data-dir-lock.ts";
 import { NodeFileSystem } from "../../../src/sys/node-file-system.ts";
+import { formatTombstones } from "../../../src/tsdb/block/tombstones.ts";
 import { putMeta, ulid } from "../../blocks/bucket-fixture.ts";
 import { DAY_MS, HOUR_MS, TENANT, TestTenant } from "../../compactor/fixture.ts";
 import { deleteSeries } from "../../compactor/observed-round.ts";
@@ -93,6 +94,20 @@ test("restore unmarks a block, warns if the settings expire it again, and fails 
   assert.match(err, /will mark it again: .* retention period is 1d/);
   await settle(tenant, 8);
   assert.equal((await run("restore", TENANT, block)).code, 1);
+});
+
+test("restore says why a cleanup does not restore the sources of a damaged block", async () => {
+  const { tenant, run } = await fixture();
+  await uploadHours(tenant);
+  await tenant.clock.advance(HOUR_MS);
+  await compactAndClean(tenant);
+  const folder = `${TENANT}/${(await tenant.blocks())[0]?.ulid}`;
+  const ranges = [{ minTimeMs: 0, maxTimeMs: 1 }];
+  await tenant.bucket.put(`${folder}/tombstones`, formatTombstones(new Map([[1, ranges]])));
+  await tenant.bucket.delete(`${folder}/chunks/000001`);
+  const { code, out, err } = await run("restore", TENANT);
+  assert.deepEqual([code, out], [1, ""]);
+  assert.match(err, /a restore would undo the tombstones of/);
 });
 
 test("restore abandons one series deletion, and leaves merged blocks marked", async () => {

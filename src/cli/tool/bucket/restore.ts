@@ -122,7 +122,13 @@ export async function restore(
       isComplete = false;
     }
   }
-  if (chosen.length === 0) out(`${tenant}: no marked block has samples to bring back`);
+  const held = (blocks.length === 0 && after.kind === "tenant" ? after.plan.doubts : []).filter(
+    ({ reason }) => reason === "restore",
+  );
+  for (const { message } of held) err(harmless(`${tenant}: ${message}`));
+  if (held.length > 0) isComplete = false;
+  if (chosen.length + held.length === 0)
+    out(`${tenant}: no marked block has samples to bring back`);
   else if (restored.length > 0)
     out(
       "Queries find restored blocks after the compactor's next cleanup and their next index refresh.",
