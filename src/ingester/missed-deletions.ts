@@ -25,8 +25,6 @@ import type { Tenant, Tenants } from "./tenants.ts";
 
 /** Deletions stay in force long enough to cover a shorter delay. */
 const DELAY_MIN_MS = 3_600_000;
-/** A request stays pending for a day. */
-const MAY_FINISH_MS = 18 * 3_600_000;
 /** A block that is this much older than the end of a deletion was seen by the compactor, or was uploaded late. */
 const SEEN_AFTER_MS = 2 * DELAY_MIN_MS;
 const REQUESTS_MAX = 16;
@@ -371,13 +369,11 @@ export class MissedDeletions {
       if (isRecent || (pending.length > 0 && late.includes(ulid))) escapedBlocks.add(ulid);
       if (final.length > 0) await tenant.blocks.addTombstones(ulid, final.flatMap(rangesOf));
     }
-    const nowMs = this.#deps.clock.nowMs();
-    this.#seen.of(tenant).holdsEnding = pending.some(
-      (one) =>
-        nowMs - one.requestedAtMs >= MAY_FINISH_MS &&
-        tenant.blocks.metas.some(
-          (meta) => one.minTimeMs < meta.maxTimeMs && one.maxTimeMs >= meta.minTimeMs,
-        ),
+    // When a request can finish is up to the compactor's clock, not this one.
+    this.#seen.of(tenant).holdsEnding = pending.some((one) =>
+      tenant.blocks.metas.some(
+        (meta) => one.minTimeMs < meta.maxTimeMs && one.maxTimeMs >= meta.minTimeMs,
+      ),
     );
     this.#seen.noteRead(tenant, {
       blocks,

@@ -36,7 +36,7 @@ export interface Seen {
   /** The bucket could not be read, so samples outside `olderBlocks` may be newer than a finished deletion. */
   isStale: boolean;
   hasPending: boolean;
-  /** A block is in the range of a pending deletion that may finish soon. */
+  /** A block is in the range of a pending deletion. */
   holdsEnding?: boolean;
   /** Blocks that a compactor may not have seen when it finished a deletion. All their tombstones are of finished deletions. */
   escapedBlocks: Set<string>;
