@@ -22,8 +22,12 @@ export function successionOf(index: BucketIndex): Succession {
   for (const [ulid, successors] of recorded) {
     if (successors === undefined || !present.has(ulid)) continue;
     const lost = successors.find((successor) => !present.has(successor));
-    if (lost !== undefined) stranded.set(ulid, `its replacement ${lost} is missing or damaged`);
-    else if (leadsTo(ulid, successors, recorded)) stranded.set(ulid, "it is its own replacement");
+    if (lost !== undefined) {
+      stranded.set(
+        ulid,
+        `its replacement ${lost} is missing or damaged, and deleted samples may show`,
+      );
+    } else if (leadsTo(ulid, successors, recorded)) stranded.set(ulid, "it is its own replacement");
     else replaced.add(ulid);
   }
   const succession = { replaced, stranded };

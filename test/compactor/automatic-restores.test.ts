@@ -90,14 +90,15 @@ const DISTRUSTED = {
 };
 
 for (const [fault, spoil] of Object.entries(DISTRUSTED)) {
-  for (const action of ["removes them", "marks it"]) {
-    test(`sources wait behind the tombstones of a successor that ${fault}, until an operator ${action}`, async () => {
+  for (const isMarked of fault === "has no record" ? [false] : [false, true]) {
+    test(`sources wait until the tombstones are removed from a ${isMarked ? "marked " : ""}successor that ${fault}`, async () => {
       const { tenant, sources, successor } = await merged();
       const key = await putTombstones(tenant, successor);
       await spoil(tenant, successor);
+      if (isMarked) await markByHand(tenant, successor);
       const compactor = tenant.compactor();
       await settle(tenant, 4, compactor);
-      assert.deepEqual(await ulids(tenant), [successor]);
+      assert.deepEqual(await ulids(tenant), isMarked ? [] : [successor]);
       assert.deepEqual(await ulids(tenant, true), [...sources, successor].toSorted());
       const doubts = compactor.status.deletions[0]?.doubts ?? [];
       assert.deepEqual(
@@ -106,11 +107,9 @@ for (const [fault, spoil] of Object.entries(DISTRUSTED)) {
       );
       assert.match(doubts[0]?.message ?? "", new RegExp(`undo the tombstones of ${successor}`));
 
-      if (action === "marks it") await markByHand(tenant, successor);
-      else await tenant.bucket.delete(key);
+      await tenant.bucket.delete(key);
       await settle(tenant, 4, compactor);
-      const isKept = fault !== "has no record" || action !== "marks it";
-      assert.deepEqual(await liveCounts(tenant, successor), isKept ? { [A]: 240, [B]: 240 } : {});
+      assert.deepEqual(await liveCounts(tenant, successor), { [A]: 240, [B]: 240 });
       assert.deepEqual(compactor.status.deletions, []);
     });
   }

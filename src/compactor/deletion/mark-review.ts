@@ -162,10 +162,8 @@ export class MarkReview {
   }
 
   #manualEditOf(ulid: string): string | undefined {
-    const { marks, tombstoned } = this.#inventory;
-    if (this.#isUnwanted(ulid)) return `the deletion mark of ${ulid}`;
-    const isCut = tombstoned.has(ulid) && marks.get(ulid)?.cause.reason !== "request";
-    return isCut ? `the tombstones of ${ulid}` : undefined;
+    if (this.#inventory.tombstoned.has(ulid)) return `the tombstones of ${ulid}`;
+    return this.#isUnwanted(ulid) ? `the deletion mark of ${ulid}` : undefined;
   }
 
   /** A block that an operator has marked because it is corrupt was not meant to take its samples along. */
