@@ -1,6 +1,7 @@
 /** What a pause or a short downtime does to senders and to the stored alerts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { labelValue } from "../../src/model/labels.ts";
 import { everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
 /** Nothing is ingested from second 95 on, when senders are `lag` behind. Afterwards senders take a fifth of that time to deliver. */
@@ -87,6 +88,27 @@ for (const how of ["pause", "crash", "lost quorum"]) {
       [world.hasQuorum, world.writeFault] = [true, undefined];
     } else await away(world, how, 95, 160);
     await assertUninterrupted(world);
+  });
+}
+
+for (const backSecond of [118, 128, 139, 149, 159]) {
+  test(`a write outage until second ${backSecond} resolves no alert while senders are behind`, async () => {
+    const world = await withSenders(backSecond, backSecond + (backSecond - 95) / 5, 55);
+    world.writeFault = UNAVAILABLE;
+    await world.until(backSecond);
+    world.writeFault = undefined;
+    await world.until(455);
+    const sent = world.sent
+      .filter(({ labels }) => labelValue(labels, "alertname") === "Up")
+      .map(({ startsAtMs, endsAtMs, second }) => [
+        secondOf(startsAtMs),
+        secondOf(endsAtMs) > second,
+      ]);
+    assert.deepEqual([...new Set(sent.map(String))], ["10,true"]);
+    assert.deepEqual(
+      world.samples("r"),
+      everyTen(-50, 390).map((at) => [at, 1]),
+    );
   });
 }
 

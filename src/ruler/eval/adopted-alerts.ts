@@ -43,7 +43,7 @@ export async function adoptAlerts(
   const found = unknown.length > 0 ? await readForState(deps, plan, state, evaluation) : [];
   alerts.restore(alertsOf(found, unknown, plan, state, timeMs));
   // An alert that an incomplete result lacks may be in a later one.
-  const mayLack = adoption.isProvisional && !state.isComplete(timeMs, plan.offsetMs, false);
+  const mayLack = adoption.isProvisional && !state.isComplete(timeMs, false);
   if (mayLack !== true) state.adoption = undefined;
 }
 

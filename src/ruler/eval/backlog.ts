@@ -26,11 +26,6 @@ export function senderWaitMs(outageMs: number, forGracePeriodMs: number): number
   return Math.min(forGracePeriodMs, outageMs / 4);
 }
 
-/** Whether queries reach into an outage before senders have delivered its samples. */
-function outlastsOffset(outageMs: number, offsetMs: number): boolean {
-  return outageMs + senderWaitMs(outageMs, Infinity) > offsetMs;
-}
-
 /** Twice the time that a group may take to catch up. A rule that is stuck must not stop other groups. */
 const OTHER_GROUP_WAIT_MS_MAX = 2 * 60_000;
 export const OTHER_GROUP_POLL_MS = 250;
@@ -177,12 +172,7 @@ export class Backlog {
    * The wait for senders counts from the end of the outage, not from when the rule learns of it, so
    * waits do not add up. `writableSinceMs`: that of its group.
    */
-  endOutage(
-    clock: Clock,
-    writableSinceMs: number,
-    offsetMs: number,
-    forGracePeriodMs: number,
-  ): void {
+  endOutage(clock: Clock, writableSinceMs: number, forGracePeriodMs: number): void {
     if (this.outage === undefined) return;
     const nowMs = clock.monotonicMs();
     const endsWithWrite = this.outage.kind === "unwritable" || this.outage.isInherited === true;
@@ -193,7 +183,6 @@ export class Backlog {
     this.outage = undefined;
     // Its inputs can only catch up from now on, however long it has waited for them.
     this.#otherGroupSinceMs = undefined;
-    if (!outlastsOffset(outageMs, offsetMs)) return;
     this.resumeAtMs = endMs + senderWaitMs(outageMs, forGracePeriodMs);
     this.sendersUntilMs = this.resumeAtMs;
   }

@@ -272,12 +272,7 @@ export class GroupEvaluator {
     const { timeMs, latestMs } = attempt;
     if (rule.kind === "alert" && timeMs <= state.alertsAtMs) return true;
     const endOutage = () =>
-      backlog.endOutage(
-        clock,
-        this.writer.writableSinceMs,
-        this.#plan.offsetMs,
-        options.forGracePeriodMs,
-      );
+      backlog.endOutage(clock, this.writer.writableSinceMs, options.forGracePeriodMs);
     const retryAtMs = (): number =>
       clock.monotonicMs() + Math.min(this.#plan.intervalMs, HELD_RETRY_MS);
     const isPaused = (): boolean => clock.monotonicMs() < backlog.resumeAtMs;
@@ -376,7 +371,7 @@ export class GroupEvaluator {
 
   async #run(state: RuleState, attempt: Attempt, step: Step): Promise<void> {
     const { io, clock, options } = this.#deps;
-    const { offsetMs, limit } = this.#plan;
+    const { limit } = this.#plan;
     const { timeMs, signal } = attempt;
     const { rule, alerts } = state;
     const result = await this.#query(state, timeMs, signal);
@@ -399,7 +394,7 @@ export class GroupEvaluator {
     // The invariant: only a complete evaluation ends alerts, unless none was for the whole tolerance.
     const isHeldTooLong =
       clock.nowMs() - (state.heldSinceMs ?? Infinity) > options.forOutageToleranceMs;
-    const mayEnd = isHeldTooLong || state.isComplete(timeMs, offsetMs, false);
+    const mayEnd = isHeldTooLong || state.isComplete(timeMs, false);
     // A query such as `a unless b` returns too much where samples are missing.
     const isOver = limit > 0 && result.samples.length > limit;
     const matches = isOver ? undefined : await this.#match(state, result.samples, attempt, step);
@@ -426,7 +421,7 @@ export class GroupEvaluator {
       hasFailed = isTransient(error) || signal.aborted;
       throw error;
     } finally {
-      const isComplete = state.isComplete(timeMs, offsetMs, hasFailed);
+      const isComplete = state.isComplete(timeMs, hasFailed);
       // A start that a wrong clock has put into the future must not prolong the hold.
       const sinceMs = Math.min(state.heldSinceMs ?? Infinity, clock.nowMs());
       state.heldSinceMs = isComplete ? undefined : sinceMs;

@@ -158,10 +158,11 @@ export class RuleState {
 
   /**
    * Whether the query of an evaluation had all its samples, as far as the ruler can know. Senders
-   * cannot write if the rule cannot, and a write that fails does not say since when.
+   * cannot write if the rule cannot, and a write that fails does not say since when. They may
+   * have been a whole query offset behind by then, so the sample time does not count.
    */
-  isComplete(timeMs: number, offsetMs: number, hasWriteFailed: boolean): boolean {
-    const isDelivered = timeMs - offsetMs < (this.backlog.unwritableSinceMs ?? Infinity);
+  isComplete(timeMs: number, hasWriteFailed: boolean): boolean {
+    const isDelivered = timeMs < (this.backlog.unwritableSinceMs ?? Infinity);
     return isDelivered && !hasWriteFailed && !this.gaps.affect(timeMs);
   }
 
