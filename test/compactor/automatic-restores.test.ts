@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { readBucketIndex } from "../../src/blocks/bucket-index-json.ts";
+import { changeDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { openRemoteBlock } from "../../src/blocks/remote-block.ts";
 import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
 import { text } from "../blocks/bucket-fixture.ts";
@@ -11,7 +12,7 @@ import { applyAction } from "../testkit/marks.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
 import { deleteSeries } from "./observed-round.ts";
 import { compactAndClean, uploadHours } from "./small-day.ts";
-import { A, B, editMeta, flipByte, liveCounts, settle } from "./stored-data.ts";
+import { A, B, editMeta, flipByte, liveCounts, saved, settle } from "./stored-data.ts";
 
 const ulids = async (tenant: TestTenant, withMarked = false) =>
   (await tenant.blocks({ withMarked })).map(({ ulid }) => ulid).toSorted();
@@ -139,6 +140,38 @@ test("sources go with the last of an earlier release's merges if an operator has
   assert.deepEqual(await ulids(tenant, true), []);
 });
 
+const EDITS = { tombstones: putTombstones, "deletion mark": markByHand };
+
+for (const [edit, apply] of Object.entries(EDITS)) {
+  for (const cause of ["the block in between is removed", "a series deletion is abandoned"]) {
+    test(`the ${edit} of a later merge cannot be undone because ${cause}`, async () => {
+      const tenant = new TestTenant();
+      const source = await uploadHours(tenant);
+      await tenant.clock.advance(2 * DAY_MS);
+      await deleteSeries(tenant, '{job="a"}', 0, DAY_MS);
+      await compactAndClean(tenant);
+      const [between = ""] = await ulids(tenant);
+      await uploadHours(tenant, 2 * HOUR_MS);
+      await tenant.clock.advance(HOUR_MS);
+      await compactAndClean(tenant);
+      const [last = ""] = await ulids(tenant);
+      await apply(tenant, last);
+      if (cause.includes("abandoned")) await changeDeletions(tenant.bucket, TENANT, () => []);
+      else
+        for (const key of (await saved(tenant, `t/${between}/`)).keys())
+          await tenant.bucket.delete(key);
+      const compactor = tenant.compactor();
+      await settle(tenant, 4, compactor);
+      assert.equal((await ulids(tenant)).includes(source), false);
+      assert.ok((await ulids(tenant, true)).includes(source));
+      const doubt = compactor.status.deletions[0]?.doubts.find(
+        ({ reason }) => reason === "restore",
+      );
+      assert.match(doubt?.message ?? "", new RegExp(`undo the ${edit} of ${last}`));
+    });
+  }
+}
+
 const LOST = {
   ...DISTRUSTED,
   "is corrupt and marked": async (tenant: TestTenant, block: string) => {
@@ -150,10 +183,7 @@ const LOST = {
 };
 
 for (const [fault, spoil] of Object.entries(LOST)) {
-  for (const [edit, apply] of Object.entries({
-    tombstones: putTombstones,
-    "deletion mark": markByHand,
-  })) {
+  for (const [edit, apply] of Object.entries(EDITS)) {
     test(`a shard that ${fault} does not undo the ${edit} of another`, async () => {
       const tenant = new TestTenant();
       tenant.limits = { ...tenant.limits, compactorSplitAndMergeShards: 16 };
@@ -183,7 +213,7 @@ test("a series deletion that waits for a no-compact block is reported", async ()
   await markNoCompact(tenant, block);
   const compactor = tenant.compactor();
   await compactor.clean();
-  assert.deepEqual(compactor.status.deletions, []);
+  assert.equal(compactor.status.deletions.length, 0);
   await deleteSeries(tenant, '{job="a"}', 0, DAY_MS);
   await compactor.clean();
   const [doubt] = compactor.status.deletions[0]?.doubts ?? [];

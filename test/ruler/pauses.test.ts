@@ -81,8 +81,8 @@ for (const how of ["pause", "crash", "lost quorum"]) {
     if (how === "lost quorum") {
       [world.hasQuorum, world.writeFault] = [false, UNAVAILABLE];
       for (const [query, read] of world.scripts)
-        world.scripts.set(query, (at) =>
-          world.hasQuorum ? read(at) : Promise.reject(UNAVAILABLE),
+        world.scripts.set(query, (...asked) =>
+          world.hasQuorum ? read(...asked) : Promise.reject(UNAVAILABLE),
         );
       await world.until(160);
       [world.hasQuorum, world.writeFault] = [true, undefined];

@@ -9,13 +9,12 @@ import type { Inventory } from "../inventory.ts";
 import { type Wishes, withdrawnEdit } from "../plan/edits.ts";
 import { covers } from "../plan/redundant.ts";
 import { expiredBlocks } from "../plan/retention.ts";
-import type { Doubt } from "./actions.ts";
 
 export type Finding =
   | { readonly verdict: "holds" }
   | { readonly verdict: "fails"; readonly why: string }
-  /** The block is neither deleted nor restored. `pause`: nothing but this finding reports that. */
-  | { readonly verdict: "unknown"; readonly why: string; readonly pause?: Doubt["reason"] };
+  /** The block is neither deleted nor restored. `edited`: the block whose tombstones or mark a restore would undo. */
+  | { readonly verdict: "unknown"; readonly why: string; readonly edited?: string };
 
 export interface ReviewOptions extends Wishes {
   /** 0: unfinished uploads are kept. */
@@ -35,6 +34,7 @@ export class MarkReview {
   readonly #metas: ReadonlyMap<string, BlockMeta>;
   /** With the copy in whose favour each expires. */
   #expired: ReadonlyMap<string, string | undefined> | undefined;
+  #edited: readonly BlockMeta[] | undefined;
   readonly #findings = new Map<string, Finding>();
 
   constructor(inventory: Inventory, options: ReviewOptions) {
@@ -47,15 +47,6 @@ export class MarkReview {
     const finding = this.#findings.get(ulid) ?? this.#review(ulid);
     this.#findings.set(ulid, finding);
     return finding;
-  }
-
-  /** Of the marks that have been reviewed. */
-  get doubts(): Doubt[] {
-    const reasons = new Map<string, Doubt["reason"]>();
-    for (const finding of this.#findings.values()) {
-      if (finding.verdict === "unknown" && finding.pause) reasons.set(finding.why, finding.pause);
-    }
-    return Array.from(reasons, ([message, reason]) => ({ reason, message }));
   }
 
   /** A retention mark on the block would hold. */
@@ -117,17 +108,19 @@ export class MarkReview {
     }
     const { doubt, nowMs } = this.#options;
     const editsDoubt = cause.edits.expiry === undefined ? undefined : doubt;
-    const withdrawn = withdrawnEdit(cause.edits, meta, this.#options, nowMs);
-    if (withdrawn !== undefined && editsDoubt === undefined) return fails(withdrawn);
-    const fault = this.#faultOf(meta, cause);
+    const fault =
+      this.#faultOf(meta, cause) ??
+      (editsDoubt === undefined
+        ? withdrawnEdit(cause.edits, meta, this.#options, nowMs)
+        : undefined);
     if (fault === undefined) return editsDoubt === undefined ? HOLDS : unknown(editsDoubt);
     // A restored block is merged in for good, so what an operator has removed since would silently return.
-    const edit = this.#descendants(cause)
-      .map((ulid) => this.#manualEditOf(ulid))
-      .find(Boolean);
-    if (edit === undefined) return fails(fault);
-    const why = `a replaced block is neither deleted nor restored: ${fault}, and a restore would undo ${edit}`;
-    return { verdict: "unknown", why, pause: "restore" };
+    const edited = [...this.#descendants(cause), ...this.#madeFrom(meta)].find((ulid) =>
+      this.#manualEditOf(ulid),
+    );
+    if (edited === undefined) return fails(fault);
+    const why = `a replaced block is neither deleted nor restored: ${fault}, and a restore would undo ${this.#manualEditOf(edited)}`;
+    return { verdict: "unknown", why, edited };
   }
 
   /** Why the successors may lack samples of the block. */
@@ -171,6 +164,14 @@ export class MarkReview {
     const { marks, unsound } = this.#inventory;
     const isSound = this.#metas.has(ulid) && !unsound.has(ulid);
     return isSound && marks.get(ulid)?.cause.reason === "request";
+  }
+
+  /** By their records, which outlast the marks of the blocks in between. */
+  #madeFrom(block: BlockMeta): string[] {
+    this.#edited ??= this.#inventory.metas.filter(({ ulid }) => this.#manualEditOf(ulid));
+    return this.#edited
+      .filter((one) => one.origin?.ancestors.includes(block.ulid) && covers(one, block))
+      .map(({ ulid }) => ulid);
   }
 
   #descendants({ successors }: Replaced): string[] {

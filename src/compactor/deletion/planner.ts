@@ -95,6 +95,7 @@ export function planDeletions(
   const unmarks: UnmarkAction[] = [];
   const marks: MarkAction[] = [];
   const held = new Map<string, string>();
+  const unrestored = new Set<string>();
   const pause = times.doubt ?? deletionsDoubt;
   for (const [ulid, mark] of inventory.marks) {
     const finding =
@@ -103,8 +104,13 @@ export function planDeletions(
         : ({ verdict: "unknown", why: deletionsDoubt } as const);
     if (finding.verdict === "fails") {
       unmarks.push({ kind: "unmark", ulid, reason: mark.cause.reason, evidence: finding.why });
-    } else if (finding.verdict === "unknown") held.set(ulid, finding.why);
-    else if (pause !== undefined) held.set(ulid, pause);
+    } else if (finding.verdict === "unknown") {
+      held.set(ulid, finding.why);
+      if (finding.edited === undefined) continue;
+      // Once it is deleted, nothing would hold the restore back.
+      held.set(finding.edited, finding.why);
+      unrestored.add(finding.why);
+    } else if (pause !== undefined) held.set(ulid, pause);
     else if (unmeasured.has(ulid) && mark.cause.reason !== "request")
       held.set(ulid, "its time range is not checked yet");
     else if (isOfTheFuture(mark, times)) {
@@ -130,7 +136,10 @@ export function planDeletions(
     finished: pause === undefined ? finishedDeletions(inventory, settings, times) : [],
     misdated: newlyMisdated(settings.plan.deletions, times, isClockSure),
     partial,
-    doubts: [...doubtsOf(inventory, settings, times), ...review.doubts],
+    doubts: [
+      ...doubtsOf(inventory, settings, times),
+      ...Array.from(unrestored, (message): Doubt => ({ reason: "restore", message })),
+    ],
     compaction: { ...compaction, jobs: deletionsDoubt === undefined ? jobs : [] },
     wishes,
   };
