@@ -172,6 +172,57 @@ for (const [edit, apply] of Object.entries(EDITS)) {
   }
 }
 
+for (const [edit, apply] of Object.entries(EDITS)) {
+  for (const details of [
+    "all of its samples are in other blocks",
+    `merge into ${"0".repeat(26)}`,
+  ]) {
+    test(`the ${edit} of an earlier release's block hold sources that do not name it (${details})`, async () => {
+      const { tenant, sources, successor } = await merged();
+      await dropRecord(tenant, successor);
+      for (const source of sources) await markAsEarlierRelease(tenant, source, details);
+      await apply(tenant, successor);
+      await settle(tenant);
+      assert.deepEqual(await ulids(tenant), edit === "tombstones" ? [successor] : []);
+      assert.deepEqual(await ulids(tenant, true), [...sources, successor].toSorted());
+    });
+  }
+}
+
+test("every block whose mark a restore would undo is kept and named", async () => {
+  const tenant = new TestTenant();
+  tenant.limits = { ...tenant.limits, compactorSplitAndMergeShards: 16 };
+  const source = await uploadHours(tenant);
+  await tenant.clock.advance(2 * DAY_MS);
+  await compactAndClean(tenant);
+  const shards = await ulids(tenant);
+  await markAsEarlierRelease(tenant, source, "all of its samples are in other blocks");
+  for (const shard of shards) await markByHand(tenant, shard);
+  const compactor = tenant.compactor();
+  await settle(tenant, 4, compactor);
+  assert.deepEqual(await ulids(tenant, true), [source, ...shards].toSorted());
+  const message = compactor.status.deletions[0]?.doubts[0]?.message;
+  assert.deepEqual(
+    shards.map((shard) => message?.includes(shard)),
+    [true, true],
+  );
+});
+
+test("tombstones that a block was made without do not hold its restore", async () => {
+  const tenant = new TestTenant();
+  await putTombstones(tenant, await uploadHours(tenant));
+  await tenant.clock.advance(2 * DAY_MS);
+  for (const fromMs of [2 * HOUR_MS, 0]) {
+    if (fromMs > 0) await uploadHours(tenant, fromMs);
+    else await deleteSeries(tenant, '{job="b"}', 0, DAY_MS);
+    await tenant.clock.advance(HOUR_MS);
+    await compactAndClean(tenant);
+  }
+  await changeDeletions(tenant.bucket, TENANT, () => []);
+  await settle(tenant);
+  assert.deepEqual(await liveCounts(tenant), { [A]: 180, [B]: 240 });
+});
+
 const LOST = {
   ...DISTRUSTED,
   "is corrupt and marked": async (tenant: TestTenant, block: string) => {

@@ -13,8 +13,8 @@ import { expiredBlocks } from "../plan/retention.ts";
 export type Finding =
   | { readonly verdict: "holds" }
   | { readonly verdict: "fails"; readonly why: string }
-  /** The block is neither deleted nor restored. `edited`: the block whose tombstones or mark a restore would undo. */
-  | { readonly verdict: "unknown"; readonly why: string; readonly edited?: string };
+  /** The block is neither deleted nor restored. `edited`: the blocks whose tombstones or marks a restore would undo. */
+  | { readonly verdict: "unknown"; readonly why: string; readonly edited?: readonly string[] };
 
 export interface ReviewOptions extends Wishes {
   /** 0: unfinished uploads are kept. */
@@ -81,8 +81,10 @@ export class MarkReview {
     if (!files.has(META_FILE)) return HOLDS;
     const meta = this.#metas.get(ulid);
     if (meta === undefined) return unknown("its meta.json is corrupt");
-    if (cause.reason === "replaced") return this.#replacement(meta, cause);
-    if (cause.reason === "unproved") return fails("nothing records what replaced it");
+    if (cause.reason === "replaced")
+      return this.#unlessEdited(meta, this.#replacement(meta, cause));
+    if (cause.reason === "unproved")
+      return this.#unlessEdited(meta, fails("nothing records what replaced it"));
     if (this.#options.doubt !== undefined) return unknown(this.#options.doubt);
     return this.isExpired(ulid) ? HOLDS : fails("retention no longer expires it");
   }
@@ -113,13 +115,18 @@ export class MarkReview {
       (editsDoubt === undefined
         ? withdrawnEdit(cause.edits, meta, this.#options, nowMs)
         : undefined);
-    if (fault === undefined) return editsDoubt === undefined ? HOLDS : unknown(editsDoubt);
-    // A restored block is merged in for good, so what an operator has removed since would silently return.
-    const edited = [...this.#descendants(cause), ...this.#madeFrom(meta)].find((ulid) =>
-      this.#manualEditOf(ulid),
-    );
-    if (edited === undefined) return fails(fault);
-    const why = `a replaced block is neither deleted nor restored: ${fault}, and a restore would undo ${this.#manualEditOf(edited)}`;
+    if (fault !== undefined) return fails(fault);
+    return editsDoubt === undefined ? HOLDS : unknown(editsDoubt);
+  }
+
+  /** A restored block is merged in for good, so what an operator has removed since would silently return. */
+  #unlessEdited(block: BlockMeta, finding: Finding): Finding {
+    if (finding.verdict !== "fails") return finding;
+    const later = new Set([...this.#descendants(block.ulid), ...this.#madeFrom(block)]);
+    const edited = [...later].filter((ulid) => ulid !== block.ulid && this.#manualEditOf(ulid));
+    if (edited.length === 0) return finding;
+    const edits = edited.map((ulid) => this.#manualEditOf(ulid)).join(" and ");
+    const why = `a replaced block is neither deleted nor restored: ${finding.why}, and a restore would undo ${edits}`;
     return { verdict: "unknown", why, edited };
   }
 
@@ -137,7 +144,7 @@ export class MarkReview {
     const unrecorded = made.find(({ origin }) => origin === undefined);
     const isWanted = (ulid: string): boolean =>
       this.#successorsOf(ulid).length === 0 && !this.#isUnwanted(ulid);
-    return unrecorded !== undefined && this.#descendants(cause).some(isWanted)
+    return unrecorded !== undefined && this.#descendants(block.ulid).some(isWanted)
       ? `its successor ${unrecorded.ulid} has no record of what it was made from`
       : undefined;
   }
@@ -166,16 +173,18 @@ export class MarkReview {
     return isSound && marks.get(ulid)?.cause.reason === "request";
   }
 
-  /** By their records, which outlast the marks of the blocks in between. */
+  /** The edited blocks that seem to be made from it. Sources prove nothing, but here they only keep blocks. */
   #madeFrom(block: BlockMeta): string[] {
     this.#edited ??= this.#inventory.metas.filter(({ ulid }) => this.#manualEditOf(ulid));
-    return this.#edited
-      .filter((one) => one.origin?.ancestors.includes(block.ulid) && covers(one, block))
-      .map(({ ulid }) => ulid);
+    const { level, sources } = block.compaction;
+    const isLater = ({ origin, compaction }: BlockMeta): boolean =>
+      origin?.ancestors.includes(block.ulid) ||
+      (compaction.level > level && sources.some((one) => compaction.sources.includes(one)));
+    return this.#edited.filter((one) => covers(one, block) && isLater(one)).map(({ ulid }) => ulid);
   }
 
-  #descendants({ successors }: Replaced): string[] {
-    const all = new Set(successors);
+  #descendants(block: string): string[] {
+    const all = new Set(this.#successorsOf(block));
     for (const ulid of all) for (const next of this.#successorsOf(ulid)) all.add(next);
     return [...all];
   }

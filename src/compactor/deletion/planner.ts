@@ -107,8 +107,8 @@ export function planDeletions(
     } else if (finding.verdict === "unknown") {
       held.set(ulid, finding.why);
       if (finding.edited === undefined) continue;
-      // Once it is deleted, nothing would hold the restore back.
-      held.set(finding.edited, finding.why);
+      // Once they are deleted, nothing would hold the restore back.
+      for (const edited of finding.edited) held.set(edited, finding.why);
       unrestored.add(finding.why);
     } else if (pause !== undefined) held.set(ulid, pause);
     else if (unmeasured.has(ulid) && mark.cause.reason !== "request")

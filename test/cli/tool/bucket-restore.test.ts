@@ -110,6 +110,25 @@ test("restore says why a cleanup does not restore the sources of a damaged block
   assert.match(err, /a restore would undo the tombstones of/);
 });
 
+test("restore undoes tombstones only for blocks that it is given by name", async () => {
+  const { tenant, block, run } = await fixture();
+  const right = tenant.limits;
+  const compactorSeriesRetention = [{ selector: '{job="a"}', periodMs: DAY_MS }];
+  tenant.limits = { ...right, compactorSeriesRetention };
+  await compactAndClean(tenant);
+  const key = `${TENANT}/${(await tenant.blocks())[0]?.ulid}/tombstones`;
+  await tenant.bucket.put(key, formatTombstones(new Map([[1, [{ minTimeMs: 0, maxTimeMs: 1 }]]])));
+  tenant.limits = right;
+  assert.deepEqual(
+    [(await run("restore", TENANT)).code, await liveCounts(tenant)],
+    [1, { [B]: 120 }],
+  );
+  assert.deepEqual(
+    [(await run("restore", TENANT, block)).code, await liveCounts(tenant)],
+    [0, WHOLE],
+  );
+});
+
 test("restore abandons one series deletion, and leaves merged blocks marked", async () => {
   const { tenant, run } = await fixture();
   await uploadHours(tenant);

@@ -122,10 +122,8 @@ export async function restore(
       isComplete = false;
     }
   }
-  const held = (blocks.length === 0 && after.kind === "tenant" ? after.plan.doubts : []).filter(
-    ({ reason }) => reason === "restore",
-  );
-  for (const { message } of held) err(harmless(`${tenant}: ${message}`));
+  const held = blocks.length === 0 && after.kind === "tenant" ? heldRestores(after) : [];
+  for (const message of held) err(harmless(`${tenant}: ${message}`));
   if (held.length > 0) isComplete = false;
   if (chosen.length + held.length === 0)
     out(`${tenant}: no marked block has samples to bring back`);
@@ -150,8 +148,17 @@ function brokenLinkText(key: string): string {
   return harmless(`${key}: a symbolic link whose target is missing`);
 }
 
-/** The blocks to restore when none is named: not those whose samples are all in their successors. */
-function unnamed({ inventory, plan }: TenantReview, onlyUnfounded: boolean): string[] {
+function heldRestores({ plan }: TenantReview): string[] {
+  return plan.doubts.filter(({ reason }) => reason === "restore").map(({ message }) => message);
+}
+
+/** The blocks to restore when none is named: not those whose samples are all in their successors, or that wait for an operator. */
+function unnamed(review: TenantReview, onlyUnfounded: boolean): string[] {
+  const { inventory, plan } = review;
+  const reasons = new Set<string | undefined>(heldRestores(review));
+  const held = new Set(
+    plan.pending.filter(({ heldBy }) => reasons.has(heldBy)).map(({ ulid }) => ulid),
+  );
   const unfounded = plan.unmarks.map(({ ulid }) => ulid);
   const losing = [...inventory.marks].filter(
     ([, { cause }]) => !onlyUnfounded && losesSamples(cause),
@@ -162,7 +169,7 @@ function unnamed({ inventory, plan }: TenantReview, onlyUnfounded: boolean): str
     ...(onlyUnfounded ? [] : inventory.unreadableMarks),
   ];
   return [...new Set(ulids)]
-    .filter((ulid) => inventory.listed.get(ulid)?.files.has(META_FILE))
+    .filter((ulid) => !held.has(ulid) && inventory.listed.get(ulid)?.files.has(META_FILE))
     .sort();
 }
 
