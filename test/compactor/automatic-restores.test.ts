@@ -189,6 +189,37 @@ for (const [edit, apply] of Object.entries(EDITS)) {
   }
 }
 
+test("tombstones hold a duplicate that an earlier release has marked", async () => {
+  const { tenant, successor } = await merged();
+  await settle(tenant);
+  await dropRecord(tenant, successor);
+  const twin = "0".repeat(26);
+  for (const [key, bytes] of await saved(tenant, `t/${successor}/`))
+    await tenant.bucket.put(key.replace(successor, twin), bytes);
+  await editMeta(tenant, twin, (meta) => Object.assign(meta, { ulid: twin }));
+  await markAsEarlierRelease(tenant, twin, "all of its samples are in other blocks");
+  await putTombstones(tenant, successor);
+  await settle(tenant);
+  assert.deepEqual(await ulids(tenant), [successor]);
+});
+
+test("a mark on one shard does not hold the sources of another", async () => {
+  const tenant = new TestTenant();
+  tenant.limits = { ...tenant.limits, compactorSplitAndMergeShards: 16 };
+  for (const fromMs of [0, 2 * HOUR_MS]) await uploadHours(tenant, fromMs);
+  await tenant.clock.advance(2 * DAY_MS);
+  await settle(tenant);
+  await uploadHours(tenant, 4 * HOUR_MS);
+  await tenant.clock.advance(HOUR_MS);
+  for (let round = 0; round < 2; round++) await compactAndClean(tenant);
+  const [marked = "", damaged = ""] = await ulids(tenant);
+  await markByHand(tenant, marked);
+  await markNoCompact(tenant, damaged);
+  await settle(tenant);
+  assert.deepEqual(Object.values(await liveCounts(tenant, damaged)), [360]);
+  assert.equal((await ulids(tenant, true)).includes(marked), false);
+});
+
 test("every block whose mark a restore would undo is kept and named", async () => {
   const tenant = new TestTenant();
   tenant.limits = { ...tenant.limits, compactorSplitAndMergeShards: 16 };

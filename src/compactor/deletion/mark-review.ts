@@ -9,6 +9,7 @@ import type { Inventory } from "../inventory.ts";
 import { type Wishes, withdrawnEdit } from "../plan/edits.ts";
 import { covers } from "../plan/redundant.ts";
 import { expiredBlocks } from "../plan/retention.ts";
+import { ManualEdits, successorsOf, undoText } from "./manual-edits.ts";
 
 export type Finding =
   | { readonly verdict: "holds" }
@@ -34,12 +35,13 @@ export class MarkReview {
   readonly #metas: ReadonlyMap<string, BlockMeta>;
   /** With the copy in whose favour each expires. */
   #expired: ReadonlyMap<string, string | undefined> | undefined;
-  #edited: readonly BlockMeta[] | undefined;
+  readonly #edits: ManualEdits;
   readonly #findings = new Map<string, Finding>();
 
   constructor(inventory: Inventory, options: ReviewOptions) {
     this.#inventory = inventory;
     this.#options = options;
+    this.#edits = new ManualEdits(inventory);
     this.#metas = new Map(inventory.metas.map((meta) => [meta.ulid, meta]));
   }
 
@@ -122,12 +124,10 @@ export class MarkReview {
   /** A restored block is merged in for good, so what an operator has removed since would silently return. */
   #unlessEdited(block: BlockMeta, finding: Finding): Finding {
     if (finding.verdict !== "fails") return finding;
-    const later = new Set([...this.#descendants(block.ulid), ...this.#madeFrom(block)]);
-    const edited = [...later].filter((ulid) => ulid !== block.ulid && this.#manualEditOf(ulid));
-    if (edited.length === 0) return finding;
-    const edits = edited.map((ulid) => this.#manualEditOf(ulid)).join(" and ");
-    const why = `a replaced block is neither deleted nor restored: ${finding.why}, and a restore would undo ${edits}`;
-    return { verdict: "unknown", why, edited };
+    const edits = this.#edits.undoneBy(block);
+    if (edits.length === 0) return finding;
+    const why = `a replaced block is neither deleted nor restored: ${finding.why}, and ${undoText(edits)}`;
+    return { verdict: "unknown", why, edited: edits.map(({ ulid }) => ulid) };
   }
 
   /** Why the successors may lack samples of the block. */
@@ -142,9 +142,7 @@ export class MarkReview {
       return `the external labels or files of ${changed.ulid} have changed`;
     // Earlier releases could cut the wrong series, and 0.1.0 drops histograms.
     const unrecorded = made.find(({ origin }) => origin === undefined);
-    const isWanted = (ulid: string): boolean =>
-      this.#successorsOf(ulid).length === 0 && !this.#isUnwanted(ulid);
-    return unrecorded !== undefined && this.#descendants(block.ulid).some(isWanted)
+    return unrecorded !== undefined && !this.#edits.isUnwanted(block.ulid)
       ? `its successor ${unrecorded.ulid} has no record of what it was made from`
       : undefined;
   }
@@ -161,43 +159,10 @@ export class MarkReview {
       : fault;
   }
 
-  #manualEditOf(ulid: string): string | undefined {
-    if (this.#inventory.tombstoned.has(ulid)) return `the tombstones of ${ulid}`;
-    return this.#isUnwanted(ulid) ? `the deletion mark of ${ulid}` : undefined;
-  }
-
-  /** A block that an operator has marked because it is corrupt was not meant to take its samples along. */
-  #isUnwanted(ulid: string): boolean {
-    const { marks, unsound } = this.#inventory;
-    const isSound = this.#metas.has(ulid) && !unsound.has(ulid);
-    return isSound && marks.get(ulid)?.cause.reason === "request";
-  }
-
-  /** The edited blocks that seem to be made from it. Sources prove nothing, but here they only keep blocks. */
-  #madeFrom(block: BlockMeta): string[] {
-    this.#edited ??= this.#inventory.metas.filter(({ ulid }) => this.#manualEditOf(ulid));
-    const { level, sources } = block.compaction;
-    const isLater = ({ origin, compaction }: BlockMeta): boolean =>
-      origin?.ancestors.includes(block.ulid) ||
-      (compaction.level > level && sources.some((one) => compaction.sources.includes(one)));
-    return this.#edited.filter((one) => covers(one, block) && isLater(one)).map(({ ulid }) => ulid);
-  }
-
-  #descendants(block: string): string[] {
-    const all = new Set(this.#successorsOf(block));
-    for (const ulid of all) for (const next of this.#successorsOf(ulid)) all.add(next);
-    return [...all];
-  }
-
-  #successorsOf(ulid: string): readonly string[] {
-    const cause = this.#inventory.marks.get(ulid)?.cause;
-    return cause?.reason === "replaced" ? cause.successors : [];
-  }
-
   #restsOn(ulid: string, target: string, seen: Set<string>): boolean {
     if (seen.has(ulid)) return false;
     seen.add(ulid);
-    return this.#successorsOf(ulid).some(
+    return successorsOf(this.#inventory, ulid).some(
       (next) => next === target || this.#restsOn(next, target, seen),
     );
   }

@@ -118,6 +118,9 @@ test("restore undoes tombstones only for blocks that it is given by name", async
   await compactAndClean(tenant);
   const key = `${TENANT}/${(await tenant.blocks())[0]?.ulid}/tombstones`;
   await tenant.bucket.put(key, formatTombstones(new Map([[1, [{ minTimeMs: 0, maxTimeMs: 1 }]]])));
+  const { code, err } = await run("restore", TENANT);
+  assert.deepEqual([code, await liveCounts(tenant)], [1, { [B]: 120 }]);
+  assert.match(err, new RegExp(`${block} stays marked: a restore would undo the tombstones`));
   tenant.limits = right;
   assert.deepEqual(
     [(await run("restore", TENANT)).code, await liveCounts(tenant)],

@@ -6,6 +6,7 @@ import { losesSamples } from "../../../blocks/deletion-mark.ts";
 import { changeDeletions, readDeletionHistory } from "../../../blocks/deletions/deletions-store.ts";
 import { META_FILE } from "../../../blocks/layout.ts";
 import { Executor } from "../../../compactor/deletion/executor.ts";
+import { ManualEdits, undoText } from "../../../compactor/deletion/manual-edits.ts";
 import { missingFile } from "../../../compactor/inventory.ts";
 import { editsOf, lossesOf } from "../../../compactor/plan/edits.ts";
 import { hasBeenThrough } from "../../../compactor/plan/hints.ts";
@@ -85,7 +86,9 @@ export async function restore(
     return refuse(`${tenant} has no ${brokenKeys.length > 0 ? "readable " : ""}blocks`);
   }
   const { marks, listed, unreadableMarks } = found.inventory;
-  const chosen = blocks.length > 0 ? blocks : unnamed(found, seriesDeletion !== undefined);
+  const wanted = blocks.length > 0 ? blocks : unnamed(found, seriesDeletion !== undefined);
+  const skipped = behindTombstones(found, blocks.length > 0 ? [] : wanted);
+  const chosen = wanted.filter((ulid) => !skipped.has(ulid));
   const restored: string[] = [];
   for (const ulid of chosen) {
     const reason = marks.get(ulid)?.cause.reason ?? "request";
@@ -123,6 +126,7 @@ export async function restore(
     }
   }
   const held = blocks.length === 0 && after.kind === "tenant" ? heldRestores(after) : [];
+  for (const [ulid, why] of skipped) held.push(`${ulid} stays marked: ${why}`);
   for (const message of held) err(harmless(`${tenant}: ${message}`));
   if (held.length > 0) isComplete = false;
   if (chosen.length + held.length === 0)
@@ -146,6 +150,20 @@ function faultOf(
 
 function brokenLinkText(key: string): string {
   return harmless(`${key}: a symbolic link whose target is missing`);
+}
+
+/** Marks set by hand are what a restore takes back, so only tombstones count. */
+function behindTombstones(
+  { inventory }: TenantReview,
+  ulids: readonly string[],
+): Map<string, string> {
+  const [edits, wanted] = [new ManualEdits(inventory), new Set(ulids)];
+  const found = new Map<string, string>();
+  for (const meta of inventory.metas.filter(({ ulid }) => wanted.has(ulid))) {
+    const undone = edits.undoneBy(meta).filter(({ kind }) => kind === "tombstones");
+    if (undone.length > 0) found.set(meta.ulid, undoText(undone));
+  }
+  return found;
 }
 
 function heldRestores({ plan }: TenantReview): string[] {

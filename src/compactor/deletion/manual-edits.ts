@@ -1,0 +1,77 @@
+/** What an operator has removed from later blocks, with tombstones or a deletion mark. Restoring an earlier block would bring it back. */
+import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
+import type { Inventory } from "../inventory.ts";
+import { covers } from "../plan/redundant.ts";
+import { shardOf } from "../plan/stream.ts";
+
+export interface ManualEdit {
+  readonly ulid: string;
+  readonly kind: "tombstones" | "deletion mark";
+}
+
+export class ManualEdits {
+  readonly #inventory: Inventory;
+  readonly #edited: readonly BlockMeta[];
+
+  constructor(inventory: Inventory) {
+    this.#inventory = inventory;
+    this.#edited = inventory.metas.filter(
+      (meta) => inventory.tombstoned.has(meta.ulid) || this.#isGivenUp(meta),
+    );
+  }
+
+  undoneBy(block: BlockMeta): ManualEdit[] {
+    const later = this.#descendants(block.ulid);
+    return this.#edited
+      .filter((one) => one !== block && (later.has(one.ulid) || this.#mayFollow(one, block)))
+      .map(({ ulid }) => ({
+        ulid,
+        kind: this.#inventory.tombstoned.has(ulid) ? "tombstones" : "deletion mark",
+      }));
+  }
+
+  /** The operator has marked all that has replaced the block. */
+  isUnwanted(ulid: string): boolean {
+    const givenUp = new Set(this.#edited.flatMap((one) => (this.#isGivenUp(one) ? one.ulid : [])));
+    return this.#descendants(ulid)
+      .values()
+      .every((one) => givenUp.has(one) || successorsOf(this.#inventory, one).length > 0);
+  }
+
+  /** A block that is marked because it is corrupt was not meant to take its samples along. */
+  #isGivenUp({ ulid }: BlockMeta): boolean {
+    const { marks, unsound } = this.#inventory;
+    return marks.get(ulid)?.cause.reason === "request" && !unsound.has(ulid);
+  }
+
+  /** For when marks do not lead from one to the other. Sources prove nothing, but here they only keep blocks. */
+  #mayFollow(other: BlockMeta, block: BlockMeta): boolean {
+    const [own, theirs] = [shardOf(block), shardOf(other)];
+    const areApart = own?.count === theirs?.count && own?.index !== theirs?.index;
+    if (areApart || !covers(other, block)) return false;
+    if (other.origin?.ancestors.includes(block.ulid)) return true;
+    // Earlier releases also marked one of two results of the same job.
+    const isUnproved = this.#inventory.marks.get(block.ulid)?.cause.reason === "unproved";
+    const { level, sources } = other.compaction;
+    return (
+      level >= block.compaction.level + (isUnproved ? 0 : 1) &&
+      !new Set(sources).isDisjointFrom(new Set(block.compaction.sources))
+    );
+  }
+
+  #descendants(ulid: string): Set<string> {
+    const all = new Set(successorsOf(this.#inventory, ulid));
+    for (const one of all) for (const next of successorsOf(this.#inventory, one)) all.add(next);
+    return all;
+  }
+}
+
+export function successorsOf({ marks }: Inventory, ulid: string): readonly string[] {
+  const cause = marks.get(ulid)?.cause;
+  return cause?.reason === "replaced" ? cause.successors : [];
+}
+
+export function undoText(edits: readonly ManualEdit[]): string {
+  const names = edits.map(({ kind, ulid }) => `the ${kind} of ${ulid}`);
+  return `a restore would undo ${names.join(" and ")}`;
+}
