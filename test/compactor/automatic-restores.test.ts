@@ -196,7 +196,9 @@ test("tombstones hold a duplicate that an earlier release has marked", async () 
   const twin = "0".repeat(26);
   for (const [key, bytes] of await saved(tenant, `t/${successor}/`))
     await tenant.bucket.put(key.replace(successor, twin), bytes);
-  await editMeta(tenant, twin, (meta) => Object.assign(meta, { ulid: twin }));
+  await editMeta(tenant, twin, (meta) =>
+    Object.assign(meta, { ulid: twin, compaction: { ...meta.compaction, level: 3 } }),
+  );
   await markAsEarlierRelease(tenant, twin, "all of its samples are in other blocks");
   await putTombstones(tenant, successor);
   await settle(tenant);

@@ -50,12 +50,17 @@ export class ManualEdits {
     const areApart = own?.count === theirs?.count && own?.index !== theirs?.index;
     if (areApart || !covers(other, block)) return false;
     if (other.origin?.ancestors.includes(block.ulid)) return true;
-    // Earlier releases also marked one of two results of the same job.
-    const isUnproved = this.#inventory.marks.get(block.ulid)?.cause.reason === "unproved";
-    const { level, sources } = other.compaction;
+    const [sources, others] = [
+      new Set(block.compaction.sources),
+      new Set(other.compaction.sources),
+    ];
+    if (sources.isDisjointFrom(others) || this.#descendants(other.ulid).has(block.ulid))
+      return false;
+    // Earlier releases marked a block in favour of any that had its sources, whatever the levels.
     return (
-      level >= block.compaction.level + (isUnproved ? 0 : 1) &&
-      !new Set(sources).isDisjointFrom(new Set(block.compaction.sources))
+      this.#inventory.marks.get(block.ulid)?.cause.reason === "unproved" ||
+      others.size > sources.size ||
+      other.compaction.level > block.compaction.level
     );
   }
 

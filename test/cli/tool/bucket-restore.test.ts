@@ -22,7 +22,7 @@ import { deleteSeries } from "../../compactor/observed-round.ts";
 import { compactAndClean, uploadHours } from "../../compactor/small-day.ts";
 import { A, B, liveCounts, relabelAll, saved, settle } from "../../compactor/stored-data.ts";
 import { SILENT } from "../../testkit/loggers.ts";
-import { writeTenantDeletion } from "../../testkit/marks.ts";
+import { applyAction, writeTenantDeletion } from "../../testkit/marks.ts";
 import { MemoryFileSystem } from "../../testkit/memory-file-system.ts";
 
 const WHOLE = { [A]: 120, [B]: 120 };
@@ -120,7 +120,10 @@ test("restore undoes tombstones only for blocks that it is given by name", async
   await tenant.bucket.put(key, formatTombstones(new Map([[1, [{ minTimeMs: 0, maxTimeMs: 1 }]]])));
   const { code, err } = await run("restore", TENANT);
   assert.deepEqual([code, await liveCounts(tenant)], [1, { [B]: 120 }]);
-  assert.match(err, new RegExp(`${block} stays marked: a restore would undo the tombstones`));
+  assert.match(
+    err,
+    new RegExp(`${block} stays marked .* by name: a restore would undo the tombstones`),
+  );
   tenant.limits = right;
   assert.deepEqual(
     [(await run("restore", TENANT)).code, await liveCounts(tenant)],
@@ -130,6 +133,26 @@ test("restore undoes tombstones only for blocks that it is given by name", async
     [(await run("restore", TENANT, block)).code, await liveCounts(tenant)],
     [0, WHOLE],
   );
+});
+
+test("restore takes back a mark that holds the sources of its block", async () => {
+  const { tenant, run } = await fixture();
+  const right = tenant.limits;
+  const compactorSeriesRetention = [{ selector: '{job="a"}', periodMs: DAY_MS }];
+  tenant.limits = { ...right, compactorSeriesRetention };
+  await compactAndClean(tenant);
+  const [cut] = await tenant.blocks();
+  const mark = {
+    kind: "mark",
+    ulid: cut?.ulid ?? "",
+    cause: { reason: "request" },
+    evidence: "",
+  } as const;
+  await applyAction(tenant.bucket, TENANT, tenant.clock.nowMs(), mark);
+  tenant.limits = right;
+  assert.equal((await run("restore", TENANT)).code, 0);
+  await settle(tenant);
+  assert.deepEqual(await liveCounts(tenant), WHOLE);
 });
 
 test("restore abandons one series deletion, and leaves merged blocks marked", async () => {

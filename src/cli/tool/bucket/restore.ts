@@ -126,7 +126,8 @@ export async function restore(
     }
   }
   const held = blocks.length === 0 && after.kind === "tenant" ? heldRestores(after) : [];
-  for (const [ulid, why] of skipped) held.push(`${ulid} stays marked: ${why}`);
+  for (const [ulid, why] of skipped)
+    held.push(`${ulid} stays marked and will be deleted unless you restore it by name: ${why}`);
   for (const message of held) err(harmless(`${tenant}: ${message}`));
   if (held.length > 0) isComplete = false;
   if (chosen.length + held.length === 0)
@@ -177,6 +178,9 @@ function unnamed(review: TenantReview, onlyUnfounded: boolean): string[] {
   const held = new Set(
     plan.pending.filter(({ heldBy }) => reasons.has(heldBy)).map(({ ulid }) => ulid),
   );
+  // The mark that holds the others is itself one to take back.
+  for (const [ulid, { cause }] of inventory.marks)
+    if (cause.reason === "request" && !inventory.unsound.has(ulid)) held.delete(ulid);
   const unfounded = plan.unmarks.map(({ ulid }) => ulid);
   const losing = [...inventory.marks].filter(
     ([, { cause }]) => !onlyUnfounded && losesSamples(cause),
