@@ -76,10 +76,13 @@ for (const verb of ["merge", "split", "rewrite"]) {
   });
 }
 
-test("sources go with a successor without a record that an operator has marked", async () => {
-  const { tenant, successor } = await merged();
+test("sources go with a marked successor that has no record only once they are marked too", async () => {
+  const { tenant, sources, successor } = await merged();
   await dropRecord(tenant, successor);
   await markByHand(tenant, successor);
+  await settle(tenant);
+  assert.deepEqual([await ulids(tenant), (await ulids(tenant, true)).length], [[], 3]);
+  for (const source of sources) await markByHand(tenant, source);
   await settle(tenant);
   assert.deepEqual(await ulids(tenant, true), []);
 });
@@ -128,7 +131,7 @@ test("tombstones that a later merge has applied still keep the first sources fro
   assert.deepEqual(await ulids(tenant), [last]);
 });
 
-test("sources go with the last of an earlier release's merges if an operator has marked it", async () => {
+test("a mark on the last of an earlier release's merges holds the sources of the first", async () => {
   const { tenant, successor } = await merged();
   await uploadHours(tenant, 4 * HOUR_MS);
   await tenant.clock.advance(HOUR_MS);
@@ -137,7 +140,7 @@ test("sources go with the last of an earlier release's merges if an operator has
   for (const ulid of [successor, last]) await dropRecord(tenant, ulid);
   await markByHand(tenant, last);
   await settle(tenant);
-  assert.deepEqual(await ulids(tenant, true), []);
+  assert.deepEqual([await ulids(tenant), (await ulids(tenant, true)).length], [[], 5]);
 });
 
 const EDITS = { tombstones: putTombstones, "deletion mark": markByHand };
@@ -199,6 +202,23 @@ test("tombstones hold a duplicate that an earlier release has marked", async () 
   await editMeta(tenant, twin, (meta) =>
     Object.assign(meta, { ulid: twin, compaction: { ...meta.compaction, level: 3 } }),
   );
+  await markAsEarlierRelease(tenant, twin, "all of its samples are in other blocks");
+  await putTombstones(tenant, successor);
+  await settle(tenant);
+  assert.deepEqual(await ulids(tenant), [successor]);
+});
+
+test("tombstones hold what was rewritten into a duplicate that an earlier release has marked", async () => {
+  const { tenant, successor } = await merged();
+  await settle(tenant);
+  await dropRecord(tenant, successor);
+  const [source, twin] = ["0".repeat(26), `${"0".repeat(25)}1`];
+  for (const ulid of [source, twin]) {
+    for (const [key, bytes] of await saved(tenant, `t/${successor}/`))
+      await tenant.bucket.put(key.replace(successor, ulid), bytes);
+    await editMeta(tenant, ulid, (meta) => Object.assign(meta, { ulid }));
+  }
+  await markAsEarlierRelease(tenant, source, `rewrite into ${twin}`);
   await markAsEarlierRelease(tenant, twin, "all of its samples are in other blocks");
   await putTombstones(tenant, successor);
   await settle(tenant);

@@ -11,10 +11,12 @@ export interface ManualEdit {
 
 export class ManualEdits {
   readonly #inventory: Inventory;
+  readonly #metas: ReadonlyMap<string, BlockMeta>;
   readonly #edited: readonly BlockMeta[];
 
   constructor(inventory: Inventory) {
     this.#inventory = inventory;
+    this.#metas = new Map(inventory.metas.map((meta) => [meta.ulid, meta]));
     this.#edited = inventory.metas.filter(
       (meta) => inventory.tombstoned.has(meta.ulid) || this.#isGivenUp(meta),
     );
@@ -22,20 +24,15 @@ export class ManualEdits {
 
   undoneBy(block: BlockMeta): ManualEdit[] {
     const later = this.#descendants(block.ulid);
+    const line = [block, ...[...later].flatMap((ulid) => this.#metas.get(ulid) ?? [])];
+    const follows = (one: BlockMeta): boolean =>
+      later.has(one.ulid) || line.some((earlier) => this.#mayFollow(one, earlier));
     return this.#edited
-      .filter((one) => one !== block && (later.has(one.ulid) || this.#mayFollow(one, block)))
+      .filter((one) => one !== block && follows(one))
       .map(({ ulid }) => ({
         ulid,
         kind: this.#inventory.tombstoned.has(ulid) ? "tombstones" : "deletion mark",
       }));
-  }
-
-  /** The operator has marked all that has replaced the block. */
-  isUnwanted(ulid: string): boolean {
-    const givenUp = new Set(this.#edited.flatMap((one) => (this.#isGivenUp(one) ? one.ulid : [])));
-    return this.#descendants(ulid)
-      .values()
-      .every((one) => givenUp.has(one) || successorsOf(this.#inventory, one).length > 0);
   }
 
   /** A block that is marked because it is corrupt was not meant to take its samples along. */

@@ -142,9 +142,7 @@ export class MarkReview {
       return `the external labels or files of ${changed.ulid} have changed`;
     // Earlier releases could cut the wrong series, and 0.1.0 drops histograms.
     const unrecorded = made.find(({ origin }) => origin === undefined);
-    return unrecorded !== undefined && !this.#edits.isUnwanted(block.ulid)
-      ? `its successor ${unrecorded.ulid} has no record of what it was made from`
-      : undefined;
+    return unrecorded && `its successor ${unrecorded.ulid} has no record of what it was made from`;
   }
 
   #successorFault(ulid: string, block: BlockMeta): string | undefined {
