@@ -175,10 +175,6 @@ export class Model {
         }
         expiry.mustBeHidden &&= this.#mustExpire(copy, level, settings, nowMs);
       }
-      // A raw block that expired in favour of a 1 h copy comes back until it has the 5 m copy that is now wanted.
-      const ageMs = nowMs - copy.hourMs;
-      if (isOver(this.#settings.fiveMinutes, ageMs) && !isOver(settings.fiveMinutes, ageMs))
-        copy.expiry.raw.mustBeHidden = false;
       // A block that the default period no longer expires comes back whole, and the other rules apply anew.
       const isOverFor = ({ period }: Settings): boolean => isOver(period, nowMs - copy.blockEndMs);
       if (!isOverFor(this.#settings) || isOverFor(settings)) continue;

@@ -213,8 +213,8 @@ export class Operator {
     this.#damaged(block.ulid, async () => {
       this.#discarded.add(block.ulid);
       await mark("deletion-mark.json", { deletion_time: seconds() });
-      // Queries read a marked block for another hour, by the querier's clock.
-      await this.#world.wait(HOUR_MS + Math.max(0, -model.readerAheadMs));
+      // Queries read a marked block for another hour.
+      await this.#world.wait(HOUR_MS);
     });
   }
 
