@@ -34,6 +34,7 @@ import { walMetrics } from "../tsdb/wal/metrics.ts";
 import { registerPages } from "../ui/pages.ts";
 import { LocalAppender } from "../write/local-appender.ts";
 import { newAppenderMetrics } from "../write/metrics.ts";
+import { ObservedAppender } from "../write/observed-appender.ts";
 import { backfillModule } from "./backfill-module.ts";
 import { blocksSources } from "./blocks-pages.ts";
 import { clusterSources, formKey } from "./cluster-pages.ts";
@@ -266,7 +267,7 @@ export const modules: readonly Module<Parts>[] = [
       const stop = async (): Promise<void> => {
         if (appender instanceof ReplicatedAppender) appender.flush();
       };
-      return { part: appender, stop };
+      return { part: new ObservedAppender(appender), stop };
     },
   ),
 

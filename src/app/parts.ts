@@ -35,7 +35,7 @@ import type { RuleSource } from "../ruler/store/source.ts";
 import type { Sidecar } from "../sidecar/sidecar.ts";
 import type { StoreGatewayComponent } from "../store-gateway/component.ts";
 import type { UsageRecorder } from "../usage/recorder.ts";
-import type { Appender } from "../write/appender.ts";
+import type { ObservedAppender } from "../write/observed-appender.ts";
 import type { Caches } from "./caches.ts";
 import type { ObjectStorage } from "./object-storage.ts";
 import type { Rpc } from "./rpc.ts";
@@ -75,7 +75,7 @@ export interface Parts {
   readonly distributorRing: RingMember;
   /** Undefined: pairs are not followed. */
   readonly haTracker: HaTracker | undefined;
-  readonly appender: Appender;
+  readonly appender: ObservedAppender;
   readonly distributor: Distributor;
   readonly storeGatewayRing: RingMember;
   readonly storeGateway: StoreGatewayComponent;

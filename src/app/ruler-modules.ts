@@ -22,6 +22,7 @@ import { RuleParser } from "../ruler/rules/parse-thread.ts";
 import { BucketRules } from "../ruler/store/bucket-rules.ts";
 import { LocalRules } from "../ruler/store/local-rules.ts";
 import { StateStore } from "../ruler/store/state-store.ts";
+import { WriteOutages } from "../ruler/write-outages.ts";
 import { UndiciPoster } from "../sys/http-poster.ts";
 import { recordedRuleQueries, StoredRuleUses } from "../usage/recording.ts";
 import { SeriesAppender } from "../write/series.ts";
@@ -165,8 +166,11 @@ export const rulerModules: readonly Module<Parts>[] = [
       const ring = new RulerRing(rings.ruler, () => cluster.rulerReachability?.failing());
       // A group that only this ruler can see must not be left to another.
       const isShared = areRulesShared(config, explicit);
+      const writeOutages = new WriteOutages(clock, options.forGracePeriodMs);
+      parts.appender.observer = writeOutages;
       const part = new Ruler(options, {
         io,
+        writeOutages,
         state,
         notifier,
         source: parts.ruleSource,

@@ -19,7 +19,7 @@ import { outageOf } from "./eval/stored-alerts.ts";
 import { GroupReport } from "./group-report.ts";
 import { followLastOwner, type OwnerTimes } from "./last-owner.ts";
 import type { GroupCounts } from "./metrics.ts";
-import { evaluationTimeMs, type GroupPlan, hasSameSchedule } from "./plan.ts";
+import { evaluationTimeMs, type GroupPlan, hasSameSchedule, tenantsReadBy } from "./plan.ts";
 import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
 import { SharedAlerts } from "./shared-alerts.ts";
 import type { Found } from "./state-reader.ts";
@@ -74,6 +74,8 @@ export class GroupRunner {
   #isRestored = false;
   /** Of a group that has not run before. */
   #createdMs = -Infinity;
+  /** The progress with which this ruler got the group. */
+  #foundMs = -Infinity;
 
   constructor(
     plan: GroupPlan,
@@ -90,7 +92,12 @@ export class GroupRunner {
     this.evaluator = new GroupEvaluator(plan, {
       ...deps,
       options,
-      senderWaitMs: (timeMs) => deps.senders.waitMs(timeMs, this.#createdMs),
+      senderWaitMs: (timeMs) =>
+        Math.max(
+          deps.senders.waitMs(timeMs, this.#createdMs),
+          deps.writeOutages.waitMs(tenantsReadBy(this.evaluator.plan), timeMs, this.#foundMs),
+        ),
+      mayBeUnwritable: () => deps.writeOutages.isOut(plan.stored.tenant),
       onRule: (state, failure) => this.#report.onRule(state, failure),
       onBehind: (timeMs, how) => this.#report.onBehind(timeMs, how, this.#plan.intervalMs),
     });
@@ -227,6 +234,7 @@ export class GroupRunner {
     const times = this.#timesSince(startMs);
     const knownMs = takeOver(evaluator, found, times, this.#options);
     this.#doneMs = allowForUnread(evaluator, found, times, knownMs);
+    this.#foundMs = knownMs ?? this.#doneMs;
     this.#isRestored = true;
     this.#provisional = found.whole && {};
     this.#hasReadAlerts = found.whole === undefined || found.alerts !== undefined;

@@ -3,9 +3,15 @@ import type { Clock } from "../base/clock.ts";
 import type { GroupProgress, RuleProgress } from "../rpc/ruler.ts";
 import { OTHER_GROUP_POLL_MS } from "./eval/backlog.ts";
 import { BRIDGED_MS, LOOKBACK_MS } from "./eval/gaps.ts";
-import { type InputRules, namesReadBy, namesWrittenBy, readsFrom } from "./eval/rule-inputs.ts";
+import {
+  type InputRules,
+  namesReadBy,
+  namesWrittenBy,
+  readsFrom,
+  shortestRangeMs,
+} from "./eval/rule-inputs.ts";
 import { exactKey } from "./eval/rule-state.ts";
-import { type GroupPlan, sourcesOf } from "./plan.ts";
+import { type GroupPlan, sourcesOf, tenantsReadBy } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
 
 /** A tenant's groups. Replaced whenever they, its limits or the ring change. */
@@ -35,6 +41,8 @@ interface Source {
   readonly names: ReadonlySet<string>;
   /** One for each rule. */
   readonly ruleNames: readonly string[];
+  /** How far they may be behind before the reader's selectors find too few of their samples. */
+  readonly spareMs: number;
 }
 
 interface Index {
@@ -97,13 +105,15 @@ export class InputWatch {
   ): RuleProgress[] {
     const { clock } = this.#deps;
     return tenantsReadBy(plan).flatMap((tenant) =>
-      this.#sourcesAt(reader, plan, tenant, timeMs).flatMap(({ plan: source, owner, names }) => {
+      this.#sourcesAt(reader, plan, tenant, timeMs).flatMap((one) => {
+        const { plan: source, owner, names, spareMs } = one;
         const peer = owner === this.#id ? undefined : owner;
         // The reader meets a sample this much later than it is written.
         const lagMs = plan.offsetMs - source.offsetMs;
-        // On time, any sample will do that the lookback still finds.
-        const spareMs = LOOKBACK_MS - source.intervalMs + Math.min(0, lagMs);
-        const slackMs = isLate ? 0 : Math.max(0, Math.min(BRIDGED_MS, spareMs));
+        // On time, any samples will do that the selectors still find.
+        const slackMs = isLate
+          ? 0
+          : Math.max(0, Math.min(BRIDGED_MS, spareMs + Math.min(0, lagMs)));
         // It finds none of an input that has had no result since a gap.
         const slackOf = ({ owedMs, missedMs }: RuleProgress): number =>
           missedMs > 0 && missedMs + source.intervalMs >= owedMs ? 0 : slackMs;
@@ -197,7 +207,10 @@ export class InputWatch {
       if (read.length === 0) return [];
       const owner = assignment.ownerOf(plan.stored.id);
       const ruleNames = read.map(({ name }) => name);
-      return { plan, owner, names: new Set(ruleNames), ruleNames };
+      // A rate needs two samples.
+      const rangeMs = shortestRangeMs(reader, read, limits) - plan.intervalMs;
+      const spareMs = Math.min(LOOKBACK_MS, rangeMs) - plan.intervalMs;
+      return { plan, owner, names: new Set(ruleNames), ruleNames, spareMs };
     });
     byReader.set(reader, sources);
     return sources;
@@ -243,10 +256,6 @@ export class InputWatch {
         return undefined;
       });
   }
-}
-
-function tenantsReadBy({ stored: { tenant, group } }: GroupPlan): readonly string[] {
-  return group.sourceTenants.length > 0 ? group.sourceTenants : [tenant];
 }
 
 function indexOf(plans: readonly GroupPlan[]): Index {

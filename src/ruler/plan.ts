@@ -75,6 +75,10 @@ export function sourcesOf({ stored: { group } }: GroupPlan): Set<string> {
   return new Set(group.sourceTenants.length > 0 ? group.sourceTenants : [""]);
 }
 
+export function tenantsReadBy({ stored: { tenant, group } }: GroupPlan): readonly string[] {
+  return group.sourceTenants.length > 0 ? group.sourceTenants : [tenant];
+}
+
 /** The group's last evaluation time that is not after `timeMs`. It is the same on every ruler. */
 export function evaluationTimeMs({ intervalMs, phaseMs }: GroupPlan, timeMs: number): number {
   return Math.floor((timeMs - phaseMs) / intervalMs) * intervalMs + phaseMs;

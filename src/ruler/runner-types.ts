@@ -10,6 +10,7 @@ import type { GroupPlan } from "./plan.ts";
 import type { SenderBacklog } from "./sender-backlog.ts";
 import type { StateReader } from "./state-reader.ts";
 import type { StateStore } from "./store/state-store.ts";
+import type { WriteOutages } from "./write-outages.ts";
 
 export interface RunnerOptions {
   readonly maxCatchUpMs: number;
@@ -30,6 +31,7 @@ export interface RunnerDependencies
   > {
   readonly io: RuleIo;
   readonly senders: Pick<SenderBacklog, "waitMs">;
+  readonly writeOutages: Pick<WriteOutages, "isOut" | "waitMs">;
   readonly pauses: PauseWatch;
   readonly state: StateStore;
   readonly reader: StateReader;

@@ -22,6 +22,7 @@ import type { RuleGroup } from "../../src/ruler/rules/types.ts";
 import { BucketRules } from "../../src/ruler/store/bucket-rules.ts";
 import type { RuleSource } from "../../src/ruler/store/source.ts";
 import { StateStore } from "../../src/ruler/store/state-store.ts";
+import { WriteOutages } from "../../src/ruler/write-outages.ts";
 import type { TypedSeries } from "../../src/write/series.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
@@ -57,6 +58,7 @@ export const secondOf = (timeMs: number): number => (timeMs - START_MS) / 1000;
 interface Process {
   readonly ruler: Ruler;
   readonly registry: Registry;
+  readonly writeOutages: WriteOutages;
   isKilled: boolean;
 }
 
@@ -83,6 +85,7 @@ export class World {
   writeFault: OpError | undefined;
   /** Rulers whose writes alone fail. */
   readonly unwritable = new Set<string>();
+  readonly unwritableTenants = new Set<string>();
   /** A write is stored at once, and acknowledged this much later. */
   writeDelayMs = 0;
   /** Refuses samples that are older than the last of their series, or would change it, as a head does. */
@@ -233,6 +236,8 @@ export class World {
         return version();
       },
     };
+    const settings = { ...defaultConfig().ruler, ...options };
+    const writeOutages = new WriteOutages(clock, settings.forGracePeriodMs);
     const io = new LiveIo(
       { maxConcurrent: options.maxConcurrent ?? 4, federationEnabled: true, writeEnabled: true },
       {
@@ -250,9 +255,16 @@ export class World {
           },
         },
         appender: {
-          append: async (_tenant, series) => {
-            if (this.unwritable.has(id)) throw UNAVAILABLE;
-            return await this.#append(series);
+          append: async (tenant, series) => {
+            try {
+              if (this.unwritable.has(id) || this.unwritableTenants.has(tenant)) throw UNAVAILABLE;
+              const refused = await this.#append(series);
+              writeOutages.onStored(tenant);
+              return refused;
+            } catch (error) {
+              writeOutages.onFailed(tenant, error);
+              throw error;
+            }
           },
         },
         limits,
@@ -268,6 +280,7 @@ export class World {
       { ...defaultConfig().ruler, id, linkTo: (_plan, expr) => expr, ...options },
       {
         io,
+        writeOutages,
         state: new StateStore(id, 7_200_000, { bucket, clock, logger, onFailure: () => undefined }),
         notifier: options.notifier ?? {
           send,
@@ -298,7 +311,7 @@ export class World {
         isWritable: () => this.hasQuorum,
       },
     );
-    const process: Process = { ruler, registry, isKilled: false };
+    const process: Process = { ruler, registry, writeOutages, isKilled: false };
     this.processes.set(id, process);
     ruler.start();
     await this.clock.advance(0);

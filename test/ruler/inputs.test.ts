@@ -384,3 +384,35 @@ test("a result that is over the limit just after a gap drops no alert", async ()
   );
   assert.deepEqual(startsOf("same"), [60]);
 });
+
+for (const [expr, needed] of [
+  ["last_over_time(r[11s])", 1],
+  ["rate(r[31s])", 2],
+] as const) {
+  test(`a reader on time waits for an input that its range would miss: ${expr}`, async () => {
+    const world = new World();
+    const range = needed === 1 ? 11 : 31;
+    world.scripts.set("up", () => [sample({})]);
+    world.scripts.set(expr, (at) => {
+      const found = seconds(world, "r").filter((one) => one <= at && one > at - range);
+      return found.length >= needed ? [sample({})] : [];
+    });
+    await world.start("a");
+    await world.put([{ record: "r", expr: "up" }], { name: "input" });
+    await world.until(45);
+    await world.put([
+      { record: "total", expr },
+      { alert: "A", expr },
+    ]);
+    await world.until(65);
+    world.scripts.set("up", () => Promise.reject(UNAVAILABLE));
+    await world.until(135);
+    world.scripts.set("up", () => [sample({})]);
+    await world.until(200);
+    assert.deepEqual(
+      world.samples("total"),
+      everyTen(50, 200).map((second) => [second, 1]),
+    );
+    assert.deepEqual(starts(world), [50]);
+  });
+}

@@ -20,8 +20,10 @@ import { Ruler } from "../../src/ruler/ruler.ts";
 import { RulerRing } from "../../src/ruler/ruler-ring.ts";
 import { BucketRules } from "../../src/ruler/store/bucket-rules.ts";
 import { StateStore } from "../../src/ruler/store/state-store.ts";
+import { WriteOutages } from "../../src/ruler/write-outages.ts";
 import type { Queryable } from "../../src/storage/queryable.ts";
 import type { Appender } from "../../src/write/appender.ts";
+import { ObservedAppender } from "../../src/write/observed-appender.ts";
 import { SeriesAppender } from "../../src/write/series.ts";
 import type { MemoryBucket } from "../testkit/memory-bucket.ts";
 
@@ -57,13 +59,17 @@ export class SimRuler {
     );
     const options = rulerOptions(config, machine.hostName);
     const shared = { limits, bucket, clock, logger, metrics: new TenantMetrics(registry) };
-    const appender = new SeriesAppender(parts.appender);
+    const writeOutages = new WriteOutages(clock, options.forGracePeriodMs);
+    const observed = new ObservedAppender(parts.appender);
+    observed.observer = writeOutages;
+    const appender = new SeriesAppender(observed);
     this.clock = clock;
     this.#member = rings.shardingMember("ruler");
     this.ring = new RulerRing(rings.ruler, () => cluster.rulerReachability?.failing());
     this.ruler = new Ruler(options, {
       ...shared,
       registry,
+      writeOutages,
       io: new LiveIo(config.ruler, { ...shared, queries, appender, oldMembers: () => [] }),
       state: new StateStore(options.id, PROGRESS_KEPT_MS, { ...shared, onFailure: () => {} }),
       notifier: {

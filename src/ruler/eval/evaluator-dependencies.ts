@@ -21,6 +21,8 @@ export interface EvaluatorDependencies {
   /** A rule was evaluated after the next time was due, or has given a time up. */
   readonly onBehind: (timeMs: number, how: "late" | "missed") => void;
   readonly senderWaitMs?: (timeMs: number) => number;
+  /** Other writes have been failing, and none has succeeded since. */
+  readonly mayBeUnwritable?: () => boolean;
   readonly inputsOf?: InputsOf;
   readonly inputRulesOf?: InputRulesOf;
   /** Whether any group of the tenant has the same rule, with a source of this plan. */

@@ -161,7 +161,8 @@ export class GroupEvaluator {
     const sampleMs = isAlert ? state.alertsAtMs - offsetMs : (recordedMs ?? -Infinity);
     const unknown = wasUnreadable ? "done" : "untried";
     // An alerting rule goes on in a write outage, so its evaluations test the writes.
-    if ((isAlert && !wasUnreadable) || sampleMs === -Infinity) return unknown;
+    const isGoingOn = isAlert && state.backlog.outage?.kind === "unwritable";
+    if (isGoingOn || sampleMs === -Infinity) return unknown;
     const recorded = async (): Promise<Sample[]> => {
       const last = { sampleMs, rule: state.writtenBy };
       const { samples } = await recordedAt(io, stored, state, last, signal);
@@ -278,7 +279,8 @@ export class GroupEvaluator {
     const isPaused = (): boolean => clock.monotonicMs() < backlog.resumeAtMs;
     if (isPaused()) return false;
     // Before it waits for its inputs, so that they all wait for senders at the same time.
-    const probe = backlog.outage && (await this.#probe(state, attempt));
+    const isOut = backlog.outage !== undefined || this.#deps.mayBeUnwritable?.() === true;
+    const probe = isOut && (await this.#probe(state, attempt));
     if (probe === "done") endOutage();
     if (probe === "unwritable") {
       backlog.fail(probe, timeMs, latestMs);

@@ -10,7 +10,13 @@ import type { RuleProgress } from "../../rpc/ruler.ts";
 import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 
-export type Selectors = readonly (readonly Matcher[])[];
+interface Selector {
+  readonly matchers: readonly Matcher[];
+  /** Infinity: it is no range selector. */
+  readonly rangeMs: number;
+}
+
+export type Selectors = readonly Selector[];
 
 /** The rules whose series a rule may read, in any group, with their times as the reader's. */
 export type InputsOf = (
@@ -37,13 +43,19 @@ export function matcherText(name: string, value: string): string {
 
 /** Throws an OpError if the expression does not parse. */
 export function selectorsOf({ expr }: Rule, limits: Limits): Selectors {
-  const selectors: (readonly Matcher[])[] = [];
+  const selectors: Selector[] = [];
   const nodes = [parsedQuery(expr, limits)];
   for (const node of nodes) {
     const selector = node.kind === "matrix-selector" ? node.selector : node;
-    if (selector.kind === "vector-selector") selectors.push(selector.matchers);
+    // NaN if the range depends on the request.
+    const rangeMs = node.kind === "matrix-selector" ? node.rangeMs || 0 : Infinity;
+    if (selector.kind === "vector-selector")
+      selectors.push({ matchers: selector.matchers, rangeMs });
     if (node.kind === "call" && node.name === "info" && node.args.length === 1) {
-      selectors.push([{ type: "=", name: METRIC_NAME, value: "target_info" }]);
+      selectors.push({
+        matchers: [{ type: "=", name: METRIC_NAME, value: "target_info" }],
+        rangeMs,
+      });
     }
     for (const input of inputsOf(node)) nodes.push(input);
   }
@@ -59,7 +71,7 @@ export function maySelect(selectors: Selectors, rule: Rule): boolean {
         : rule.labels.find(({ name }) => name === matcher.name)?.value;
     return value === undefined || compileMatcher(matcher).matches(value);
   };
-  return rule.kind === "record" && selectors.some((matchers) => matchers.every(mayMatch));
+  return rule.kind === "record" && selectors.some(({ matchers }) => matchers.every(mayMatch));
 }
 
 const ALERT_SERIES = ["ALERTS", "ALERTS_FOR_STATE"];
@@ -86,13 +98,24 @@ export function namesWrittenBy(rule: Rule): readonly string[] {
 /** Undefined: a selector has no fixed metric name. */
 export function namesReadBy(reader: Rule, limits: Limits): string[] | undefined {
   const names = cachedSelectorsOf(reader, limits).map(
-    (matchers) => matchers.find(({ name, type }) => name === METRIC_NAME && type === "=")?.value,
+    ({ matchers }) =>
+      matchers.find(({ name, type }) => name === METRIC_NAME && type === "=")?.value,
   );
   return names.every((name) => name !== undefined) ? names : undefined;
 }
 
 export function readsFrom(reader: Rule, rule: Rule, limits: Limits): boolean {
-  const selectors = cachedSelectorsOf(reader, limits);
+  return mayRead(cachedSelectorsOf(reader, limits), rule);
+}
+
+/** Of the selectors that may read one of these rules. Infinity: none has a range. */
+export function shortestRangeMs(reader: Rule, rules: readonly Rule[], limits: Limits): number {
+  return cachedSelectorsOf(reader, limits)
+    .filter((selector) => rules.some((rule) => mayRead([selector], rule)))
+    .reduce((leastMs, { rangeMs }) => Math.min(leastMs, rangeMs), Infinity);
+}
+
+function mayRead(selectors: Selectors, rule: Rule): boolean {
   if (rule.kind === "record") return maySelect(selectors, rule);
   // The other labels of an alert are templates.
   const labels = [{ name: "alertname", value: rule.name }];

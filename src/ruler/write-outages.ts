@@ -1,0 +1,116 @@
+/**
+ * Write outages that the ring does not show, known from the pushes and rule writes of this process.
+ * A group may have no write of its own in one, but must still wait for senders after it.
+ */
+import { LRUCache } from "lru-cache";
+import type { Clock } from "../base/clock.ts";
+import type { WriteObserver } from "../write/observed-appender.ts";
+import { senderWaitMs } from "./eval/backlog.ts";
+import { isTransient } from "./eval/rule-io.ts";
+import { OUTAGE_MS } from "./store/state-store.ts";
+
+const TENANTS_MAX = 10_000;
+/** If nothing is written after a failure, the outage is taken to end this much later. */
+const SILENCE_MS_MAX = 2 * 60_000;
+
+/** Of one tenant, or of all. Times are on the monotonic clock. */
+class Writes {
+  storedMs: number;
+  /** No write has succeeded since `firstMs`. */
+  failing: { readonly sinceMs: number; readonly firstMs: number; lastMs: number } | undefined;
+  /** The last outage after which senders got time to deliver. */
+  ended: { readonly sinceMs: number; readonly untilMs: number } | undefined;
+
+  constructor(startMs: number) {
+    this.storedMs = startMs;
+  }
+
+  fail(nowMs: number): void {
+    // It may have begun right after the last write.
+    const sinceMs = Math.max(this.storedMs, nowMs - OUTAGE_MS);
+    this.failing ??= { sinceMs, firstMs: nowMs, lastMs: nowMs };
+    this.failing.lastMs = nowMs;
+  }
+
+  store(nowMs: number, graceMs: number): void {
+    const { failing, ended } = this;
+    if (failing !== undefined) {
+      const endMs = Math.min(nowMs, failing.lastMs + SILENCE_MS_MAX);
+      const untilMs = endMs + senderWaitMs(endMs - failing.sinceMs, graceMs);
+      if (ended !== undefined && failing.sinceMs < ended.untilMs) {
+        this.ended = { sinceMs: ended.sinceMs, untilMs: Math.max(untilMs, ended.untilMs) };
+      } else if (this.isOut(endMs)) this.ended = { sinceMs: failing.sinceMs, untilMs };
+    }
+    this.failing = undefined;
+    this.storedMs = nowMs;
+  }
+
+  /** A short failure counts only if senders had not yet recovered from the last outage. */
+  isOut(nowMs: number): boolean {
+    const sinceMs = this.failing?.sinceMs ?? Infinity;
+    return nowMs - sinceMs > OUTAGE_MS || sinceMs < (this.ended?.untilMs ?? -Infinity);
+  }
+}
+
+export class WriteOutages implements WriteObserver {
+  readonly #clock: Clock;
+  readonly #graceMs: number;
+  readonly #startMs: number;
+  readonly #tenants = new LRUCache<string, Writes>({ max: TENANTS_MAX });
+  /** A ruler without a distributor may see no write of a tenant in an outage, but those of others. */
+  readonly #all: Writes;
+
+  constructor(clock: Clock, forGracePeriodMs: number) {
+    this.#clock = clock;
+    this.#graceMs = forGracePeriodMs;
+    this.#startMs = clock.monotonicMs();
+    this.#all = new Writes(this.#startMs);
+  }
+
+  onStored(tenant: string): void {
+    const nowMs = this.#clock.monotonicMs();
+    this.#writesOf(tenant).store(nowMs, this.#graceMs);
+    this.#all.store(nowMs, this.#graceMs);
+  }
+
+  onFailed(tenant: string, error: unknown): void {
+    if (!isTransient(error)) return;
+    const nowMs = this.#clock.monotonicMs();
+    const own = this.#writesOf(tenant);
+    own.fail(nowMs);
+    // A tenant that goes on failing after another has written says nothing about the others.
+    if ((own.failing?.firstMs ?? nowMs) >= this.#all.storedMs) this.#all.fail(nowMs);
+  }
+
+  /** Whether an outage may still be going on. The tenant's next write shows. */
+  isOut(tenant: string): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    return this.#all.isOut(nowMs) || this.#tenants.peek(tenant)?.isOut(nowMs) === true;
+  }
+
+  /**
+   * How long the evaluation at `timeMs` waits if it reads these tenants. `reachedMs`: how far the group had come before this
+   * ruler ran it. If that is within the outage, this ruler may have been cut off, and the last owner's state counts instead.
+   */
+  waitMs(tenants: readonly string[], timeMs: number, reachedMs: number): number {
+    const nowMs = this.#clock.monotonicMs();
+    const toWallMs = this.#clock.nowMs() - nowMs;
+    const waitOf = (writes: Writes | undefined): number => {
+      if (writes?.ended === undefined) return 0;
+      const sinceMs = writes.ended.sinceMs + toWallMs;
+      return timeMs < sinceMs || reachedMs > sinceMs + OUTAGE_MS ? 0 : writes.ended.untilMs - nowMs;
+    };
+    return tenants.reduce(
+      (waitMs, tenant) => Math.max(waitMs, waitOf(this.#tenants.peek(tenant))),
+      Math.max(0, waitOf(this.#all)),
+    );
+  }
+
+  #writesOf(tenant: string): Writes {
+    const known = this.#tenants.get(tenant);
+    if (known !== undefined) return known;
+    const writes = new Writes(this.#startMs);
+    this.#tenants.set(tenant, writes);
+    return writes;
+  }
+}

@@ -1,0 +1,132 @@
+/** A write outage between two evaluations of a group, while the ring keeps its quorum. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { OpError } from "../../src/base/errors.ts";
+import { WriteOutages } from "../../src/ruler/write-outages.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+
+const RECORD = { record: "r", expr: "count" };
+const ALERT = { alert: "A", expr: "count > 1" };
+
+/** Groups run every minute. Senders deliver the samples of second 180 only at second 185. */
+async function started(rules: readonly object[], more: object = {}) {
+  const world = new World();
+  world.dropsOutOfOrder = true;
+  const isComplete = (at: number) => at < 180 || secondOf(world.clock.nowMs()) >= 185;
+  world.scripts.set("count", (at) => [sample({}, isComplete(at) ? 2 : 1)]);
+  world.scripts.set("count > 1", (at) => (isComplete(at) ? [sample({})] : []));
+  world.scripts.set("up", () => [sample({})]);
+  const process = await world.start("a");
+  await world.put(rules, { interval: "1m", ...more });
+  return { world, ...process };
+}
+
+async function assertRight(world: World, rule: object): Promise<void> {
+  await world.until(250);
+  if (rule === RECORD) {
+    assert.deepEqual(
+      world.samples("r"),
+      [60, 120, 180, 240].map((second) => [second, 2]),
+    );
+    return;
+  }
+  assert.deepEqual([...new Set(world.sent.map(({ startsAtMs }) => secondOf(startsAtMs)))], [60]);
+  assert.deepEqual(
+    world.sent.filter(({ endsAtMs, second }) => secondOf(endsAtMs) <= second),
+    [],
+  );
+}
+
+for (const rule of [RECORD, ALERT]) {
+  const kind = rule === RECORD ? "a recording rule" : "an alert";
+  // After 179, no write shows the end of the outage before the evaluation.
+  for (const end of [172, 179.5]) {
+    for (const tenant of ["t", "other"]) {
+      test(`${kind} waits after an outage until ${end} that only a group of ${tenant} has met`, async () => {
+        const { world } = await started([rule]);
+        await world.put([{ record: "s", expr: "up" }], { name: "fast", interval: "7s" }, tenant);
+        await world.until(121);
+        world.writeFault = UNAVAILABLE;
+        await world.until(end);
+        world.writeFault = undefined;
+        await assertRight(world, rule);
+      });
+    }
+  }
+
+  test(`${kind} waits after an outage of its tenant that only pushes have met`, async () => {
+    const { world, writeOutages } = await started([rule]);
+    for (let second = 121; second < 180; second += 5) {
+      await world.until(second);
+      writeOutages.onFailed("t", UNAVAILABLE);
+      writeOutages.onStored("other");
+    }
+    await assertRight(world, rule);
+  });
+
+  test(`${kind} waits after an outage of its source tenant`, async () => {
+    const { world, writeOutages } = await started([rule], { source_tenants: ["u"] });
+    for (let second = 121; second < 180; second += 5) {
+      await world.until(second);
+      writeOutages.onFailed("u", UNAVAILABLE);
+      writeOutages.onStored("other");
+    }
+    writeOutages.onStored("u");
+    await assertRight(world, rule);
+  });
+}
+
+test("an alert starts on time in an outage that another group has met", async () => {
+  const { world } = await started([{ alert: "B", expr: "down" }]);
+  world.scripts.set("down", (at) => (at >= 180 ? [sample({})] : []));
+  await world.put([{ record: "s", expr: "up" }], { name: "fast" });
+  await world.until(121);
+  world.writeFault = UNAVAILABLE;
+  await world.until(200);
+  assert.deepEqual(
+    world.sent.map(({ second }) => second),
+    [180],
+  );
+});
+
+test("a tenant whose writes go on failing delays another only once", async () => {
+  const { world } = await started([{ record: "r", expr: "up" }]);
+  world.unwritableTenants.add("other");
+  await world.put([{ record: "s", expr: "up" }], { name: "fast" }, "other");
+  for (const second of [180, 240, 300]) {
+    await world.until(second);
+    assert.deepEqual(world.samples("r").at(-1), [second, 1]);
+  }
+});
+
+/** The wait after these steps: seconds that pass, and the writes of one tenant. */
+async function waitAfter(...steps: readonly (number | "stored" | OpError)[]): Promise<number> {
+  const clock = new TestClock(0);
+  const outages = new WriteOutages(clock, 600_000);
+  for (const step of steps) {
+    if (typeof step === "number") await clock.advance(step * 1000);
+    else if (step === "stored") outages.onStored("t");
+    else outages.onFailed("t", step);
+  }
+  return outages.waitMs(["t"], clock.nowMs(), -Infinity) / 1000;
+}
+
+test("senders get a quarter of an outage of over 45 s, from its end", async () => {
+  assert.equal(await waitAfter("stored", UNAVAILABLE, 45, "stored"), 0);
+  assert.equal(await waitAfter("stored", UNAVAILABLE, 60, "stored", 5), 10);
+  assert.equal(await waitAfter("stored", UNAVAILABLE, 7200, UNAVAILABLE, "stored"), 600);
+  assert.equal(await waitAfter("stored", new OpError("tenant-deleted", ""), 60, "stored"), 0);
+});
+
+test("one failure among rare writes is not a long outage", async () => {
+  assert.equal(await waitAfter("stored", 3600, UNAVAILABLE, 3, "stored"), 12);
+  assert.equal(await waitAfter("stored", UNAVAILABLE, 3600, "stored"), 0);
+});
+
+test("a short outage counts if it begins in the wait, but occasional failures do not prolong that", async () => {
+  const outage = ["stored", UNAVAILABLE, 60, "stored", 1] as const;
+  assert.equal(await waitAfter(...outage, UNAVAILABLE, 39, "stored"), 10);
+  const rare = Array.from({ length: 20 }, () => [1, "stored", UNAVAILABLE, "stored"] as const);
+  assert.equal(await waitAfter(...outage, ...rare.flat()), 0);
+});
