@@ -68,6 +68,8 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
       { samples: lostSamples },
       "the write-ahead log has samples for unknown series; a segment is missing or was quarantined",
     );
+    // A quarantine has reported its loss already.
+    if (!hasGap) await onDataLoss?.();
   }
   const hasLostChunks = await dropMissingChunks(tenants, recovery);
   const hasLoss = hasGap || lostSamples > 0 || hasLostChunks;

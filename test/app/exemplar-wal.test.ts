@@ -12,7 +12,8 @@ const WAL = `${TSDB}/~exemplars`;
 const DAMAGE: Record<string, (disk: MemoryFileSystem) => Promise<unknown>> = {
   nothing: async () => {},
   "its directory": (disk) => disk.removeDirectory(WAL),
-  "its last segment": async (disk) => disk.remove(`${WAL}/${(await disk.list(WAL)).sort().at(-1)}`),
+  "its first segment": (disk) => disk.remove(`${WAL}/00000001`),
+  "its last segment": (disk) => disk.remove(`${WAL}/00000002`),
   "the whole TSDB directory": (disk) => disk.removeDirectory(TSDB),
 };
 
@@ -23,8 +24,12 @@ function varint(value: number): number[] {
 for (const [name, damage] of Object.entries(DAMAGE)) {
   test(`after deleting ${name}, exemplars are complete or warn, and samples are complete`, async () => {
     const [disk, clock] = [new MemoryFileSystem(), new TestClock()];
+    const { ingester } = defaultConfig();
+    // Otherwise the start is refused, as for any other corruption.
+    const onCorruption = name === "its first segment" ? "quarantine" : "fail";
+    const config = { ingester: { ...ingester, wal: { ...ingester.wal, onCorruption } } } as const;
     const run = async (use: (server: Parameters<typeof push>[0]) => Promise<void>) => {
-      const { app, server } = newApp({ disk, machine: { clock } });
+      const { app, server } = newApp({ disk, config, machine: { clock } });
       await during(clock, app.start());
       await during(clock, use(server));
       await during(clock, app.stop());

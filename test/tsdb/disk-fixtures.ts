@@ -6,6 +6,7 @@ import { MemoryLogger } from "../testkit/loggers.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 
+export const START_MARK = "~first-segment.tmp";
 export const WAL_DIRECTORY = "/data/wal";
 
 export function segmentPath(segment: number): string {

@@ -18,6 +18,7 @@ import type { WalMetrics } from "./metrics.ts";
 import type { WalOptions } from "./options.ts";
 import { Quarantine } from "./quarantine.ts";
 import { hasFrameAfter, readFrames } from "./segment-reader.ts";
+import { readStartMark, writeStartMark } from "./start-mark.ts";
 
 /** A place in the log: the first byte of a record. */
 export interface WalPosition {
@@ -131,8 +132,11 @@ export class Replay {
     await mustNotBeForeignLog(this.#deps.files, this.#options.directory);
     await this.#listSegments();
     await this.#readHeaders();
-    await this.#checkNumbers();
+    const mark = await readStartMark(this.#deps.files, this.#options.directory);
+    await this.#checkNumbers(mark);
     const end = await this.#readSegments();
+    // A mark beyond the end is that of a log that was removed.
+    if (mark === undefined || mark > end.segment) await this.#markStart(mark);
     const report: ReplayReport = {
       segments: this.#segments.length,
       records: this.#records,
@@ -206,10 +210,21 @@ export class Replay {
     this.#segments.pop();
   }
 
-  async #checkNumbers(): Promise<void> {
+  async #markStart(mark: number | undefined): Promise<void> {
+    const { files, logger } = this.#deps;
+    const known = [...this.#segments.map(({ number }) => number), ...this.#setAside];
+    const first = known.length === 0 ? 1 : minOf(known);
+    if (first === mark) return;
+    // A full disk must not stop queries.
+    await writeStartMark(files, this.#options.directory, first).catch((err: unknown) => {
+      logger.warn({ err }, "failed to record the first segment of the WAL");
+    });
+  }
+
+  async #checkNumbers(mark = Infinity): Promise<void> {
     const numbers = new Set(this.#segments.map((segment) => segment.number));
     const known = [...numbers, ...this.#setAside];
-    const first = this.#from.segment > 0 ? this.#from.segment : minOf(known);
+    const first = this.#from.segment > 0 ? this.#from.segment : Math.min(mark, minOf(known));
     const last = Math.max(maxOf(known), this.#from.segment);
     for (let number = first; number <= last; number++) {
       if (numbers.has(number)) continue;

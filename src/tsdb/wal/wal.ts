@@ -12,6 +12,7 @@ import {
   type ReplayReport,
   type WalPosition,
 } from "./replay.ts";
+import { writeStartMark } from "./start-mark.ts";
 import { WalWriter } from "./wal-writer.ts";
 
 export type {
@@ -126,9 +127,11 @@ export class Wal {
     const remover = new DataRemover(this.#deps);
     metrics.truncations.inc();
     try {
-      for (const name of await files.list(this.#options.directory)) {
-        const parsed = parseSegmentName(name);
-        if (parsed === undefined || parsed.segment >= before) continue;
+      const old = (await files.list(this.#options.directory)).filter(
+        (name) => (parseSegmentName(name)?.segment ?? Infinity) < before,
+      );
+      if (old.length > 0) await writeStartMark(files, this.#options.directory, before);
+      for (const name of old) {
         await remover.removeSegment(`${this.#options.directory}/${name}`, {
           reason: "checkpointed",
           checkpointSegment: segment,

@@ -8,6 +8,7 @@ import type { WalOptions } from "../../../src/tsdb/wal/options.ts";
 import {
   fromBytes,
   type SeenRecord,
+  START_MARK,
   segmentPath,
   toBytes,
   WAL_DIRECTORY,
@@ -200,7 +201,7 @@ test("a last segment that was cut short in its header never was: its number is u
     await file.close();
     const { texts, wal } = await machine.start();
     assert.deepEqual(texts, TEXTS);
-    assert.deepEqual(await machine.files.list(WAL_DIRECTORY), ["00000001"]);
+    assert.deepEqual(await machine.files.list(WAL_DIRECTORY), ["00000001", START_MARK]);
     assert.equal(wal.position().segment, 2);
   }
 });
@@ -386,7 +387,7 @@ test("quarantine of a missing segment, of a whole one, and of the last one", asy
 
 test("damage at a random place is reported, or is a torn end: never passed over", async () => {
   const { machine, records } = await manySegments();
-  const names = await machine.files.list(WAL_DIRECTORY);
+  const names = (await machine.files.list(WAL_DIRECTORY)).filter((name) => name !== START_MARK);
   const contents = await Promise.all(
     names.map(async (name) => await machine.files.readFile(`${WAL_DIRECTORY}/${name}`)),
   );

@@ -12,7 +12,7 @@ import type {
   MemoryFileSystem,
 } from "../../testkit/memory-file-system.ts";
 import { settle } from "../../testkit/test-clock.ts";
-import { segmentPath, toBytes, WAL_DIRECTORY, WalMachine } from "../disk-fixtures.ts";
+import { START_MARK, segmentPath, toBytes, WAL_DIRECTORY, WalMachine } from "../disk-fixtures.ts";
 
 const isBlocked = (error: unknown): boolean =>
   error instanceof OpError && error.code === "wal-blocked";
@@ -396,7 +396,11 @@ test("random failures of any kind: every acknowledged record is there, each once
       assert.deepEqual(texts, taken.slice(0, texts.length));
       assert.ok(texts.length >= kill.acknowledged, `${texts.length} of ${kill.acknowledged}`);
     }
-    assert.ok((await machine.files.list(WAL_DIRECTORY)).every((name) => !name.endsWith(".tmp")));
+    const names = await machine.files.list(WAL_DIRECTORY);
+    assert.deepEqual(
+      names.filter((name) => name.endsWith(".tmp")),
+      [START_MARK],
+    );
   };
   const modes = fc.constantFrom("interval" as const, "commit" as const);
   await fc.assert(fc.asyncProperty(fc.nat(), modes, run), { numRuns: 150 });

@@ -2,7 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OpError } from "../../../src/base/errors.ts";
 import { settle } from "../../testkit/test-clock.ts";
-import { fromHexdump, segmentPath, toBytes, WAL_DIRECTORY, WalMachine } from "../disk-fixtures.ts";
+import {
+  fromHexdump,
+  START_MARK,
+  segmentPath,
+  toBytes,
+  WAL_DIRECTORY,
+  WalMachine,
+} from "../disk-fixtures.ts";
 
 test("golden bytes of a segment", async () => {
   const machine = new WalMachine();
@@ -110,7 +117,8 @@ test("a full segment is followed by a new one, and each can be read alone", asyn
   for (const { sizeBytes } of await wal.segments()) assert.ok(sizeBytes <= 200);
   assert.deepEqual((await machine.start()).texts, texts);
   // Without the first ones the rest is still whole.
-  for (const name of names.slice(0, 4)) await machine.files.remove(`${WAL_DIRECTORY}/${name}`);
+  for (const name of [...names.slice(0, 4), START_MARK])
+    await machine.files.remove(`${WAL_DIRECTORY}/${name}`);
   const rest = (await machine.start()).texts;
   assert.ok(rest.length > 10 && rest.length < 50);
   assert.deepEqual(rest, texts.slice(-rest.length));
@@ -153,10 +161,10 @@ test("segments are cut by hand and deleted from the front", async () => {
   );
   await wal.append("t", 1, toBytes("new"));
   await wal.deleteSegmentsBefore(2);
-  assert.deepEqual(await machine.files.list(WAL_DIRECTORY), ["00000002"]);
+  assert.deepEqual(await machine.files.list(WAL_DIRECTORY), ["00000002", START_MARK]);
   // The segment that is being written stays, whatever is asked.
   await wal.deleteSegmentsBefore(99);
-  assert.deepEqual(await machine.files.list(WAL_DIRECTORY), ["00000002"]);
+  assert.deepEqual(await machine.files.list(WAL_DIRECTORY), ["00000002", START_MARK]);
   await wal.close();
   const next = await machine.start();
   assert.deepEqual(next.texts, ["new"]);
@@ -211,7 +219,7 @@ test("progress tells bytes and segments, and other work gets its turn between bl
   assert.ok(turns > 20);
 });
 
-test("an empty log replays to nothing and makes no file before the first append", async () => {
+test("an empty log replays to nothing and makes no segment before the first append", async () => {
   const machine = new WalMachine();
   const { wal, report } = await machine.start();
   assert.deepEqual(
@@ -219,7 +227,7 @@ test("an empty log replays to nothing and makes no file before the first append"
     { records: 0, segments: 0 },
   );
   await wal.close();
-  assert.deepEqual(await machine.files.list(WAL_DIRECTORY), []);
+  assert.deepEqual(await machine.files.list(WAL_DIRECTORY), [START_MARK]);
 });
 
 test("a closed log refuses appends", async () => {
