@@ -13,12 +13,14 @@ import {
   get,
   push,
   remoteRead,
+  restartOf,
   SERIES,
   samples,
   segments,
   TENANT,
   TIMEOUT_MS,
   three,
+  untilSafe,
   wipe,
 } from "./harness/completeness.ts";
 import { temporaryFolder } from "./harness/folder.ts";
@@ -33,20 +35,6 @@ async function assertExemplars({ muninn }: ClusterNode, count: number): Promise<
   const metadata = await get<object>(muninn, "metadata");
   assert.deepEqual([exemplars.data.length, exemplars.warning], [count, ""]);
   assert.deepEqual([Object.keys(metadata.data).length, metadata.warning], [count, ""]);
-}
-
-async function restartOf({ muninn }: ClusterNode): Promise<{ verdict: string; reasons: string[] }> {
-  const headers = { accept: "application/json" };
-  const { body } = await muninn.request("/ingester/ring", { headers });
-  return (JSON.parse(body) as { restart: { verdict: string; reasons: string[] } }).restart;
-}
-
-async function untilSafe(nodes: readonly ClusterNode[]): Promise<void> {
-  for (const node of nodes) {
-    await pollUntil(`a safe restart at ${node.name}`, TIMEOUT_MS, async () =>
-      (await restartOf(node)).verdict === "safe" ? true : undefined,
-    );
-  }
 }
 
 test("corrupt WALs and lost disks", async (t) => {

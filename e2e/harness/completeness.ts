@@ -107,3 +107,19 @@ export async function flipByte(disk: { dataDirectory: string }): Promise<void> {
 export function wipe({ dataDirectory }: { dataDirectory: string }): Promise<void> {
   return rm(dataDirectory, { recursive: true });
 }
+
+export async function restartOf({
+  muninn,
+}: ClusterNode): Promise<{ verdict: string; reasons: string[] }> {
+  const headers = { accept: "application/json" };
+  const { body } = await muninn.request("/ingester/ring", { headers });
+  return (JSON.parse(body) as { restart: { verdict: string; reasons: string[] } }).restart;
+}
+
+export async function untilSafe(nodes: readonly ClusterNode[]): Promise<void> {
+  for (const node of nodes) {
+    await pollUntil(`a safe restart at ${node.name}`, TIMEOUT_MS, async () =>
+      (await restartOf(node)).verdict === "safe" ? true : undefined,
+    );
+  }
+}

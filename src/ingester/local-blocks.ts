@@ -3,7 +3,7 @@
  *
  *     ULID.tmp-for-creation/   being written, or written and not in the log yet
  *     ULID/                    the log says that the head is without its samples
- *     ULID.damaged/            was found unreadable by a start, and is left to the operator
+ *     ULID.damaged/            was found unreadable, and is left to the operator
  *
  * So after a crash a sample is in the head or in a block, and in both only if the log is damaged (src/ingester/block-cutter.ts).
  */
@@ -200,26 +200,65 @@ export class LocalBlocks {
 
   /** One block that cannot be read must not keep the others, and the head, from starting. */
   async #adopt(ulid: string): Promise<void> {
-    const directory = this.directory(ulid);
     try {
       await this.#open(ulid);
     } catch (err) {
       const lacksFile = (err as { code?: unknown }).code === "ENOENT";
       if (!(err instanceof CorruptionError || lacksFile)) throw err;
-      // An earlier copy may have the parts that this one lacks.
-      const movedTo = (await this.#exists(directory + DAMAGED)) ? undefined : directory + DAMAGED;
-      const deps = { files: this.#files, logger: this.#logger };
-      const isUploaded = (await readShipped(this.#directory, deps)).has(ulid);
-      this.#logger.error(
-        { err, movedTo },
-        isUploaded
-          ? "a local block is corrupt: queries skip it; it was uploaded, so the bucket has its samples"
-          : "a local block is corrupt: queries skip it and it is not uploaded; other replicas have its samples",
-      );
-      await this.#onDataLoss?.(isUploaded);
-      await this.#inventory.forgetLost(this.#tenant, ulid);
-      if (movedTo !== undefined) await this.#files.rename(directory, movedTo);
-      this.#hasDamaged = true;
+      await this.#setAside(ulid, err, await this.#isUploaded(ulid));
+    }
+  }
+
+  async #isUploaded(ulid: string): Promise<boolean> {
+    const deps = { files: this.#files, logger: this.#logger };
+    return (await readShipped(this.#directory, deps)).has(ulid);
+  }
+
+  async #setAside(ulid: string, err: unknown, isUploaded: boolean): Promise<void> {
+    const directory = this.directory(ulid);
+    // An earlier copy may have the parts that this one lacks.
+    const movedTo = (await this.#exists(directory + DAMAGED)) ? undefined : directory + DAMAGED;
+    this.#logger.error(
+      { err, movedTo },
+      isUploaded
+        ? "a local block is corrupt: queries skip it; it was uploaded, so the bucket has its samples"
+        : "a local block is corrupt: queries skip it and it is not uploaded; other replicas have its samples",
+    );
+    await this.#onDataLoss?.(isUploaded);
+    this.#hasDamaged = true;
+    await this.#release(this.#held.find((held) => held.ulid === ulid));
+    await this.#inventory.forgetLost(this.#tenant, ulid);
+    if (movedTo !== undefined) await this.#files.rename(directory, movedTo);
+  }
+
+  /** Queries stop finding it, and it closes after its last reader. */
+  async #release(held: Held | undefined): Promise<void> {
+    if (held === undefined) return;
+    this.#held = this.#held.filter((other) => other !== held);
+    this.#onRemoval?.(held.block.meta);
+    held.isRemoved = true;
+    if (held.readers === 0) await held.close();
+  }
+
+  /** A block that a read finds corrupt is set aside, but not before its upload: its other series may have no second copy. */
+  async #read<Answer>(held: Held, read: (block: Block) => Promise<Answer>): Promise<Answer> {
+    const { ulid, block } = held;
+    held.readers++;
+    try {
+      return await read(block);
+    } catch (err) {
+      // A reader may also decode what a peer has sent.
+      const file = err instanceof CorruptionError ? String(err.data["file"]) : "";
+      if (file.startsWith(`${this.directory(ulid)}/`)) {
+        await this.#changes.run(async () => {
+          if (this.has(ulid) && (await this.#isUploaded(ulid)))
+            await this.#setAside(ulid, err, true);
+        });
+      }
+      throw err;
+    } finally {
+      held.readers--;
+      if (held.isRemoved && held.readers === 0) await held.close();
     }
   }
 
@@ -233,12 +272,7 @@ export class LocalBlocks {
    */
   async read<Answer>(range: TimeRange, read: (block: Block) => Promise<Answer>): Promise<Answer[]> {
     const overlapping = this.#held.filter(({ block }) => overlap(block.meta, range));
-    for (const held of overlapping) held.readers++;
-    const answers = await Promise.allSettled(overlapping.map(({ block }) => read(block)));
-    for (const held of overlapping) {
-      held.readers--;
-      if (held.isRemoved && held.readers === 0) await held.close();
-    }
+    const answers = await Promise.allSettled(overlapping.map((held) => this.#read(held, read)));
     return answers.map((answer) => {
       if (answer.status === "rejected") throw answer.reason;
       return answer.value;
@@ -251,14 +285,7 @@ export class LocalBlocks {
     read: (block: Block) => Promise<Answer>,
   ): Promise<Answer | undefined> {
     const held = this.#held.find((other) => other.ulid === ulid);
-    if (held === undefined) return undefined;
-    held.readers++;
-    try {
-      return await read(held.block);
-    } finally {
-      held.readers--;
-      if (held.isRemoved && held.readers === 0) await held.close();
-    }
+    return held && (await this.#read(held, read));
   }
 
   /** Durable, and applied to queries, when it resolves. */
@@ -291,9 +318,7 @@ export class LocalBlocks {
       });
     }
     await this.#open(ulid);
-    this.#onRemoval?.(held.block.meta);
-    held.isRemoved = true;
-    if (held.readers === 0) await held.close();
+    await this.#release(held);
   }
 
   drop(ulid: string, why: BlockRemoval): Promise<void> {
@@ -306,10 +331,7 @@ export class LocalBlocks {
     // First, or the next start would publish and upload a copy under the temporary name.
     await this.discard(ulid);
     await this.#inventory.forget(this.#tenant, [held.block.meta], "expired");
-    this.#held = this.#held.filter((other) => other !== held);
-    this.#onRemoval?.(held.block.meta);
-    held.isRemoved = true;
-    if (held.readers === 0) await held.close();
+    await this.#release(held);
     await this.#remover.removeBlock(this.#tenant, this.directory(ulid), ulid, why);
   }
 

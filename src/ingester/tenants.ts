@@ -284,7 +284,13 @@ export class Tenants {
     const chunkFiles = await HeadChunkFiles.open(
       `${directory}/${HEAD_CHUNKS_DIRECTORY}`,
       headChunkOptions(this.#options.headChunkWriteBufferBytes),
-      { files, clock, logger: logger.child({ user: name }), metrics: chunkMetrics },
+      {
+        files,
+        clock,
+        logger: logger.child({ user: name }),
+        metrics: chunkMetrics,
+        onDataLoss: this.#deps.onDataLoss,
+      },
       this.walPairing.lastChunkFile,
     );
     const head = this.#allocateHead(chunkFiles, this.#walIds.get(name));

@@ -17,12 +17,13 @@ const CHECKSUM_BYTES = 4;
 const JOINED_GAP_BYTES = 24;
 const ALL_ONES = 0xffff_ffff;
 
-/** Record i is bytes[begins[i] .. ends[i]]: its content, then the CRC-32C of that, big-endian. */
+/** Record i is bytes[begins[i] .. ends[i]]: its content, then the CRC-32C of that, by default big-endian. */
 export interface Records {
   readonly bytes: Uint8Array;
   readonly begins: Uint32Array;
   readonly ends: Uint32Array;
   readonly count: number;
+  readonly isLittleEndian?: boolean;
 }
 
 class Crc32cKernel {
@@ -48,7 +49,7 @@ class Crc32cKernel {
    * Long inputs cost a fifth per byte, so the records are checked as one. With its first four bytes inverted, and its CRC inverted and
    * little-endian, an intact record is a multiple of the polynomial. So is a row of such records with zeros between them.
    */
-  areIntact({ bytes, begins, ends, count }: Records): boolean {
+  areIntact({ bytes, begins, ends, count, isLittleEndian = false }: Records): boolean {
     this.#owner = 0;
     let filled = 0;
     for (let from = 0, to = 1; from < count; from = to++) {
@@ -60,7 +61,7 @@ class Crc32cKernel {
       }
       // The scratch block is free now, which this needs.
       if (end - begin > SCRATCH_BYTES) {
-        if (!isIntact(bytes, begin, end)) return false;
+        if (!isIntact(bytes, begin, end, isLittleEndian)) return false;
         continue;
       }
       for (; to < count; end = ends[to++] as number) {
@@ -72,17 +73,21 @@ class Crc32cKernel {
       const shift = filled - begin;
       for (let i = from; i < to; i++) {
         const recordEnd = (ends[i] as number) + shift;
-        this.#makeMultiple(filled, (begins[i] as number) + shift, recordEnd);
+        this.#makeMultiple(filled, (begins[i] as number) + shift, recordEnd, isLittleEndian);
         filled = recordEnd;
       }
     }
     return this.#isMultiple(filled);
   }
 
-  #makeMultiple(gapBegin: number, begin: number, end: number): void {
+  #makeMultiple(gapBegin: number, begin: number, end: number, isLittleEndian: boolean): void {
     const words = this.#words;
     for (let at = gapBegin; at < begin; at++) words.setUint8(at, 0);
-    words.setInt32(end - CHECKSUM_BYTES, ~words.getInt32(end - CHECKSUM_BYTES), true);
+    words.setInt32(
+      end - CHECKSUM_BYTES,
+      ~words.getInt32(end - CHECKSUM_BYTES, isLittleEndian),
+      true,
+    );
     words.setInt32(begin, ~words.getInt32(begin, true), true);
   }
 
@@ -131,21 +136,31 @@ export function crc32c(bytes: Uint8Array, seed = 0): number {
 }
 
 /**
- * The index of the first record whose checksum is wrong, or -1. Damage to one record is found exactly when its own checksum shows it;
+ * The indices of the records whose checksum is wrong. Damage to one record is found exactly when its own checksum shows it;
  * damage to several is missed once in 2^32 times, as with one checksum over all.
  */
-export function firstDamaged(records: Records): number {
+export function damagedRecords(records: Records): number[] {
   kernel ??= new Crc32cKernel();
-  if (kernel.areIntact(records)) return -1;
-  const { bytes, begins, ends, count } = records;
+  if (kernel.areIntact(records)) return [];
+  const { bytes, begins, ends, count, isLittleEndian = false } = records;
+  const damaged: number[] = [];
   for (let i = 0; i < count; i++) {
-    if (!isIntact(bytes, begins[i] as number, ends[i] as number)) return i;
+    if (!isIntact(bytes, begins[i] as number, ends[i] as number, isLittleEndian)) damaged.push(i);
   }
+  if (damaged.length > 0) return damaged;
   throw new BugError("records that fail their checksums together pass them one by one");
 }
 
-function isIntact(bytes: Uint8Array, begin: number, end: number): boolean {
-  const stored = new DataView(bytes.buffer, bytes.byteOffset).getUint32(end - CHECKSUM_BYTES);
+/** -1: none. */
+export function firstDamaged(records: Records): number {
+  return damagedRecords(records)[0] ?? -1;
+}
+
+function isIntact(bytes: Uint8Array, begin: number, end: number, isLittleEndian: boolean): boolean {
+  const stored = new DataView(bytes.buffer, bytes.byteOffset).getUint32(
+    end - CHECKSUM_BYTES,
+    isLittleEndian,
+  );
   return crc32c(bytes.subarray(begin, end - CHECKSUM_BYTES)) === stored;
 }
 

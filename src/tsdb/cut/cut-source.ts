@@ -7,7 +7,7 @@ import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { BlockDigest } from "../block/block-digest.ts";
 import { ChunkMerger } from "../block/merge-chunks.ts";
 import type { SeriesSource } from "../block/series-source.ts";
-import { FRAME_HEADER_BYTES, FRAME_TRAILER_BYTES, readFrameHeader } from "../head-chunks/format.ts";
+import { FRAME_HEADER_BYTES, readFrameHeader } from "../head-chunks/format.ts";
 import { type RangeSource, readRanges } from "../head-chunks/range-reader.ts";
 import { countSamples } from "./count-samples.ts";
 import type { CutLabels } from "./cut-labels.ts";
@@ -252,12 +252,8 @@ export class CutFiles {
     readonly offsets: Uint32Array;
     readonly lengths: Uint32Array;
   }): Promise<{ readonly data: Uint8Array; readonly starts: Uint32Array }> {
-    const ranges = {
-      files: data.files,
-      offsets: data.offsets.map((offset) => offset - FRAME_HEADER_BYTES),
-      lengths: data.lengths.map((length) => FRAME_HEADER_BYTES + length + FRAME_TRAILER_BYTES),
-    };
-    return await readRanges(ranges, this.#source, 0, undefined);
+    const read = await readRanges({ ...data, withFrames: true }, this.#source, 0, undefined);
+    return { data: read.data, starts: read.starts.map((start) => start - FRAME_HEADER_BYTES) };
   }
 }
 

@@ -7,6 +7,7 @@ import type { Logger } from "../../base/logger.ts";
 import type { Share } from "../../base/work.ts";
 import { DataRemover } from "../data-remover.ts";
 import { PendingBytes } from "../wal/pending-bytes.ts";
+import { CorruptChunks } from "./corrupt-chunks.ts";
 import {
   encodeFileHeader,
   FILE_HEADER_BYTES,
@@ -30,6 +31,8 @@ export interface HeadChunkDependencies {
   readonly files: FileSystem;
   readonly logger: Logger;
   readonly metrics: HeadChunkMetrics;
+  /** Awaited before reads leave out a corrupt chunk. */
+  readonly onDataLoss?: (() => Promise<void>) | undefined;
 }
 
 export interface HeadChunkFile {
@@ -67,6 +70,7 @@ export class HeadChunkFiles {
   readonly #pending = new PendingBytes({ blockBytes: BLOCK_BYTES, spareBlocksMax: 0 });
   readonly #known = new Map<number, KnownFile>();
   readonly #source: RangeSource;
+  readonly #corrupt: CorruptChunks;
 
   /** The append side. */
   #file: number;
@@ -99,6 +103,13 @@ export class HeadChunkFiles {
     this.#file = Math.max(lastUsedFile, maxOf(known.keys())) + 1;
     this.firstNewFile = this.#file;
     this.#current = this.#newFile();
+    this.#corrupt = new CorruptChunks(
+      (file) => this.path(file),
+      async (err) => {
+        deps.logger.error({ err }, "a head chunk is corrupt; only other replicas have its samples");
+        await deps.onDataLoss?.();
+      },
+    );
     this.#source = {
       writtenBytes: (file) => this.#mustKnow(file).writtenBytes,
       allPending: (file) => {
@@ -192,7 +203,7 @@ export class HeadChunkFiles {
 
   /**
    * The bytes of many ranges, from disk and from memory, with `tailBytes` of room behind them for the caller's own.
-   * Checksums are not verified: see `verify`.
+   * Checksums are not verified: see `readChunks`.
    */
   async readRanges(ranges: ByteRanges, tailBytes = 0, share?: Share): Promise<RangeBytes> {
     const { metrics } = this.#deps;
@@ -200,6 +211,16 @@ export class HeadChunkFiles {
     metrics.reads.inc(reads);
     metrics.readBytes.inc(bytes);
     return read;
+  }
+
+  /** `readRanges` for the data of chunks. `corrupt`: the indices of those that must be left out. */
+  async readChunks(
+    chunks: ByteRanges,
+    tailBytes: number,
+    share: Share | undefined,
+  ): Promise<RangeBytes & { readonly corrupt: readonly number[] }> {
+    const read = await this.readRanges({ ...chunks, withFrames: true }, tailBytes, share);
+    return { ...read, corrupt: await this.#corrupt.check(chunks, read, share) };
   }
 
   /** All that was appended before the call is written (not synced); throws "head-chunks-blocked" if it cannot be. */
@@ -237,6 +258,7 @@ export class HeadChunkFiles {
     assert(this.canDelete(file), "only files that are written to their end go");
     this.#known.delete(file);
     this.#unsynced.delete(file);
+    this.#corrupt.forget(file);
     await new DataRemover(this.#deps).removeHeadChunks(this.path(file));
   }
 

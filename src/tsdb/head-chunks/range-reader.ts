@@ -6,6 +6,7 @@ import type { FileHandle } from "../../base/file-system.ts";
 import { freeBytes } from "../../base/free-bytes.ts";
 import { copyText } from "../../base/text-column.ts";
 import { finish, inSteps, type Share, type Work } from "../../base/work.ts";
+import { FRAME_HEADER_BYTES, FRAME_TRAILER_BYTES } from "./format.ts";
 import { type PlannedRead, ReadPlan } from "./read-plan.ts";
 
 /** In place of a file number, which begin at 1: the range lies in the tail, which the caller fills. */
@@ -16,6 +17,8 @@ export interface ByteRanges {
   readonly files: Uint32Array;
   readonly offsets: Uint32Array;
   readonly lengths: Uint32Array;
+  /** The ranges are the data of chunks. Each is read with its frame, which then lies around it. */
+  readonly withFrames?: boolean;
 }
 
 /** Range i is data[starts[i] .. starts[i] + lengths[i]]; the last `tailBytes` are zero, others mean nothing. */
@@ -86,6 +89,9 @@ class RangeReading {
   readonly #plans = new Map<number, FilePlan>();
   readonly #reads: Read[] = [];
   readonly #tailBytes: number;
+  /** What is read before each range of a file, and in all beyond its length. */
+  readonly #beforeBytes: number;
+  readonly #extraBytes: number;
   #pendingBytes = 0;
   #data: Uint8Array = new Uint8Array(0);
 
@@ -93,6 +99,8 @@ class RangeReading {
     this.#ranges = ranges;
     this.#source = source;
     this.#tailBytes = tailBytes;
+    this.#beforeBytes = ranges.withFrames ? FRAME_HEADER_BYTES : 0;
+    this.#extraBytes = ranges.withFrames ? FRAME_HEADER_BYTES + FRAME_TRAILER_BYTES : 0;
     this.#count = ranges.files.length;
     assert(
       ranges.offsets.length === this.#count && ranges.lengths.length === this.#count,
@@ -131,11 +139,12 @@ class RangeReading {
 
   #planRanges(from: number, to: number): void {
     const { files, offsets, lengths } = this.#ranges;
+    const [beforeBytes, extraBytes] = [this.#beforeBytes, this.#extraBytes];
     let filePlan: FilePlan | undefined;
     for (let index = from; index < to; index++) {
       const file = files[index] as number;
-      const offset = offsets[index] as number;
-      const length = lengths[index] as number;
+      const offset = (offsets[index] as number) - beforeBytes;
+      const length = (lengths[index] as number) + extraBytes;
       if (file === IN_TAIL) continue;
       if (filePlan === undefined || filePlan.file !== file) filePlan = this.#planOf(file);
       if (offset >= filePlan.writtenBytes) {
@@ -183,15 +192,16 @@ class RangeReading {
     placed: { usedBytes: Uint32Array; pendingBytes: number; rangesOfSparse: number[][] },
   ): void {
     const { files, offsets, lengths } = this.#ranges;
+    const [beforeBytes, extraBytes] = [this.#beforeBytes, this.#extraBytes];
     const used = placed.usedBytes;
     const tailAt = this.#data.length - this.#tailBytes;
     let filePlan: FilePlan | undefined;
     for (let index = from; index < to; index++) {
       const file = files[index] as number;
-      const offset = offsets[index] as number;
-      const length = lengths[index] as number;
+      const offset = (offsets[index] as number) - beforeBytes;
+      const length = (lengths[index] as number) + extraBytes;
       if (file === IN_TAIL) {
-        this.#starts[index] = tailAt + offset;
+        this.#starts[index] = tailAt + (offsets[index] as number);
         continue;
       }
       if (filePlan === undefined || filePlan.file !== file) filePlan = this.#planOf(file);
@@ -200,16 +210,17 @@ class RangeReading {
         if (filePlan.pending === undefined)
           this.#source.copyPending(file, offset, length, this.#data, at);
         else copyText(filePlan.pending, offset - filePlan.writtenBytes, length, this.#data, at);
-        this.#starts[index] = at;
+        this.#starts[index] = at + beforeBytes;
         placed.pendingBytes += length;
         continue;
       }
       const readIndex = filePlan.firstRead + filePlan.plan.readOf(offset);
       const read = this.#reads[readIndex] as Read;
-      if (read.isDense) this.#starts[index] = read.start + offset - read.planned.begin;
+      if (read.isDense)
+        this.#starts[index] = read.start + offset - read.planned.begin + beforeBytes;
       else {
         const usedBytes = used[readIndex] as number;
-        this.#starts[index] = read.start + usedBytes;
+        this.#starts[index] = read.start + usedBytes + beforeBytes;
         used[readIndex] = usedBytes + length;
         placed.rangesOfSparse[readIndex]?.push(index);
       }
@@ -257,9 +268,13 @@ class RangeReading {
     const bytes = scratch.subarray(0, read.planned.end - read.planned.begin);
     await this.#readExactly(handle, read, bytes);
     for (const index of ranges) {
-      const begin = (this.#ranges.offsets[index] as number) - read.planned.begin;
-      const end = begin + (this.#ranges.lengths[index] as number);
-      this.#data.set(bytes.subarray(begin, end), this.#starts[index]);
+      const begin =
+        (this.#ranges.offsets[index] as number) - this.#beforeBytes - read.planned.begin;
+      const end = begin + (this.#ranges.lengths[index] as number) + this.#extraBytes;
+      this.#data.set(
+        bytes.subarray(begin, end),
+        (this.#starts[index] as number) - this.#beforeBytes,
+      );
     }
   }
 

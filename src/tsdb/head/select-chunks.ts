@@ -86,10 +86,29 @@ async function withClosedChunks(
   if (!hasClosedChunks) return set;
   const { chunkByteOffsets: offsets, chunkByteLengths: lengths, data: tail } = set;
   const ranges = { files: chunkFiles, offsets, lengths };
-  const { data, starts } = await files.readRanges(ranges, tail.length, share);
+  const { data, starts, corrupt } = await files.readChunks(ranges, tail.length, share);
   await perform(copyBytes(tail, data, data.length - tail.length), share);
   freeBytes([chunkFiles, offsets, tail]);
-  return { ...set, chunkByteOffsets: starts, data };
+  const whole = { ...set, chunkByteOffsets: starts, data };
+  return corrupt.length === 0 ? whole : leaveOutChunks(whole, new Set(corrupt));
+}
+
+/** A series keeps its place, even without chunks. */
+function leaveOutChunks(set: EncodedSeriesSet, chunks: ReadonlySet<number>): EncodedSeriesSet {
+  const isKept = (_: number, chunk: number): boolean => !chunks.has(chunk);
+  let [chunk, kept] = [0, 0];
+  return {
+    ...set,
+    chunkOffsets: set.chunkOffsets.map((end) => {
+      for (; chunk < end; chunk++) if (!chunks.has(chunk)) kept++;
+      return kept;
+    }),
+    chunkMinTimesMs: set.chunkMinTimesMs.filter(isKept),
+    chunkMaxTimesMs: set.chunkMaxTimesMs.filter(isKept),
+    chunkEncodings: set.chunkEncodings.filter(isKept),
+    chunkByteOffsets: set.chunkByteOffsets.filter(isKept),
+    chunkByteLengths: set.chunkByteLengths.filter(isKept),
+  };
 }
 
 export function limitError(failure: CollectFailure, limits: SelectRequest["limits"]): OpError {

@@ -1,0 +1,85 @@
+/** Bytes that change on disk while the ingester runs. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { MemoryBucket } from "../testkit/memory-bucket.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+import { IngesterFixture } from "./ingester-fixture.ts";
+
+const NOW_MS = 1_700_000_000_000;
+const HEAD_FILE = "/data/tsdb/t/chunks_head/000001";
+
+/** The series `m` and `n` have four closed chunks each, on disk. */
+async function started(more: object = {}) {
+  const losses: boolean[] = [];
+  const deps = { onDataLoss: async (isUploaded = false) => void losses.push(isUploaded), ...more };
+  const clock = new TestClock(NOW_MS);
+  const bucket = new MemoryBucket();
+  const fixture = await IngesterFixture.start({ clock, bucket, deps });
+  const samples = Array.from({ length: 600 }, (_, i): [number, number] => [
+    NOW_MS - 600_000 + i * 1000,
+    i,
+  ]);
+  for (const name of ["m", "n"]) await fixture.push("t", [{ labels: { __name__: name }, samples }]);
+  const tenant = must(fixture.ingester.localData.tenants.getLive("t"), "it has samples");
+  await tenant.head.files.flush();
+  return { fixture, tenant, losses, before: await fixture.read("t") };
+}
+
+for (const [part, offset] of Object.entries({ header: 16 + 4, data: 16 + 24 + 3 })) {
+  test(`a head chunk with a corrupt ${part} fails one read, is a loss, and is then left out`, async () => {
+    const { fixture, losses, before } = await started();
+    fixture.files.corrupt(HEAD_FILE, offset, 1);
+    await assert.rejects(fixture.read("t"), /000001 at byte 40: the checksum of a head chunk/);
+    for (let read = 0; read < 2; read++) {
+      assert.deepEqual(await fixture.read("t"), {
+        ...before,
+        "__name__=m": before["__name__=m"]?.slice(120),
+      });
+    }
+    assert.deepEqual(losses, [false]);
+    const { sizeBytes } = await fixture.files.stat(HEAD_FILE);
+    fixture.files.corrupt(HEAD_FILE, sizeBytes - 1, 1);
+    await assert.rejects(fixture.read("t"), /the checksum of a head chunk/);
+    assert.equal((await fixture.read("t"))["__name__=n"]?.length, 480);
+    assert.deepEqual(losses, [false, false]);
+  });
+}
+
+test("the scan that serves repair does not return a corrupt head chunk", async () => {
+  const { fixture, tenant, losses } = await started();
+  fixture.files.corrupt(HEAD_FILE, 16 + 24 + 3, 1);
+  const all = { minTimeMs: 0, maxTimeMs: NOW_MS };
+  const scan = () => tenant.head.scan.select(Uint32Array.of(0, 1), all);
+  await assert.rejects(scan(), /the checksum of a head chunk/);
+  assert.deepEqual([...(await scan()).chunkOffsets], [0, 4, 9]);
+  assert.deepEqual(losses, [false]);
+});
+
+test("a head chunk is not left out before its loss is recorded", async () => {
+  const deps = { onDataLoss: () => Promise.reject(new Error("the disk is full")) };
+  const { fixture } = await started(deps);
+  fixture.files.corrupt(HEAD_FILE, 16 + 24 + 3, 1);
+  for (let read = 0; read < 2; read++) await assert.rejects(fixture.read("t"), /the disk is full/);
+});
+
+test("a local block that a read finds corrupt is set aside once it is uploaded", async () => {
+  const { fixture, tenant, losses } = await started();
+  await fixture.flush();
+  const { ulid } = must(tenant.blocks.metas[0], "the head was cut");
+  const folder = `/data/tsdb/t/${ulid}`;
+  fixture.files.corrupt(`${folder}/chunks/000001`, 20, 1);
+  const shipped = await fixture.files.readFile("/data/tsdb/t/thanos.shipper.json");
+  await fixture.files.remove("/data/tsdb/t/thanos.shipper.json");
+  for (let read = 0; read < 2; read++) await assert.rejects(fixture.read("t"), /checksum/);
+  assert.deepEqual(losses, []);
+  await fixture.files.writeFileAtomic("/data/tsdb/t/thanos.shipper.json", shipped);
+  const reads = await Promise.allSettled([fixture.read("t"), fixture.read("t")]);
+  assert.deepEqual(
+    reads.map(({ status }) => status),
+    ["rejected", "rejected"],
+  );
+  assert.deepEqual(losses, [true]);
+  assert.deepEqual(await fixture.read("t"), {});
+  assert.equal((await fixture.files.stat(`${folder}.damaged`)).isDirectory, true);
+});
