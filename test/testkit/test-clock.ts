@@ -35,7 +35,9 @@ export class TestClock implements Clock {
   }
 
   after(delayMs: number, run: () => void): Timer {
-    const due: Due = { atMs: this.#nowMs + Math.max(delayMs, 0), order: this.#order++, run };
+    // A smaller delay would be lost in rounding, and a loop that sleeps until a time would never reach it.
+    const waitMs = delayMs > 0 ? Math.max(delayMs, 0.001) : 0;
+    const due: Due = { atMs: this.#nowMs + waitMs, order: this.#order++, run };
     this.#push(due);
     return {
       cancel: () => {
