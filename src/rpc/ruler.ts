@@ -40,6 +40,8 @@ export interface RuleProgress {
   readonly pauseMs: number;
   /** Storage has been failing it for longer than a reader would wait. */
   readonly isStuck: boolean;
+  /** A failure, a wait or a takeover has held it up, and it has not caught up since. Being slow does not count. */
+  readonly isDelayed: boolean;
 }
 
 /** The configuration API without HTTP. Refusals are OpErrors. */

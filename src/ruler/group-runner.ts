@@ -92,11 +92,11 @@ export class GroupRunner {
     this.evaluator = new GroupEvaluator(plan, {
       ...deps,
       options,
-      senderWaitMs: (timeMs) =>
-        Math.max(
-          deps.senders.waitMs(timeMs, this.#createdMs),
-          deps.writeOutages.waitMs(tenantsReadBy(this.evaluator.plan), timeMs, this.#foundMs),
-        ),
+      senderWait: (timeMs) => {
+        const wait = deps.writeOutages.waitOf(tenantsReadBy(this.#plan), timeMs, this.#foundMs);
+        const waitMs = Math.max(wait.waitMs, deps.senders.waitMs(timeMs, this.#createdMs));
+        return { ...wait, waitMs };
+      },
       mayBeUnwritable: () => deps.writeOutages.isOut(plan.stored.tenant),
       onRule: (state, failure) => this.#report.onRule(state, failure),
       onBehind: (timeMs, how) => this.#report.onBehind(timeMs, how, this.#plan.intervalMs),

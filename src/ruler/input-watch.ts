@@ -4,6 +4,7 @@ import type { GroupProgress, RuleProgress } from "../rpc/ruler.ts";
 import { OTHER_GROUP_POLL_MS } from "./eval/backlog.ts";
 import { BRIDGED_MS, LOOKBACK_MS } from "./eval/gaps.ts";
 import {
+  type Input,
   type InputRules,
   namesReadBy,
   namesWrittenBy,
@@ -41,8 +42,8 @@ interface Source {
   readonly names: ReadonlySet<string>;
   /** One for each rule. */
   readonly ruleNames: readonly string[];
-  /** How far they may be behind before the reader's selectors find too few of their samples. */
-  readonly spareMs: number;
+  /** The reader's shortest range over them. */
+  readonly rangeMs: number;
 }
 
 interface Index {
@@ -57,6 +58,9 @@ interface Report {
   atMs: number;
   /** The same, whether or not a call is under way. */
   answeredAtMs: number;
+  /** When that call began, on the wall clock. */
+  askedMs: number;
+  hasFailed: boolean;
 }
 
 interface Takeover {
@@ -102,24 +106,26 @@ export class InputWatch {
     reader: Rule,
     plan: GroupPlan,
     { timeMs, isLate }: { readonly timeMs: number; readonly isLate: boolean },
-  ): RuleProgress[] {
+  ): Input[] {
     const { clock } = this.#deps;
     return tenantsReadBy(plan).flatMap((tenant) =>
       this.#sourcesAt(reader, plan, tenant, timeMs).flatMap((one) => {
-        const { plan: source, owner, names, spareMs } = one;
+        const { plan: source, owner, names, rangeMs } = one;
         const peer = owner === this.#id ? undefined : owner;
         // The reader meets a sample this much later than it is written.
         const lagMs = plan.offsetMs - source.offsetMs;
-        // On time, any samples will do that the selectors still find.
-        const slackMs = isLate
-          ? 0
-          : Math.max(0, Math.min(BRIDGED_MS, spareMs + Math.min(0, lagMs)));
-        // It finds none of an input that has had no result since a gap.
-        const slackOf = ({ owedMs, missedMs }: RuleProgress): number =>
-          missedMs > 0 && missedMs + source.intervalMs >= owedMs ? 0 : slackMs;
-        const unknown = { owedMs: 0, missedMs: 0, pauseMs: 0, isStuck: false };
-        const answeredAtMs =
-          peer === undefined ? Infinity : this.#reportOf(peer, tenant).answeredAtMs;
+        const report = peer === undefined ? undefined : this.#reportOf(peer, tenant);
+        const isCurrent = report === undefined || (report.askedMs >= timeMs && !report.hasFailed);
+        const slackOf = ({ owedMs, missedMs, isDelayed }: RuleProgress): number => {
+          // It finds no sample of an input that has had no result since a gap.
+          if (isLate || (missedMs > 0 && missedMs + source.intervalMs >= owedMs)) return 0;
+          // A rate needs two samples. An input that is merely slow would delay every evaluation.
+          const reachMs = isDelayed || !isCurrent ? rangeMs - source.intervalMs : Infinity;
+          const spareMs = Math.min(LOOKBACK_MS, reachMs) - source.intervalMs + Math.min(0, lagMs);
+          return Math.max(0, Math.min(BRIDGED_MS, spareMs));
+        };
+        const unknown = { owedMs: 0, missedMs: 0, pauseMs: 0, isStuck: false, isDelayed: true };
+        const answeredAtMs = report?.answeredAtMs ?? Infinity;
         const isOutdated = isLate && clock.monotonicMs() - answeredAtMs > STUCK_FRESH_MS;
         const inputs = (
           this.#progressOf(source, peer, names) ??
@@ -127,6 +133,7 @@ export class InputWatch {
         ).map((input) => ({
           ...input,
           isStuck: input.isStuck && !isOutdated,
+          isUnchecked: !isCurrent && !report?.hasFailed,
           // With a lag, a reader on time also finds the sample of exactly its own sample time.
           owedMs: input.owedMs + Math.max(0, lagMs - 1) + slackOf(input),
           // A gap lies in the past, whatever the clock of the input's owner says.
@@ -207,10 +214,8 @@ export class InputWatch {
       if (read.length === 0) return [];
       const owner = assignment.ownerOf(plan.stored.id);
       const ruleNames = read.map(({ name }) => name);
-      // A rate needs two samples.
-      const rangeMs = shortestRangeMs(reader, read, limits) - plan.intervalMs;
-      const spareMs = Math.min(LOOKBACK_MS, rangeMs) - plan.intervalMs;
-      return { plan, owner, names: new Set(ruleNames), ruleNames, spareMs };
+      const rangeMs = shortestRangeMs(reader, read, limits);
+      return { plan, owner, names: new Set(ruleNames), ruleNames, rangeMs };
     });
     byReader.set(reader, sources);
     return sources;
@@ -236,6 +241,8 @@ export class InputWatch {
       groups: new Map(),
       atMs: -Infinity,
       answeredAtMs: -Infinity,
+      askedMs: -Infinity,
+      hasFailed: false,
     };
     this.#reports.set(key, report);
     return report;
@@ -247,12 +254,15 @@ export class InputWatch {
     const report = this.#reportOf(ruler, tenant);
     if (clock.monotonicMs() - report.atMs < ageMaxMs) return;
     report.atMs = Infinity;
+    const askedMs = clock.nowMs();
     void progressOf(ruler, tenant)
       // Its readers show that they wait, and the call's metrics count the failure.
       .catch(() => undefined)
       .then((groups) => {
         if (groups !== undefined) report.groups = new Map(groups.map((one) => [one.id, one]));
         report.atMs = report.answeredAtMs = clock.monotonicMs();
+        report.askedMs = askedMs;
+        report.hasFailed = groups === undefined;
         return undefined;
       });
   }

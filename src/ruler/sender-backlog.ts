@@ -20,6 +20,7 @@ const READ_AGAIN_MS = 15_000;
 export interface SenderBacklogDependencies {
   readonly clock: Clock;
   readonly state: StateStore;
+  readonly writeOutages: { readonly held: Presence["held"] };
   /** Whether the ring has enough ingesters for a write. */
   readonly isWritable: () => boolean;
 }
@@ -51,7 +52,9 @@ export class SenderBacklog {
     const { clock, state } = this.#deps;
     if (!this.#checkWritable() || !hasGroups) return;
     if (this.#uncheckedSinceMs === undefined) {
-      state.setPresence({ aliveMs: clock.nowMs(), held: this.#held });
+      const { held } = this.#deps.writeOutages;
+      const isLater = (held?.untilMs ?? 0) > (this.#held?.untilMs ?? 0);
+      state.setPresence({ aliveMs: clock.nowMs(), held: isLater ? held : this.#held });
     } else if (clock.monotonicMs() >= this.#readAtMs) {
       this.#readAtMs = Infinity;
       void state.readProgress(signal);

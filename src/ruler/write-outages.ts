@@ -5,8 +5,9 @@
 import { LRUCache } from "lru-cache";
 import type { Clock } from "../base/clock.ts";
 import type { WriteObserver } from "../write/observed-appender.ts";
-import { senderWaitMs } from "./eval/backlog.ts";
+import { type SenderWait, senderWaitMs } from "./eval/backlog.ts";
 import { isTransient } from "./eval/rule-io.ts";
+import type { Presence } from "./store/state-format.ts";
 import { OUTAGE_MS } from "./store/state-store.ts";
 
 const TENANTS_MAX = 10_000;
@@ -53,6 +54,8 @@ class Writes {
 }
 
 export class WriteOutages implements WriteObserver {
+  /** The wait after the last outage of all tenants, for the next process. */
+  held: Presence["held"];
   readonly #clock: Clock;
   readonly #graceMs: number;
   readonly #startMs: number;
@@ -70,7 +73,11 @@ export class WriteOutages implements WriteObserver {
   onStored(tenant: string): void {
     const nowMs = this.#clock.monotonicMs();
     this.#writesOf(tenant).store(nowMs, this.#graceMs);
+    const beforeMs = this.#all.ended?.untilMs;
     this.#all.store(nowMs, this.#graceMs);
+    const { ended } = this.#all;
+    if (ended === undefined || ended.untilMs === beforeMs) return;
+    this.held = { sinceMs: this.#wallMs(ended.sinceMs), untilMs: this.#wallMs(ended.untilMs) };
   }
 
   onFailed(tenant: string, error: unknown): void {
@@ -92,18 +99,22 @@ export class WriteOutages implements WriteObserver {
    * How long the evaluation at `timeMs` waits if it reads these tenants. `reachedMs`: how far the group had come before this
    * ruler ran it. If that is within the outage, this ruler may have been cut off, and the last owner's state counts instead.
    */
-  waitMs(tenants: readonly string[], timeMs: number, reachedMs: number): number {
+  waitOf(tenants: readonly string[], timeMs: number, reachedMs: number): SenderWait {
     const nowMs = this.#clock.monotonicMs();
-    const toWallMs = this.#clock.nowMs() - nowMs;
-    const waitOf = (writes: Writes | undefined): number => {
-      if (writes?.ended === undefined) return 0;
-      const sinceMs = writes.ended.sinceMs + toWallMs;
-      return timeMs < sinceMs || reachedMs > sinceMs + OUTAGE_MS ? 0 : writes.ended.untilMs - nowMs;
-    };
-    return tenants.reduce(
-      (waitMs, tenant) => Math.max(waitMs, waitOf(this.#tenants.peek(tenant))),
-      Math.max(0, waitOf(this.#all)),
-    );
+    let longest: SenderWait = { waitMs: 0 };
+    for (const writes of [this.#all, ...tenants.map((tenant) => this.#tenants.peek(tenant))]) {
+      if (writes?.ended === undefined) continue;
+      const waitMs = writes.ended.untilMs - nowMs;
+      const sinceMs = this.#wallMs(writes.ended.sinceMs);
+      const applies = timeMs >= sinceMs && reachedMs <= sinceMs + OUTAGE_MS;
+      if (applies && waitMs > longest.waitMs) longest = { waitMs, sinceMs };
+    }
+    return longest;
+  }
+
+  /** Just after that time: an outage does not include the write before it. */
+  #wallMs(monotonicMs: number): number {
+    return this.#clock.nowMs() + Math.floor(monotonicMs - this.#clock.monotonicMs()) + 1;
   }
 
   #writesOf(tenant: string): Writes {

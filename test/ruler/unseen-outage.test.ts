@@ -65,6 +65,32 @@ for (const rule of [RECORD, ALERT]) {
     await assertRight(world, rule);
   });
 
+  test(`${kind} goes on waiting on its next owner`, async () => {
+    const { world, writeOutages } = await started([rule]);
+    for (let second = 121; second < 180; second += 5) {
+      await world.until(second);
+      writeOutages.onFailed("t", UNAVAILABLE);
+    }
+    await world.until(181);
+    await world.stop("a");
+    await world.start("b");
+    await assertRight(world, rule);
+  });
+
+  test(`${kind} waits if the ruler restarts between the outage and its evaluation`, async () => {
+    const { world, writeOutages } = await started([rule]);
+    for (let second = 121; second < 175; second += 5) {
+      await world.until(second);
+      writeOutages.onFailed("t", UNAVAILABLE);
+    }
+    await world.until(175);
+    writeOutages.onStored("t");
+    await world.until(176);
+    world.kill("a");
+    await world.start("a");
+    await assertRight(world, rule);
+  });
+
   test(`${kind} waits after an outage of its source tenant`, async () => {
     const { world, writeOutages } = await started([rule], { source_tenants: ["u"] });
     for (let second = 121; second < 180; second += 5) {
@@ -109,7 +135,7 @@ async function waitAfter(...steps: readonly (number | "stored" | OpError)[]): Pr
     else if (step === "stored") outages.onStored("t");
     else outages.onFailed("t", step);
   }
-  return outages.waitMs(["t"], clock.nowMs(), -Infinity) / 1000;
+  return outages.waitOf(["t"], clock.nowMs(), -Infinity).waitMs / 1000;
 }
 
 test("senders get a quarter of an outage of over 45 s, from its end", async () => {

@@ -73,6 +73,7 @@ const ruleProgress = z.object({
   missedMs: z.number(),
   pauseMs: z.number(),
   isStuck: z.boolean(),
+  isDelayed: z.boolean(),
 });
 
 const progressResponse = z.array(z.object({ id: z.string(), rules: z.array(ruleProgress) }));

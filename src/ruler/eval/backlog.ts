@@ -39,6 +39,12 @@ function pollDelayMs(waitedMs: number): number {
   return Math.min(polls * OTHER_GROUP_POLL_MS, OTHER_GROUP_POLL_MS_MAX);
 }
 
+export interface SenderWait {
+  readonly waitMs: number;
+  /** The start of an outage that a next owner can learn of only from the group's state. */
+  readonly sinceMs?: number;
+}
+
 interface Outage {
   /** Since which evaluation time storage has failed the rule, or no ruler has run it. */
   readonly sinceMs: number;
@@ -53,6 +59,8 @@ interface Outage {
 export class Backlog {
   /** The first evaluation time that is not done. Undefined: the rule is in step with its group. */
   owedMs: number | undefined;
+  /** As in `RuleProgress`. */
+  isDelayed = true;
   outage: Outage | undefined;
   /** The same for writes alone. Reads may fail and recover meanwhile. */
   unwritableSinceMs: number | undefined;
@@ -74,20 +82,21 @@ export class Backlog {
   #pollingSinceMs: number | undefined;
 
   /** `nextMs`: the next evaluation time of its group. */
-  progress(nextMs: number, clock: Clock): Pick<RuleProgress, "owedMs" | "pauseMs" | "isStuck"> {
+  progress(nextMs: number, clock: Clock): Omit<RuleProgress, "name" | "missedMs"> {
     return {
       owedMs: this.owedMs ?? nextMs,
       pauseMs: Math.max(0, this.sendersUntilMs - clock.monotonicMs()),
       isStuck: clock.nowMs() > (this.outage?.stuckAtMs ?? Infinity),
+      isDelayed: this.isDelayed,
     };
   }
 
   /** Which of the inputs that are behind it waits for, if any. */
-  awaitedOf(
-    behind: readonly RuleProgress[],
+  awaitedOf<Input extends RuleProgress>(
+    behind: readonly Input[],
     clock: Clock,
     forGracePeriodMs: number,
-  ): RuleProgress | undefined {
+  ): Input | undefined {
     const nowMs = clock.monotonicMs();
     const mayRecover = nowMs < this.#recoveredAtMs + RECOVERY_SPREAD_MS;
     const awaited = behind.filter(({ isStuck }) => mayRecover || !isStuck);
@@ -152,8 +161,9 @@ export class Backlog {
   }
 
   /** For an outage that the rule has not met itself. Returns whether it waits. */
-  waitForSenders(waitMs: number, clock: Clock): boolean {
+  waitForSenders({ waitMs, sinceMs }: SenderWait, clock: Clock): boolean {
     if (waitMs <= 0 || this.outage !== undefined) return false;
+    if (sinceMs !== undefined) this.suspectOutage(sinceMs);
     this.resumeAtMs = this.sendersUntilMs = Math.max(this.resumeAtMs, clock.monotonicMs() + waitMs);
     return true;
   }

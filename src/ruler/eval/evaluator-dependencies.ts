@@ -2,6 +2,7 @@
 import type { Clock } from "../../base/clock.ts";
 import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
+import type { SenderWait } from "./backlog.ts";
 import type { Removed } from "./orphans.ts";
 import type { InputRulesOf, InputsOf } from "./rule-inputs.ts";
 import type { RuleIo } from "./rule-io.ts";
@@ -20,7 +21,7 @@ export interface EvaluatorDependencies {
   readonly onRule: (state: RuleState, failure: "user" | "operator" | undefined) => void;
   /** A rule was evaluated after the next time was due, or has given a time up. */
   readonly onBehind: (timeMs: number, how: "late" | "missed") => void;
-  readonly senderWaitMs?: (timeMs: number) => number;
+  readonly senderWait?: (timeMs: number) => SenderWait;
   /** Other writes have been failing, and none has succeeded since. */
   readonly mayBeUnwritable?: () => boolean;
   readonly inputsOf?: InputsOf;

@@ -129,6 +129,7 @@ export class GroupEvaluator {
   /** Gives up the times from `firstMs` to `lastMs`: the group is too slow, or they are too old. */
   giveUp(state: RuleState, firstMs: number, lastMs: number, why: "slow" | "old"): void {
     state.gaps.leaveOut(firstMs, lastMs, this.#plan.intervalMs);
+    if (why === "slow") state.backlog.isDelayed = false;
     if (why === "slow" || this.#deps.options.maxCatchUpMs <= BRIDGED_MS) return;
     // After so long an outage, what the rule reads has the same gap, which starts a new hold.
     state.gaps.lackInput(lastMs);
@@ -251,10 +252,11 @@ export class GroupEvaluator {
         } else if (!(await this.#settle(state, { ...attempt, timeMs }, held))) {
           // It has not gone on without an input, which may be there at the next attempt.
           state.gaps.inputMs = inputMs;
-          state.isNotifying = true;
+          state.isNotifying = state.backlog.isDelayed = true;
           held.add(state);
           continue;
         }
+        if (clock.nowMs() < timeMs + intervalMs) state.backlog.isDelayed = false;
         spentMs += clock.monotonicMs() - startMs;
         state.backlog.owedMs = isLast
           ? undefined
@@ -323,8 +325,8 @@ export class GroupEvaluator {
   }
 
   #waitsForSenders({ backlog }: RuleState, timeMs: number): boolean {
-    const waitMs = this.#deps.senderWaitMs?.(timeMs) ?? 0;
-    return backlog.waitForSenders(waitMs, this.#deps.clock);
+    const wait = this.#deps.senderWait?.(timeMs);
+    return wait !== undefined && backlog.waitForSenders(wait, this.#deps.clock);
   }
 
   /** "held": an outage has ended while the rule waited for its turn or a retry. */
@@ -349,7 +351,11 @@ export class GroupEvaluator {
       // A notification does not wait for the write of ALERTS.
       const hasAlerted = step.isRead && state.rule.kind === "alert";
       const wasHealthy = state.last?.error === undefined;
-      if (isPassing && !hasAlerted && wasHealthy && (await attempt.shouldRetry(timeMs))) continue;
+      if (isPassing && !hasAlerted && wasHealthy) {
+        // The group's other rules wait for the retries.
+        for (const { backlog } of this.#rules) backlog.isDelayed = true;
+        if (await attempt.shouldRetry(timeMs)) continue;
+      }
       const { samples, fetchedSeries, warnings } = step;
       const error = failure && errorMessage(failure.error);
       const durationMs = clock.monotonicMs() - startMs;

@@ -78,8 +78,8 @@ export function waitsForInput(
   const behind = inputs.filter(({ owedMs }) => owedMs < timeMs);
   // Or an input that stays behind would delay every evaluation.
   const hasGivenUp = !isLate && gaps.inputMs >= timeMs - plan.intervalMs;
-  const input =
-    own?.rule ?? backlog.awaitedOf(hasGivenUp ? [] : behind, clock, options.forGracePeriodMs);
+  const awaited = hasGivenUp ? behind.filter(({ isUnchecked }) => isUnchecked) : behind;
+  const input = own?.rule ?? backlog.awaitedOf(awaited, clock, options.forGracePeriodMs);
   if (input === undefined) {
     if (behind.length > 0) gaps.lackInput(timeMs);
     for (const { missedMs } of inputs) gaps.lackInput(missedMs);
@@ -88,6 +88,8 @@ export function waitsForInput(
     return false;
   }
   if (own !== undefined) backlog.waitFor(own.backlog);
+  // A routine check of an input on another ruler is no error.
+  if (!isLate && own === undefined && awaited.every(({ isUnchecked }) => isUnchecked)) return true;
   const error = `waits for ${quoteGo(input.name)}, which has evaluations to make up`;
   state.failUnevaluated(timeMs, error);
   return true;

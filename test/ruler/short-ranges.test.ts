@@ -1,0 +1,95 @@
+/** A reader with a short range waits for an input that is held up, but no longer than that lasts. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ownersOf } from "../../src/ruler/ruler-ring.ts";
+import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+
+const ALERT = "rate(r[2m]) > 0";
+const COUNT = "count_over_time(r[2m])";
+const EVERY_MINUTE = { interval: "1m", align_evaluation_time_on_interval: false };
+
+/** "input" records `r` and "g" reads it, on two rulers. The alert's condition ends at second 1200. */
+async function started(options: { skewMs?: number; siblingMs?: number } = {}) {
+  const { skewMs = 0, siblingMs = 0 } = options;
+  const world = new World();
+  const storage = { isDown: false };
+  world.scripts.set("up", () => (storage.isDown ? Promise.reject(UNAVAILABLE) : [sample({})]));
+  world.scripts.set(
+    "slow",
+    () => new Promise((done) => world.clock.after(siblingMs, () => done([]))),
+  );
+  world.scripts.set(ALERT, (at) => (at < 1200 ? [sample({})] : []));
+  world.scripts.set(COUNT, (at) => [
+    sample({}, world.samples("r").filter(([second]) => second <= at && second > at - 120).length),
+  ]);
+  const { ruler } = await world.start("first");
+  await world.put(
+    [
+      { record: "r", expr: "up" },
+      { record: "s", expr: "slow" },
+    ],
+    { ...EVERY_MINUTE, name: "input" },
+  );
+  await world.put(
+    [
+      { record: "q", expr: COUNT },
+      { alert: "A", expr: ALERT },
+    ],
+    EVERY_MINUTE,
+  );
+  const ownerOf = ownersOf("a b c d e f g h".split(" "), "t", 0);
+  const owners = new Map(ruler.storedGroups.map(({ name, id }) => [name, ownerOf(id) ?? ""]));
+  assert.equal(new Set(owners.values()).size, 2);
+  await world.stop("first");
+  for (const [name, id] of owners) await world.start(id, { skewMs: name === "input" ? skewMs : 0 });
+  const fail = async (from: number, to: number): Promise<void> => {
+    await world.until(from);
+    storage.isDown = true;
+    await world.until(to);
+    storage.isDown = false;
+  };
+  return { world, fail };
+}
+
+async function assertResolvesOnTime(world: World): Promise<void> {
+  await world.until(1265);
+  const resolved = world.sent.filter(({ endsAtMs, second }) => secondOf(endsAtMs) <= second);
+  assert.deepEqual(
+    resolved.map(({ second }) => second >= 1200),
+    [true],
+  );
+}
+
+test("a reader that has given up on an input of another ruler waits for it again once it has recovered", async () => {
+  const { world, fail } = await started();
+  await fail(310, 510);
+  await assertResolvesOnTime(world);
+  await fail(1300, 1400);
+  await world.until(1620);
+  const later = world.samples("q").filter(([second]) => second > 1200 && second < 1560);
+  assert.deepEqual(
+    later.map(([, count]) => count),
+    [2, 2, 2, 2, 2, 2],
+  );
+});
+
+test("an input that is always slow holds no alert", async () => {
+  await assertResolvesOnTime((await started({ siblingMs: 70_000 })).world);
+});
+
+test("an input whose ruler's clock is behind holds no alert", async () => {
+  await assertResolvesOnTime((await started({ skewMs: -100_000 })).world);
+});
+
+test("the check of an input on another ruler shows no error", async () => {
+  const { world } = await started();
+  await world.until(300);
+  for (let step = 0; step < 300; step++) {
+    await world.clock.advance(200);
+    const rules = (await world.status()).flatMap((group) => group.rules);
+    assert.deepEqual(
+      rules.filter(({ health }) => health !== "ok"),
+      [],
+    );
+  }
+});
