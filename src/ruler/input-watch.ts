@@ -4,8 +4,8 @@ import type { GroupProgress, RuleProgress } from "../rpc/ruler.ts";
 import { OTHER_GROUP_POLL_MS } from "./eval/backlog.ts";
 import { BRIDGED_MS, LOOKBACK_MS } from "./eval/gaps.ts";
 import {
-  type Input,
   type InputRules,
+  type InputsOf,
   namesReadBy,
   namesWrittenBy,
   readsFrom,
@@ -14,6 +14,7 @@ import {
 import { exactKey } from "./eval/rule-state.ts";
 import { type GroupPlan, sourcesOf, tenantsReadBy } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
+import type { RunnerDependencies } from "./runner-types.ts";
 
 /** A tenant's groups. Replaced whenever they, its limits or the ring change. */
 export interface Assignment {
@@ -58,9 +59,10 @@ interface Report {
   atMs: number;
   /** The same, whether or not a call is under way. */
   answeredAtMs: number;
-  /** When that call began, on the wall clock. */
+  /** When the call that returned `groups` began, on the wall clock. */
   askedMs: number;
-  hasFailed: boolean;
+  /** Resolves when the last call has ended, or has taken too long to wait for. */
+  call?: Promise<void>;
 }
 
 interface Takeover {
@@ -75,6 +77,7 @@ interface Takeover {
 const REPORT_FRESH_MS = BRIDGED_MS / 3;
 /** An input that was stuck longer ago may have recovered. A waiting reader asks more often than this. */
 const STUCK_FRESH_MS = 15_000;
+const CALL_WAIT_MS = 2_000;
 const REPORT_KEPT_MS = 2 * BRIDGED_MS;
 
 export class InputWatch {
@@ -85,6 +88,18 @@ export class InputWatch {
   readonly #reports = new Map<string, Report>();
   /** By the plan that a group was taken over with. */
   readonly #takeovers = new Map<GroupPlan, Takeover>();
+
+  /** For the evaluators of groups. */
+  readonly lookups: Pick<
+    RunnerDependencies,
+    "inputsOf" | "checkInputs" | "inputRulesOf" | "exists" | "namesakesOf"
+  > = {
+    inputsOf: (...call) => this.inputsOf(...call),
+    checkInputs: (...call) => this.check(...call),
+    inputRulesOf: (...call) => this.inputRulesOf(...call),
+    exists: (...call) => this.exists(...call),
+    namesakesOf: (...call) => this.namesakesOf(...call),
+  };
 
   constructor(rulerId: string, deps: InputWatchDependencies) {
     this.#id = rulerId;
@@ -106,7 +121,7 @@ export class InputWatch {
     reader: Rule,
     plan: GroupPlan,
     { timeMs, isLate }: { readonly timeMs: number; readonly isLate: boolean },
-  ): Input[] {
+  ): RuleProgress[] {
     const { clock } = this.#deps;
     return tenantsReadBy(plan).flatMap((tenant) =>
       this.#sourcesAt(reader, plan, tenant, timeMs).flatMap((one) => {
@@ -115,7 +130,7 @@ export class InputWatch {
         // The reader meets a sample this much later than it is written.
         const lagMs = plan.offsetMs - source.offsetMs;
         const report = peer === undefined ? undefined : this.#reportOf(peer, tenant);
-        const isCurrent = report === undefined || (report.askedMs >= timeMs && !report.hasFailed);
+        const isCurrent = report === undefined || isCurrentAt(report, timeMs);
         const slackOf = ({ owedMs, missedMs, isDelayed }: RuleProgress): number => {
           // It finds no sample of an input that has had no result since a gap.
           if (isLate || (missedMs > 0 && missedMs + source.intervalMs >= owedMs)) return 0;
@@ -133,7 +148,6 @@ export class InputWatch {
         ).map((input) => ({
           ...input,
           isStuck: input.isStuck && !isOutdated,
-          isUnchecked: !isCurrent && !report?.hasFailed,
           // With a lag, a reader on time also finds the sample of exactly its own sample time.
           owedMs: input.owedMs + Math.max(0, lagMs - 1) + slackOf(input),
           // A gap lies in the past, whatever the clock of the input's owner says.
@@ -147,6 +161,22 @@ export class InputWatch {
         return inputs;
       }),
     );
+  }
+
+  /** Asks the owners of inputs that seem to be behind. An old report must not hold a rule while its group goes on. */
+  async check(...[reader, plan, evaluation]: Parameters<InputsOf>): Promise<void> {
+    const { timeMs } = evaluation;
+    const old = tenantsReadBy(plan)
+      .flatMap((tenant) =>
+        this.#sourcesAt(reader, plan, tenant, timeMs).flatMap(({ owner }) =>
+          owner === undefined || owner === this.#id ? [] : this.#reportOf(owner, tenant),
+        ),
+      )
+      .filter((report) => !isCurrentAt(report, timeMs));
+    if (old.length === 0) return;
+    // This starts the calls.
+    if (this.inputsOf(reader, plan, evaluation).every(({ owedMs }) => owedMs >= timeMs)) return;
+    for (const { call } of old) await call;
   }
 
   inputRulesOf(reader: Rule, plan: GroupPlan, timeMs: number): InputRules[] {
@@ -242,7 +272,6 @@ export class InputWatch {
       atMs: -Infinity,
       answeredAtMs: -Infinity,
       askedMs: -Infinity,
-      hasFailed: false,
     };
     this.#reports.set(key, report);
     return report;
@@ -255,17 +284,24 @@ export class InputWatch {
     if (clock.monotonicMs() - report.atMs < ageMaxMs) return;
     report.atMs = Infinity;
     const askedMs = clock.nowMs();
+    const ended = Promise.withResolvers<void>();
+    const timer = clock.after(CALL_WAIT_MS, ended.resolve);
+    report.call = ended.promise;
     void progressOf(ruler, tenant)
       // Its readers show that they wait, and the call's metrics count the failure.
       .catch(() => undefined)
       .then((groups) => {
         if (groups !== undefined) report.groups = new Map(groups.map((one) => [one.id, one]));
         report.atMs = report.answeredAtMs = clock.monotonicMs();
-        report.askedMs = askedMs;
-        report.hasFailed = groups === undefined;
-        return undefined;
+        if (groups !== undefined) report.askedMs = askedMs;
+        timer.cancel();
+        return ended.resolve();
       });
   }
+}
+
+function isCurrentAt({ askedMs }: Report, timeMs: number): boolean {
+  return askedMs >= timeMs - OTHER_GROUP_POLL_MS;
 }
 
 function indexOf(plans: readonly GroupPlan[]): Index {

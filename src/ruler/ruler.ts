@@ -45,6 +45,7 @@ export interface RulerDependencies
   extends Omit<
       RunnerDependencies,
       | "inputsOf"
+      | "checkInputs"
       | "inputRulesOf"
       | "exists"
       | "namesakesOf"
@@ -432,10 +433,7 @@ export class Ruler implements RulerClient {
             pauses: this.#pauses,
             senders: this.#senders,
             reader: this.#reader,
-            inputsOf: (reader, plan, evaluation) => this.#inputs.inputsOf(reader, plan, evaluation),
-            inputRulesOf: (reader, plan, timeMs) => this.#inputs.inputRulesOf(reader, plan, timeMs),
-            exists: (rule, plan) => this.#inputs.exists(rule, plan),
-            namesakesOf: (rule, plan) => this.#inputs.namesakesOf(rule, plan),
+            ...this.#inputs.lookups,
             onRemoved: (removed) => this.#retirement.retireNow(removed),
           });
           takenOver.push(runner.plan);

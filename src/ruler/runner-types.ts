@@ -26,7 +26,7 @@ export interface RunnerDependencies
   extends Required<
     Pick<
       EvaluatorDependencies,
-      "inputsOf" | "inputRulesOf" | "exists" | "namesakesOf" | "onRemoved"
+      "inputsOf" | "checkInputs" | "inputRulesOf" | "exists" | "namesakesOf" | "onRemoved"
     >
   > {
   readonly io: RuleIo;

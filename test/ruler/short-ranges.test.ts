@@ -1,6 +1,7 @@
 /** A reader with a short range waits for an input that is held up, but no longer than that lasts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { OpError } from "../../src/base/errors.ts";
 import { ownersOf } from "../../src/ruler/ruler-ring.ts";
 import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
@@ -34,6 +35,7 @@ async function started(options: { skewMs?: number; siblingMs?: number } = {}) {
     [
       { record: "q", expr: COUNT },
       { alert: "A", expr: ALERT },
+      { record: "z", expr: "last" },
     ],
     EVERY_MINUTE,
   );
@@ -79,6 +81,29 @@ test("an input that is always slow holds no alert", async () => {
 
 test("an input whose ruler's clock is behind holds no alert", async () => {
   await assertResolvesOnTime((await started({ skewMs: -100_000 })).world);
+});
+
+test("the check of an input on another ruler keeps the order of a group's rules", async () => {
+  const { world } = await started();
+  await world.until(600);
+  const order = world.queries
+    .filter(({ query }) => query === COUNT || query === ALERT || query === "last")
+    .map(({ query }) => query);
+  assert.deepEqual(order, Array.from({ length: 10 }, () => [COUNT, ALERT, "last"]).flat());
+});
+
+test("nor does it keep alive the alerts of a rule that fails by itself", async () => {
+  const { world } = await started();
+  await world.until(300);
+  world.scripts.set(ALERT, () =>
+    Promise.reject(new OpError("execution", "found duplicate series")),
+  );
+  await world.until(900);
+  assert.ok(world.sent.length > 0);
+  assert.deepEqual(
+    world.sent.filter(({ second }) => second > 300),
+    [],
+  );
 });
 
 test("the check of an input on another ruler shows no error", async () => {

@@ -92,11 +92,11 @@ export class Backlog {
   }
 
   /** Which of the inputs that are behind it waits for, if any. */
-  awaitedOf<Input extends RuleProgress>(
-    behind: readonly Input[],
+  awaitedOf(
+    behind: readonly RuleProgress[],
     clock: Clock,
     forGracePeriodMs: number,
-  ): Input | undefined {
+  ): RuleProgress | undefined {
     const nowMs = clock.monotonicMs();
     const mayRecover = nowMs < this.#recoveredAtMs + RECOVERY_SPREAD_MS;
     const awaited = behind.filter(({ isStuck }) => mayRecover || !isStuck);

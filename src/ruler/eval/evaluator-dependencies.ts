@@ -25,6 +25,8 @@ export interface EvaluatorDependencies {
   /** Other writes have been failing, and none has succeeded since. */
   readonly mayBeUnwritable?: () => boolean;
   readonly inputsOf?: InputsOf;
+  /** Brings what `inputsOf` knows of other rulers up to date. */
+  readonly checkInputs?: (...call: Parameters<InputsOf>) => Promise<void>;
   readonly inputRulesOf?: InputRulesOf;
   /** Whether any group of the tenant has the same rule, with a source of this plan. */
   readonly exists?: (rule: Rule, plan: GroupPlan) => boolean;

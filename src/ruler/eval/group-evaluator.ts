@@ -10,7 +10,7 @@ import { liveDoubtOf } from "./backlog.ts";
 import type { EvaluatorDependencies } from "./evaluator-dependencies.ts";
 import { BRIDGED_MS } from "./gaps.ts";
 import { GroupWriter, type MayEnd } from "./group-writer.ts";
-import { noteLeftInputs, waitsForInput } from "./input-wait.ts";
+import { checkInputs, noteLeftInputs, waitsForInput } from "./input-wait.ts";
 import { labelsKey } from "./label-sets.ts";
 import { Orphans, type Removed, remainsOf } from "./orphans.ts";
 import { pacer } from "./pace.ts";
@@ -289,6 +289,7 @@ export class GroupEvaluator {
       if (rule.kind === "record") backlog.resumeAtMs = retryAtMs();
     }
     if (this.#waitsForSenders(state, timeMs) || isPaused()) return false;
+    await checkInputs(this.#deps, this.#plan, state, attempt);
     if (waitsForInput(this.#deps, this, state, attempt, held)) {
       if (backlog.outage?.kind === "unreadable") backlog.resumeAtMs = retryAtMs();
       return false;

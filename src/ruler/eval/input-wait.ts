@@ -10,6 +10,7 @@ interface Dependencies {
   readonly clock: Clock;
   readonly options: { readonly forGracePeriodMs: number };
   readonly inputsOf?: InputsOf;
+  readonly checkInputs?: (...call: Parameters<InputsOf>) => Promise<void>;
   readonly inputRulesOf?: InputRulesOf;
 }
 
@@ -55,6 +56,20 @@ function lostNames(before: readonly string[], after: readonly string[]): Set<str
   return new Set(before.filter((name) => kept.get(name)?.pop() === undefined));
 }
 
+function isLateAt({ timeMs, latestMs, isOverdue }: Evaluation): boolean {
+  return timeMs < latestMs || isOverdue === true;
+}
+
+/** Before `waitsForInput`. */
+export async function checkInputs(
+  deps: Dependencies,
+  plan: GroupPlan,
+  { rule }: RuleState,
+  evaluation: Evaluation,
+): Promise<void> {
+  await deps.checkInputs?.(rule, plan, { timeMs: evaluation.timeMs, isLate: isLateAt(evaluation) });
+}
+
 /**
  * A rule would see old samples of an earlier rule that is held, or none. The same goes for any
  * other input that is behind. No rule waits for one that is as far on, so none wait for each
@@ -64,11 +79,12 @@ export function waitsForInput(
   { clock, options, inputsOf }: Dependencies,
   { plan, rules }: Group,
   state: RuleState,
-  { timeMs, latestMs, isOverdue }: Evaluation,
+  evaluation: Evaluation,
   held: ReadonlySet<RuleState>,
 ): boolean {
   const { backlog, gaps } = state;
-  const isLate = timeMs < latestMs || isOverdue === true;
+  const { timeMs, latestMs } = evaluation;
+  const isLate = isLateAt(evaluation);
   const isRead = (rule: Rule): boolean => readsFrom(state.rule, rule, plan.limits);
   const earlier = held.size === 0 ? [] : rules.slice(0, rules.indexOf(state));
   const own = earlier.find(
@@ -78,8 +94,8 @@ export function waitsForInput(
   const behind = inputs.filter(({ owedMs }) => owedMs < timeMs);
   // Or an input that stays behind would delay every evaluation.
   const hasGivenUp = !isLate && gaps.inputMs >= timeMs - plan.intervalMs;
-  const awaited = hasGivenUp ? behind.filter(({ isUnchecked }) => isUnchecked) : behind;
-  const input = own?.rule ?? backlog.awaitedOf(awaited, clock, options.forGracePeriodMs);
+  const input =
+    own?.rule ?? backlog.awaitedOf(hasGivenUp ? [] : behind, clock, options.forGracePeriodMs);
   if (input === undefined) {
     if (behind.length > 0) gaps.lackInput(timeMs);
     for (const { missedMs } of inputs) gaps.lackInput(missedMs);
@@ -88,8 +104,6 @@ export function waitsForInput(
     return false;
   }
   if (own !== undefined) backlog.waitFor(own.backlog);
-  // A routine check of an input on another ruler is no error.
-  if (!isLate && own === undefined && awaited.every(({ isUnchecked }) => isUnchecked)) return true;
   const error = `waits for ${quoteGo(input.name)}, which has evaluations to make up`;
   state.failUnevaluated(timeMs, error);
   return true;

@@ -18,17 +18,12 @@ interface Selector {
 
 export type Selectors = readonly Selector[];
 
-export interface Input extends RuleProgress {
-  /** Its owner has not been asked since the reader's evaluation time, so it may be further. */
-  readonly isUnchecked: boolean;
-}
-
 /** The rules whose series a rule may read, in any group, with their times as the reader's. */
 export type InputsOf = (
   reader: Rule,
   plan: GroupPlan,
   evaluation: { readonly timeMs: number; readonly isLate: boolean },
-) => readonly Input[];
+) => readonly RuleProgress[];
 
 /** The rules of one group that a rule may read. `lagMs`: it meets their samples this much later. */
 export interface InputRules {
