@@ -66,12 +66,16 @@ export class RuleLoad {
   async faults(): Promise<string[]> {
     const { clock, notifications } = this.#cluster;
     const dueMs = Math.min(...this.#rulers.map((one) => one.clock.nowMs())) - INTERVAL_MS;
-    const isDone = ({ counts, evaluator }: GroupRunner): boolean =>
-      (counts.last?.timeMs ?? 0) >= dueMs && evaluator.rules.every(({ last }) => !last?.error);
+    const isDone = ({ counts, evaluator, owedMs }: GroupRunner): boolean =>
+      (counts.last?.timeMs ?? 0) >= dueMs &&
+      owedMs > dueMs &&
+      evaluator.rules.every(({ last }) => !last?.error);
     const isCaughtUp = await this.#until(() => {
       const runners = this.#rulers.flatMap(({ ruler }) => ruler.groups);
       return runners.length === GROUPS.length && runners.every(isDone);
     });
+    // Alerts are sent once they are stored.
+    await this.#cluster.sleep(INTERVAL_MS);
     this.#isOver = true;
     if (!isCaughtUp) return ["the rule groups did not come to one owner each that is up to date"];
     const queryable = must(this.#cluster.up("querier")[0]?.process?.queryable, "it has settled");
