@@ -164,6 +164,7 @@ export const modules: readonly Module<Parts>[] = [
         onDataLoss: (isUploaded = false) =>
           member.reportLoss(isUploaded && (isSingleProcess || sharesBucket(context))),
         publishDropped: (dropped) => publisher.publishDropped(dropped),
+        hasReplicas: !isSingleProcess && rings.ingester.view.options.replicationFactor > 1,
         wasFlushed: () => member.earlierTokens?.isFlushed === true,
         peerSamples: rings.peerSamples(limits, rpc.ingesterFor),
         deletedTenants: parts.deletedTenants,

@@ -4,6 +4,7 @@
  */
 import { maxOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
+import { CorruptionError } from "../base/errors.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
@@ -41,13 +42,25 @@ export class BlockInventory {
     this.#deps = deps;
   }
 
+  /** A `meta.json` has no checksum, and reads skip a block by its range. */
+  async mustMatch(tenant: string, meta: BlockMeta, metaFile: string): Promise<void> {
+    const range = await this.#readRange(tenant, meta.ulid);
+    if (range === undefined) return;
+    const { maxTimeMs, minTimeMs = meta.minTimeMs } = range;
+    if (minTimeMs === meta.minTimeMs && maxTimeMs === meta.maxTimeMs) return;
+    throw new CorruptionError(
+      `its time range has changed from minTime ${minTimeMs} and maxTime ${maxTimeMs}`,
+      { file: metaFile, offsetBytes: 0 },
+    );
+  }
+
   /** Never rejects: a full disk must not stop queries, and the next start adds the entry. */
-  async add(tenant: string, ulid: string, maxTimeMs: number): Promise<void> {
+  async add(tenant: string, { ulid, minTimeMs, maxTimeMs }: BlockMeta): Promise<void> {
     const { files, logger } = this.#deps;
     try {
       const file = await files.open(this.#path(tenant, ulid), "write");
       try {
-        await file.write(new TextEncoder().encode(`${maxTimeMs}\n`), 0);
+        await file.write(new TextEncoder().encode(`${maxTimeMs} ${minTimeMs}\n`), 0);
       } finally {
         await file.close();
       }
@@ -88,7 +101,10 @@ export class BlockInventory {
       const [, ulid = "", tenant = ""] = ENTRY.exec(name) ?? [];
       if (!isUlid(ulid) || isOpen(tenant, ulid)) continue;
       const isUploaded = (await readShipped(`${tsdbDirectory}/${tenant}`, this.#deps)).has(ulid);
-      const block = { ulid, maxTimeMs: await this.#readMaxTimeMs(tenant, ulid) };
+      const block = {
+        ulid,
+        maxTimeMs: (await this.#readRange(tenant, ulid))?.maxTimeMs ?? ulidTimeMs(ulid),
+      };
       const why = await this.#whyRemovable(tenant, block, isUploaded);
       if (why !== undefined) {
         logger.warn(
@@ -139,11 +155,14 @@ export class BlockInventory {
     return maxTimeMs <= clock.nowMs() - retentionPeriodMs ? "expired" : undefined;
   }
 
-  async #readMaxTimeMs(tenant: string, ulid: string): Promise<number> {
-    const text = new TextDecoder().decode(
-      await this.#deps.files.readFile(this.#path(tenant, ulid)),
-    );
-    return /^-?\d+\n$/.test(text) ? Number(text) : ulidTimeMs(ulid);
+  async #readRange(
+    tenant: string,
+    ulid: string,
+  ): Promise<{ readonly maxTimeMs: number; readonly minTimeMs?: number } | undefined> {
+    const bytes = await unlessMissing(this.#deps.files.readFile(this.#path(tenant, ulid)));
+    const [, max, min] = /^(-?\d+)(?: (-?\d+))?\n$/.exec(new TextDecoder().decode(bytes)) ?? [];
+    if (max === undefined) return undefined;
+    return { maxTimeMs: Number(max), ...(min !== undefined && { minTimeMs: Number(min) }) };
   }
 
   #path(tenant: string, ulid: string): string {

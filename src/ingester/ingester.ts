@@ -62,6 +62,8 @@ export interface IngesterDependencies extends SeriesLimitDependencies {
   readonly admitPush?: (tenant: string) => Promise<unknown> | undefined;
   readonly onDataLoss?: (isUploaded?: boolean) => Promise<void>;
   readonly publishDropped?: DropRecordDependencies["publishDropped"];
+  /** Other ingesters have copies of its samples. */
+  readonly hasReplicas?: boolean;
   readonly wasFlushed?: () => boolean;
   readonly peerSamples?: PeerSamples | undefined;
   readonly deletedTenants?: DeletedTenants;

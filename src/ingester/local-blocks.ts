@@ -17,7 +17,7 @@ import { readShipped } from "../blocks/shipper.ts";
 import type { Matcher } from "../model/matchers.ts";
 import { isCutFromHead } from "../replication/repair/repair-hint.ts";
 import type { Block } from "../tsdb/block/block.ts";
-import { TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
+import { CHUNKS_DIRECTORY, META_FILE, TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { openLocalBlock, readTombstones } from "../tsdb/block/local-block.ts";
 import { formatTombstones, joinedRanges } from "../tsdb/block/tombstones.ts";
@@ -32,6 +32,8 @@ interface Dependencies {
   readonly inventory: BlockInventory;
   /** `isUploaded`: the bucket has the corrupt samples. */
   readonly onDataLoss?: ((isUploaded: boolean) => Promise<void>) | undefined;
+  /** Whether repair can copy a lost block's samples from other ingesters. */
+  readonly hasReplicas?: boolean | undefined;
   /** Called when queries stop finding some or all of a block's samples. */
   readonly onRemoval?: (meta: BlockMeta) => void;
 }
@@ -64,6 +66,7 @@ export class LocalBlocks {
   readonly #remover: DataRemover;
   readonly #inventory: BlockInventory;
   readonly #onDataLoss: Dependencies["onDataLoss"];
+  readonly #hasReplicas: boolean;
   readonly #onRemoval: Dependencies["onRemoval"];
   /** New tombstones reopen a block, which must not be removed meanwhile. */
   readonly #changes = new Serial();
@@ -82,6 +85,7 @@ export class LocalBlocks {
     this.#remover = deps.remover;
     this.#inventory = deps.inventory;
     this.#onDataLoss = deps.onDataLoss;
+    this.#hasReplicas = deps.hasReplicas === true;
     this.#onRemoval = deps.onRemoval;
   }
 
@@ -190,7 +194,14 @@ export class LocalBlocks {
 
   async #open(ulid: string): Promise<void> {
     const opened = await openLocalBlock(this.#files, this.directory(ulid));
-    await this.#inventory.add(this.#tenant, ulid, opened.block.meta.maxTimeMs);
+    const meta = { ...opened.block.meta, ulid };
+    try {
+      await this.#inventory.mustMatch(this.#tenant, meta, `${this.directory(ulid)}/${META_FILE}`);
+    } catch (error) {
+      await opened.close();
+      throw error;
+    }
+    await this.#inventory.add(this.#tenant, meta);
     const others = this.#held.filter((held) => held.ulid !== ulid);
     this.#held = [...others, { ulid, ...opened, readers: 0, isRemoved: false }].sort(
       // One cut may write several blocks in the same millisecond, so names alone do not tell.
@@ -240,7 +251,7 @@ export class LocalBlocks {
     if (held.readers === 0) await held.close();
   }
 
-  /** A block that a read finds corrupt is set aside, but not before its upload: its other series may have no second copy. */
+  /** A block that a read finds corrupt is set aside, unless it is the only copy of its other series. */
   async #read<Answer>(held: Held, read: (block: Block) => Promise<Answer>): Promise<Answer> {
     const { ulid, block } = held;
     held.readers++;
@@ -249,10 +260,11 @@ export class LocalBlocks {
     } catch (err) {
       // A reader may also decode what a peer has sent.
       const file = err instanceof CorruptionError ? String(err.data["file"]) : "";
-      if (file.startsWith(`${this.directory(ulid)}/`)) {
+      if ([this.directory(ulid), CHUNKS_DIRECTORY].some((one) => file.startsWith(`${one}/`))) {
         await this.#changes.run(async () => {
-          if (this.has(ulid) && (await this.#isUploaded(ulid)))
-            await this.#setAside(ulid, err, true);
+          if (!this.has(ulid)) return;
+          const isUploaded = await this.#isUploaded(ulid);
+          if (isUploaded || this.#hasReplicas) await this.#setAside(ulid, err, isUploaded);
         });
       }
       throw err;

@@ -38,6 +38,7 @@ export interface TenantsDependencies extends DropRecordDependencies {
   readonly deletedTenants?: DeletedTenants;
   /** Awaited before corrupt samples are dropped. */
   readonly onDataLoss?: (isUploaded?: boolean) => Promise<void>;
+  readonly hasReplicas?: boolean;
   readonly wasmInstancesMax?: number;
 }
 
@@ -310,6 +311,7 @@ export class Tenants {
       remover: this.#remover,
       inventory: this.#inventory,
       onDataLoss: this.#deps.onDataLoss,
+      hasReplicas: this.#deps.hasReplicas,
       onRemoval: (meta) => this.#noteRemoval(name, meta),
     });
     const openSinceMs = clock.monotonicMs();

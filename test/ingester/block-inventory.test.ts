@@ -77,10 +77,11 @@ for (const [what, ageHours, afterHours, deletedHours, losses] of [
 test("golden bytes of a block's entry", async () => {
   const { files, ulid } = await withBlock(1);
   const written = await files.readFile(`${TSDB}/~block-${ulid}-t`);
-  assert.equal(new TextDecoder().decode(written), "1700000000000\n");
+  assert.equal(new TextDecoder().decode(written), "1700000000000 1699999200000\n");
   for (const [text, losses] of [
     ["1700000000000\n", 1],
     ["1699900000000\n", 0],
+    ["1699900000000 1699892800000\n", 0],
     ["", 1],
   ] as const) {
     const disk = files.copy();

@@ -46,6 +46,20 @@ for (const [part, offset] of Object.entries({ header: 16 + 4, data: 16 + 24 + 3 
   });
 }
 
+for (const damage of ["truncated", "deleted"]) {
+  test(`a head chunk file that is ${damage} is a loss too`, async () => {
+    const { fixture, losses } = await started();
+    if (damage === "deleted") await fixture.files.remove(HEAD_FILE);
+    else await (await fixture.files.open(HEAD_FILE, "write")).truncate(50);
+    await assert.rejects(fixture.read("t"), /the checksum of a head chunk/);
+    assert.deepEqual(
+      Object.values(await fixture.read("t")).map(({ length }) => length),
+      [120, 120],
+    );
+    assert.deepEqual(losses, [false]);
+  });
+}
+
 test("the scan that serves repair does not return a corrupt head chunk", async () => {
   const { fixture, tenant, losses } = await started();
   fixture.files.corrupt(HEAD_FILE, 16 + 24 + 3, 1);
@@ -63,11 +77,55 @@ test("a head chunk is not left out before its loss is recorded", async () => {
   for (let read = 0; read < 2; read++) await assert.rejects(fixture.read("t"), /the disk is full/);
 });
 
-test("a local block that a read finds corrupt is set aside once it is uploaded", async () => {
-  const { fixture, tenant, losses } = await started();
+/** Also returns a function that starts the ingester again, on a copy of its disk. */
+async function flushed(more: object = {}) {
+  const { fixture, tenant, losses } = await started(more);
   await fixture.flush();
-  const { ulid } = must(tenant.blocks.metas[0], "the head was cut");
-  const folder = `/data/tsdb/t/${ulid}`;
+  const meta = must(tenant.blocks.metas[0], "the head was cut");
+  const restart = () =>
+    IngesterFixture.start({
+      files: fixture.files.copy(),
+      clock: new TestClock(NOW_MS),
+      deps: { onDataLoss: async (isUploaded = false) => void losses.push(isUploaded) },
+    });
+  return { fixture, losses, restart, folder: `/data/tsdb/t/${meta.ulid}` };
+}
+
+test("with replicas, a corrupt block is set aside before its upload", async () => {
+  const { fixture, losses, folder } = await flushed({ hasReplicas: true });
+  fixture.files.corrupt(`${folder}/chunks/000001`, 20, 1);
+  await fixture.files.remove("/data/tsdb/t/thanos.shipper.json");
+  await assert.rejects(fixture.read("t"), /checksum/);
+  assert.deepEqual([losses, await fixture.read("t")], [[false], {}]);
+});
+
+test("an uploaded block without its chunk file is set aside", async () => {
+  const { fixture, losses, folder, restart } = await flushed();
+  await fixture.files.remove(`${folder}/chunks/000001`);
+  const again = await restart();
+  await assert.rejects(again.read("t"), /which the block does not have/);
+  assert.deepEqual([losses, await again.read("t")], [[true], {}]);
+});
+
+for (const [field, shiftMs] of Object.entries({ minTime: 1000, maxTime: -1000 })) {
+  test(`a block whose ${field} has changed is corrupt`, async () => {
+    const { fixture, losses, folder, restart } = await flushed();
+    const meta = JSON.parse(
+      new TextDecoder().decode(await fixture.files.readFile(`${folder}/meta.json`)),
+    );
+    meta[field] += shiftMs;
+    await fixture.files.writeFileAtomic(
+      `${folder}/meta.json`,
+      new TextEncoder().encode(JSON.stringify(meta)),
+    );
+    const again = await restart();
+    assert.deepEqual(losses, [true]);
+    assert.equal((await again.files.stat(`${folder}.damaged`)).isDirectory, true);
+  });
+}
+
+test("without replicas, a block that a read finds corrupt is set aside once it is uploaded", async () => {
+  const { fixture, losses, folder } = await flushed();
   fixture.files.corrupt(`${folder}/chunks/000001`, 20, 1);
   const shipped = await fixture.files.readFile("/data/tsdb/t/thanos.shipper.json");
   await fixture.files.remove("/data/tsdb/t/thanos.shipper.json");

@@ -97,6 +97,7 @@ async function openingBothNames() {
   const [directory, ulid] = ["/data/tsdb/t", published.slice(-26)];
   const logger = new MemoryLogger();
   const inventory = {
+    mustMatch: async () => {},
     add: async () => {},
     forget: async () => {},
     forgetLost: async () => {},

@@ -20,7 +20,13 @@ import {
 } from "./format.ts";
 import type { HeadChunkMetrics } from "./metrics.ts";
 import type { HeadChunkOptions } from "./options.ts";
-import { type ByteRanges, type RangeBytes, type RangeSource, readRanges } from "./range-reader.ts";
+import {
+  type ByteRanges,
+  type RangeBytes,
+  type RangeSource,
+  type ReadHandle,
+  readRanges,
+} from "./range-reader.ts";
 import { verifyFile } from "./verify.ts";
 
 export type { HeadChunk } from "./format.ts";
@@ -123,7 +129,7 @@ export class HeadChunkFiles {
       copyPending: (file, offset, length, target, at) => {
         this.#pending.copy(this.#mustKnow(file).origin + offset, length, target, at);
       },
-      open: async (file) => await deps.files.open(this.path(file), "read"),
+      open: (file) => this.#openToRead(file),
       path: (file) => this.path(file),
     };
   }
@@ -308,6 +314,17 @@ export class HeadChunkFiles {
     await this.#open?.handle.close();
     this.#open = undefined;
     if (this.#blocked !== undefined) throw this.#blocked;
+  }
+
+  /** A file that someone else has deleted reads as empty. */
+  async #openToRead(file: number): Promise<ReadHandle> {
+    try {
+      return await this.#deps.files.open(this.path(file), "read");
+    } catch (error) {
+      const isGone = (error as { code?: unknown }).code === "ENOENT";
+      if (!isGone || this.#isClosed || !this.#known.has(file)) throw error;
+      return { read: async () => 0, close: async () => undefined };
+    }
   }
 
   #newFile(): KnownFile {

@@ -27,6 +27,8 @@ export interface RangeBytes {
   readonly starts: Uint32Array;
 }
 
+export type ReadHandle = Pick<FileHandle, "read" | "close">;
+
 /** Where the reader gets its bytes. */
 export interface RangeSource {
   /** Bytes of the file that are on disk; the rest is pending. Asserts that the file exists. */
@@ -35,7 +37,7 @@ export interface RangeSource {
   allPending?(file: number): Uint8Array;
   copyPending(file: number, offset: number, length: number, target: Uint8Array, at: number): void;
   /** Opens a file, at once as far as names go: a deletion after the call does no harm. */
-  open(file: number): Promise<FileHandle>;
+  open(file: number): Promise<ReadHandle>;
   path(file: number): string;
 }
 
@@ -229,7 +231,7 @@ class RangeReading {
 
   async #readAll(rangesOfSparse: readonly number[][]): Promise<void> {
     if (this.#reads.length === 0) return;
-    const handles = new Map<number, FileHandle>();
+    const handles = new Map<number, ReadHandle>();
     try {
       const opened = [...this.#plans.values()]
         .filter(({ plan }) => plan.reads.length > 0)
@@ -254,13 +256,13 @@ class RangeReading {
     }
   }
 
-  async #readDense(handle: FileHandle, read: Read): Promise<void> {
+  async #readDense(handle: ReadHandle, read: Read): Promise<void> {
     const extent = read.planned.end - read.planned.begin;
     await this.#readExactly(handle, read, this.#data.subarray(read.start, read.start + extent));
   }
 
   async #readSparse(
-    handle: FileHandle,
+    handle: ReadHandle,
     read: Read,
     ranges: readonly number[],
     scratch: Uint8Array,
@@ -278,9 +280,11 @@ class RangeReading {
     }
   }
 
-  async #readExactly(handle: FileHandle, read: Read, target: Uint8Array): Promise<void> {
+  async #readExactly(handle: ReadHandle, read: Read, target: Uint8Array): Promise<void> {
     const length = await handle.read(target, read.planned.begin);
     if (length === target.length) return;
+    // Frames of zeros fail their checksums, so each lost chunk counts as a corrupt one.
+    if (this.#ranges.withFrames) return void target.fill(0, length);
     const file = this.#source.path(read.filePlan.file);
     const offsetBytes = read.planned.begin + length;
     throw new CorruptionError("unexpected end of file inside a chunk", { file, offsetBytes });
