@@ -40,7 +40,7 @@ export interface RuleProgress {
   readonly pauseMs: number;
   /** Storage has been failing it for longer than a reader would wait. */
   readonly isStuck: boolean;
-  /** A failure, a wait or a takeover has held it up, and it has not caught up since. Being slow does not count. */
+  /** A failure, wait, pause or takeover has held it up, and it has not caught up since. Being slow does not count. */
   readonly isDelayed: boolean;
 }
 

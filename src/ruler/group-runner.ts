@@ -16,6 +16,7 @@ import { takeNotifications } from "./due-alerts.ts";
 import { type Attempt, CATCH_UP_BUDGET_MS, GroupEvaluator } from "./eval/group-evaluator.ts";
 import { gapsByName, type RuleState } from "./eval/rule-state.ts";
 import { outageOf } from "./eval/stored-alerts.ts";
+import { ProgressReport } from "./group-progress.ts";
 import { GroupReport } from "./group-report.ts";
 import { followLastOwner, type OwnerTimes } from "./last-owner.ts";
 import type { GroupCounts } from "./metrics.ts";
@@ -51,6 +52,7 @@ export class GroupRunner {
   readonly #stopped = new AbortController();
   readonly #handedOver = new AbortController();
   readonly #report: GroupReport;
+  readonly #progress: ProgressReport;
   readonly #shared: SharedAlerts;
   #plan: GroupPlan;
   /** Everything up to this time has been evaluated, given up, or is in the backlog of a rule. */
@@ -88,6 +90,7 @@ export class GroupRunner {
     this.#deps = deps;
     this.#doneMs = deps.clock.nowMs();
     this.#report = new GroupReport(plan, deps);
+    this.#progress = new ProgressReport(deps.clock);
     this.counts = this.#report.counts;
     this.evaluator = new GroupEvaluator(plan, {
       ...deps,
@@ -158,19 +161,7 @@ export class GroupRunner {
 
   /** Undefined until it knows where the last owner stopped. `names`: only these rules. */
   progress(names?: ReadonlySet<string>): GroupProgress | undefined {
-    if (!this.#isRestored) return undefined;
-    const { plan, rules } = this.evaluator;
-    const nextMs = evaluationTimeMs(plan, this.#doneMs) + plan.intervalMs;
-    return {
-      id: plan.stored.id,
-      rules: rules
-        .filter(({ rule }) => names?.has(rule.name) ?? true)
-        .map(({ rule, backlog, gaps }) => ({
-          name: rule.name,
-          missedMs: Math.max(0, gaps.outputMs),
-          ...backlog.progress(nextMs, this.#deps.clock),
-        })),
-    };
+    return this.#isRestored ? this.#progress.of(this.evaluator, this.#doneMs, names) : undefined;
   }
 
   async #run(progress: Promise<Progress>): Promise<void> {
@@ -381,6 +372,7 @@ export class GroupRunner {
     this.#isResuming = false;
     this.counts.iterations++;
     this.counts.last = { timeMs, durationMs };
+    this.#progress.noteEvaluation(durationMs);
     metrics.groupDuration.observe({ user: this.#plan.stored.tenant }, durationMs / 1000);
     await this.#publish(timeMs);
     // Rules that fail at once do no I/O, so catching up would hold the thread.

@@ -50,7 +50,7 @@ async function started(options: { skewMs?: number; siblingMs?: number } = {}) {
     await world.until(to);
     storage.isDown = false;
   };
-  return { world, fail };
+  return { world, owners, fail };
 }
 
 async function assertResolvesOnTime(world: World): Promise<void> {
@@ -73,6 +73,42 @@ test("a reader that has given up on an input of another ruler waits for it again
     later.map(([, count]) => count),
     [2, 2, 2, 2, 2, 2],
   );
+});
+
+test("a rule waits for an earlier one that reads it, while that waits for its input", async () => {
+  const { world, fail } = await started();
+  const step = "rate(r[2m]) - prev";
+  world.scripts.set(step, (at) => [
+    sample({}, Math.round(at - (world.samples("prev").findLast(([one]) => one <= at)?.[0] ?? 0))),
+  ]);
+  world.scripts.set("time()", () => [sample({})]);
+  await world.put(
+    [
+      { record: "step", expr: step },
+      { record: "prev", expr: "time()" },
+    ],
+    EVERY_MINUTE,
+  );
+  await fail(310, 400);
+  await world.until(600);
+  assert.deepEqual(
+    world
+      .samples("step")
+      .slice(1)
+      .map(([, value]) => value),
+    Array(9).fill(60),
+  );
+});
+
+test("a reader waits for an input whose ruler resumes after a pause", async () => {
+  const { world, owners } = await started();
+  await world.until(310);
+  const resume = world.pause(owners.get("input") ?? "");
+  await world.until(400);
+  resume();
+  await world.until(600);
+  const later = world.samples("q").filter(([second]) => second > 200);
+  assert.deepEqual([...new Set(later.map(([, count]) => count))], [2]);
 });
 
 test("an input that is always slow holds no alert", async () => {

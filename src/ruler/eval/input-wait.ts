@@ -2,7 +2,6 @@
 import type { Clock } from "../../base/clock.ts";
 import { quoteGo } from "../../promql/syntax/go-text.ts";
 import type { GroupPlan } from "../plan.ts";
-import type { Rule } from "../rules/types.ts";
 import { type InputRulesOf, type InputsOf, readsFrom } from "./rule-inputs.ts";
 import type { RuleState } from "./rule-state.ts";
 
@@ -85,10 +84,13 @@ export function waitsForInput(
   const { backlog, gaps } = state;
   const { timeMs, latestMs } = evaluation;
   const isLate = isLateAt(evaluation);
-  const isRead = (rule: Rule): boolean => readsFrom(state.rule, rule, plan.limits);
+  // An earlier rule must not see this one's result either. One that storage fails would stop it for too long.
+  const mustPrecede = ({ rule, backlog: { outage } }: RuleState): boolean =>
+    readsFrom(state.rule, rule, plan.limits) ||
+    (outage === undefined && readsFrom(rule, state.rule, plan.limits));
   const earlier = held.size === 0 ? [] : rules.slice(0, rules.indexOf(state));
   const own = earlier.find(
-    (one) => held.has(one) && (one.backlog.owedMs ?? 0) <= timeMs && isRead(one.rule),
+    (one) => held.has(one) && (one.backlog.owedMs ?? 0) <= timeMs && mustPrecede(one),
   );
   const inputs = own === undefined ? (inputsOf?.(state.rule, plan, { timeMs, isLate }) ?? []) : [];
   const behind = inputs.filter(({ owedMs }) => owedMs < timeMs);

@@ -1,0 +1,43 @@
+/** What the readers of a group's rules are told of its progress. */
+import type { Clock } from "../base/clock.ts";
+import type { GroupProgress } from "../rpc/ruler.ts";
+import type { GroupEvaluator } from "./eval/group-evaluator.ts";
+import { evaluationTimeMs } from "./plan.ts";
+
+const OVERDUE_MS = 1_000;
+
+export class ProgressReport {
+  readonly #clock: Clock;
+  /** Of the last two evaluations, since a pause may have fallen into one. */
+  #durationsMs: readonly [number, number] = [0, 0];
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  noteEvaluation(durationMs: number): void {
+    this.#durationsMs = [this.#durationsMs[1], durationMs];
+  }
+
+  /** `names`: only these rules. */
+  of(
+    { plan, rules }: Pick<GroupEvaluator, "plan" | "rules">,
+    doneMs: number,
+    names: ReadonlySet<string> | undefined,
+  ): GroupProgress {
+    const nextMs = evaluationTimeMs(plan, doneMs) + plan.intervalMs;
+    const usualMs = Math.min(...this.#durationsMs);
+    // A group that usually keeps up has been held up if it is overdue, as by a pause of the process.
+    const overdueMs = 2 * usualMs < plan.intervalMs ? 2 * usualMs + OVERDUE_MS : Infinity;
+    return {
+      id: plan.stored.id,
+      rules: rules
+        .filter(({ rule }) => names?.has(rule.name) ?? true)
+        .map(({ rule, backlog, gaps }) => {
+          const own = backlog.progress(nextMs, this.#clock);
+          const isDelayed = own.isDelayed || this.#clock.nowMs() > own.owedMs + overdueMs;
+          return { name: rule.name, missedMs: Math.max(0, gaps.outputMs), ...own, isDelayed };
+        }),
+    };
+  }
+}
