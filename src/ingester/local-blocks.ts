@@ -193,7 +193,7 @@ export class LocalBlocks {
   }
 
   async #open(ulid: string): Promise<void> {
-    const opened = await openLocalBlock(this.#files, this.directory(ulid));
+    const opened = await openLocalBlock(this.#files, this.directory(ulid), { staysOpen: true });
     const meta = { ...opened.block.meta, ulid };
     try {
       await this.#inventory.mustMatch(this.#tenant, meta, `${this.directory(ulid)}/${META_FILE}`);

@@ -3,7 +3,7 @@
  * less often; meanwhile blocks only take disk.
  */
 import { type Clock, every, type Timer } from "../base/clock.ts";
-import { OpError } from "../base/errors.ts";
+import { CorruptionError, OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
@@ -137,7 +137,7 @@ export class Shipping {
       for (let name = queue.pop(); name !== undefined && !isDown; name = queue.pop()) {
         try {
           await this.missedDeletions.applyPending(this.#deps.tenants.getLive(name));
-          if (isLive(name)) await this.#shipperOf(name).ship(this.#stopped.signal);
+          if (isLive(name)) await this.#shipTenant(name);
           this.#shippedAtStart.delete(name);
         } catch (error) {
           if (isLive(name)) failures.push(error);
@@ -148,6 +148,24 @@ export class Shipping {
     await Promise.all(Array.from({ length: this.#options.shipConcurrency }, work));
     this.#backOff(isDown);
     if (failures.length > 0) throw failures[0];
+  }
+
+  /** The shipper passes over a block whose files are gone, which a flush must not take for uploaded. */
+  async #shipTenant(name: string): Promise<void> {
+    const blocks = this.#deps.tenants.getLive(name)?.blocks;
+    const metas = blocks?.metas ?? [];
+    const shipper = this.#shipperOf(name);
+    const waiting = metas.filter(({ ulid }) => !this.isShipped(name, ulid));
+    await shipper.ship(this.#stopped.signal);
+    const left = waiting.find(
+      ({ ulid, compaction }) =>
+        compaction.level <= 1 && blocks?.has(ulid) && !shipper.isShipped(ulid),
+    );
+    if (left === undefined) return;
+    throw changedOnDisk(
+      `${this.#options.tsdbDirectory}/${name}/${left.ulid}`,
+      "its meta.json is gone",
+    );
   }
 
   #backOff(isDown: boolean): void {
@@ -173,12 +191,23 @@ export class Shipping {
     };
     const shipper = new Shipper(options, {
       ...this.#deps,
-      beforeUpload: (name, ulid) =>
-        this.missedDeletions.applyBeforeUpload(this.#deps.tenants.getLive(name), ulid),
+      beforeUpload: async (name, ulid, { minTimeMs, maxTimeMs }) => {
+        const live = this.#deps.tenants.getLive(name);
+        const open = live?.blocks.metas.find((meta) => meta.ulid === ulid);
+        if (open !== undefined && (open.minTimeMs !== minTimeMs || open.maxTimeMs !== maxTimeMs)) {
+          throw changedOnDisk(`${directory}/${ulid}`, "its time range has changed");
+        }
+        await this.missedDeletions.applyBeforeUpload(live, ulid);
+      },
     });
     this.#shippers.set(tenant, shipper);
     return shipper;
   }
+}
+
+function changedOnDisk(file: string, what: string): CorruptionError {
+  const text = `the block cannot be uploaded: ${what}; restore it, or restart to count it as lost`;
+  return new CorruptionError(text, { file, offsetBytes: 0 });
 }
 
 /** What it refuses may concern one tenant only: each can have keys of its own. */

@@ -21,9 +21,10 @@ import { type IndexHeader, openIndexHeader } from "../blocks/index-header-file.t
 import { blockFile, INDEX_FILE } from "../blocks/layout.ts";
 import { Block } from "../tsdb/block/block.ts";
 import { segmentFile } from "../tsdb/block/block-files.ts";
-import { BlockHeader } from "../tsdb/block/block-header.ts";
+import type { BlockHeader } from "../tsdb/block/block-header.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
+import { openCheckedHeader } from "../tsdb/block/checked-header.ts";
 import type { SelectionCache } from "../tsdb/block/selection-cache.ts";
 import type { Tombstones } from "../tsdb/block/tombstones.ts";
 import type { BlockSources, Reading } from "./block-sources.ts";
@@ -291,7 +292,7 @@ export class StoredBlock {
       return {
         meta,
         file,
-        header: await BlockHeader.open(file.index),
+        header: await openCheckedHeader(file.index),
         contentId: contentId(file.metaJson, file.index.sizeBytes, file.segmentSizesBytes),
         reads: new Set(),
       };
@@ -323,7 +324,7 @@ export class StoredBlock {
       return {
         tombstones: found.tombstones,
         id: idOfRead(id, found.sizeBytes),
-        header: await BlockHeader.open(open.file.index),
+        header: await openCheckedHeader(open.file.index),
       };
     };
     const loaded = load().catch((error: unknown) => {

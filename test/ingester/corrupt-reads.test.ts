@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
+import { CorruptionError } from "../../src/base/errors.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { IngesterFixture } from "./ingester-fixture.ts";
@@ -23,7 +24,7 @@ async function started(more: object = {}) {
   for (const name of ["m", "n"]) await fixture.push("t", [{ labels: { __name__: name }, samples }]);
   const tenant = must(fixture.ingester.localData.tenants.getLive("t"), "it has samples");
   await tenant.head.files.flush();
-  return { fixture, tenant, losses, before: await fixture.read("t") };
+  return { fixture, tenant, bucket, losses, before: await fixture.read("t") };
 }
 
 for (const [part, offset] of Object.entries({ header: 16 + 4, data: 16 + 24 + 3 })) {
@@ -98,6 +99,37 @@ test("with replicas, a corrupt block is set aside before its upload", async () =
   await assert.rejects(fixture.read("t"), /checksum/);
   assert.deepEqual([losses, await fixture.read("t")], [[false], {}]);
 });
+
+test("no bit that flips in the index of an open block changes a result", async () => {
+  const { fixture, folder } = await flushed();
+  const before = await fixture.read("t");
+  const { sizeBytes } = await fixture.files.stat(`${folder}/index`);
+  // Or the first failure would set the block aside.
+  await fixture.files.remove("/data/tsdb/t/thanos.shipper.json");
+  for (let offset = 0; offset < sizeBytes; offset++) {
+    fixture.files.corrupt(`${folder}/index`, offset, 1);
+    const read = await fixture.read("t").catch((error: unknown) => error);
+    if (!(read instanceof CorruptionError)) assert.deepEqual(read, before, `byte ${offset}`);
+    fixture.files.corrupt(`${folder}/index`, offset, 1);
+  }
+});
+
+for (const damage of ["has another time range", "is gone"]) {
+  test(`a flush fails, and uploads nothing, if the meta.json of a waiting block ${damage}`, async (t) => {
+    const { fixture, tenant, bucket } = await started();
+    const down = t.mock.method(bucket, "put", () => Promise.reject(new Error("down")));
+    await assert.rejects(fixture.flush(), /down/);
+    down.mock.restore();
+    const { ulid, maxTimeMs } = must(tenant.blocks.metas[0], "the head was cut");
+    const file = `/data/tsdb/t/${ulid}/meta.json`;
+    const text = new TextDecoder().decode(await fixture.files.readFile(file));
+    const changed = new TextEncoder().encode(text.replace(`${maxTimeMs}`, `${maxTimeMs - 1000}`));
+    if (damage === "is gone") await fixture.files.remove(file);
+    else await fixture.files.writeFileAtomic(file, changed);
+    await assert.rejects(fixture.flush(), /the block cannot be uploaded/);
+    assert.equal(await bucket.get(`t/${ulid}/meta.json`), undefined);
+  });
+}
 
 test("an uploaded block without its chunk file is set aside", async () => {
   const { fixture, losses, folder, restart } = await flushed();

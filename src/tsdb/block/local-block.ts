@@ -3,6 +3,7 @@ import type { FileHandle, FileSystem } from "../../base/file-system.ts";
 import { Block, type BlockOptions } from "./block.ts";
 import { CHUNKS_DIRECTORY, INDEX_FILE, META_FILE, TOMBSTONES_FILE } from "./block-files.ts";
 import { parseBlockMeta } from "./block-meta-json.ts";
+import { openCheckedHeader } from "./checked-header.ts";
 import { parseTombstones, type Tombstones } from "./tombstones.ts";
 
 /** A block in a directory, with its files open until `close`. */
@@ -14,7 +15,10 @@ export interface LocalBlock {
 export async function openLocalBlock(
   fileSystem: FileSystem,
   directory: string,
-  options: Omit<BlockOptions, "header"> = {},
+  {
+    staysOpen = false,
+    ...options
+  }: Omit<BlockOptions, "header"> & { readonly staysOpen?: boolean } = {},
 ): Promise<LocalBlock> {
   const metaFile = `${directory}/${META_FILE}`;
   const meta = parseBlockMeta(await fileSystem.readFile(metaFile), metaFile);
@@ -35,7 +39,11 @@ export async function openLocalBlock(
     }
     const tombstones = await readTombstones(fileSystem, `${directory}/${TOMBSTONES_FILE}`);
     const index = await open(`${directory}/${INDEX_FILE}`);
-    const block = await Block.open({ meta, index, segments, tombstones }, options);
+    const checked = staysOpen && { header: await openCheckedHeader(index) };
+    const block = await Block.open(
+      { meta, index, segments, tombstones },
+      { ...options, ...checked },
+    );
     return { block, close };
   } catch (error) {
     await close();
