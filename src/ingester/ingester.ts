@@ -1,13 +1,9 @@
 import { every, type Timer } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
-import type { FileSystem } from "../base/file-system.ts";
-import type { Logger } from "../base/logger.ts";
-import type { Random } from "../base/random.ts";
 import { Turns } from "../base/turns.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import { untilAborted } from "../base/until-aborted.ts";
 import { mapInSteps } from "../base/work.ts";
-import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { AppendReport, Refusal } from "../kernel/host/head-kernel.ts";
 import type { Limits } from "../model/limits.ts";
 import type { Bucket } from "../objstore/bucket.ts";
@@ -25,12 +21,10 @@ import { LateLog, oldBeforeMs } from "../storage/late-log.ts";
 import { type LateSamples, mergeLateSamples } from "../storage/late-samples.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../storage/queryable.ts";
 import type { AppendLimits } from "../tsdb/head/head.ts";
-import type { HeadChunkMetrics } from "../tsdb/head-chunks/metrics.ts";
 import type { WalMetrics } from "../tsdb/wal/metrics.ts";
 import { type ReplayProgress, Wal } from "../tsdb/wal/wal.ts";
 import { BlockCutter, type WriteCut } from "./block-cutter.ts";
 import { Checkpoint } from "./checkpoint.ts";
-import type { DropRecordDependencies } from "./drop-record.ts";
 import { FailoverReads } from "./failover/failover-reads.ts";
 import { headGauges } from "./head-gauges.ts";
 import { Maintenance } from "./maintenance.ts";
@@ -46,28 +40,20 @@ import { StartCheck } from "./start-check.ts";
 import type { IngesterState, IngesterStatus, TenantStatus } from "./status.ts";
 import { expireMarked, mustNotBeDeleting } from "./tenant-deletion.ts";
 import { labelNamesFrom, labelValuesFrom, selectFrom, seriesFrom } from "./tenant-reads.ts";
-import { type Tenant, Tenants } from "./tenants.ts";
+import { type Tenant, Tenants, type TenantsDependencies } from "./tenants.ts";
 
-export interface IngesterDependencies extends SeriesLimitDependencies {
-  readonly files: FileSystem;
-  readonly random: Random;
-  readonly logger: Logger;
+export interface IngesterDependencies
+  extends SeriesLimitDependencies,
+    Omit<TenantsDependencies, keyof SeriesLimitDependencies | "metrics"> {
   /** Its part of the per-metric limit, with the exempt names; absent or undefined: no limit. */
   readonly perMetric?: (tenant: string) => AppendLimits["perMetric"];
   readonly metrics: IngesterMetrics;
   readonly walMetrics: WalMetrics;
-  readonly chunkMetrics: HeadChunkMetrics;
   readonly writeCut: WriteCut;
   /** Before a push is stored: it may throw, and the answer waits for its result. */
   readonly admitPush?: (tenant: string) => Promise<unknown> | undefined;
-  readonly onDataLoss?: (isUploaded?: boolean) => Promise<void>;
-  readonly publishDropped?: DropRecordDependencies["publishDropped"];
-  /** Other ingesters have copies of its samples. */
-  readonly hasReplicas?: boolean;
   readonly wasFlushed?: () => boolean;
   readonly peerSamples?: PeerSamples | undefined;
-  readonly deletedTenants?: DeletedTenants;
-  readonly wasmInstancesMax?: number;
   readonly turns?: Turns;
   /** Where blocks go. Absent: they stay here for the retention period, and that is all. */
   readonly storage?: { readonly bucket: Bucket; readonly metrics: ShippingMetrics };

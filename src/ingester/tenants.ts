@@ -38,6 +38,7 @@ export interface TenantsDependencies extends DropRecordDependencies {
   readonly deletedTenants?: DeletedTenants;
   /** Awaited before corrupt samples are dropped. */
   readonly onDataLoss?: (isUploaded?: boolean) => Promise<void>;
+  /** Other ingesters have copies of its samples. */
   readonly hasReplicas?: boolean;
   readonly wasmInstancesMax?: number;
 }
