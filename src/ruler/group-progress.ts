@@ -26,7 +26,7 @@ export class ProgressReport {
     names: ReadonlySet<string> | undefined,
   ): GroupProgress {
     const nextMs = evaluationTimeMs(plan, doneMs) + plan.intervalMs;
-    const usualMs = Math.min(...this.#durationsMs);
+    const usualMs = Math.min(this.#durationsMs[0], this.#durationsMs[1]);
     // A group that usually keeps up has been held up if it is overdue, as by a pause of the process.
     const overdueMs = 2 * usualMs < plan.intervalMs ? 2 * usualMs + OVERDUE_MS : Infinity;
     return {

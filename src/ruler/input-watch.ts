@@ -94,11 +94,11 @@ export class InputWatch {
     RunnerDependencies,
     "inputsOf" | "checkInputs" | "inputRulesOf" | "exists" | "namesakesOf"
   > = {
-    inputsOf: (...call) => this.inputsOf(...call),
-    checkInputs: (...call) => this.check(...call),
-    inputRulesOf: (...call) => this.inputRulesOf(...call),
-    exists: (...call) => this.exists(...call),
-    namesakesOf: (...call) => this.namesakesOf(...call),
+    inputsOf: (reader, plan, evaluation) => this.inputsOf(reader, plan, evaluation),
+    checkInputs: (reader, plan, evaluation) => this.check(reader, plan, evaluation),
+    inputRulesOf: (reader, plan, timeMs) => this.inputRulesOf(reader, plan, timeMs),
+    exists: (rule, plan) => this.exists(rule, plan),
+    namesakesOf: (rule, plan) => this.namesakesOf(rule, plan),
   };
 
   constructor(rulerId: string, deps: InputWatchDependencies) {
@@ -164,7 +164,7 @@ export class InputWatch {
   }
 
   /** Asks the owners of inputs that seem to be behind. An old report must not hold a rule while its group goes on. */
-  async check(...[reader, plan, evaluation]: Parameters<InputsOf>): Promise<void> {
+  async check(reader: Rule, plan: GroupPlan, evaluation: Parameters<InputsOf>[2]): Promise<void> {
     const { timeMs } = evaluation;
     const old = tenantsReadBy(plan)
       .flatMap((tenant) =>

@@ -111,6 +111,44 @@ test("a reader waits for an input whose ruler resumes after a pause", async () =
   assert.deepEqual([...new Set(later.map(([, count]) => count))], [2]);
 });
 
+test("a rule that waits for one that storage fails holds no later rule that it reads", async () => {
+  const world = new World();
+  world.scripts.set("old", () => Promise.reject(UNAVAILABLE));
+  world.scripts.set("down", (at) => (at >= 200 ? [sample({})] : []));
+  await world.start("a");
+  await world.put([
+    { record: "slo", expr: "old" },
+    { alert: "Burn", expr: 'slo unless on() ALERTS{alertname="Down"}' },
+    { alert: "Down", expr: "down" },
+  ]);
+  await world.until(205);
+  assert.deepEqual(
+    world.sent.map(({ second }) => second),
+    [200],
+  );
+});
+
+test("a repeated evaluation that sees a later rule's result ends no alert", async () => {
+  const world = new World();
+  world.dropsOutOfOrder = true;
+  world.scripts.set("x", () => [sample({})]);
+  world.scripts.set("x > prev", (at) =>
+    at >= 200 || world.samples("prev").some(([second]) => second === at) ? [] : [sample({})],
+  );
+  await world.start("a");
+  await world.put([
+    { alert: "A", expr: "x > prev" },
+    { record: "prev", expr: "x" },
+  ]);
+  await world.until(101);
+  world.kill("a");
+  await world.until(125);
+  await world.start("a");
+  await world.until(205);
+  assert.deepEqual([...new Set(world.sent.map(({ startsAtMs }) => secondOf(startsAtMs)))], [10]);
+  assert.equal(secondOf(world.sent.at(-1)?.endsAtMs ?? 0), 200);
+});
+
 test("an input that is always slow holds no alert", async () => {
   await assertResolvesOnTime((await started({ siblingMs: 70_000 })).world);
 });

@@ -10,7 +10,7 @@ import { liveDoubtOf } from "./backlog.ts";
 import type { EvaluatorDependencies } from "./evaluator-dependencies.ts";
 import { BRIDGED_MS } from "./gaps.ts";
 import { GroupWriter, type MayEnd } from "./group-writer.ts";
-import { checkInputs, noteLeftInputs, waitsForInput } from "./input-wait.ts";
+import { checkInputs, maySeeLaterRule, noteLeftInputs, waitsForInput } from "./input-wait.ts";
 import { labelsKey } from "./label-sets.ts";
 import { Orphans, type Removed, remainsOf } from "./orphans.ts";
 import { pacer } from "./pace.ts";
@@ -403,7 +403,8 @@ export class GroupEvaluator {
     // The invariant: only a complete evaluation ends alerts, unless none was for the whole tolerance.
     const isHeldTooLong =
       clock.nowMs() - (state.heldSinceMs ?? Infinity) > options.forOutageToleranceMs;
-    const mayEnd = isHeldTooLong || state.isComplete(timeMs, false);
+    const isInOrder = !maySeeLaterRule(this, state, timeMs);
+    const mayEnd = isHeldTooLong || (isInOrder && state.isComplete(timeMs, false));
     // A query such as `a unless b` returns too much where samples are missing.
     const isOver = limit > 0 && result.samples.length > limit;
     const matches = isOver ? undefined : await this.#match(state, result.samples, attempt, step);
@@ -430,7 +431,7 @@ export class GroupEvaluator {
       hasFailed = isTransient(error) || signal.aborted;
       throw error;
     } finally {
-      const isComplete = state.isComplete(timeMs, hasFailed);
+      const isComplete = isInOrder && state.isComplete(timeMs, hasFailed);
       // A start that a wrong clock has put into the future must not prolong the hold.
       const sinceMs = Math.min(state.heldSinceMs ?? Infinity, clock.nowMs());
       state.heldSinceMs = isComplete ? undefined : sinceMs;

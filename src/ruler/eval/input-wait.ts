@@ -84,10 +84,10 @@ export function waitsForInput(
   const { backlog, gaps } = state;
   const { timeMs, latestMs } = evaluation;
   const isLate = isLateAt(evaluation);
-  // An earlier rule must not see this one's result either. One that storage fails would stop it for too long.
-  const mustPrecede = ({ rule, backlog: { outage } }: RuleState): boolean =>
+  // An earlier rule must not see this one's result either, but a wait for storage would stop this one for too long.
+  const mustPrecede = ({ rule, backlog: { awaitsOtherGroup, owedMs } }: RuleState): boolean =>
     readsFrom(state.rule, rule, plan.limits) ||
-    (outage === undefined && readsFrom(rule, state.rule, plan.limits));
+    (awaitsOtherGroup && owedMs === timeMs && readsFrom(rule, state.rule, plan.limits));
   const earlier = held.size === 0 ? [] : rules.slice(0, rules.indexOf(state));
   const own = earlier.find(
     (one) => held.has(one) && (one.backlog.owedMs ?? 0) <= timeMs && mustPrecede(one),
@@ -98,6 +98,7 @@ export function waitsForInput(
   const hasGivenUp = !isLate && gaps.inputMs >= timeMs - plan.intervalMs;
   const input =
     own?.rule ?? backlog.awaitedOf(hasGivenUp ? [] : behind, clock, options.forGracePeriodMs);
+  backlog.awaitsOtherGroup = input !== undefined && (own?.backlog.awaitsOtherGroup ?? true);
   if (input === undefined) {
     if (behind.length > 0) gaps.lackInput(timeMs);
     for (const { missedMs } of inputs) gaps.lackInput(missedMs);
@@ -109,4 +110,17 @@ export function waitsForInput(
   const error = `waits for ${quoteGo(input.name)}, which has evaluations to make up`;
   state.failUnevaluated(timeMs, error);
   return true;
+}
+
+/** Whether a rule may see what a later rule of its group has recorded at this very time, on the last owner. */
+export function maySeeLaterRule({ plan, rules }: Group, state: RuleState, timeMs: number): boolean {
+  if (timeMs > state.repeatsUntilMs) return false;
+  return rules
+    .slice(rules.indexOf(state) + 1)
+    .some(
+      ({ rule, repeatsUntilMs }) =>
+        rule.kind === "record" &&
+        timeMs <= repeatsUntilMs &&
+        readsFrom(state.rule, rule, plan.limits),
+    );
 }
