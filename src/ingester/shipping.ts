@@ -7,6 +7,7 @@ import { CorruptionError, OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
+import { unlessMissing } from "../base/own-files.ts";
 import type { Random } from "../base/random.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { readShipped, Shipper } from "../blocks/shipper.ts";
@@ -164,7 +165,7 @@ export class Shipping {
     if (left === undefined) return;
     throw changedOnDisk(
       `${this.#options.tsdbDirectory}/${name}/${left.ulid}`,
-      "its meta.json is gone",
+      "its meta.json is gone or has changed",
     );
   }
 
@@ -196,6 +197,11 @@ export class Shipping {
         const open = live?.blocks.metas.find((meta) => meta.ulid === ulid);
         if (open !== undefined && (open.minTimeMs !== minTimeMs || open.maxTimeMs !== maxTimeMs)) {
           throw changedOnDisk(`${directory}/${ulid}`, "its time range has changed");
+        }
+        const sources = await live?.blocks.readOne(ulid, async (block) => block.segments);
+        for (const { name: path, sizeBytes } of sources ?? []) {
+          if ((await unlessMissing(this.#deps.files.stat(path)))?.sizeBytes === sizeBytes) continue;
+          throw changedOnDisk(path, "this file is gone or has another size");
         }
         await this.missedDeletions.applyBeforeUpload(live, ulid);
       },

@@ -24,7 +24,7 @@ import { segmentFile } from "../tsdb/block/block-files.ts";
 import type { BlockHeader } from "../tsdb/block/block-header.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
-import { openCheckedHeader } from "../tsdb/block/checked-header.ts";
+import { ChangedHeaderError, openCheckedHeader } from "../tsdb/block/checked-header.ts";
 import type { SelectionCache } from "../tsdb/block/selection-cache.ts";
 import type { Tombstones } from "../tsdb/block/tombstones.ts";
 import type { BlockSources, Reading } from "./block-sources.ts";
@@ -121,7 +121,7 @@ export class StoredBlock {
     const { tally, version } = use;
     this.#users++;
     try {
-      for (;;) {
+      for (let hasReopened = false; ; ) {
         const opening = this.#opened(tally);
         const open = await opening;
         // Another request has begun to replace it.
@@ -132,7 +132,13 @@ export class StoredBlock {
         }
         const read = this.#run(open, use, run);
         open.reads.add(read);
-        return await read.finally(() => open.reads.delete(read));
+        try {
+          return await read.finally(() => open.reads.delete(read));
+        } catch (error) {
+          if (!(error instanceof ChangedHeaderError) || hasReopened) throw error;
+          hasReopened = true;
+          if (opening === this.#open) await this.#openWith(() => this.#reopen(open, tally));
+        }
       }
     } catch (error) {
       throw isOfDisk(error) ? diskFailed(this.#path, error) : error;
@@ -174,6 +180,12 @@ export class StoredBlock {
     const untilMs = this.#deps.clock.monotonicMs() + VERSION_REMEMBERED_MS;
     this.#fetchedFor = new Map(recent).set(version, untilMs);
     return open;
+  }
+
+  async #reopen(old: OpenBlock, tally: ReadTally): Promise<OpenBlock> {
+    await Promise.allSettled(old.reads);
+    await old.file.close();
+    return await this.#load(tally);
   }
 
   /** Fetches the header, if it is not on disk. */

@@ -114,8 +114,8 @@ test("no bit that flips in the index of an open block changes a result", async (
   }
 });
 
-for (const damage of ["has another time range", "is gone"]) {
-  test(`a flush fails, and uploads nothing, if the meta.json of a waiting block ${damage}`, async (t) => {
+for (const damage of ["has another time range", "lacks its meta.json", "lacks its chunks"]) {
+  test(`a flush fails, and uploads nothing, if a waiting block ${damage}`, async (t) => {
     const { fixture, tenant, bucket } = await started();
     const down = t.mock.method(bucket, "put", () => Promise.reject(new Error("down")));
     await assert.rejects(fixture.flush(), /down/);
@@ -124,10 +124,12 @@ for (const damage of ["has another time range", "is gone"]) {
     const file = `/data/tsdb/t/${ulid}/meta.json`;
     const text = new TextDecoder().decode(await fixture.files.readFile(file));
     const changed = new TextEncoder().encode(text.replace(`${maxTimeMs}`, `${maxTimeMs - 1000}`));
-    if (damage === "is gone") await fixture.files.remove(file);
+    if (damage === "lacks its meta.json") await fixture.files.remove(file);
+    else if (damage === "lacks its chunks")
+      await fixture.files.remove(`/data/tsdb/t/${ulid}/chunks/000001`);
     else await fixture.files.writeFileAtomic(file, changed);
     await assert.rejects(fixture.flush(), /the block cannot be uploaded/);
-    assert.equal(await bucket.get(`t/${ulid}/meta.json`), undefined);
+    assert.equal(await bucket.attributes(`t/${ulid}/meta.json`), undefined);
   });
 }
 

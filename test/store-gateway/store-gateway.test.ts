@@ -220,6 +220,20 @@ test("a damaged header on this disk is fetched again, one in the bucket is left 
   assert.equal(calls.length, 0);
 });
 
+test("a header that is corrupted while it is open is fetched again", async () => {
+  const { gateway, bucket, files } = newGateway({ isCached: false });
+  await putBlock(bucket, FIRST, fixtures(10));
+  const request = { ...EVERYTHING, matchers: UP, blocks: [FIRST.ulid] };
+  const before = await gateway.select("t", request);
+  const path = `${DIRECTORY}/t/${FIRST.ulid}`;
+  const intact = Buffer.from(await files.readFile(path));
+  files.corrupt(path, intact.indexOf("__name__"), 1);
+  for (const after of await Promise.all([1, 2].map(() => gateway.select("t", request)))) {
+    assert.deepEqual([after.failures, after.blocks], [[], before.blocks]);
+  }
+  assert.deepEqual(Buffer.from(await files.readFile(path)), intact);
+});
+
 test("a bucket that is down is an error, not an answer without its blocks", async () => {
   const { gateway, bucket } = newGateway();
   await putBlock(bucket, FIRST, fixtures(10));

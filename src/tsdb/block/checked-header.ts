@@ -11,6 +11,9 @@ import { readToc } from "./index-toc.ts";
 const PAGE_BYTES = 4096;
 const READ_BYTES = 256 * PAGE_BYTES;
 
+/** Opening the header again shows whether the file is still corrupt. */
+export class ChangedHeaderError extends CorruptionError {}
+
 interface Pages {
   readonly begin: number;
   readonly end: number;
@@ -59,7 +62,7 @@ async function readChecked(
   for (let at = 0; at < bytes.length; at += PAGE_BYTES) {
     if (crc32c(bytes.subarray(at, at + PAGE_BYTES)) === checksums[page++]) continue;
     const where = { file: index.name, offsetBytes: from + at };
-    throw new CorruptionError(
+    throw new ChangedHeaderError(
       "the checksum of this page has changed since the index was opened",
       where,
     );
