@@ -72,6 +72,7 @@ interface Caller {
   readonly tenant: string;
   readonly turn: string;
   readonly isTyped: boolean;
+  readonly readsBefore?: VectorRequest["readsBefore"];
 }
 
 type Evaluated = QueryResult & {
@@ -111,7 +112,7 @@ export class Querier implements QueryService, VectorService {
 
   async vector(
     tenant: string,
-    { query, timeMs, lookbackMs, replicaLabels }: VectorRequest,
+    { query, timeMs, lookbackMs, replicaLabels, readsBefore }: VectorRequest,
     signal: AbortSignal,
     stats: QueryStats = newQueryStats(),
   ): Promise<VectorResult> {
@@ -124,7 +125,7 @@ export class Querier implements QueryService, VectorService {
     const deadline = new QueryDeadline(this.#options.timeoutMs, signal, clock);
     deadline.stage = "query execution";
     // No tenant's name has a space.
-    const caller = { tenant, turn: `${tenant} rules`, isTyped: true };
+    const caller = { tenant, turn: `${tenant} rules`, isTyped: true, readsBefore };
     try {
       const {
         vector,
@@ -146,7 +147,7 @@ export class Querier implements QueryService, VectorService {
     deadline: QueryDeadline,
     stats: QueryStats,
   ): Promise<Evaluated> {
-    const { tenant, turn } = caller;
+    const { turn } = caller;
     const bounded = planned.plan.selectors.filter(({ hints }) => hints.isBounded);
     // max_query_lookback cuts reads at chunk boundaries, which differ between resolutions.
     if (bounded.some(({ minTimeMs }) => minTimeMs < planned.earliestMs)) {
@@ -154,7 +155,7 @@ export class Querier implements QueryService, VectorService {
     }
     const { stage } = deadline;
     const result = await this.#deps.turns.withShare(turn, deadline.signal, async (share) => {
-      const { sets, lacksRaw } = await this.#fetch(tenant, planned, { deadline, share }, stats);
+      const { sets, lacksRaw } = await this.#fetch(caller, planned, { deadline, share }, stats);
       deadline.stage = stats.stage = "expression evaluation";
       const options = { ...planned.options, lacksRaw };
       return await this.#evaluate(
@@ -218,7 +219,7 @@ export class Querier implements QueryService, VectorService {
 
   /** One set per selector, in order. */
   async #fetch(
-    tenant: string,
+    { tenant, readsBefore }: Caller,
     { request, plan, limits, earliestMs, options }: PlannedQuery,
     { deadline, share }: { readonly deadline: QueryDeadline; readonly share: Share },
     stats: QueryStats,
@@ -239,10 +240,31 @@ export class Querier implements QueryService, VectorService {
     const select = async (plain: SelectorPlan): Promise<EncodedSeriesSet> => {
       const selector = options.replicaLabels.length === 0 ? plain : withReplicas(plain);
       const minTimeMs = Math.max(selector.minTimeMs, earliestMs);
-      if (minTimeMs > selector.maxTimeMs) return emptySeriesSet();
-      const bounded = { ...selector, minTimeMs, limits: selectLimits(limits), signal, share };
+      const lastMs = readsBefore?.(plain.matchers) === true ? request.endMs - 1 : Infinity;
+      const maxTimeMs = Math.min(selector.maxTimeMs, lastMs);
+      if (minTimeMs > maxTimeMs) return emptySeriesSet();
+      const bounded = {
+        ...selector,
+        minTimeMs,
+        maxTimeMs,
+        limits: selectLimits(limits),
+        signal,
+        share,
+      };
       const { shard } = request;
-      return await queryable.select(tenant, { ...bounded, shard, partial, observe, reportView });
+      const set = await queryable.select(tenant, {
+        ...bounded,
+        shard,
+        partial,
+        observe,
+        reportView,
+      });
+      if (maxTimeMs === selector.maxTimeMs) return set;
+      // A chunk may reach beyond the range that was asked for.
+      return {
+        ...set,
+        chunkMaxTimesMs: set.chunkMaxTimesMs.map((one) => Math.min(one, maxTimeMs)),
+      };
     };
     try {
       const sets = await deadline.race(fetchAll(selectors, select, { limits, stats, share }));

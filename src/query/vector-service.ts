@@ -1,4 +1,5 @@
 /** Instant queries with typed results, for callers in the querier's own process. */
+import type { Matcher } from "../model/matchers.ts";
 import type { Sample } from "../promql/engine/result-vector.ts";
 import type { QueryStats } from "./stats.ts";
 
@@ -9,6 +10,8 @@ export interface VectorRequest {
   readonly lookbackMs?: number;
   /** Overrides the tenant's labels by which series are deduplicated. */
   readonly replicaLabels?: readonly string[];
+  /** Whether a selector sees only samples from before `timeMs`. */
+  readonly readsBefore?: ((matchers: readonly Matcher[]) => boolean) | undefined;
 }
 
 export interface VectorResult {

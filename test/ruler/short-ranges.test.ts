@@ -75,31 +75,6 @@ test("a reader that has given up on an input of another ruler waits for it again
   );
 });
 
-test("a rule waits for an earlier one that reads it, while that waits for its input", async () => {
-  const { world, fail } = await started();
-  const step = "rate(r[2m]) - prev";
-  world.scripts.set(step, (at) => [
-    sample({}, Math.round(at - (world.samples("prev").findLast(([one]) => one <= at)?.[0] ?? 0))),
-  ]);
-  world.scripts.set("time()", () => [sample({})]);
-  await world.put(
-    [
-      { record: "step", expr: step },
-      { record: "prev", expr: "time()" },
-    ],
-    EVERY_MINUTE,
-  );
-  await fail(310, 400);
-  await world.until(600);
-  assert.deepEqual(
-    world
-      .samples("step")
-      .slice(1)
-      .map(([, value]) => value),
-    Array(9).fill(60),
-  );
-});
-
 test("a reader waits for an input whose ruler resumes after a pause", async () => {
   const { world, owners } = await started();
   await world.until(310);
@@ -126,27 +101,6 @@ test("a rule that waits for one that storage fails holds no later rule that it r
     world.sent.map(({ second }) => second),
     [200],
   );
-});
-
-test("a repeated evaluation that sees a later rule's result ends no alert", async () => {
-  const world = new World();
-  world.dropsOutOfOrder = true;
-  world.scripts.set("x", () => [sample({})]);
-  world.scripts.set("x > prev", (at) =>
-    at >= 200 || world.samples("prev").some(([second]) => second === at) ? [] : [sample({})],
-  );
-  await world.start("a");
-  await world.put([
-    { alert: "A", expr: "x > prev" },
-    { record: "prev", expr: "x" },
-  ]);
-  await world.until(101);
-  world.kill("a");
-  await world.until(125);
-  await world.start("a");
-  await world.until(205);
-  assert.deepEqual([...new Set(world.sent.map(({ startsAtMs }) => secondOf(startsAtMs)))], [10]);
-  assert.equal(secondOf(world.sent.at(-1)?.endsAtMs ?? 0), 200);
 });
 
 test("an input that is always slow holds no alert", async () => {

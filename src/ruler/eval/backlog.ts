@@ -61,8 +61,6 @@ export class Backlog {
   owedMs: number | undefined;
   /** As in `RuleProgress`. */
   isDelayed = true;
-  /** It waits for a rule of another group, itself or through an earlier rule. That wait is bounded. */
-  awaitsOtherGroup = false;
   outage: Outage | undefined;
   /** The same for writes alone. Reads may fail and recover meanwhile. */
   unwritableSinceMs: number | undefined;
@@ -147,7 +145,6 @@ export class Backlog {
     const stuckAtMs =
       this.outage?.stuckAtMs ?? (this.unwritableSinceMs ?? latestMs) + OTHER_GROUP_WAIT_MS_MAX;
     this.outage = { sinceMs, kind, stuckAtMs };
-    this.awaitsOtherGroup = false;
     // If the evaluation is late, writes may have been failing ever since its time.
     if (kind === "unwritable") this.unwritableSinceMs ??= Math.min(sinceMs, timeMs);
   }

@@ -2,6 +2,7 @@
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { pause } from "../../base/turns.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
+import type { VectorRequest } from "../../query/vector-service.ts";
 import { evaluationTimeMs, type GroupPlan, sourcesOf } from "../plan.ts";
 import { adoptAlerts } from "./adopted-alerts.ts";
 import { matchAlerts } from "./alert-templates.ts";
@@ -10,7 +11,7 @@ import { liveDoubtOf } from "./backlog.ts";
 import type { EvaluatorDependencies } from "./evaluator-dependencies.ts";
 import { BRIDGED_MS } from "./gaps.ts";
 import { GroupWriter, type MayEnd } from "./group-writer.ts";
-import { checkInputs, maySeeLaterRule, noteLeftInputs, waitsForInput } from "./input-wait.ts";
+import { checkInputs, noteLeftInputs, waitsForInput } from "./input-wait.ts";
 import { labelsKey } from "./label-sets.ts";
 import { Orphans, type Removed, remainsOf } from "./orphans.ts";
 import { pacer } from "./pace.ts";
@@ -21,6 +22,7 @@ import {
   noteRefusedGap,
   recordedAt,
 } from "./recorded-series.ts";
+import { readsLaterRules } from "./rule-inputs.ts";
 import { isTransient, type RuleResult, reasonOf } from "./rule-io.ts";
 import { carryOver, overLimit, type RuleState } from "./rule-state.ts";
 import { outageOf } from "./stored-alerts.ts";
@@ -208,7 +210,12 @@ export class GroupEvaluator {
   ): Promise<RuleResult> {
     const { io, clock, options } = this.#deps;
     const { stored, offsetMs } = this.#plan;
-    const result = await io.query(stored, { query: rule.expr, timeMs: timeMs - offsetMs }, signal);
+    const rules = stored.group.sourceTenants.length === 0 ? this.#rules : [];
+    const position = rules.findIndex((one) => one.backlog === backlog);
+    const readsBefore: VectorRequest["readsBefore"] = (matchers) =>
+      readsLaterRules(rules, position, matchers);
+    const request = { query: rule.expr, timeMs: timeMs - offsetMs, readsBefore };
+    const result = await io.query(stored, request, signal);
     const doubt = liveDoubtOf(result);
     if (backlog.accepts(doubt !== undefined, clock, options.forGracePeriodMs)) return result;
     throw new OpError("unavailable", `the result may lack samples: ${doubt}`);
@@ -403,8 +410,7 @@ export class GroupEvaluator {
     // The invariant: only a complete evaluation ends alerts, unless none was for the whole tolerance.
     const isHeldTooLong =
       clock.nowMs() - (state.heldSinceMs ?? Infinity) > options.forOutageToleranceMs;
-    const isInOrder = !maySeeLaterRule(this, state, timeMs);
-    const mayEnd = isHeldTooLong || (isInOrder && state.isComplete(timeMs, false));
+    const mayEnd = isHeldTooLong || state.isComplete(timeMs, false);
     // A query such as `a unless b` returns too much where samples are missing.
     const isOver = limit > 0 && result.samples.length > limit;
     const matches = isOver ? undefined : await this.#match(state, result.samples, attempt, step);
@@ -431,7 +437,7 @@ export class GroupEvaluator {
       hasFailed = isTransient(error) || signal.aborted;
       throw error;
     } finally {
-      const isComplete = isInOrder && state.isComplete(timeMs, hasFailed);
+      const isComplete = state.isComplete(timeMs, hasFailed);
       // A start that a wrong clock has put into the future must not prolong the hold.
       const sinceMs = Math.min(state.heldSinceMs ?? Infinity, clock.nowMs());
       state.heldSinceMs = isComplete ? undefined : sinceMs;

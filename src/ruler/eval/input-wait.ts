@@ -2,6 +2,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { quoteGo } from "../../promql/syntax/go-text.ts";
 import type { GroupPlan } from "../plan.ts";
+import type { Rule } from "../rules/types.ts";
 import { type InputRulesOf, type InputsOf, readsFrom } from "./rule-inputs.ts";
 import type { RuleState } from "./rule-state.ts";
 
@@ -84,13 +85,10 @@ export function waitsForInput(
   const { backlog, gaps } = state;
   const { timeMs, latestMs } = evaluation;
   const isLate = isLateAt(evaluation);
-  // An earlier rule must not see this one's result either, but a wait for storage would stop this one for too long.
-  const mustPrecede = ({ rule, backlog: { awaitsOtherGroup, owedMs } }: RuleState): boolean =>
-    readsFrom(state.rule, rule, plan.limits) ||
-    (awaitsOtherGroup && owedMs === timeMs && readsFrom(rule, state.rule, plan.limits));
+  const isRead = (rule: Rule): boolean => readsFrom(state.rule, rule, plan.limits);
   const earlier = held.size === 0 ? [] : rules.slice(0, rules.indexOf(state));
   const own = earlier.find(
-    (one) => held.has(one) && (one.backlog.owedMs ?? 0) <= timeMs && mustPrecede(one),
+    (one) => held.has(one) && (one.backlog.owedMs ?? 0) <= timeMs && isRead(one.rule),
   );
   const inputs = own === undefined ? (inputsOf?.(state.rule, plan, { timeMs, isLate }) ?? []) : [];
   const behind = inputs.filter(({ owedMs }) => owedMs < timeMs);
@@ -98,7 +96,6 @@ export function waitsForInput(
   const hasGivenUp = !isLate && gaps.inputMs >= timeMs - plan.intervalMs;
   const input =
     own?.rule ?? backlog.awaitedOf(hasGivenUp ? [] : behind, clock, options.forGracePeriodMs);
-  backlog.awaitsOtherGroup = input !== undefined && (own?.backlog.awaitsOtherGroup ?? true);
   if (input === undefined) {
     if (behind.length > 0) gaps.lackInput(timeMs);
     for (const { missedMs } of inputs) gaps.lackInput(missedMs);
@@ -110,17 +107,4 @@ export function waitsForInput(
   const error = `waits for ${quoteGo(input.name)}, which has evaluations to make up`;
   state.failUnevaluated(timeMs, error);
   return true;
-}
-
-/** Whether a rule may see what a later rule of its group has recorded at this very time, on the last owner. */
-export function maySeeLaterRule({ plan, rules }: Group, state: RuleState, timeMs: number): boolean {
-  if (timeMs > state.repeatsUntilMs) return false;
-  return rules
-    .slice(rules.indexOf(state) + 1)
-    .some(
-      ({ rule, repeatsUntilMs }) =>
-        rule.kind === "record" &&
-        timeMs <= repeatsUntilMs &&
-        readsFrom(state.rule, rule, plan.limits),
-    );
 }

@@ -97,15 +97,34 @@ export function namesWrittenBy(rule: Rule): readonly string[] {
 
 /** Undefined: a selector has no fixed metric name. */
 export function namesReadBy(reader: Rule, limits: Limits): string[] | undefined {
-  const names = cachedSelectorsOf(reader, limits).map(
-    ({ matchers }) =>
-      matchers.find(({ name, type }) => name === METRIC_NAME && type === "=")?.value,
-  );
+  const names = cachedSelectorsOf(reader, limits).map(({ matchers }) => fixedNameOf(matchers));
   return names.every((name) => name !== undefined) ? names : undefined;
 }
 
 export function readsFrom(reader: Rule, rule: Rule, limits: Limits): boolean {
   return mayRead(cachedSelectorsOf(reader, limits), rule);
+}
+
+/**
+ * Whether a selector of the rule at `position` reads only series that its group writes after that rule's query. In order, they
+ * have no sample of the same time yet, but they do if the evaluation is repeated or has waited.
+ */
+export function readsLaterRules(
+  rules: readonly { readonly rule: Rule }[],
+  position: number,
+  matchers: readonly Matcher[],
+): boolean {
+  const name = fixedNameOf(matchers) ?? "";
+  const first = rules.findIndex(
+    ({ rule }) =>
+      namesWrittenBy(rule).includes(name) && mayRead([{ matchers, rangeMs: Infinity }], rule),
+  );
+  // A recording rule with the name of its input may read a sender's series.
+  return first > position || (first === position && rules[first]?.rule.kind === "alert");
+}
+
+function fixedNameOf(matchers: readonly Matcher[]): string | undefined {
+  return matchers.find(({ name, type }) => name === METRIC_NAME && type === "=")?.value;
 }
 
 /** Of the selectors that may read one of these rules. Infinity: none has a range. */
