@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { defaultConfig } from "../../src/config/defaults.ts";
-import { readsLaterRules, selectorsOf } from "../../src/ruler/eval/rule-inputs.ts";
-import { groupOf } from "./fixture.ts";
+import { selectorsOf } from "../../src/ruler/eval/rule-inputs.ts";
+import { readsLaterResults } from "../../src/ruler/eval/rule-order.ts";
+import { START_MS, World } from "./fixture.ts";
 import { start } from "./whole-app.ts";
 
 const CONFIG = "/prometheus/config/v1/rules/ns";
@@ -37,28 +37,32 @@ test("evaluations that a longer offset repeats give the same results", async () 
   await stop();
 });
 
-test("only selectors of later rules alone are held to earlier samples", () => {
-  const { rules } = groupOf({
-    name: "g",
-    rules: [
-      { record: "both", expr: "1", labels: { at: "first" } },
-      { alert: "Earlier", expr: "1" },
-      { alert: "Reader", expr: "1" },
-      { record: "both", expr: "1", labels: { at: "last" } },
-      { record: "later", expr: "later" },
-      { alert: "Later", expr: "1" },
-    ],
-  });
-  const isHeld = (expr: string, position = 2): boolean => {
-    const [selector] = selectorsOf(
-      { ...must(rules[0], "it has rules"), expr },
-      defaultConfig().limits,
-    );
-    return readsLaterRules(
-      rules.map((rule) => ({ rule })),
-      position,
-      selector?.matchers ?? [],
-    );
+test("only selectors of later rules alone are held to earlier samples, and only once those have run", async () => {
+  const world = new World();
+  const { ruler } = await world.start("a");
+  await world.put([{ record: "shared", expr: "1" }], { name: "other" });
+  await world.put([
+    { record: "both", expr: "1", labels: { at: "first" } },
+    { alert: "Earlier", expr: "1" },
+    { alert: "Reader", expr: "1" },
+    { record: "both", expr: "1", labels: { at: "last" } },
+    { record: "later", expr: "later" },
+    { record: "shared", expr: "1" },
+    { alert: "Later", expr: "1" },
+  ]);
+  await world.until(25);
+  const { plan, rules } = must(
+    ruler.groups.find((one) => one.plan.stored.name === "g"),
+    "it runs",
+  ).evaluator;
+  const all = ruler.groups.flatMap((one) => one.plan.rules);
+  const deps: Parameters<typeof readsLaterResults>[0] = {
+    namesakesOf: (rule) => all.filter((one) => one !== rule && one.name === rule.name),
+  };
+  const isHeld = (expr: string, second = 20, position = 2): boolean => {
+    const [selector] = selectorsOf({ ...must(all[0], "it has rules"), expr }, plan.limits);
+    const reading = { plan, rules, position, timeMs: START_MS + second * 1000 };
+    return readsLaterResults(deps, reading, selector?.matchers ?? []);
   };
   const held = [
     "later",
@@ -66,10 +70,21 @@ test("only selectors of later rules alone are held to earlier samples", () => {
     'ALERTS{alertname="Later"}',
     'ALERTS{alertname="Reader"}',
   ];
-  const others = ["up", "both", "ALERTS", 'ALERTS{alertname="Earlier"}', '{__name__=~"later|up"}'];
+  const others = [
+    "up",
+    "both",
+    "shared",
+    'ALERTS{severity="page"}',
+    'ALERTS{alertname="Earlier"}',
+    '{__name__=~"later|up"}',
+  ];
   assert.deepEqual(
     [...held, ...others].filter((expr) => isHeld(expr)),
     held,
   );
-  assert.equal(isHeld("later", 4), false);
+  assert.deepEqual(
+    held.filter((expr) => isHeld(expr, 30)),
+    [],
+  );
+  assert.equal(isHeld("later", 20, 4), false);
 });

@@ -22,8 +22,8 @@ import {
   noteRefusedGap,
   recordedAt,
 } from "./recorded-series.ts";
-import { readsLaterRules } from "./rule-inputs.ts";
 import { isTransient, type RuleResult, reasonOf } from "./rule-io.ts";
+import { readsLaterResults } from "./rule-order.ts";
 import { carryOver, overLimit, type RuleState } from "./rule-state.ts";
 import { outageOf } from "./stored-alerts.ts";
 import { recallBeforeResult } from "./written-alerts.ts";
@@ -210,10 +210,10 @@ export class GroupEvaluator {
   ): Promise<RuleResult> {
     const { io, clock, options } = this.#deps;
     const { stored, offsetMs } = this.#plan;
-    const rules = stored.group.sourceTenants.length === 0 ? this.#rules : [];
-    const position = rules.findIndex((one) => one.backlog === backlog);
+    const position = this.#rules.findIndex((one) => one.backlog === backlog);
+    const reading = { plan: this.#plan, rules: this.#rules, position, timeMs };
     const readsBefore: VectorRequest["readsBefore"] = (matchers) =>
-      readsLaterRules(rules, position, matchers);
+      readsLaterResults(this.#deps, reading, matchers);
     const request = { query: rule.expr, timeMs: timeMs - offsetMs, readsBefore };
     const result = await io.query(stored, request, signal);
     const doubt = liveDoubtOf(result);

@@ -97,7 +97,9 @@ export function namesWrittenBy(rule: Rule): readonly string[] {
 
 /** Undefined: a selector has no fixed metric name. */
 export function namesReadBy(reader: Rule, limits: Limits): string[] | undefined {
-  const names = cachedSelectorsOf(reader, limits).map(({ matchers }) => fixedNameOf(matchers));
+  const names = cachedSelectorsOf(reader, limits).map(({ matchers }) =>
+    fixedValueOf(matchers, METRIC_NAME),
+  );
   return names.every((name) => name !== undefined) ? names : undefined;
 }
 
@@ -105,26 +107,8 @@ export function readsFrom(reader: Rule, rule: Rule, limits: Limits): boolean {
   return mayRead(cachedSelectorsOf(reader, limits), rule);
 }
 
-/**
- * Whether a selector of the rule at `position` reads only series that its group writes after that rule's query. In order, they
- * have no sample of the same time yet, but they do if the evaluation is repeated or has waited.
- */
-export function readsLaterRules(
-  rules: readonly { readonly rule: Rule }[],
-  position: number,
-  matchers: readonly Matcher[],
-): boolean {
-  const name = fixedNameOf(matchers) ?? "";
-  const first = rules.findIndex(
-    ({ rule }) =>
-      namesWrittenBy(rule).includes(name) && mayRead([{ matchers, rangeMs: Infinity }], rule),
-  );
-  // A recording rule with the name of its input may read a sender's series.
-  return first > position || (first === position && rules[first]?.rule.kind === "alert");
-}
-
-function fixedNameOf(matchers: readonly Matcher[]): string | undefined {
-  return matchers.find(({ name, type }) => name === METRIC_NAME && type === "=")?.value;
+export function fixedValueOf(matchers: readonly Matcher[], label: string): string | undefined {
+  return matchers.find(({ name, type }) => name === label && type === "=")?.value;
 }
 
 /** Of the selectors that may read one of these rules. Infinity: none has a range. */
@@ -134,7 +118,7 @@ export function shortestRangeMs(reader: Rule, rules: readonly Rule[], limits: Li
     .reduce((leastMs, { rangeMs }) => Math.min(leastMs, rangeMs), Infinity);
 }
 
-function mayRead(selectors: Selectors, rule: Rule): boolean {
+export function mayRead(selectors: Selectors, rule: Rule): boolean {
   if (rule.kind === "record") return maySelect(selectors, rule);
   // The other labels of an alert are templates.
   const labels = [{ name: "alertname", value: rule.name }];
