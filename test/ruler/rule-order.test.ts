@@ -37,6 +37,18 @@ test("evaluations that a longer offset repeats give the same results", async () 
   await stop();
 });
 
+test("a next owner counts every sample time up to its takeover as written, and a first owner none", async () => {
+  const world = new World();
+  const first = await world.start("a");
+  await world.put([{ record: "r", expr: "1" }], { query_offset: "2m" });
+  await world.until(25);
+  assert.equal(first.ruler.groups[0]?.evaluator.writer.earlierUntilMs, -Infinity);
+  await world.stop("a");
+  const { ruler } = await world.start("b");
+  await world.until(30);
+  assert.equal(ruler.groups[0]?.evaluator.writer.earlierUntilMs, START_MS + 25_000);
+});
+
 test("only selectors of later rules alone are held to earlier samples, and only once those have run", async () => {
   const world = new World();
   const { ruler } = await world.start("a");
@@ -61,7 +73,8 @@ test("only selectors of later rules alone are held to earlier samples, and only 
   };
   const isHeld = (expr: string, second = 20, position = 2): boolean => {
     const [selector] = selectorsOf({ ...must(all[0], "it has rules"), expr }, plan.limits);
-    const reading = { plan, rules, position, timeMs: START_MS + second * 1000 };
+    const sampleMs = START_MS + second * 1000;
+    const reading = { plan, rules, position, sampleMs, earlierUntilMs: -Infinity };
     return readsLaterResults(deps, reading, selector?.matchers ?? []);
   };
   const held = [

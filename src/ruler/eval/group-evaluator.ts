@@ -211,10 +211,12 @@ export class GroupEvaluator {
     const { io, clock, options } = this.#deps;
     const { stored, offsetMs } = this.#plan;
     const position = this.#rules.findIndex((one) => one.backlog === backlog);
-    const reading = { plan: this.#plan, rules: this.#rules, position, timeMs };
+    const { earlierUntilMs } = this.writer;
+    const sampleMs = timeMs - offsetMs;
+    const reading = { plan: this.#plan, rules: this.#rules, position, sampleMs, earlierUntilMs };
     const readsBefore: VectorRequest["readsBefore"] = (matchers) =>
       readsLaterResults(this.#deps, reading, matchers);
-    const request = { query: rule.expr, timeMs: timeMs - offsetMs, readsBefore };
+    const request = { query: rule.expr, timeMs: sampleMs, readsBefore };
     const result = await io.query(stored, request, signal);
     const doubt = liveDoubtOf(result);
     if (backlog.accepts(doubt !== undefined, clock, options.forGracePeriodMs)) return result;

@@ -7,14 +7,16 @@ import type { EvaluatorDependencies } from "./evaluator-dependencies.ts";
 import { fixedValueOf, mayRead } from "./rule-inputs.ts";
 import type { RuleState } from "./rule-state.ts";
 
-type Writer = Pick<RuleState, "rule" | "furthestMs" | "failedWriteMs" | "repeatsUntilMs">;
+type Writer = Pick<RuleState, "rule" | "furthestMs" | "failedWriteMs">;
 
 interface Reading {
   readonly plan: GroupPlan;
   readonly rules: readonly Writer[];
   /** Of the reader among `rules`. */
   readonly position: number;
-  readonly timeMs: number;
+  readonly sampleMs: number;
+  /** As in `GroupWriter`. */
+  readonly earlierUntilMs: number;
 }
 
 /**
@@ -23,7 +25,7 @@ interface Reading {
  */
 export function readsLaterResults(
   { namesakesOf }: Pick<EvaluatorDependencies, "namesakesOf">,
-  { plan, rules, position, timeMs }: Reading,
+  { plan, rules, position, sampleMs, earlierUntilMs }: Reading,
   matchers: readonly Matcher[],
 ): boolean {
   if (plan.stored.group.sourceTenants.length > 0) return false;
@@ -31,10 +33,10 @@ export function readsLaterResults(
     rule.name === fixedValueOf(matchers, rule.kind === "alert" ? "alertname" : METRIC_NAME) &&
     mayRead([{ matchers, rangeMs: Infinity }], rule);
   const ahead = rules.find(
-    ({ rule, furthestMs, failedWriteMs, repeatsUntilMs }, at) =>
+    ({ rule, furthestMs, failedWriteMs }, at) =>
       // A recording rule with the name of its input may read a sender's series.
       (at > position || (at === position && rule.kind === "alert")) &&
-      (timeMs <= repeatsUntilMs || timeMs - plan.offsetMs <= Math.max(furthestMs, failedWriteMs)) &&
+      sampleMs <= Math.max(furthestMs, failedWriteMs, earlierUntilMs) &&
       isRead(rule),
   );
   if (ahead === undefined) return false;
