@@ -224,7 +224,7 @@ export class ExtrasFixture {
 
   /** All bytes of the node's WAL. */
   async logged(node = this.node): Promise<Buffer> {
-    const names = await node.files.list(DIRECTORY);
+    const names = (await node.files.list(DIRECTORY)).filter((name) => !name.startsWith("~"));
     return Buffer.concat(
       await Promise.all(names.map((name) => node.files.readFile(`${DIRECTORY}/${name}`))),
     );
