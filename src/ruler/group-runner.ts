@@ -328,12 +328,12 @@ export class GroupRunner {
 
   /** Gives up the evaluations that are too far behind. */
   #nextTimeMs(nowMs: number): number {
-    const { plan, rules } = this.evaluator;
+    const { plan, rules, writer } = this.evaluator;
     const { intervalMs } = plan;
     const latestMs = evaluationTimeMs(plan, nowMs);
     if (this.#doneMs > nowMs + intervalMs + CLOCK_BEHIND_MS_MAX) {
       // The clock was set back.
-      this.evaluator.writer.earlierUntilMs = this.#doneMs;
+      writer.earlierUntilMs = Math.max(writer.earlierUntilMs, this.#doneMs);
       this.#doneMs = nowMs;
       this.#report.onClockSetBack();
       this.#abandonedMs = -Infinity;
