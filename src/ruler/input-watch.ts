@@ -9,7 +9,7 @@ import {
   namesReadBy,
   namesWrittenBy,
   readsFrom,
-  shortestRangeMs,
+  readsRangeOf,
 } from "./eval/rule-inputs.ts";
 import { exactKey } from "./eval/rule-state.ts";
 import { type GroupPlan, sourcesOf, tenantsReadBy } from "./plan.ts";
@@ -43,8 +43,8 @@ interface Source {
   readonly names: ReadonlySet<string>;
   /** One for each rule. */
   readonly ruleNames: readonly string[];
-  /** The reader's shortest range over them. */
-  readonly rangeMs: number;
+  /** The reader has a range selector over them. */
+  readonly isRange: boolean;
 }
 
 interface Index {
@@ -125,7 +125,7 @@ export class InputWatch {
     const { clock } = this.#deps;
     return tenantsReadBy(plan).flatMap((tenant) =>
       this.#sourcesAt(reader, plan, tenant, timeMs).flatMap((one) => {
-        const { plan: source, owner, names, rangeMs } = one;
+        const { plan: source, owner, names, isRange } = one;
         const peer = owner === this.#id ? undefined : owner;
         // The reader meets a sample this much later than it is written.
         const lagMs = plan.offsetMs - source.offsetMs;
@@ -134,9 +134,9 @@ export class InputWatch {
         const slackOf = ({ owedMs, missedMs, isDelayed }: RuleProgress): number => {
           // It finds no sample of an input that has had no result since a gap.
           if (isLate || (missedMs > 0 && missedMs + source.intervalMs >= owedMs)) return 0;
-          // A rate needs two samples. An input that is merely slow would delay every evaluation.
-          const reachMs = isDelayed || !isCurrent ? rangeMs - source.intervalMs : Infinity;
-          const spareMs = Math.min(LOOKBACK_MS, reachMs) - source.intervalMs + Math.min(0, lagMs);
+          // Every sample counts in a range. An input that is merely slow would delay every evaluation.
+          if (isRange && (isDelayed || !isCurrent)) return 0;
+          const spareMs = LOOKBACK_MS - source.intervalMs + Math.min(0, lagMs);
           return Math.max(0, Math.min(BRIDGED_MS, spareMs));
         };
         const unknown = { owedMs: 0, missedMs: 0, pauseMs: 0, isStuck: false, isDelayed: true };
@@ -244,8 +244,8 @@ export class InputWatch {
       if (read.length === 0) return [];
       const owner = assignment.ownerOf(plan.stored.id);
       const ruleNames = read.map(({ name }) => name);
-      const rangeMs = shortestRangeMs(reader, read, limits);
-      return { plan, owner, names: new Set(ruleNames), ruleNames, rangeMs };
+      const isRange = readsRangeOf(reader, read, limits);
+      return { plan, owner, names: new Set(ruleNames), ruleNames, isRange };
     });
     byReader.set(reader, sources);
     return sources;

@@ -12,8 +12,7 @@ import type { Rule } from "../rules/types.ts";
 
 interface Selector {
   readonly matchers: readonly Matcher[];
-  /** Infinity: it is no range selector. */
-  readonly rangeMs: number;
+  readonly isRange: boolean;
 }
 
 export type Selectors = readonly Selector[];
@@ -47,14 +46,13 @@ export function selectorsOf({ expr }: Rule, limits: Limits): Selectors {
   const nodes = [parsedQuery(expr, limits)];
   for (const node of nodes) {
     const selector = node.kind === "matrix-selector" ? node.selector : node;
-    // NaN if the range depends on the request.
-    const rangeMs = node.kind === "matrix-selector" ? node.rangeMs || 0 : Infinity;
+    const isRange = node.kind === "matrix-selector";
     if (selector.kind === "vector-selector")
-      selectors.push({ matchers: selector.matchers, rangeMs });
+      selectors.push({ matchers: selector.matchers, isRange });
     if (node.kind === "call" && node.name === "info" && node.args.length === 1) {
       selectors.push({
         matchers: [{ type: "=", name: METRIC_NAME, value: "target_info" }],
-        rangeMs,
+        isRange,
       });
     }
     for (const input of inputsOf(node)) nodes.push(input);
@@ -111,11 +109,9 @@ export function fixedValueOf(matchers: readonly Matcher[], label: string): strin
   return matchers.find(({ name, type }) => name === label && type === "=")?.value;
 }
 
-/** Of the selectors that may read one of these rules. Infinity: none has a range. */
-export function shortestRangeMs(reader: Rule, rules: readonly Rule[], limits: Limits): number {
-  return cachedSelectorsOf(reader, limits)
-    .filter((selector) => rules.some((rule) => mayRead([selector], rule)))
-    .reduce((leastMs, { rangeMs }) => Math.min(leastMs, rangeMs), Infinity);
+export function readsRangeOf(reader: Rule, rules: readonly Rule[], limits: Limits): boolean {
+  const ranges = cachedSelectorsOf(reader, limits).filter(({ isRange }) => isRange);
+  return rules.some((rule) => mayRead(ranges, rule));
 }
 
 export function mayRead(selectors: Selectors, rule: Rule): boolean {

@@ -31,7 +31,7 @@ export function readsLaterResults(
   if (plan.stored.group.sourceTenants.length > 0) return false;
   const isRead = (rule: Rule): boolean =>
     rule.name === fixedValueOf(matchers, rule.kind === "alert" ? "alertname" : METRIC_NAME) &&
-    mayRead([{ matchers, rangeMs: Infinity }], rule);
+    mayRead([{ matchers, isRange: false }], rule);
   const ahead = rules.find(
     ({ rule, furthestMs, failedWriteMs }, at) =>
       // A recording rule with the name of its input may read a sender's series.

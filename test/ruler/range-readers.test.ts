@@ -1,4 +1,4 @@
-/** A reader with a short range waits for an input that is held up, but no longer than that lasts. */
+/** A reader with a range selector waits for an input that is held up, but no longer than that lasts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OpError } from "../../src/base/errors.ts";
@@ -101,6 +101,19 @@ test("a rule that waits for one that storage fails holds no later rule that it r
     world.sent.map(({ second }) => second),
     [200],
   );
+});
+
+test("a long range gets every sample of an input that is held up too", async () => {
+  const { world, fail } = await started();
+  const expr = "count_over_time(r[5m])";
+  world.scripts.set(expr, (at) => [
+    sample({}, world.samples("r").filter(([second]) => second <= at && second > at - 300).length),
+  ]);
+  await world.put([{ record: "long", expr }], EVERY_MINUTE);
+  await fail(400, 490);
+  await world.until(700);
+  const later = world.samples("long").filter(([second]) => second > 360);
+  assert.deepEqual([...new Set(later.map(([, count]) => count))], [5]);
 });
 
 test("an input that is always slow holds no alert", async () => {
