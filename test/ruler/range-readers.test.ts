@@ -103,18 +103,19 @@ test("a rule that waits for one that storage fails holds no later rule that it r
   );
 });
 
-test("a long range gets every sample of an input that is held up too", async () => {
-  const { world, fail } = await started();
-  const expr = "count_over_time(r[5m])";
-  world.scripts.set(expr, (at) => [
-    sample({}, world.samples("r").filter(([second]) => second <= at && second > at - 300).length),
-  ]);
-  await world.put([{ record: "long", expr }], EVERY_MINUTE);
-  await fail(400, 490);
-  await world.until(700);
-  const later = world.samples("long").filter(([second]) => second > 360);
-  assert.deepEqual([...new Set(later.map(([, count]) => count))], [5]);
-});
+for (const expr of ["count_over_time(r[5m])", "count_over_time(sum(r)[5m:1m])"]) {
+  test(`${expr} gets every sample of an input that is held up`, async () => {
+    const { world, fail } = await started();
+    world.scripts.set(expr, (at) => [
+      sample({}, world.samples("r").filter(([second]) => second <= at && second > at - 300).length),
+    ]);
+    await world.put([{ record: "long", expr }], EVERY_MINUTE);
+    await fail(400, 490);
+    await world.until(700);
+    const later = world.samples("long").filter(([second]) => second > 360);
+    assert.deepEqual([...new Set(later.map(([, count]) => count))], [5]);
+  });
+}
 
 test("an input that is always slow holds no alert", async () => {
   await assertResolvesOnTime((await started({ siblingMs: 70_000 })).world);

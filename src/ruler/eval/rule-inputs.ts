@@ -12,6 +12,7 @@ import type { Rule } from "../rules/types.ts";
 
 interface Selector {
   readonly matchers: readonly Matcher[];
+  /** A range selector, or one in a subquery. */
   readonly isRange: boolean;
 }
 
@@ -43,10 +44,10 @@ export function matcherText(name: string, value: string): string {
 /** Throws an OpError if the expression does not parse. */
 export function selectorsOf({ expr }: Rule, limits: Limits): Selectors {
   const selectors: Selector[] = [];
-  const nodes = [parsedQuery(expr, limits)];
-  for (const node of nodes) {
+  const nodes = [{ node: parsedQuery(expr, limits), isInSubquery: false }];
+  for (const { node, isInSubquery } of nodes) {
     const selector = node.kind === "matrix-selector" ? node.selector : node;
-    const isRange = node.kind === "matrix-selector";
+    const isRange = isInSubquery || node.kind === "matrix-selector" || node.kind === "subquery";
     if (selector.kind === "vector-selector")
       selectors.push({ matchers: selector.matchers, isRange });
     if (node.kind === "call" && node.name === "info" && node.args.length === 1) {
@@ -55,7 +56,7 @@ export function selectorsOf({ expr }: Rule, limits: Limits): Selectors {
         isRange,
       });
     }
-    for (const input of inputsOf(node)) nodes.push(input);
+    for (const input of inputsOf(node)) nodes.push({ node: input, isInSubquery: isRange });
   }
   return selectors;
 }
