@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { selectorsOf } from "../../src/ruler/eval/rule-inputs.ts";
 import { readsLaterResults } from "../../src/ruler/eval/rule-order.ts";
-import { START_MS, sample, World } from "./fixture.ts";
+import { START_MS, World } from "./fixture.ts";
 import { start } from "./whole-app.ts";
 
 const CONFIG = "/prometheus/config/v1/rules/ns";
@@ -49,10 +49,9 @@ test("a next owner counts every sample time up to its takeover as written, and a
   assert.equal(ruler.groups[0]?.evaluator.writer.earlierUntilMs, START_MS + 25_000);
 });
 
-test("only selectors of later rules alone are held to earlier samples, once those have such series or may have written", async () => {
+test("only selectors of later rules alone are held to earlier samples, and only once those have run", async () => {
   const world = new World();
   const { ruler } = await world.start("a");
-  world.scripts.set("count + 1", () => [sample({ at: "own" })]);
   await world.put([{ record: "shared", expr: "1" }], { name: "other" });
   await world.put([
     { record: "both", expr: "1", labels: { at: "first" } },
@@ -62,7 +61,6 @@ test("only selectors of later rules alone are held to earlier samples, once thos
     { record: "later", expr: "later" },
     { record: "shared", expr: "1" },
     { alert: "Later", expr: "1" },
-    { record: "count", expr: "count + 1" },
   ]);
   await world.until(25);
   const { plan, rules } = must(
@@ -102,8 +100,4 @@ test("only selectors of later rules alone are held to earlier samples, once thos
     [],
   );
   assert.equal(isHeld("later", 20, 4), false);
-  assert.deepEqual(
-    [isHeld("count", 30), isHeld("count", 30, 7), isHeld('count{at="sender"}', 30, 7)],
-    [true, true, false],
-  );
 });

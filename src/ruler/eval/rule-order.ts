@@ -1,6 +1,5 @@
 /** Keeps the order of a group's rules where an evaluation is repeated, or has waited while later rules went on. */
-import { compileMatcher } from "../../model/compiled-matcher.ts";
-import { labelValue, METRIC_NAME } from "../../model/labels.ts";
+import { METRIC_NAME } from "../../model/labels.ts";
 import type { Matcher } from "../../model/matchers.ts";
 import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
@@ -8,7 +7,7 @@ import type { EvaluatorDependencies } from "./evaluator-dependencies.ts";
 import { fixedValueOf, mayRead } from "./rule-inputs.ts";
 import type { RuleState } from "./rule-state.ts";
 
-type Writer = Pick<RuleState, "rule" | "series" | "furthestMs" | "failedWriteMs">;
+type Writer = Pick<RuleState, "rule" | "furthestMs" | "failedWriteMs">;
 
 interface Reading {
   readonly plan: GroupPlan;
@@ -22,7 +21,7 @@ interface Reading {
 
 /**
  * Whether a selector must see only samples from before the evaluation: no rule writes its series but those that come after the
- * reader's query, and one of them has such series or may have written this time already.
+ * reader's query, and one of them may have written this time already.
  */
 export function readsLaterResults(
   { namesakesOf }: Pick<EvaluatorDependencies, "namesakesOf">,
@@ -33,23 +32,14 @@ export function readsLaterResults(
   const isRead = (rule: Rule): boolean =>
     rule.name === fixedValueOf(matchers, rule.kind === "alert" ? "alertname" : METRIC_NAME) &&
     mayRead([{ matchers, isRange: false }], rule);
-  const ahead = rules.find((writer, at) => {
-    const { rule, furthestMs, failedWriteMs } = writer;
-    if (at < position || !isRead(rule)) return false;
-    // A second owner may have written any time, unknown to this one.
-    if (hasSeries(writer, matchers)) return true;
-    // A recording rule with the name of its input may read a sender's series.
-    if (at === position && rule.kind === "record") return false;
-    return sampleMs <= Math.max(furthestMs, failedWriteMs, earlierUntilMs);
-  });
+  const ahead = rules.find(
+    ({ rule, furthestMs, failedWriteMs }, at) =>
+      // A recording rule with the name of its input may read a sender's series.
+      (at > position || (at === position && rule.kind === "alert")) &&
+      sampleMs <= Math.max(furthestMs, failedWriteMs, earlierUntilMs) &&
+      isRead(rule),
+  );
   if (ahead === undefined) return false;
   const later = new Set(rules.slice(position).map(({ rule }) => rule));
   return !namesakesOf?.(ahead.rule, plan).some((rule) => !later.has(rule) && isRead(rule));
-}
-
-function hasSeries({ series }: Writer, matchers: readonly Matcher[]): boolean {
-  const tests = matchers.map((matcher) => ({ name: matcher.name, test: compileMatcher(matcher) }));
-  return series
-    .values()
-    .some((labels) => tests.every(({ name, test }) => test.matches(labelValue(labels, name))));
 }
