@@ -44,7 +44,8 @@ export class BlockInventory {
 
   /** A `meta.json` has no checksum, and reads skip a block by its range. */
   async mustMatch(tenant: string, meta: BlockMeta, metaFile: string): Promise<void> {
-    const range = await this.#readRange(tenant, meta.ulid);
+    // An unreadable entry says nothing about its block.
+    const range = await this.#readRange(tenant, meta.ulid).catch(() => undefined);
     if (range === undefined) return;
     const { maxTimeMs, minTimeMs = meta.minTimeMs } = range;
     if (minTimeMs === meta.minTimeMs && maxTimeMs === meta.maxTimeMs) return;

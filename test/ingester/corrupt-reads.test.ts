@@ -133,6 +133,17 @@ for (const damage of ["has another time range", "lacks its meta.json", "lacks it
   });
 }
 
+test("a block whose entry cannot be read still opens", async (t) => {
+  const { fixture } = await flushed();
+  const files = fixture.files.copy();
+  const readFile = files.readFile.bind(files);
+  t.mock.method(files, "readFile", (path: string) =>
+    path.includes("/~block-") ? Promise.reject(new Error("EIO")) : readFile(path),
+  );
+  const again = await IngesterFixture.start({ files, clock: new TestClock(NOW_MS) });
+  assert.deepEqual(await again.read("t"), await fixture.read("t"));
+});
+
 test("an uploaded block without its chunk file is set aside", async () => {
   const { fixture, losses, folder, restart } = await flushed();
   await fixture.files.remove(`${folder}/chunks/000001`);
