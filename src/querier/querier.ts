@@ -51,6 +51,7 @@ import type {
   SourceRead,
 } from "../storage/queryable.ts";
 import { jobFor, queryJobBuffers, unwrapResult, withReplicas } from "./evaluation.ts";
+import { hideSamples, withAllSamples } from "./hide-samples.ts";
 import type { QuerierMetrics } from "./metrics.ts";
 import type { QueryThreads } from "./query-threads.ts";
 import { type SeriesJob, seriesJobBytes } from "./series-job.ts";
@@ -72,7 +73,7 @@ interface Caller {
   readonly tenant: string;
   readonly turn: string;
   readonly isTyped: boolean;
-  readonly readsBefore?: VectorRequest["readsBefore"];
+  readonly hidden?: VectorRequest["hidden"];
 }
 
 type Evaluated = QueryResult & {
@@ -112,7 +113,7 @@ export class Querier implements QueryService, VectorService {
 
   async vector(
     tenant: string,
-    { query, timeMs, lookbackMs, replicaLabels, readsBefore }: VectorRequest,
+    { query, timeMs, lookbackMs, replicaLabels, hidden }: VectorRequest,
     signal: AbortSignal,
     stats: QueryStats = newQueryStats(),
   ): Promise<VectorResult> {
@@ -125,7 +126,7 @@ export class Querier implements QueryService, VectorService {
     const deadline = new QueryDeadline(this.#options.timeoutMs, signal, clock);
     deadline.stage = "query execution";
     // No tenant's name has a space.
-    const caller = { tenant, turn: `${tenant} rules`, isTyped: true, readsBefore };
+    const caller = { tenant, turn: `${tenant} rules`, isTyped: true, hidden };
     try {
       const {
         vector,
@@ -219,7 +220,7 @@ export class Querier implements QueryService, VectorService {
 
   /** One set per selector, in order. */
   async #fetch(
-    { tenant, readsBefore }: Caller,
+    { tenant, hidden }: Caller,
     { request, plan, limits, earliestMs, options }: PlannedQuery,
     { deadline, share }: { readonly deadline: QueryDeadline; readonly share: Share },
     stats: QueryStats,
@@ -238,15 +239,14 @@ export class Querier implements QueryService, VectorService {
     const signal = AbortSignal.any([deadline.signal, failure.signal]);
     const selectors = request.given === undefined ? plan.selectors : [];
     const select = async (plain: SelectorPlan): Promise<EncodedSeriesSet> => {
-      const selector = options.replicaLabels.length === 0 ? plain : withReplicas(plain);
+      const isHidden = hidden?.of(plain.matchers);
+      const single = isHidden === undefined ? plain : withAllSamples(plain);
+      const selector = options.replicaLabels.length === 0 ? single : withReplicas(plain);
       const minTimeMs = Math.max(selector.minTimeMs, earliestMs);
-      const lastMs = readsBefore?.(plain.matchers) === true ? request.endMs - 1 : Infinity;
-      const maxTimeMs = Math.min(selector.maxTimeMs, lastMs);
-      if (minTimeMs > maxTimeMs) return emptySeriesSet();
+      if (minTimeMs > selector.maxTimeMs) return emptySeriesSet();
       const bounded = {
         ...selector,
         minTimeMs,
-        maxTimeMs,
         limits: selectLimits(limits),
         signal,
         share,
@@ -259,12 +259,7 @@ export class Querier implements QueryService, VectorService {
         observe,
         reportView,
       });
-      if (maxTimeMs === selector.maxTimeMs) return set;
-      // A chunk may reach beyond the range that was asked for.
-      return {
-        ...set,
-        chunkMaxTimesMs: set.chunkMaxTimesMs.map((one) => Math.min(one, maxTimeMs)),
-      };
+      return hidden && isHidden ? await share.run(hideSamples(set, hidden.fromMs, isHidden)) : set;
     };
     try {
       const sets = await deadline.race(fetchAll(selectors, select, { limits, stats, share }));

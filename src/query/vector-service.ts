@@ -1,4 +1,5 @@
 /** Instant queries with typed results, for callers in the querier's own process. */
+import type { Labels } from "../model/labels.ts";
 import type { Matcher } from "../model/matchers.ts";
 import type { Sample } from "../promql/engine/result-vector.ts";
 import type { QueryStats } from "./stats.ts";
@@ -10,8 +11,14 @@ export interface VectorRequest {
   readonly lookbackMs?: number;
   /** Overrides the tenant's labels by which series are deduplicated. */
   readonly replicaLabels?: readonly string[];
-  /** Whether a selector sees only samples from before `timeMs`. */
-  readonly readsBefore?: ((matchers: readonly Matcher[]) => boolean) | undefined;
+  readonly hidden?: HiddenSamples | undefined;
+}
+
+/** The samples from `fromMs` on of some series, which the query must not see. */
+export interface HiddenSamples {
+  readonly fromMs: number;
+  /** Tells those series among a selector's. Undefined: it has none. */
+  of(matchers: readonly Matcher[]): ((labels: Labels) => boolean) | undefined;
 }
 
 export interface VectorResult {

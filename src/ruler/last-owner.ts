@@ -5,6 +5,7 @@
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { type Lookup, lastWritten } from "./eval/last-written.ts";
 import { pacer } from "./eval/pace.ts";
+import { hiddenFromRule } from "./eval/rule-order.ts";
 import type { RuleState } from "./eval/rule-state.ts";
 import { recallAlerts } from "./eval/written-alerts.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
@@ -84,7 +85,8 @@ async function lastRecordedMs(
   const { io, clock, namesakesOf, signal } = context;
   const { rule } = state;
   const last = await lastWritten(context, plan, rule, sinceMs, async (timeMs) => {
-    const request = { query: rule.expr, timeMs: timeMs - plan.offsetMs };
+    const hidden = hiddenFromRule(context, plan, rule, timeMs);
+    const request = { query: rule.expr, timeMs: timeMs - plan.offsetMs, hidden };
     const { samples } = await io.query(plan.stored, request, signal);
     return [...(await state.record(samples, pacer(clock, signal))).values()];
   });

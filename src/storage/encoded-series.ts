@@ -116,3 +116,24 @@ export function withoutChunks(series: SeriesLabels): EncodedSeriesSet {
     data: new Uint8Array(0),
   };
 }
+
+/** A series keeps its place, even without chunks. */
+export function leaveOutChunks(
+  set: EncodedSeriesSet,
+  chunks: ReadonlySet<number>,
+): EncodedSeriesSet {
+  const isKept = (_: number, chunk: number): boolean => !chunks.has(chunk);
+  let [chunk, kept] = [0, 0];
+  return {
+    ...set,
+    chunkOffsets: set.chunkOffsets.map((end) => {
+      for (; chunk < end; chunk++) if (!chunks.has(chunk)) kept++;
+      return kept;
+    }),
+    chunkMinTimesMs: set.chunkMinTimesMs.filter(isKept),
+    chunkMaxTimesMs: set.chunkMaxTimesMs.filter(isKept),
+    chunkEncodings: set.chunkEncodings.filter(isKept),
+    chunkByteOffsets: set.chunkByteOffsets.filter(isKept),
+    chunkByteLengths: set.chunkByteLengths.filter(isKept),
+  };
+}

@@ -13,7 +13,7 @@ import type { GroupStatus, RuleFilter } from "../../src/query/rules-service.ts";
 import type { RejectedSamples } from "../../src/rpc/ingester.ts";
 import { AllRulers } from "../../src/ruler/all-rulers.ts";
 import { labelsOfRecord } from "../../src/ruler/eval/label-sets.ts";
-import { LiveIo } from "../../src/ruler/eval/rule-io.ts";
+import { LiveIo, type LiveIoDependencies } from "../../src/ruler/eval/rule-io.ts";
 import { TenantMetrics } from "../../src/ruler/metrics.ts";
 import type { Notification, Notifier } from "../../src/ruler/notify/types.ts";
 import { Ruler, type RulerOptions } from "../../src/ruler/ruler.ts";
@@ -79,6 +79,8 @@ export class World {
   /** Rulers that see another ring. */
   readonly views = new Map<string, readonly string[]>();
   readonly processes = new Map<string, Process>();
+  /** In place of `scripts` and `written`. */
+  storage: Pick<LiveIoDependencies, "queries" | "appender"> | undefined;
   progressCalls = 0;
   /** Of ingesters, by the ring. */
   hasQuorum = true;
@@ -267,6 +269,7 @@ export class World {
             }
           },
         },
+        ...this.storage,
         limits,
         clock,
         metrics,

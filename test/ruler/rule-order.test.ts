@@ -1,9 +1,11 @@
 /** A rule never sees what a later rule of its group has written at its own time. With the real engine and head. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setTimeout } from "node:timers/promises";
 import { must } from "../../src/base/assert.ts";
-import { selectorsOf } from "../../src/ruler/eval/rule-inputs.ts";
-import { readsLaterResults } from "../../src/ruler/eval/rule-order.ts";
+import { defaultConfig } from "../../src/config/defaults.ts";
+import { labelsOfRecord } from "../../src/ruler/eval/label-sets.ts";
+import { SeriesAppender } from "../../src/write/series.ts";
 import { START_MS, World } from "./fixture.ts";
 import { start } from "./whole-app.ts";
 
@@ -37,67 +39,131 @@ test("evaluations that a longer offset repeats give the same results", async () 
   await stop();
 });
 
-test("a next owner counts every sample time up to its takeover as written, and a first owner none", async () => {
+/** The rulers of a `World` on the engine and head of a whole program, where a later write replaces an earlier one. */
+async function onRealStorage() {
+  const program = await start(["-ingester.out-of-order-time-window=10m"]);
+  const { querier } = must(program.app.parts.querier, "it serves queries");
+  const appender = new SeriesAppender(must(program.app.parts.appender, "it takes writes"));
   const world = new World();
-  const first = await world.start("a");
-  await world.put([{ record: "r", expr: "1" }], { query_offset: "2m" });
-  await world.until(25);
-  assert.equal(first.ruler.groups[0]?.evaluator.writer.earlierUntilMs, -Infinity);
-  await world.stop("a");
-  const { ruler } = await world.start("b");
-  await world.until(30);
-  assert.equal(ruler.groups[0]?.evaluator.writer.earlierUntilMs, START_MS + 25_000);
+  const queries: string[] = [];
+  let inFlight = 0;
+  const counted = <Result>(work: Promise<Result>): Promise<Result> => {
+    inFlight++;
+    return work.finally(() => inFlight--);
+  };
+  world.storage = {
+    queries: {
+      vector: (tenant, request, signal, stats) => {
+        queries.push(request.query);
+        return counted(querier.vector(tenant, request, signal, stats));
+      },
+    },
+    appender: { append: (...call) => counted(appender.append(...call)) },
+  };
+  const settle = async (): Promise<void> => {
+    for (let quiet = 0; quiet < 2; quiet = inFlight > 0 ? 0 : quiet + 1) {
+      await setTimeout(1);
+      await Promise.all([world.clock.advance(0), program.clock.advance(0)]);
+    }
+  };
+  const until = async (second: number): Promise<void> => {
+    while (world.clock.nowMs() < START_MS + second * 1000) {
+      await world.clock.advance(1000);
+      await program.clock.advance(Math.max(0, world.clock.nowMs() - program.clock.nowMs()));
+      await settle();
+    }
+  };
+  const send = async (labels: Record<string, string>, second: number): Promise<void> => {
+    const samples = [{ timestampMs: START_MS + second * 1000, value: second }];
+    const series = [{ labels: labelsOfRecord(labels), samples }];
+    const sent = counted(appender.append("t", series, defaultConfig().limits));
+    await settle();
+    assert.deepEqual(await sent, []);
+  };
+  /** At the seconds 30, 40 … 80. */
+  const values = async (query: string): Promise<string> => {
+    const found: string[] = [];
+    for (let second = 30; second <= 80; second += 10) {
+      const path = `query?query=${encodeURIComponent(query)}&time=${START_MS / 1000 + second}`;
+      found.push((await program.data(path)).result[0]?.value[1] ?? "-");
+    }
+    return found.join(" ");
+  };
+  await until(5);
+  return { world, until, send, values, queries, stop: program.stop };
+}
+
+const READERS = [
+  { record: "lag", expr: "vector(time()) - sum(last)" },
+  { alert: "Never", expr: "vector(time()) == on() last" },
+  { alert: "NeverByPattern", expr: 'vector(time()) == on() {__name__=~"last|up"}' },
+  { record: "last", expr: "vector(time())" },
+  { record: "counter", expr: "counter + 1 or vector(1)" },
+  { record: "blink", expr: "vector(1) unless on() blink" },
+];
+
+for (const [offset, counter, blink] of [
+  [0, "3 4 5 6 7 8", "1 - 1 - 1 -"],
+  [10, "4 5 6 7 8 9", "- 1 - 1 - 1"],
+] as const) {
+  for (const owners of [1, 2]) {
+    test(`after a hand-over to ${owners} owners, rules with an offset of ${offset} s read what one owner would`, async () => {
+      const { world, until, values, stop } = await onRealStorage();
+      await world.start("a");
+      await world.put(READERS, { query_offset: `${offset}s` });
+      await until(33);
+      await world.stop("a");
+      for (const id of ["b", "c"].slice(0, owners)) {
+        world.views.set(id, [id]);
+        await world.start(id);
+      }
+      for (let second = 39; second < 95; second += 10) {
+        await until(second);
+        const resume = world.pause("c");
+        await until(second + 2);
+        resume();
+      }
+      assert.equal(await values("lag"), "10 10 10 10 10 10");
+      assert.equal(await values("counter"), counter);
+      assert.equal(await values("blink"), blink);
+      assert.deepEqual(world.sent, []);
+      await stop();
+    });
+  }
+}
+
+test("a sender's series with the name of a rule are read up to the sample time, with one query", async () => {
+  const { world, until, send, values, queries, stop } = await onRealStorage();
+  await world.start("a");
+  const rules = [
+    { record: "newest", expr: 'max(m{from="sender"})' },
+    { record: "m", expr: "max(m)" },
+    { record: "n", expr: "max(n)", labels: { from: "rule" } },
+  ];
+  await world.put(rules, { query_offset: "20s" });
+  for (let second = 10; second <= 100; second += 10) {
+    queries.length = 0;
+    await until(second);
+    for (const name of ["m", "n"]) await send({ __name__: name, from: "sender" }, second);
+  }
+  for (const query of ["newest", 'm{from=""}', 'n{from="rule"}'])
+    assert.equal(await values(query), "30 40 50 60 70 80");
+  assert.deepEqual(
+    queries,
+    rules.map(({ expr }) => expr),
+  );
+  await stop();
 });
 
-test("only selectors of later rules alone are held to earlier samples, and only once those have run", async () => {
-  const world = new World();
-  const { ruler } = await world.start("a");
-  await world.put([{ record: "shared", expr: "1" }], { name: "other" });
+test("a rule sees an earlier rule's sample and stale marker, even if a later rule has the same name", async () => {
+  const { world, until, values, stop } = await onRealStorage();
+  await world.start("a");
   await world.put([
-    { record: "both", expr: "1", labels: { at: "first" } },
-    { alert: "Earlier", expr: "1" },
-    { alert: "Reader", expr: "1" },
-    { record: "both", expr: "1", labels: { at: "last" } },
-    { record: "later", expr: "later" },
-    { record: "shared", expr: "1" },
-    { alert: "Later", expr: "1" },
+    { record: "m", expr: "vector(1) and on() vector(time() % 20) == 0" },
+    { record: "seen", expr: "sum(m)" },
+    { record: "m", expr: 'label_replace(vector(10), "at", "last", "", "")' },
   ]);
-  await world.until(25);
-  const { plan, rules } = must(
-    ruler.groups.find((one) => one.plan.stored.name === "g"),
-    "it runs",
-  ).evaluator;
-  const all = ruler.groups.flatMap((one) => one.plan.rules);
-  const deps: Parameters<typeof readsLaterResults>[0] = {
-    namesakesOf: (rule) => all.filter((one) => one !== rule && one.name === rule.name),
-  };
-  const isHeld = (expr: string, second = 20, position = 2): boolean => {
-    const [selector] = selectorsOf({ ...must(all[0], "it has rules"), expr }, plan.limits);
-    const sampleMs = START_MS + second * 1000;
-    const reading = { plan, rules, position, sampleMs, earlierUntilMs: -Infinity };
-    return readsLaterResults(deps, reading, selector?.matchers ?? []);
-  };
-  const held = [
-    "later",
-    'both{at="last"}',
-    'ALERTS{alertname="Later"}',
-    'ALERTS{alertname="Reader"}',
-  ];
-  const others = [
-    "up",
-    "both",
-    "shared",
-    'ALERTS{severity="page"}',
-    'ALERTS{alertname="Earlier"}',
-    '{__name__=~"later|up"}',
-  ];
-  assert.deepEqual(
-    [...held, ...others].filter((expr) => isHeld(expr)),
-    held,
-  );
-  assert.deepEqual(
-    held.filter((expr) => isHeld(expr, 30)),
-    [],
-  );
-  assert.equal(isHeld("later", 20, 4), false);
+  await until(85);
+  assert.equal(await values("seen"), "10 11 10 11 10 11");
+  await stop();
 });

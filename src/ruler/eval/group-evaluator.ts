@@ -2,7 +2,6 @@
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { pause } from "../../base/turns.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
-import type { VectorRequest } from "../../query/vector-service.ts";
 import { evaluationTimeMs, type GroupPlan, sourcesOf } from "../plan.ts";
 import { adoptAlerts } from "./adopted-alerts.ts";
 import { matchAlerts } from "./alert-templates.ts";
@@ -23,7 +22,7 @@ import {
   recordedAt,
 } from "./recorded-series.ts";
 import { isTransient, type RuleResult, reasonOf } from "./rule-io.ts";
-import { readsLaterResults } from "./rule-order.ts";
+import { hiddenSamples, queryInOrder, type Reading } from "./rule-order.ts";
 import { carryOver, overLimit, type RuleState } from "./rule-state.ts";
 import { outageOf } from "./stored-alerts.ts";
 import { recallBeforeResult } from "./written-alerts.ts";
@@ -203,21 +202,20 @@ export class GroupEvaluator {
     if (sampleTimes) await findReplaced(this.#deps, this.#plan, state, sampleTimes, signal);
   }
 
+  #reading(backlog: RuleState["backlog"], timeMs: number): Required<Reading> {
+    const [plan, states] = [this.#plan, this.#rules];
+    const position = states.findIndex((one) => one.backlog === backlog);
+    return { plan, states, position, sampleMs: timeMs - plan.offsetMs };
+  }
+
   async #query(
     { rule, backlog }: Pick<RuleState, "rule" | "backlog">,
     timeMs: number,
     signal: AbortSignal,
   ): Promise<RuleResult> {
-    const { io, clock, options } = this.#deps;
-    const { stored, offsetMs } = this.#plan;
-    const position = this.#rules.findIndex((one) => one.backlog === backlog);
-    const { earlierUntilMs } = this.writer;
-    const sampleMs = timeMs - offsetMs;
-    const reading = { plan: this.#plan, rules: this.#rules, position, sampleMs, earlierUntilMs };
-    const readsBefore: VectorRequest["readsBefore"] = (matchers) =>
-      readsLaterResults(this.#deps, reading, matchers);
-    const request = { query: rule.expr, timeMs: sampleMs, readsBefore };
-    const result = await io.query(stored, request, signal);
+    const { clock, options } = this.#deps;
+    const reading = this.#reading(backlog, timeMs);
+    const result = await queryInOrder(this.#deps, reading, rule.expr, signal);
     const doubt = liveDoubtOf(result);
     if (backlog.accepts(doubt !== undefined, clock, options.forGracePeriodMs)) return result;
     throw new OpError("unavailable", `the result may lack samples: ${doubt}`);
@@ -475,8 +473,10 @@ export class GroupEvaluator {
     const { externalUrl } = options;
     const { stored, externalLabels } = this.#plan;
     const { timeMs, signal } = attempt;
+    // These have no offset, so hiding a sender's series by mistake would cost more than one sample.
+    const hidden = hiddenSamples(this.#deps, this.#reading(state.backlog, timeMs), () => false);
     const query = async (expr: string): Promise<readonly Sample[]> =>
-      (await io.query(stored, { query: expr, timeMs }, signal)).samples;
+      (await io.query(stored, { query: expr, timeMs, hidden }, signal)).samples;
     const matches = await matchAlerts(
       state.rule,
       samples,

@@ -6,6 +6,7 @@
 import { maxOf } from "../../base/arrays.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
+import type { VectorRequest } from "../../query/vector-service.ts";
 import { evaluationTimeMs, type GroupPlan, planAt } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import type { StoredAlert } from "../store/state-format.ts";
@@ -24,6 +25,7 @@ import {
 import { mayWrite, selectorOf } from "./recorded-series.ts";
 import { matcherText } from "./rule-inputs.ts";
 import { isTransient, queryOwn } from "./rule-io.ts";
+import { hiddenFromRule } from "./rule-order.ts";
 import type { Ended, RuleState } from "./rule-state.ts";
 
 interface Context extends Lookup {
@@ -293,22 +295,26 @@ async function endedSince(
 }
 
 async function matchesAt(
-  { io, clock, options: { externalUrl }, signal }: Context,
-  { stored, offsetMs, externalLabels }: GroupPlan,
+  context: Context,
+  plan: GroupPlan,
   rule: Rule,
   timeMs: number,
   doubts: string[] = [],
 ): Promise<readonly Match[]> {
-  const read = async (query: string, atMs: number): Promise<readonly Sample[]> => {
-    const result = await io.query(stored, { query, timeMs: atMs }, signal);
+  const { io, clock, signal } = context;
+  const { externalUrl } = context.options;
+  const { stored, offsetMs, externalLabels } = plan;
+  const hidden = hiddenFromRule(context, plan, rule, timeMs);
+  const read = async (request: VectorRequest): Promise<readonly Sample[]> => {
+    const result = await io.query(stored, request, signal);
     const doubt = liveDoubtOf(result);
     if (doubt !== undefined) doubts.push(doubt);
     return result.samples;
   };
   return await matchAlerts(
     rule,
-    await read(rule.expr, timeMs - offsetMs),
-    { externalLabels, externalUrl, timeMs, query: (expr) => read(expr, timeMs) },
+    await read({ query: rule.expr, timeMs: timeMs - offsetMs, hidden }),
+    { externalLabels, externalUrl, timeMs, query: (query) => read({ query, timeMs }) },
     { clock, tenant: stored.tenant, signal, warnings: [] },
   );
 }

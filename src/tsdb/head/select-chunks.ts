@@ -4,7 +4,11 @@ import { copyBytes, finish, perform, type Share, type Work } from "../../base/wo
 import type { CollectedSeries } from "../../kernel/host/collected-series.ts";
 import type { CollectFailure, HeadReader } from "../../kernel/host/head-reader.ts";
 import type { CompiledMatcher } from "../../model/compiled-matcher.ts";
-import { type EncodedSeriesSet, emptySeriesSet } from "../../storage/encoded-series.ts";
+import {
+  type EncodedSeriesSet,
+  emptySeriesSet,
+  leaveOutChunks,
+} from "../../storage/encoded-series.ts";
 import type { SelectRequest } from "../../storage/queryable.ts";
 import type { HeadChunkFiles } from "../head-chunks/head-chunk-files.ts";
 import { IN_TAIL } from "../head-chunks/range-reader.ts";
@@ -91,24 +95,6 @@ async function withClosedChunks(
   freeBytes([chunkFiles, offsets, tail]);
   const whole = { ...set, chunkByteOffsets: starts, data };
   return corrupt.length === 0 ? whole : leaveOutChunks(whole, new Set(corrupt));
-}
-
-/** A series keeps its place, even without chunks. */
-function leaveOutChunks(set: EncodedSeriesSet, chunks: ReadonlySet<number>): EncodedSeriesSet {
-  const isKept = (_: number, chunk: number): boolean => !chunks.has(chunk);
-  let [chunk, kept] = [0, 0];
-  return {
-    ...set,
-    chunkOffsets: set.chunkOffsets.map((end) => {
-      for (; chunk < end; chunk++) if (!chunks.has(chunk)) kept++;
-      return kept;
-    }),
-    chunkMinTimesMs: set.chunkMinTimesMs.filter(isKept),
-    chunkMaxTimesMs: set.chunkMaxTimesMs.filter(isKept),
-    chunkEncodings: set.chunkEncodings.filter(isKept),
-    chunkByteOffsets: set.chunkByteOffsets.filter(isKept),
-    chunkByteLengths: set.chunkByteLengths.filter(isKept),
-  };
 }
 
 export function limitError(failure: CollectFailure, limits: SelectRequest["limits"]): OpError {
