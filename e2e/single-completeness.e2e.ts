@@ -1,6 +1,6 @@
 /** Whatever has cost a single process samples, a result is complete or says that it is not. */
 import assert from "node:assert/strict";
-import { cp, readdir, rm, stat, truncate, writeFile } from "node:fs/promises";
+import { cp, readdir, readFile, rm, stat, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Cluster } from "./harness/cluster.ts";
@@ -73,6 +73,24 @@ test("a single process and its bucket", async (t) => {
     for (const flags of [["-ingester.wal.on-corruption=quarantine"], []]) {
       await using muninn = await start(noCompactor, ...flags);
       assert.match((await samples(muninn)).warning, /samples from before .* may be missing/);
+      await muninn.stop();
+    }
+  });
+
+  await t.test("a flush after that loss does not hide it from the next disk", async () => {
+    await using first = await start(noCompactor, FLUSH_ON_SHUTDOWN);
+    await first.flush();
+    await first.stop();
+    const records = join(bucket, "__mimir_cluster/muninn-writers");
+    const { writer_epoch_ms: epochMs } = JSON.parse(
+      await readFile(join(dataDirectory, "tokens"), "utf8"),
+    );
+    assert.ok((await stat(join(records, `${epochMs}.json`))).size > 2);
+    await rm(join(dataDirectory, "tokens"));
+    for (const isEmpty of [false, true]) {
+      if (isEmpty) await wipe({ dataDirectory });
+      await using muninn = await start(noCompactor, FLUSH_ON_SHUTDOWN);
+      assert.match((await samples(muninn)).warning, new RegExp(`has lost samples.*${epochMs}`));
       await muninn.stop();
     }
   });

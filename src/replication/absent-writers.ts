@@ -22,7 +22,7 @@ export function absentWritersWarning(
   if (writer.isCluster) {
     return `samples may be missing: another cluster, or this one before it lost its disks, wrote to this bucket and has not uploaded all its samples; start its ingesters (one was ${writer.id}) on their data directories and flush each (POST /ingester/flush), or, if those are gone, ${giveUp}`;
   }
-  return `samples may be missing: the single process ${writer.id} wrote to this bucket and has not uploaded all its samples; flush it (POST /ingester/flush) or start it as a member of a cluster on this bucket, or, if its data directory is gone or was restored from a snapshot, ${giveUp}`;
+  return `samples may be missing: the single process ${writer.id} wrote to this bucket and has not uploaded all its samples; flush it (POST /ingester/flush) or start it as a member of a cluster on this bucket, or, if its data directory is gone, has lost samples or was restored from a snapshot, ${giveUp}`;
 }
 
 export function absentWritersOf(members: readonly Member[]): Writer[] {

@@ -17,7 +17,7 @@ import { unrepairedBeforeMs } from "./losses.ts";
 import { quorumsText, type ReplicaState, stateOf, withState } from "./state.ts";
 import { replacedBy } from "./succession.ts";
 import { isEmptyFilter } from "./tenant-filter.ts";
-import { isOlderThan, type PersistedTokens, writeTokenFile } from "./token-file.ts";
+import { isOlderThan, isSameFile, type PersistedTokens, writeTokenFile } from "./token-file.ts";
 import { ANY_SEGMENT, readWalEnd, readWalId, syncWalEnd, type WalIdentity } from "./wal-end.ts";
 import { AHEAD_MS, SINGLE_COPY } from "./write-quorums.ts";
 
@@ -97,6 +97,11 @@ export class RingMember {
   /** Known once it is ready. */
   get walId(): string | undefined {
     return this.#disk.walId;
+  }
+
+  /** Samples from before this are gone from this disk, and were not uploaded. */
+  get damagedAtMs(): number | undefined {
+    return this.#isWalShort && !this.#onDisk?.isFlushed ? Infinity : this.#onDisk?.damagedAtMs;
   }
 
   get #own(): Instance {
@@ -486,12 +491,4 @@ export class RingMember {
     };
     this.#writing = this.#writing.then(write);
   }
-}
-
-function isSameFile(
-  left: PersistedTokens | undefined,
-  right: PersistedTokens | undefined,
-): boolean {
-  const keys = Object.keys({ ...left, ...right }) as (keyof PersistedTokens)[];
-  return keys.every((key) => left?.[key] === right?.[key]);
 }

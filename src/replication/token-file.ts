@@ -49,6 +49,14 @@ export function isOlderThan(file: PersistedTokens | undefined, instance: Instanc
   return file !== undefined && (file.progressMs ?? 0) < (stateOf(instance).progressMs ?? 0);
 }
 
+export function isSameFile(
+  left: PersistedTokens | undefined,
+  right: PersistedTokens | undefined,
+): boolean {
+  const keys = Object.keys({ ...left, ...right }) as (keyof PersistedTokens)[];
+  return keys.every((key) => left?.[key] === right?.[key]);
+}
+
 /** undefined: there is no file. Throws a CorruptionError if it is not what was written. */
 export async function readTokenFile(
   files: FileSystem,

@@ -64,6 +64,7 @@ export interface WriterRecordsDependencies {
   readonly member: MemberRecordDependencies["member"] & {
     /** Before its replay. */
     readonly earlierWal?: WalIdentity | undefined;
+    readonly damagedAtMs?: number | undefined;
     readWal?(): Promise<WalIdentity>;
     noteRecordChecked?(): Promise<void>;
   };
@@ -160,6 +161,16 @@ export class WriterRecords {
     return this.#stated ?? this.#deps.member.earlierWal;
   }
 
+  /** Queries warn of samples that this disk has lost. Only its record can tell the next disk, so no flush ends that. */
+  get #hasLoss(): boolean {
+    const { member, ring } = this.#deps;
+    return (member.damagedAtMs ?? 0) > Math.max(0, ring.retainedSinceMs);
+  }
+
+  get #isFlushed(): boolean {
+    return this.#deps.isFlushed() && !this.#hasLoss;
+  }
+
   /** Only then does a ring account for this disk while it is down. */
   get #isKnownToPeer(): boolean {
     const { member, ring } = this.#deps;
@@ -184,7 +195,8 @@ export class WriterRecords {
   }
 
   get #isOutdated(): boolean {
-    return (this.#hasOwnRecord || this.#cluster?.isOpen === true) && this.#deps.isFlushed();
+    if (this.#hasOwnRecord && this.#isFlushed) return true;
+    return this.#cluster?.isOpen === true && this.#deps.isFlushed();
   }
 
   /** Call it in the tick that stores a push, whose response waits for the result. */
@@ -238,7 +250,7 @@ export class WriterRecords {
   }
 
   async #record(): Promise<number> {
-    const { member, isFlushed, clock } = this.#deps;
+    const { member, clock } = this.#deps;
     await this.#checkOwn();
     const own = member.instance;
     // A new ingester's epoch is final only when it has become ACTIVE.
@@ -247,15 +259,16 @@ export class WriterRecords {
     // The tokens file first, or a crash could leave a record that no disk claims.
     await member.publishState({ writerEpochMs });
     const wal = await member.readWal?.();
-    const isDone = isFlushed();
+    const isDone = this.#isFlushed;
     this.#hasOwnRecord = !isDone;
     if (!isDone) {
       const untilMs = Math.ceil(clock.nowMs()) + AHEAD_MS + (this.#isStopping ? 0 : REFRESH_MS);
       this.#hasEnded = false;
       this.#noteStated(wal);
-      const stated = this.#isStopping
-        ? { ...wal }
-        : { ...wal, walEnd: undefined, walProgress: wal?.walEnd };
+      const running = { ...wal, walEnd: undefined, walProgress: wal?.walEnd };
+      const whole = this.#isStopping ? { ...wal } : running;
+      // Only the tokens file knows of a loss, so a disk without it must not claim the record.
+      const stated = this.#hasLoss ? { ...running, volumeId: undefined } : whole;
       await this.#put({ epochMs: writerEpochMs }, recordText(own.id, untilMs, stated));
     } else if (!this.#hasEnded) await this.#endFlushed({ epochMs: writerEpochMs }, own.id, wal);
     this.#hasEnded = isDone;
@@ -322,7 +335,7 @@ export class WriterRecords {
   }
 
   async #publishAbsent(): Promise<number> {
-    const { isSingleProcess, bucket, member, ring, isFlushed, clock } = this.#deps;
+    const { isSingleProcess, bucket, member, ring, clock } = this.#deps;
     await this.#checkOwn();
     const isOwn = (epochMs: number): boolean => this.#cluster?.isOwn(epochMs) === true;
     const { open, ended, ofCluster } = await readRecords(bucket, this.#stopped.signal, isOwn);
@@ -333,14 +346,14 @@ export class WriterRecords {
       !one.isCluster && (isDiskOf(own, one) || one.epochMs === this.#earlierEpochMs);
     const owned = open.filter((one) => isNamed(one.writer) || isCoveredBy(one, this.#unnamedWal));
     for (const { writer } of isSingleProcess ? [] : owned) {
-      const mayEnd = this.#isKnownToPeer || (this.#isStopping && isFlushed());
+      const mayEnd = this.#isKnownToPeer || (this.#isStopping && this.#isFlushed);
       if (this.#isKnownToPeer) await this.#put(writer, HANDED_OVER);
       else if (mayEnd) await this.#endFlushed(writer, own.id, await member.readWal?.());
       this.#hasOwnRecord = !mayEnd;
     }
     this.#hasEnded ??= owned.length === 0;
     // A copy of this disk or an operator has ended it, or the last block has been uploaded.
-    const isWrong = this.#hasOwnRecord && (owned.length === 0 || isFlushed());
+    const isWrong = this.#hasOwnRecord && (owned.length === 0 || this.#isFlushed);
     if (isSingleProcess && isWrong && this.#recording.isIdle) void this.refresh();
     const live = ring.view.members.filter(servesReads);
     const absent = open
