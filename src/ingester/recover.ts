@@ -24,7 +24,8 @@ export interface Recovery {
 export async function recoverTenants(tenants: Tenants, recovery: Recovery): Promise<ReplayReport> {
   const { wal, directory, logger, walMetrics, onProgress, onDataLoss } = recovery;
   const isUnpaired = await tenants.walPairing.isUnpaired(tenants.size);
-  const pair = await tenants.walPairing.check([...tenants.all()].map(({ head }) => head.files));
+  const heads = [...tenants.all()].map(({ name, head }) => ({ tenant: name, files: head.files }));
+  const pair = await tenants.walPairing.check(heads);
   const replay = new HeadReplay(tenants, directory);
   let loggedPercent = 0;
   const report = await wal.replay(replay.visit, {
@@ -71,8 +72,18 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
     // A quarantine has reported its loss already.
     if (!hasGap) await onDataLoss?.();
   }
+  // Only a checkpoint removes segments. This holds for every release, so it needs no start mark.
+  const lacksStart = !hasGap && !replayed.hasCheckpoint && (await tenants.walPairing.isTruncated());
+  if (lacksStart && lostSamples === 0) {
+    walMetrics.corruptions.inc();
+    logger.error(
+      { wal: directory },
+      "the oldest segments of the write-ahead log are missing: their samples count as lost",
+    );
+    await onDataLoss?.();
+  }
   const hasLostChunks = await dropMissingChunks(tenants, recovery);
-  const hasLoss = hasGap || lostSamples > 0 || hasLostChunks;
+  const hasLoss = hasGap || lostSamples > 0 || lacksStart || hasLostChunks;
   for (const tenant of [...tenants.all()]) {
     // A log that is gone leaves no gap, only an empty head.
     await tenant.blocks.settle(blocks, !hasLoss && tenant.head.seriesCount > 0);
@@ -97,6 +108,11 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
         "failed to replace an interrupted checkpoint; do not roll back before the next one is written",
       );
     });
+  } else if (lacksStart) {
+    // Or the next start would report the loss again.
+    await checkpoint().catch((err: unknown) =>
+      logger.warn({ err }, "failed to write a checkpoint"),
+    );
   }
   for (const { head } of tenants.all()) await head.finishReplay();
   return report;

@@ -15,6 +15,7 @@ import { Head } from "../tsdb/head/head.ts";
 import { HeadChunkFiles } from "../tsdb/head-chunks/head-chunk-files.ts";
 import type { HeadChunkMetrics } from "../tsdb/head-chunks/metrics.ts";
 import { headChunkOptions } from "../tsdb/head-chunks/options.ts";
+import { encodeOwner } from "../tsdb/head-chunks/owner.ts";
 import {
   CREATED_AT_FILE,
   HEAD_CHUNKS_DIRECTORY,
@@ -292,6 +293,7 @@ export class Tenants {
         logger: logger.child({ user: name }),
         metrics: chunkMetrics,
         onDataLoss: this.#deps.onDataLoss,
+        ownerFrame: (file) => encodeOwner({ walId: this.walPairing.id, tenant: name, file }),
       },
       this.walPairing.lastChunkFile,
     );

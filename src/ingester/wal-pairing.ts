@@ -3,20 +3,30 @@
  * unreferenced. A file in both directories shows that they belong together (docs/formats/wal.md).
  */
 import { maxOf } from "../base/arrays.ts";
+import { must } from "../base/assert.ts";
 import { CorruptionError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
+import { mapConcurrently } from "../base/map-concurrently.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import type { Random } from "../base/random.ts";
 import { discardFile } from "../tsdb/data-remover.ts";
 import { FILE_HEADER_BYTES } from "../tsdb/head-chunks/format.ts";
 import type { HeadChunkFiles } from "../tsdb/head-chunks/head-chunk-files.ts";
+import { readOwner } from "../tsdb/head-chunks/owner.ts";
 import { isOwnHeadChunkFile } from "../tsdb/own-data.ts";
 import { parseSegmentName } from "../tsdb/wal/format.ts";
 import type { IngesterOptions } from "./options.ts";
 
 const FILE = "~wal-id";
 const LINE = /^([0-9a-f]{16})(?: (\d+))?(?: (\d{1,9}))?\n$/;
+
+const READS_MAX = 16;
+
+interface Head {
+  readonly tenant: string;
+  readonly files: HeadChunkFiles;
+}
 
 interface Dependencies {
   readonly files: FileSystem;
@@ -30,6 +40,7 @@ export class WalPairing {
   readonly #tsdbFile: string;
   readonly #deps: Dependencies;
   #lastChunkFile = 0;
+  #id: string | undefined;
 
   constructor(options: Pick<IngesterOptions, "wal" | "tsdbDirectory">, deps: Dependencies) {
     this.#walDirectory = options.wal.directory;
@@ -43,6 +54,11 @@ export class WalPairing {
     return this.#lastChunkFile;
   }
 
+  /** Of the WAL, from `check` on. */
+  get id(): string {
+    return must(this.#id, "the WAL is checked before a head takes samples");
+  }
+
   /** Call before any head is opened. */
   async loadLastChunkFile(): Promise<void> {
     this.#lastChunkFile = Number(LINE.exec(await this.#read(this.#tsdbFile))?.[3] ?? 0);
@@ -52,7 +68,7 @@ export class WalPairing {
    * Call before the replay. Throws a CorruptionError if there are head chunks that were not written with this log. Resolves to
    * what must run after the replay, which has shown by then that the log is not another program's.
    */
-  async check(heads: readonly HeadChunkFiles[]): Promise<() => Promise<void>> {
+  async check(heads: readonly Head[]): Promise<() => Promise<void>> {
     const chunks = await this.#anyHeadChunks(heads);
     const [, id, segment = "0"] = LINE.exec(await this.#read(this.#tsdbFile)) ?? [];
     const fault = await this.#faultOf(id, Number(segment));
@@ -62,6 +78,7 @@ export class WalPairing {
         { file: chunks, offsetBytes: 0 },
       );
     }
+    this.#id = await this.#checkOwners(heads);
     // The replay may write head chunks and then crash.
     if (fault !== undefined && id !== undefined)
       await discardFile(this.#deps.files, this.#tsdbFile);
@@ -70,6 +87,27 @@ export class WalPairing {
       this.record(fault === undefined ? Number(segment) : 0).catch((err: unknown) => {
         this.#deps.logger.warn({ err }, "failed to record which WAL the head chunks belong to");
       });
+  }
+
+  /** Returns the WAL's ID. One that has none takes that of the head chunks, which a crash may have left before it was recorded. */
+  async #checkOwners(heads: readonly Head[]): Promise<string> {
+    const all = heads.flatMap(({ tenant, files }) =>
+      files.files().map(({ file }) => ({ tenant, file, path: files.path(file) })),
+    );
+    const owners = await mapConcurrently(all, READS_MAX, ({ path }) =>
+      readOwner(this.#deps.files, path),
+    );
+    const id = (await this.#walId()) ?? owners.find((one) => one)?.walId ?? this.#newId();
+    for (const [at, { tenant, file, path }] of all.entries()) {
+      const owner = owners[at] ?? { walId: id, tenant, file };
+      if (owner.walId === id && owner.tenant === tenant && owner.file === file) continue;
+      const whose = owner.walId === id ? "this ingester" : `the WAL ${owner.walId}, not ${id}`;
+      throw new CorruptionError(
+        `this is head chunk file ${owner.file} of the tenant ${JSON.stringify(owner.tenant)} of ${whose}: move it back, or out of -blocks-storage.tsdb.dir`,
+        { file: path, offsetBytes: FILE_HEADER_BYTES },
+      );
+    }
+    return id;
   }
 
   /**
@@ -97,7 +135,7 @@ export class WalPairing {
     // It never falls: a checkpoint may have no tenants, and an older one may still be in the log.
     const lastChunkFile = Math.max(this.#lastChunkFile, newestChunkFile);
     this.#lastChunkFile = lastChunkFile;
-    const id = (await this.#walId()) ?? this.#newId();
+    const id = this.#id ?? (await this.#walId()) ?? this.#newId();
     await this.#write(this.#walFile, `${id}\n`);
     const fields = lastChunkFile > 0 ? [id, segment, lastChunkFile] : [id, segment];
     await this.#write(this.#tsdbFile, `${fields.join(" ")}\n`);
@@ -116,8 +154,8 @@ export class WalPairing {
   }
 
   /** The path of a file with chunks. */
-  async #anyHeadChunks(heads: readonly HeadChunkFiles[]): Promise<string | undefined> {
-    for (const head of heads) {
+  async #anyHeadChunks(heads: readonly Head[]): Promise<string | undefined> {
+    for (const { files: head } of heads) {
       for (const { file, sizeBytes } of head.files()) {
         const path = head.path(file);
         if (sizeBytes <= FILE_HEADER_BYTES) continue;

@@ -9,6 +9,8 @@ import { IngesterFixture } from "./ingester-fixture.ts";
 
 const NOW_MS = 1_700_000_000_000;
 const HEAD_FILE = "/data/tsdb/t/chunks_head/000001";
+/** After the header and the owner frame. */
+const FIRST_FRAME = 16 + 46;
 
 /** The series `m` and `n` have four closed chunks each, on disk. */
 async function started(more: object = {}) {
@@ -27,11 +29,14 @@ async function started(more: object = {}) {
   return { fixture, tenant, bucket, losses, before: await fixture.read("t") };
 }
 
-for (const [part, offset] of Object.entries({ header: 16 + 4, data: 16 + 24 + 3 })) {
+for (const [part, offset] of Object.entries({
+  header: FIRST_FRAME + 4,
+  data: FIRST_FRAME + 24 + 3,
+})) {
   test(`a head chunk with a corrupt ${part} fails one read, is a loss, and is then left out`, async () => {
     const { fixture, losses, before } = await started();
     fixture.files.corrupt(HEAD_FILE, offset, 1);
-    await assert.rejects(fixture.read("t"), /000001 at byte 40: the checksum of a head chunk/);
+    await assert.rejects(fixture.read("t"), /000001 at byte 86: the checksum of a head chunk/);
     for (let read = 0; read < 2; read++) {
       assert.deepEqual(await fixture.read("t"), {
         ...before,
@@ -51,7 +56,7 @@ for (const damage of ["truncated", "deleted"]) {
   test(`a head chunk file that is ${damage} is a loss too`, async () => {
     const { fixture, losses } = await started();
     if (damage === "deleted") await fixture.files.remove(HEAD_FILE);
-    else await (await fixture.files.open(HEAD_FILE, "write")).truncate(50);
+    else await (await fixture.files.open(HEAD_FILE, "write")).truncate(FIRST_FRAME + 34);
     await assert.rejects(fixture.read("t"), /the checksum of a head chunk/);
     assert.deepEqual(
       Object.values(await fixture.read("t")).map(({ length }) => length),
@@ -63,7 +68,7 @@ for (const damage of ["truncated", "deleted"]) {
 
 test("the scan that serves repair does not return a corrupt head chunk", async () => {
   const { fixture, tenant, losses } = await started();
-  fixture.files.corrupt(HEAD_FILE, 16 + 24 + 3, 1);
+  fixture.files.corrupt(HEAD_FILE, FIRST_FRAME + 24 + 3, 1);
   const all = { minTimeMs: 0, maxTimeMs: NOW_MS };
   const scan = () => tenant.head.scan.select(Uint32Array.of(0, 1), all);
   await assert.rejects(scan(), /the checksum of a head chunk/);
@@ -74,7 +79,7 @@ test("the scan that serves repair does not return a corrupt head chunk", async (
 test("a head chunk is not left out before its loss is recorded", async () => {
   const deps = { onDataLoss: () => Promise.reject(new Error("the disk is full")) };
   const { fixture } = await started(deps);
-  fixture.files.corrupt(HEAD_FILE, 16 + 24 + 3, 1);
+  fixture.files.corrupt(HEAD_FILE, FIRST_FRAME + 24 + 3, 1);
   for (let read = 0; read < 2; read++) await assert.rejects(fixture.read("t"), /the disk is full/);
 });
 

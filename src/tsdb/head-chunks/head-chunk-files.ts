@@ -39,6 +39,8 @@ export interface HeadChunkDependencies {
   readonly metrics: HeadChunkMetrics;
   /** Awaited before reads leave out a corrupt chunk. */
   readonly onDataLoss?: (() => Promise<void>) | undefined;
+  /** The frame with which a file begins (owner.ts). Not called before the first chunk's place is asked for. */
+  readonly ownerFrame?: (file: number) => Uint8Array;
 }
 
 export interface HeadChunkFile {
@@ -55,6 +57,7 @@ interface KnownFile {
   writtenBytes: number;
   maxTimeMs: number | undefined;
   origin: number;
+  ownerFrame?: Uint8Array;
 }
 
 /** Blocks are small and not kept when idle: a process may hold thousands of tenants. */
@@ -163,7 +166,13 @@ export class HeadChunkFiles {
 
   /** Where in the current file the next frame will begin. */
   get currentOffsetBytes(): number {
-    return this.#current.sizeBytes;
+    if (this.#current.sizeBytes > FILE_HEADER_BYTES) return this.#current.sizeBytes;
+    return FILE_HEADER_BYTES + this.#ownerFrame.length;
+  }
+
+  get #ownerFrame(): Uint8Array {
+    this.#current.ownerFrame ??= this.#deps.ownerFrame?.(this.#file) ?? new Uint8Array(0);
+    return this.#current.ownerFrame;
   }
 
   get pendingBytes(): number {
@@ -195,10 +204,7 @@ export class HeadChunkFiles {
     const maxTimeMs = maxTimeOf(frames);
     const current = this.#current;
     if (current.sizeBytes === FILE_HEADER_BYTES) this.#beginFile();
-    const block = this.#pending.reserve(frames.length);
-    block.bytes.set(frames, block.fill);
-    this.#pending.take(frames.length);
-    current.sizeBytes += frames.length;
+    this.#addPending(frames);
     current.maxTimeMs = Math.max(current.maxTimeMs ?? Number.NEGATIVE_INFINITY, maxTimeMs);
     if (current.sizeBytes >= this.#options.fileSizeBytes) {
       this.#file++;
@@ -336,6 +342,15 @@ export class HeadChunkFiles {
     this.#current.origin = this.#pending.filled - FILE_HEADER_BYTES;
     this.#known.set(this.#file, this.#current);
     this.#queue.push(this.#file);
+    this.#addPending(this.#ownerFrame);
+  }
+
+  #addPending(frames: Uint8Array): void {
+    if (frames.length === 0) return;
+    const block = this.#pending.reserve(frames.length);
+    block.bytes.set(frames, block.fill);
+    this.#pending.take(frames.length);
+    this.#current.sizeBytes += frames.length;
   }
 
   #mustKnow(file: number): KnownFile {

@@ -1,0 +1,87 @@
+/** Intact files in the wrong place, and a WAL without its beginning. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { encodeOwner } from "../../src/tsdb/head-chunks/owner.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+import { IngesterFixture } from "./ingester-fixture.ts";
+
+const NOW_MS = 1_700_000_000_000;
+const chunksOf = (tenant: string): string => `/data/tsdb/${tenant}/chunks_head/000001`;
+
+/** The tenants `a` and `b` have files of the same layout, which a checkpoint refers to. */
+async function stopped(seed: number) {
+  const [files, clock] = [new MemoryFileSystem(), new TestClock(NOW_MS)];
+  const ingester = { checkpointBytes: 1 };
+  const fixture = await IngesterFixture.start({ files, clock, seed, ingester });
+  for (const [at, tenant] of ["a", "b"].entries()) {
+    const samples = Array.from({ length: 600 }, (_, i): [number, number] => [
+      NOW_MS - 600_000 + i * 1000,
+      10 * seed + at,
+    ]);
+    await fixture.push(tenant, [{ labels: { __name__: "m" }, samples }]);
+  }
+  await fixture.maintain();
+  const before = await fixture.read("a");
+  await fixture.during(fixture.ingester.stop());
+  return { files, before, start: () => IngesterFixture.start({ files, clock, seed: 9 }) };
+}
+
+for (const [whose, message] of [
+  ["tenant", /a\/chunks_head\/000001 .*file 1 of the tenant "b" of this ingester: move it back/],
+  ["ingester", /a\/chunks_head\/000001 .*file 1 of the tenant "a" of the WAL [0-9a-f]{16}, not/],
+] as const) {
+  test(`a start with another ${whose}'s head chunk file is refused, and loses nothing`, async () => {
+    const { files, before, start } = await stopped(1);
+    const own = await files.readFile(chunksOf("a"));
+    const other =
+      whose === "tenant"
+        ? await files.readFile(chunksOf("b"))
+        : await (await stopped(2)).files.readFile(chunksOf("a"));
+    assert.equal(other.length, own.length);
+    await files.writeFileAtomic(chunksOf("a"), other);
+    await assert.rejects(start(), message);
+    await files.writeFileAtomic(chunksOf("a"), own);
+    assert.deepEqual(await (await start()).read("a"), before);
+  });
+}
+
+test("a corrupt owner frame costs nothing", async () => {
+  const { files, before, start } = await stopped(1);
+  files.corrupt(chunksOf("a"), 16 + 24 + 3, 1);
+  assert.deepEqual(await (await start()).read("a"), before);
+});
+
+test("a WAL without its ID takes that of its head chunks", async () => {
+  const { files, before, start } = await stopped(1);
+  const id = await files.readFile("/data/wal/~wal-id");
+  for (const folder of ["wal", "tsdb"]) await files.remove(`/data/${folder}/~wal-id`);
+  assert.deepEqual(await (await start()).read("a"), before);
+  assert.deepEqual(await files.readFile("/data/wal/~wal-id"), id);
+});
+
+test("golden bytes of the owner frame", () => {
+  const frame = encodeOwner({ walId: "5f0c2a9e41d7b863", tenant: "t", file: 7 });
+  assert.equal(
+    Buffer.from(frame).toString("hex"),
+    "070000000000000000000000000000000000000000001200356630633261396534316437623836332074eb47720f",
+  );
+});
+
+test("a WAL without its oldest segment and its start mark is a loss, once", async () => {
+  const [files, clock] = [new MemoryFileSystem(), new TestClock(NOW_MS)];
+  let losses = 0;
+  const run = async (tenant: string): Promise<void> => {
+    const deps = { onDataLoss: async () => void losses++ };
+    const fixture = await IngesterFixture.start({ files, clock, deps });
+    await fixture.push(tenant, [{ labels: { __name__: "m" }, samples: [[NOW_MS, 1]] }]);
+    await fixture.during(fixture.ingester.stop());
+  };
+  for (const tenant of ["a", "b"]) await run(tenant);
+  await files.remove("/data/wal/~first-segment.tmp");
+  await run("c");
+  assert.equal(losses, 0);
+  for (const name of ["00000001", "~first-segment.tmp"]) await files.remove(`/data/wal/${name}`);
+  for (const tenant of ["d", "e"]) await run(tenant);
+  assert.equal(losses, 1);
+});
