@@ -32,7 +32,12 @@ export function encodeOwner({ walId, tenant, file }: FileOwner): Uint8Array {
 export async function readOwner(files: FileSystem, path: string): Promise<FileOwner | undefined> {
   const bytes = new Uint8Array(READ_BYTES);
   const handle = await files.open(path, "read");
-  const readBytes = await handle.read(bytes, FILE_HEADER_BYTES).finally(() => handle.close());
+  let readBytes: number;
+  try {
+    readBytes = await handle.read(bytes, FILE_HEADER_BYTES);
+  } finally {
+    await handle.close();
+  }
   if (readBytes < FRAME_HEADER_BYTES) return undefined;
   const length = frameLength(new DataView(bytes.buffer), 0);
   const frame = length > readBytes ? undefined : decodeFrame(bytes, 0, length, FILE_HEADER_BYTES);
