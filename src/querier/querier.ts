@@ -239,7 +239,7 @@ export class Querier implements QueryService, VectorService {
     const signal = AbortSignal.any([deadline.signal, failure.signal]);
     const selectors = request.given === undefined ? plan.selectors : [];
     const select = async (plain: SelectorPlan): Promise<EncodedSeriesSet> => {
-      const isHidden = hidden?.of(plain.matchers);
+      const isHidden = hidden?.of(plain.matchers, plain.maxTimeMs);
       const single = isHidden === undefined ? plain : withAllSamples(plain);
       const selector = options.replicaLabels.length === 0 ? single : withReplicas(plain);
       const minTimeMs = Math.max(selector.minTimeMs, earliestMs);

@@ -17,8 +17,8 @@ export interface VectorRequest {
 /** The samples from `fromMs` on of some series, which the query must not see. */
 export interface HiddenSamples {
   readonly fromMs: number;
-  /** Tells those series among a selector's. Undefined: it has none. */
-  of(matchers: readonly Matcher[]): ((labels: Labels) => boolean) | undefined;
+  /** Tells those series among those of a selector that reads up to `maxTimeMs`. Undefined: it has none. */
+  of(matchers: readonly Matcher[], maxTimeMs: number): ((labels: Labels) => boolean) | undefined;
 }
 
 export interface VectorResult {

@@ -41,7 +41,10 @@ test("evaluations that a longer offset repeats give the same results", async () 
 
 /** The rulers of a `World` on the engine and head of a whole program, where a later write replaces an earlier one. */
 async function onRealStorage() {
-  const program = await start(["-ingester.out-of-order-time-window=10m"]);
+  const program = await start([
+    "-ingester.out-of-order-time-window=10m",
+    "-tenant-federation.enabled",
+  ]);
   const { querier } = must(program.app.parts.querier, "it serves queries");
   const appender = new SeriesAppender(must(program.app.parts.appender, "it takes writes"));
   const world = new World();
@@ -132,8 +135,8 @@ for (const [offset, counter, blink] of [
   }
 }
 
-test("a sender's series with the name of a rule are read up to the sample time, with one query", async () => {
-  const { world, until, send, values, queries, stop } = await onRealStorage();
+test("a sender's series with the name of a rule are read up to the sample time, from their first sample", async () => {
+  const { world, until, send, values, stop } = await onRealStorage();
   await world.start("a");
   const rules = [
     { record: "newest", expr: 'max(m{from="sender"})' },
@@ -141,19 +144,63 @@ test("a sender's series with the name of a rule are read up to the sample time, 
     { record: "n", expr: "max(n)", labels: { from: "rule" } },
   ];
   await world.put(rules, { query_offset: "20s" });
-  for (let second = 10; second <= 100; second += 10) {
-    queries.length = 0;
+  for (let second = 30; second <= 100; second += 10) {
     await until(second);
     for (const name of ["m", "n"]) await send({ __name__: name, from: "sender" }, second);
   }
   for (const query of ["newest", 'm{from=""}', 'n{from="rule"}'])
     assert.equal(await values(query), "30 40 50 60 70 80");
+  await stop();
+});
+
+test("undisturbed rules that read themselves or later rules cost one query each", async () => {
+  const { world, until, queries, stop } = await onRealStorage();
+  await world.start("a");
+  await world.put(READERS);
+  await until(25);
+  queries.length = 0;
+  await until(45);
   assert.deepEqual(
     queries,
-    rules.map(({ expr }) => expr),
+    [...READERS, ...READERS].map(({ expr }) => expr),
   );
   await stop();
 });
+
+const ofTeam = (team: string) => ({
+  record: "shared",
+  expr: `label_replace(vector(time()), "team", "${team}", "", "")`,
+});
+const NEVER = { alert: "Never", expr: 'vector(time()) == on() shared{team="a"}' };
+const UNLABELLED = { __tenant_id__: "" };
+
+for (const [setUp, own, other, fields] of [
+  ["an earlier rule has its name", [ofTeam("b"), NEVER, ofTeam("a")], [], {}],
+  ["another group has its name", [NEVER, ofTeam("a")], [ofTeam("b")], {}],
+  [
+    "the group is federated",
+    [
+      { alert: "Never", expr: 'vector(time()) == on() shared{__tenant_id__="t"}' },
+      { ...ofTeam("a"), labels: UNLABELLED },
+    ],
+    [],
+    { source_tenants: ["t"] },
+  ],
+] as const) {
+  test(`an evaluation that is repeated after a crash does not see a later rule, though ${setUp}`, async () => {
+    const { world, until, values, stop } = await onRealStorage();
+    await world.start("a");
+    await world.put([...own], fields);
+    if (other.length > 0) await world.put([...other], { name: "other" });
+    await until(41);
+    world.kill("a");
+    await world.start("b");
+    await until(85);
+    assert.equal(await values('time() - shared{team="a"}'), "0 0 0 0 0 0");
+    assert.deepEqual(world.sent, []);
+    await stop();
+  });
+}
 
 test("a rule sees an earlier rule's sample and stale marker, even if a later rule has the same name", async () => {
   const { world, until, values, stop } = await onRealStorage();
@@ -161,7 +208,7 @@ test("a rule sees an earlier rule's sample and stale marker, even if a later rul
   await world.put([
     { record: "m", expr: "vector(1) and on() vector(time() % 20) == 0" },
     { record: "seen", expr: "sum(m)" },
-    { record: "m", expr: 'label_replace(vector(10), "at", "last", "", "")' },
+    { record: "m", expr: 'label_replace(vector(10), "at", "last", "", "") or m{at=""}' },
   ]);
   await until(85);
   assert.equal(await values("seen"), "10 11 10 11 10 11");

@@ -202,7 +202,7 @@ export class GroupEvaluator {
     if (sampleTimes) await findReplaced(this.#deps, this.#plan, state, sampleTimes, signal);
   }
 
-  #reading(backlog: RuleState["backlog"], timeMs: number): Required<Reading> {
+  #reading(backlog: RuleState["backlog"], timeMs: number): Reading {
     const [plan, states] = [this.#plan, this.#rules];
     const position = states.findIndex((one) => one.backlog === backlog);
     return { plan, states, position, sampleMs: timeMs - plan.offsetMs };

@@ -49,11 +49,15 @@ export class GroupWriter {
     const points: Point[] = [...output.values()];
     const series = new Map<string, Labels>();
     for (const [key, { labels }] of output) series.set(key, labels);
+    state.ended = undefined;
     for (const [key, labels] of state.series) {
       if (output.has(key)) continue;
       // A longer offset takes a rule back before its last samples.
       const ends = sampleMs > state.furthestMs && mayEnd(labels);
-      if (ends) points.push({ labels, value: "stale" });
+      if (ends) {
+        points.push({ labels, value: "stale" });
+        state.ended = (state.ended ?? new Set<string>()).add(key);
+      }
       // A replica that has stored a failed write of this time refuses the marker, and takes the next.
       if (!ends || sampleMs <= state.failedWriteMs) series.set(key, labels);
     }

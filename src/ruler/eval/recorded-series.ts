@@ -36,11 +36,6 @@ export function selectorOf({ kind, name, labels }: Rule): string {
   return `${metric}{${matchers.map((one) => matcherText(one.name, one.value)).join()}}`;
 }
 
-/** Selects the series of all alerts with the rule's name. */
-export function alertSeriesOf({ name }: Rule): string {
-  return `{__name__=~"ALERTS|ALERTS_FOR_STATE",${matcherText("alertname", name)}}`;
-}
-
 /** By the labels of a series with the rule's name. */
 export function mayWrite({ kind, labels: own }: Rule, labels: Labels): boolean {
   const isOpen = ({ name, value }: Label): boolean =>
@@ -241,7 +236,7 @@ export async function findUnended(
 ): Promise<void> {
   const { endedEarly, rule } = state;
   if (endedEarly.size === 0 || timeMs <= state.repeatsUntilMs) return;
-  const query = alertSeriesOf(rule);
+  const query = `{__name__=~"ALERTS|ALERTS_FOR_STATE",${matcherText("alertname", rule.name)}}`;
   const request = { query, timeMs: timeMs - plan.offsetMs, lookbackMs: LOOKBACK_MS };
   const found = await queryOwn(io, plan.stored, request, signal).catch(() => undefined);
   const live = new Set(found?.samples.map(({ labels }) => labelsKey(labels)));

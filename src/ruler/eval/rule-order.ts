@@ -8,118 +8,143 @@ import type { HiddenSamples } from "../../query/vector-service.ts";
 import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import type { EvaluatorDependencies } from "./evaluator-dependencies.ts";
-import { labelsKey } from "./label-sets.ts";
-import { alertSeriesOf, mayWrite, selectorOf } from "./recorded-series.ts";
+import { labelsKey, merged, overlaid } from "./label-sets.ts";
+import { type Pace, pacer } from "./pace.ts";
+import { mayWrite } from "./recorded-series.ts";
 import { fixedValueOf, mayRead, namesWrittenBy } from "./rule-inputs.ts";
-import { queryOwn, type RuleResult } from "./rule-io.ts";
+import { isTransient, type RuleResult } from "./rule-io.ts";
 import type { RuleState } from "./rule-state.ts";
 
-type Dependencies = Pick<EvaluatorDependencies, "io" | "namesakesOf">;
+type Dependencies = Pick<EvaluatorDependencies, "io" | "clock" | "namesakesOf">;
 
 export interface Reading {
   readonly plan: GroupPlan;
   /** Of the reader among the plan's rules. */
   readonly position: number;
   readonly sampleMs: number;
-  /** One for each rule of the plan. Absent before the group runs. */
+  /** One for each rule of the plan. Absent for an evaluation of an earlier owner. */
   readonly states?: readonly RuleState[];
 }
 
-/** For a series that only the reader and later rules may write, but that none of them is known to have. */
-type IsHidden = (key: string, writers: readonly Rule[]) => boolean;
+/** The reader or a later rule. `rule` may be what it was before an edit. */
+interface Writer {
+  readonly rule: Rule;
+  readonly position: number;
+}
+
+/** A series that fits these writers, none of which had it at its last evaluation here. */
+interface Unknown {
+  readonly key: string;
+  readonly writers: readonly Writer[];
+  /** It also fits an earlier rule, or one of another group. */
+  readonly isShared: boolean;
+  /** The selector reaches beyond the sample time. */
+  readonly isReadLater: boolean;
+}
 
 const TENANT_LABEL = "__tenant_id__";
-const RENAMED_TENANT_LABEL = /^original_((?:original_)*__tenant_id__)$/;
+const FEDERATED_LABEL = /^(?:original_)*__tenant_id__$/;
 
 export function hiddenSamples(
-  { namesakesOf }: Dependencies,
+  { namesakesOf }: Pick<Dependencies, "namesakesOf">,
   { plan, position, sampleMs, states = [] }: Reading,
-  isUnknownHidden: IsHidden = () => true,
+  isHidden: (series: Unknown) => boolean = ({ isShared }) => !isShared,
 ): HiddenSamples {
-  const of: HiddenSamples["of"] = (matchers) => {
+  const isFederated = plan.stored.group.sourceTenants.length > 0;
+  const of: HiddenSamples["of"] = (shownMatchers, maxTimeMs) => {
+    if (maxTimeMs < sampleMs) return undefined;
+    const matchers = shownMatchers.filter(
+      ({ name }) => !isFederated || !FEDERATED_LABEL.test(name),
+    );
     const name = fixedValueOf(matchers, METRIC_NAME);
     const isRead = (rule: Rule): boolean =>
       (name === undefined || namesWrittenBy(rule).includes(name)) &&
       mayRead([{ matchers, isRange: false }], rule);
-    const laterStates = states
-      .slice(position)
-      .filter(({ rule, writtenBy }) => isRead(rule) || isRead(writtenBy));
-    const later = new Set(plan.rules.slice(position).filter(isRead));
-    for (const { rule, writtenBy } of laterStates) later.add(rule).add(writtenBy);
-    if (later.size === 0) return undefined;
+    const later: Writer[] = [];
+    for (const [at, rule] of plan.rules.entries()) {
+      if (at < position) continue;
+      const was = states[at]?.writtenBy ?? rule;
+      if (isRead(rule)) later.push({ rule, position: at });
+      if (was !== rule && isRead(was)) later.push({ rule: was, position: at });
+    }
+    if (later.length === 0) return undefined;
+    const byName = Map.groupBy(later, ({ rule }) => rule.name);
     const earlier = states.slice(0, position).filter(({ rule }) => isRead(rule));
-    const others = [...later]
-      .flatMap((rule) => namesakesOf?.(rule, plan) ?? [])
-      .filter((rule) => !later.has(rule) && isRead(rule));
+    const laterRules = new Set(plan.rules.slice(position));
+    const others = later
+      .flatMap(({ rule }) => namesakesOf?.(rule, plan) ?? [])
+      .filter((rule) => !laterRules.has(rule));
     return (shown) => {
-      const labels = storedLabels(plan, shown);
-      const writers = labels ? [...later].filter((rule) => writes(rule, labels)) : [];
-      if (labels === undefined || writers.length === 0) return false;
+      const labels = isFederated ? storedLabels(shown, plan.stored.tenant) : shown;
+      const writers = [METRIC_NAME, "alertname"]
+        .flatMap((label) => byName.get(labelValue(labels, label)) ?? [])
+        .filter(({ rule }) => writes(rule, labels));
+      if (writers.length === 0) return false;
       const key = labelsKey(labels);
-      if (earlier.some(({ series }) => series.has(key))) return false;
-      if (laterStates.some(({ series }) => series.has(key))) return true;
-      return !others.some((rule) => writes(rule, labels)) && isUnknownHidden(key, writers);
+      if (earlier.some(({ series, ended }) => series.has(key) || ended?.has(key))) return false;
+      if (writers.some((one) => states[one.position]?.series.has(key))) return true;
+      const isShared = others.some((rule) => writes(rule, labels));
+      return isHidden({ key, writers, isShared, isReadLater: maxTimeMs > sampleMs });
     };
   };
   return { fromMs: sampleMs, of };
 }
 
-/** For an evaluation of an earlier owner, whose series are not known. */
-export function hiddenFromRule(
-  deps: Dependencies,
-  plan: GroupPlan,
-  rule: Rule,
-  timeMs: number,
-): HiddenSamples | undefined {
-  const [position, sampleMs] = [plan.rules.indexOf(rule), timeMs - plan.offsetMs];
-  return position < 0 ? undefined : hiddenSamples(deps, { plan, position, sampleMs });
-}
-
-/** Runs a rule's query. A series that turns out to be a sender's is not hidden, which takes a second query the first time. */
+/** Runs the reader's query. Where a series may be another writer's, the results of the recording rules that it fits decide. */
 export async function queryInOrder(
   deps: Dependencies,
-  reading: Required<Reading>,
+  reading: Reading,
   query: string,
   signal: AbortSignal,
 ): Promise<RuleResult> {
-  const { plan, position, sampleMs, states } = reading;
-  const reader = states[position];
-  const senders = new Set<string>();
-  const unknown = new Map<string, readonly Rule[]>();
-  const hidden = hiddenSamples(deps, reading, (key, writers) => {
-    if (reader?.senderSeries?.has(key)) senders.add(key);
-    if (!senders.has(key)) unknown.set(key, writers);
-    return !senders.has(key);
+  const { plan, sampleMs, states } = reading;
+  const run = (isHidden: (series: Unknown) => boolean): Promise<RuleResult> => {
+    const hidden = hiddenSamples(deps, reading, isHidden);
+    return deps.io.query(plan.stored, { query, timeMs: sampleMs, hidden }, signal);
+  };
+  const doubtful = new Map<string, Unknown>();
+  const result = await run((series) => {
+    // No sender writes at the group's hashed millisecond, but one may at a whole second.
+    const mayBeOthers = series.isShared || series.isReadLater || sampleMs % 1000 === 0;
+    if (mayBeOthers && series.writers[0]?.rule.kind === "record") doubtful.set(series.key, series);
+    return !series.isShared;
   });
-  const run = () => deps.io.query(plan.stored, { query, timeMs: sampleMs, hidden }, signal);
-  let result = await run();
-  const found = unknown.size === 0 ? [] : await sendersAmong(deps, reading, unknown, signal);
-  for (const key of found) senders.add(key);
-  if (found.length > 0) result = await run();
-  if (reader) reader.senderSeries = senders.size === 0 ? undefined : senders;
-  return result;
+  if (doubtful.size === 0) return result;
+  const writers = doubtful.values().flatMap((series) => series.writers);
+  const own = new Set<string>();
+  for (const [rule, position] of new Map(writers.map((one) => [one.rule, one.position]))) {
+    const isReader = position === reading.position && rule.expr === query;
+    const resultAt = async (atMs: number): Promise<RuleResult> => {
+      if (isReader && atMs === sampleMs) return result;
+      const hidden = hiddenSamples(deps, { plan, position, sampleMs: atMs });
+      return await deps.io.query(plan.stored, { query: rule.expr, timeMs: atMs, hidden }, signal);
+    };
+    // The series of the time before have a sample or a stale marker now.
+    const beforeMs = sampleMs - plan.intervalMs;
+    const isKnown = states?.[position]?.writtenMs === beforeMs;
+    for (const atMs of isKnown ? [sampleMs] : [sampleMs, beforeMs])
+      await addRecorded(own, rule, resultAt(atMs), pacer(deps.clock, signal));
+  }
+  if (doubtful.values().every(({ key, isShared }) => own.has(key) !== isShared)) return result;
+  return await run(({ key, isShared }) => (doubtful.has(key) ? own.has(key) : !isShared));
 }
 
-/** A series is a sender's if it was live at the last evaluation of the rules that may write it, and they did not have it. */
-async function sendersAmong(
-  { io }: Dependencies,
-  { plan, sampleMs, states }: Required<Reading>,
-  unknown: ReadonlyMap<string, readonly Rule[]>,
-  signal: AbortSignal,
-): Promise<string[]> {
-  const timeMs = sampleMs - plan.intervalMs;
-  const current = new Set(
-    states.flatMap(({ rule, writtenMs }) => (writtenMs === timeMs ? [rule] : [])),
-  );
-  const open = [...unknown].filter(([, writers]) => writers.every((rule) => current.has(rule)));
-  const live = new Set<string>();
-  for (const rule of new Set(open.flatMap(([, writers]) => writers))) {
-    const query = rule.kind === "record" ? selectorOf(rule) : alertSeriesOf(rule);
-    const request = { query, timeMs: sampleMs - 1 };
-    const found = await queryOwn(io, plan.stored, request, signal).catch(() => undefined);
-    for (const { labels } of found?.samples ?? []) live.add(labelsKey(labels));
+async function addRecorded(
+  keys: Set<string>,
+  rule: Rule,
+  result: Promise<RuleResult>,
+  pace: Pace,
+): Promise<void> {
+  const { samples } = await result.catch((error: unknown) => {
+    if (isTransient(error)) throw error;
+    // A rule that fails by itself writes nothing.
+    return { samples: [] };
+  });
+  const over = merged(rule.labels, [{ name: METRIC_NAME, value: rule.name }]);
+  for (const [at, { labels }] of samples.entries()) {
+    if (at % 256 === 255) await pace();
+    keys.add(labelsKey(overlaid(labels, over)));
   }
-  return open.map(([key]) => key).filter((key) => live.has(key));
 }
 
 function writes(rule: Rule, labels: Labels): boolean {
@@ -128,12 +153,13 @@ function writes(rule: Rule, labels: Labels): boolean {
   return mayWrite(rule, labels);
 }
 
-/** Undoes what federation shows. Undefined: the series is another tenant's. */
-function storedLabels({ stored }: GroupPlan, shown: Labels): Labels | undefined {
-  if (stored.group.sourceTenants.length === 0) return shown;
-  if (labelValue(shown, TENANT_LABEL) !== stored.tenant) return undefined;
+/** Undoes what federation shows. Empty for another tenant's series. */
+function storedLabels(shown: Labels, tenant: string): Labels {
+  if (labelValue(shown, TENANT_LABEL) !== tenant) return [];
+  const stored = (name: string): string =>
+    FEDERATED_LABEL.test(name) ? name.replace("original_", "") : name;
   return shown
     .filter(({ name }) => name !== TENANT_LABEL)
-    .map(({ name, value }) => ({ name: name.replace(RENAMED_TENANT_LABEL, "$1"), value }))
+    .map(({ name, value }) => ({ name: stored(name), value }))
     .sort((a, b) => compareText(a.name, b.name));
 }

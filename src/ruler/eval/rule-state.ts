@@ -102,8 +102,8 @@ export class RuleState {
   repeatsUntilMs = -Infinity;
   /** Written by the last successful evaluation, by `labelsKey`. */
   series: ReadonlyMap<string, Labels> = new Map();
-  /** Series that it reads, and that only look like those of this rule or a later one (rule-order.ts). */
-  senderSeries: ReadonlySet<string> | undefined;
+  /** Those that its last write marked stale. */
+  ended: Set<string> | undefined;
   /** Series of alerts that have ended at a repeated time, after which the last owner may have written them. */
   readonly endedEarly = new Map<string, Labels>();
   /** The sample time of its last acknowledged write. */

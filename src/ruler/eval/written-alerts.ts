@@ -6,7 +6,6 @@
 import { maxOf } from "../../base/arrays.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
-import type { VectorRequest } from "../../query/vector-service.ts";
 import { evaluationTimeMs, type GroupPlan, planAt } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import type { StoredAlert } from "../store/state-format.ts";
@@ -24,8 +23,8 @@ import {
 } from "./last-written.ts";
 import { mayWrite, selectorOf } from "./recorded-series.ts";
 import { matcherText } from "./rule-inputs.ts";
-import { isTransient, queryOwn } from "./rule-io.ts";
-import { hiddenFromRule } from "./rule-order.ts";
+import { isTransient, queryOwn, type RuleResult } from "./rule-io.ts";
+import { queryInOrder } from "./rule-order.ts";
 import type { Ended, RuleState } from "./rule-state.ts";
 
 interface Context extends Lookup {
@@ -304,17 +303,18 @@ async function matchesAt(
   const { io, clock, signal } = context;
   const { externalUrl } = context.options;
   const { stored, offsetMs, externalLabels } = plan;
-  const hidden = hiddenFromRule(context, plan, rule, timeMs);
-  const read = async (request: VectorRequest): Promise<readonly Sample[]> => {
-    const result = await io.query(stored, request, signal);
+  const reading = { plan, position: plan.rules.indexOf(rule), sampleMs: timeMs - offsetMs };
+  const samplesOf = (result: RuleResult): readonly Sample[] => {
     const doubt = liveDoubtOf(result);
     if (doubt !== undefined) doubts.push(doubt);
     return result.samples;
   };
+  const query = async (expr: string): Promise<readonly Sample[]> =>
+    samplesOf(await io.query(stored, { query: expr, timeMs }, signal));
   return await matchAlerts(
     rule,
-    await read({ query: rule.expr, timeMs: timeMs - offsetMs, hidden }),
-    { externalLabels, externalUrl, timeMs, query: (query) => read({ query, timeMs }) },
+    samplesOf(await queryInOrder(context, reading, rule.expr, signal)),
+    { externalLabels, externalUrl, timeMs, query },
     { clock, tenant: stored.tenant, signal, warnings: [] },
   );
 }
