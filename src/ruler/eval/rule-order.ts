@@ -123,7 +123,7 @@ export async function queryInOrder(
     const beforeMs = sampleMs - plan.intervalMs;
     const isKnown = states?.[position]?.writtenMs === beforeMs;
     for (const atMs of isKnown ? [sampleMs] : [sampleMs, beforeMs])
-      await addRecorded(own, rule, resultAt(atMs), pacer(deps.clock, signal));
+      await addRecorded(own, rule, plan, resultAt(atMs), pacer(deps.clock, signal));
   }
   if (doubtful.values().every(({ key, isShared }) => own.has(key) !== isShared)) return result;
   return await run(({ key, isShared }) => (doubtful.has(key) ? own.has(key) : !isShared));
@@ -132,6 +132,7 @@ export async function queryInOrder(
 async function addRecorded(
   keys: Set<string>,
   rule: Rule,
+  { limit }: GroupPlan,
   result: Promise<RuleResult>,
   pace: Pace,
 ): Promise<void> {
@@ -140,6 +141,7 @@ async function addRecorded(
     // A rule that fails by itself writes nothing.
     return { samples: [] };
   });
+  if (limit > 0 && samples.length > limit) return;
   const over = merged(rule.labels, [{ name: METRIC_NAME, value: rule.name }]);
   for (const [at, { labels }] of samples.entries()) {
     if (at % 256 === 255) await pace();
