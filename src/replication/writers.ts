@@ -132,7 +132,7 @@ export class WriterRecords {
   async start(): Promise<void> {
     const { isSingleProcess, isBucketDown, member, ring, clock } = this.#deps;
     this.#watch = ring.onChange(() => {
-      if (!this.#hasOwnRecord || !this.#isKnownToPeer) return;
+      if (!this.#hasOwnRecord || !this.#mayHandOver) return;
       this.#hasOwnRecord = false;
       void this.refresh();
     });
@@ -171,12 +171,12 @@ export class WriterRecords {
     return this.#deps.isFlushed() && !this.#hasLoss;
   }
 
-  /** Only then does a ring account for this disk while it is down. */
-  get #isKnownToPeer(): boolean {
+  /** Only with a peer does a ring account for this disk while it is down. A flushed cluster opens no record for a loss. */
+  get #mayHandOver(): boolean {
     const { member, ring } = this.#deps;
     const own = member.instance;
     const isPeer = (one: Member): boolean => one.instance.id !== own?.id && servesReads(one);
-    return own?.state === "ACTIVE" && ring.view.members.some(isPeer);
+    return !this.#hasLoss && own?.state === "ACTIVE" && ring.view.members.some(isPeer);
   }
 
   /** The one that changes the record of this disk. A member can only end it, and keeps that of its cluster. */
@@ -346,8 +346,8 @@ export class WriterRecords {
       !one.isCluster && (isDiskOf(own, one) || one.epochMs === this.#earlierEpochMs);
     const owned = open.filter((one) => isNamed(one.writer) || isCoveredBy(one, this.#unnamedWal));
     for (const { writer } of isSingleProcess ? [] : owned) {
-      const mayEnd = this.#isKnownToPeer || (this.#isStopping && this.#isFlushed);
-      if (this.#isKnownToPeer) await this.#put(writer, HANDED_OVER);
+      const mayEnd = this.#mayHandOver || (this.#isStopping && this.#isFlushed);
+      if (this.#mayHandOver) await this.#put(writer, HANDED_OVER);
       else if (mayEnd) await this.#endFlushed(writer, own.id, await member.readWal?.());
       this.#hasOwnRecord = !mayEnd;
     }

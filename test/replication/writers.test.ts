@@ -27,7 +27,7 @@ const EMPTIED = { ...ORIGINAL, registeredAtMs: 9, lostDataAtMs: 9 };
 async function member(
   own: Instance,
   peers: Instance[],
-  { isFlushed = false, bucket = new MemoryBucket(WRITTEN) } = {},
+  { isFlushed = false, bucket = new MemoryBucket(WRITTEN), damagedAtMs = 0 } = {},
 ) {
   const clock = new TestClock(0);
   const state: ReplicaState = {};
@@ -39,6 +39,7 @@ async function member(
     bucket,
     member: {
       instance: own,
+      damagedAtMs,
       publishState: async (changes) => {
         Object.assign(state, changes);
         seen.absent = state.absentWriters;
@@ -80,6 +81,14 @@ test("if it stops without a peer, only a flush ends its record", async () => {
     const { records, hasRecord } = await member(FORMER, [], { isFlushed });
     await records.stop();
     assert.equal(await hasRecord(), !isFlushed);
+  }
+});
+
+test("neither a peer nor a flush ends it while the disk has a loss", async () => {
+  for (const peers of [[], [PEER]]) {
+    const { records, hasRecord } = await member(FORMER, peers, { isFlushed: true, damagedAtMs: 5 });
+    await records.stop();
+    assert.equal(await hasRecord(), true);
   }
 });
 
