@@ -61,12 +61,21 @@ export async function beginsWith(
   path: string,
   magic: Uint8Array,
 ): Promise<boolean> {
-  if ((await unlessMissing(files.stat(path)))?.isDirectory !== false) return false;
+  const bytes = await readFirstBytes(files, path, magic.length);
+  return bytes?.every((byte, index) => byte === magic[index]) ?? false;
+}
+
+/** Undefined if it is missing or a folder. */
+export async function readFirstBytes(
+  files: FileSystem,
+  path: string,
+  lengthMax: number,
+): Promise<Uint8Array | undefined> {
+  if ((await unlessMissing(files.stat(path)))?.isDirectory !== false) return undefined;
   const file = await files.open(path, "read");
   try {
-    const bytes = new Uint8Array(magic.length);
-    const length = await file.read(bytes, 0);
-    return bytes.subarray(0, length).every((byte, index) => byte === magic[index]);
+    const bytes = new Uint8Array(lengthMax);
+    return bytes.subarray(0, await file.read(bytes, 0));
   } finally {
     await file.close();
   }

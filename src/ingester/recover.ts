@@ -30,6 +30,7 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   let loggedPercent = 0;
   const report = await wal.replay(replay.visit, {
     beforeLoss: onDataLoss,
+    walId: tenants.walPairing.id,
     mayHaveRolledBack: await tenants.mayHaveRolledBack(),
     onProgress: (progress) => {
       onProgress(progress);
@@ -53,6 +54,9 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
     replayed = await again.finish({ hasGap });
   }
   const { samples, lostSamples, blocks } = replayed;
+  // Only a checkpoint removes segments. This holds for every release, so it needs no start mark.
+  const lacksStart = !hasGap && !replayed.hasCheckpoint && (await tenants.walPairing.isTruncated());
+  if (lacksStart) await giveUpOldestSegments(recovery);
   if (isUnpaired && (blocks.size > 0 || (await tenants.walPairing.isTruncated()))) {
     const isUploaded = recovery.wasFlushed?.() ?? false;
     logger.warn(
@@ -70,17 +74,7 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
       "the write-ahead log has samples for unknown series; a segment is missing or was quarantined",
     );
     // A quarantine has reported its loss already.
-    if (!hasGap) await onDataLoss?.();
-  }
-  // Only a checkpoint removes segments. This holds for every release, so it needs no start mark.
-  const lacksStart = !hasGap && !replayed.hasCheckpoint && (await tenants.walPairing.isTruncated());
-  if (lacksStart && lostSamples === 0) {
-    walMetrics.corruptions.inc();
-    logger.error(
-      { wal: directory },
-      "the oldest segments of the write-ahead log are missing: their samples count as lost",
-    );
-    await onDataLoss?.();
+    if (!hasGap && !lacksStart) await onDataLoss?.();
   }
   const hasLostChunks = await dropMissingChunks(tenants, recovery);
   const hasLoss = hasGap || lostSamples > 0 || lacksStart || hasLostChunks;
@@ -98,8 +92,8 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
     await tenants.closeEmpty(tenant.name, "start");
   }
   const checkpoint = () => new Checkpoint({ growthBytes: 0 }, wal, tenants).write(async () => {});
-  // Otherwise the log keeps referring to file numbers that are now used again.
-  if (hasLostChunks) await checkpoint();
+  // Otherwise the log keeps referring to file numbers that are now used again, or fails the next start.
+  if (hasLostChunks || lacksStart) await checkpoint();
   else if (unfinished.length > 0) {
     // Earlier releases apply the skipped states, whose chunk files are about to be deleted. A full disk must not stop queries.
     await checkpoint().catch((err: unknown) => {
@@ -108,14 +102,24 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
         "failed to replace an interrupted checkpoint; do not roll back before the next one is written",
       );
     });
-  } else if (lacksStart) {
-    // Or the next start would report the loss again.
-    await checkpoint().catch((err: unknown) =>
-      logger.warn({ err }, "failed to write a checkpoint"),
-    );
   }
   for (const { head } of tenants.all()) await head.finishReplay();
   return report;
+}
+
+/** That is corruption, so it throws unless it may quarantine. */
+async function giveUpOldestSegments(recovery: Recovery): Promise<void> {
+  const { directory, logger, walMetrics, onCorruption, onDataLoss } = recovery;
+  const problem = "the oldest segments of the write-ahead log are missing";
+  walMetrics.corruptions.inc();
+  if (onCorruption === "fail") {
+    throw new CorruptionError(
+      `${problem}; restore them, or start once with -ingester.wal.on-corruption=quarantine to continue without them`,
+      { file: directory, offsetBytes: 0 },
+    );
+  }
+  logger.error({ wal: directory }, `${problem}; only other replicas have their samples`);
+  await onDataLoss?.();
 }
 
 /** A checkpoint whose end record may have been quarantined counts as finished if the log has nothing else to start from. */

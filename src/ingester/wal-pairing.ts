@@ -16,6 +16,7 @@ import type { HeadChunkFiles } from "../tsdb/head-chunks/head-chunk-files.ts";
 import { readOwner } from "../tsdb/head-chunks/owner.ts";
 import { isOwnHeadChunkFile } from "../tsdb/own-data.ts";
 import { parseSegmentName } from "../tsdb/wal/format.ts";
+import { readSegmentOwner } from "../tsdb/wal/segment-owner.ts";
 import type { IngesterOptions } from "./options.ts";
 
 const FILE = "~wal-id";
@@ -89,7 +90,7 @@ export class WalPairing {
       });
   }
 
-  /** Returns the WAL's ID. One that has none takes that of the head chunks, which a crash may have left before it was recorded. */
+  /** Returns the WAL's ID. One that has none takes that of its files, which a crash may have left before it was recorded. */
   async #checkOwners(heads: readonly Head[]): Promise<string> {
     const all = heads.flatMap(({ tenant, files }) =>
       files.files().map(({ file }) => ({ tenant, file, path: files.path(file) })),
@@ -97,7 +98,19 @@ export class WalPairing {
     const owners = await mapConcurrently(all, READS_MAX, ({ path }) =>
       readOwner(this.#deps.files, path),
     );
-    const id = (await this.#walId()) ?? owners.find((one) => one)?.walId ?? this.#newId();
+    const segments = await this.#namedSegments();
+    const id =
+      (await this.#walId()) ??
+      segments[0]?.walId ??
+      owners.find((one) => one)?.walId ??
+      this.#newId();
+    const foreign = segments.find(({ walId }) => walId !== id);
+    if (foreign !== undefined) {
+      throw new CorruptionError(
+        `this is a segment of the WAL ${foreign.walId}, not ${id}: move it back, or out of -ingester.wal.dir. If ${this.#walFile} is what is wrong, delete it and ${this.#tsdbFile}`,
+        { file: foreign.path, offsetBytes: 0 },
+      );
+    }
     for (const [at, { tenant, file, path }] of all.entries()) {
       const owner = owners[at] ?? { walId: id, tenant, file };
       if (owner.walId === id && owner.tenant === tenant && owner.file === file) continue;
@@ -108,6 +121,17 @@ export class WalPairing {
       );
     }
     return id;
+  }
+
+  /** Those that name their WAL. */
+  async #namedSegments(): Promise<{ readonly path: string; readonly walId: string }[]> {
+    const { files } = this.#deps;
+    const paths = (await files.list(this.#walDirectory))
+      .filter((name) => parseSegmentName(name)?.isCorrupt === false)
+      .map((name) => `${this.#walDirectory}/${name}`)
+      .sort();
+    const ids = await mapConcurrently(paths, READS_MAX, (path) => readSegmentOwner(files, path));
+    return paths.flatMap((path, at) => (ids[at] === undefined ? [] : [{ path, walId: ids[at] }]));
   }
 
   /**
@@ -147,7 +171,7 @@ export class WalPairing {
     if (segments.length === 0) return "has no write-ahead log for these head chunks";
     if (id === undefined) return undefined;
     if (id !== (await this.#walId())) {
-      return `is not the write-ahead log of these head chunks, as its ${FILE} differs from ${this.#tsdbFile} (if it is, delete that file)`;
+      return `is not the write-ahead log of these head chunks, as its ${FILE} differs from ${this.#tsdbFile} (if it is, delete both files)`;
     }
     if (maxOf(segments) >= segment) return undefined;
     return `is an outdated copy of the write-ahead log of these head chunks, which had reached segment ${segment}`;

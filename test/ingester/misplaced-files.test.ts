@@ -46,13 +46,30 @@ for (const [whose, message] of [
   });
 }
 
+test("a start with another ingester's WAL segment is refused, and loses nothing", async () => {
+  const [{ files, before, start }, other] = [await stopped(1), await stopped(2)];
+  const path = "/data/wal/00000002";
+  const own = await files.readFile(path);
+  assert.match(Buffer.from(own.subarray(40, 68)).toString("latin1"), /^.{4}~wal-id [0-9a-f]{16}$/);
+  await files.writeFileAtomic(path, await other.files.readFile(path));
+  await assert.rejects(start(), /00000002 .*a segment of the WAL [0-9a-f]{16}, not/);
+  await files.writeFileAtomic(path, own);
+  assert.deepEqual(await (await start()).read("a"), before);
+});
+
+test("a folder that is named like a head chunk file does not stop the start", async () => {
+  const { files, before, start } = await stopped(1);
+  await files.makeDirectory(chunksOf("a").replace("000001", "000099"));
+  assert.deepEqual(await (await start()).read("a"), before);
+});
+
 test("a corrupt owner frame costs nothing", async () => {
   const { files, before, start } = await stopped(1);
   files.corrupt(chunksOf("a"), 16 + 24 + 3, 1);
   assert.deepEqual(await (await start()).read("a"), before);
 });
 
-test("a WAL without its ID takes that of its head chunks", async () => {
+test("a WAL without its ID takes that of its files", async () => {
   const { files, before, start } = await stopped(1);
   const id = await files.readFile("/data/wal/~wal-id");
   for (const folder of ["wal", "tsdb"]) await files.remove(`/data/${folder}/~wal-id`);
@@ -68,12 +85,12 @@ test("golden bytes of the owner frame", () => {
   );
 });
 
-test("a WAL without its oldest segment and its start mark is a loss, once", async () => {
+test("a WAL without its oldest segment and its start mark is corrupt, and with quarantine one loss", async () => {
   const [files, clock] = [new MemoryFileSystem(), new TestClock(NOW_MS)];
   let losses = 0;
-  const run = async (tenant: string): Promise<void> => {
+  const run = async (tenant: string, onCorruption: "fail" | "quarantine" = "fail") => {
     const deps = { onDataLoss: async () => void losses++ };
-    const fixture = await IngesterFixture.start({ files, clock, deps });
+    const fixture = await IngesterFixture.start({ files, clock, deps, wal: { onCorruption } });
     await fixture.push(tenant, [{ labels: { __name__: "m" }, samples: [[NOW_MS, 1]] }]);
     await fixture.during(fixture.ingester.stop());
   };
@@ -82,6 +99,9 @@ test("a WAL without its oldest segment and its start mark is a loss, once", asyn
   await run("c");
   assert.equal(losses, 0);
   for (const name of ["00000001", "~first-segment.tmp"]) await files.remove(`/data/wal/${name}`);
-  for (const tenant of ["d", "e"]) await run(tenant);
+  await assert.rejects(run("d"), /oldest segments .* are missing; restore them/);
+  assert.ok((await files.list("/data/wal")).includes("00000002"));
+  await run("d", "quarantine");
+  await run("e");
   assert.equal(losses, 1);
 });

@@ -3,6 +3,7 @@
  * first frame therefore says whose file it is. Nothing refers to that frame, so earlier releases ignore it.
  */
 import type { FileSystem } from "../../base/file-system.ts";
+import { readFirstBytes } from "../../base/own-files.ts";
 import {
   decodeFrame,
   encodeFrame,
@@ -30,17 +31,11 @@ export function encodeOwner({ walId, tenant, file }: FileOwner): Uint8Array {
 
 /** Undefined for the file of an earlier release, and if the frame is corrupt. */
 export async function readOwner(files: FileSystem, path: string): Promise<FileOwner | undefined> {
-  const bytes = new Uint8Array(READ_BYTES);
-  const handle = await files.open(path, "read");
-  let readBytes: number;
-  try {
-    readBytes = await handle.read(bytes, FILE_HEADER_BYTES);
-  } finally {
-    await handle.close();
-  }
-  if (readBytes < FRAME_HEADER_BYTES) return undefined;
-  const length = frameLength(new DataView(bytes.buffer), 0);
-  const frame = length > readBytes ? undefined : decodeFrame(bytes, 0, length, FILE_HEADER_BYTES);
+  const bytes = (await readFirstBytes(files, path, READ_BYTES))?.subarray(FILE_HEADER_BYTES);
+  if (bytes === undefined || bytes.length < FRAME_HEADER_BYTES) return undefined;
+  const length = frameLength(new DataView(bytes.buffer, bytes.byteOffset), 0);
+  const frame =
+    length > bytes.length ? undefined : decodeFrame(bytes, 0, length, FILE_HEADER_BYTES);
   if (frame?.encoding !== OWNER_ENCODING) return undefined;
   const [walId = "", tenant = ""] = new TextDecoder().decode(frame.data).split(" ");
   return { walId, tenant, file: frame.seriesRef };

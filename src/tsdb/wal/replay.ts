@@ -50,6 +50,8 @@ export interface ReplayOptions {
   readonly beforeLoss?: (() => Promise<void>) | undefined;
   /** A release that does not keep the end mark has run since, so the segments may be those of a new log. */
   readonly mayHaveRolledBack?: boolean;
+  /** What new segments name as their WAL (segment-owner.ts). */
+  readonly walId?: string;
 }
 
 export interface ReplayReport {

@@ -16,6 +16,7 @@ import type { WalOptions } from "./options.ts";
 import { PendingBytes } from "./pending-bytes.ts";
 import type { LogEnd, WalPosition } from "./replay.ts";
 import { SegmentFile, SyncError } from "./segment-file.ts";
+import { ownerName } from "./segment-owner.ts";
 import { TenantNumbers } from "./tenant-numbers.ts";
 
 const BLOCK_BYTES = 1024 * 1024;
@@ -29,6 +30,7 @@ export interface WalWriterDependencies {
   readonly logger: Logger;
   readonly metrics: WalMetrics;
   readonly endMark?: EndMark | undefined;
+  readonly walId?: string | undefined;
 }
 
 /** A segment that begins at a position of the pending bytes and is not made yet. */
@@ -86,6 +88,8 @@ export class WalWriter {
   readonly #metrics: WalMetrics;
   readonly #pending = new PendingBytes({ blockBytes: BLOCK_BYTES, spareBlocksMax: SPARE_BLOCKS });
   readonly #tenants = new TenantNumbers();
+  /** The first tenant number, so that its definition also comes first in a segment that is written again. */
+  readonly #owner: number | undefined;
   readonly #file: SegmentFile;
   readonly #endMark: EndMark | undefined;
   readonly #syncTimer: Timer | undefined;
@@ -118,6 +122,7 @@ export class WalWriter {
     this.#logger = deps.logger;
     this.#metrics = deps.metrics;
     this.#endMark = deps.endMark;
+    if (deps.walId !== undefined) this.#owner = this.#tenants.numberOf(ownerName(deps.walId));
     this.#file = new SegmentFile(options.directory, deps, end);
     this.#segment = end.segment + 1;
     if (options.sync === "interval") {
@@ -164,7 +169,10 @@ export class WalWriter {
     const number = this.#tenants.numberOf(tenant);
     const sizeBytes = FRAME_HEADER_BYTES + payloadBytes;
     if (!this.#hasSegment || this.#isFull(sizeBytes)) this.#roll();
-    if (!this.#tenants.isDefinedIn(number, this.#segment)) this.#define(number);
+    if (!this.#tenants.isDefinedIn(number, this.#segment)) {
+      if (this.#owner !== undefined && this.#offset() === HEADER_BYTES) this.#define(this.#owner);
+      this.#define(number);
+    }
     this.#put(number, type, payload, sizeBytes);
     const group = this.#openGroup();
     group.records++;

@@ -60,7 +60,11 @@ export class Wal {
     this.#isCutShort = shortfall !== "none" || report.tornBytes > 0 || report.segments === 0;
     if (shortfall === "lost") await options.beforeLoss?.();
     await endMark?.noteSynced(end);
-    this.#writer = new WalWriter(this.#options, { ...this.#deps, endMark }, end);
+    this.#writer = new WalWriter(
+      this.#options,
+      { ...this.#deps, endMark, walId: options.walId },
+      end,
+    );
     return report;
   }
 
