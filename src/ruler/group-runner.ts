@@ -241,6 +241,9 @@ export class GroupRunner {
     // With a longer offset, later evaluations come to the same sample times.
     const longerMs = Math.max(0, plan.offsetMs - (this.#progressPlan.offsetMs ?? 0));
     for (const one of evaluator.rules) one.repeatsUntilMs = recordedMs + longerMs;
+    // It may have had any offset.
+    if (knownMs !== undefined || found.whole)
+      evaluator.writer.earlierUntilMs = Math.max(recordedMs, times.nowMs);
     if (knownMs === undefined) this.#setProgress(this.#doneMs);
     else this.#progressMs = knownMs;
     return knownMs !== undefined;
@@ -325,11 +328,12 @@ export class GroupRunner {
 
   /** Gives up the evaluations that are too far behind. */
   #nextTimeMs(nowMs: number): number {
-    const { plan, rules } = this.evaluator;
+    const { plan, rules, writer } = this.evaluator;
     const { intervalMs } = plan;
     const latestMs = evaluationTimeMs(plan, nowMs);
     if (this.#doneMs > nowMs + intervalMs + CLOCK_BEHIND_MS_MAX) {
       // The clock was set back.
+      writer.earlierUntilMs = Math.max(writer.earlierUntilMs, this.#doneMs);
       this.#doneMs = nowMs;
       this.#report.onClockSetBack();
       this.#abandonedMs = -Infinity;

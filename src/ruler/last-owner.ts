@@ -5,7 +5,7 @@
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { type Lookup, lastWritten } from "./eval/last-written.ts";
 import { pacer } from "./eval/pace.ts";
-import { queryInOrder } from "./eval/rule-order.ts";
+import { hiddenFromEarlier } from "./eval/rule-order.ts";
 import type { RuleState } from "./eval/rule-state.ts";
 import { recallAlerts } from "./eval/written-alerts.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
@@ -82,11 +82,12 @@ async function lastRecordedMs(
   state: RuleState,
   sinceMs: number,
 ): Promise<number | undefined> {
-  const { clock, namesakesOf, signal } = context;
+  const { io, clock, namesakesOf, signal } = context;
   const { rule } = state;
   const last = await lastWritten(context, plan, rule, sinceMs, async (timeMs) => {
-    const reading = { plan, position: plan.rules.indexOf(rule), sampleMs: timeMs - plan.offsetMs };
-    const { samples } = await queryInOrder(context, reading, rule.expr, signal);
+    const hidden = hiddenFromEarlier(context, plan, rule, timeMs);
+    const request = { query: rule.expr, timeMs: timeMs - plan.offsetMs, hidden };
+    const { samples } = await io.query(plan.stored, request, signal);
     return [...(await state.record(samples, pacer(clock, signal))).values()];
   });
   if (last === undefined || last.isProven) return last?.timeMs;

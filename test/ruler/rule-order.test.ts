@@ -77,7 +77,7 @@ async function onRealStorage() {
     }
   };
   const send = async (labels: Record<string, string>, second: number): Promise<void> => {
-    const samples = [{ timestampMs: START_MS + second * 1000, value: second }];
+    const samples = [{ timestampMs: START_MS + Math.round(second * 1000), value: second }];
     const series = [{ labels: labelsOfRecord(labels), samples }];
     const sent = counted(appender.append("t", series, defaultConfig().limits));
     await settle();
@@ -153,6 +153,18 @@ test("a sender's series with the name of a rule are read up to the sample time, 
   await stop();
 });
 
+test("a next owner counts every sample time up to its takeover as written, and a first owner none", async () => {
+  const world = new World();
+  const first = await world.start("a");
+  await world.put([{ record: "r", expr: "1" }], { query_offset: "2m" });
+  await world.until(25);
+  assert.equal(first.ruler.groups[0]?.evaluator.writer.earlierUntilMs, -Infinity);
+  await world.stop("a");
+  const { ruler } = await world.start("b");
+  await world.until(30);
+  assert.equal(ruler.groups[0]?.evaluator.writer.earlierUntilMs, START_MS + 25_000);
+});
+
 test("undisturbed rules that read themselves or later rules cost one query each", async () => {
   const { world, until, queries, stop } = await onRealStorage();
   await world.start("a");
@@ -174,16 +186,14 @@ const ofTeam = (team: string) => ({
 const NEVER = { alert: "Never", expr: 'vector(time()) == on() shared{team="a"}' };
 const UNLABELLED = { __tenant_id__: "" };
 
-for (const [setUp, own, other, fields] of [
-  ["an earlier rule has its name", [ofTeam("b"), NEVER, ofTeam("a")], [], {}],
-  ["another group has its name", [NEVER, ofTeam("a")], [ofTeam("b")], {}],
+for (const [setUp, own, fields] of [
+  ["an earlier rule has its name", [ofTeam("b"), NEVER, ofTeam("a")], {}],
   [
     "the group is federated",
     [
       { alert: "Never", expr: 'vector(time()) == on() shared{__tenant_id__="t"}' },
       { ...ofTeam("a"), labels: UNLABELLED },
     ],
-    [],
     { source_tenants: ["t"] },
   ],
 ] as const) {
@@ -191,7 +201,6 @@ for (const [setUp, own, other, fields] of [
     const { world, until, values, stop } = await onRealStorage();
     await world.start("a");
     await world.put([...own], fields);
-    if (other.length > 0) await world.put([...other], { name: "other" });
     await until(41);
     world.kill("a");
     await world.start("b");
@@ -201,6 +210,58 @@ for (const [setUp, own, other, fields] of [
     await stop();
   });
 }
+
+const HASHED = { align_evaluation_time_on_interval: false };
+
+test("at hashed times, a crash shows no later rule's sample, though another group has its name", async () => {
+  const { world, until, stop } = await onRealStorage();
+  await world.start("a");
+  await world.put([NEVER, ofTeam("a")], { ...HASHED, interval: "2s" });
+  await world.put([ofTeam("b")], { ...HASHED, name: "other" });
+  await until(47);
+  world.kill("a");
+  const { ruler } = await world.start("b");
+  await until(70);
+  assert.ok(ruler.groups.every(({ evaluator }) => evaluator.behind.length === 0));
+  assert.deepEqual(world.sent, []);
+  await stop();
+});
+
+test("at hashed times, two owners do not show each other a series that begins", async () => {
+  const { world, until, values, stop } = await onRealStorage();
+  for (const id of ["a", "b"]) {
+    world.views.set(id, [id]);
+    await world.start(id, { skewMs: id === "a" ? 0 : -2000 });
+  }
+  const begins = `vector(time()) > ${START_MS / 1000 + 50}`;
+  await world.put(
+    [
+      { ...NEVER, expr: "vector(time()) == on() p" },
+      { record: "p", expr: begins },
+    ],
+    HASHED,
+  );
+  await until(45);
+  assert.ok(world.processes.values().every(({ ruler }) => ruler.groups.length === 1));
+  await until(85);
+  assert.equal(await values("count(p)"), "- - - 1 1 1");
+  assert.deepEqual(world.sent, []);
+  await stop();
+});
+
+test("a sender's series at the group's hashed millisecond is read on time after its first sample", async () => {
+  const { world, until, send, values, stop } = await onRealStorage();
+  const { ruler } = await world.start("a");
+  await world.put([{ record: "m", expr: 'sum(m{from!=""})' }], { ...HASHED, query_offset: "10s" });
+  await until(9);
+  const phase = must(ruler.groups[0], "it runs").plan.phaseMs / 1000;
+  for (let second = 10; second <= 100; second += 10) {
+    await until(second);
+    await send({ __name__: "m", from: "sender" }, second - 10 + phase);
+  }
+  assert.equal(await values('floor(m{from=""} / 10)'), "2 3 4 5 6 7");
+  await stop();
+});
 
 test("a rule sees an earlier rule's sample and stale marker, even if a later rule has the same name", async () => {
   const { world, until, values, stop } = await onRealStorage();

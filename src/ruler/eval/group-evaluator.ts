@@ -2,6 +2,7 @@
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { pause } from "../../base/turns.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
+import type { HiddenSamples } from "../../query/vector-service.ts";
 import { evaluationTimeMs, type GroupPlan, sourcesOf } from "../plan.ts";
 import { adoptAlerts } from "./adopted-alerts.ts";
 import { matchAlerts } from "./alert-templates.ts";
@@ -22,7 +23,7 @@ import {
   recordedAt,
 } from "./recorded-series.ts";
 import { isTransient, type RuleResult, reasonOf } from "./rule-io.ts";
-import { hiddenSamples, queryInOrder, type Reading } from "./rule-order.ts";
+import { hiddenSamples } from "./rule-order.ts";
 import { carryOver, overLimit, type RuleState } from "./rule-state.ts";
 import { outageOf } from "./stored-alerts.ts";
 import { recallBeforeResult } from "./written-alerts.ts";
@@ -202,10 +203,11 @@ export class GroupEvaluator {
     if (sampleTimes) await findReplaced(this.#deps, this.#plan, state, sampleTimes, signal);
   }
 
-  #reading(backlog: RuleState["backlog"], timeMs: number): Reading {
+  #hidden(backlog: RuleState["backlog"], timeMs: number): HiddenSamples {
     const [plan, states] = [this.#plan, this.#rules];
     const position = states.findIndex((one) => one.backlog === backlog);
-    return { plan, states, position, sampleMs: timeMs - plan.offsetMs };
+    const [sampleMs, { earlierUntilMs }] = [timeMs - plan.offsetMs, this.writer];
+    return hiddenSamples(this.#deps, { plan, states, position, sampleMs, earlierUntilMs });
   }
 
   async #query(
@@ -213,9 +215,10 @@ export class GroupEvaluator {
     timeMs: number,
     signal: AbortSignal,
   ): Promise<RuleResult> {
-    const { clock, options } = this.#deps;
-    const reading = this.#reading(backlog, timeMs);
-    const result = await queryInOrder(this.#deps, reading, rule.expr, signal);
+    const { io, clock, options } = this.#deps;
+    const hidden = this.#hidden(backlog, timeMs);
+    const request = { query: rule.expr, timeMs: timeMs - this.#plan.offsetMs, hidden };
+    const result = await io.query(this.#plan.stored, request, signal);
     const doubt = liveDoubtOf(result);
     if (backlog.accepts(doubt !== undefined, clock, options.forGracePeriodMs)) return result;
     throw new OpError("unavailable", `the result may lack samples: ${doubt}`);
@@ -473,8 +476,7 @@ export class GroupEvaluator {
     const { externalUrl } = options;
     const { stored, externalLabels } = this.#plan;
     const { timeMs, signal } = attempt;
-    // These have no offset, so hiding a sender's series by mistake would cost more than one sample.
-    const hidden = hiddenSamples(this.#deps, this.#reading(state.backlog, timeMs), () => false);
+    const hidden = this.#hidden(state.backlog, timeMs);
     const query = async (expr: string): Promise<readonly Sample[]> =>
       (await io.query(stored, { query: expr, timeMs, hidden }, signal)).samples;
     const matches = await matchAlerts(

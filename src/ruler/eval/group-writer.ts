@@ -20,6 +20,8 @@ export class GroupWriter {
   firstWriteMs = Infinity;
   /** The sample time of the latest evaluation, or of a write that was stopped before that ended. */
   lastSampleMs = -Infinity;
+  /** No earlier owner has written a later sample time, nor this one before its clock was set back. */
+  earlierUntilMs = -Infinity;
   readonly #tenant: string;
   readonly #deps: Dependencies;
 

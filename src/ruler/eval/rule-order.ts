@@ -8,49 +8,52 @@ import type { HiddenSamples } from "../../query/vector-service.ts";
 import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import type { EvaluatorDependencies } from "./evaluator-dependencies.ts";
-import { labelsKey, merged, overlaid } from "./label-sets.ts";
-import { type Pace, pacer } from "./pace.ts";
+import { labelsKey } from "./label-sets.ts";
 import { mayWrite } from "./recorded-series.ts";
 import { fixedValueOf, mayRead, namesWrittenBy } from "./rule-inputs.ts";
-import { isTransient, type RuleResult } from "./rule-io.ts";
 import type { RuleState } from "./rule-state.ts";
 
-type Dependencies = Pick<EvaluatorDependencies, "io" | "clock" | "namesakesOf">;
+type Dependencies = Pick<EvaluatorDependencies, "namesakesOf">;
 
 export interface Reading {
   readonly plan: GroupPlan;
   /** Of the reader among the plan's rules. */
   readonly position: number;
   readonly sampleMs: number;
-  /** One for each rule of the plan. Absent for an evaluation of an earlier owner. */
-  readonly states?: readonly RuleState[];
+  /** One for each rule of the plan; none for an evaluation of an earlier owner. */
+  readonly states: readonly RuleState[];
+  /** As in `GroupWriter`. */
+  readonly earlierUntilMs: number;
 }
 
 /** The reader or a later rule. `rule` may be what it was before an edit. */
 interface Writer {
   readonly rule: Rule;
-  readonly position: number;
-}
-
-/** A series that fits these writers, none of which had it at its last evaluation here. */
-interface Unknown {
-  readonly key: string;
-  readonly writers: readonly Writer[];
-  /** It also fits an earlier rule, or one of another group. */
-  readonly isShared: boolean;
-  /** The selector reaches beyond the sample time. */
-  readonly isReadLater: boolean;
+  readonly state: RuleState | undefined;
+  readonly isReader: boolean;
 }
 
 const TENANT_LABEL = "__tenant_id__";
 const FEDERATED_LABEL = /^(?:original_)*__tenant_id__$/;
 
-export function hiddenSamples(
-  { namesakesOf }: Pick<Dependencies, "namesakesOf">,
-  { plan, position, sampleMs, states = [] }: Reading,
-  isHidden: (series: Unknown) => boolean = ({ isShared }) => !isShared,
+/** For the repetition of an evaluation that an earlier owner has made at `timeMs`. */
+export function hiddenFromEarlier(
+  deps: Dependencies,
+  plan: GroupPlan,
+  rule: Rule,
+  timeMs: number,
 ): HiddenSamples {
+  const [position, sampleMs] = [plan.rules.indexOf(rule), timeMs - plan.offsetMs];
+  return hiddenSamples(deps, { plan, position, sampleMs, states: [], earlierUntilMs: Infinity });
+}
+
+export function hiddenSamples({ namesakesOf }: Dependencies, reading: Reading): HiddenSamples {
+  const { plan, position, sampleMs, states, earlierUntilMs } = reading;
   const isFederated = plan.stored.group.sourceTenants.length > 0;
+  // An earlier owner may also be running still, before the rules here have learnt their series.
+  const mayHaveRun = ({ state }: Writer): boolean =>
+    sampleMs <= earlierUntilMs + plan.intervalMs ||
+    (state !== undefined && sampleMs <= Math.max(state.furthestMs, state.failedWriteMs));
   const of: HiddenSamples["of"] = (shownMatchers, maxTimeMs) => {
     if (maxTimeMs < sampleMs) return undefined;
     const matchers = shownMatchers.filter(
@@ -60,99 +63,57 @@ export function hiddenSamples(
     const isRead = (rule: Rule): boolean =>
       (name === undefined || namesWrittenBy(rule).includes(name)) &&
       mayRead([{ matchers, isRange: false }], rule);
-    const later: Writer[] = [];
-    for (const [at, rule] of plan.rules.entries()) {
-      if (at < position) continue;
-      const was = states[at]?.writtenBy ?? rule;
-      if (isRead(rule)) later.push({ rule, position: at });
-      if (was !== rule && isRead(was)) later.push({ rule: was, position: at });
-    }
+    const later = writersOf(reading, isRead);
     if (later.length === 0) return undefined;
     const byName = Map.groupBy(later, ({ rule }) => rule.name);
     const earlier = states.slice(0, position).filter(({ rule }) => isRead(rule));
-    const laterRules = new Set(plan.rules.slice(position));
+    // Only the group itself writes at its hashed millisecond, but anybody may at a whole second.
+    const isOwnTime = sampleMs % 1000 !== 0 && maxTimeMs === sampleMs;
+    const ownRules = new Set(plan.rules);
+    const current = earlier.filter(({ writtenMs }) => writtenMs === sampleMs);
+    const known = new Set([...plan.rules.slice(position), ...current.map(({ rule }) => rule)]);
     const others = later
       .flatMap(({ rule }) => namesakesOf?.(rule, plan) ?? [])
-      .filter((rule) => !laterRules.has(rule));
+      .filter((rule) => (ownRules.has(rule) ? !known.has(rule) : !isOwnTime));
     return (shown) => {
       const labels = isFederated ? storedLabels(shown, plan.stored.tenant) : shown;
-      const writers = [METRIC_NAME, "alertname"]
+      const named = [METRIC_NAME, "alertname"]
         .flatMap((label) => byName.get(labelValue(labels, label)) ?? [])
-        .filter(({ rule }) => writes(rule, labels));
-      if (writers.length === 0) return false;
+        .filter(({ rule }) => hasNameOf(rule, labels));
+      if (named.length === 0) return false;
       const key = labelsKey(labels);
-      if (earlier.some(({ series, ended }) => series.has(key) || ended?.has(key))) return false;
-      if (writers.some((one) => states[one.position]?.series.has(key))) return true;
-      const isShared = others.some((rule) => writes(rule, labels));
-      return isHidden({ key, writers, isShared, isReadLater: maxTimeMs > sampleMs });
+      if (earlier.some((state) => hasSeries(state, key))) return false;
+      if (named.some(({ state }) => state !== undefined && hasSeries(state, key))) return true;
+      if (others.some((rule) => hasNameOf(rule, labels) && mayWrite(rule, labels))) return false;
+      const fits = ({ rule }: Writer): boolean => mayWrite(rule, labels);
+      // A later rule may have had other labels then. The reader's namesakes are more likely its input.
+      if (named.some((one) => mayHaveRun(one) && (!one.isReader || fits(one)))) return true;
+      // A second owner may just have begun it. If the rule has not done the same here since, it is a sender's.
+      return isOwnTime && named.some(fits) && states[position]?.isNewInput(key, sampleMs) === true;
     };
   };
   return { fromMs: sampleMs, of };
 }
 
-/** Runs the reader's query. Where a series may be another writer's, the results of the recording rules that it fits decide. */
-export async function queryInOrder(
-  deps: Dependencies,
-  reading: Reading,
-  query: string,
-  signal: AbortSignal,
-): Promise<RuleResult> {
-  const { plan, sampleMs, states } = reading;
-  const run = (isHidden: (series: Unknown) => boolean): Promise<RuleResult> => {
-    const hidden = hiddenSamples(deps, reading, isHidden);
-    return deps.io.query(plan.stored, { query, timeMs: sampleMs, hidden }, signal);
-  };
-  const doubtful = new Map<string, Unknown>();
-  const result = await run((series) => {
-    // No sender writes at the group's hashed millisecond, but one may at a whole second.
-    const mayBeOthers = series.isShared || series.isReadLater || sampleMs % 1000 === 0;
-    if (mayBeOthers && series.writers[0]?.rule.kind === "record") doubtful.set(series.key, series);
-    return !series.isShared;
-  });
-  if (doubtful.size === 0) return result;
-  const writers = doubtful.values().flatMap((series) => series.writers);
-  const own = new Set<string>();
-  for (const [rule, position] of new Map(writers.map((one) => [one.rule, one.position]))) {
-    const isReader = position === reading.position && rule.expr === query;
-    const resultAt = async (atMs: number): Promise<RuleResult> => {
-      if (isReader && atMs === sampleMs) return result;
-      const hidden = hiddenSamples(deps, { plan, position, sampleMs: atMs });
-      return await deps.io.query(plan.stored, { query: rule.expr, timeMs: atMs, hidden }, signal);
-    };
-    // The series of the time before have a sample or a stale marker now.
-    const beforeMs = sampleMs - plan.intervalMs;
-    const isKnown = states?.[position]?.writtenMs === beforeMs;
-    for (const atMs of isKnown ? [sampleMs] : [sampleMs, beforeMs])
-      await addRecorded(own, rule, plan, resultAt(atMs), pacer(deps.clock, signal));
+function writersOf({ plan, position, states }: Reading, isRead: (rule: Rule) => boolean): Writer[] {
+  const writers: Writer[] = [];
+  for (const [at, rule] of plan.rules.entries()) {
+    if (at < position) continue;
+    const [state, isReader] = [states[at], at === position];
+    const was = state?.writtenBy ?? rule;
+    if (isRead(rule)) writers.push({ rule, state, isReader });
+    if (was !== rule && isRead(was)) writers.push({ rule: was, state, isReader });
   }
-  if (doubtful.values().every(({ key, isShared }) => own.has(key) !== isShared)) return result;
-  return await run(({ key, isShared }) => (doubtful.has(key) ? own.has(key) : !isShared));
+  return writers;
 }
 
-async function addRecorded(
-  keys: Set<string>,
-  rule: Rule,
-  { limit }: GroupPlan,
-  result: Promise<RuleResult>,
-  pace: Pace,
-): Promise<void> {
-  const { samples } = await result.catch((error: unknown) => {
-    if (isTransient(error)) throw error;
-    // A rule that fails by itself writes nothing.
-    return { samples: [] };
-  });
-  if (limit > 0 && samples.length > limit) return;
-  const over = merged(rule.labels, [{ name: METRIC_NAME, value: rule.name }]);
-  for (const [at, { labels }] of samples.entries()) {
-    if (at % 256 === 255) await pace();
-    keys.add(labelsKey(overlaid(labels, over)));
-  }
+function hasSeries({ series, ended }: RuleState, key: string): boolean {
+  return series.has(key) || ended?.has(key) === true;
 }
 
-function writes(rule: Rule, labels: Labels): boolean {
+function hasNameOf(rule: Rule, labels: Labels): boolean {
   if (!namesWrittenBy(rule).includes(labelValue(labels, METRIC_NAME))) return false;
-  if (rule.kind === "alert" && labelValue(labels, "alertname") !== rule.name) return false;
-  return mayWrite(rule, labels);
+  return rule.kind === "record" || labelValue(labels, "alertname") === rule.name;
 }
 
 /** Undoes what federation shows. Empty for another tenant's series. */

@@ -135,6 +135,9 @@ export class RuleState {
   /** The last failure to read what it has recorded. `timeMs`: the evaluation that this affected. */
   #unread: { readonly cause: string; timeMs?: number } | undefined;
 
+  /** For `isNewInput`: the series that it was asked about at one sample time, and at the one before. */
+  #inputs: { timeMs: number; now: Set<string>; before: Set<string> | undefined } | undefined;
+
   constructor(rule: Rule) {
     this.rule = this.writtenBy = rule;
   }
@@ -171,6 +174,14 @@ export class RuleState {
   /** The alerts to send. */
   get outgoing(): readonly AlertsAt[] {
     return this.provisional === undefined ? [this] : [this, this.provisional];
+  }
+
+  /** False if the last evaluation that asked this of any series asked it of this one. */
+  isNewInput(key: string, sampleMs: number): boolean {
+    if (this.#inputs?.timeMs !== sampleMs)
+      this.#inputs = { timeMs: sampleMs, now: new Set(), before: this.#inputs?.now };
+    this.#inputs.now.add(key);
+    return this.#inputs.before?.has(key) !== true;
   }
 
   /** Shows why the evaluation at `timeMs` has not begun. */

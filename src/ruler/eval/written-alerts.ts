@@ -23,8 +23,8 @@ import {
 } from "./last-written.ts";
 import { mayWrite, selectorOf } from "./recorded-series.ts";
 import { matcherText } from "./rule-inputs.ts";
-import { isTransient, queryOwn, type RuleResult } from "./rule-io.ts";
-import { queryInOrder } from "./rule-order.ts";
+import { isTransient, queryOwn } from "./rule-io.ts";
+import { hiddenFromEarlier } from "./rule-order.ts";
 import type { Ended, RuleState } from "./rule-state.ts";
 
 interface Context extends Lookup {
@@ -303,18 +303,17 @@ async function matchesAt(
   const { io, clock, signal } = context;
   const { externalUrl } = context.options;
   const { stored, offsetMs, externalLabels } = plan;
-  const reading = { plan, position: plan.rules.indexOf(rule), sampleMs: timeMs - offsetMs };
-  const samplesOf = (result: RuleResult): readonly Sample[] => {
+  const hidden = hiddenFromEarlier(context, plan, rule, timeMs);
+  const read = async (query: string, atMs: number): Promise<readonly Sample[]> => {
+    const result = await io.query(stored, { query, timeMs: atMs, hidden }, signal);
     const doubt = liveDoubtOf(result);
     if (doubt !== undefined) doubts.push(doubt);
     return result.samples;
   };
-  const query = async (expr: string): Promise<readonly Sample[]> =>
-    samplesOf(await io.query(stored, { query: expr, timeMs }, signal));
   return await matchAlerts(
     rule,
-    samplesOf(await queryInOrder(context, reading, rule.expr, signal)),
-    { externalLabels, externalUrl, timeMs, query },
+    await read(rule.expr, timeMs - offsetMs),
+    { externalLabels, externalUrl, timeMs, query: (expr) => read(expr, timeMs) },
     { clock, tenant: stored.tenant, signal, warnings: [] },
   );
 }
