@@ -214,15 +214,15 @@ for (const [setUp, own, fields] of [
 const HASHED = { align_evaluation_time_on_interval: false };
 
 test("at hashed times, a crash shows no later rule's sample, though another group has its name", async () => {
-  const { world, until, stop } = await onRealStorage();
+  const { world, until, values, stop } = await onRealStorage();
   await world.start("a");
   await world.put([NEVER, ofTeam("a")], { ...HASHED, interval: "2s" });
   await world.put([ofTeam("b")], { ...HASHED, name: "other" });
   await until(47);
   world.kill("a");
-  const { ruler } = await world.start("b");
-  await until(70);
-  assert.ok(ruler.groups.every(({ evaluator }) => evaluator.behind.length === 0));
+  await world.start("b");
+  await until(100);
+  assert.equal(await values('count_over_time(shared{team="a"}[10s])'), "5 5 5 5 5 5");
   assert.deepEqual(world.sent, []);
   await stop();
 });
