@@ -14,7 +14,7 @@ import { defaultConfig } from "../../src/config/defaults.ts";
 import type { Scope } from "../../src/http/access.ts";
 import { answerFor } from "../../src/http/errors.ts";
 import type { Limits } from "../../src/model/limits.ts";
-import type { VectorResult } from "../../src/query/vector-service.ts";
+import type { VectorRequest, VectorResult } from "../../src/query/vector-service.ts";
 import { Backfiller, type BackfillerOptions } from "../../src/ruler/backfill/backfiller.ts";
 import { registerBackfillRoute } from "../../src/ruler/backfill/routes.ts";
 import { RuleParser } from "../../src/ruler/rules/parse-thread.ts";
@@ -51,6 +51,7 @@ class Rig {
   readonly disk = new MemoryFileSystem();
   readonly #rules = new BucketRules(this.bucket, this.clock, 300);
   readonly #app = Fastify();
+  readonly requests: VectorRequest[] = [];
   limits: Partial<Limits> = {};
   scopes: Scope[] = ["rules", "write"];
   /** `minute`: from the start of the range. */
@@ -74,8 +75,10 @@ class Rig {
     const backfiller = new Backfiller(options, {
       ...common,
       queries: {
-        vector: async (_tenant, { query, timeMs }) =>
-          await this.script((timeMs - FROM_MS) / MINUTE_MS, query),
+        vector: async (_tenant, request) => {
+          this.requests.push(request);
+          return await this.script((request.timeMs - FROM_MS) / MINUTE_MS, request.query);
+        },
       },
       files: this.disk,
       random: new SeededRandom(1),
@@ -167,6 +170,26 @@ test("stale markers do not depend on where steps end, also after an evaluation o
     await rig.run(0, report, "--allow-gaps");
     assert.deepEqual(await rig.stored(), { a: "01-4", b: "013-", c: "34" });
   }
+});
+
+test("a rule does not see this time's samples of the later rules that are left out", async () => {
+  const rig = new Rig();
+  const [before, after] = [
+    { record: "before", expr: "1" },
+    { record: "after", expr: "1" },
+  ];
+  await rig.store([before, RULE, after, { alert: "Later", expr: "1" }]);
+  await rig.run(0, /5 samples/, "--rule=r");
+  const { timeMs, hidden } = rig.requests[0] ?? assert.fail("it queries");
+  const isHidden = (name: string): boolean => {
+    const labels = [
+      { name: "__name__", value: name },
+      { name: "alertname", value: "Later" },
+    ];
+    return hidden?.of([{ type: "=", name: "__name__", value: name }], timeMs)?.(labels) === true;
+  };
+  assert.equal(hidden?.fromMs, timeMs);
+  assert.deepEqual(["up", "before", "after", "ALERTS"].filter(isHidden), ["after", "ALERTS"]);
 });
 
 test("a series that moves to a later rule of the group keeps its sample", async () => {

@@ -213,27 +213,28 @@ for (const [setUp, own, fields] of [
 
 const HASHED = { align_evaluation_time_on_interval: false };
 
-test("at hashed times, a crash shows no later rule's sample, though another group has its name", async () => {
-  const { world, until, values, stop } = await onRealStorage();
-  await world.start("a");
-  await world.put([NEVER, ofTeam("a")], { ...HASHED, interval: "2s" });
-  await world.put([ofTeam("b")], { ...HASHED, name: "other" });
-  await until(47);
-  world.kill("a");
-  await world.start("b");
-  await until(100);
-  assert.equal(await values('count_over_time(shared{team="a"}[10s])'), "5 5 5 5 5 5");
-  assert.deepEqual(world.sent, []);
-  await stop();
-});
+for (const times of [HASHED, {}])
+  test(`at ${times === HASHED ? "hashed" : "aligned"} times, a crash shows no later rule's sample, though another group has its name`, async () => {
+    const { world, until, values, stop } = await onRealStorage();
+    await world.start("a");
+    await world.put([NEVER, ofTeam("a")], { ...times, interval: "2s" });
+    await world.put([ofTeam("b")], { ...times, name: "other" });
+    await until(47);
+    world.kill("a");
+    await world.start("b");
+    await until(100);
+    assert.equal(await values('count_over_time(shared{team="a"}[10s])'), "5 5 5 5 5 5");
+    assert.deepEqual(world.sent, []);
+    await stop();
+  });
 
-test("at hashed times, two owners do not show each other a series that begins", async () => {
+test("at hashed times, two owners do not show each other a series that begins, or begins again", async () => {
   const { world, until, values, stop } = await onRealStorage();
   for (const id of ["a", "b"]) {
     world.views.set(id, [id]);
     await world.start(id, { skewMs: id === "a" ? 0 : -2000 });
   }
-  const begins = `vector(time()) > ${START_MS / 1000 + 50}`;
+  const begins = `vector(time()) and on() vector((time() - ${START_MS / 1000}) % 40) >= 30`;
   await world.put(
     [
       { ...NEVER, expr: "vector(time()) == on() p" },
@@ -244,7 +245,7 @@ test("at hashed times, two owners do not show each other a series that begins", 
   await until(45);
   assert.ok(world.processes.values().every(({ ruler }) => ruler.groups.length === 1));
   await until(85);
-  assert.equal(await values("count(p)"), "- - - 1 1 1");
+  assert.equal(await values("count(p)"), "- 1 - - - 1");
   assert.deepEqual(world.sent, []);
   await stop();
 });

@@ -102,9 +102,9 @@ export class Backfiller {
     if (!(await this.#areQueried(tenant, before.inputs))) {
       return { state: "waiting", cursor: before, ...outline, ...NO_WORK };
     }
-    const ofPass = { ...plan, rules: passes[before.pass] ?? [] };
+    const rules = passes[before.pass] ?? [];
     const { nextMs, ...work } = await this.#inSlot(tenant, (directory) =>
-      this.#run(ofPass, before, request, { directory, signal }),
+      this.#run(plan, rules, before, request, { directory, signal }),
     );
     // A long or resumed backfill can fall behind a limit that its start was within.
     const beyond = beyondLimits(plan, before.next_ms, clock.nowMs());
@@ -157,6 +157,7 @@ export class Backfiller {
 
   async #run(
     plan: GroupPlan,
+    rules: GroupPlan["rules"],
     { next_ms: fromMs, last_ms: lastMs }: Cursor,
     request: BackfillRequest,
     { directory, signal }: { readonly directory: string; readonly signal: AbortSignal },
@@ -164,7 +165,7 @@ export class Backfiller {
     const { federationEnabled, stepBytesMax: bytesMax = STEP_BYTES_MAX } = this.#options;
     const untilMs = Math.min(lastMs, (Math.floor(fromMs / DAY_MS) + 1) * DAY_MS - 1);
     const bounds = { fromMs, untilMs, durationMaxMs: STEP_MS, bytesMax };
-    const options = { ...bounds, allowGaps: request.allow_gaps, federationEnabled, signal };
+    const options = { ...bounds, rules, allowGaps: request.allow_gaps, federationEnabled, signal };
     const { buffer, ...rest } = await evaluateRange(plan, options, this.#deps);
     const work = { ...rest, samples: buffer.sampleCount };
     await this.#checkDeletions(plan.stored.tenant, buffer);

@@ -6,8 +6,10 @@ import type { TypedSeries } from "../../write/series.ts";
 import { doubtOf } from "../eval/backlog.ts";
 import { GroupEvaluator } from "../eval/group-evaluator.ts";
 import { LiveIo, type LiveIoDependencies, type RuleIo } from "../eval/rule-io.ts";
+import { hiddenFromEarlier } from "../eval/rule-order.ts";
 import { TenantMetrics } from "../metrics.ts";
 import type { GroupPlan } from "../plan.ts";
+import type { Rule } from "../rules/types.ts";
 import { quoted } from "../rules/validate.ts";
 import { timeText } from "./backfill-plan.ts";
 import { SampleBuffer } from "./sample-buffer.ts";
@@ -15,6 +17,8 @@ import { SampleBuffer } from "./sample-buffer.ts";
 export type RangeDependencies = Omit<LiveIoDependencies, "appender" | "metrics">;
 
 export interface RangeOptions {
+  /** Those of the group's rules that are evaluated. */
+  readonly rules: readonly Rule[];
   /** Times of samples. */
   readonly fromMs: number;
   readonly untilMs: number;
@@ -64,27 +68,34 @@ export async function evaluateRange(
   };
   let failures: Failure[] = [];
   const io = bufferedIo(plan, buffer, options, deps);
+  const namesakesOf = (rule: Rule): Rule[] =>
+    plan.rules.filter((one) => one !== rule && one.kind === rule.kind && one.name === rule.name);
   const newEvaluator = (): GroupEvaluator =>
-    new GroupEvaluator(plan, {
-      io,
-      clock,
-      // A failure of storage ends the range, so no rule makes anything up.
-      options: {
-        externalUrl: "",
-        maxCatchUpMs: 0,
-        forGracePeriodMs: Infinity,
-        forOutageToleranceMs: 0,
+    new GroupEvaluator(
+      { ...plan, rules: options.rules },
+      {
+        io,
+        clock,
+        // The group's other rules may have written these times long ago.
+        hiddenFrom: (rule, timeMs) => hiddenFromEarlier({ namesakesOf }, plan, rule, timeMs),
+        // A failure of storage ends the range, so no rule makes anything up.
+        options: {
+          externalUrl: "",
+          maxCatchUpMs: 0,
+          forGracePeriodMs: Infinity,
+          forOutageToleranceMs: 0,
+        },
+        onBehind: () => undefined,
+        onRule: ({ rule, last }, failure) => {
+          if (last === undefined) return;
+          const subject = `rule ${quoted(rule.name)}`;
+          for (const warning of last.warnings) warn(`${subject}: ${warning}`);
+          if (failure === undefined) return;
+          const text = `${subject} failed at ${timeText(last.timeMs - offsetMs)}: ${last.error}`;
+          failures.push({ text, isOwn: failure === "user" });
+        },
       },
-      onBehind: () => undefined,
-      onRule: ({ rule, last }, failure) => {
-        if (last === undefined) return;
-        const subject = `rule ${quoted(rule.name)}`;
-        for (const warning of last.warnings) warn(`${subject}: ${warning}`);
-        if (failure === undefined) return;
-        const text = `${subject} failed at ${timeText(last.timeMs - offsetMs)}: ${last.error}`;
-        failures.push({ text, isOwn: failure === "user" });
-      },
-    });
+    );
   let evaluator = newEvaluator();
   const evaluate = async (timeMs: number): Promise<Failure[]> => {
     failures = [];

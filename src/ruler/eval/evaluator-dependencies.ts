@@ -1,5 +1,6 @@
 /** What the evaluator of a group is given. */
 import type { Clock } from "../../base/clock.ts";
+import type { HiddenSamples } from "../../query/vector-service.ts";
 import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import type { SenderWait } from "./backlog.ts";
@@ -32,6 +33,8 @@ export interface EvaluatorDependencies {
   readonly exists?: (rule: Rule, plan: GroupPlan) => boolean;
   /** The tenant's other rules of this kind and name. */
   readonly namesakesOf?: (rule: Rule, plan: GroupPlan) => readonly Rule[];
+  /** In place of what the evaluator concludes, if it runs only some of the group's rules. */
+  readonly hiddenFrom?: (rule: Rule, timeMs: number) => HiddenSamples;
   /** After the first evaluation without these rules. */
   readonly onRemoved?: (removed: Removed) => void;
 }

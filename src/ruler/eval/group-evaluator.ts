@@ -216,7 +216,7 @@ export class GroupEvaluator {
     signal: AbortSignal,
   ): Promise<RuleResult> {
     const { io, clock, options } = this.#deps;
-    const hidden = this.#hidden(backlog, timeMs);
+    const hidden = this.#deps.hiddenFrom?.(rule, timeMs) ?? this.#hidden(backlog, timeMs);
     const request = { query: rule.expr, timeMs: timeMs - this.#plan.offsetMs, hidden };
     const result = await io.query(this.#plan.stored, request, signal);
     const doubt = liveDoubtOf(result);

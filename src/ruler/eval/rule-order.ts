@@ -72,9 +72,10 @@ export function hiddenSamples({ namesakesOf }: Dependencies, reading: Reading): 
     const ownRules = new Set(plan.rules);
     const current = earlier.filter(({ writtenMs }) => writtenMs === sampleMs);
     const known = new Set([...plan.rules.slice(position), ...current.map(({ rule }) => rule)]);
+    // Groups have no order, so another one's sample of the same time need not show. Its later ones must.
     const others = later
       .flatMap(({ rule }) => namesakesOf?.(rule, plan) ?? [])
-      .filter((rule) => (ownRules.has(rule) ? !known.has(rule) : !isOwnTime));
+      .filter((rule) => (ownRules.has(rule) ? !known.has(rule) : maxTimeMs > sampleMs));
     return (shown) => {
       const labels = isFederated ? storedLabels(shown, plan.stored.tenant) : shown;
       const named = [METRIC_NAME, "alertname"]
@@ -86,10 +87,13 @@ export function hiddenSamples({ namesakesOf }: Dependencies, reading: Reading): 
       if (named.some(({ state }) => state !== undefined && hasSeries(state, key))) return true;
       if (others.some((rule) => hasNameOf(rule, labels) && mayWrite(rule, labels))) return false;
       const fits = ({ rule }: Writer): boolean => mayWrite(rule, labels);
-      // A later rule may have had other labels then. The reader's namesakes are more likely its input.
-      if (named.some((one) => mayHaveRun(one) && (!one.isReader || fits(one)))) return true;
+      // A later rule may have had other labels then.
+      const mayHave = (one: Writer): boolean => fits(one) || (isOwnTime && !one.isReader);
+      if (named.some((one) => mayHaveRun(one) && mayHave(one))) return true;
       // A second owner may just have begun it. If the rule has not done the same here since, it is a sender's.
-      return isOwnTime && named.some(fits) && states[position]?.isNewInput(key, sampleMs) === true;
+      return (
+        isOwnTime && named.some(fits) && states[position]?.isNewInput(key, sampleMs, plan) === true
+      );
     };
   };
   return { fromMs: sampleMs, of };

@@ -176,10 +176,12 @@ export class RuleState {
     return this.provisional === undefined ? [this] : [this, this.provisional];
   }
 
-  /** False if the last evaluation that asked this of any series asked it of this one. */
-  isNewInput(key: string, sampleMs: number): boolean {
-    if (this.#inputs?.timeMs !== sampleMs)
-      this.#inputs = { timeMs: sampleMs, now: new Set(), before: this.#inputs?.now };
+  /** False if the evaluation before this one asked it too. */
+  isNewInput(key: string, sampleMs: number, { intervalMs }: GroupPlan): boolean {
+    if (this.#inputs?.timeMs !== sampleMs) {
+      const before = this.#inputs?.timeMs === sampleMs - intervalMs ? this.#inputs.now : undefined;
+      this.#inputs = { timeMs: sampleMs, now: new Set(), before };
+    }
     this.#inputs.now.add(key);
     return this.#inputs.before?.has(key) !== true;
   }
