@@ -197,6 +197,35 @@ test("a single process on an older snapshot reads later uploads, and warns of th
   assert.match((await ahead(again)).warning, /has not uploaded all its samples/);
 });
 
+test("a snapshot from before the WAL was replaced warns of the samples since", async (t) => {
+  for (const removed of ["the folder", "the segments"]) {
+    await t.test(removed, async () => {
+      await using folder = await temporaryFolder("single");
+      const path = (name: string): string => join(folder.path, name);
+      const flags = [`-blocks-storage.filesystem.dir=${path("bucket")}`];
+      const start = (disk: string, ...more: string[]): Promise<Muninn> =>
+        Muninn.start({ dataDirectory: path(disk), flags: [...flags, ...more] });
+      await using first = await start("live", FLUSH_ON_SHUTDOWN);
+      await push({ muninn: first });
+      await first.stop();
+      await cp(path("live"), path("snapshot"), { recursive: true });
+      const wal = await segments({ dataDirectory: path("live") });
+      await rm(path(`live/tsdb/${TENANT}/chunks_head`), { recursive: true });
+      for (const one of removed === "the folder" ? [path("live/wal")] : wal)
+        await rm(one, { recursive: true });
+      await using second = await start("live");
+      await push({ muninn: second });
+      await assertComplete([{ muninn: second }], 2 * SERIES);
+      await second.stop();
+
+      await using restored = await start("snapshot");
+      const { count, warning } = await samples(restored);
+      assert.equal(count, SERIES);
+      assert.match(warning, /has not uploaded all its samples/);
+    });
+  }
+});
+
 test("a cached result is not served once queries warn of another single process", async () => {
   await using folder = await temporaryFolder("single");
   const flags = [`-blocks-storage.filesystem.dir=${join(folder.path, "bucket")}`];

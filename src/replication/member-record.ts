@@ -123,6 +123,12 @@ export class MemberRecord {
     if (text === this.#written) return;
     const body = new TextEncoder().encode(text);
     const isStartOrFlush = this.#written === undefined || flushedGoneBeforeMs !== undefined;
+    const earlierKey = diskKey({ walId: member.earlierTokens?.walId, tokens: own.tokens }) ?? key;
+    // A snapshot from before the WAL was replaced reads that record. It never learns of a flush there.
+    if (this.#written === undefined && earlierKey !== key) {
+      const unflushed = JSON.stringify({ ...record, left_gone_ms: undefined });
+      await bucket.put(earlierKey, new TextEncoder().encode(unflushed), signal);
+    }
     if (isStartOrFlush) await bucket.put(nameKey(own.id), body, signal);
     await bucket.put(key, body, signal);
     this.#written = text;

@@ -17,7 +17,13 @@ import { unrepairedBeforeMs } from "./losses.ts";
 import { quorumsText, type ReplicaState, stateOf, withState } from "./state.ts";
 import { replacedBy } from "./succession.ts";
 import { isEmptyFilter } from "./tenant-filter.ts";
-import { isOlderThan, isSameFile, type PersistedTokens, writeTokenFile } from "./token-file.ts";
+import {
+  isOlderThan,
+  isSameFile,
+  lastLossMs,
+  type PersistedTokens,
+  writeTokenFile,
+} from "./token-file.ts";
 import { ANY_SEGMENT, readWalEnd, readWalId, syncWalEnd, type WalIdentity } from "./wal-end.ts";
 import { AHEAD_MS, SINGLE_COPY } from "./write-quorums.ts";
 
@@ -163,11 +169,12 @@ export class RingMember {
   }
 
   /** For a writer record, which must state nothing that a power cut can take back. */
-  async readWal(): Promise<WalIdentity> {
+  async readWal(): Promise<WalIdentity & { readonly lastLossMs?: number }> {
     const { walDirectory } = this.#options;
-    const wal = await this.#readWal();
+    const [wal, lossMs] = [await this.#readWal(), lastLossMs(this.#onDisk)];
     if (walDirectory && wal.walEnd) await syncWalEnd(this.#deps.files, walDirectory, wal.walEnd);
-    return wal;
+    await this.#writing;
+    return lossMs === 0 || this.#isUnwritten ? wal : { ...wal, lastLossMs: lossMs };
   }
 
   /** The disk has been compared with its writer record. Resolves when that is persisted. */
@@ -179,8 +186,7 @@ export class RingMember {
   }
 
   async #readWal(): Promise<WalIdentity> {
-    const { files, volumeId } = this.#deps;
-    const { walDirectory } = this.#options;
+    const [{ files, volumeId }, { walDirectory }] = [this.#deps, this.#options];
     const walId = await readWalId(files, walDirectory);
     if (walId === undefined) return {};
     return { walId, walEnd: await readWalEnd(files, walDirectory), volumeId: await volumeId() };

@@ -49,6 +49,11 @@ export function isOlderThan(file: PersistedTokens | undefined, instance: Instanc
   return file !== undefined && (file.progressMs ?? 0) < (stateOf(instance).progressMs ?? 0);
 }
 
+/** 0: none. */
+export function lastLossMs(file: Partial<PersistedTokens> | undefined): number {
+  return Math.max(file?.damagedAtMs ?? 0, file?.uploadedDamageAtMs ?? 0);
+}
+
 export function isSameFile(
   left: PersistedTokens | undefined,
   right: PersistedTokens | undefined,

@@ -28,6 +28,7 @@ const schema = z.object({
   wal_end: z.string().optional(),
   wal_progress: z.string().optional(),
   volume_id: z.string().optional(),
+  last_loss_ms: z.int().nonnegative().optional(),
 });
 
 export interface OpenRecord {
@@ -39,6 +40,8 @@ export interface OpenRecord {
 export interface RecordedWal extends WalIdentity {
   /** Where it ended when the running process wrote the record. */
   readonly walProgress?: string | undefined;
+  /** Of its disk. Positions in the WAL begin again after a loss, so they do not order what came before it. */
+  readonly lastLossMs?: number | undefined;
 }
 
 export type RecordName = Pick<Writer, "epochMs" | "isCluster">;
@@ -59,7 +62,7 @@ export function flushKeyOf({ epochMs }: RecordName): string {
 }
 
 export function recordText(id: string, untilMs: number, wal: RecordedWal): string {
-  const { walId, walEnd, walProgress, volumeId } = wal;
+  const { walId, walEnd, walProgress, volumeId, lastLossMs } = wal;
   return JSON.stringify({
     id,
     until_ms: untilMs,
@@ -67,6 +70,7 @@ export function recordText(id: string, untilMs: number, wal: RecordedWal): strin
     wal_end: walEnd,
     wal_progress: walProgress,
     volume_id: volumeId,
+    last_loss_ms: lastLossMs,
   });
 }
 
@@ -139,9 +143,16 @@ export async function readRecord(
   const record = await readJson(bucket, key, schema, signal);
   if (record === undefined) return undefined;
   const { wal_id: walId, wal_end: walEnd, wal_progress: walProgress } = record;
+  const { volume_id: volumeId, last_loss_ms: lastLossMs } = record;
   return {
     writer: { ...name, untilMs: record.until_ms, id: record.id },
-    wal: { walId, walEnd, volumeId: record.volume_id, ...(walProgress && { walProgress }) },
+    wal: {
+      walId,
+      walEnd,
+      volumeId,
+      ...(walProgress && { walProgress }),
+      ...(lastLossMs && { lastLossMs }),
+    },
   };
 }
 

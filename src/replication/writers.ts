@@ -14,6 +14,7 @@ import { isDiskOf } from "./absent-writers.ts";
 import { ClusterRecord } from "./cluster-record.ts";
 import { MemberRecord, type MemberRecordDependencies } from "./member-record.ts";
 import { stateOf, type Writer } from "./state.ts";
+import { lastLossMs } from "./token-file.ts";
 import type { WalIdentity } from "./wal-end.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
 import {
@@ -27,6 +28,7 @@ import {
   type OpenRecord,
   PREFIX,
   REFRESH_MS,
+  type RecordedWal,
   type RecordName,
   readRecord,
   readRecords,
@@ -65,7 +67,7 @@ export interface WriterRecordsDependencies {
     /** Before its replay. */
     readonly earlierWal?: WalIdentity | undefined;
     readonly damagedAtMs?: number | undefined;
-    readWal?(): Promise<WalIdentity>;
+    readWal?(): Promise<RecordedWal>;
     noteRecordChecked?(): Promise<void>;
   };
   readonly ring: MemberRecordDependencies["ring"] & {
@@ -99,6 +101,7 @@ export class WriterRecords {
   #hasGivenUpEarlier = false;
   /** The furthest that this process has stated in a record. */
   #stated: WalIdentity | undefined;
+  #statedLossMs = 0;
   #hasReadOwn = false;
   #progressTimer: Timer | undefined;
   /** The records of disks outside the ring at the last listing; before the first, the ring entry tells. */
@@ -280,13 +283,14 @@ export class WriterRecords {
     return REFRESH_MS;
   }
 
-  #noteStated(wal: WalIdentity | undefined): void {
+  #noteStated(wal: RecordedWal | undefined): void {
+    this.#statedLossMs = Math.max(this.#statedLossMs, wal?.lastLossMs ?? 0);
     const isFurther = (wal?.walEnd ?? "") >= (this.#reached?.walEnd ?? "");
     if (isFurther || wal?.walId !== this.#reached?.walId) this.#stated = wal;
   }
 
   /** An older snapshot of this disk lacks the exemplars and metadata up to here, and must be able to tell. */
-  async #endFlushed(name: RecordName, id: string, wal: WalIdentity | undefined): Promise<void> {
+  async #endFlushed(name: RecordName, id: string, wal: RecordedWal | undefined): Promise<void> {
     this.#noteStated(wal);
     const text = recordText(id, Math.ceil(this.#deps.clock.nowMs()), wal ?? {});
     await this.#put(name, text, flushKeyOf(name));
@@ -310,7 +314,8 @@ export class WriterRecords {
 
   /** A record that is further than this disk is that of a later life or a copy, so it counts as another writer's from now on. */
   async #giveUpIfAhead(record: OpenRecord | undefined): Promise<void> {
-    if (record === undefined || !isAheadOf(record, this.#reached)) return;
+    if (record === undefined) return;
+    if (!isAheadOf(record, this.#reached) && !this.#hasLaterLoss(record)) return;
     const { isSingleProcess, member, clock, logger } = this.#deps;
     const { epochMs } = record.writer;
     if (epochMs === this.#earlierEpochMs) this.#hasGivenUpEarlier = true;
@@ -323,6 +328,13 @@ export class WriterRecords {
     await member.publishState({ writerEpochMs: isSingleProcess ? nextMs : undefined });
     // So that queries warn at once.
     if (this.#listing.isIdle) void this.#listing.run(0);
+  }
+
+  #hasLaterLoss({ wal }: OpenRecord): boolean {
+    const { earlierTokens: file } = this.#deps.member;
+    // An earlier release drops the losses from the file, and so does repair in a cluster.
+    if (file?.walId === undefined || file.hasPeers) return false;
+    return (wal.lastLossMs ?? 0) > Math.max(lastLossMs(file), this.#statedLossMs);
   }
 
   async #earlierEpochs(): Promise<number[]> {

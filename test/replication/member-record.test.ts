@@ -118,6 +118,20 @@ function newSite() {
 
 type Cluster = Awaited<ReturnType<ReturnType<typeof newSite>["start"]>>;
 
+test("snapshots of all members from before their WALs were replaced are lost disks", async () => {
+  const { start } = newSite();
+  const first = await start();
+  await first.push(5);
+  await first.stop({ flush: true });
+  const [snapshot, replaced] = [first.snapshot(), first.snapshot()];
+  for (const [at, disk] of replaced.disks.entries())
+    await disk.writeFileAtomic("/wal/~wal-id", Buffer.from(`${at}`.padStart(16, "f")));
+  const second = await start(replaced);
+  await second.push(5);
+  await second.stop();
+  assert.match((await start(snapshot)).warning(), LOST);
+});
+
 for (const [since, happen] of Object.entries({
   "a push and a stop": (cluster: Cluster) => cluster.push(5).then(() => cluster.stop()),
   "a minute of pushes and a kill": (cluster: Cluster) => cluster.push(65),
