@@ -26,6 +26,7 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   const isUnpaired = await tenants.walPairing.isUnpaired(tenants.size);
   const heads = [...tenants.all()].map(({ name, head }) => ({ tenant: name, files: head.files }));
   const pair = await tenants.walPairing.check(heads);
+  const hadStartMark = await wal.hasStartMark();
   const replay = new HeadReplay(tenants, directory);
   let loggedPercent = 0;
   const report = await wal.replay(replay.visit, {
@@ -55,8 +56,11 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   }
   const { samples, lostSamples, blocks } = replayed;
   // Only a checkpoint removes segments. This holds for every release, so it needs no start mark.
-  const lacksStart = !hasGap && !replayed.hasCheckpoint && (await tenants.walPairing.isTruncated());
+  const mayLackStart = !replayed.hasCheckpoint && (await tenants.walPairing.isTruncated());
+  const lacksStart = mayLackStart && !hasGap;
   if (lacksStart) await giveUpOldestSegments(recovery);
+  // A quarantine may have taken the checkpoint, but only the mark could prove that nothing else is gone since.
+  else if (mayLackStart && !hadStartMark) await onDataLoss?.();
   if (isUnpaired && (blocks.size > 0 || (await tenants.walPairing.isTruncated()))) {
     const isUploaded = recovery.wasFlushed?.() ?? false;
     logger.warn(

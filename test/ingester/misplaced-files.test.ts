@@ -85,6 +85,25 @@ test("golden bytes of the owner frame", () => {
   );
 });
 
+test("an earlier quarantine does not hide the loss of the oldest segment and the start mark", async () => {
+  const [files, clock] = [new MemoryFileSystem(), new TestClock(NOW_MS)];
+  let losses = 0;
+  const run = async (at: number) => {
+    const deps = { onDataLoss: async () => void losses++ };
+    const wal = { onCorruption: "quarantine" } as const;
+    const fixture = await IngesterFixture.start({ files, clock, deps, wal });
+    await fixture.push("t", [{ labels: { __name__: "m" }, samples: [[NOW_MS + at, 1]] }]);
+    await fixture.during(fixture.ingester.stop());
+  };
+  for (const at of [1, 2, 3]) await run(at);
+  files.corrupt("/data/wal/00000002", 30, 1);
+  for (const at of [4, 5]) await run(at);
+  assert.equal(losses, 1);
+  for (const name of ["00000001", "~first-segment.tmp"]) await files.remove(`/data/wal/${name}`);
+  for (const at of [6, 7]) await run(at);
+  assert.equal(losses, 2);
+});
+
 test("a WAL without its oldest segment and its start mark is corrupt, and with quarantine one loss", async () => {
   const [files, clock] = [new MemoryFileSystem(), new TestClock(NOW_MS)];
   let losses = 0;

@@ -12,7 +12,7 @@ import {
   type ReplayReport,
   type WalPosition,
 } from "./replay.ts";
-import { writeStartMark } from "./start-mark.ts";
+import { readStartMark, writeStartMark } from "./start-mark.ts";
 import { WalWriter } from "./wal-writer.ts";
 
 export type {
@@ -66,6 +66,11 @@ export class Wal {
       end,
     );
     return report;
+  }
+
+  /** Call before `replay`, which writes one. */
+  async hasStartMark(): Promise<boolean> {
+    return (await readStartMark(this.#deps.files, this.#options.directory)) !== undefined;
   }
 
   /** Visits the same records once more. Only between `replay` and the first append. */
