@@ -26,11 +26,14 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   const isUnpaired = await tenants.walPairing.isUnpaired(tenants.size);
   const heads = [...tenants.all()].map(({ name, head }) => ({ tenant: name, files: head.files }));
   const pair = await tenants.walPairing.check(heads);
-  const hadStartMark = await wal.hasStartMark();
+  let markStart: (() => Promise<void>) | undefined;
   const replay = new HeadReplay(tenants, directory);
   let loggedPercent = 0;
   const report = await wal.replay(replay.visit, {
     beforeLoss: onDataLoss,
+    onUnmarked: (write) => {
+      markStart = write;
+    },
     walId: tenants.walPairing.id,
     mayHaveRolledBack: await tenants.mayHaveRolledBack(),
     onProgress: (progress) => {
@@ -60,7 +63,8 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   const lacksStart = mayLackStart && !hasGap;
   if (lacksStart) await giveUpOldestSegments(recovery);
   // A quarantine may have taken the checkpoint, but only the mark could prove that nothing else is gone since.
-  else if (mayLackStart && !hadStartMark) await onDataLoss?.();
+  else if (mayLackStart && markStart) await onDataLoss?.();
+  await markStart?.();
   if (isUnpaired && (blocks.size > 0 || (await tenants.walPairing.isTruncated()))) {
     const isUploaded = recovery.wasFlushed?.() ?? false;
     logger.warn(

@@ -100,6 +100,8 @@ test("an earlier quarantine does not hide the loss of the oldest segment and the
   for (const at of [4, 5]) await run(at);
   assert.equal(losses, 1);
   for (const name of ["00000001", "~first-segment.tmp"]) await files.remove(`/data/wal/${name}`);
+  const deps = { onDataLoss: () => Promise.reject(new Error("the disk is full")) };
+  await assert.rejects(IngesterFixture.start({ files, clock, deps }), /the disk is full/);
   for (const at of [6, 7]) await run(at);
   assert.equal(losses, 2);
 });

@@ -12,7 +12,7 @@ import {
   type ReplayReport,
   type WalPosition,
 } from "./replay.ts";
-import { readStartMark, writeStartMark } from "./start-mark.ts";
+import { writeStartMark } from "./start-mark.ts";
 import { WalWriter } from "./wal-writer.ts";
 
 export type {
@@ -53,12 +53,14 @@ export class Wal {
   async replay(visitor: RecordVisitor, options: ReplayOptions = {}): Promise<ReplayReport> {
     assert(this.#writer === undefined, "the log is replayed once");
     const replay = new Replay(this.#options, this.#deps, visitor, options);
-    const { report, end } = await replay.run();
+    const { report, end, markStart } = await replay.run();
     const endMark = this.#options.endMark && new EndMark(this.#options.endMark, this.#deps);
     const isMarkStale = options.mayHaveRolledBack === true && report.segments > 0;
     const shortfall = isMarkStale ? "none" : ((await endMark?.shortfallOf(end)) ?? "none");
     this.#isCutShort = shortfall !== "none" || report.tornBytes > 0 || report.segments === 0;
     if (shortfall === "lost") await options.beforeLoss?.();
+    if (markStart && options.onUnmarked) options.onUnmarked(markStart);
+    else await markStart?.();
     await endMark?.noteSynced(end);
     this.#writer = new WalWriter(
       this.#options,
@@ -66,11 +68,6 @@ export class Wal {
       end,
     );
     return report;
-  }
-
-  /** Call before `replay`, which writes one. */
-  async hasStartMark(): Promise<boolean> {
-    return (await readStartMark(this.#deps.files, this.#options.directory)) !== undefined;
   }
 
   /** Visits the same records once more. Only between `replay` and the first append. */
