@@ -239,9 +239,9 @@ export class Querier implements QueryService, VectorService {
     const signal = AbortSignal.any([deadline.signal, failure.signal]);
     const selectors = request.given === undefined ? plan.selectors : [];
     const select = async (plain: SelectorPlan): Promise<EncodedSeriesSet> => {
-      const isHidden = hidden?.of(plain.matchers, plain.maxTimeMs);
-      const single = isHidden === undefined ? plain : withAllSamples(plain);
-      const selector = options.replicaLabels.length === 0 ? single : withReplicas(plain);
+      const wanted = options.replicaLabels.length === 0 ? plain : withReplicas(plain);
+      const isHidden = hidden?.of(wanted.matchers, wanted.maxTimeMs);
+      const selector = isHidden === undefined ? wanted : withAllSamples(wanted);
       const minTimeMs = Math.max(selector.minTimeMs, earliestMs);
       if (minTimeMs > selector.maxTimeMs) return emptySeriesSet();
       const bounded = {

@@ -98,7 +98,7 @@ export class InputWatch {
     checkInputs: (reader, plan, evaluation) => this.check(reader, plan, evaluation),
     inputRulesOf: (reader, plan, timeMs) => this.inputRulesOf(reader, plan, timeMs),
     exists: (rule, plan) => this.exists(rule, plan),
-    namesakesOf: (rule, plan) => this.namesakesOf(rule, plan),
+    namesakesOf: (rule, plan, isWanted) => this.namesakesOf(rule, plan, isWanted),
   };
 
   constructor(rulerId: string, deps: InputWatchDependencies) {
@@ -200,10 +200,11 @@ export class InputWatch {
   }
 
   /** The tenant's other rules of this kind and name. */
-  namesakesOf(rule: Rule, of: GroupPlan): Rule[] {
+  namesakesOf(rule: Rule, of: GroupPlan, isWanted = (_other: GroupPlan): boolean => true): Rule[] {
     const plans = this.#deps.assignmentOf(of.stored.tenant)?.plans() ?? [];
     // The group may have been edited since `of`.
-    return [of, ...plans.filter(({ stored }) => stored.id !== of.stored.id)].flatMap(({ rules }) =>
+    const others = plans.filter((one) => one.stored.id !== of.stored.id && isWanted(one));
+    return [of, ...others].flatMap(({ rules }) =>
       rules.filter((one) => one !== rule && one.kind === rule.kind && one.name === rule.name),
     );
   }

@@ -192,6 +192,17 @@ test("a rule does not see this time's samples of the later rules that are left o
   assert.deepEqual(["up", "before", "after", "ALERTS"].filter(isHidden), ["after", "ALERTS"]);
 });
 
+test("a backfill warns if a rule reads a later one that is left out", async () => {
+  const rig = new Rig();
+  await rig.store([RULE, { record: "up", expr: "1" }]);
+  rig.script = () => {
+    const { timeMs, hidden } = rig.requests.at(-1) ?? assert.fail("it queries");
+    hidden?.of([{ type: "=", name: "__name__", value: "up" }], timeMs);
+    return pods("a");
+  };
+  await rig.run(0, /rule "r" reads a later rule/, "--rule=r");
+});
+
 test("a series that moves to a later rule of the group keeps its sample", async () => {
   const rig = new Rig();
   await rig.store([RULE, { record: "r", expr: "other" }]);

@@ -228,6 +228,20 @@ for (const times of [HASHED, {}])
     await stop();
   });
 
+test("after a restart, a rule still sees a group with a shorter offset, though a later rule has that name", async () => {
+  const { world, until, values, stop } = await onRealStorage();
+  await world.start("a");
+  await world.put([ofTeam("b")], { name: "other" });
+  const lag = { record: "lag", expr: 'time() - sum(shared{team="b"})' };
+  await world.put([lag, ofTeam("a")], { query_offset: "20s" });
+  await until(63);
+  await world.stop("a");
+  await world.start("b");
+  await until(105);
+  assert.equal(await values("lag"), "0 0 0 0 0 0");
+  await stop();
+});
+
 test("at hashed times, two owners do not show each other a series that begins, or begins again", async () => {
   const { world, until, values, stop } = await onRealStorage();
   for (const id of ["a", "b"]) {

@@ -1,6 +1,7 @@
 /** Evaluates recording rules at past times with the live ruler's evaluator, and keeps what it would write. */
 import { Registry } from "prom-client";
 import { OpError } from "../../base/errors.ts";
+import type { HiddenSamples } from "../../query/vector-service.ts";
 import type { RejectedSamples } from "../../rpc/ingester.ts";
 import type { TypedSeries } from "../../write/series.ts";
 import { doubtOf } from "../eval/backlog.ts";
@@ -44,6 +45,8 @@ interface Failure {
   readonly isOwn: boolean;
 }
 
+const READS_LATER =
+  "reads a later rule: its results may differ from live ones if anything else writes series with that name and labels";
 const WARNINGS_MAX = 10;
 const LOOKBACK_MS = 5 * 60_000;
 /** Covers the lookback down to an interval of a second. The step's time limit does not apply to these. */
@@ -70,14 +73,23 @@ export async function evaluateRange(
   const io = bufferedIo(plan, buffer, options, deps);
   const namesakesOf = (rule: Rule): Rule[] =>
     plan.rules.filter((one) => one !== rule && one.kind === rule.kind && one.name === rule.name);
+  // The group's other rules may have written these times long ago.
+  const hiddenFrom = (rule: Rule, timeMs: number): HiddenSamples => {
+    const hidden = hiddenFromEarlier({ namesakesOf }, plan, rule, timeMs);
+    const of: HiddenSamples["of"] = (matchers, maxTimeMs) => {
+      const isHidden = hidden.of(matchers, maxTimeMs);
+      if (isHidden) warn(`rule ${quoted(rule.name)} ${READS_LATER}`);
+      return isHidden;
+    };
+    return { fromMs: hidden.fromMs, of };
+  };
   const newEvaluator = (): GroupEvaluator =>
     new GroupEvaluator(
       { ...plan, rules: options.rules },
       {
         io,
         clock,
-        // The group's other rules may have written these times long ago.
-        hiddenFrom: (rule, timeMs) => hiddenFromEarlier({ namesakesOf }, plan, rule, timeMs),
+        hiddenFrom,
         // A failure of storage ends the range, so no rule makes anything up.
         options: {
           externalUrl: "",

@@ -31,8 +31,12 @@ export interface EvaluatorDependencies {
   readonly inputRulesOf?: InputRulesOf;
   /** Whether any group of the tenant has the same rule, with a source of this plan. */
   readonly exists?: (rule: Rule, plan: GroupPlan) => boolean;
-  /** The tenant's other rules of this kind and name. */
-  readonly namesakesOf?: (rule: Rule, plan: GroupPlan) => readonly Rule[];
+  /** The tenant's other rules of this kind and name. `isWanted`: of other groups, only these. */
+  readonly namesakesOf?: (
+    rule: Rule,
+    plan: GroupPlan,
+    isWanted?: (other: GroupPlan) => boolean,
+  ) => readonly Rule[];
   /** In place of what the evaluator concludes, if it runs only some of the group's rules. */
   readonly hiddenFrom?: (rule: Rule, timeMs: number) => HiddenSamples;
   /** After the first evaluation without these rules. */

@@ -69,13 +69,14 @@ export function hiddenSamples({ namesakesOf }: Dependencies, reading: Reading): 
     const earlier = states.slice(0, position).filter(({ rule }) => isRead(rule));
     // Only the group itself writes at its hashed millisecond, but anybody may at a whole second.
     const isOwnTime = sampleMs % 1000 !== 0 && maxTimeMs === sampleMs;
-    const ownRules = new Set(plan.rules);
     const current = earlier.filter(({ writtenMs }) => writtenMs === sampleMs);
     const known = new Set([...plan.rules.slice(position), ...current.map(({ rule }) => rule)]);
-    // Groups have no order, so another one's sample of the same time need not show. Its later ones must.
+    // Groups have no order, so another one's sample of the same time must show only if its offset is shorter.
+    const mustShow = ({ offsetMs }: GroupPlan): boolean =>
+      maxTimeMs > sampleMs || (!isOwnTime && offsetMs < plan.offsetMs);
     const others = later
-      .flatMap(({ rule }) => namesakesOf?.(rule, plan) ?? [])
-      .filter((rule) => (ownRules.has(rule) ? !known.has(rule) : maxTimeMs > sampleMs));
+      .flatMap(({ rule }) => namesakesOf?.(rule, plan, mustShow) ?? [])
+      .filter((rule) => !known.has(rule));
     return (shown) => {
       const labels = isFederated ? storedLabels(shown, plan.stored.tenant) : shown;
       const named = [METRIC_NAME, "alertname"]
