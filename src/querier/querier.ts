@@ -240,7 +240,7 @@ export class Querier implements QueryService, VectorService {
     const selectors = request.given === undefined ? plan.selectors : [];
     const select = async (plain: SelectorPlan): Promise<EncodedSeriesSet> => {
       const wanted = options.replicaLabels.length === 0 ? plain : withReplicas(plain);
-      const isHidden = hidden?.of(wanted.matchers, wanted.maxTimeMs);
+      const isHidden = hidden?.of(plain.matchers, plain.maxTimeMs, options.replicaLabels);
       const selector = isHidden === undefined ? wanted : withAllSamples(wanted);
       const minTimeMs = Math.max(selector.minTimeMs, earliestMs);
       if (minTimeMs > selector.maxTimeMs) return emptySeriesSet();

@@ -18,7 +18,11 @@ export interface VectorRequest {
 export interface HiddenSamples {
   readonly fromMs: number;
   /** Tells those series among those of a selector that reads up to `maxTimeMs`. Undefined: it has none. */
-  of(matchers: readonly Matcher[], maxTimeMs: number): ((labels: Labels) => boolean) | undefined;
+  of(
+    matchers: readonly Matcher[],
+    maxTimeMs: number,
+    replicaLabels?: readonly string[],
+  ): ((labels: Labels) => boolean) | undefined;
 }
 
 export interface VectorResult {

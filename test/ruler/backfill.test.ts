@@ -197,7 +197,8 @@ test("a backfill warns if a rule reads a later one that is left out", async () =
   await rig.store([RULE, { record: "up", expr: "1" }]);
   rig.script = () => {
     const { timeMs, hidden } = rig.requests.at(-1) ?? assert.fail("it queries");
-    hidden?.of([{ type: "=", name: "__name__", value: "up" }], timeMs);
+    const label = { name: "__name__", value: "up" };
+    hidden?.of([{ type: "=", ...label }], timeMs)?.([label]);
     return pods("a");
   };
   await rig.run(0, /rule "r" reads a later rule/, "--rule=r");

@@ -40,10 +40,11 @@ test("evaluations that a longer offset repeats give the same results", async () 
 });
 
 /** The rulers of a `World` on the engine and head of a whole program, where a later write replaces an earlier one. */
-async function onRealStorage() {
+async function onRealStorage(...flags: string[]) {
   const program = await start([
     "-ingester.out-of-order-time-window=10m",
     "-tenant-federation.enabled",
+    ...flags,
   ]);
   const { querier } = must(program.app.parts.querier, "it serves queries");
   const appender = new SeriesAppender(must(program.app.parts.appender, "it takes writes"));
@@ -242,27 +243,28 @@ test("after a restart, a rule still sees a group with a shorter offset, though a
   await stop();
 });
 
-test("at hashed times, two owners do not show each other a series that begins, or begins again", async () => {
-  const { world, until, values, stop } = await onRealStorage();
-  for (const id of ["a", "b"]) {
-    world.views.set(id, [id]);
-    await world.start(id, { skewMs: id === "a" ? 0 : -2000 });
-  }
-  const begins = `vector(time()) and on() vector((time() - ${START_MS / 1000}) % 40) >= 30`;
-  await world.put(
-    [
-      { ...NEVER, expr: "vector(time()) == on() p" },
-      { record: "p", expr: begins },
-    ],
-    HASHED,
-  );
-  await until(45);
-  assert.ok(world.processes.values().every(({ ruler }) => ruler.groups.length === 1));
-  await until(85);
-  assert.equal(await values("count(p)"), "- 1 - - - 1");
-  assert.deepEqual(world.sent, []);
-  await stop();
-});
+for (const flags of [[], ["-querier.replica-labels=replica"]])
+  test(`at hashed times, two owners do not show each other a series that begins, or begins again ${flags.join()}`, async () => {
+    const { world, until, values, stop } = await onRealStorage(...flags);
+    for (const id of ["a", "b"]) {
+      world.views.set(id, [id]);
+      await world.start(id, { skewMs: id === "a" ? 0 : -2000 });
+    }
+    const begins = `vector(time()) and on() vector((time() - ${START_MS / 1000}) % 40) >= 30`;
+    await world.put(
+      [
+        { ...NEVER, expr: "vector(time()) == on() p" },
+        { record: "p", expr: begins },
+      ],
+      HASHED,
+    );
+    await until(45);
+    assert.ok(world.processes.values().every(({ ruler }) => ruler.groups.length === 1));
+    await until(85);
+    assert.equal(await values("count(p)"), "- 1 - - - 1");
+    assert.deepEqual(world.sent, []);
+    await stop();
+  });
 
 test("a sender's series at the group's hashed millisecond is read on time after its first sample", async () => {
   const { world, until, send, values, stop } = await onRealStorage();

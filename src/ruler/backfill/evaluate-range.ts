@@ -76,10 +76,14 @@ export async function evaluateRange(
   // The group's other rules may have written these times long ago.
   const hiddenFrom = (rule: Rule, timeMs: number): HiddenSamples => {
     const hidden = hiddenFromEarlier({ namesakesOf }, plan, rule, timeMs);
-    const of: HiddenSamples["of"] = (matchers, maxTimeMs) => {
-      const isHidden = hidden.of(matchers, maxTimeMs);
-      if (isHidden) warn(`rule ${quoted(rule.name)} ${READS_LATER}`);
-      return isHidden;
+    const of: HiddenSamples["of"] = (matchers, maxTimeMs, replicaLabels) => {
+      const isHidden = hidden.of(matchers, maxTimeMs, replicaLabels);
+      if (isHidden === undefined) return undefined;
+      return (labels) => {
+        if (!isHidden(labels)) return false;
+        warn(`rule ${quoted(rule.name)} ${READS_LATER}`);
+        return true;
+      };
     };
     return { fromMs: hidden.fromMs, of };
   };

@@ -54,7 +54,7 @@ export function hiddenSamples({ namesakesOf }: Dependencies, reading: Reading): 
   const mayHaveRun = ({ state }: Writer): boolean =>
     sampleMs <= earlierUntilMs + plan.intervalMs ||
     (state !== undefined && sampleMs <= Math.max(state.furthestMs, state.failedWriteMs));
-  const of: HiddenSamples["of"] = (shownMatchers, maxTimeMs) => {
+  const of: HiddenSamples["of"] = (shownMatchers, maxTimeMs, replicaLabels = []) => {
     if (maxTimeMs < sampleMs) return undefined;
     const matchers = shownMatchers.filter(
       ({ name }) => !isFederated || !FEDERATED_LABEL.test(name),
@@ -88,12 +88,16 @@ export function hiddenSamples({ namesakesOf }: Dependencies, reading: Reading): 
       if (named.some(({ state }) => state !== undefined && hasSeries(state, key))) return true;
       if (others.some((rule) => hasNameOf(rule, labels) && mayWrite(rule, labels))) return false;
       const fits = ({ rule }: Writer): boolean => mayWrite(rule, labels);
+      // Deduplication reads a sender's replicas beyond the sample time.
+      const isAtOwnTime = isOwnTime && !labels.some(({ name }) => replicaLabels.includes(name));
       // A later rule may have had other labels then.
-      const mayHave = (one: Writer): boolean => fits(one) || (isOwnTime && !one.isReader);
+      const mayHave = (one: Writer): boolean => fits(one) || (isAtOwnTime && !one.isReader);
       if (named.some((one) => mayHaveRun(one) && mayHave(one))) return true;
       // A second owner may just have begun it. If the rule has not done the same here since, it is a sender's.
       return (
-        isOwnTime && named.some(fits) && states[position]?.isNewInput(key, sampleMs, plan) === true
+        isAtOwnTime &&
+        named.some(fits) &&
+        states[position]?.isNewInput(key, sampleMs, plan) === true
       );
     };
   };
