@@ -26,14 +26,10 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   const isUnpaired = await tenants.walPairing.isUnpaired(tenants.size);
   const heads = [...tenants.all()].map(({ name, head }) => ({ tenant: name, files: head.files }));
   const pair = await tenants.walPairing.check(heads);
-  let markStart: (() => Promise<void>) | undefined;
   const replay = new HeadReplay(tenants, directory);
   let loggedPercent = 0;
   const report = await wal.replay(replay.visit, {
     beforeLoss: onDataLoss,
-    onUnmarked: (write) => {
-      markStart = write;
-    },
     walId: tenants.walPairing.id,
     mayHaveRolledBack: await tenants.mayHaveRolledBack(),
     onProgress: (progress) => {
@@ -59,12 +55,10 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   }
   const { samples, lostSamples, blocks } = replayed;
   // Only a checkpoint removes segments. This holds for every release, so it needs no start mark.
-  const mayLackStart = !replayed.hasCheckpoint && (await tenants.walPairing.isTruncated());
-  const lacksStart = mayLackStart && !hasGap;
+  const lacksStart = !hasGap && !replayed.hasCheckpoint && (await tenants.walPairing.isTruncated());
   if (lacksStart) await giveUpOldestSegments(recovery);
-  // A quarantine may have taken the checkpoint, but only the mark could prove that nothing else is gone since.
-  else if (mayLackStart && markStart) await onDataLoss?.();
-  await markStart?.();
+  // An earlier quarantine excuses missing records, whenever they went, so its loss lasts until the checkpoint below.
+  if (hasGap && report.corruptions === 0) await onDataLoss?.();
   if (isUnpaired && (blocks.size > 0 || (await tenants.walPairing.isTruncated()))) {
     const isUploaded = recovery.wasFlushed?.() ?? false;
     logger.warn(
@@ -102,12 +96,14 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   const checkpoint = () => new Checkpoint({ growthBytes: 0 }, wal, tenants).write(async () => {});
   // Otherwise the log keeps referring to file numbers that are now used again, or fails the next start.
   if (hasLostChunks || lacksStart) await checkpoint();
-  else if (unfinished.length > 0) {
+  else if (unfinished.length > 0 || hasGap) {
     // Earlier releases apply the skipped states, whose chunk files are about to be deleted. A full disk must not stop queries.
     await checkpoint().catch((err: unknown) => {
       logger.warn(
         { err },
-        "failed to replace an interrupted checkpoint; do not roll back before the next one is written",
+        hasGap
+          ? "failed to write a checkpoint after a quarantine; each start before the next one counts as a loss"
+          : "failed to replace an interrupted checkpoint; do not roll back before the next one is written",
       );
     });
   }

@@ -244,6 +244,8 @@ test("a quarantined segment is reported as a loss", async () => {
   await files.writeFileAtomic(`${DIRECTORY}/00000001`, bytes);
   await fixture.restart(fixture.node, files);
   assert.equal(fixture.node.reportedLosses, 1);
+  // Under its first name, it would excuse a segment that goes missing later.
+  assert.ok((await fixture.node.files.list(DIRECTORY)).includes("00000001.corrupt.1"));
 });
 
 test("metadata and exemplars of a deleted tenant warn while an ingester is cut off", async () => {

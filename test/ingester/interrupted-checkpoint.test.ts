@@ -77,18 +77,16 @@ for (const [taken, hasCheckpoint, segmentFromEnd] of [
     const path = `/data/wal/${segments.at(-segmentFromEnd)}`;
     files.corrupt(path, (await files.stat(path)).sizeBytes - 1, 0xff);
 
-    fixture = await IngesterFixture.start({ ...options, files });
-    assert.ok((await files.stat(`${path}.corrupt`)).sizeBytes > 0);
-    await push("d");
-    const wanted = await fixture.read("t");
-    for (const name of ["a", "c", "d"]) assert.equal(wanted[`__name__=${name}`]?.length, 300);
     const crashes: { disk: MemoryFileSystem; at: string }[] = [];
     const stop = files.failWrites(({ kind, path: written }) => {
       crashes.push({ disk: files.copy(), at: `${kind} ${written}` });
       return undefined;
     });
-    await fixture.maintain();
+    fixture = await IngesterFixture.start({ ...options, files });
     stop();
+    assert.ok((await files.stat(`${path}.corrupt.1`)).sizeBytes > 0);
+    const wanted = await fixture.read("t");
+    for (const name of ["a", "c"]) assert.equal(wanted[`__name__=${name}`]?.length, 300);
     await fixture.during(fixture.ingester.stop());
     assert.ok(crashes.some(({ at }) => at.startsWith(`rename ${path}.corrupt`)));
 

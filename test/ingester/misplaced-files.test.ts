@@ -85,25 +85,41 @@ test("golden bytes of the owner frame", () => {
   );
 });
 
-test("an earlier quarantine does not hide the loss of the oldest segment and the start mark", async () => {
+/** Segment 1 ends in a corrupt record, and segment 2 has more samples of its series. */
+async function withCorruptTail() {
   const [files, clock] = [new MemoryFileSystem(), new TestClock(NOW_MS)];
-  let losses = 0;
-  const run = async (at: number) => {
-    const deps = { onDataLoss: async () => void losses++ };
-    const wal = { onCorruption: "quarantine" } as const;
-    const fixture = await IngesterFixture.start({ files, clock, deps, wal });
-    await fixture.push("t", [{ labels: { __name__: "m" }, samples: [[NOW_MS + at, 1]] }]);
+  const seen = { losses: 0 };
+  let timeMs = NOW_MS;
+  const run = async (onCorruption: "fail" | "quarantine" = "fail") => {
+    const deps = { onDataLoss: async () => void seen.losses++ };
+    const fixture = await IngesterFixture.start({ files, clock, deps, wal: { onCorruption } });
+    for (const value of [1, 2])
+      await fixture.push("t", [{ labels: { __name__: "m" }, samples: [[++timeMs, value]] }]);
     await fixture.during(fixture.ingester.stop());
   };
-  for (const at of [1, 2, 3]) await run(at);
-  files.corrupt("/data/wal/00000002", 30, 1);
-  for (const at of [4, 5]) await run(at);
-  assert.equal(losses, 1);
-  for (const name of ["00000001", "~first-segment.tmp"]) await files.remove(`/data/wal/${name}`);
-  const deps = { onDataLoss: () => Promise.reject(new Error("the disk is full")) };
-  await assert.rejects(IngesterFixture.start({ files, clock, deps }), /the disk is full/);
-  for (const at of [6, 7]) await run(at);
-  assert.equal(losses, 2);
+  await run();
+  await run();
+  files.corrupt("/data/wal/00000001", (await files.stat("/data/wal/00000001")).sizeBytes - 1, 1);
+  return { files, run, seen };
+}
+
+test("a quarantine is one loss, and excuses no segment that goes missing later", async () => {
+  const { files, run, seen } = await withCorruptTail();
+  await run("quarantine");
+  await run();
+  assert.equal(seen.losses, 1);
+  const names = (await files.list("/data/wal")).sort();
+  assert.equal(names[0], "00000001.corrupt.1");
+  for (const name of [names[1], "~first-segment.tmp"]) await files.remove(`/data/wal/${name}`);
+  await assert.rejects(run(), /oldest segments .* are missing/);
+});
+
+test("a quarantine that no checkpoint has followed, as by an earlier release, is one loss too", async () => {
+  const { files, run, seen } = await withCorruptTail();
+  await files.rename("/data/wal/00000001", "/data/wal/00000001.corrupt");
+  await run();
+  await run();
+  assert.equal(seen.losses, 1);
 });
 
 test("a WAL without its oldest segment and its start mark is corrupt, and with quarantine one loss", async () => {

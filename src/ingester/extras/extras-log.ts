@@ -64,6 +64,11 @@ export class ExtrasLog {
     return log;
   }
 
+  /** Until a checkpoint, a quarantine would excuse records that go missing later. */
+  async hasQuarantine(): Promise<boolean> {
+    return (await this.#wal.quarantinedSegments()).length > 0;
+  }
+
   /** Throws if the disk is full or too slow. Call it before memory is changed. */
   admit(batchBytes: number): void {
     const refusal = this.#wal.admit(batchBytes + FRAME_BYTES);

@@ -92,7 +92,7 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
   readonly #steadyClock: SteadyClock;
   #timer: Timer | undefined;
   #maintaining: Promise<void> | undefined;
-  /** The WAL still has data of a deleted tenant. */
+  /** The WAL still has data of a deleted tenant, or a quarantine. */
   #mustPurge = false;
 
   constructor(options: IngesterExtrasOptions, deps: IngesterExtrasDependencies) {
@@ -120,6 +120,7 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
       this.#replay(record),
     );
     for (const { exemplars } of this.#tenants.values()) exemplars.sortByArrival();
+    if (await this.#log.hasQuarantine()) this.#mustPurge = true;
     await this.maintain();
     // What the replay evicted was counted before the restart.
     this.#metrics.evictedExemplars.reset();

@@ -50,17 +50,8 @@ export interface ReplayOptions {
   readonly beforeLoss?: (() => Promise<void>) | undefined;
   /** A release that does not keep the end mark has run since, so the segments may be those of a new log. */
   readonly mayHaveRolledBack?: boolean;
-  /** For a log without a start mark: is given the function that writes one, to call once it has recorded any loss. */
-  readonly onUnmarked?: (markStart: () => Promise<void>) => void;
   /** What new segments name as their WAL (segment-owner.ts). */
   readonly walId?: string;
-}
-
-interface Replayed {
-  readonly report: ReplayReport;
-  readonly end: LogEnd;
-  /** Undefined if the log has a start mark. */
-  readonly markStart: (() => Promise<void>) | undefined;
 }
 
 export interface ReplayReport {
@@ -138,7 +129,7 @@ export class Replay {
     this.#quarantine = new Quarantine(options, deps);
   }
 
-  async run(): Promise<Replayed> {
+  async run(): Promise<{ readonly report: ReplayReport; readonly end: LogEnd }> {
     const startMs = this.#deps.clock.monotonicMs();
     await mustNotBeForeignLog(this.#deps.files, this.#options.directory);
     await this.#listSegments();
@@ -147,7 +138,7 @@ export class Replay {
     await this.#checkNumbers(mark);
     const end = await this.#readSegments();
     // A mark beyond the end is that of a log that was removed.
-    const isMarked = mark !== undefined && mark <= end.segment;
+    if (mark === undefined || mark > end.segment) await this.#markStart(mark);
     const report: ReplayReport = {
       segments: this.#segments.length,
       records: this.#records,
@@ -157,7 +148,7 @@ export class Replay {
       quarantinedBytes: this.#quarantine.bytes,
       corruptions: this.#quarantine.count,
     };
-    return { report, end, markStart: isMarked ? undefined : () => this.#markStart(mark) };
+    return { report, end };
   }
 
   async #listSegments(): Promise<void> {
