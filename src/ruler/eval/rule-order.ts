@@ -55,7 +55,8 @@ export function hiddenSamples({ namesakesOf }: Dependencies, reading: Reading): 
     sampleMs <= earlierUntilMs + plan.intervalMs ||
     (state !== undefined && sampleMs <= Math.max(state.furthestMs, state.failedWriteMs));
   const of: HiddenSamples["of"] = (shownMatchers, maxTimeMs, replicaLabels = []) => {
-    if (maxTimeMs < sampleMs) return undefined;
+    // Deduplication reads further than the selector.
+    if (maxTimeMs < sampleMs && replicaLabels.length === 0) return undefined;
     const matchers = shownMatchers.filter(
       ({ name }) => !isFederated || !FEDERATED_LABEL.test(name),
     );
