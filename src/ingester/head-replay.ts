@@ -27,6 +27,8 @@ export interface HeadReplayReport {
   readonly blocks: ReadonlySet<string>;
   /** The log has a checkpoint from its begin to its end. */
   readonly hasCheckpoint: boolean;
+  /** Where the last such checkpoint begins. */
+  readonly checkpointSegment: number;
   /** Checkpoints without an end record, each from its first states until the next one begins. */
   readonly unended: readonly SegmentRange[];
 }
@@ -52,6 +54,8 @@ export class HeadReplay {
   #unreadCheckpoint: WalPosition | undefined;
   #checkpointComplete = false;
   #hasCheckpoint = false;
+  #lastBeginSegment = 0;
+  #checkpointSegment = 0;
   /** Of the first states of the checkpoint under way. */
   #statesSegment: number | undefined;
   #rows = 0;
@@ -100,10 +104,12 @@ export class HeadReplay {
   #checkpoint(type: number, { segment }: WalPosition): void {
     if (type === RECORD.checkpointBegin) {
       this.#beginSegment = Math.min(this.#beginSegment, segment);
+      this.#lastBeginSegment = segment;
       this.#noteUnended(segment);
     }
     if (type !== RECORD.checkpointEnd) return;
     this.#hasCheckpoint = this.#beginSegment <= segment;
+    this.#checkpointSegment = this.#lastBeginSegment;
     this.#statesSegment = undefined;
     this.#checkpointComplete = true;
     this.#skippedBefore += this.#skippedAfter;
@@ -163,6 +169,7 @@ export class HeadReplay {
       lostSamples: skipped - covered,
       blocks: this.#blocks,
       hasCheckpoint: this.#hasCheckpoint,
+      checkpointSegment: this.#checkpointSegment,
       unended: this.#unended,
     };
   }

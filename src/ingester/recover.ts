@@ -2,7 +2,7 @@ import { CorruptionError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { WalMetrics } from "../tsdb/wal/metrics.ts";
 import type { WalOptions } from "../tsdb/wal/options.ts";
-import type { ReplayProgress, ReplayReport, Wal } from "../tsdb/wal/wal.ts";
+import type { ReplayProgress, ReplayReport, Wal, WalPosition } from "../tsdb/wal/wal.ts";
 import { Checkpoint } from "./checkpoint.ts";
 import { HeadReplay, type HeadReplayReport, hasSegment, type SegmentRange } from "./head-replay.ts";
 import { RECORD } from "./record-types.ts";
@@ -44,13 +44,15 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   const hasGap = gaps.length > 0;
   let replayed = await replay.finish({ hasGap });
   const unfinished = await unfinishedCheckpoints(wal, replayed, gaps);
+  const from = await supersededBefore(wal, replayed, gaps);
   // Chunks are synced only at a checkpoint's end, so its states may refer to chunks that never reached the disk.
-  if (unfinished.length > 0) {
-    const segment = unfinished[0]?.from;
-    logger.info({ segment }, "a checkpoint was interrupted; replaying the log without it");
+  if (unfinished.length > 0 || from !== undefined) {
+    if (from !== undefined) logger.info(from, "replaying the log again from its last checkpoint");
+    for (const { from: segment } of unfinished.slice(0, 1))
+      logger.info({ segment }, "a checkpoint was interrupted; replaying the log without it");
     for (const { head } of tenants.all()) head.clear();
     const again = new HeadReplay(tenants, directory, unfinished);
-    await wal.replayAgain(again.visit, { onProgress });
+    await wal.replayAgain(again.visit, { onProgress, ...(from && { from }) });
     replayed = await again.finish({ hasGap });
   }
   const { samples, lostSamples, blocks } = replayed;
@@ -109,6 +111,20 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   }
   for (const { head } of tenants.all()) await head.finishReplay();
   return report;
+}
+
+/**
+ * Where an intact checkpoint begins, if there are older segments. Those may have been put back after a loss, and their ids may
+ * since have been given to other series.
+ */
+async function supersededBefore(
+  wal: Wal,
+  { checkpointSegment: segment }: HeadReplayReport,
+  gaps: readonly number[],
+): Promise<WalPosition | undefined> {
+  const [first] = await wal.segments();
+  const hasOlder = first !== undefined && first.segment < segment;
+  return hasOlder && gaps.every((gap) => gap < segment) ? { segment, offsetBytes: 0 } : undefined;
 }
 
 /** That is corruption, so it throws unless it may quarantine. */

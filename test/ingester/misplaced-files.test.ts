@@ -122,6 +122,26 @@ test("a quarantine that no checkpoint has followed, as by an earlier release, is
   assert.equal(seen.losses, 1);
 });
 
+test("a segment that is put back after its quarantine does not give its labels to later series", async () => {
+  const [files, clock] = [new MemoryFileSystem(), new TestClock(NOW_MS)];
+  const wal = { onCorruption: "quarantine" } as const;
+  const run = async (name: string, at: number) => {
+    const fixture = await IngesterFixture.start({ files, clock, wal });
+    await fixture.push("t", [{ labels: { __name__: name }, samples: [[NOW_MS + at, at]] }]);
+    const read = await fixture.read("t");
+    await fixture.during(fixture.ingester.stop());
+    return read;
+  };
+  for (const at of [1, 2]) await run("m", at);
+  const segment = await files.readFile("/data/wal/00000001");
+  await files.remove("/data/wal/00000001");
+  await run("other", 3);
+  await files.writeFileAtomic("/data/wal/00000001", segment);
+  assert.deepEqual(await run("other", 4), {
+    "__name__=other": [3, 4].map((at) => [NOW_MS + at, `${at}`]),
+  });
+});
+
 test("a WAL without its oldest segment and its start mark is corrupt, and with quarantine one loss", async () => {
   const [files, clock] = [new MemoryFileSystem(), new TestClock(NOW_MS)];
   let losses = 0;
