@@ -27,8 +27,8 @@ export interface HeadReplayReport {
   readonly blocks: ReadonlySet<string>;
   /** The log has a checkpoint from its begin to its end. */
   readonly hasCheckpoint: boolean;
-  /** Where the last such checkpoint begins. */
-  readonly checkpointSegment: number;
+  /** The segments of the last such checkpoint. */
+  readonly lastCheckpoint: SegmentRange;
   /** Checkpoints without an end record, each from its first states until the next one begins. */
   readonly unended: readonly SegmentRange[];
 }
@@ -55,7 +55,7 @@ export class HeadReplay {
   #checkpointComplete = false;
   #hasCheckpoint = false;
   #lastBeginSegment = 0;
-  #checkpointSegment = 0;
+  #lastCheckpoint: SegmentRange = { from: 0, to: 0 };
   /** Of the first states of the checkpoint under way. */
   #statesSegment: number | undefined;
   #rows = 0;
@@ -109,7 +109,7 @@ export class HeadReplay {
     }
     if (type !== RECORD.checkpointEnd) return;
     this.#hasCheckpoint = this.#beginSegment <= segment;
-    this.#checkpointSegment = this.#lastBeginSegment;
+    this.#lastCheckpoint = { from: this.#lastBeginSegment, to: segment + 1 };
     this.#statesSegment = undefined;
     this.#checkpointComplete = true;
     this.#skippedBefore += this.#skippedAfter;
@@ -169,7 +169,7 @@ export class HeadReplay {
       lostSamples: skipped - covered,
       blocks: this.#blocks,
       hasCheckpoint: this.#hasCheckpoint,
-      checkpointSegment: this.#checkpointSegment,
+      lastCheckpoint: this.#lastCheckpoint,
       unended: this.#unended,
     };
   }

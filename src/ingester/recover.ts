@@ -47,7 +47,8 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   const from = await supersededBefore(wal, replayed, gaps);
   // Chunks are synced only at a checkpoint's end, so its states may refer to chunks that never reached the disk.
   if (unfinished.length > 0 || from !== undefined) {
-    if (from !== undefined) logger.info(from, "replaying the log again from its last checkpoint");
+    if (from !== undefined)
+      logger.info({ segment: from.segment }, "replaying the log again from its last checkpoint");
     for (const { from: segment } of unfinished.slice(0, 1))
       logger.info({ segment }, "a checkpoint was interrupted; replaying the log without it");
     for (const { head } of tenants.all()) head.clear();
@@ -61,7 +62,8 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   if (lacksStart) await giveUpOldestSegments(recovery);
   // An earlier quarantine excuses missing records, whenever they went, so its loss lasts until the checkpoint below.
   if (hasGap && report.corruptions === 0) await onDataLoss?.();
-  if (isUnpaired && (blocks.size > 0 || (await tenants.walPairing.isTruncated()))) {
+  const mayHaveBlocks = blocks.size > 0 || replayed.hasCheckpoint;
+  if (isUnpaired && (mayHaveBlocks || (await tenants.walPairing.isTruncated()))) {
     const isUploaded = recovery.wasFlushed?.() ?? false;
     logger.warn(
       { wal: directory, isUploaded },
@@ -119,12 +121,13 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
  */
 async function supersededBefore(
   wal: Wal,
-  { checkpointSegment: segment }: HeadReplayReport,
+  { lastCheckpoint }: HeadReplayReport,
   gaps: readonly number[],
 ): Promise<WalPosition | undefined> {
   const [first] = await wal.segments();
-  const hasOlder = first !== undefined && first.segment < segment;
-  return hasOlder && gaps.every((gap) => gap < segment) ? { segment, offsetBytes: 0 } : undefined;
+  if (first === undefined || first.segment >= lastCheckpoint.from) return undefined;
+  if (gaps.some((gap) => hasSegment(lastCheckpoint, gap))) return undefined;
+  return { segment: lastCheckpoint.from, offsetBytes: 0 };
 }
 
 /** That is corruption, so it throws unless it may quarantine. */

@@ -122,24 +122,56 @@ test("a quarantine that no checkpoint has followed, as by an earlier release, is
   assert.equal(seen.losses, 1);
 });
 
-test("a segment that is put back after its quarantine does not give its labels to later series", async () => {
-  const [files, clock] = [new MemoryFileSystem(), new TestClock(NOW_MS)];
-  const wal = { onCorruption: "quarantine" } as const;
-  const run = async (name: string, at: number) => {
-    const fixture = await IngesterFixture.start({ files, clock, wal });
-    await fixture.push("t", [{ labels: { __name__: name }, samples: [[NOW_MS + at, at]] }]);
-    const read = await fixture.read("t");
-    await fixture.during(fixture.ingester.stop());
-    return read;
-  };
-  for (const at of [1, 2]) await run("m", at);
-  const segment = await files.readFile("/data/wal/00000001");
-  await files.remove("/data/wal/00000001");
-  await run("other", 3);
-  await files.writeFileAtomic("/data/wal/00000001", segment);
-  assert.deepEqual(await run("other", 4), {
-    "__name__=other": [3, 4].map((at) => [NOW_MS + at, `${at}`]),
+for (const isLaterCorrupt of [false, true])
+  test(`a segment that is put back gives no later series its labels, with ${isLaterCorrupt ? "more" : "no"} corruption since`, async () => {
+    const [files, clock] = [new MemoryFileSystem(), new TestClock(NOW_MS)];
+    const wal = { onCorruption: "quarantine" } as const;
+    const run = async (name: string, at: number) => {
+      const fixture = await IngesterFixture.start({ files, clock, wal });
+      await fixture.push("t", [{ labels: { __name__: name }, samples: [[NOW_MS + at, at]] }]);
+      const read = await fixture.read("t");
+      await fixture.during(fixture.ingester.stop());
+      return read;
+    };
+    for (const at of [1, 2]) await run("m", at);
+    const segment = await files.readFile("/data/wal/00000001");
+    await files.remove("/data/wal/00000001");
+    await run("other", 3);
+    if (isLaterCorrupt) {
+      await run("third", 3);
+      const last = (await files.list("/data/wal"))
+        .filter((name) => /^\d+$/.test(name))
+        .sort()
+        .at(-1);
+      files.corrupt(`/data/wal/${last}`, 30, 1);
+    }
+    await files.writeFileAtomic("/data/wal/00000001", segment);
+    assert.deepEqual(await run("other", 4), {
+      "__name__=other": [3, 4].map((at) => [NOW_MS + at, `${at}`]),
+    });
   });
+
+test("a lost blocks directory is a loss while a checkpoint's older segments remain", async () => {
+  const [files, clock] = [new MemoryFileSystem(), new TestClock(NOW_MS)];
+  const fixture = await IngesterFixture.start({ files, clock, ingester: { checkpointBytes: 1 } });
+  await fixture.push("t", [{ labels: { __name__: "m" }, samples: [[NOW_MS, 1]] }]);
+  await fixture.during(fixture.ingester.flush());
+  const kept = new MemoryFileSystem();
+  await kept.makeDirectory("/data/wal");
+  const keep = async () => {
+    for (const name of await files.list("/data/wal"))
+      await kept.writeFileAtomic(`/data/wal/${name}`, await files.readFile(`/data/wal/${name}`));
+  };
+  await keep();
+  await fixture.maintain();
+  await fixture.during(fixture.ingester.stop());
+  await keep();
+  assert.ok(!(await files.list("/data/wal")).includes("00000001"));
+  assert.ok((await kept.list("/data/wal")).includes("00000001"));
+  let losses = 0;
+  const deps = { onDataLoss: async () => void losses++ };
+  await IngesterFixture.start({ files: kept, clock, deps });
+  assert.equal(losses, 1);
 });
 
 test("a WAL without its oldest segment and its start mark is corrupt, and with quarantine one loss", async () => {
