@@ -146,6 +146,9 @@ for (const isLaterCorrupt of [false, true])
       files.corrupt(`/data/wal/${last}`, 30, 1);
     }
     await files.writeFileAtomic("/data/wal/00000001", segment);
+    await assert.rejects(run("other", 4), /00000001 .*does not lead up to it/);
+    // As a rollback does.
+    await files.remove("/data/wal/~first-segment.tmp");
     assert.deepEqual(await run("other", 4), {
       "__name__=other": [3, 4].map((at) => [NOW_MS + at, `${at}`]),
     });

@@ -231,7 +231,13 @@ export class Replay {
     for (let number = first; number <= last; number++) {
       if (numbers.has(number)) continue;
       if (this.#setAside.has(number)) this.#logKnown(number);
-      else
+      else if (number < mark && mark <= last) {
+        // No quarantine: it would join records that do not belong together, and then delete this file.
+        throw new CorruptionError(
+          `the WAL begins with segment ${mark}, and this older one does not lead up to it without segment ${number}: move all before ${segmentName(mark)} out of the directory`,
+          { file: this.#path(first), offsetBytes: 0 },
+        );
+      } else
         await this.#corruption(number, { offsetBytes: 0, message: "the segment is missing" }, 0, 0);
     }
   }

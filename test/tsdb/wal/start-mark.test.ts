@@ -42,6 +42,17 @@ for (const first of [1, 3]) {
   });
 }
 
+test("a segment that is put back before the first is refused and kept, even with quarantine", async () => {
+  const machine = await written(3);
+  await machine.files.writeFileAtomic(
+    segmentPath(1),
+    await (await written()).files.readFile(segmentPath(1)),
+  );
+  await assert.rejects(lossesAtStart(machine), /00000001 .*move all before 00000003 out/);
+  await machine.files.remove(segmentPath(1));
+  assert.equal(await lossesAtStart(machine), 0);
+});
+
 test("golden bytes of the start mark", async () => {
   const machine = await written(3);
   assert.equal(fromBytes(await machine.files.readFile(MARK)), "00000003 264e2c2f\n");
