@@ -28,8 +28,12 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   const pair = await tenants.walPairing.check(heads);
   const replay = new HeadReplay(tenants, directory);
   let loggedPercent = 0;
+  let markStart: (() => Promise<void>) | undefined;
   const report = await wal.replay(replay.visit, {
     beforeLoss: onDataLoss,
+    onUnmarked: (write) => {
+      markStart = write;
+    },
     walId: tenants.walPairing.id,
     mayHaveRolledBack: await tenants.mayHaveRolledBack(),
     onProgress: (progress) => {
@@ -60,6 +64,8 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   // Only a checkpoint removes segments. This holds for every release, so it needs no start mark.
   const lacksStart = !hasGap && !replayed.hasCheckpoint && (await tenants.walPairing.isTruncated());
   if (lacksStart) await giveUpOldestSegments(recovery);
+  // Not before: segments that are restored after a refusal must not lie before the mark.
+  await markStart?.();
   // An earlier quarantine excuses missing records, whenever they went, so its loss lasts until the checkpoint below.
   if (hasGap && report.corruptions === 0) await onDataLoss?.();
   const mayHaveBlocks = blocks.size > 0 || replayed.hasCheckpoint;

@@ -193,6 +193,7 @@ test("a WAL without its oldest segment and its start mark is corrupt, and with q
   for (const name of ["00000001", "~first-segment.tmp"]) await files.remove(`/data/wal/${name}`);
   await assert.rejects(run("d"), /oldest segments .* are missing; restore them/);
   assert.ok((await files.list("/data/wal")).includes("00000002"));
+  assert.ok(!(await files.list("/data/wal")).includes("~first-segment.tmp"));
   await run("d", "quarantine");
   await run("e");
   assert.equal(losses, 1);

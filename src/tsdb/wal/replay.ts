@@ -50,8 +50,17 @@ export interface ReplayOptions {
   readonly beforeLoss?: (() => Promise<void>) | undefined;
   /** A release that does not keep the end mark has run since, so the segments may be those of a new log. */
   readonly mayHaveRolledBack?: boolean;
+  /** For a log without a start mark: is given the function that writes one, to call once it has accepted the log. */
+  readonly onUnmarked?: (markStart: () => Promise<void>) => void;
   /** What new segments name as their WAL (segment-owner.ts). */
   readonly walId?: string;
+}
+
+interface Replayed {
+  readonly report: ReplayReport;
+  readonly end: LogEnd;
+  /** Undefined if the log has a start mark. */
+  readonly markStart: (() => Promise<void>) | undefined;
 }
 
 export interface ReplayReport {
@@ -129,7 +138,7 @@ export class Replay {
     this.#quarantine = new Quarantine(options, deps);
   }
 
-  async run(): Promise<{ readonly report: ReplayReport; readonly end: LogEnd }> {
+  async run(): Promise<Replayed> {
     const startMs = this.#deps.clock.monotonicMs();
     await mustNotBeForeignLog(this.#deps.files, this.#options.directory);
     await this.#listSegments();
@@ -138,7 +147,7 @@ export class Replay {
     await this.#checkNumbers(mark);
     const end = await this.#readSegments();
     // A mark beyond the end is that of a log that was removed.
-    if (mark === undefined || mark > end.segment) await this.#markStart(mark);
+    const isMarked = mark !== undefined && mark <= end.segment;
     const report: ReplayReport = {
       segments: this.#segments.length,
       records: this.#records,
@@ -148,7 +157,7 @@ export class Replay {
       quarantinedBytes: this.#quarantine.bytes,
       corruptions: this.#quarantine.count,
     };
-    return { report, end };
+    return { report, end, markStart: isMarked ? undefined : () => this.#markStart(mark) };
   }
 
   async #listSegments(): Promise<void> {

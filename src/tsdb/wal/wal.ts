@@ -53,12 +53,14 @@ export class Wal {
   async replay(visitor: RecordVisitor, options: ReplayOptions = {}): Promise<ReplayReport> {
     assert(this.#writer === undefined, "the log is replayed once");
     const replay = new Replay(this.#options, this.#deps, visitor, options);
-    const { report, end } = await replay.run();
+    const { report, end, markStart } = await replay.run();
     const endMark = this.#options.endMark && new EndMark(this.#options.endMark, this.#deps);
     const isMarkStale = options.mayHaveRolledBack === true && report.segments > 0;
     const shortfall = isMarkStale ? "none" : ((await endMark?.shortfallOf(end)) ?? "none");
     this.#isCutShort = shortfall !== "none" || report.tornBytes > 0 || report.segments === 0;
     if (shortfall === "lost") await options.beforeLoss?.();
+    if (markStart && options.onUnmarked) options.onUnmarked(markStart);
+    else await markStart?.();
     await endMark?.noteSynced(end);
     this.#writer = new WalWriter(
       this.#options,
