@@ -1,5 +1,6 @@
 /** Exemplars and metadata: their store in an ingester, and the clients that write and read them. */
 
+import { randomId } from "../base/random.ts";
 import { instanceId } from "../cluster/ring-names.ts";
 import { ExtrasWriter } from "../distributor/extras-writer.ts";
 import { IngesterExtras } from "../ingester/extras/ingester-extras.ts";
@@ -54,6 +55,7 @@ export const extrasStoreModule = module(
       logger: machine.logger.child({ component: "ingester" }),
       registry,
       limits,
+      run: randomId(machine.random),
       deletedTenants,
       // No sample is gone, so this opens the same gap as a flushed disk.
       onDataLoss: () => member.reportLoss(true),

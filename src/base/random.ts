@@ -6,6 +6,12 @@ export interface Random {
   uint32(): number;
 }
 
+/** 16 hexadecimal digits. */
+export function randomId(random: Random): string {
+  const half = (): string => random.uint32().toString(16).padStart(8, "0");
+  return half() + half();
+}
+
 /** xoshiro128** (Blackman, Vigna 2018): small, fast, replayable from its seed. */
 export class SeededRandom implements Random {
   #a: number;

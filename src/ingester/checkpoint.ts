@@ -1,5 +1,6 @@
 import { maxOf } from "../base/arrays.ts";
 import type { Wal } from "../tsdb/wal/wal.ts";
+import { encodeChunkFiles } from "./chunk-files-record.ts";
 import { NO_TENANT, RECORD } from "./record-types.ts";
 import type { Tenants } from "./tenants.ts";
 
@@ -43,14 +44,22 @@ export class Checkpoint {
       }
     }
     // What the state says of closed chunks must be on disk before the samples they were made of are deleted.
-    for (const tenant of [...this.#tenants.all()]) await tenant.head.files.sync();
+    for (const { name, head } of [...this.#tenants.all()]) {
+      await head.files.sync();
+      const runs = head.files.files().flatMap(({ file }) => {
+        const run = this.#tenants.walPairing.runOf(head.files, file);
+        return run === undefined ? [] : { file, run };
+      });
+      if (runs.length === 0) continue;
+      await this.#wal.append(NO_TENANT, RECORD.chunkFiles, encodeChunkFiles(name, runs));
+    }
     await this.#wal.append(NO_TENANT, RECORD.checkpointEnd, new Uint8Array(0));
     // Beginning another segment syncs the one before it.
     await this.#wal.cutSegment();
     const lastFiles = [...this.#tenants.all()].map(
       ({ head }) => head.files.files().at(-1)?.file ?? 0,
     );
-    await this.#tenants.walPairing.record(first, maxOf(lastFiles));
+    await this.#tenants.walPairing.recordCheckpoint(first, maxOf(lastFiles));
     await this.#wal.deleteSegmentsBefore(first);
     this.#lastBytes = bytes;
   }

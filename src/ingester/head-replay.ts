@@ -1,6 +1,7 @@
 import { CorruptionError } from "../base/errors.ts";
 import { isStateRecord, TRIM_ENTRY } from "../tsdb/head/head.ts";
 import type { WalPosition } from "../tsdb/wal/wal.ts";
+import { type ChunkFile, decodeChunkFiles } from "./chunk-files-record.ts";
 import { NO_TENANT, RECORD } from "./record-types.ts";
 import type { Tenant, Tenants } from "./tenants.ts";
 
@@ -31,6 +32,8 @@ export interface HeadReplayReport {
   readonly lastCheckpoint: SegmentRange;
   /** Checkpoints without an end record, each from its first states until the next one begins. */
   readonly unended: readonly SegmentRange[];
+  /** By tenant, as of the last checkpoint that lists its files. */
+  readonly chunkFiles: ReadonlyMap<string, readonly ChunkFile[]>;
 }
 
 /**
@@ -44,6 +47,7 @@ export class HeadReplay {
   readonly #queues = new Map<string, QueuedRecord[]>();
   readonly #opening: Promise<void>[] = [];
   readonly #blocks = new Set<string>();
+  readonly #chunkFiles = new Map<string, readonly ChunkFile[]>();
   readonly #skipped: readonly SegmentRange[];
   readonly #unended: SegmentRange[] = [];
   /** Of the first checkpoint that begins in the log. */
@@ -76,7 +80,7 @@ export class HeadReplay {
     payload: Uint8Array,
     position: WalPosition,
   ): void => {
-    if (tenant === NO_TENANT) return this.#checkpoint(type, position);
+    if (tenant === NO_TENANT) return this.#checkpoint(type, payload, position);
     if (type === RECORD.entries && isStateRecord(payload)) {
       if (this.#skipped.some((range) => hasSegment(range, position.segment))) return;
       this.#statesSegment ??= position.segment;
@@ -101,7 +105,11 @@ export class HeadReplay {
     this.#opening.push(open());
   }
 
-  #checkpoint(type: number, { segment }: WalPosition): void {
+  #checkpoint(type: number, payload: Uint8Array, { segment }: WalPosition): void {
+    if (type === RECORD.chunkFiles) {
+      const [tenant, files] = decodeChunkFiles(payload);
+      this.#chunkFiles.set(tenant, files);
+    }
     if (type === RECORD.checkpointBegin) {
       this.#beginSegment = Math.min(this.#beginSegment, segment);
       this.#lastBeginSegment = segment;
@@ -171,6 +179,7 @@ export class HeadReplay {
       hasCheckpoint: this.#hasCheckpoint,
       lastCheckpoint: this.#lastCheckpoint,
       unended: this.#unended,
+      chunkFiles: this.#chunkFiles,
     };
   }
 }

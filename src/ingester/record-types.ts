@@ -10,6 +10,8 @@ export const RECORD = {
   tenantClosed: 5,
   /** These blocks are written, and the head is without what its last cut took. Their ULIDs, one behind the other. */
   blocks: 6,
+  /** In a checkpoint: which runs wrote the head chunk files of a tenant. */
+  chunkFiles: 7,
 } as const;
 
 /** Checkpoint records belong to no tenant; no tenant can have this name. */

@@ -2,11 +2,11 @@ import { CorruptionError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { WalMetrics } from "../tsdb/wal/metrics.ts";
 import type { WalOptions } from "../tsdb/wal/options.ts";
-import type { ReplayProgress, ReplayReport, Wal, WalPosition } from "../tsdb/wal/wal.ts";
+import type { ReplayProgress, ReplayReport, Wal } from "../tsdb/wal/wal.ts";
 import { Checkpoint } from "./checkpoint.ts";
 import { HeadReplay, type HeadReplayReport, hasSegment, type SegmentRange } from "./head-replay.ts";
 import { RECORD } from "./record-types.ts";
-import type { Tenants } from "./tenants.ts";
+import type { Tenant, Tenants } from "./tenants.ts";
 
 export interface Recovery {
   readonly wal: Wal;
@@ -35,6 +35,7 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
       markStart = write;
     },
     walId: tenants.walPairing.id,
+    run: tenants.walPairing.run,
     mayHaveRolledBack: await tenants.mayHaveRolledBack(),
     onProgress: (progress) => {
       onProgress(progress);
@@ -47,8 +48,10 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   const gaps = await wal.quarantinedSegments();
   const hasGap = gaps.length > 0;
   let replayed = await replay.finish({ hasGap });
-  const unfinished = await unfinishedCheckpoints(wal, replayed, gaps);
-  const from = await supersededBefore(wal, replayed, gaps);
+  const [oldest = 1] = (await wal.segments()).map(({ segment }) => segment);
+  const first = Math.max(oldest, firstUsableSegment(replayed, gaps, tenants.walPairing.afterLoss));
+  const from = first > oldest ? { segment: first, offsetBytes: 0 } : undefined;
+  const unfinished = unfinishedCheckpoints(replayed, gaps, first);
   // Chunks are synced only at a checkpoint's end, so its states may refer to chunks that never reached the disk.
   if (unfinished.length > 0 || from !== undefined) {
     if (from !== undefined)
@@ -88,8 +91,9 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
     // A quarantine has reported its loss already.
     if (!hasGap && !lacksStart) await onDataLoss?.();
   }
-  const hasLostChunks = await dropMissingChunks(tenants, recovery);
+  const hasLostChunks = await dropMissingChunks(tenants, replayed, recovery);
   const hasLoss = hasGap || lostSamples > 0 || lacksStart || hasLostChunks;
+  if (hasLoss) tenants.walPairing.noteLoss();
   for (const tenant of [...tenants.all()]) {
     // A log that is gone leaves no gap, only an empty head.
     await tenant.blocks.settle(blocks, !hasLoss && tenant.head.seriesCount > 0);
@@ -122,18 +126,17 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
 }
 
 /**
- * Where an intact checkpoint begins, if there are older segments. Those may have been put back after a loss, and their ids may
- * since have been given to other series.
+ * Older segments may have been put back after a loss, and their ids may since have been given to other series. They stand in
+ * only for a corrupt checkpoint, and only if no loss lies between.
  */
-async function supersededBefore(
-  wal: Wal,
+function firstUsableSegment(
   { lastCheckpoint }: HeadReplayReport,
   gaps: readonly number[],
-): Promise<WalPosition | undefined> {
-  const [first] = await wal.segments();
-  if (first === undefined || first.segment >= lastCheckpoint.from) return undefined;
-  if (gaps.some((gap) => hasSegment(lastCheckpoint, gap))) return undefined;
-  return { segment: lastCheckpoint.from, offsetBytes: 0 };
+  afterLoss: number,
+): number {
+  const isIntact = !gaps.some((gap) => hasSegment(lastCheckpoint, gap));
+  const mayBeCorrupt = gaps.some((gap) => gap >= afterLoss);
+  return Math.max(isIntact ? lastCheckpoint.from : 0, mayBeCorrupt ? afterLoss : 0);
 }
 
 /** That is corruption, so it throws unless it may quarantine. */
@@ -152,21 +155,33 @@ async function giveUpOldestSegments(recovery: Recovery): Promise<void> {
 }
 
 /** A checkpoint whose end record may have been quarantined counts as finished if the log has nothing else to start from. */
-async function unfinishedCheckpoints(
-  wal: Wal,
-  { unended, hasCheckpoint }: HeadReplayReport,
+function unfinishedCheckpoints(
+  { unended, hasCheckpoint, lastCheckpoint }: HeadReplayReport,
   gaps: readonly number[],
-): Promise<readonly SegmentRange[]> {
-  const [first] = await wal.segments();
-  if (hasCheckpoint || first?.segment === 1) return unended;
+  firstSegment: number,
+): readonly SegmentRange[] {
+  if (firstSegment === 1 || (hasCheckpoint && lastCheckpoint.from >= firstSegment)) return unended;
   return unended.filter((range) => !gaps.some((segment) => hasSegment(range, segment)));
 }
 
 /** Whether a checkpoint refers to head chunks that are gone. That is corruption, so it throws unless it may quarantine. */
-async function dropMissingChunks(tenants: Tenants, recovery: Recovery): Promise<boolean> {
+async function dropMissingChunks(
+  tenants: Tenants,
+  { chunkFiles }: HeadReplayReport,
+  recovery: Recovery,
+): Promise<boolean> {
   const { logger, walMetrics, onCorruption, onDataLoss } = recovery;
+  const replacedOf = ({ name, head: { files } }: Tenant): number[] =>
+    (chunkFiles.get(name) ?? [])
+      .filter(({ file }) => file < files.firstNewFile)
+      .filter(({ file, run }) => (tenants.walPairing.runOf(files, file) ?? run) !== run)
+      .map(({ file }) => file);
   const damaged = [...tenants.all()]
-    .map(({ name, head }) => ({ name, files: head.files, chunks: head.dropMissingChunks() }))
+    .map((tenant) => {
+      const { name, head } = tenant;
+      const replaced = replacedOf(tenant);
+      return { name, files: head.files, replaced, chunks: head.dropMissingChunks(replaced) };
+    })
     .filter(({ chunks }) => chunks > 0);
   const [first] = damaged;
   if (first === undefined) return false;
@@ -177,8 +192,11 @@ async function dropMissingChunks(tenants: Tenants, recovery: Recovery): Promise<
   if (onCorruption === "fail") {
     // They may have the numbers of missing files.
     for (const { files } of damaged) await files.abandon();
+    const [file] = first.replaced;
+    const cause =
+      file === undefined ? "" : `, as ${first.files.path(file)} is from a copy of this directory`;
     throw new CorruptionError(
-      `${first.chunks} head chunks are missing; check -blocks-storage.tsdb.dir and its volume, restore the files, or start once with -ingester.wal.on-corruption=quarantine to continue without them`,
+      `${first.chunks} head chunks are missing${cause}; check -blocks-storage.tsdb.dir and its volume, restore the files, or start once with -ingester.wal.on-corruption=quarantine to continue without them`,
       { file: first.files.directory, offsetBytes: 0 },
     );
   }

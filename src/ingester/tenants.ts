@@ -293,7 +293,8 @@ export class Tenants {
         logger: logger.child({ user: name }),
         metrics: chunkMetrics,
         onDataLoss: this.#deps.onDataLoss,
-        ownerFrame: (file) => encodeOwner({ walId: this.walPairing.id, tenant: name, file }),
+        ownerFrame: (file) =>
+          encodeOwner({ walId: this.walPairing.id, tenant: name, file, run: this.walPairing.run }),
       },
       this.walPairing.lastChunkFile,
     );

@@ -9,7 +9,7 @@ import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import { unlessMissing } from "../base/own-files.ts";
-import type { Random } from "../base/random.ts";
+import { type Random, randomId } from "../base/random.ts";
 import { discardFile } from "../tsdb/data-remover.ts";
 import { FILE_HEADER_BYTES } from "../tsdb/head-chunks/format.ts";
 import type { HeadChunkFiles } from "../tsdb/head-chunks/head-chunk-files.ts";
@@ -20,7 +20,7 @@ import { readSegmentOwner } from "../tsdb/wal/segment-owner.ts";
 import type { IngesterOptions } from "./options.ts";
 
 const FILE = "~wal-id";
-const LINE = /^([0-9a-f]{16})(?: (\d+))?(?: (\d{1,9}))?\n$/;
+const LINE = /^([0-9a-f]{16})(?: (\d+))?(?: (\d{1,9}))?(?: (\d+))?\n$/;
 
 const READS_MAX = 16;
 
@@ -36,18 +36,25 @@ interface Dependencies {
 }
 
 export class WalPairing {
+  /** A random ID of this run, which its files name. */
+  readonly run: string;
   readonly #walDirectory: string;
   readonly #walFile: string;
   readonly #tsdbFile: string;
   readonly #deps: Dependencies;
   #lastChunkFile = 0;
   #id: string | undefined;
+  /** The runs that wrote the head chunk files found at the start, by path. */
+  readonly #runs = new Map<string, string>();
+  #afterLoss = 0;
+  #hasNewLoss = false;
 
   constructor(options: Pick<IngesterOptions, "wal" | "tsdbDirectory">, deps: Dependencies) {
     this.#walDirectory = options.wal.directory;
     this.#walFile = `${options.wal.directory}/${FILE}`;
     this.#tsdbFile = `${options.tsdbDirectory}/${FILE}`;
     this.#deps = deps;
+    this.run = randomId(deps.random);
   }
 
   /** No checkpoint refers to a head-chunk file with a higher number. */
@@ -58,6 +65,21 @@ export class WalPairing {
   /** Of the WAL, from `check` on. */
   get id(): string {
     return must(this.#id, "the WAL is checked before a head takes samples");
+  }
+
+  /** The first segment of the last checkpoint that followed a loss, or 0. The ids in older segments may have been used again. */
+  get afterLoss(): number {
+    return this.#afterLoss;
+  }
+
+  /** The next checkpoint follows a loss. */
+  noteLoss(): void {
+    this.#hasNewLoss = true;
+  }
+
+  /** Undefined for a file that does not say. */
+  runOf(files: HeadChunkFiles, file: number): string | undefined {
+    return file >= files.firstNewFile ? this.run : this.#runs.get(files.path(file));
   }
 
   /** Call before any head is opened. */
@@ -71,8 +93,9 @@ export class WalPairing {
    */
   async check(heads: readonly Head[]): Promise<() => Promise<void>> {
     const chunks = await this.#anyHeadChunks(heads);
-    const [, id, segment = "0"] = LINE.exec(await this.#read(this.#tsdbFile)) ?? [];
+    const [, id, segment = "0", , afterLoss] = LINE.exec(await this.#read(this.#tsdbFile)) ?? [];
     const fault = await this.#faultOf(id, Number(segment));
+    if (fault === undefined) this.#afterLoss = Number(afterLoss ?? 0);
     if (fault !== undefined && chunks !== undefined) {
       throw new CorruptionError(
         `${this.#walDirectory} ${fault}: check -ingester.wal.dir and its volume. If the log is gone for good, delete each tenant's chunks_head`,
@@ -85,7 +108,7 @@ export class WalPairing {
       await discardFile(this.#deps.files, this.#tsdbFile);
     // A full disk must not stop queries. The next checkpoint tries again.
     return () =>
-      this.record(fault === undefined ? Number(segment) : 0).catch((err: unknown) => {
+      this.#record(fault === undefined ? Number(segment) : 0).catch((err: unknown) => {
         this.#deps.logger.warn({ err }, "failed to record which WAL the head chunks belong to");
       });
   }
@@ -103,7 +126,7 @@ export class WalPairing {
       (await this.#walId()) ??
       segments[0]?.walId ??
       owners.find((one) => one)?.walId ??
-      this.#newId();
+      randomId(this.#deps.random);
     const foreign = segments.find(({ walId }) => walId !== id);
     if (foreign !== undefined) {
       throw new CorruptionError(
@@ -112,7 +135,8 @@ export class WalPairing {
       );
     }
     for (const [at, { tenant, file, path }] of all.entries()) {
-      const owner = owners[at] ?? { walId: id, tenant, file };
+      const owner = owners[at] ?? { walId: id, tenant, file, run: undefined };
+      if (owner.run !== undefined) this.#runs.set(path, owner.run);
       if (owner.walId === id && owner.tenant === tenant && owner.file === file) continue;
       const whose = owner.walId === id ? "this ingester" : `the WAL ${owner.walId}, not ${id}`;
       throw new CorruptionError(
@@ -130,8 +154,8 @@ export class WalPairing {
       .filter((name) => parseSegmentName(name)?.isCorrupt === false)
       .map((name) => `${this.#walDirectory}/${name}`)
       .sort();
-    const ids = await mapConcurrently(paths, READS_MAX, (path) => readSegmentOwner(files, path));
-    return paths.flatMap((path, at) => (ids[at] === undefined ? [] : [{ path, walId: ids[at] }]));
+    const owners = await mapConcurrently(paths, READS_MAX, (path) => readSegmentOwner(files, path));
+    return paths.flatMap((path, at) => (owners[at] ? [{ path, walId: owners[at].walId }] : []));
   }
 
   /**
@@ -154,14 +178,19 @@ export class WalPairing {
     return names.flatMap((name) => parseSegmentName(name)?.segment ?? []);
   }
 
-  /** From now on, the head chunks need a log that reaches this segment. */
-  async record(segment: number, newestChunkFile = 0): Promise<void> {
+  /** From now on, the head chunks need a log that reaches the checkpoint's first segment. */
+  async recordCheckpoint(segment: number, newestChunkFile: number): Promise<void> {
     // It never falls: a checkpoint may have no tenants, and an older one may still be in the log.
-    const lastChunkFile = Math.max(this.#lastChunkFile, newestChunkFile);
-    this.#lastChunkFile = lastChunkFile;
-    const id = this.#id ?? (await this.#walId()) ?? this.#newId();
-    await this.#write(this.#walFile, `${id}\n`);
-    const fields = lastChunkFile > 0 ? [id, segment, lastChunkFile] : [id, segment];
+    this.#lastChunkFile = Math.max(this.#lastChunkFile, newestChunkFile);
+    if (this.#hasNewLoss) this.#afterLoss = segment;
+    this.#hasNewLoss = false;
+    await this.#record(segment);
+  }
+
+  async #record(segment: number): Promise<void> {
+    await this.#write(this.#walFile, `${this.id}\n`);
+    const fields = [this.id, segment, this.#lastChunkFile, this.#afterLoss];
+    while (fields.length > 2 && fields.at(-1) === 0) fields.pop();
     await this.#write(this.#tsdbFile, `${fields.join(" ")}\n`);
   }
 
@@ -191,11 +220,6 @@ export class WalPairing {
 
   async #walId(): Promise<string | undefined> {
     return LINE.exec(await this.#read(this.#walFile))?.[1];
-  }
-
-  #newId(): string {
-    const half = (): string => this.#deps.random.uint32().toString(16).padStart(8, "0");
-    return half() + half();
   }
 
   async #read(path: string): Promise<string> {

@@ -78,10 +78,15 @@ test("a WAL without its ID takes that of its files", async () => {
 });
 
 test("golden bytes of the owner frame", () => {
-  const frame = encodeOwner({ walId: "5f0c2a9e41d7b863", tenant: "t", file: 7 });
+  const frame = encodeOwner({
+    walId: "5f0c2a9e41d7b863",
+    tenant: "t",
+    file: 7,
+    run: "0b1d44e7a2c9f037",
+  });
   assert.equal(
     Buffer.from(frame).toString("hex"),
-    "070000000000000000000000000000000000000000001200356630633261396534316437623836332074eb47720f",
+    "070000000000000000000000000000000000000000002300356630633261396534316437623836332074203062316434346537613263396630333715073685",
   );
 });
 

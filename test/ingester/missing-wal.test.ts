@@ -119,10 +119,12 @@ test("golden bytes of the WAL ID", async () => {
     tsdbDirectory: "/data/tsdb",
     wal: { ...DEFAULT_WAL_OPTIONS, directory: "/data/wal" },
   };
-  await new WalPairing(options, { files, random: new SeededRandom(1), logger: SILENT }).record(
-    42,
-    7,
-  );
+  const pairing = new WalPairing(options, { files, random: new SeededRandom(1), logger: SILENT });
+  // They name the ID that the example has replaced.
+  for (const name of await files.list("/data/wal"))
+    if (/^\d+$/.test(name)) await files.remove(`/data/wal/${name}`);
+  await pairing.check([]);
+  await pairing.recordCheckpoint(42, 7);
   assert.deepEqual(await stored(), golden);
 });
 

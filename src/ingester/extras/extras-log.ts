@@ -45,7 +45,7 @@ export class ExtrasLog {
 
   static async open(
     options: WalOptions,
-    { beforeLoss, ...deps }: WalDependencies & Pick<ReplayOptions, "beforeLoss">,
+    { beforeLoss, run, ...deps }: WalDependencies & Pick<ReplayOptions, "beforeLoss" | "run">,
     replay: (record: ExtrasRecord) => void,
   ): Promise<ExtrasLog> {
     const log = new ExtrasLog(await Wal.open(options, deps));
@@ -60,7 +60,7 @@ export class ExtrasLog {
         throw new CorruptionError(errorMessage(error), { file, offsetBytes });
       }
     };
-    await log.#wal.replay(visit, { beforeLoss });
+    await log.#wal.replay(visit, { beforeLoss, run });
     return log;
   }
 

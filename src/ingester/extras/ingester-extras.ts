@@ -54,6 +54,8 @@ export interface IngesterExtrasDependencies {
   readonly logger: Logger;
   readonly registry: Registry;
   readonly limits: LimitsSource;
+  /** A random ID of this run, which its WAL segments name. */
+  readonly run?: string;
   /** This ingester's part of a cluster-wide limit. */
   readonly shareOf: (tenant: string, globalMax: number) => number;
   /** Awaited before corrupt records are quarantined, or if the WAL is shorter than it was. */
@@ -115,6 +117,7 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
       logger,
       metrics: this.#metrics.wal,
       beforeLoss: onDataLoss,
+      run: this.#deps.run,
     };
     this.#log = await ExtrasLog.open(this.#options.wal, walDependencies, (record) =>
       this.#replay(record),

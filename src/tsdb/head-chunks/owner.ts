@@ -16,6 +16,8 @@ export interface FileOwner {
   readonly walId: string;
   readonly tenant: string;
   readonly file: number;
+  /** The run that wrote it (wal/segment-owner.ts). */
+  readonly run: string | undefined;
 }
 
 /** No chunk has it. */
@@ -23,8 +25,8 @@ const OWNER_ENCODING = 0;
 /** More than the frame of the longest tenant name. */
 const READ_BYTES = 512;
 
-export function encodeOwner({ walId, tenant, file }: FileOwner): Uint8Array {
-  const data = new TextEncoder().encode(`${walId} ${tenant}`);
+export function encodeOwner({ walId, tenant, file, run }: FileOwner): Uint8Array {
+  const data = new TextEncoder().encode([walId, tenant, run ?? []].flat().join(" "));
   const times = { minTimeMs: 0, maxTimeMs: 0 };
   return encodeFrame({ seriesRef: file, ...times, encoding: OWNER_ENCODING, flags: 0, data });
 }
@@ -37,6 +39,6 @@ export async function readOwner(files: FileSystem, path: string): Promise<FileOw
   const frame =
     length > bytes.length ? undefined : decodeFrame(bytes, 0, length, FILE_HEADER_BYTES);
   if (frame?.encoding !== OWNER_ENCODING) return undefined;
-  const [walId = "", tenant = ""] = new TextDecoder().decode(frame.data).split(" ");
-  return { walId, tenant, file: frame.seriesRef };
+  const [walId = "", tenant = "", run] = new TextDecoder().decode(frame.data).split(" ");
+  return { walId, tenant, file: frame.seriesRef, run };
 }

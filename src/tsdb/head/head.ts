@@ -387,9 +387,10 @@ export class Head {
     return closed;
   }
 
-  /** After a replay: forgets the closed chunks that are not in their files, and returns how many. */
-  dropMissingChunks(): number {
+  /** After a replay: forgets the closed chunks that are not in their files, or whose file was replaced, and returns how many. */
+  dropMissingChunks(replacedFiles: readonly number[]): number {
     const { firstFile, sizes } = this.#files.sizes();
+    for (const file of replacedFiles) sizes[file - firstFile] = 0;
     return this.#kernel.dropMissingChunks(firstFile, sizes);
   }
 

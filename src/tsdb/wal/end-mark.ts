@@ -9,8 +9,15 @@ import { Serial } from "../../base/serial.ts";
 import { crc32c } from "../../kernel/host/crc32c.ts";
 import type { EndMarkOptions } from "./options.ts";
 import type { LogEnd } from "./replay.ts";
+import {
+  formatLink,
+  mayFollow,
+  parseLink,
+  type RunLink,
+  type WrittenSegment,
+} from "./segment-owner.ts";
 
-const LINE = /^((\d{10}) (\d{10}) (\d{10}) (\d{10}) (\w{8}) )(\w{8})\n$/;
+const LINE = /^((\d{10}) (\d{10}) (\d{10}) (\d{10}) (\w{8}) (?:(.+) )?)(\w{8})\n$/;
 const UNKNOWN_BOOT = "00000000";
 const START: LogEnd = { segment: 0, endBytes: 0 };
 const ENCODER = new TextEncoder();
@@ -26,6 +33,7 @@ interface Dependencies {
 export class EndMark {
   readonly #path: string;
   readonly #boot: string;
+  readonly #link: string;
   readonly #deps: Dependencies;
   /** A sync may end during a write. */
   readonly #writes = new Serial();
@@ -34,27 +42,33 @@ export class EndMark {
   #written = START;
   #synced = START;
 
-  constructor({ file, bootId }: EndMarkOptions, deps: Dependencies) {
+  constructor({ file, bootId }: EndMarkOptions, link: RunLink | undefined, deps: Dependencies) {
     this.#path = file;
     this.#boot = bootId === undefined ? UNKNOWN_BOOT : checksumOf(bootId);
+    this.#link = link === undefined ? "" : `${formatLink(link)} `;
     this.#deps = deps;
   }
 
-  /** What a log that ends at `end` lacks. */
-  async shortfallOf(end: LogEnd): Promise<Shortfall> {
+  /** What a log of `segments` that ends at `logEnd` lacks. */
+  async shortfallOf(logEnd: LogEnd, segments: readonly WrittenSegment[]): Promise<Shortfall> {
     const { files, logger } = this.#deps;
     const text = new TextDecoder().decode(await unlessMissing(files.readFile(this.#path)));
-    const [, fields = "", segment, bytes, syncedSegment, syncedBytes, boot, checksum] =
+    const [, fields = "", segment, bytes, syncedSegment, syncedBytes, boot, linkText, checksum] =
       LINE.exec(text) ?? [];
     if (checksum !== checksumOf(fields)) return "none";
     const written = { segment: Number(segment), endBytes: Number(bytes) };
     const synced = { segment: Number(syncedSegment), endBytes: Number(syncedBytes) };
+    const link = parseLink(linkText);
+    const last = segments.findLast((one) => one.segment <= written.segment);
+    // That of a copy may be as long, but lacks what was written here.
+    const isOther = link !== undefined && last !== undefined && !mayFollow(link, last);
+    const end = isOther ? { segment: last.segment, endBytes: 0 } : logEnd;
     if (!isBefore(end, written)) return "none";
     const isLost = isBefore(end, synced) || (boot === this.#boot && boot !== UNKNOWN_BOOT);
     logger.warn(
       { file: this.#path, written, synced, found: end },
       isLost
-        ? "the write-ahead log is shorter than it was: its last records count as lost"
+        ? `the write-ahead log ${isOther ? "ends in a segment that was not written here" : "is shorter than it was"}: its last records count as lost`
         : "the write-ahead log lacks its last unsynced records, as after a power cut",
     );
     return isLost ? "lost" : "unsynced";
@@ -78,7 +92,7 @@ export class EndMark {
   }
 
   async #write(): Promise<void> {
-    const fields = `${textOf(this.#written)} ${textOf(this.#synced)} ${this.#boot} `;
+    const fields = `${textOf(this.#written)} ${textOf(this.#synced)} ${this.#boot} ${this.#link}`;
     try {
       this.#file ??= await this.#deps.files.open(this.#path, "write");
       await this.#file.write(ENCODER.encode(`${fields}${checksumOf(fields)}\n`), 0);

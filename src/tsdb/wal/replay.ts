@@ -17,6 +17,7 @@ import {
 import type { WalMetrics } from "./metrics.ts";
 import type { WalOptions } from "./options.ts";
 import { Quarantine } from "./quarantine.ts";
+import { mayFollow, readSegmentOwner, type WrittenSegment } from "./segment-owner.ts";
 import { hasFrameAfter, readFrames } from "./segment-reader.ts";
 import { readStartMark, writeStartMark } from "./start-mark.ts";
 
@@ -52,13 +53,16 @@ export interface ReplayOptions {
   readonly mayHaveRolledBack?: boolean;
   /** For a log without a start mark: is given the function that writes one, to call once it has accepted the log. */
   readonly onUnmarked?: (markStart: () => Promise<void>) => void;
-  /** What new segments name as their WAL (segment-owner.ts). */
+  /** What new segments name as their run and their WAL (segment-owner.ts). Without a run they name neither. */
+  readonly run?: string | undefined;
   readonly walId?: string;
 }
 
 interface Replayed {
   readonly report: ReplayReport;
   readonly end: LogEnd;
+  /** The segments that name their run, oldest first. */
+  readonly written: readonly WrittenSegment[];
   /** Undefined if the log has a start mark. */
   readonly markStart: (() => Promise<void>) | undefined;
 }
@@ -143,6 +147,7 @@ export class Replay {
     await mustNotBeForeignLog(this.#deps.files, this.#options.directory);
     await this.#listSegments();
     await this.#readHeaders();
+    const written = await this.#checkRuns();
     const mark = await readStartMark(this.#deps.files, this.#options.directory);
     await this.#checkNumbers(mark);
     const end = await this.#readSegments();
@@ -157,7 +162,7 @@ export class Replay {
       quarantinedBytes: this.#quarantine.bytes,
       corruptions: this.#quarantine.count,
     };
-    return { report, end, markStart: isMarked ? undefined : () => this.#markStart(mark) };
+    return { report, end, written, markStart: isMarked ? undefined : () => this.#markStart(mark) };
   }
 
   async #listSegments(): Promise<void> {
@@ -206,6 +211,24 @@ export class Replay {
       }
     }
     this.#segments = good;
+  }
+
+  /** A mix of two histories would give rows the labels of other series. No quarantine: either segment may be the right one. */
+  async #checkRuns(): Promise<WrittenSegment[]> {
+    const written: WrittenSegment[] = [];
+    for (const { number: segment } of this.#segments) {
+      const link = (await readSegmentOwner(this.#deps.files, this.#path(segment)))?.link;
+      if (link === undefined) continue;
+      const earlier = written.at(-1);
+      if (earlier !== undefined && !mayFollow(link, earlier)) {
+        throw new CorruptionError(
+          `this segment does not continue ${segmentName(earlier.segment)}: one of them is from another log or a copy of this one. Put the original back, or move the other out of the directory`,
+          { file: this.#path(segment), offsetBytes: 0 },
+        );
+      }
+      written.push({ segment, run: link.run });
+    }
+    return written;
   }
 
   /** A last segment without a whole header: the process died while making it, so no record can have been in it. */

@@ -16,7 +16,6 @@ import type { WalOptions } from "./options.ts";
 import { PendingBytes } from "./pending-bytes.ts";
 import type { LogEnd, WalPosition } from "./replay.ts";
 import { SegmentFile, SyncError } from "./segment-file.ts";
-import { ownerName } from "./segment-owner.ts";
 import { TenantNumbers } from "./tenant-numbers.ts";
 
 const BLOCK_BYTES = 1024 * 1024;
@@ -30,7 +29,8 @@ export interface WalWriterDependencies {
   readonly logger: Logger;
   readonly metrics: WalMetrics;
   readonly endMark?: EndMark | undefined;
-  readonly walId?: string | undefined;
+  /** The name that each segment defines first (segment-owner.ts). */
+  readonly owner?: string | undefined;
 }
 
 /** A segment that begins at a position of the pending bytes and is not made yet. */
@@ -122,7 +122,7 @@ export class WalWriter {
     this.#logger = deps.logger;
     this.#metrics = deps.metrics;
     this.#endMark = deps.endMark;
-    if (deps.walId !== undefined) this.#owner = this.#tenants.numberOf(ownerName(deps.walId));
+    if (deps.owner !== undefined) this.#owner = this.#tenants.numberOf(deps.owner);
     this.#file = new SegmentFile(options.directory, deps, end);
     this.#segment = end.segment + 1;
     if (options.sync === "interval") {

@@ -12,6 +12,7 @@ import {
   type ReplayReport,
   type WalPosition,
 } from "./replay.ts";
+import { NO_SEGMENT, ownerName } from "./segment-owner.ts";
 import { writeStartMark } from "./start-mark.ts";
 import { WalWriter } from "./wal-writer.ts";
 
@@ -53,20 +54,19 @@ export class Wal {
   async replay(visitor: RecordVisitor, options: ReplayOptions = {}): Promise<ReplayReport> {
     assert(this.#writer === undefined, "the log is replayed once");
     const replay = new Replay(this.#options, this.#deps, visitor, options);
-    const { report, end, markStart } = await replay.run();
-    const endMark = this.#options.endMark && new EndMark(this.#options.endMark, this.#deps);
+    const { report, end, written, markStart } = await replay.run();
+    const { run, walId } = options;
+    const link = run === undefined ? undefined : { run, previous: written.at(-1) ?? NO_SEGMENT };
+    const endMark = this.#options.endMark && new EndMark(this.#options.endMark, link, this.#deps);
     const isMarkStale = options.mayHaveRolledBack === true && report.segments > 0;
-    const shortfall = isMarkStale ? "none" : ((await endMark?.shortfallOf(end)) ?? "none");
+    const shortfall = isMarkStale ? "none" : ((await endMark?.shortfallOf(end, written)) ?? "none");
     this.#isCutShort = shortfall !== "none" || report.tornBytes > 0 || report.segments === 0;
     if (shortfall === "lost") await options.beforeLoss?.();
     if (markStart && options.onUnmarked) options.onUnmarked(markStart);
     else await markStart?.();
     await endMark?.noteSynced(end);
-    this.#writer = new WalWriter(
-      this.#options,
-      { ...this.#deps, endMark, walId: options.walId },
-      end,
-    );
+    const owner = link && ownerName(walId, link);
+    this.#writer = new WalWriter(this.#options, { ...this.#deps, endMark, owner }, end);
     return report;
   }
 

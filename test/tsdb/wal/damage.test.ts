@@ -154,6 +154,23 @@ test("golden bytes of the end mark", async () => {
   assert.equal(await verdict(machine, "2"), "whole");
 });
 
+test("golden bytes of a run in a segment's owner and in the end mark", async () => {
+  const machine = new WalMachine();
+  for (const run of ["0b1d44e7a2c9f037", "c47a90d15e3b6f28"]) {
+    const wal = await machine.open(marked("1"));
+    await wal.replay(() => {}, { run, walId: "5f0c2a9e41d7b863" });
+    await wal.append("t", 1, toBytes("a record"));
+    await wal.close();
+  }
+  const link = "c47a90d15e3b6f28 00000001 0b1d44e7a2c9f037";
+  const segment = await machine.files.readFile(segmentPath(2));
+  assert.equal(fromBytes(segment.subarray(44, 111)), `~wal-id 5f0c2a9e41d7b863 ${link}`);
+  assert.equal(
+    fromBytes(await machine.files.readFile(END_FILE)),
+    `0000000002 0000000156 0000000002 0000000156 90f599e3 ${link} 8721d1e8\n`,
+  );
+});
+
 test("a torn last record is cut off, wherever it was torn", async () => {
   const whole = await (await written()).files.readFile(segmentPath(1));
   const [last, end] = (await offsets(await written())).slice(-2) as [number, number];
