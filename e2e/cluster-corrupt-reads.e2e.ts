@@ -55,7 +55,7 @@ test("corrupt chunks that a read finds", async (t) => {
       ((await stat(file).catch(() => undefined))?.size ?? 0) > 200 ? true : undefined,
     );
     // In the first timestamp, so the chunk's samples would count beside those of other replicas.
-    await flipBit(file, 16 + 45 + TENANT.length + 24 + 2);
+    await flipBit(file, 16 + 62 + TENANT.length + 24 + 2);
     await assertRight([a, b, c]);
     await pollUntil("the chunk's samples to be copied", TIMEOUT_MS, async () =>
       (await a.metric("muninn_ingester_repair_samples_total")) === 120 ? true : undefined,

@@ -10,7 +10,7 @@ import { IngesterFixture } from "./ingester-fixture.ts";
 const NOW_MS = 1_700_000_000_000;
 const HEAD_FILE = "/data/tsdb/t/chunks_head/000001";
 /** After the header and the owner frame. */
-const FIRST_FRAME = 16 + 46;
+const FIRST_FRAME = 16 + 63;
 
 /** The series `m` and `n` have four closed chunks each, on disk. */
 async function started(more: object = {}) {
@@ -36,7 +36,7 @@ for (const [part, offset] of Object.entries({
   test(`a head chunk with a corrupt ${part} fails one read, is a loss, and is then left out`, async () => {
     const { fixture, losses, before } = await started();
     fixture.files.corrupt(HEAD_FILE, offset, 1);
-    await assert.rejects(fixture.read("t"), /000001 at byte 86: the checksum of a head chunk/);
+    await assert.rejects(fixture.read("t"), /000001 at byte 103: the checksum of a head chunk/);
     for (let read = 0; read < 2; read++) {
       assert.deepEqual(await fixture.read("t"), {
         ...before,

@@ -52,9 +52,9 @@ for (const onCorruption of ["fail", "quarantine"] as const) {
     // A failed attempt puts all chunks on the disk.
     context.mock.method(BlockWriter, "create", () => Promise.reject(new Error("no")), { times: 1 });
     await assert.rejects(fixture.flush());
-    fixture.files.corrupt("/data/tsdb/a/chunks_head/000001", 16 + 46 + 24 + 6, 1);
+    fixture.files.corrupt("/data/tsdb/a/chunks_head/000001", 16 + 63 + 24 + 6, 1);
     if (onCorruption === "fail") {
-      await assert.rejects(fixture.flush(), /000001 at byte 86: the checksum/);
+      await assert.rejects(fixture.flush(), /000001 at byte 103: the checksum/);
       assert.equal(fixture.ingester.status.tenants[0]?.seriesCount, 2);
       return;
     }
