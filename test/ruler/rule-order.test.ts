@@ -5,6 +5,7 @@ import { setTimeout } from "node:timers/promises";
 import { must } from "../../src/base/assert.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { labelsOfRecord } from "../../src/ruler/eval/label-sets.ts";
+import { hiddenFromEarlier } from "../../src/ruler/eval/rule-order.ts";
 import { SeriesAppender } from "../../src/write/series.ts";
 import { START_MS, World } from "./fixture.ts";
 import { start } from "./whole-app.ts";
@@ -292,3 +293,51 @@ test("a rule sees an earlier rule's sample and stale marker, even if a later rul
   assert.equal(await values("seen"), "10 11 10 11 10 11");
   await stop();
 });
+
+test("a selector that ends before the sample time hides later rules only from deduplication's margin", async () => {
+  const world = new World();
+  const { ruler } = await world.start("a");
+  await world.put(
+    [
+      { record: "r", expr: "sum(p offset 1s)" },
+      { record: "p", expr: "1" },
+    ],
+    HASHED,
+  );
+  await world.until(5);
+  const { plan } = must(ruler.groups[0], "it runs");
+  const timeMs = START_MS + plan.phaseMs;
+  const hidden = hiddenFromEarlier({}, plan, must(plan.rules[0], "the reader"), timeMs);
+  const matchers = [{ type: "=", name: "__name__", value: "p" }] as const;
+  assert.equal(hidden.of(matchers, timeMs - 1000, []), undefined);
+  const isHidden = hidden.of(matchers, timeMs - 1000, ["replica"]);
+  assert.equal(isHidden?.(labelsOfRecord({ __name__: "p" })), true);
+});
+
+for (const [times, hasNamesake, isDoubtful] of [
+  [HASHED, false, false],
+  [HASHED, true, true],
+  [{}, false, true],
+] as const)
+  test(`a second owner ${isDoubtful ? "warns" : "is sure"} of a new series at ${times === HASHED ? "hashed" : "aligned"} times, ${hasNamesake ? "with" : "without"} a namesake`, async () => {
+    const { world, until, stop } = await onRealStorage();
+    for (const id of ["a", "b"]) {
+      world.views.set(id, [id]);
+      await world.start(id, { skewMs: id === "a" ? 0 : -2000 });
+    }
+    const begins = { record: "p", expr: `vector(time()) > ${START_MS / 1000 + 40}` };
+    const failing = { record: "p", expr: 'label_replace(vector(1), "a", "b", "c", "(")' };
+    const reader = { record: "seen", expr: "sum(p)" };
+    await world.put([...(hasNamesake ? [failing] : []), reader, begins], times);
+    const warnings = (id: string): string[] =>
+      world.processes
+        .get(id)
+        ?.ruler.groups[0]?.evaluator.rules.flatMap(({ last }) => last?.warnings ?? []) ?? [];
+    await until(85);
+    assert.deepEqual(warnings("a"), []);
+    assert.equal(
+      warnings("b").some((text) => /from the rule "p".*another writer/.test(text)),
+      isDoubtful,
+    );
+    await stop();
+  });

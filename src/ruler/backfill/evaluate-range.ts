@@ -75,13 +75,14 @@ export async function evaluateRange(
     plan.rules.filter((one) => one !== rule && one.kind === rule.kind && one.name === rule.name);
   // The group's other rules may have written these times long ago.
   const hiddenFrom = (rule: Rule, timeMs: number): HiddenSamples => {
-    const hidden = hiddenFromEarlier({ namesakesOf }, plan, rule, timeMs);
+    const onGuess = (): void => warn(`rule ${quoted(rule.name)} ${READS_LATER}`);
+    const hidden = hiddenFromEarlier({ namesakesOf }, plan, rule, timeMs, onGuess);
     const of: HiddenSamples["of"] = (matchers, maxTimeMs, replicaLabels) => {
       const isHidden = hidden.of(matchers, maxTimeMs, replicaLabels);
       if (isHidden === undefined) return undefined;
       return (labels) => {
         if (!isHidden(labels)) return false;
-        warn(`rule ${quoted(rule.name)} ${READS_LATER}`);
+        onGuess();
         return true;
       };
     };

@@ -207,7 +207,8 @@ export class GroupEvaluator {
     const [plan, states] = [this.#plan, this.#rules];
     const position = states.findIndex((one) => one.backlog === backlog);
     const [sampleMs, { earlierUntilMs }] = [timeMs - plan.offsetMs, this.writer];
-    return hiddenSamples(this.#deps, { plan, states, position, sampleMs, earlierUntilMs });
+    const onGuess = (name: string): void => states[position]?.noteGuess(name);
+    return hiddenSamples(this.#deps, { plan, states, position, sampleMs, earlierUntilMs, onGuess });
   }
 
   async #query(

@@ -24,6 +24,8 @@ export interface Reading {
   readonly states: readonly RuleState[];
   /** As in `GroupWriter`. */
   readonly earlierUntilMs: number;
+  /** A sample may be that of a rule with this name or another writer's, so the result may be wrong. */
+  readonly onGuess?: ((name: string) => void) | undefined;
 }
 
 /** The reader or a later rule. `rule` may be what it was before an edit. */
@@ -42,13 +44,15 @@ export function hiddenFromEarlier(
   plan: GroupPlan,
   rule: Rule,
   timeMs: number,
+  onGuess?: Reading["onGuess"],
 ): HiddenSamples {
   const [position, sampleMs] = [plan.rules.indexOf(rule), timeMs - plan.offsetMs];
-  return hiddenSamples(deps, { plan, position, sampleMs, states: [], earlierUntilMs: Infinity });
+  const unknown = { states: [], earlierUntilMs: Infinity };
+  return hiddenSamples(deps, { plan, position, sampleMs, onGuess, ...unknown });
 }
 
 export function hiddenSamples({ namesakesOf }: Dependencies, reading: Reading): HiddenSamples {
-  const { plan, position, sampleMs, states, earlierUntilMs } = reading;
+  const { plan, position, sampleMs, states, earlierUntilMs, onGuess } = reading;
   const isFederated = plan.stored.group.sourceTenants.length > 0;
   // An earlier owner may also be running still, before the rules here have learnt their series.
   const mayHaveRun = ({ state }: Writer): boolean =>
@@ -83,23 +87,22 @@ export function hiddenSamples({ namesakesOf }: Dependencies, reading: Reading): 
       const named = [METRIC_NAME, "alertname"]
         .flatMap((label) => byName.get(labelValue(labels, label)) ?? [])
         .filter(({ rule }) => hasNameOf(rule, labels));
-      if (named.length === 0) return false;
+      if (named[0] === undefined) return false;
       const key = labelsKey(labels);
       if (earlier.some((state) => hasSeries(state, key))) return false;
       if (named.some(({ state }) => state !== undefined && hasSeries(state, key))) return true;
-      if (others.some((rule) => hasNameOf(rule, labels) && mayWrite(rule, labels))) return false;
+      const isShared = others.some((rule) => hasNameOf(rule, labels) && mayWrite(rule, labels));
       const fits = ({ rule }: Writer): boolean => mayWrite(rule, labels);
       // Deduplication reads a sender's replicas beyond the sample time.
       const isAtOwnTime = isOwnTime && !labels.some(({ name }) => replicaLabels.includes(name));
+      // A second owner may just have begun it. If the rule has not done the same here since, it is a sender's.
+      const isNew = named.some(fits) && states[position]?.isNewInput(key, sampleMs, plan) === true;
+      if (!isNew && !named.some(mayHaveRun)) return false;
+      if (isShared || !isAtOwnTime) onGuess?.(named[0].rule.name);
+      if (isShared) return false;
       // A later rule may have had other labels then.
       const mayHave = (one: Writer): boolean => fits(one) || (isAtOwnTime && !one.isReader);
-      if (named.some((one) => mayHaveRun(one) && mayHave(one))) return true;
-      // A second owner may just have begun it. If the rule has not done the same here since, it is a sender's.
-      return (
-        isAtOwnTime &&
-        named.some(fits) &&
-        states[position]?.isNewInput(key, sampleMs, plan) === true
-      );
+      return (isNew && isAtOwnTime) || named.some((one) => mayHaveRun(one) && mayHave(one));
     };
   };
   return { fromMs: sampleMs, of };

@@ -3,6 +3,7 @@ import { minOf } from "../../base/arrays.ts";
 import { OpError } from "../../base/errors.ts";
 import { type Labels, METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
+import { quoteGo } from "../../promql/syntax/go-text.ts";
 import { hashText } from "../../ring/hash-text.ts";
 import { evaluationTimeMs, type FormerSchedule, type GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
@@ -132,8 +133,8 @@ export class RuleState {
   heldAfterMs: number | undefined;
   /** False after a failure that is the rule's own: its alerts then expire, as in Prometheus. */
   isNotifying = true;
-  /** The last failure to read what it has recorded. `timeMs`: the evaluation that this affected. */
-  #unread: { readonly cause: string; timeMs?: number } | undefined;
+  /** The last warning of each kind that outlasts its evaluation. `timeMs`: the evaluation that it is about. */
+  #doubts: Map<"unread" | "guess", { readonly text: string; timeMs?: number }> | undefined;
 
   /** For `isNewInput`: the series that it was asked about at one sample time, and at the one before. */
   #inputs: { timeMs: number; now: Set<string>; before: Set<string> | undefined } | undefined;
@@ -199,18 +200,25 @@ export class RuleState {
   }
 
   noteUnread(cause: string): undefined {
-    this.#unread = { cause };
+    const effect = "so old series may overlap new ones or end late, and samples may differ";
+    const text = `the recorded series could not be read back, ${effect}: ${cause}`;
+    (this.#doubts ??= new Map()).set("unread", { text });
   }
 
-  /** The warning of a failed read-back lasts while the lookback finds what it may have left. */
+  /** `name`: of this rule or a later one, whose series it reads. */
+  noteGuess(name: string): void {
+    const text = `a sample may be from the rule ${quoteGo(name)}, which does not come before this one, or from another writer with that name, so a result may be an evaluation early or late`;
+    (this.#doubts ??= new Map()).set("guess", { text });
+  }
+
+  /** A doubt is shown while the lookback finds what it may have left. */
   report(outcome: Outcome): void {
     this.last = outcome;
-    if (this.#unread === undefined) return;
-    this.#unread.timeMs ??= Math.max(outcome.timeMs, this.repeatsUntilMs);
-    if (outcome.timeMs > this.#unread.timeMs + LOOKBACK_MS) return;
-    const effect = "so old series may overlap new ones or end late, and samples may differ";
-    const text = `the recorded series could not be read back, ${effect}: ${this.#unread.cause}`;
-    this.last = { ...outcome, warnings: [...outcome.warnings, text] };
+    for (const doubt of this.#doubts?.values() ?? []) {
+      doubt.timeMs ??= Math.max(outcome.timeMs, this.repeatsUntilMs);
+      if (outcome.timeMs > doubt.timeMs + LOOKBACK_MS) continue;
+      this.last = { ...outcome, warnings: [...this.last.warnings, doubt.text] };
+    }
   }
 
   /** Before an alerting rule writes `output` at a repeated time. */
