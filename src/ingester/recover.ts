@@ -1,68 +1,30 @@
 import { CorruptionError } from "../base/errors.ts";
-import type { Logger } from "../base/logger.ts";
 import type { WalMetrics } from "../tsdb/wal/metrics.ts";
 import type { WalOptions } from "../tsdb/wal/options.ts";
-import type { ReplayProgress, ReplayReport, Wal } from "../tsdb/wal/wal.ts";
+import type { ReplayReport } from "../tsdb/wal/wal.ts";
 import { Checkpoint } from "./checkpoint.ts";
-import { HeadReplay, type HeadReplayReport, hasSegment, type SegmentRange } from "./head-replay.ts";
+import type { HeadReplayReport } from "./head-replay.ts";
 import { RECORD } from "./record-types.ts";
+import { type LogReading, replayHeads } from "./replay-heads.ts";
 import type { Tenant, Tenants } from "./tenants.ts";
 
-export interface Recovery {
-  readonly wal: Wal;
-  readonly directory: string;
+export interface Recovery extends LogReading {
   readonly onCorruption: WalOptions["onCorruption"];
-  readonly logger: Logger;
   readonly walMetrics: WalMetrics;
-  readonly onProgress: (progress: ReplayProgress) => void;
-  readonly onDataLoss?: (isUploaded?: boolean) => Promise<void>;
   /** Whether the bucket had every sample at the last stop. */
   readonly wasFlushed?: () => boolean;
 }
 
 /** Rebuilds the heads from the log, settles interrupted cuts, and closes tenants that hold nothing. */
 export async function recoverTenants(tenants: Tenants, recovery: Recovery): Promise<ReplayReport> {
-  const { wal, directory, logger, walMetrics, onProgress, onDataLoss } = recovery;
+  const { wal, directory, logger, walMetrics, onDataLoss } = recovery;
   const isUnpaired = await tenants.walPairing.isUnpaired(tenants.size);
   const heads = [...tenants.all()].map(({ name, head }) => ({ tenant: name, files: head.files }));
   const pair = await tenants.walPairing.check(heads);
-  const replay = new HeadReplay(tenants, directory);
-  let loggedPercent = 0;
-  let markStart: (() => Promise<void>) | undefined;
-  const report = await wal.replay(replay.visit, {
-    beforeLoss: onDataLoss,
-    onUnmarked: (write) => {
-      markStart = write;
-    },
-    walId: tenants.walPairing.id,
-    run: tenants.walPairing.run,
-    mayHaveRolledBack: await tenants.mayHaveRolledBack(),
-    onProgress: (progress) => {
-      onProgress(progress);
-      const percent = Math.floor((100 * progress.bytesDone) / Math.max(1, progress.bytesTotal));
-      if (percent < loggedPercent + 10) return;
-      loggedPercent = percent;
-      logger.info({ ...progress, percent }, "replaying the write-ahead log");
-    },
-  });
-  const gaps = await wal.quarantinedSegments();
-  const hasGap = gaps.length > 0;
-  let replayed = await replay.finish({ hasGap });
-  const [oldest = 1] = (await wal.segments()).map(({ segment }) => segment);
-  const first = Math.max(oldest, firstUsableSegment(replayed, gaps, tenants.walPairing.afterLoss));
-  const from = first > oldest ? { segment: first, offsetBytes: 0 } : undefined;
-  const unfinished = unfinishedCheckpoints(replayed, gaps, first);
-  // Chunks are synced only at a checkpoint's end, so its states may refer to chunks that never reached the disk.
-  if (unfinished.length > 0 || from !== undefined) {
-    if (from !== undefined)
-      logger.info({ segment: from.segment }, "replaying the log again from its last checkpoint");
-    for (const { from: segment } of unfinished.slice(0, 1))
-      logger.info({ segment }, "a checkpoint was interrupted; replaying the log without it");
-    for (const { head } of tenants.all()) head.clear();
-    const again = new HeadReplay(tenants, directory, unfinished);
-    await wal.replayAgain(again.visit, { onProgress, ...(from && { from }) });
-    replayed = await again.finish({ hasGap });
-  }
+  const { report, replayed, hasGap, wasInterrupted, markStart } = await replayHeads(
+    tenants,
+    recovery,
+  );
   const { samples, lostSamples, blocks } = replayed;
   // Only a checkpoint removes segments. This holds for every release, so it needs no start mark.
   const lacksStart = !hasGap && !replayed.hasCheckpoint && (await tenants.walPairing.isTruncated());
@@ -110,7 +72,7 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   const checkpoint = () => new Checkpoint({ growthBytes: 0 }, wal, tenants).write(async () => {});
   // Otherwise the log keeps referring to file numbers that are now used again, or fails the next start.
   if (hasLostChunks || lacksStart) await checkpoint();
-  else if (unfinished.length > 0 || hasGap) {
+  else if (wasInterrupted || hasGap) {
     // Earlier releases apply the skipped states, whose chunk files are about to be deleted. A full disk must not stop queries.
     await checkpoint().catch((err: unknown) => {
       logger.warn(
@@ -123,20 +85,6 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   }
   for (const { head } of tenants.all()) await head.finishReplay();
   return report;
-}
-
-/**
- * Older segments may have been put back after a loss, and their ids may since have been given to other series. They stand in
- * only for a corrupt checkpoint, and only if no loss lies between.
- */
-function firstUsableSegment(
-  { lastCheckpoint }: HeadReplayReport,
-  gaps: readonly number[],
-  afterLoss: number,
-): number {
-  const isIntact = !gaps.some((gap) => hasSegment(lastCheckpoint, gap));
-  const mayBeCorrupt = gaps.some((gap) => gap >= afterLoss);
-  return Math.max(isIntact ? lastCheckpoint.from : 0, mayBeCorrupt ? afterLoss : 0);
 }
 
 /** That is corruption, so it throws unless it may quarantine. */
@@ -152,16 +100,6 @@ async function giveUpOldestSegments(recovery: Recovery): Promise<void> {
   }
   logger.error({ wal: directory }, `${problem}; only other replicas have their samples`);
   await onDataLoss?.();
-}
-
-/** A checkpoint whose end record may have been quarantined counts as finished if the log has nothing else to start from. */
-function unfinishedCheckpoints(
-  { unended, hasCheckpoint, lastCheckpoint }: HeadReplayReport,
-  gaps: readonly number[],
-  firstSegment: number,
-): readonly SegmentRange[] {
-  if (firstSegment === 1 || (hasCheckpoint && lastCheckpoint.from >= firstSegment)) return unended;
-  return unended.filter((range) => !gaps.some((segment) => hasSegment(range, segment)));
 }
 
 /** Whether a checkpoint refers to head chunks that are gone. That is corruption, so it throws unless it may quarantine. */
