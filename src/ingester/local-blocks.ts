@@ -149,6 +149,11 @@ export class LocalBlocks {
     return this.#held.some((held) => held.ulid === ulid);
   }
 
+  /** Also under its temporary name, until `settle`. */
+  hasFolder(ulid: string): boolean {
+    return this.has(ulid) || this.#unfinished.some((one) => one.ulid === ulid);
+  }
+
   /** Nobody misses the folder. */
   get isEmpty(): boolean {
     return this.#held.length === 0 && !this.#hasDamaged;

@@ -125,3 +125,58 @@ test("golden bytes of the record of head chunk files", () => {
     "t 7:0b1d44e7a2c9f037 9:0b1d44e7a2c9f039",
   );
 });
+
+/** Replaces a directory with that of `from`. */
+async function restore(files: MemoryFileSystem, from: MemoryFileSystem, path: string) {
+  const result = new MemoryFileSystem();
+  const copy = async (source: MemoryFileSystem, at: string): Promise<void> => {
+    if (!(await source.stat(at)).isDirectory)
+      return await result.writeFileAtomic(at, await source.readFile(at));
+    await result.makeDirectory(at);
+    for (const name of await source.list(at)) {
+      const inner = `${at}/${name}`;
+      await copy(inner === path ? from : source, inner);
+    }
+  };
+  await copy(files, "/data");
+  return new Directory(result);
+}
+
+test("a copy's WAL that has come further is one loss", async () => {
+  const [own, copy] = await copies("m");
+  await own.run("a", 2);
+  await copy.run();
+  await copy.run("b", 3);
+  await copy.run("c", 3, { ingester: { checkpointBytes: 1 } });
+  const mixed = await restore(own.files, copy.files, "/data/wal");
+  await mixed.run(undefined, 0, { wal: { onCorruption: "quarantine" } });
+  assert.ok(mixed.losses > 0);
+  mixed.losses = 0;
+  await mixed.run();
+  assert.equal(mixed.losses, 0);
+});
+
+for (const when of ["stopped", "flushed", "empty", "running"] as const)
+  for (const checkpointBytes of [1, 1 << 30])
+    test(`a snapshot of the blocks directory alone, taken ${when}, is one loss ${checkpointBytes === 1 ? "after" : "without"} a checkpoint`, async () => {
+      const [files, clock] = [new MemoryFileSystem(), new TestClock(NOW_MS)];
+      const options = { files, clock, wal: { endMark }, ingester: { checkpointBytes } };
+      let fixture = await IngesterFixture.start({ ...options, seed: ++seed });
+      const push = (at: number) =>
+        fixture.push("t", [{ labels: { __name__: "m" }, samples: [[NOW_MS + at, 1]] }]);
+      const isStopped = when === "stopped" || when === "flushed";
+      if (when !== "empty") await push(1);
+      if (isStopped) await fixture.during(fixture.ingester.stop({ flush: when === "flushed" }));
+      const snapshot = files.copy();
+      if (isStopped) fixture = await IngesterFixture.start({ ...options, seed: ++seed });
+      await push(2);
+      await fixture.during(fixture.ingester.flush());
+      await fixture.maintain();
+      const killed = new Directory(files.copy());
+      await killed.run();
+      assert.equal(killed.losses, 0);
+      const mixed = await restore(files, snapshot, "/data/tsdb");
+      await mixed.run();
+      await mixed.run();
+      assert.equal(mixed.losses, 1);
+    });

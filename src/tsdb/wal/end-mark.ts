@@ -1,6 +1,6 @@
 /**
  * How far the log was written and synced, kept outside it: a log that is cut between two records, or lacks its last segment,
- * looks complete. The mark follows the log and is never synced (docs/formats/wal.md).
+ * looks complete. The mark follows the log, mostly without a sync (docs/formats/wal.md).
  */
 import type { FileHandle, FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -17,13 +17,30 @@ import {
   type WrittenSegment,
 } from "./segment-owner.ts";
 
-const LINE = /^((\d{10}) (\d{10}) (\d{10}) (\d{10}) (\w{8}) (?:(.+) )?)(\w{8})\n$/;
+const LINE = /^((\d{10}) (\d{10}) (\d{10}) (\d{10}) (\w{8}) (?:(.+) ([01]) )?)(\w{8})\n$/;
 const UNKNOWN_BOOT = "00000000";
 const START: LogEnd = { segment: 0, endBytes: 0 };
 const ENCODER = new TextEncoder();
 
 /** "unsynced": only records that a power cut may take are gone. "lost": others are, or there was no reboot. */
 export type Shortfall = "none" | "unsynced" | "lost";
+
+export interface FoundLog {
+  /** 0: it has none. */
+  readonly firstSegment: number;
+  readonly end: LogEnd;
+  /** The last segment that names its run. */
+  readonly lastWritten: WrittenSegment | undefined;
+  readonly lacksFilesAfter: ((end: LogEnd) => boolean) | undefined;
+}
+
+interface Mark {
+  readonly written: LogEnd;
+  readonly synced: LogEnd;
+  readonly boot: string;
+  readonly link: RunLink | undefined;
+  readonly isSpent: boolean;
+}
 
 interface Dependencies {
   readonly files: FileSystem;
@@ -33,42 +50,45 @@ interface Dependencies {
 export class EndMark {
   readonly #path: string;
   readonly #boot: string;
-  readonly #link: string;
+  readonly #link: RunLink | undefined;
   readonly #deps: Dependencies;
   /** A sync may end during a write. */
   readonly #writes = new Serial();
   #file: FileHandle | undefined;
   #isFailing = false;
+  #isSpent = false;
   #written = START;
   #synced = START;
 
   constructor({ file, bootId }: EndMarkOptions, link: RunLink | undefined, deps: Dependencies) {
     this.#path = file;
     this.#boot = bootId === undefined ? UNKNOWN_BOOT : checksumOf(bootId);
-    this.#link = link === undefined ? "" : `${formatLink(link)} `;
+    this.#link = link;
     this.#deps = deps;
   }
 
-  /** What a log of `segments` that ends at `logEnd` lacks. */
-  async shortfallOf(logEnd: LogEnd, segments: readonly WrittenSegment[]): Promise<Shortfall> {
+  /** What the log lacks, or what the mark's directory lacks of the log's work. */
+  async shortfallOf(log: FoundLog): Promise<Shortfall> {
     const { files, logger } = this.#deps;
-    const text = new TextDecoder().decode(await unlessMissing(files.readFile(this.#path)));
-    const [, fields = "", segment, bytes, syncedSegment, syncedBytes, boot, linkText, checksum] =
-      LINE.exec(text) ?? [];
-    if (checksum !== checksumOf(fields)) return "none";
-    const written = { segment: Number(segment), endBytes: Number(bytes) };
-    const synced = { segment: Number(syncedSegment), endBytes: Number(syncedBytes) };
-    const link = parseLink(linkText);
-    const last = segments.findLast((one) => one.segment <= written.segment);
-    // That of a copy may be as long, but lacks what was written here.
-    const isOther = link !== undefined && last !== undefined && !mayFollow(link, last);
-    const end = isOther ? { segment: last.segment, endBytes: 0 } : logEnd;
-    if (!isBefore(end, written)) return "none";
-    const isLost = isBefore(end, synced) || (boot === this.#boot && boot !== UNKNOWN_BOOT);
+    const mark = parseMark(
+      new TextDecoder().decode(await unlessMissing(files.readFile(this.#path))),
+    );
+    if (mark === undefined) return "none";
+    const { written, synced, boot } = mark;
+    const fields = { file: this.#path, written, synced, found: log.end };
+    if (hasGoneOnWithout(mark, log)) {
+      logger.warn(
+        fields,
+        "the write-ahead log has gone on without this file's directory: one of them is from a snapshot or copy, which counts as a loss",
+      );
+      return "lost";
+    }
+    if (!isBefore(log.end, written)) return "none";
+    const isLost = isBefore(log.end, synced) || (boot === this.#boot && boot !== UNKNOWN_BOOT);
     logger.warn(
-      { file: this.#path, written, synced, found: end },
+      fields,
       isLost
-        ? `the write-ahead log ${isOther ? "ends in a segment that was not written here" : "is shorter than it was"}: its last records count as lost`
+        ? "the write-ahead log is shorter than it was: its last records count as lost"
         : "the write-ahead log lacks its last unsynced records, as after a power cut",
     );
     return isLost ? "lost" : "unsynced";
@@ -85,17 +105,24 @@ export class EndMark {
     return this.noteWritten(isBefore(this.#written, end) ? end : this.#written);
   }
 
-  /** Any log will do at the next start. */
+  sync(): Promise<void> {
+    return this.#writes.run(() => this.#write({ mustSync: true }));
+  }
+
+  /** The log may be removed before the next start. */
   clear(): Promise<void> {
+    this.#isSpent = true;
     this.#synced = START;
     return this.noteWritten(START);
   }
 
-  async #write(): Promise<void> {
-    const fields = `${textOf(this.#written)} ${textOf(this.#synced)} ${this.#boot} ${this.#link}`;
+  async #write({ mustSync = false } = {}): Promise<void> {
+    const run = this.#link ? `${formatLink(this.#link)} ${Number(this.#isSpent)} ` : "";
+    const fields = `${textOf(this.#written)} ${textOf(this.#synced)} ${this.#boot} ${run}`;
     try {
       this.#file ??= await this.#deps.files.open(this.#path, "write");
       await this.#file.write(ENCODER.encode(`${fields}${checksumOf(fields)}\n`), 0);
+      if (mustSync) await this.#file.sync();
       this.#isFailing = false;
     } catch (err) {
       if (this.#isFailing) return;
@@ -112,7 +139,34 @@ export class EndMark {
   }
 }
 
-function isBefore(left: LogEnd, right: LogEnd): boolean {
+function parseMark(text: string): Mark | undefined {
+  const [
+    ,
+    fields = "",
+    segment,
+    bytes,
+    syncedSegment,
+    syncedBytes,
+    boot = "",
+    link,
+    spent,
+    checksum,
+  ] = LINE.exec(text) ?? [];
+  if (checksum !== checksumOf(fields)) return undefined;
+  const written = { segment: Number(segment), endBytes: Number(bytes) };
+  const synced = { segment: Number(syncedSegment), endBytes: Number(syncedBytes) };
+  return { written, synced, boot, link: parseLink(link), isSpent: spent === "1" };
+}
+
+/** A power cut can leave the mark behind, but not behind a start or a deletion of segments, which sync it. */
+function hasGoneOnWithout({ written, link, isSpent }: Mark, log: FoundLog): boolean {
+  if (link === undefined) return false;
+  if (log.lastWritten !== undefined && !mayFollow(link, log.lastWritten)) return true;
+  if (isSpent) return false;
+  return log.firstSegment > Math.max(1, written.segment) || log.lacksFilesAfter?.(written) === true;
+}
+
+export function isBefore(left: LogEnd, right: LogEnd): boolean {
   return (left.segment - right.segment || left.endBytes - right.endBytes) < 0;
 }
 

@@ -51,6 +51,8 @@ export interface ReplayOptions {
   readonly beforeLoss?: (() => Promise<void>) | undefined;
   /** A release that does not keep the end mark has run since, so the segments may be those of a new log. */
   readonly mayHaveRolledBack?: boolean;
+  /** Asked after the last record: whether those after the end mark refer to files that are missing. */
+  readonly lacksFilesAfter?: (end: LogEnd) => boolean;
   /** For a log without a start mark: is given the function that writes one, to call once it has accepted the log. */
   readonly onUnmarked?: (markStart: () => Promise<void>) => void;
   /** What new segments name as their run and their WAL (segment-owner.ts). Without a run they name neither. */
@@ -61,8 +63,10 @@ export interface ReplayOptions {
 interface Replayed {
   readonly report: ReplayReport;
   readonly end: LogEnd;
-  /** The segments that name their run, oldest first. */
-  readonly written: readonly WrittenSegment[];
+  /** 0: there is none. */
+  readonly firstSegment: number;
+  /** The last segment that names its run. */
+  readonly lastWritten: WrittenSegment | undefined;
   /** Undefined if the log has a start mark. */
   readonly markStart: (() => Promise<void>) | undefined;
 }
@@ -147,7 +151,7 @@ export class Replay {
     await mustNotBeForeignLog(this.#deps.files, this.#options.directory);
     await this.#listSegments();
     await this.#readHeaders();
-    const written = await this.#checkRuns();
+    const lastWritten = await this.#checkRuns();
     const mark = await readStartMark(this.#deps.files, this.#options.directory);
     await this.#checkNumbers(mark);
     const end = await this.#readSegments();
@@ -162,7 +166,8 @@ export class Replay {
       quarantinedBytes: this.#quarantine.bytes,
       corruptions: this.#quarantine.count,
     };
-    return { report, end, written, markStart: isMarked ? undefined : () => this.#markStart(mark) };
+    const markStart = isMarked ? undefined : () => this.#markStart(mark);
+    return { report, end, firstSegment: this.#segments[0]?.number ?? 0, lastWritten, markStart };
   }
 
   async #listSegments(): Promise<void> {
@@ -214,21 +219,20 @@ export class Replay {
   }
 
   /** A mix of two histories would give rows the labels of other series. No quarantine: either segment may be the right one. */
-  async #checkRuns(): Promise<WrittenSegment[]> {
-    const written: WrittenSegment[] = [];
+  async #checkRuns(): Promise<WrittenSegment | undefined> {
+    let earlier: WrittenSegment | undefined;
     for (const { number: segment } of this.#segments) {
       const link = (await readSegmentOwner(this.#deps.files, this.#path(segment)))?.link;
       if (link === undefined) continue;
-      const earlier = written.at(-1);
       if (earlier !== undefined && !mayFollow(link, earlier)) {
         throw new CorruptionError(
           `this segment does not continue ${segmentName(earlier.segment)}: one of them is from another log or a copy of this one. Put the original back, or move the other out of the directory`,
           { file: this.#path(segment), offsetBytes: 0 },
         );
       }
-      written.push({ segment, run: link.run });
+      earlier = { segment, run: link.run };
     }
-    return written;
+    return earlier;
   }
 
   /** A last segment without a whole header: the process died while making it, so no record can have been in it. */
