@@ -1,6 +1,8 @@
 /** The bucket that a configuration names, for the server and for tools. */
+
 import { join, relative, sep } from "node:path";
 import { assert } from "../base/assert.ts";
+import { MountWatch } from "../base/mount-watch.ts";
 import { tenantOfUsageFile } from "../blocks/layout.ts";
 import { withoutRuleFolder } from "../blocks/rule-folder.ts";
 import type { Config } from "../config/config.ts";
@@ -68,7 +70,8 @@ export function openBucket(
     const cloud = machine.openCloud(cloudOptions(storage));
     return { bucket: prefixed(cloud, storage.storagePrefix), close: () => cloud.close() };
   }
-  const deps = { ...machine, files: machine.fileSystem };
+  const files = machine.fileSystem;
+  const deps = { ...machine, files, mount: new MountWatch(files, storage.filesystem.dir) };
   const directory = new FileBucket(storage.filesystem.dir, deps, storage.storagePrefix);
   return { bucket: prefixed(directory, storage.storagePrefix), close: async () => undefined };
 }

@@ -79,7 +79,10 @@ export const rulerModules: readonly Module<Parts>[] = [
     const { limits, bucket, ruleParser } = parts;
     const { backend, local } = config.rulerStorage;
     if (backend === "local") {
-      return { part: new LocalRules(local.directory, machine.fileSystem, limits, ruleParser) };
+      const logger = machine.logger.child({ component: "ruler" });
+      return {
+        part: new LocalRules(local.directory, machine.fileSystem, limits, ruleParser, logger),
+      };
     }
     const storage = ruleBucketOptions(config);
     const opened = openBucket(storage, limits, machine, 1);

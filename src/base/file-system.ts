@@ -48,6 +48,8 @@ export interface FileStat {
   readonly modifiedMs: number;
   /** The path is a symbolic link, and the other fields describe its target. */
   readonly isLink?: true;
+  /** Of a directory: its device and inode numbers, if the file system has them. */
+  readonly inode?: string;
 }
 
 /** An open file; all access is positional, the caller keeps the offset. */

@@ -12,6 +12,7 @@ import { type ByteSource, memorySource } from "../base/byte-source.ts";
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { FileHandle, FileStat, FileSystem } from "../base/file-system.ts";
+import type { MountWatch } from "../base/mount-watch.ts";
 import type { Random } from "../base/random.ts";
 import { compareText } from "../base/text-order.ts";
 import type { Bucket, ListedObject, ListOptions, ObjectAttributes } from "./bucket.ts";
@@ -22,6 +23,7 @@ export interface FileBucketDeps {
   readonly files: FileSystem;
   readonly clock: Clock;
   readonly random: Random;
+  readonly mount?: MountWatch;
   /** Rejects with "data-dir-locked" while another process (or this one) has the lock of that directory. */
   readonly lockDirectory: (path: string) => Promise<{ release(): Promise<void> }>;
 }
@@ -149,6 +151,7 @@ export class FileBucket implements Bucket {
 
   async *list(prefix: string, options: ListOptions = {}): AsyncGenerator<ListedObject> {
     const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
+    await this.#mustBeReachable("listing", this.#directory);
     yield* this.#listFolder(folder, prefix, options);
   }
 
@@ -215,13 +218,14 @@ export class FileBucket implements Bucket {
     return found;
   }
 
-  /** Rejects if `path`, or a folder on the way to it, is a broken link. */
+  /** Rejects if `path`, or a folder on the way to it, is a broken link, or if the bucket's volume has gone. */
   async #mustBeReachable(doing: string, path: string): Promise<void> {
-    if (this.#deps.files.links === undefined) return;
-    for (let part = path; part !== ""; part = parentOf(part)) {
-      if (await this.#unlessMissing(doing, () => this.#deps.files.stat(part))) return;
+    const { files, mount } = this.#deps;
+    for (let part = path; part !== "" && files.links !== undefined; part = parentOf(part)) {
+      if (await this.#unlessMissing(doing, () => files.stat(part))) break;
       if (await this.#isLink(part)) throw this.#brokenLink(doing, part);
     }
+    if (mount !== undefined) await this.#unlessMissing(doing, () => mount.check());
   }
 
   #brokenLink(doing: string, path: string): OpError {

@@ -64,6 +64,7 @@ export class NodeFileSystem implements FileSystem {
     const found = entry.isSymbolicLink() ? await stat(path) : entry;
     return {
       ...(entry.isSymbolicLink() && { isLink: true }),
+      ...(found.isDirectory() && { inode: `${found.dev}:${found.ino}` }),
       sizeBytes: found.size,
       isDirectory: found.isDirectory(),
       modifiedMs: Math.trunc(found.mtimeMs),

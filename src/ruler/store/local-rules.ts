@@ -1,6 +1,8 @@
 /** Prometheus rule files at `<directory>/<tenant>/<namespace>`. */
 import { errorMessage } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
+import type { Logger } from "../../base/logger.ts";
+import { MountWatch } from "../../base/mount-watch.ts";
 import { parseTenant } from "../../http/tenancy.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import { parseOptions } from "../../query/planning.ts";
@@ -39,8 +41,20 @@ export class LocalRules implements RuleSource {
   readonly #parser: RuleParser;
   #tenants: ReadonlyMap<string, Files> = new Map();
   #polls = 0;
+  readonly #mount: MountWatch;
+  readonly #logger: Logger | undefined;
+  /** What the present poll has skipped, and the one before it. */
+  #skipped = { now: new Set<string>(), before: new Set<string>() };
 
-  constructor(directory: string, files: FileSystem, limits: LimitsSource, parser: RuleParser) {
+  constructor(
+    directory: string,
+    files: FileSystem,
+    limits: LimitsSource,
+    parser: RuleParser,
+    logger?: Logger,
+  ) {
+    this.#mount = new MountWatch(files, directory);
+    this.#logger = logger;
     this.#parser = parser;
     this.#directory = directory;
     this.#files = files;
@@ -49,8 +63,12 @@ export class LocalRules implements RuleSource {
 
   async loadAll(): Promise<ReadonlyMap<string, TenantRules>> {
     this.#polls++;
-    const listed = await this.#files.list(this.#directory);
-    const names = listed.filter((name) => isVisible(name) && parseTenant(name).kind === "tenant");
+    const listed = (await this.#files.list(this.#directory)).filter(isVisible);
+    await this.#mount.check();
+    this.#skipped = { now: new Set(), before: this.#skipped.now };
+    const names = listed.filter((name) => parseTenant(name).kind === "tenant");
+    for (const name of new Set(listed).difference(new Set([...names, "lost+found"])))
+      this.#skip(`${this.#directory}/${name}`, "its name is not a tenant ID");
     const tenants = new Map<string, Files>();
     for (const tenant of new Set([...names, ...this.#tenants.keys()])) {
       const files = await this.#poll(tenant);
@@ -73,6 +91,7 @@ export class LocalRules implements RuleSource {
       names = (await this.#files.list(`${this.#directory}/${tenant}`)).filter(isVisible);
     } catch (error) {
       if (!isMissing(error)) return before.set("", { ...NO_FILE, problem: errorMessage(error) });
+      if (before.size === 0) this.#skip(`${this.#directory}/${tenant}`, "it is not a directory");
     }
     const files = new Map<string, File>();
     for (const name of new Set([...names, ...before.keys()])) {
@@ -99,7 +118,10 @@ export class LocalRules implements RuleSource {
     if (known !== undefined && !areEqual(known.seen, seen)) {
       return { ...known, seen, parsedWith: undefined };
     }
-    if (seen === undefined) return undefined;
+    if (seen === undefined) {
+      if (known === undefined) this.#skip(fileName, "it is a directory or a broken link");
+      return undefined;
+    }
     const parsedWith = this.#limits.version;
     if (known?.parsedWith === parsedWith) return { ...known, seen };
     const limits = this.#limits.forTenant(tenant);
@@ -111,6 +133,15 @@ export class LocalRules implements RuleSource {
     }
     const groups = parsed.value.map((group) => storedGroup(tenant, name, group));
     return { seen, parsedWith, groups, problem: undefined };
+  }
+
+  #skip(path: string, reason: string): void {
+    this.#skipped.now.add(path);
+    if (this.#skipped.before.has(path)) return;
+    this.#logger?.warn(
+      { path, reason },
+      "skipped: rule files must be at DIRECTORY/TENANT/NAMESPACE",
+    );
   }
 
   async #read(path: string, cached: Content | undefined): Promise<Content | undefined> {
