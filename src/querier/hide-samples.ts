@@ -1,3 +1,4 @@
+import { maxOf } from "../base/arrays.ts";
 import { inSteps, type Work } from "../base/work.ts";
 import type { Label, Labels } from "../model/labels.ts";
 import type { SelectorPlan } from "../promql/plan/reads.ts";
@@ -20,7 +21,7 @@ export function withAllSamples({
 export function* hideSamples(
   set: EncodedSeriesSet,
   fromMs: number,
-  isHidden: (labels: Labels) => boolean,
+  isHidden: (labels: Labels, lastMs: number) => boolean,
 ): Work<EncodedSeriesSet> {
   const texts = new SymbolTexts(set);
   const chunkMaxTimesMs = set.chunkMaxTimesMs.slice();
@@ -29,8 +30,8 @@ export function* hideSamples(
     for (let series = from; series < to; series++) {
       const first = set.chunkOffsets[series] as number;
       const endsMs = chunkMaxTimesMs.subarray(first, set.chunkOffsets[series + 1]);
-      if (endsMs.every((endMs) => endMs < fromMs)) continue;
-      if (!isHidden(labelsOf(set, series, texts))) continue;
+      const lastMs = maxOf(endsMs);
+      if (lastMs < fromMs || !isHidden(labelsOf(set, series, texts), lastMs)) continue;
       endsMs.forEach((endMs, at) => {
         endsMs[at] = Math.min(endMs, fromMs - 1);
         if ((set.chunkMinTimesMs[first + at] as number) >= fromMs) later.add(first + at);

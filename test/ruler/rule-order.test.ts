@@ -311,7 +311,7 @@ test("a selector that ends before the sample time hides later rules only from de
   const matchers = [{ type: "=", name: "__name__", value: "p" }] as const;
   assert.equal(hidden.of(matchers, timeMs - 1000, []), undefined);
   const isHidden = hidden.of(matchers, timeMs - 1000, ["replica"]);
-  assert.equal(isHidden?.(labelsOfRecord({ __name__: "p" })), true);
+  assert.equal(isHidden?.(labelsOfRecord({ __name__: "p" }), timeMs), true);
 });
 
 for (const [times, hasNamesake, isDoubtful] of [
@@ -341,3 +341,21 @@ for (const [times, hasNamesake, isDoubtful] of [
     );
     await stop();
   });
+
+test("at hashed times, an owner that is over an interval behind sees no series that the other begins again", async () => {
+  const { world, until, values, stop } = await onRealStorage();
+  for (const id of ["a", "b"]) {
+    world.views.set(id, [id]);
+    await world.start(id, { skewMs: id === "a" ? 0 : -12_000 });
+  }
+  const begins = `vector(time()) and on() vector((time() - ${START_MS / 1000}) % 40) >= 30`;
+  const rules = [
+    { ...NEVER, expr: "vector(time()) == on() p" },
+    { record: "p", expr: begins },
+  ];
+  await world.put(rules, HASHED);
+  await until(135);
+  assert.equal(await values("count(p)"), "- 1 - - - 1");
+  assert.deepEqual(world.sent, []);
+  await stop();
+});

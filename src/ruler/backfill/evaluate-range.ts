@@ -80,8 +80,8 @@ export async function evaluateRange(
     const of: HiddenSamples["of"] = (matchers, maxTimeMs, replicaLabels) => {
       const isHidden = hidden.of(matchers, maxTimeMs, replicaLabels);
       if (isHidden === undefined) return undefined;
-      return (labels) => {
-        if (!isHidden(labels)) return false;
+      return (labels, lastMs) => {
+        if (!isHidden(labels, lastMs)) return false;
         onGuess();
         return true;
       };

@@ -82,7 +82,7 @@ export function hiddenSamples({ namesakesOf }: Dependencies, reading: Reading): 
     const others = later
       .flatMap(({ rule }) => namesakesOf?.(rule, plan, mustShow) ?? [])
       .filter((rule) => !known.has(rule));
-    return (shown) => {
+    return (shown, lastMs) => {
       const labels = isFederated ? storedLabels(shown, plan.stored.tenant) : shown;
       const named = [METRIC_NAME, "alertname"]
         .flatMap((label) => byName.get(labelValue(labels, label)) ?? [])
@@ -95,8 +95,9 @@ export function hiddenSamples({ namesakesOf }: Dependencies, reading: Reading): 
       const fits = ({ rule }: Writer): boolean => mayWrite(rule, labels);
       // Deduplication reads a sender's replicas beyond the sample time.
       const isAtOwnTime = isOwnTime && !labels.some(({ name }) => replicaLabels.includes(name));
-      // A second owner may just have begun it. If the rule has not done the same here since, it is a sender's.
-      const isNew = named.some(fits) && states[position]?.isNewInput(key, sampleMs, plan) === true;
+      // A second owner may just have begun it. It is a sender's once the rule has passed one of its samples here without writing it.
+      const isNew =
+        named.some(fits) && states[position]?.isNewInput(key, lastMs, sampleMs, plan) === true;
       if (!isNew && !named.some(mayHaveRun)) return false;
       if (isShared || !isAtOwnTime) onGuess?.(named[0].rule.name);
       if (isShared) return false;

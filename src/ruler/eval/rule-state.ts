@@ -136,8 +136,10 @@ export class RuleState {
   /** The last warning of each kind that outlasts its evaluation. `timeMs`: the evaluation that it is about. */
   #doubts: Map<"unread" | "guess", { readonly text: string; timeMs?: number }> | undefined;
 
-  /** For `isNewInput`: the series that it was asked about at one sample time, and at the one before. */
-  #inputs: { timeMs: number; now: Set<string>; before: Set<string> | undefined } | undefined;
+  /** For `isNewInput`: the series that it was asked about at one sample time, and at the one before, each with the first `lastMs`. */
+  #inputs:
+    | { timeMs: number; now: Map<string, number>; before: Map<string, number> | undefined }
+    | undefined;
 
   constructor(rule: Rule) {
     this.rule = this.writtenBy = rule;
@@ -177,14 +179,15 @@ export class RuleState {
     return this.provisional === undefined ? [this] : [this, this.provisional];
   }
 
-  /** False if the evaluation before this one asked it too. */
-  isNewInput(key: string, sampleMs: number, { intervalMs }: GroupPlan): boolean {
+  /** The series has a sample at `lastMs`. False once the evaluations that have asked in a row have passed such a sample. */
+  isNewInput(key: string, lastMs: number, sampleMs: number, { intervalMs }: GroupPlan): boolean {
     if (this.#inputs?.timeMs !== sampleMs) {
       const before = this.#inputs?.timeMs === sampleMs - intervalMs ? this.#inputs.now : undefined;
-      this.#inputs = { timeMs: sampleMs, now: new Set(), before };
+      this.#inputs = { timeMs: sampleMs, now: new Map(), before };
     }
-    this.#inputs.now.add(key);
-    return this.#inputs.before?.has(key) !== true;
+    const seenMs = this.#inputs.before?.get(key) ?? lastMs;
+    this.#inputs.now.set(key, seenMs);
+    return seenMs >= sampleMs;
   }
 
   /** Shows why the evaluation at `timeMs` has not begun. */
