@@ -115,5 +115,6 @@ function templatesOf(rule: Rule): { labels: Templates; annotations: Templates } 
 /** Go's `%e` with the fewest digits: "1e+00". */
 function valueText(value: number): string {
   if (Math.abs(value) === Infinity) return value > 0 ? "+Inf" : "-Inf";
+  if (Object.is(value, -0)) return "-0e+00";
   return value.toExponential().replace(/e([+-])(\d)$/, "e$10$2");
 }

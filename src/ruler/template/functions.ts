@@ -120,9 +120,15 @@ function argumentMap(args: readonly Value[]): GoMap {
 const WORD =
   /\p{Cased}(?:[[\p{L}\p{M}\p{Nd}\p{Pc}\p{Cf}]--[\p{sc=Han}\p{sc=Hiragana}]]|['.:·‘’](?!['.:·‘’]))*/gv;
 
+/** Letters whose title case is not their upper case: Latin digraphs, and Greek with an iota below. */
+const TITLE_LETTERS = Array.from("ǅǈǋǲᾈᾉᾊᾋᾌᾍᾎᾏᾘᾙᾚᾛᾜᾝᾞᾟᾨᾩᾪᾫᾬᾭᾮᾯᾼῌῼ");
+
 function title(text: string): string {
   return text.replaceAll(WORD, (word) => {
     const [first = ""] = word;
+    if (!/\p{Changes_When_Titlecased}/u.test(first)) return word;
+    const own = TITLE_LETTERS.find((letter) => letter.toLowerCase() === first.toLowerCase());
+    if (own !== undefined) return own + word.slice(first.length);
     // One letter may become two, as ß does.
     const [upper = "", ...more] = first.toUpperCase();
     return upper + more.join("").toLowerCase() + word.slice(first.length);
