@@ -18,7 +18,10 @@ export interface Recovery extends LogReading {
 /** Rebuilds the heads from the log, settles interrupted cuts, and closes tenants that hold nothing. */
 export async function recoverTenants(tenants: Tenants, recovery: Recovery): Promise<ReplayReport> {
   const { wal, directory, logger, walMetrics, onDataLoss } = recovery;
-  const isUnpaired = await tenants.walPairing.isUnpaired(tenants.size);
+  const isUnpaired = await tenants.walPairing.isUnpaired(
+    tenants.size,
+    await tenants.mayHaveRolledBack(),
+  );
   const heads = [...tenants.all()].map(({ name, head }) => ({ tenant: name, files: head.files }));
   const pair = await tenants.walPairing.check(heads);
   const { report, replayed, hasGap, wasInterrupted, markStart } = await replayHeads(

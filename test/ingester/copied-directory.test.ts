@@ -180,3 +180,38 @@ for (const when of ["stopped", "flushed", "empty", "running"] as const)
       await mixed.run();
       assert.equal(mixed.losses, 1);
     });
+
+for (const before of ["the upgrade", "the WAL was removed"])
+  test(`a snapshot of the blocks directory alone, from before ${before}, is one loss`, async () => {
+    const [files, clock] = [new MemoryFileSystem(), new TestClock(NOW_MS)];
+    let timeMs = NOW_MS;
+    const run = async (checkpointBytes: number) => {
+      const options = {
+        files,
+        clock,
+        seed: ++seed,
+        wal: { endMark },
+        ingester: { checkpointBytes },
+      };
+      const fixture = await IngesterFixture.start(options);
+      await fixture.push("t", [{ labels: { __name__: "m" }, samples: [[++timeMs, 1]] }]);
+      await fixture.during(fixture.ingester.flush());
+      await fixture.maintain();
+      await fixture.during(fixture.ingester.stop({ flush: true }));
+    };
+    for (let count = 0; count < 5; count++) await run(1 << 30);
+    await files.removeDirectory("/data/tsdb/t/chunks_head");
+    const snapshot = files.copy();
+    if (before === "the upgrade") {
+      for (const name of await snapshot.list("/data/tsdb"))
+        if (name.startsWith("~")) await snapshot.remove(`/data/tsdb/${name}`);
+    } else {
+      for (const name of await files.list("/data/wal"))
+        if (/^\d+$/.test(name)) await files.remove(`/data/wal/${name}`);
+    }
+    await run(1);
+    const mixed = await restore(files, snapshot, "/data/tsdb");
+    await mixed.run();
+    await mixed.run();
+    assert.equal(mixed.losses, 1);
+  });

@@ -26,7 +26,7 @@ const ENCODER = new TextEncoder();
 export type Shortfall = "none" | "unsynced" | "lost";
 
 export interface FoundLog {
-  /** 0: it has none. */
+  /** By its start mark. 0: it has none, as after a release that keeps neither mark. */
   readonly firstSegment: number;
   readonly end: LogEnd;
   /** The last segment that names its run. */
@@ -161,7 +161,9 @@ function parseMark(text: string): Mark | undefined {
 /** A power cut can leave the mark behind, but not behind a start or a deletion of segments, which sync it. */
 function hasGoneOnWithout({ written, link, isSpent }: Mark, log: FoundLog): boolean {
   if (link === undefined) return false;
-  if (log.lastWritten !== undefined && !mayFollow(link, log.lastWritten)) return true;
+  const last = log.lastWritten;
+  // After a removal, a new log begins below the predecessor.
+  if (last && (last.segment < link.previous.segment || !mayFollow(link, last))) return true;
   if (isSpent) return false;
   return log.firstSegment > Math.max(1, written.segment) || log.lacksFilesAfter?.(written) === true;
 }

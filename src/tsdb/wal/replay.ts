@@ -63,7 +63,7 @@ export interface ReplayOptions {
 interface Replayed {
   readonly report: ReplayReport;
   readonly end: LogEnd;
-  /** 0: there is none. */
+  /** By the start mark. 0: there is none. */
   readonly firstSegment: number;
   /** The last segment that names its run. */
   readonly lastWritten: WrittenSegment | undefined;
@@ -167,7 +167,7 @@ export class Replay {
       corruptions: this.#quarantine.count,
     };
     const markStart = isMarked ? undefined : () => this.#markStart(mark);
-    return { report, end, firstSegment: this.#segments[0]?.number ?? 0, lastWritten, markStart };
+    return { report, end, firstSegment: isMarked ? mark : 0, lastWritten, markStart };
   }
 
   async #listSegments(): Promise<void> {

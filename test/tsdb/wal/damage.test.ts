@@ -171,6 +171,19 @@ test("golden bytes of a run in a segment's owner and in the end mark", async () 
   );
 });
 
+test("a checkpoint by a release that keeps no marks is no loss", async () => {
+  const machine = new WalMachine();
+  for (const options of [marked("1"), {}]) {
+    const wal = await machine.open(options);
+    await wal.replay(() => {}, { run: options.endMark && "0b1d44e7a2c9f037" });
+    await wal.append("t", 1, toBytes("a record"));
+    await wal.deleteSegmentsBefore(await wal.cutSegment());
+    await wal.close();
+  }
+  await machine.files.remove(`${WAL_DIRECTORY}/~first-segment.tmp`);
+  assert.equal(await verdict(machine, "1"), "whole");
+});
+
 test("a torn last record is cut off, wherever it was torn", async () => {
   const whole = await (await written()).files.readFile(segmentPath(1));
   const [last, end] = (await offsets(await written())).slice(-2) as [number, number];
