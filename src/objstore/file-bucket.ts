@@ -343,6 +343,7 @@ export class FileBucket implements Bucket {
       throw error;
     }
     await files.syncDirectory(this.#path(parentOf(key)));
+    await this.#deps.mount?.mark(this.#deps.random);
   }
 
   async #createTemporary(folder: string): Promise<{ path: string; file: FileHandle }> {

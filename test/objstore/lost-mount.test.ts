@@ -19,33 +19,41 @@ const folder = await mkdtemp(join(tmpdir(), "muninn-mount-"));
 after(() => rm(folder, { recursive: true, force: true }));
 const files = new NodeFileSystem();
 
-async function opened() {
-  const root = join(await mkdtemp(join(folder, "case-")), "bucket");
-  const bucket = new FileBucket(root, {
+function bucketAt(root: string, seed: number): FileBucket {
+  return new FileBucket(root, {
     files,
-    random: new SeededRandom(1),
+    random: new SeededRandom(seed),
     clock: new SystemClock(),
     lockDirectory: lockDataDirectory,
     mount: new MountWatch(files, root),
   });
+}
+
+async function opened() {
+  const root = join(await mkdtemp(join(folder, "case-")), "bucket");
+  const bucket = bucketAt(root, 1);
   assert.deepEqual(await keysOf(bucket, ""), []);
   await bucket.put("t/a", text("a"));
   assert.deepEqual(await keysOf(bucket, ""), ["t/a"]);
   return { root, bucket };
 }
 
-for (const hasMountPoint of [false, true])
-  test(`a bucket whose directory is ${hasMountPoint ? "an empty mount point" : "missing"} is unavailable until it is back`, async () => {
+for (const state of ["missing", "an empty mount point", "another process's new bucket"])
+  test(`a bucket whose directory is ${state} is unavailable until it is back`, async () => {
     const { root, bucket } = await opened();
     await rename(root, `${root}.away`);
-    if (hasMountPoint) await mkdir(root);
+    if (state !== "missing") await mkdir(root);
+    if (state.startsWith("another")) await bucketAt(root, 2).put("t/c", text("c"));
+    const names = () => readdir(root, { recursive: true }).catch(() => []);
+    const before = await names();
     const error = { code: "object-storage-unavailable", message: /mount or restore it/ };
     await assert.rejects(keysOf(bucket, "t/"), error);
     await assert.rejects(bucket.get("t/a", 10), error);
     await assert.rejects(bucket.put("t/b", text("b")), error);
     await assert.rejects(bucket.putIf("t/b", text("b"), undefined), error);
     await assert.rejects(bucket.delete("t/a"), error);
-    assert.deepEqual(await readdir(root).catch(() => []), []);
+    assert.deepEqual(await names(), before);
+    await rm(root, { recursive: true, force: true });
     // Mounted again, it may have another device number.
     await cp(`${root}.away`, root, { recursive: true });
     assert.deepEqual(await keysOf(bucket, ""), ["t/a"]);
@@ -62,18 +70,39 @@ test("rule files outlast their volume, and misplaced ones are logged once", asyn
   for (const path of ["t/sub", "my team"]) await mkdir(join(root, path), { recursive: true });
   for (const path of ["t/a", "top.yml"])
     await writeFile(join(root, path), "groups: [{name: g, rules: [{record: r, expr: up}]}]");
-  await symlink("nowhere", join(root, "t/link"));
   const [logger, parser] = [new MemoryLogger(), new RuleParser()];
   const limits = { forTenant: () => defaultConfig().limits, version: 1 };
   const rules = new LocalRules(root, files, limits, parser, logger);
   for (let poll = 0; poll < 3; poll++) await rules.loadAll();
   assert.deepEqual(
     logger.lines.map(({ fields }) => String(fields["path"]).slice(root.length + 1)).sort(),
-    ["my team", "t/link", "t/sub", "top.yml"],
+    ["my team", "t/sub", "top.yml"],
   );
+  const polled = async (): Promise<number[]> => {
+    for (let poll = 0; poll < 3; poll++) await rules.loadAll();
+    const { groups, problems } = await rules.load("t");
+    return [groups.length, problems.length];
+  };
+  for (const [path, replace] of [
+    ["t", (at) => mkdir(at)],
+    ["t", (at) => symlink("nowhere", at)],
+    ["t/a", (at) => symlink("nowhere", at)],
+  ] as [string, (at: string) => Promise<unknown>][]) {
+    await rename(join(root, path), `${root}.part`);
+    await replace(join(root, path));
+    assert.deepEqual(await polled(), [1, 1]);
+    await rm(join(root, path), { recursive: true });
+    await rename(`${root}.part`, join(root, path));
+    assert.deepEqual(await polled(), [1, 0]);
+  }
   await rename(root, `${root}.away`);
   await mkdir(root);
-  for (let poll = 0; poll < 3; poll++) await assert.rejects(rules.loadAll(), /an empty one/);
+  await writeFile(join(root, ".gitkeep"), "");
+  await assert.rejects(polled(), /one without its files/);
   assert.equal((await rules.load("t")).groups.length, 1);
+  await rm(root, { recursive: true });
+  await rename(`${root}.away`, root);
+  await rm(join(root, "t"), { recursive: true });
+  assert.deepEqual(await polled(), [0, 0]);
   await parser.close();
 });

@@ -42,6 +42,7 @@ export class LocalRules implements RuleSource {
   #tenants: ReadonlyMap<string, Files> = new Map();
   #polls = 0;
   readonly #mount: MountWatch;
+  readonly #tenantMounts = new Map<string, MountWatch>();
   readonly #logger: Logger | undefined;
   /** What the present poll has skipped, and the one before it. */
   #skipped = { now: new Set<string>(), before: new Set<string>() };
@@ -73,6 +74,7 @@ export class LocalRules implements RuleSource {
     for (const tenant of new Set([...names, ...this.#tenants.keys()])) {
       const files = await this.#poll(tenant);
       if (files.size > 0) tenants.set(tenant, files);
+      else this.#tenantMounts.delete(tenant);
     }
     this.#tenants = tenants;
     return new Map([...tenants].map(([tenant, files]) => [tenant, rulesOf(files)]));
@@ -86,12 +88,11 @@ export class LocalRules implements RuleSource {
   async #poll(tenant: string): Promise<Files> {
     const before = new Map(this.#tenants.get(tenant));
     before.delete("");
-    let names: string[] = [];
+    let names: string[];
     try {
-      names = (await this.#files.list(`${this.#directory}/${tenant}`)).filter(isVisible);
+      names = await this.#list(tenant);
     } catch (error) {
-      if (!isMissing(error)) return before.set("", { ...NO_FILE, problem: errorMessage(error) });
-      if (before.size === 0) this.#skip(`${this.#directory}/${tenant}`, "it is not a directory");
+      return before.set("", { ...NO_FILE, problem: errorMessage(error) });
     }
     const files = new Map<string, File>();
     for (const name of new Set([...names, ...before.keys()])) {
@@ -99,6 +100,28 @@ export class LocalRules implements RuleSource {
       if (file !== undefined) files.set(name, file);
     }
     return files;
+  }
+
+  async #list(tenant: string): Promise<string[]> {
+    const path = `${this.#directory}/${tenant}`;
+    try {
+      const names = await this.#files.list(path);
+      const mount = this.#tenantMounts.get(tenant) ?? new MountWatch(this.#files, path);
+      this.#tenantMounts.set(tenant, mount);
+      await mount.check();
+      return names.filter(isVisible);
+    } catch (error) {
+      if (!isMissing(error)) throw error;
+      if ((error as { code?: string }).code === "ENOENT") await this.#mustNotBeLink(path);
+      if (!this.#tenants.has(tenant)) this.#skip(path, "it is not a directory");
+      return [];
+    }
+  }
+
+  /** For a path that leads nowhere. Its volume may come back. */
+  async #mustNotBeLink(path: string): Promise<void> {
+    const isLink = await this.#files.links?.isLink(path).catch(() => false);
+    if (isLink) throw new Error(`the target of the symbolic link ${path} is missing`);
   }
 
   async #pollFile(
@@ -119,7 +142,7 @@ export class LocalRules implements RuleSource {
       return { ...known, seen, parsedWith: undefined };
     }
     if (seen === undefined) {
-      if (known === undefined) this.#skip(fileName, "it is a directory or a broken link");
+      if (known === undefined) this.#skip(fileName, "it is not a file");
       return undefined;
     }
     const parsedWith = this.#limits.version;
@@ -152,8 +175,9 @@ export class LocalRules implements RuleSource {
       if (sizeBytes <= RULE_FILE_BYTES_MAX)
         return { bytes: await this.#files.readFile(path), modifiedMs };
     } catch (error) {
-      if (isMissing(error)) return undefined;
-      throw error;
+      if (!isMissing(error)) throw error;
+      await this.#mustNotBeLink(path);
+      return undefined;
     }
     throw new Error(`the file is larger than ${RULE_FILE_BYTES_MAX} bytes`);
   }
