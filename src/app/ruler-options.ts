@@ -4,12 +4,20 @@ import { bucketNameOf } from "../config/bucket-settings.ts";
 import type { Config } from "../config/config.ts";
 import type { AlertmanagerOverrides, LimitsSource } from "../model/limits.ts";
 import { labelsOfRecord } from "../ruler/eval/label-sets.ts";
-import type { AlertmanagerClientConfig, NotifierOptions } from "../ruler/notify/types.ts";
+import { targetsOf } from "../ruler/notify/config.ts";
+import type {
+  AlertmanagerClientConfig,
+  NotifierOptions,
+  OAuth2Config,
+} from "../ruler/notify/types.ts";
 import type { RulerOptions } from "../ruler/ruler.ts";
 import { sourceLink } from "../ruler/source-link.ts";
 import type { Storage } from "./open-bucket.ts";
 
+type Client = Required<AlertmanagerClientConfig> & { readonly oauth2: Required<OAuth2Config> };
+
 const LOCAL_POLL_MS_MAX = 5_000;
+const NO_OAUTH2 = { clientId: "", clientSecret: "", tokenUrl: "", scopes: [], endpointParams: {} };
 const DRAIN_TIMEOUT_MS = 5_000;
 
 export function isRuleFederationOn({ ruler, tenantFederation }: Config): boolean {
@@ -62,13 +70,13 @@ export function notifierOptions(config: Config, limits: LimitsSource): NotifierO
     drainTimeoutMs: DRAIN_TIMEOUT_MS,
     tenantConfig: (tenant) => {
       const own = limits.forTenant(tenant);
-      const overrides = {
-        ...config.limits.rulerAlertmanagerClientConfig,
-        ...own.rulerAlertmanagerClientConfig,
-      };
+      const shared = config.limits.rulerAlertmanagerClientConfig;
+      const overrides = own.rulerAlertmanagerClientConfig;
+      const { alertmanager_url: url, invalid = false } = { ...shared, ...overrides };
       return {
-        alertmanagerUrl: overrides.alertmanager_url || ruler.alertmanagerUrl,
-        client: overridden(ruler.alertmanagerClient, overrides),
+        alertmanagerUrl: url || ruler.alertmanagerUrl,
+        client: overridden(overridden(ruler.alertmanagerClient, shared), overrides),
+        hasInvalidOverrides: invalid,
         externalLabels: labelsOfRecord(own.rulerExternalLabels),
         alertRelabelConfigs: own.rulerAlertRelabelConfigs,
         nameValidationScheme: own.nameValidationScheme,
@@ -77,10 +85,25 @@ export function notifierOptions(config: Config, limits: LimitsSource): NotifierO
   };
 }
 
-function overridden(
-  base: Config["ruler"]["alertmanagerClient"],
-  own: AlertmanagerOverrides,
-): AlertmanagerClientConfig {
+/** Without the ways to authenticate that `own` replaces. */
+function inherited(base: Client, own: AlertmanagerOverrides): Client {
+  const isBasic = Boolean(own.basic_auth_username || own.basic_auth_password);
+  const isOAuth2 = Object.values(own.oauth2 ?? {}).some(
+    (value) => typeof value === "string" && value !== "",
+  );
+  const isInUrl = targetsOf(own.alertmanager_url ?? "").some(({ credentials }) => credentials);
+  if (!(isBasic || isOAuth2 || isInUrl || own.bearer_token || own.bearer_token_file)) return base;
+  return {
+    ...base,
+    ...(!isBasic && { basicAuthUsername: "", basicAuthPassword: "" }),
+    ...(!isOAuth2 && { oauth2: NO_OAUTH2 }),
+    bearerToken: "",
+    bearerTokenFile: "",
+  };
+}
+
+function overridden(all: Client, own: AlertmanagerOverrides): Client {
+  const base = inherited(all, own);
   const { oauth2 = {} } = own;
   return {
     tlsEnabled: own.tls_enabled ?? base.tlsEnabled,

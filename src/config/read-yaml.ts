@@ -5,7 +5,7 @@ import type { Kind } from "./kinds.ts";
 import { classOfKey, classOfValue } from "./mimir/classes.ts";
 import type { Option } from "./option.ts";
 import { bad, good, type Parsed } from "./parsed.ts";
-import { toleratedValue } from "./ruler-settings.ts";
+import { standInFor, toleratedValue } from "./ruler-settings.ts";
 import { ranks, type Setting, type Settings, type Unhonoured } from "./setting.ts";
 import { isEmpty, scalarText, type YamlFile } from "./yaml-file.ts";
 
@@ -91,7 +91,7 @@ class MappingReader {
     if (option.kind.form === "structure") {
       // The ruler's structures hold URLs and passwords; the others hold patterns, where "${1}" is no variable.
       if (/alertmanager_client|external_labels/.test(key)) this.#expandInside(node, name);
-      const checked = this.#structure(option.kind, node, reject);
+      const checked = this.#structure(option.kind, node, reject) ?? standInFor(key);
       if (checked !== undefined) this.settings.push({ ...given, option, text: "", ...checked });
       return;
     }

@@ -17,6 +17,7 @@ import type { Config } from "./schema.ts";
 import type { Setting, Settings, Unhonoured } from "./setting.ts";
 
 const COMMON = "common.storage.";
+const CLIENT_CONFIG = "limits.ruler_alertmanager_client_config";
 /** Those that were checked before they had an effect. */
 const CHECKED_LIMITS =
   /^limits\.ruler_(?:evaluation_delay_duration|max_rules?_[a-z_]+(?:group|tenant))$/;
@@ -25,12 +26,18 @@ const CHECKED_LIMITS =
 export function toleratedValue(key: string, problem: string): Unhonoured["row"] | undefined {
   if (CLOUD_KEY.test(key)) return { verdict: "ignored", reason: INVALID + problem };
   if (key.startsWith("limits.ruler_")) {
-    const isMimirs = mimirKeys.has(key) || key === "limits.ruler_alertmanager_client_config";
+    const isMimirs = mimirKeys.has(key) || key === CLIENT_CONFIG;
     if (!isMimirs || CHECKED_LIMITS.test(key)) return undefined;
-    return { verdict: "warned", reason: `a ruler limit is invalid: ${problem}` };
+    const effect = key === CLIENT_CONFIG ? ", and so are its other keys" : "";
+    return { verdict: "warned", reason: `a ruler limit is invalid${effect}: ${problem}` };
   }
   if (!/^ruler(?:_storage)?\./.test(key) || !mimirKeys.has(key)) return undefined;
   return { verdict: "warned", reason: `${RULER_OFF}${problem}` };
+}
+
+/** What stands for a tolerated invalid value, where the default would do harm: it would send a tenant's alerts elsewhere. */
+export function standInFor(key: string): { readonly value: unknown } | undefined {
+  return key === CLIENT_CONFIG ? { value: { invalid: true } } : undefined;
 }
 
 /** `common.storage` also gives rule storage its values. */

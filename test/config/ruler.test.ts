@@ -7,6 +7,7 @@ import { type Loaded, loadConfig } from "../../src/config/load.ts";
 import { mimirFlags } from "../../src/config/mimir/names.ts";
 import { printConfig } from "../../src/config/print.ts";
 import { S3Requests } from "../../src/objstore/s3/requests.ts";
+import { notifierConfigProblems } from "../../src/ruler/notify/config.ts";
 
 async function load(file: string, ...flags: readonly string[]): Promise<Loaded> {
   const argv = ["-config.file=m.yaml", "-config.expand-env", ...flags];
@@ -115,6 +116,32 @@ test("the limit overrides the Alertmanager settings of the process, and secrets 
     ["http://b", "me", "hunter2"],
   );
   assert.doesNotMatch(printConfig(config, "full"), /hunter2/);
+});
+
+async function tenantClient(overrides: string) {
+  const flags = ["url=http://a", "client.basic-auth-username=me", "client.basic-auth-password=pw"];
+  const { config } = await load("", ...flags.map((one) => `-ruler.alertmanager-${one}`));
+  const own = await load(`limits: {ruler_alertmanager_client_config: ${overrides}}`);
+  const limits = { forTenant: () => own.config.limits, version: 1 };
+  return notifierOptions(config, limits).tenantConfig("t");
+}
+
+test("a tenant's way to authenticate replaces that of the process", async () => {
+  for (const own of [
+    "{bearer_token: x}",
+    "{oauth2: {client_id: x, token_url: 'http://o'}}",
+    "{alertmanager_url: 'http://you:x@b'}",
+  ]) {
+    const found = await tenantClient(own);
+    assert.deepEqual([found.client.basicAuthPassword, notifierConfigProblems(found)], ["", []]);
+  }
+});
+
+test("a tenant's invalid Alertmanager settings do not fall back to those of the process", async () => {
+  const found = await tenantClient("{alertmanager_url: 'http://b', tls_enabled: maybe}");
+  assert.deepEqual(notifierConfigProblems(found), [
+    "ruler_alertmanager_client_config: it is invalid",
+  ]);
 });
 
 test("-target=ruler opens no cluster ports unless it is given a cluster", async () => {

@@ -110,7 +110,7 @@ export const rulerOptions = {
     yaml: "ruler.notification_queue_capacity",
     default: 10_000,
     min: 1,
-    doc: "Alerts that may wait, per tenant and Alertmanager.",
+    doc: "Alerts that may wait for an Alertmanager that fails, per tenant.",
   }),
   maxNotificationBatchSize: int({
     yaml: "ruler.max_notification_batch_size",

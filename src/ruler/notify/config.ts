@@ -32,6 +32,7 @@ export function notifierConfigProblems(config: TenantNotifierConfig): string[] {
   );
   const hasCredentials = entries.some((entry) => typeof entry !== "string" && entry.credentials);
   return [
+    ...(config.hasInvalidOverrides ? ["ruler_alertmanager_client_config: it is invalid"] : []),
     ...urlProblems,
     ...clientProblems(config.client, hasCredentials).map((text) => `alertmanager_client: ${text}`),
     ...relabelProblems(config.alertRelabelConfigs, config.nameValidationScheme).map(

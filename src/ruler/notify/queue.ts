@@ -30,14 +30,19 @@ export class AlertQueue {
     return this.#alerts.size;
   }
 
-  add(alerts: readonly QueuedAlert[]): void {
+  /** `isDraining`: only their size limits them. Or the same alerts would be dropped from each repeat of a large group. */
+  add(alerts: readonly QueuedAlert[], isDraining = false): void {
     for (const alert of alerts) {
       this.#size += alert.json.length - (this.#alerts.get(alert.key)?.json.length ?? 0);
       this.#alerts.set(alert.key, alert);
     }
+    this.trim(isDraining);
+  }
+
+  trim(isDraining = false): void {
     const lengthBefore = this.length;
     for (const oldest of this.#alerts.values()) {
-      if (this.length <= this.#capacity && this.#size <= QUEUE_SIZE_MAX) break;
+      if ((isDraining || this.length <= this.#capacity) && this.#size <= QUEUE_SIZE_MAX) break;
       this.#delete(oldest);
     }
     this.#onDrop("queue-full", lengthBefore - this.length);

@@ -51,7 +51,7 @@ export class Sender {
   }
 
   add(alerts: readonly QueuedAlert[]): void {
-    this.#queue.add(alerts);
+    this.#queue.add(alerts, this.#failures === 0);
     if (this.#timer === undefined) this.sendNow();
   }
 
@@ -85,7 +85,8 @@ export class Sender {
     metrics.sent.inc(this.#labels, batch.length);
     const isAccepted = status >= 200 && status < 300;
     if (!isAccepted) metrics.errors.inc(this.#labels, batch.length);
-    const shown = body.slice(0, BODY_SHOWN_MAX).trim();
+    const isRedirect = status >= 300 && status < 400;
+    const shown = isRedirect ? "redirects are not followed" : body.slice(0, BODY_SHOWN_MAX).trim();
     const reason = status === 0 ? shown : `status ${status}: ${shown}`;
     const fields = { alertmanager: this.#url, alerts: batch.length, reason };
     if (isAccepted) {
@@ -102,6 +103,7 @@ export class Sender {
     } else {
       if (this.#failures % 20 === 0) logger.warn(fields, "cannot send alerts; retrying");
       this.#backOff();
+      this.#queue.trim();
     }
     if (this.#timer === undefined) this.sendNow();
     onProgress();

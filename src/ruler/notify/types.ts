@@ -52,6 +52,8 @@ export interface TenantNotifierConfig {
   /** Comma-separated URLs, each with an optional dns+, dnssrv+ or dnssrvnoa+. Empty: none. */
   readonly alertmanagerUrl: string;
   readonly client: AlertmanagerClientConfig;
+  /** The tenant's own URL and client could not be read. */
+  readonly hasInvalidOverrides?: boolean;
   /** Added to alerts that lack them, before relabelling. */
   readonly externalLabels: Labels;
   readonly alertRelabelConfigs: readonly MetricRelabelConfig[];

@@ -102,12 +102,22 @@ test("a full queue drops its oldest alerts, and a firing alert is not sent after
   servers.statuses.set("a", 500);
   rig.send("1234");
   rig.notifier.send("t", [rig.alert("r", { endsAtMs: rig.clock.nowMs() })]);
+  await rig.clock.advance(0);
   assert.equal(await rig.metric("dropped_total"), 2);
   await rig.clock.advance(300_000);
   servers.statuses.clear();
   await rig.clock.advance(10_000);
   assert.deepEqual(servers.take(), ["a:r"]);
   assert.equal(await rig.metric("dropped_total"), 4);
+});
+
+test("an Alertmanager that responds gets more alerts at once than the queue's capacity", async () => {
+  const servers = new Alertmanagers();
+  const rig = new Rig(servers, { alertmanagerUrl: "http://a" }, { queueCapacity: 3 });
+  rig.send("12345");
+  await rig.clock.advance(0);
+  assert.equal(servers.take().join("").replaceAll("a:", ""), "12345");
+  assert.equal(await rig.metric("dropped_total"), 0);
 });
 
 test("a rejected batch is not retried, and one that is too large is split", async () => {

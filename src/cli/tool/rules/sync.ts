@@ -25,6 +25,9 @@ export async function syncRules(
   const stored = new Map(
     (await client.list()).filter(isInScope).map((one) => [groupKey(one), one]),
   );
+  const found = new Set([...wanted, ...stored.values()].map(({ namespace }) => namespace));
+  for (const name of options.namespaces?.filter((one) => !found.has(one)) ?? [])
+    err(`Neither the folder nor the tenant has rules in namespace ${quoted(name)}.`);
   const writes = wanted.filter((one) => {
     const before = stored.get(groupKey(one));
     return before === undefined || printRuleGroup(before.group) !== printRuleGroup(one.group);
