@@ -41,7 +41,7 @@ export class MountWatch {
       this.#seen = { inode: stat.inode, modifiedMs: stat.modifiedMs, marks };
     } else if (seen !== undefined) {
       const state = stat === undefined ? "is missing" : "was replaced by one without its files";
-      const advice = "mount or restore it; a restart would continue without them";
+      const advice = "mount or restore it, or restart if it is right as it is";
       const message = `the directory ${this.#directory} ${state}: ${advice}`;
       throw Object.assign(new Error(message), { code: "ESTALE" });
     }

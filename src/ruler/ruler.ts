@@ -26,7 +26,7 @@ import { ownersOf } from "./ruler-ring.ts";
 import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
 import { SenderBacklog, type SenderBacklogDependencies } from "./sender-backlog.ts";
 import { StateReader } from "./state-reader.ts";
-import { groupStatus, isSelected } from "./status.ts";
+import { groupStatus, isSelected, unreadWarning } from "./status.ts";
 import { type StoredGroup, versionOf } from "./store/source.ts";
 import type { Progress } from "./store/state-format.ts";
 
@@ -249,12 +249,7 @@ export class Ruler implements RulerClient {
       return [{ id, status: groupStatus(evaluator, undefined, filter) }];
     });
     const problems = (tenants.get(tenant)?.problems ?? []).map(({ message }) => message);
-    if (unread > 0) {
-      const which = unread === 1 ? "1 rule group" : `${unread} rule groups`;
-      problems.push(
-        `the alerts of ${which} are missing: the stored state cannot be read from the bucket; see the ruler's log`,
-      );
-    }
+    if (unread > 0) problems.push(unreadWarning(unread));
     return { groups: groups.flat(), ids: selected.map(({ id }) => id), problems };
   }
 
@@ -391,6 +386,7 @@ export class Ruler implements RulerClient {
       const known = this.#settled.get(tenant);
       // Planning every group again at each poll would stall pushes.
       if (known?.length === basis.length && known.every((one, at) => one === basis[at])) continue;
+      this.#deps.notifier.noteSettings?.(tenant);
       const ownerOf = ownersOf(rulers, tenant, own.rulerTenantShardSize);
       const groups = new Map(this.#groupsOf(tenant).map((stored) => [stored.id, stored]));
       let plans: GroupPlan[] | undefined;

@@ -122,3 +122,8 @@ function selects(expr: Expr): boolean {
 function timeText(timeMs: number | undefined): string {
   return timeMs === undefined ? NEVER : new Date(timeMs).toISOString();
 }
+
+export function unreadWarning(groups: number): string {
+  const which = groups === 1 ? "1 rule group" : `${groups} rule groups`;
+  return `the alerts of ${which} are missing: the stored state cannot be read from the bucket; see the ruler's log`;
+}

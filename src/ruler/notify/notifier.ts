@@ -3,17 +3,19 @@ import { LRUCache } from "lru-cache";
 import { errorMessage } from "../../base/errors.ts";
 import type { Alertmanagers } from "../../query/rules-service.ts";
 import { AlertmanagerClient } from "./client.ts";
-import { notifierConfigProblems, targetsOf } from "./config.ts";
+import { targetsOf } from "./config.ts";
 import { Discovery, urlOf } from "./discovery.ts";
 import { newNotifierMetrics } from "./metrics.ts";
 import { type SharedParts, TenantNotifier } from "./tenant-notifier.ts";
 import type { Notification, Notifier, NotifierDependencies, NotifierOptions } from "./types.ts";
+import { ValidSettings } from "./valid-settings.ts";
 
 const CLIENTS_MAX = 4096;
 
 export class AlertNotifier implements Notifier {
   readonly #dependencies: NotifierDependencies;
   readonly #shared: SharedParts;
+  readonly #settings: ValidSettings;
   readonly #tenants = new Map<string, TenantNotifier>();
   /** The latest `removeTenant` of each tenant that has not sent since. */
   readonly #removals = new Map<string, Promise<void>>();
@@ -22,6 +24,7 @@ export class AlertNotifier implements Notifier {
   constructor(options: NotifierOptions, dependencies: NotifierDependencies) {
     const { clock, random, logger, registry } = dependencies;
     this.#dependencies = dependencies;
+    this.#settings = new ValidSettings((tenant) => options.tenantConfig(tenant), logger);
     // Tenants with the same settings share an OAuth2 token.
     const clients = new LRUCache<string, AlertmanagerClient>({ max: CLIENTS_MAX });
     this.#shared = {
@@ -50,15 +53,18 @@ export class AlertNotifier implements Notifier {
     const notifier = this.#tenants.get(tenant) ?? new TenantNotifier(tenant, this.#shared);
     this.#tenants.set(tenant, notifier);
     this.#removals.delete(tenant);
-    notifier.send(alerts, withdrawn);
+    notifier.send(alerts, this.#settings.of(tenant).valid, withdrawn);
+  }
+
+  noteSettings(tenant: string): void {
+    this.#settings.of(tenant);
   }
 
   async alertmanagers(tenant: string): Promise<Alertmanagers> {
     const { options, discovery } = this.#shared;
-    const config = options.tenantConfig(tenant);
-    const problems = notifierConfigProblems(config);
+    const { valid, problems } = this.#settings.of(tenant);
     const warnings = problems.map((problem) => `invalid Alertmanager settings: ${problem}`);
-    const targets = problems.length > 0 ? [] : targetsOf(config.alertmanagerUrl);
+    const targets = targetsOf(valid?.alertmanagerUrl ?? "");
     const found = await Promise.all(
       targets.map(async (target) => {
         if (target.lookup === undefined) return [urlOf(target, target)];

@@ -1,7 +1,7 @@
 /** One tenant's Alertmanagers, following the tenant's current settings. */
 import { compileRelabel } from "../../model/relabel.ts";
 import type { AlertmanagerClient } from "./client.ts";
-import { notifierConfigProblems, targetsOf } from "./config.ts";
+import { targetsOf } from "./config.ts";
 import { Destination, distinct } from "./destination.ts";
 import type { Discovery } from "./discovery.ts";
 import { encodeAlert, type Labelling } from "./payload.ts";
@@ -25,7 +25,7 @@ export class TenantNotifier {
   readonly #destinations = new Map<string, Destination>();
   readonly #onEmpty = new Set<() => void>();
   readonly #dropLoggedAtMs = new Map<DropReason, number>();
-  #configJson = "";
+  #config: TenantNotifierConfig | undefined;
   /** Of the last valid settings. */
   #labelling: Labelling | undefined;
   #clientConfig: AlertmanagerClientConfig = {};
@@ -45,9 +45,14 @@ export class TenantNotifier {
     shared.metrics.queueCapacity.set(this.#user, shared.options.queueCapacity);
   }
 
-  send(alerts: readonly Notification[], withdrawn: AbortSignal | undefined): void {
-    const { clock, options, tenant } = this.#context;
-    this.#configure(options.tenantConfig(tenant));
+  /** `config`: undefined if the tenant has had no valid one. */
+  send(
+    alerts: readonly Notification[],
+    config: TenantNotifierConfig | undefined,
+    withdrawn: AbortSignal | undefined,
+  ): void {
+    const { clock } = this.#context;
+    if (config !== undefined && config !== this.#config) this.#configure(config);
     const labelling = this.#labelling;
     if (labelling === undefined) this.#dropped("no-alertmanager", alerts.length);
     else if (this.#destinations.size > 0) {
@@ -89,18 +94,8 @@ export class TenantNotifier {
   }
 
   #configure(config: TenantNotifierConfig): void {
-    const json = JSON.stringify(config);
-    if (json === this.#configJson) return;
-    this.#configJson = json;
+    this.#config = config;
     const { logger } = this.#context;
-    const problems = notifierConfigProblems(config);
-    if (problems.length > 0) {
-      logger.error(
-        { problems },
-        "invalid Alertmanager settings; earlier ones, if any, stay in use",
-      );
-      return;
-    }
     this.#clientConfig = config.client;
     this.#labelling = {
       externalLabels: config.externalLabels,

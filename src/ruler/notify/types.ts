@@ -26,7 +26,9 @@ export interface Notifier {
    * aborts, those that are still queued are not sent.
    */
   send(tenant: string, alerts: readonly Notification[], withdrawn?: AbortSignal): void;
-  /** By the tenant's current settings, whether or not it has sent alerts. */
+  /** Remembers them if they are valid. For every tenant with rules, which may have its first alert here much later. */
+  noteSettings?(tenant: string): void;
+  /** By the tenant's last valid settings, whether or not it has sent alerts. */
   alertmanagers(tenant: string): Promise<Alertmanagers>;
   /** The tenant has no groups here any more: drains its queues, then forgets it and its metrics. */
   removeTenant(tenant: string): Promise<void>;

@@ -5,6 +5,7 @@ import { withLabels } from "../../../src/model/labels.ts";
 import { notifierConfigProblems } from "../../../src/ruler/notify/config.ts";
 import type { TenantNotifierConfig } from "../../../src/ruler/notify/types.ts";
 import type { HttpPoster, PostRequest, PostResponse } from "../../../src/sys/http-poster.ts";
+import { sample, World } from "../fixture.ts";
 import { CONFIG, Rig } from "./rig.ts";
 
 interface Posted {
@@ -211,6 +212,25 @@ test("queued alerts follow a changed URL, and invalid settings change nothing", 
   await rig.clock.advance(0);
   assert.deepEqual(servers.take(), ["a:1", "a:23"]);
   assert.equal(rig.logger.lines.at(-1)?.level, "error");
+});
+
+test("a ruler keeps the valid settings of a tenant whose groups another one runs", async () => {
+  const servers = new Alertmanagers();
+  const world = new World();
+  const rig = new Rig(servers, { alertmanagerUrl: "http://a" }, {}, world.clock);
+  world.scripts.set("x", () => [sample({})]);
+  world.views.set("b", ["other"]);
+  await world.start("b", { notifier: rig.notifier });
+  await world.put([{ alert: "A", expr: "x" }]);
+  await world.until(15);
+  assert.deepEqual(servers.take(), []);
+  rig.config = { ...CONFIG, alertmanagerUrl: "a:9093" };
+  world.setLimits({});
+  world.views.clear();
+  await world.until(35);
+  assert.deepEqual(servers.take(), ["a:A"]);
+  const { urls, warnings } = await rig.notifier.alertmanagers("t");
+  assert.deepEqual([urls, warnings.length], [["http://a/api/v2/alerts"], 1]);
 });
 
 test("stopping drains the queues, for a limited time", async () => {
