@@ -1,7 +1,5 @@
 import { CorruptionError } from "../base/errors.ts";
 import { isStateRecord, TRIM_ENTRY } from "../tsdb/head/head.ts";
-import { isBefore } from "../tsdb/wal/end-mark.ts";
-import type { LogEnd } from "../tsdb/wal/replay.ts";
 import type { WalPosition } from "../tsdb/wal/wal.ts";
 import { type ChunkFile, decodeChunkFiles } from "./chunk-files-record.ts";
 import { NO_TENANT, RECORD } from "./record-types.ts";
@@ -49,11 +47,6 @@ export class HeadReplay {
   readonly #queues = new Map<string, QueuedRecord[]>();
   readonly #opening: Promise<void>[] = [];
   readonly #blocks = new Set<string>();
-  /** By tenant, since it was last closed. */
-  readonly #cuts = new Map<
-    string,
-    { readonly start: LogEnd; readonly ulids: readonly string[] }[]
-  >();
   readonly #chunkFiles = new Map<string, readonly ChunkFile[]>();
   readonly #skipped: readonly SegmentRange[];
   readonly #unended: SegmentRange[] = [];
@@ -92,12 +85,6 @@ export class HeadReplay {
       if (this.#skipped.some((range) => hasSegment(range, position.segment))) return;
       this.#statesSegment ??= position.segment;
     }
-    if (type === RECORD.tenantClosed) this.#cuts.delete(tenant);
-    if (type === RECORD.blocks) {
-      const start = { segment: position.segment, endBytes: position.offsetBytes };
-      const cut = { start, ulids: readUlids(payload) };
-      this.#cuts.set(tenant, [...(this.#cuts.get(tenant) ?? []), cut]);
-    }
     const open = this.#tenants.get(tenant);
     const queue = this.#queues.get(tenant);
     if (open && !queue) return this.#apply(open, { type, payload, position });
@@ -106,15 +93,6 @@ export class HeadReplay {
     if (queue) queue.push(record);
     else this.#openLater(tenant, record);
   };
-
-  /** Earlier blocks may have expired. */
-  readonly lacksBlockAfter = (end: LogEnd): boolean =>
-    this.#cuts.entries().some(([tenant, cuts]) =>
-      cuts
-        .filter(({ start }) => !isBefore(start, end))
-        .flatMap(({ ulids }) => ulids)
-        .some((ulid) => this.#tenants.get(tenant)?.blocks.hasFolder(ulid) !== true),
-    );
 
   #openLater(name: string, record: QueuedRecord): void {
     const queue = [record];

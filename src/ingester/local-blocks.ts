@@ -34,6 +34,8 @@ interface Dependencies {
   readonly onDataLoss?: ((isUploaded: boolean) => Promise<void>) | undefined;
   /** Whether repair can copy a lost block's samples from other ingesters. */
   readonly hasReplicas?: boolean | undefined;
+  /** Awaited when a block has got its name. */
+  readonly onAdded?: () => Promise<void>;
   /** Called when queries stop finding some or all of a block's samples. */
   readonly onRemoval?: (meta: BlockMeta) => void;
 }
@@ -67,6 +69,7 @@ export class LocalBlocks {
   readonly #inventory: BlockInventory;
   readonly #onDataLoss: Dependencies["onDataLoss"];
   readonly #hasReplicas: boolean;
+  readonly #onAdded: Dependencies["onAdded"];
   readonly #onRemoval: Dependencies["onRemoval"];
   /** New tombstones reopen a block, which must not be removed meanwhile. */
   readonly #changes = new Serial();
@@ -86,6 +89,7 @@ export class LocalBlocks {
     this.#inventory = deps.inventory;
     this.#onDataLoss = deps.onDataLoss;
     this.#hasReplicas = deps.hasReplicas === true;
+    this.#onAdded = deps.onAdded;
     this.#onRemoval = deps.onRemoval;
   }
 
@@ -149,11 +153,6 @@ export class LocalBlocks {
     return this.#held.some((held) => held.ulid === ulid);
   }
 
-  /** Also under its temporary name, until `settle`. */
-  hasFolder(ulid: string): boolean {
-    return this.has(ulid) || this.#unfinished.some((one) => one.ulid === ulid);
-  }
-
   /** Nobody misses the folder. */
   get isEmpty(): boolean {
     return this.#held.length === 0 && !this.#hasDamaged;
@@ -191,6 +190,7 @@ export class LocalBlocks {
       await this.#files.rename(this.unfinishedDirectory(ulid), this.directory(ulid));
     }
     await this.sync();
+    await this.#onAdded?.();
   }
 
   async #exists(path: string): Promise<boolean> {

@@ -56,12 +56,13 @@ export class MissedDeletions {
   #lastAwakeMs = Number.POSITIVE_INFINITY;
   #cutHead: ((tenant: string) => Promise<void>) | undefined;
 
-  constructor({ wal }: Pick<IngesterOptions, "wal">, deps: Dependencies) {
+  constructor(options: Pick<IngesterOptions, "wal" | "tsdbDirectory">, deps: Dependencies) {
+    const { wal } = options;
     this.#walDirectory = wal.directory;
     this.#marker = `${wal.directory}.last-write`;
     this.#pendingFile = `${wal.directory}.unchecked-blocks`;
     this.#deps = deps;
-    this.#seen = new SeenDeletions(wal.directory, deps);
+    this.#seen = new SeenDeletions(options, deps);
   }
 
   /** Call before the WAL is opened, which changes the times of its files. */

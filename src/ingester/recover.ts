@@ -18,10 +18,7 @@ export interface Recovery extends LogReading {
 /** Rebuilds the heads from the log, settles interrupted cuts, and closes tenants that hold nothing. */
 export async function recoverTenants(tenants: Tenants, recovery: Recovery): Promise<ReplayReport> {
   const { wal, directory, logger, walMetrics, onDataLoss } = recovery;
-  const isUnpaired = await tenants.walPairing.isUnpaired(
-    tenants.size,
-    await tenants.mayHaveRolledBack(),
-  );
+  const isUnpaired = await tenants.walPairing.isUnpaired(tenants.size);
   const heads = [...tenants.all()].map(({ name, head }) => ({ tenant: name, files: head.files }));
   const pair = await tenants.walPairing.check(heads);
   const { report, replayed, hasGap, wasInterrupted, markStart } = await replayHeads(
@@ -37,13 +34,15 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   // An earlier quarantine excuses missing records, whenever they went, so its loss lasts until the checkpoint below.
   if (hasGap && report.corruptions === 0) await onDataLoss?.();
   const mayHaveBlocks = blocks.size > 0 || replayed.hasCheckpoint;
-  if (isUnpaired && (mayHaveBlocks || (await tenants.walPairing.isTruncated()))) {
+  const isOutdated = await tenants.blockCount.load();
+  if (isOutdated || (isUnpaired && (mayHaveBlocks || (await tenants.walPairing.isTruncated())))) {
     const isUploaded = recovery.wasFlushed?.() ?? false;
     logger.warn(
       { wal: directory, isUploaded },
-      "the local blocks of this write-ahead log are gone: check -blocks-storage.tsdb.dir and its volume",
+      "local blocks of this write-ahead log are gone: check -blocks-storage.tsdb.dir and its volume",
     );
     await onDataLoss?.(isUploaded);
+    await tenants.blockCount.add();
   }
   await pair();
   logger.info({ ...report, samples }, "write-ahead log replayed");

@@ -30,7 +30,6 @@ export async function replayHeads(tenants: Tenants, reading: LogReading): Promis
   let markStart: (() => Promise<void>) | undefined;
   const report = await wal.replay(replay.visit, {
     beforeLoss: onDataLoss,
-    lacksFilesAfter: replay.lacksBlockAfter,
     onUnmarked: (write) => {
       markStart = write;
     },

@@ -9,8 +9,10 @@ import type { Logger } from "../base/logger.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import { Serial } from "../base/serial.ts";
 import { discardFile } from "../tsdb/data-remover.ts";
+import type { IngesterOptions } from "./options.ts";
 import type { Tenant, Tenants } from "./tenants.ts";
 
+const FILE = "~seen-deletions.json";
 const VERSION = 1;
 /** More than the bucket's list of finished deletions can hold. */
 const FINISHED_MAX = 50_000;
@@ -57,13 +59,17 @@ interface Dependencies {
 
 export class SeenDeletions {
   readonly #file: string;
+  /** Tombstones go back with a snapshot of their directory, and this copy with them. */
+  readonly #blocksFile: string;
+  #hasBlocksFile = false;
   readonly #deps: Dependencies;
   readonly #seen = new WeakMap<Tenant, Seen>();
   readonly #saving = new Serial();
   #isChanged = false;
 
-  constructor(walDirectory: string, deps: Dependencies) {
-    this.#file = `${walDirectory}/~seen-deletions.json`;
+  constructor(options: Pick<IngesterOptions, "wal" | "tsdbDirectory">, deps: Dependencies) {
+    this.#file = `${options.wal.directory}/${FILE}`;
+    this.#blocksFile = `${options.tsdbDirectory}/${FILE}`;
     this.#deps = deps;
   }
 
@@ -82,11 +88,15 @@ export class SeenDeletions {
 
   /** Without the file nothing is proven of the data that is here. */
   async load(): Promise<void> {
-    const stored = await this.#read();
+    const stored = await this.#read(this.#file);
+    this.#hasBlocksFile = !!(await unlessMissing(this.#deps.files.stat(this.#blocksFile)));
+    // A corrupt copy does not show that tombstones are missing.
+    const copy = this.#hasBlocksFile ? ((await this.#read(this.#blocksFile)) ?? stored) : undefined;
+    const applied = new Map(copy?.tenants.map(({ tenant, finished }) => [tenant, finished]));
     const entries = new Map(stored?.tenants.map((entry) => [entry.tenant, entry]));
     for (const tenant of this.#deps.tenants.allLive()) {
       const [seen, entry] = [this.of(tenant), entries.get(tenant.name)];
-      seen.finished = new Set(entry?.finished);
+      seen.finished = new Set(entry?.finished).intersection(new Set(applied.get(tenant.name)));
       seen.isStale = stored === undefined || entry?.older_blocks !== undefined;
       if (entry?.older_blocks !== undefined) seen.failingSinceMs = -Infinity;
       seen.olderBlocks = new Set(seen.isStale ? entry?.older_blocks : blocksOf(tenant));
@@ -95,12 +105,12 @@ export class SeenDeletions {
     await this.save();
   }
 
-  async #read(): Promise<z.infer<typeof schema> | undefined> {
+  async #read(file: string): Promise<z.infer<typeof schema> | undefined> {
     try {
-      const bytes = await unlessMissing(this.#deps.files.readFile(this.#file));
+      const bytes = await unlessMissing(this.#deps.files.readFile(file));
       return bytes && schema.parse(JSON.parse(new TextDecoder().decode(bytes)));
     } catch (err) {
-      this.#deps.logger.warn({ err, file: this.#file }, "the list of seen deletions is unreadable");
+      this.#deps.logger.warn({ err, file }, "the list of seen deletions is unreadable");
       return undefined;
     }
   }
@@ -155,7 +165,11 @@ export class SeenDeletions {
       this.#isChanged = false;
       const { files, logger } = this.#deps;
       try {
-        await files.writeFileAtomic(this.#file, new TextEncoder().encode(this.#text()));
+        const tenants = this.#entries();
+        const bytes = new TextEncoder().encode(JSON.stringify({ version: VERSION, tenants }));
+        this.#hasBlocksFile ||= tenants.some(({ finished }) => finished.length > 0);
+        if (this.#hasBlocksFile) await files.writeFileAtomic(this.#blocksFile, bytes);
+        await files.writeFileAtomic(this.#file, bytes);
       } catch (err) {
         this.#isChanged = true;
         logger.warn({ err, file: this.#file }, "cannot save the list of seen deletions");
@@ -165,14 +179,13 @@ export class SeenDeletions {
     });
   }
 
-  #text(): string {
-    const tenants = this.#deps.tenants.allLive().flatMap((tenant) => {
+  #entries(): z.infer<typeof schema>["tenants"] {
+    return this.#deps.tenants.allLive().flatMap((tenant) => {
       const { finished, isStale, olderBlocks } = this.of(tenant);
       if (finished.size === 0 && !isStale) return [];
       const stale = isStale && { older_blocks: [...olderBlocks] };
       return [{ tenant: tenant.name, finished: [...finished], ...stale }];
     });
-    return JSON.stringify({ version: VERSION, tenants });
   }
 }
 

@@ -23,6 +23,7 @@ import {
   readTenantFolder,
   type TenantFolder,
 } from "../tsdb/own-data.ts";
+import { BlockCount } from "./block-count.ts";
 import { BlockInventory } from "./block-inventory.ts";
 import { DropRecord, type DropRecordDependencies } from "./drop-record.ts";
 import { LocalBlocks } from "./local-blocks.ts";
@@ -85,6 +86,7 @@ export function expire(tenant: Tenant): void {
  */
 export class Tenants {
   readonly walPairing: WalPairing;
+  readonly blockCount: BlockCount;
   /** The hours from which samples were removed, or that had samples at the start. Unless the bucket has them, results change without any change to its index. */
   readonly removedHours: LateLog;
   readonly #options: IngesterOptions;
@@ -112,6 +114,7 @@ export class Tenants {
     this.#drops = new DropRecord(options.tsdbDirectory, deps);
     this.#inventory = new BlockInventory(options, { ...deps, drops: this.#drops });
     this.walPairing = new WalPairing(options, deps);
+    this.blockCount = new BlockCount(options, deps);
     this.removedHours = new LateLog(deps.clock);
     this.#patterns = new PatternCache();
   }
@@ -316,6 +319,7 @@ export class Tenants {
       inventory: this.#inventory,
       onDataLoss: this.#deps.onDataLoss,
       hasReplicas: this.#deps.hasReplicas,
+      onAdded: () => this.blockCount.add(),
       onRemoval: (meta) => this.#noteRemoval(name, meta),
     });
     const openSinceMs = clock.monotonicMs();

@@ -41,7 +41,6 @@ export class WalPairing {
   readonly #walDirectory: string;
   readonly #walFile: string;
   readonly #tsdbFile: string;
-  readonly #endMarkFile: string | undefined;
   readonly #deps: Dependencies;
   #lastChunkFile = 0;
   #id: string | undefined;
@@ -54,7 +53,6 @@ export class WalPairing {
     this.#walDirectory = options.wal.directory;
     this.#walFile = `${options.wal.directory}/${FILE}`;
     this.#tsdbFile = `${options.tsdbDirectory}/${FILE}`;
-    this.#endMarkFile = options.wal.endMark?.file;
     this.#deps = deps;
     this.run = randomId(deps.random);
   }
@@ -161,14 +159,12 @@ export class WalPairing {
   }
 
   /**
-   * Whether this log was used with a blocks directory of which nothing is left, or only a snapshot from before the upgrade. Call
-   * before `check`. Block entries are in that directory, so they cannot tell.
+   * Whether this log was used with a blocks directory of which nothing is left. Call before `check`. Block entries are in that
+   * directory, so they cannot tell.
    */
-  async isUnpaired(tenantCount: number, mayHaveRolledBack: boolean): Promise<boolean> {
-    if ((await this.#read(this.#tsdbFile)) !== "" || !(await this.#walId())) return false;
-    if (tenantCount === 0) return true;
-    if (mayHaveRolledBack || this.#endMarkFile === undefined) return false;
-    return (await this.#read(this.#endMarkFile)) === "";
+  async isUnpaired(tenantCount: number): Promise<boolean> {
+    if (tenantCount > 0 || (await this.#read(this.#tsdbFile)) !== "") return false;
+    return (await this.#walId()) !== undefined;
   }
 
   /** Whether a checkpoint has removed the first records, which may have named blocks. */

@@ -142,18 +142,24 @@ async function restore(files: MemoryFileSystem, from: MemoryFileSystem, path: st
   return new Directory(result);
 }
 
+/** The first start reports it, and the second does not. */
+async function assertOneLoss(directory: Directory, options: FixtureOptions = {}): Promise<void> {
+  await directory.run(undefined, 0, options);
+  assert.ok(directory.losses > 0);
+  directory.losses = 0;
+  await directory.run();
+  assert.equal(directory.losses, 0);
+}
+
 test("a copy's WAL that has come further is one loss", async () => {
   const [own, copy] = await copies("m");
   await own.run("a", 2);
   await copy.run();
   await copy.run("b", 3);
   await copy.run("c", 3, { ingester: { checkpointBytes: 1 } });
-  const mixed = await restore(own.files, copy.files, "/data/wal");
-  await mixed.run(undefined, 0, { wal: { onCorruption: "quarantine" } });
-  assert.ok(mixed.losses > 0);
-  mixed.losses = 0;
-  await mixed.run();
-  assert.equal(mixed.losses, 0);
+  await assertOneLoss(await restore(own.files, copy.files, "/data/wal"), {
+    wal: { onCorruption: "quarantine" },
+  });
 });
 
 for (const when of ["stopped", "flushed", "empty", "running"] as const)
@@ -176,9 +182,7 @@ for (const when of ["stopped", "flushed", "empty", "running"] as const)
       await killed.run();
       assert.equal(killed.losses, 0);
       const mixed = await restore(files, snapshot, "/data/tsdb");
-      await mixed.run();
-      await mixed.run();
-      assert.equal(mixed.losses, 1);
+      await assertOneLoss(mixed);
     });
 
 for (const before of ["the upgrade", "the WAL was removed"])
@@ -211,7 +215,16 @@ for (const before of ["the upgrade", "the WAL was removed"])
     }
     await run(1);
     const mixed = await restore(files, snapshot, "/data/tsdb");
-    await mixed.run();
-    await mixed.run();
-    assert.equal(mixed.losses, 1);
+    await assertOneLoss(mixed);
   });
+
+test("golden bytes of the count of blocks", async () => {
+  const fixture = await IngesterFixture.start({ clock: new TestClock(NOW_MS) });
+  await fixture.push("t", [{ labels: { __name__: "m" }, samples: [[NOW_MS, 1]] }]);
+  await fixture.during(fixture.ingester.flush());
+  for (const path of ["/data/tsdb/~blocks-added", "/data/wal/~blocks-added.tmp"])
+    assert.equal(
+      new TextDecoder().decode(await fixture.files.readFile(path)),
+      "000000000001 5d755518\n",
+    );
+});

@@ -153,6 +153,20 @@ test("tombstones for a missed deletion invalidate the cached results of their ho
   );
 });
 
+test("a snapshot of the blocks directory from before its tombstones gets them again", async () => {
+  const world = await new World().start();
+  await world.push("deleted");
+  await world.fixture.flush();
+  await world.finishDeletion(START + HOUR);
+  await world.clock.advance(16 * 60_000);
+  assert.deepEqual(await world.names(), []);
+  const [block] = (await world.files.list("/data/tsdb/a")).filter(isUlid);
+  for (const path of [`a/${block}/tombstones`, "~seen-deletions.json"])
+    await world.files.remove(`/data/tsdb/${path}`);
+  await world.start({ nowMs: START + 2 * HOUR });
+  assert.deepEqual(await world.names(), []);
+});
+
 test("without the list of seen deletions, samples stay and the operator is told", async () => {
   const world = await new World().start();
   await world.push("in_doubt");

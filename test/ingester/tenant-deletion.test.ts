@@ -91,6 +91,7 @@ test("a deleted tenant stops answering at once, refuses pushes, and leaves nothi
   assert.deepEqual(await node.files.list("/data/tsdb"), [
     "kept",
     ...entries,
+    "~blocks-added",
     "~dropped-until",
     "~wal-id",
   ]);

@@ -17,7 +17,7 @@ import {
   type WrittenSegment,
 } from "./segment-owner.ts";
 
-const LINE = /^((\d{10}) (\d{10}) (\d{10}) (\d{10}) (\w{8}) (?:(.+) ([01]) )?)(\w{8})\n$/;
+const LINE = /^((\d{10}) (\d{10}) (\d{10}) (\d{10}) (\w{8}) (?:(.+) )?)(\w{8})\n$/;
 const UNKNOWN_BOOT = "00000000";
 const START: LogEnd = { segment: 0, endBytes: 0 };
 const ENCODER = new TextEncoder();
@@ -25,21 +25,11 @@ const ENCODER = new TextEncoder();
 /** "unsynced": only records that a power cut may take are gone. "lost": others are, or there was no reboot. */
 export type Shortfall = "none" | "unsynced" | "lost";
 
-export interface FoundLog {
-  /** By its start mark. 0: it has none, as after a release that keeps neither mark. */
-  readonly firstSegment: number;
-  readonly end: LogEnd;
-  /** The last segment that names its run. */
-  readonly lastWritten: WrittenSegment | undefined;
-  readonly lacksFilesAfter: ((end: LogEnd) => boolean) | undefined;
-}
-
 interface Mark {
   readonly written: LogEnd;
   readonly synced: LogEnd;
   readonly boot: string;
   readonly link: RunLink | undefined;
-  readonly isSpent: boolean;
 }
 
 interface Dependencies {
@@ -56,7 +46,6 @@ export class EndMark {
   readonly #writes = new Serial();
   #file: FileHandle | undefined;
   #isFailing = false;
-  #isSpent = false;
   #written = START;
   #synced = START;
 
@@ -67,24 +56,24 @@ export class EndMark {
     this.#deps = deps;
   }
 
-  /** What the log lacks, or what the mark's directory lacks of the log's work. */
-  async shortfallOf(log: FoundLog): Promise<Shortfall> {
+  /** What a log that ends at `end` lacks. `last`: its last segment that names a run. */
+  async shortfallOf(end: LogEnd, last: WrittenSegment | undefined): Promise<Shortfall> {
     const { files, logger } = this.#deps;
     const mark = parseMark(
       new TextDecoder().decode(await unlessMissing(files.readFile(this.#path))),
     );
     if (mark === undefined) return "none";
     const { written, synced, boot } = mark;
-    const fields = { file: this.#path, written, synced, found: log.end };
-    if (hasGoneOnWithout(mark, log)) {
+    const fields = { file: this.#path, written, synced, found: end };
+    if (isOfOtherRun(mark, last)) {
       logger.warn(
         fields,
         "the write-ahead log has gone on without this file's directory: one of them is from a snapshot or copy, which counts as a loss",
       );
       return "lost";
     }
-    if (!isBefore(log.end, written)) return "none";
-    const isLost = isBefore(log.end, synced) || (boot === this.#boot && boot !== UNKNOWN_BOOT);
+    if (!isBefore(end, written)) return "none";
+    const isLost = isBefore(end, synced) || (boot === this.#boot && boot !== UNKNOWN_BOOT);
     logger.warn(
       fields,
       isLost
@@ -111,13 +100,12 @@ export class EndMark {
 
   /** The log may be removed before the next start. */
   clear(): Promise<void> {
-    this.#isSpent = true;
     this.#synced = START;
     return this.noteWritten(START);
   }
 
   async #write({ mustSync = false } = {}): Promise<void> {
-    const run = this.#link ? `${formatLink(this.#link)} ${Number(this.#isSpent)} ` : "";
+    const run = this.#link ? `${formatLink(this.#link)} ` : "";
     const fields = `${textOf(this.#written)} ${textOf(this.#synced)} ${this.#boot} ${run}`;
     try {
       this.#file ??= await this.#deps.files.open(this.#path, "write");
@@ -140,35 +128,21 @@ export class EndMark {
 }
 
 function parseMark(text: string): Mark | undefined {
-  const [
-    ,
-    fields = "",
-    segment,
-    bytes,
-    syncedSegment,
-    syncedBytes,
-    boot = "",
-    link,
-    spent,
-    checksum,
-  ] = LINE.exec(text) ?? [];
+  const [, fields = "", segment, bytes, syncedSegment, syncedBytes, boot = "", link, checksum] =
+    LINE.exec(text) ?? [];
   if (checksum !== checksumOf(fields)) return undefined;
   const written = { segment: Number(segment), endBytes: Number(bytes) };
   const synced = { segment: Number(syncedSegment), endBytes: Number(syncedBytes) };
-  return { written, synced, boot, link: parseLink(link), isSpent: spent === "1" };
+  return { written, synced, boot, link: parseLink(link) };
 }
 
-/** A power cut can leave the mark behind, but not behind a start or a deletion of segments, which sync it. */
-function hasGoneOnWithout({ written, link, isSpent }: Mark, log: FoundLog): boolean {
-  if (link === undefined) return false;
-  const last = log.lastWritten;
-  // After a removal, a new log begins below the predecessor.
-  if (last && (last.segment < link.previous.segment || !mayFollow(link, last))) return true;
-  if (isSpent) return false;
-  return log.firstSegment > Math.max(1, written.segment) || log.lacksFilesAfter?.(written) === true;
+/** A start syncs the mark, so no power cut leaves it behind a run. After a removal, a new log begins below the predecessor. */
+function isOfOtherRun({ link }: Mark, last: WrittenSegment | undefined): boolean {
+  if (link === undefined || last === undefined) return false;
+  return last.segment < link.previous.segment || !mayFollow(link, last);
 }
 
-export function isBefore(left: LogEnd, right: LogEnd): boolean {
+function isBefore(left: LogEnd, right: LogEnd): boolean {
   return (left.segment - right.segment || left.endBytes - right.endBytes) < 0;
 }
 

@@ -51,8 +51,6 @@ export interface ReplayOptions {
   readonly beforeLoss?: (() => Promise<void>) | undefined;
   /** A release that does not keep the end mark has run since, so the segments may be those of a new log. */
   readonly mayHaveRolledBack?: boolean;
-  /** Asked after the last record: whether those after the end mark refer to files that are missing. */
-  readonly lacksFilesAfter?: (end: LogEnd) => boolean;
   /** For a log without a start mark: is given the function that writes one, to call once it has accepted the log. */
   readonly onUnmarked?: (markStart: () => Promise<void>) => void;
   /** What new segments name as their run and their WAL (segment-owner.ts). Without a run they name neither. */
@@ -63,8 +61,6 @@ export interface ReplayOptions {
 interface Replayed {
   readonly report: ReplayReport;
   readonly end: LogEnd;
-  /** By the start mark. 0: there is none. */
-  readonly firstSegment: number;
   /** The last segment that names its run. */
   readonly lastWritten: WrittenSegment | undefined;
   /** Undefined if the log has a start mark. */
@@ -167,7 +163,7 @@ export class Replay {
       corruptions: this.#quarantine.count,
     };
     const markStart = isMarked ? undefined : () => this.#markStart(mark);
-    return { report, end, firstSegment: isMarked ? mark : 0, lastWritten, markStart };
+    return { report, end, lastWritten, markStart };
   }
 
   async #listSegments(): Promise<void> {

@@ -38,7 +38,6 @@ export class Wal {
   readonly #options: WalOptions;
   readonly #deps: WalDependencies;
   #writer: WalWriter | undefined;
-  #endMark: EndMark | undefined;
   #isCutShort = false;
 
   private constructor(options: WalOptions, deps: WalDependencies) {
@@ -55,20 +54,20 @@ export class Wal {
   async replay(visitor: RecordVisitor, options: ReplayOptions = {}): Promise<ReplayReport> {
     assert(this.#writer === undefined, "the log is replayed once");
     const replay = new Replay(this.#options, this.#deps, visitor, options);
-    const { report, end, firstSegment, lastWritten, markStart } = await replay.run();
-    const { run, walId, lacksFilesAfter } = options;
+    const { report, end, lastWritten, markStart } = await replay.run();
+    const { run, walId } = options;
     const link = run === undefined ? undefined : { run, previous: lastWritten ?? NO_SEGMENT };
     const endMark = this.#options.endMark && new EndMark(this.#options.endMark, link, this.#deps);
     const isMarkStale = options.mayHaveRolledBack === true && report.segments > 0;
-    const found = { firstSegment, end, lastWritten, lacksFilesAfter };
-    const shortfall = isMarkStale ? "none" : ((await endMark?.shortfallOf(found)) ?? "none");
+    const shortfall = isMarkStale
+      ? "none"
+      : ((await endMark?.shortfallOf(end, lastWritten)) ?? "none");
     this.#isCutShort = shortfall !== "none" || report.tornBytes > 0 || report.segments === 0;
     if (shortfall === "lost") await options.beforeLoss?.();
     if (markStart && options.onUnmarked) options.onUnmarked(markStart);
     else await markStart?.();
     await endMark?.noteSynced(end);
     await endMark?.sync();
-    this.#endMark = endMark;
     const owner = link && ownerName(walId, link);
     this.#writer = new WalWriter(this.#options, { ...this.#deps, endMark, owner }, end);
     return report;
@@ -140,10 +139,7 @@ export class Wal {
       const old = (await files.list(this.#options.directory)).filter(
         (name) => (parseSegmentName(name)?.segment ?? Infinity) < before,
       );
-      if (old.length > 0) {
-        await this.#endMark?.sync();
-        await writeStartMark(files, this.#options.directory, before);
-      }
+      if (old.length > 0) await writeStartMark(files, this.#options.directory, before);
       for (const name of old) {
         await remover.removeSegment(`${this.#options.directory}/${name}`, {
           reason: "checkpointed",

@@ -167,7 +167,7 @@ test("golden bytes of a run in a segment's owner and in the end mark", async () 
   assert.equal(fromBytes(segment.subarray(44, 111)), `~wal-id 5f0c2a9e41d7b863 ${link}`);
   assert.equal(
     fromBytes(await machine.files.readFile(END_FILE)),
-    `0000000002 0000000156 0000000002 0000000156 90f599e3 ${link} 0 56611241\n`,
+    `0000000002 0000000156 0000000002 0000000156 90f599e3 ${link} 8721d1e8\n`,
   );
 });
 
