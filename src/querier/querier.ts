@@ -68,6 +68,8 @@ export interface QuerierDependencies {
 
 const NO_SERIES = { body: Buffer.from("[]"), truncated: false };
 
+const BEYOND_LOOKBACK = "the result is empty because its time is beyond max_query_lookback";
+
 /** Who a query is run for. Threads and memory are shared out by `turn`. */
 interface Caller {
   readonly tenant: string;
@@ -120,7 +122,7 @@ export class Querier implements QueryService, VectorService {
     const window = { startMs: timeMs, endMs: timeMs, stepMs: 0 };
     const options = { lookbackMs, timeoutMs: undefined, limit: 0, partialResponse: false };
     const planned = this.#plan(tenant, { query, replicaLabels, ...window, ...options });
-    if (!planned.isWithinLookback) return { samples: [], warnings: [] };
+    if (!planned.isWithinLookback) return { samples: [], warnings: [BEYOND_LOOKBACK] };
     checkPartialQueryLength(queriedMs(planned), planned.limits);
     const { clock, turns } = this.#deps;
     const deadline = new QueryDeadline(this.#options.timeoutMs, signal, clock);

@@ -2,6 +2,7 @@
 
 import { maxOf, minOf } from "../base/arrays.ts";
 import type { Limits, LimitsSource, QueryLimits } from "../model/limits.ts";
+import { replicaLabelOf } from "../model/replica-labels.ts";
 import { enabledExperiments } from "./experiments.ts";
 
 const SEPARATOR = "|";
@@ -33,7 +34,7 @@ export function federatedLimits(source: LimitsSource): LimitsSource {
   return {
     forTenant: (name) => {
       if (!isFederated(name)) return source.forTenant(name);
-      return combined(tenantsOf(name).map((tenant) => source.forTenant(tenant)));
+      return combined(tenantsOf(name), source);
     },
     get version() {
       return source.version;
@@ -41,7 +42,15 @@ export function federatedLimits(source: LimitsSource): LimitsSource {
   };
 }
 
-function combined(all: readonly Limits[]): Limits {
+function combined(tenants: readonly string[], source: LimitsSource): Limits {
+  const all = tenants.map((tenant) => source.forTenant(tenant));
+  const replicaLabels = common(all.map((limits) => limits.queryReplicaLabels));
+  const ownReplicaLabels = tenants.flatMap((tenant) =>
+    source
+      .forTenant(tenant)
+      .queryReplicaLabels.filter((name) => !replicaLabels.includes(name))
+      .map((name) => replicaLabelOf(tenant, name)),
+  );
   const [first] = all as [Limits, ...Limits[]];
   const smallest = (values: readonly number[]): number => {
     const limited = values.filter((value) => value > 0);
@@ -66,7 +75,7 @@ function combined(all: readonly Limits[]): Limits {
     alignQueriesWithStep: all.every((limits) => limits.alignQueriesWithStep),
     queryPartialResponse: all.every((limits) => limits.queryPartialResponse),
     queryMaxSourceResolution: resolutions.size === 1 ? first.queryMaxSourceResolution : "auto",
-    queryReplicaLabels: common(all.map((limits) => limits.queryReplicaLabels)),
+    queryReplicaLabels: replicaLabels.concat(ownReplicaLabels),
     enabledPromqlExperimentalFunctions: allowedFunctions(all),
     // They are among those above.
     enabledPromqlExtendedRangeSelectors: [],

@@ -216,3 +216,27 @@ function withTenant(labels: Labels, tenant: string): Labels {
     left.name < right.name ? -1 : 1,
   );
 }
+
+test("each tenant's series are deduplicated by its own replica labels", async () => {
+  const pair = ["1", "2"].map((replica) => series({ __name__: "up", replica }, 1));
+  await using api = queryFixture([new MemoryQueryable({ a: pair, b: pair })]);
+  api.setLimits({ queryReplicaLabels: ["replica"] }, "a");
+  const ask = async (query: string, more = ""): Promise<string> => {
+    const { body } = await api.get(
+      `query?time=${NOW_S}&query=${encodeURIComponent(query)}${more}`,
+      "a|b",
+    );
+    return body.data.result
+      .map(
+        ({ metric, value }: { metric: object; value: string[] }) =>
+          `${Object.values(metric).join("")}=${value[1]}`,
+      )
+      .sort()
+      .join();
+  };
+  assert.equal(await ask("up"), "upa=1,upb1=1,upb2=1");
+  assert.equal(await ask("sum by (__tenant_id__) (up)"), "a=1,b=2");
+  assert.equal(await ask("sum(sum_over_time(up[5m]))"), "=9");
+  assert.equal(await ask("sum(up)", "&replicaLabels[]=replica"), "=2");
+  assert.equal(await ask("sum(up)", "&dedup=false"), "=4");
+});

@@ -46,7 +46,7 @@ export interface QueryFixture extends HttpFixture, AsyncDisposable {
   /** Path below /prometheus/api/v1/ of tenant "t". */
   get(path: string, tenant?: string): Promise<Answer>;
   post(path: string, form: string): Promise<Answer>;
-  setLimits(limits: Partial<Limits>): void;
+  setLimits(limits: Partial<Limits>, tenant?: string): void;
 }
 
 export interface Answer {
@@ -102,7 +102,8 @@ export function queryFixture(
 ): QueryFixture {
   const http = newHttpFixture();
   let limits: Limits = defaultConfig().limits;
-  const source = { forTenant: () => limits, version: 1 };
+  const own = new Map<string, Limits>();
+  const source = { forTenant: (tenant: string) => own.get(tenant) ?? limits, version: 1 };
   const overview = newOverview(http.clock);
   const component = new QuerierComponent(
     { threads: 1, ...options },
@@ -137,8 +138,9 @@ export function queryFixture(
       const request = { method: "POST", url: url(path), payload: form } as const;
       return answer(await app.inject({ ...request, headers: { ...headers, ...type } }));
     },
-    setLimits: (change) => {
-      limits = { ...limits, ...change };
+    setLimits: (change, tenant) => {
+      if (tenant === undefined) limits = { ...limits, ...change };
+      else own.set(tenant, { ...limits, ...change });
     },
     [Symbol.asyncDispose]: async () => {
       await component.close();

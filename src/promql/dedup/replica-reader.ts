@@ -2,6 +2,7 @@
 
 import { compareText } from "../../base/text-order.ts";
 import type { QueryKernel } from "../../kernel/host/query-kernel.ts";
+import { hasTenantEntries, replicaLabelsFor } from "../../model/replica-labels.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { IdIndex, oncePerId } from "../engine/hash-index.ts";
 import type { LabelMapper, LabelSet } from "../engine/label-table.ts";
@@ -18,11 +19,14 @@ import { type ReplicaSamples, splitMarkers } from "./track.ts";
 import { readCoverage } from "./window-coverage.ts";
 import { WindowPicks } from "./window-picks.ts";
 
+/** They drop and keep the replica labels of a series of the set. */
+type MappersOf = (series: number) => { readonly drop: LabelMapper; readonly keep: LabelMapper };
+
 type LoadedMember = LoadedReplica & { readonly member: number };
 
 export class ReplicaReader implements SeriesReader {
   readonly #reader: SetReader;
-  readonly #dropReplica: LabelMapper;
+  readonly #mappersOf: MappersOf;
   readonly #nearMs: number;
   /** Of the set, those of a group in the order of their replica labels. */
   readonly #groups: readonly (readonly number[])[];
@@ -30,9 +34,9 @@ export class ReplicaReader implements SeriesReader {
   /** `nearMs`: as `dedupMarginMs` says. */
   constructor(reader: SetReader, replicaLabels: readonly string[], nearMs: number) {
     this.#reader = reader;
-    this.#dropReplica = reader.table.dropping(replicaLabels);
+    this.#mappersOf = replicaMappers(reader, replicaLabels);
     this.#nearMs = nearMs;
-    this.#groups = groupsOf(reader, replicaLabels);
+    this.#groups = groupsOf(reader, this.#mappersOf);
   }
 
   get seriesCount(): number {
@@ -52,11 +56,13 @@ export class ReplicaReader implements SeriesReader {
   }
 
   labels(series: number): LabelSet {
-    return this.#dropReplica(this.#reader.labels(this.#groups[series]![0]!));
+    const first = this.#groups[series]![0]!;
+    return this.#mappersOf(first).drop(this.#reader.labels(first));
   }
 
   labelsWithoutMetadata(series: number): LabelSet {
-    return this.#dropReplica(this.#reader.labelsWithoutMetadata(this.#groups[series]![0]!));
+    const first = this.#groups[series]![0]!;
+    return this.#mappersOf(first).drop(this.#reader.labelsWithoutMetadata(first));
   }
 
   load(kernel: QueryKernel, series: number, range: LoadRange): number {
@@ -149,22 +155,38 @@ function mergeFloats(
   return mergeInstants(replicas, raw, windows, lookbackMs, histogramTimes);
 }
 
-function groupsOf({ set, table }: SetReader, replicaLabels: readonly string[]): number[][] {
+function replicaMappers({ set, table }: SetReader, entries: readonly string[]): MappersOf {
+  const mappersFor = (tenant: string) => {
+    const names = replicaLabelsFor(entries, tenant);
+    return { drop: table.dropping(names), keep: table.keeping(names) };
+  };
+  const shared = mappersFor("");
+  if (!hasTenantEntries(entries)) return () => shared;
+  const labels = new SetLabels(table, set);
+  const byTenant = new Map<string, typeof shared>();
+  const bySeries = Array.from({ length: set.seriesCount }, (_, series) => {
+    const tenant = table.value(labels.of(series), "__tenant_id__");
+    const mappers = byTenant.get(tenant) ?? mappersFor(tenant);
+    byTenant.set(tenant, mappers);
+    return mappers;
+  });
+  return (series) => bySeries[series]!;
+}
+
+function groupsOf({ set, table }: SetReader, mappersOf: MappersOf): number[][] {
   // The reader's own labels may be fewer than tell the series apart.
   const labels = new SetLabels(table, set);
-  const dropReplica = table.dropping(replicaLabels);
   const index = new IdIndex();
   const groups: number[][] = [];
   for (let series = 0; series < set.seriesCount; series++) {
-    const number = index.add(dropReplica(labels.of(series)));
+    const number = index.add(mappersOf(series).drop(labels.of(series)));
     if (number === groups.length) groups.push([series]);
     else groups[number]!.push(series);
   }
-  const keepReplica = table.keeping(replicaLabels);
   const textOf = oncePerId((replica: LabelSet) =>
     table.toLabels(replica).reduce((text, { value }) => `${text}${value}\0`, ""),
   );
-  const replicaOf = (series: number): string => textOf(keepReplica(labels.of(series)));
+  const replicaOf = (series: number): string => textOf(mappersOf(series).keep(labels.of(series)));
   for (const group of groups) group.sort((a, b) => compareText(replicaOf(a), replicaOf(b)));
   return groups;
 }

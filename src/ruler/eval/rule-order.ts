@@ -2,8 +2,10 @@
  * The invariant: a rule sees its own series and those of later rules only up to before its sample time, as if the group ran once
  * and in order. A repeated evaluation, a rule that has waited, and a second owner would all show it more.
  */
+
 import { compareText } from "../../base/text-order.ts";
 import { type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
+import { replicaLabelsFor } from "../../model/replica-labels.ts";
 import type { HiddenSamples } from "../../query/vector-service.ts";
 import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
@@ -58,7 +60,8 @@ export function hiddenSamples({ namesakesOf }: Dependencies, reading: Reading): 
   const mayHaveRun = ({ state }: Writer): boolean =>
     sampleMs <= earlierUntilMs + plan.intervalMs ||
     (state !== undefined && sampleMs <= Math.max(state.furthestMs, state.failedWriteMs));
-  const of: HiddenSamples["of"] = (shownMatchers, maxTimeMs, replicaLabels = []) => {
+  const of: HiddenSamples["of"] = (shownMatchers, maxTimeMs, entries = []) => {
+    const replicaLabels = replicaLabelsFor(entries, plan.stored.tenant);
     // Deduplication reads further than the selector.
     if (maxTimeMs < sampleMs && replicaLabels.length === 0) return undefined;
     const matchers = shownMatchers.filter(

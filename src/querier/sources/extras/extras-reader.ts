@@ -54,7 +54,6 @@ export class ExtrasReader implements ExtrasService {
     const { limits, clock, deleted } = this.#deps;
     const combined = federatedLimits(limits).forTenant(name);
     const exemplarsMax = combined.maxFetchedExemplarsPerQuery;
-    const replicaLabels = query.replicaLabels ?? combined.queryReplicaLabels;
     const partial =
       (query.partialResponse ?? combined.queryPartialResponse) ? "accepted" : "refused";
     return this.#run(name, query, async (signal, warn) => {
@@ -74,6 +73,7 @@ export class ExtrasReader implements ExtrasService {
           { ...own, signal, warn, partial, pushedSinceMs },
           (member, ending) => member.exemplars(tenant, { ...own, exemplarsMax, signal: ending }),
         );
+        const replicaLabels = query.replicaLabels ?? limits.forTenant(tenant).queryReplicaLabels;
         const shown = (stored: Labels): Labels =>
           (isFederated(name) ? labelsOfTenant(stored, tenant) : stored).filter(
             (label) => !replicaLabels.includes(label.name),
