@@ -170,6 +170,11 @@ export function limitFaults(limits: Limits): Fault[] {
       message: `${limits.ingestionBurstFactor} must be 0 (off) or at least 1`,
     });
   }
+  for (const message of relabelProblems(
+    limits.rulerAlertRelabelConfigs,
+    limits.nameValidationScheme,
+  ))
+    faults.push({ key: "ruler_alert_relabel_configs", message });
   const failoverMinMs =
     limits.haTrackerUpdateTimeoutMs + limits.haTrackerUpdateTimeoutJitterMaxMs + 1000;
   if (limits.haTrackerFailoverTimeoutMs < failoverMinMs) {

@@ -290,6 +290,7 @@ export class GroupRunner {
       }
     }
     const owing = new Map(this.evaluator.behind.map((one) => [one, one.rule.expr]));
+    const former = new Set(this.evaluator.rules);
     const added = this.evaluator.update(this.#plan);
     // Its inputs may record the times that it owes as they were before the edit.
     for (const [{ rule, gaps }, expr] of owing) {
@@ -298,8 +299,7 @@ export class GroupRunner {
     }
     // A removed rule may come back before its readers have noticed that it left.
     for (const one of added) one.gaps.assumedMs = this.#abandonedMs;
-    const removed = new Set(owing.keys()).difference(new Set(this.evaluator.rules));
-    this.abandon([...removed], before);
+    this.abandon([...former.difference(new Set(this.evaluator.rules))], before);
     if (before.intervalMs < this.#plan.intervalMs) this.#notify("repeats");
   }
 
@@ -318,11 +318,13 @@ export class GroupRunner {
 
   /** A removed rule may have moved to another group, which does not make up what it owes. */
   abandon(states: readonly RuleState[], plan: GroupPlan): void {
-    const firstMs = minOf(states.map(({ backlog }) => backlog.owedMs ?? Infinity));
-    const missed =
-      Math.floor((evaluationTimeMs(plan, this.#doneMs) - firstMs) / plan.intervalMs) + 1;
+    const doneMs = evaluationTimeMs(plan, this.#doneMs);
+    const firstMs = minOf(states.map(({ backlog }) => backlog.owedMs ?? doneMs + plan.intervalMs));
+    // The whole group may be late. The latest time may only just have come.
+    const lastMs = Math.max(doneMs, this.#deps.clock.nowMs() - plan.intervalMs);
+    const missed = Math.floor((lastMs - firstMs) / plan.intervalMs) + 1;
     if (missed <= 0) return;
-    this.#abandonedMs = this.#doneMs;
+    this.#abandonedMs = Math.max(this.#doneMs, evaluationTimeMs(plan, lastMs));
     this.#report.onMissed(missed, "a removed rule has missed evaluations");
   }
 

@@ -386,7 +386,7 @@ export class Ruler implements RulerClient {
       const known = this.#settled.get(tenant);
       // Planning every group again at each poll would stall pushes.
       if (known?.length === basis.length && known.every((one, at) => one === basis[at])) continue;
-      this.#deps.notifier.noteSettings?.(tenant);
+      this.#deps.notifier.noteSettings?.(tenant, this.#groupsOf(tenant).length > 0);
       const ownerOf = ownersOf(rulers, tenant, own.rulerTenantShardSize);
       const groups = new Map(this.#groupsOf(tenant).map((stored) => [stored.id, stored]));
       let plans: GroupPlan[] | undefined;
@@ -468,7 +468,7 @@ export class Ruler implements RulerClient {
     // The last edit may not have applied yet.
     const rules = runner.plan.rules.concat(runner.evaluator.plan.rules);
     await runner.stop();
-    runner.abandon(runner.evaluator.behind, runner.evaluator.plan);
+    runner.abandon(runner.evaluator.rules, runner.evaluator.plan);
     state.removeProgress(stored.id);
     if (rules.some(({ kind }) => kind === "alert")) await state.removeAlerts(stored.id, signal);
     for (const removed of runner.evaluator.remains) this.#retirement.retireLater(removed);

@@ -144,6 +144,13 @@ test("a tenant's invalid Alertmanager settings do not fall back to those of the 
   ]);
 });
 
+test("an invalid rule for relabelling alerts stops the start", async () => {
+  await assert.rejects(
+    load("limits: {ruler_alert_relabel_configs: [{action: replace}]}"),
+    /ruler_alert_relabel_configs.*rule 1/,
+  );
+});
+
 test("-target=ruler opens no cluster ports unless it is given a cluster", async () => {
   const { config } = await load("", "-target=ruler");
   assert.equal(

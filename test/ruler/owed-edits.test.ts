@@ -225,6 +225,20 @@ test("a group that is deleted logs the evaluations that it owes", async () => {
   assert.match(JSON.stringify(world.logger), /"missed":5.*a removed rule has missed evaluations/);
 });
 
+test("a rule that is removed from a late group logs the times that have passed", async () => {
+  const world = new World();
+  const wait = (): Promise<[]> =>
+    new Promise((done) => void world.clock.after(45_000, () => done([])));
+  world.scripts.set("slow", (at) => (at === 20 ? wait() : []));
+  const kept = { record: "kept", expr: "slow" };
+  await world.put([kept, { record: "moved", expr: "1" }]);
+  await world.start("a");
+  await world.until(25);
+  await world.put([kept]);
+  await world.until(80);
+  assert.match(JSON.stringify(world.logger), /"missed":3.*a removed rule has missed evaluations/);
+});
+
 function assertUninterrupted({ sent }: World): void {
   assert.equal(new Set(sent.map(({ startsAtMs }) => startsAtMs)).size, 1);
   assert.ok(sent.every(({ endsAtMs, second }) => secondOf(endsAtMs) > second));

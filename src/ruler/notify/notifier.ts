@@ -56,13 +56,14 @@ export class AlertNotifier implements Notifier {
     notifier.send(alerts, this.#settings.of(tenant).valid, withdrawn);
   }
 
-  noteSettings(tenant: string): void {
-    this.#settings.of(tenant);
+  noteSettings(tenant: string, hasRules: boolean): void {
+    if (hasRules) this.#settings.of(tenant);
+    else this.#settings.forget(tenant);
   }
 
   async alertmanagers(tenant: string): Promise<Alertmanagers> {
     const { options, discovery } = this.#shared;
-    const { valid, problems } = this.#settings.of(tenant);
+    const { valid, problems } = this.#settings.of(tenant, false);
     const warnings = problems.map((problem) => `invalid Alertmanager settings: ${problem}`);
     const targets = targetsOf(valid?.alertmanagerUrl ?? "");
     const found = await Promise.all(

@@ -34,6 +34,7 @@ export function encodeAlert(
     ...(alert.generatorUrl !== "" && { generatorURL: alert.generatorUrl }),
   });
   // Delivered after its end, a firing alert would resolve what another ruler now keeps firing.
-  const lifeMs = alert.endsAtMs > now.wallMs ? alert.endsAtMs - now.wallMs : RESOLVED_LIFE_MS;
-  return { key: JSON.stringify(identity), json, expiresAtMs: now.monotonicMs + lifeMs };
+  const isFiring = alert.endsAtMs > now.wallMs;
+  const lifeMs = isFiring ? alert.endsAtMs - now.wallMs : RESOLVED_LIFE_MS;
+  return { key: JSON.stringify(identity), json, isFiring, expiresAtMs: now.monotonicMs + lifeMs };
 }

@@ -4,6 +4,7 @@ export interface QueuedAlert {
   /** Labels and start time. A later state of the same alert replaces an earlier one. */
   readonly key: string;
   readonly json: string;
+  readonly isFiring: boolean;
   /** On the monotonic clock. */
   readonly expiresAtMs: number;
   readonly withdrawn?: AbortSignal | undefined;
@@ -68,9 +69,19 @@ export class AlertQueue {
     return batch;
   }
 
-  /** Leaves those that were replaced in the meantime. */
+  /**
+   * Leaves those that were replaced in the meantime. A repeat goes to the back, or a slow Alertmanager would get only the first
+   * batch. A resolution stays before the next alert with its labels.
+   */
   remove(alerts: readonly QueuedAlert[]): void {
-    for (const alert of alerts) if (this.#alerts.get(alert.key) === alert) this.#delete(alert);
+    for (const { key, json } of alerts) {
+      const latest = this.#alerts.get(key);
+      if (latest?.json === json) this.#delete(latest);
+      else if (latest?.isFiring) {
+        this.#alerts.delete(key);
+        this.#alerts.set(key, latest);
+      }
+    }
   }
 
   takeAll(): QueuedAlert[] {

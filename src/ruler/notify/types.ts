@@ -27,7 +27,7 @@ export interface Notifier {
    */
   send(tenant: string, alerts: readonly Notification[], withdrawn?: AbortSignal): void;
   /** Remembers them if they are valid. For every tenant with rules, which may have its first alert here much later. */
-  noteSettings?(tenant: string): void;
+  noteSettings?(tenant: string, hasRules: boolean): void;
   /** By the tenant's last valid settings, whether or not it has sent alerts. */
   alertmanagers(tenant: string): Promise<Alertmanagers>;
   /** The tenant has no groups here any more: drains its queues, then forgets it and its metrics. */

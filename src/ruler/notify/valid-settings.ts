@@ -23,20 +23,26 @@ export class ValidSettings {
     this.#logger = logger;
   }
 
-  of(tenant: string): Settings {
+  forget(tenant: string): void {
+    this.#tenants.delete(tenant);
+  }
+
+  /** `remembers`: false for a tenant that may have no rules, whose changes nobody follows. */
+  of(tenant: string, remembers = true): Settings {
     const config = this.#configOf(tenant);
     const json = JSON.stringify(config);
     const known = this.#tenants.get(tenant);
     if (known?.json === json) return known;
     const problems = notifierConfigProblems(config);
-    if (problems.length > 0) {
+    const isKept = remembers || known !== undefined;
+    if (problems.length > 0 && isKept) {
       this.#logger.error(
         { tenant, problems },
         "invalid Alertmanager settings; earlier ones, if any, stay in use",
       );
     }
     const settings = { json, problems, valid: problems.length > 0 ? known?.valid : config };
-    this.#tenants.set(tenant, settings);
+    if (isKept) this.#tenants.set(tenant, settings);
     return settings;
   }
 }

@@ -121,6 +121,21 @@ test("an Alertmanager that responds gets more alerts at once than the queue's ca
   assert.equal(await rig.metric("dropped_total"), 0);
 });
 
+test("repeats of the batch in flight do not keep other alerts from a slow Alertmanager", async () => {
+  const servers = new Alertmanagers();
+  const rig = new Rig(servers, { alertmanagerUrl: "http://a" }, { maxBatchSize: 2 });
+  const post = servers.post.bind(servers);
+  servers.post = async (request) => {
+    await new Promise<void>((done) => void rig.clock.after(3000, done));
+    return await post(request);
+  };
+  for (let second = 0; second < 9; second++) {
+    rig.send("123456");
+    await rig.clock.advance(1000);
+  }
+  assert.deepEqual(servers.take(), ["a:12", "a:34", "a:56"]);
+});
+
 test("a rejected batch is not retried, and one that is too large is split", async () => {
   const servers = new Alertmanagers();
   const rig = new Rig(servers, { alertmanagerUrl: "http://a" });
