@@ -25,6 +25,7 @@ export class BlockCount {
   readonly #writes = new Serial();
   #count = 0;
   #isCreated = false;
+  #isUnrecorded = false;
 
   constructor(options: Pick<IngesterOptions, "wal" | "tsdbDirectory">, deps: Dependencies) {
     this.#tsdbDirectory = options.tsdbDirectory;
@@ -37,7 +38,13 @@ export class BlockCount {
   async load(): Promise<boolean> {
     const [own, expected = 0] = [await this.#read(this.#tsdbFile), await this.#read(this.#walFile)];
     this.#count = Math.max(own ?? 0, expected);
+    this.#isUnrecorded = expected === 0;
     return own !== undefined && own < expected;
+  }
+
+  /** As after an upgrade, when an earlier release may have added blocks. */
+  get isUnrecorded(): boolean {
+    return this.#isUnrecorded;
   }
 
   /** Call once a block is durable. Never rejects: a full disk must not keep it from queries. */

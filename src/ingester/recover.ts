@@ -43,7 +43,13 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
     );
     await onDataLoss?.(isUploaded);
     await tenants.blockCount.add();
+  } else if (
+    tenants.blockCount.isUnrecorded &&
+    tenants.allLive().some(({ blocks }) => !blocks.isEmpty)
+  ) {
+    await tenants.blockCount.add();
   }
+  await reconcileDeletions(tenants, recovery);
   await pair();
   logger.info({ ...report, samples }, "write-ahead log replayed");
   if (lostSamples > 0) {
@@ -87,6 +93,27 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   }
   for (const { head } of tenants.all()) await head.finishReplay();
   return report;
+}
+
+/** A tenant's folder and its samples in the log may be from either side of its deletion, if one directory was restored alone. */
+async function reconcileDeletions(
+  tenants: Tenants,
+  { wal, logger, onDataLoss }: Recovery,
+): Promise<void> {
+  for (const { name, head, createdAtMs } of tenants.all()) {
+    const ofLogMs = tenants.walDates.of(name) ?? createdAtMs;
+    if (ofLogMs === createdAtMs || head.seriesCount === 0) continue;
+    const older = ofLogMs < createdAtMs ? "samples in the WAL are" : "folder is";
+    logger.warn(
+      { user: name },
+      `the tenant's ${older} from before its deletion, which counts as a loss`,
+    );
+    await onDataLoss?.();
+    if (ofLogMs > createdAtMs) continue;
+    head.clear();
+    await wal.append(name, RECORD.tenantClosed, new Uint8Array(0));
+    await wal.sync();
+  }
 }
 
 /** That is corruption, so it throws unless it may quarantine. */

@@ -30,6 +30,7 @@ import { LocalBlocks } from "./local-blocks.ts";
 import type { IngesterMetrics } from "./metrics.ts";
 import type { IngesterInstanceLimits, IngesterOptions } from "./options.ts";
 import { WalPairing } from "./wal-pairing.ts";
+import { WalTenantDates } from "./wal-tenant-dates.ts";
 
 export interface TenantsDependencies extends DropRecordDependencies {
   readonly clock: Clock;
@@ -87,6 +88,7 @@ export function expire(tenant: Tenant): void {
 export class Tenants {
   readonly walPairing: WalPairing;
   readonly blockCount: BlockCount;
+  readonly walDates: WalTenantDates;
   /** The hours from which samples were removed, or that had samples at the start. Unless the bucket has them, results change without any change to its index. */
   readonly removedHours: LateLog;
   readonly #options: IngesterOptions;
@@ -115,6 +117,7 @@ export class Tenants {
     this.#inventory = new BlockInventory(options, { ...deps, drops: this.#drops });
     this.walPairing = new WalPairing(options, deps);
     this.blockCount = new BlockCount(options, deps);
+    this.walDates = new WalTenantDates(options.wal.directory, deps);
     this.removedHours = new LateLog(deps.clock);
     this.#patterns = new PatternCache();
   }
@@ -155,6 +158,7 @@ export class Tenants {
     const names = await this.#onDisk();
     await this.walPairing.loadLastChunkFile();
     await this.#drops.load();
+    await this.walDates.load();
     const bare: string[] = [];
     await mapConcurrently(names, TENANTS_OPENED_AT_ONCE, async (name) => {
       if (names.length > this.#capacity && (await this.#isBare(name))) bare.push(name);
@@ -181,6 +185,7 @@ export class Tenants {
     }
     // Any of these samples may have come late, which the last process knew.
     for (const tenant of this.all()) this.#noteAllChanged(tenant);
+    await this.walDates.reset(this.all());
     await this.#inventory.noteNoRollback();
     this.#isRecovered = true;
   }
@@ -280,12 +285,14 @@ export class Tenants {
     await files.syncDirectory(this.#options.tsdbDirectory);
     const found = await readTenantFolder(files, directory);
     this.#remover.reportKept(found.foreign, name);
-    const storedMs = await this.#storedCreationTime(directory, found);
+    const ofFolderMs = await this.#storedCreationTime(directory, found);
+    const storedMs = ofFolderMs ?? (this.#isRecovered ? undefined : this.walDates.of(name));
     const createdAtMs = storedMs ?? openedAtMs;
-    if (storedMs === undefined && createdAtMs !== 0) {
+    if (this.#isRecovered) await this.walDates.set(name, createdAtMs);
+    if (ofFolderMs === undefined && createdAtMs !== 0) {
       await this.#storeCreationTime(name, createdAtMs);
       const wasDeleted = this.#deps.deletedTenants?.deletedAtMs(name) !== undefined;
-      if (wasDeleted && !this.#isRecovered) this.#withoutFolder.add(name);
+      if (wasDeleted && !this.#isRecovered && storedMs === undefined) this.#withoutFolder.add(name);
     }
     const chunkFiles = await HeadChunkFiles.open(
       `${directory}/${HEAD_CHUNKS_DIRECTORY}`,
@@ -387,7 +394,10 @@ export class Tenants {
       if (await deletedTenants?.wasDeletedSince(name, deletedAtMs, undatedSinceMs)) {
         return expire(tenant);
       }
+      // A crash must not leave the WAL's time below the folder's, which would drop its samples.
+      await this.walDates.set(name, Math.max(tenant.createdAtMs, deletedAtMs + 1));
       await this.#storeCreationTime(name, deletedAtMs + 1);
+      await this.walDates.set(name, deletedAtMs + 1);
       if (tenant.undatedSinceMs === undefined) return;
       tenant.createdAtMs = deletedAtMs + 1;
       tenant.undatedSinceMs = undefined;

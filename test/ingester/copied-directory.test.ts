@@ -5,6 +5,7 @@ import { encodeChunkFiles } from "../../src/ingester/chunk-files-record.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { type FixtureOptions, IngesterFixture } from "./ingester-fixture.ts";
+import { withRestored } from "./restored.ts";
 
 const NOW_MS = 1_700_000_000_000;
 const CHUNKS = "/data/tsdb/t/chunks_head/000001";
@@ -126,20 +127,8 @@ test("golden bytes of the record of head chunk files", () => {
   );
 });
 
-/** Replaces a directory with that of `from`. */
 async function restore(files: MemoryFileSystem, from: MemoryFileSystem, path: string) {
-  const result = new MemoryFileSystem();
-  const copy = async (source: MemoryFileSystem, at: string): Promise<void> => {
-    if (!(await source.stat(at)).isDirectory)
-      return await result.writeFileAtomic(at, await source.readFile(at));
-    await result.makeDirectory(at);
-    for (const name of await source.list(at)) {
-      const inner = `${at}/${name}`;
-      await copy(inner === path ? from : source, inner);
-    }
-  };
-  await copy(files, "/data");
-  return new Directory(result);
+  return new Directory(await withRestored(files, from, path));
 }
 
 /** The first start reports it, and the second does not. */
@@ -227,4 +216,19 @@ test("golden bytes of the count of blocks", async () => {
       new TextDecoder().decode(await fixture.files.readFile(path)),
       "000000000001 5d755518\n",
     );
+});
+
+test("a snapshot of the blocks directory from before an earlier release's last block is one loss", async () => {
+  const own = new Directory();
+  await own.run("m", 1);
+  const snapshot = own.files.copy();
+  const fixture = await IngesterFixture.start({ files: own.files, clock: new TestClock(NOW_MS) });
+  await fixture.during(fixture.ingester.flush());
+  await fixture.during(fixture.ingester.stop());
+  for (const path of ["wal/~blocks-added.tmp", "wal/~no-rollback.tmp", "tsdb/~blocks-added"])
+    await own.files.remove(`/data/${path}`);
+  await snapshot.remove("/data/tsdb/~wal-end");
+  await own.run();
+  assert.equal(own.losses, 0);
+  await assertOneLoss(await restore(own.files, snapshot, "/data/tsdb"));
 });

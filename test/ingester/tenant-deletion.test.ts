@@ -10,6 +10,7 @@ import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { FOREVER, IngesterFixture } from "./ingester-fixture.ts";
+import { withRestored } from "./restored.ts";
 
 const START = 1_700_000_000_000;
 const MARK = tenantDeletionMark("gone");
@@ -369,6 +370,9 @@ test("samples that only the WAL has are kept with a warning: their time does not
   await node.fixture.ingester.stop();
   const files = node.files.copy();
   await files.removeDirectory("/data/tsdb/gone");
+  assert.deepEqual(await (await start(bucket, files.copy())).names("gone"), ["up"]);
+  // As after a rollback.
+  await files.remove("/data/wal/~created-at.tmp");
   const crashed: MemoryFileSystem[] = [];
   files.pause = async () => void crashed.push(files.crash(new SeededRandom(crashed.length)));
   const again = await start(bucket, files);
@@ -377,3 +381,32 @@ test("samples that only the WAL has are kept with a warning: their time does not
   for (const disk of [files.copy(), ...crashed])
     assert.deepEqual(await (await start(bucket, disk)).names("gone"), ["up"]);
 });
+
+for (const [restored, isReused] of [
+  ["/data/wal", false],
+  ["/data/wal", true],
+  ["/data/tsdb", true],
+] as const)
+  test(`${restored} from before the deletion of a tenant that is ${isReused ? "" : "not "}used again mixes nothing`, async () => {
+    const bucket = new MemoryBucket();
+    const node = await start(bucket);
+    await node.push("gone", "old", START - 60_000);
+    const snapshot = node.files.copy();
+    await deleteTenant(bucket, node.deletedTenants);
+    await node.fixture.maintain();
+    await bucket.delete(MARK);
+    await node.clock.advance(60_000);
+    if (isReused) {
+      await node.push("gone", "new", START - 60_000);
+      const dates = new TextDecoder().decode(
+        await node.files.readFile("/data/wal/~created-at.tmp"),
+      );
+      assert.equal(dates, '[["gone",1700000000001]]');
+    }
+    const again = await start(bucket, await withRestored(node.files, snapshot, restored));
+    assert.deepEqual([await again.names("gone"), again.losses.length > 0], [[], isReused]);
+    await again.fixture.maintain();
+    await again.push("gone", "later");
+    const last = await start(bucket, again.files.copy());
+    assert.deepEqual([await last.names("gone"), last.losses], [["later"], []]);
+  });
