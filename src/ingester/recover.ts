@@ -4,11 +4,13 @@ import type { WalOptions } from "../tsdb/wal/options.ts";
 import type { ReplayReport } from "../tsdb/wal/wal.ts";
 import { Checkpoint } from "./checkpoint.ts";
 import type { HeadReplayReport } from "./head-replay.ts";
+import { type Dating, mustBeDatable, reconcileDeletions } from "./reconcile-deletions.ts";
 import { RECORD } from "./record-types.ts";
 import { type LogReading, replayHeads } from "./replay-heads.ts";
 import type { Tenant, Tenants } from "./tenants.ts";
 
 export interface Recovery extends LogReading {
+  readonly deletedTenants?: Dating["deletedTenants"];
   readonly onCorruption: WalOptions["onCorruption"];
   readonly walMetrics: WalMetrics;
   /** Whether the bucket had every sample at the last stop. */
@@ -19,6 +21,7 @@ export interface Recovery extends LogReading {
 export async function recoverTenants(tenants: Tenants, recovery: Recovery): Promise<ReplayReport> {
   const { wal, directory, logger, walMetrics, onDataLoss } = recovery;
   const isUnpaired = await tenants.walPairing.isUnpaired(tenants.size);
+  await mustBeDatable(tenants, recovery);
   const heads = [...tenants.all()].map(({ name, head }) => ({ tenant: name, files: head.files }));
   const pair = await tenants.walPairing.check(heads);
   const { report, replayed, hasGap, wasInterrupted, markStart } = await replayHeads(
@@ -93,27 +96,6 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   }
   for (const { head } of tenants.all()) await head.finishReplay();
   return report;
-}
-
-/** A tenant's folder and its samples in the log may be from either side of its deletion, if one directory was restored alone. */
-async function reconcileDeletions(
-  tenants: Tenants,
-  { wal, logger, onDataLoss }: Recovery,
-): Promise<void> {
-  for (const { name, head, createdAtMs } of tenants.all()) {
-    const ofLogMs = tenants.walDates.of(name) ?? createdAtMs;
-    if (ofLogMs === createdAtMs || head.seriesCount === 0) continue;
-    const older = ofLogMs < createdAtMs ? "samples in the WAL are" : "folder is";
-    logger.warn(
-      { user: name },
-      `the tenant's ${older} from before its deletion, which counts as a loss`,
-    );
-    await onDataLoss?.();
-    if (ofLogMs > createdAtMs) continue;
-    head.clear();
-    await wal.append(name, RECORD.tenantClosed, new Uint8Array(0));
-    await wal.sync();
-  }
 }
 
 /** That is corruption, so it throws unless it may quarantine. */

@@ -65,6 +65,8 @@ export interface Tenant {
   readonly blocks: LocalBlocks;
   /** A deletion requested at or after this time applies to this data; 0: any deletion does. */
   createdAtMs: number;
+  /** That time as of its opening: a deletion may reset it during a replay. */
+  readonly storedCreatedAtMs: number;
   /** When it was created, by the monotonic clock, if the bucket could not be listed then. `createdAtMs` is a guess while this is set. */
   undatedSinceMs: number | undefined;
   /** When the last push came, by the monotonic clock: a wall clock that jumps makes no tenant idle. */
@@ -185,7 +187,7 @@ export class Tenants {
     }
     // Any of these samples may have come late, which the last process knew.
     for (const tenant of this.all()) this.#noteAllChanged(tenant);
-    await this.walDates.reset(this.all());
+    await this.walDates.reset(Array.from(this.all(), (one) => [one.name, one.storedCreatedAtMs]));
     await this.#inventory.noteNoRollback();
     this.#isRecovered = true;
   }
@@ -335,6 +337,7 @@ export class Tenants {
       head,
       blocks,
       createdAtMs,
+      storedCreatedAtMs: createdAtMs,
       undatedSinceMs: storedMs === undefined && isGuess ? sinceMs : undefined,
       lastPushMs: openSinceMs,
       openSinceMs,
@@ -394,10 +397,8 @@ export class Tenants {
       if (await deletedTenants?.wasDeletedSince(name, deletedAtMs, undatedSinceMs)) {
         return expire(tenant);
       }
-      // A crash must not leave the WAL's time below the folder's, which would drop its samples.
-      await this.walDates.set(name, Math.max(tenant.createdAtMs, deletedAtMs + 1));
-      await this.#storeCreationTime(name, deletedAtMs + 1);
       await this.walDates.set(name, deletedAtMs + 1);
+      await this.#storeCreationTime(name, deletedAtMs + 1);
       if (tenant.undatedSinceMs === undefined) return;
       tenant.createdAtMs = deletedAtMs + 1;
       tenant.undatedSinceMs = undefined;

@@ -167,6 +167,12 @@ export class WalPairing {
     return (await this.#walId()) !== undefined;
   }
 
+  /** Whether the log has no ID although the blocks directory names one. Call before `check`. */
+  async isOfEarlierRelease(): Promise<boolean> {
+    if ((await this.#walId()) !== undefined || (await this.#segments()).length === 0) return false;
+    return LINE.test(await this.#read(this.#tsdbFile));
+  }
+
   /** Whether a checkpoint has removed the first records, which may have named blocks. */
   async isTruncated(): Promise<boolean> {
     const segments = await this.#segments();

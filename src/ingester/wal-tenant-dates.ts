@@ -39,6 +39,10 @@ export class WalTenantDates {
     }
   }
 
+  get isKnown(): boolean {
+    return this.#dates !== undefined;
+  }
+
   /** Undefined: not known. */
   of(tenant: string): number | undefined {
     return this.#dates && (this.#dates.get(tenant) ?? 0);
@@ -53,14 +57,10 @@ export class WalTenantDates {
   }
 
   /** At the end of a start. A full disk must not stop queries, and outdated times would delete new samples. */
-  async reset(
-    tenants: Iterable<{ readonly name: string; readonly createdAtMs: number }>,
-  ): Promise<void> {
+  async reset(dates: readonly (readonly [tenant: string, createdAtMs: number])[]): Promise<void> {
     const { files, logger } = this.#deps;
     try {
-      await this.#write(
-        new Map(Array.from(tenants, ({ name, createdAtMs }) => [name, createdAtMs])),
-      );
+      await this.#write(new Map(dates));
     } catch (err) {
       logger.warn({ err, file: this.#file }, "failed to record the tenants' creation times");
       this.#dates = undefined;

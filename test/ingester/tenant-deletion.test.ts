@@ -403,10 +403,42 @@ for (const [restored, isReused] of [
       );
       assert.equal(dates, '[["gone",1700000000001]]');
     }
-    const again = await start(bucket, await withRestored(node.files, snapshot, restored));
-    assert.deepEqual([await again.names("gone"), again.losses.length > 0], [[], isReused]);
+    const files = await withRestored(node.files, snapshot, restored);
+    const kept = restored === "/data/tsdb" ? ["new"] : [];
+    if (restored === "/data/tsdb") {
+      await assert.rejects(
+        start(bucket, files),
+        /"gone" is from before its deletion.*remove the folder/,
+      );
+      await files.removeDirectory("/data/tsdb/gone");
+    } else {
+      const earlier = files.copy();
+      for (const name of ["~wal-id", "~created-at.tmp"]) await earlier.remove(`/data/wal/${name}`);
+      await assert.rejects(start(bucket, earlier), /may hold deleted tenants/);
+    }
+    const again = await start(bucket, files);
+    assert.deepEqual(
+      [await again.names("gone"), again.losses.length > 0],
+      [kept, isReused && kept.length === 0],
+    );
     await again.fixture.maintain();
     await again.push("gone", "later");
     const last = await start(bucket, again.files.copy());
-    assert.deepEqual([await last.names("gone"), last.losses], [["later"], []]);
+    assert.deepEqual([await last.names("gone"), last.losses], [["later", ...kept], []]);
   });
+
+test("a folder with a guessed creation time drops nothing from a WAL whose time is earlier", async () => {
+  const bucket = new MemoryBucket();
+  const node = await start(bucket);
+  await node.push("kept", "up");
+  const files = node.files.copy();
+  await files.writeFileAtomic("/data/tsdb/kept/created-at", Buffer.from(`${START}\n`));
+  const down = new MemoryBucket();
+  outage(down);
+  await assert.rejects(
+    start(down, files.copy()),
+    /different creation times: make the bucket reachable/,
+  );
+  const again = await start(bucket, files);
+  assert.deepEqual([await again.names("kept"), again.losses], [["up"], []]);
+});
