@@ -4,55 +4,61 @@ import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { WalOptions } from "../tsdb/wal/options.ts";
 import { RECORD } from "./record-types.ts";
 import type { LogReading } from "./replay-heads.ts";
-import type { Tenants } from "./tenants.ts";
+import type { Tenant, Tenants } from "./tenants.ts";
 
 export interface Dating extends LogReading {
   readonly onCorruption: WalOptions["onCorruption"];
-  readonly deletedTenants?:
-    | Pick<DeletedTenants, "deletedAtMs" | "isCurrent" | "latestMs">
-    | undefined;
+  readonly deletedTenants?: Pick<DeletedTenants, "deletedAtMs" | "isCurrent"> | undefined;
 }
 
-/** Call before the directories are paired. */
-export async function mustBeDatable(
-  tenants: Tenants,
-  { directory, deletedTenants }: Dating,
-): Promise<void> {
-  if (tenants.walDates.isKnown || (deletedTenants?.latestMs ?? -1) < 0) return;
-  if (!(await tenants.walPairing.isOfEarlierRelease())) return;
-  throw new CorruptionError(
-    "an earlier release wrote this write-ahead log without the present -blocks-storage.tsdb.dir, so it may hold deleted tenants: restore both from the same snapshot, or move the log away. If it is newer than all tenant deletions, delete ~wal-id in that directory",
-    { file: directory, offsetBytes: 0 },
-  );
-}
+const QUARANTINE = "start once with -ingester.wal.on-corruption=quarantine";
 
-/** Call after the replay. Times differ for other reasons too, so only a deletion between them counts. */
+const REFUSALS = {
+  unlisted: `cannot be dated while tenant deletions cannot be listed: make the bucket reachable, or ${QUARANTINE} to go by its folder`,
+  undated: `may be from before its deletion: ${QUARANTINE} to keep them, and delete the tenant again if they are`,
+  "old-folder": `are from after its deletion, and its folder is from before it: remove the folder, or ${QUARANTINE} to drop both`,
+} as const;
+
+type Conflict = keyof typeof REFUSALS | "old-log";
+
+/** Call after the replay. Samples are dropped only if they are known to be deleted, and are not served on a guess. */
 export async function reconcileDeletions(tenants: Tenants, dating: Dating): Promise<void> {
-  const { wal, directory, logger, onCorruption, onDataLoss, deletedTenants } = dating;
-  for (const { name, head, storedCreatedAtMs: createdAtMs } of tenants.all()) {
-    const ofLogMs = tenants.walDates.of(name) ?? createdAtMs;
-    if (ofLogMs === createdAtMs || head.seriesCount === 0) continue;
-    const deletedAtMs = deletedTenants?.deletedAtMs(name) ?? -1;
-    const [isLogOld, isFolderOld] = [ofLogMs <= deletedAtMs, createdAtMs <= deletedAtMs];
-    if (isLogOld === isFolderOld && deletedTenants?.isCurrent !== false) continue;
-    const isCertain = isLogOld && !isFolderOld;
-    if (!isCertain && onCorruption === "fail") {
-      const problem = isFolderOld
-        ? "is from before its deletion, and its samples in the write-ahead log are from after it: remove the folder"
-        : "and its samples in the write-ahead log have different creation times: make the bucket reachable";
+  const { wal, directory, logger, onCorruption, onDataLoss } = dating;
+  for (const tenant of tenants.all()) {
+    const { name, head } = tenant;
+    const conflict = head.seriesCount > 0 ? conflictOf(tenant, tenants, dating) : undefined;
+    if (conflict === undefined) continue;
+    if (conflict !== "old-log" && onCorruption === "fail") {
       throw new CorruptionError(
-        `the folder of the tenant ${JSON.stringify(name)} ${problem}, restore both directories from the same snapshot, or start once with -ingester.wal.on-corruption=quarantine to go by the folder`,
+        `this log and -blocks-storage.tsdb.dir are not from the same time, and its samples of the tenant ${JSON.stringify(name)} ${REFUSALS[conflict]}`,
         { file: directory, offsetBytes: 0 },
       );
     }
     logger.warn(
-      { user: name },
-      "the tenant's folder and the WAL do not belong together, which counts as a loss",
+      { user: name, conflict },
+      "the tenant's folder and the WAL are not from the same time, which counts as a loss",
     );
     await onDataLoss?.();
-    if (!isCertain) continue;
+    if (conflict !== "old-log") continue;
     head.clear();
     await wal.append(name, RECORD.tenantClosed, new Uint8Array(0));
     await wal.sync();
   }
+}
+
+/** Times differ for other reasons too, so only a deletion between them counts. */
+function conflictOf(
+  { name, storedCreatedAtMs: ofFolderMs }: Tenant,
+  { walDates }: Tenants,
+  { deletedTenants }: Dating,
+): Conflict | undefined {
+  const ofLogMs = walDates.of(name) ?? (walDates.isRestored ? undefined : ofFolderMs);
+  if (ofLogMs === ofFolderMs) return undefined;
+  if (deletedTenants?.isCurrent === false) return "unlisted";
+  const deletedAtMs = deletedTenants?.deletedAtMs(name);
+  if (deletedAtMs === undefined) return undefined;
+  if (ofLogMs === undefined) return "undated";
+  const [isLogOld, isFolderOld] = [ofLogMs <= deletedAtMs, ofFolderMs <= deletedAtMs];
+  if (isLogOld === isFolderOld) return undefined;
+  return isLogOld ? "old-log" : "old-folder";
 }

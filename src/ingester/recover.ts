@@ -4,7 +4,7 @@ import type { WalOptions } from "../tsdb/wal/options.ts";
 import type { ReplayReport } from "../tsdb/wal/wal.ts";
 import { Checkpoint } from "./checkpoint.ts";
 import type { HeadReplayReport } from "./head-replay.ts";
-import { type Dating, mustBeDatable, reconcileDeletions } from "./reconcile-deletions.ts";
+import { type Dating, reconcileDeletions } from "./reconcile-deletions.ts";
 import { RECORD } from "./record-types.ts";
 import { type LogReading, replayHeads } from "./replay-heads.ts";
 import type { Tenant, Tenants } from "./tenants.ts";
@@ -21,7 +21,7 @@ export interface Recovery extends LogReading {
 export async function recoverTenants(tenants: Tenants, recovery: Recovery): Promise<ReplayReport> {
   const { wal, directory, logger, walMetrics, onDataLoss } = recovery;
   const isUnpaired = await tenants.walPairing.isUnpaired(tenants.size);
-  await mustBeDatable(tenants, recovery);
+  if (await tenants.walPairing.isOtherLog()) await tenants.walDates.noteRestored();
   const heads = [...tenants.all()].map(({ name, head }) => ({ tenant: name, files: head.files }));
   const pair = await tenants.walPairing.check(heads);
   const { report, replayed, hasGap, wasInterrupted, markStart } = await replayHeads(

@@ -187,7 +187,9 @@ export class Tenants {
     }
     // Any of these samples may have come late, which the last process knew.
     for (const tenant of this.all()) this.#noteAllChanged(tenant);
-    await this.walDates.reset(Array.from(this.all(), (one) => [one.name, one.storedCreatedAtMs]));
+    const dateOf = (one: Tenant) =>
+      one.undatedSinceMs === undefined ? one.storedCreatedAtMs : null;
+    await this.walDates.reset(Array.from(this.all(), (one) => [one.name, dateOf(one)]));
     await this.#inventory.noteNoRollback();
     this.#isRecovered = true;
   }
@@ -290,7 +292,8 @@ export class Tenants {
     const ofFolderMs = await this.#storedCreationTime(directory, found);
     const storedMs = ofFolderMs ?? (this.#isRecovered ? undefined : this.walDates.of(name));
     const createdAtMs = storedMs ?? openedAtMs;
-    if (this.#isRecovered) await this.walDates.set(name, createdAtMs);
+    const isUndated = storedMs === undefined && isGuess;
+    if (this.#isRecovered) await this.walDates.set(name, isUndated ? null : createdAtMs);
     if (ofFolderMs === undefined && createdAtMs !== 0) {
       await this.#storeCreationTime(name, createdAtMs);
       const wasDeleted = this.#deps.deletedTenants?.deletedAtMs(name) !== undefined;
@@ -338,7 +341,7 @@ export class Tenants {
       blocks,
       createdAtMs,
       storedCreatedAtMs: createdAtMs,
-      undatedSinceMs: storedMs === undefined && isGuess ? sinceMs : undefined,
+      undatedSinceMs: isUndated ? sinceMs : undefined,
       lastPushMs: openSinceMs,
       openSinceMs,
       rate: new EwmaRate(),
@@ -397,8 +400,8 @@ export class Tenants {
       if (await deletedTenants?.wasDeletedSince(name, deletedAtMs, undatedSinceMs)) {
         return expire(tenant);
       }
-      await this.walDates.set(name, deletedAtMs + 1);
       await this.#storeCreationTime(name, deletedAtMs + 1);
+      await this.walDates.set(name, deletedAtMs + 1);
       if (tenant.undatedSinceMs === undefined) return;
       tenant.createdAtMs = deletedAtMs + 1;
       tenant.undatedSinceMs = undefined;

@@ -8,9 +8,18 @@ import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import { Serial } from "../base/serial.ts";
+import { crc32c } from "../kernel/host/crc32c.ts";
 import { discardFile } from "../tsdb/data-remover.ts";
 
-const schema = z.array(z.tuple([z.string(), z.number()]));
+const ENCODER = new TextEncoder();
+
+const schema = z.object({
+  /** Without those whose time is 0. Null: a guess. */
+  tenants: z.array(z.tuple([z.string(), z.number().nullable()])).optional(),
+  restored: z.literal(true).optional(),
+});
+
+type Stored = z.infer<typeof schema>;
 
 interface Dependencies {
   readonly files: FileSystem;
@@ -22,8 +31,8 @@ export class WalTenantDates {
   readonly #file: string;
   readonly #deps: Dependencies;
   readonly #writes = new Serial();
-  /** Without the tenants whose time is 0. */
-  #dates: Map<string, number> | undefined;
+  #stored: Stored = {};
+  #dates: ReadonlyMap<string, number | null> | undefined;
 
   constructor(walDirectory: string, deps: Dependencies) {
     this.#file = `${walDirectory}/~created-at.tmp`;
@@ -32,48 +41,68 @@ export class WalTenantDates {
 
   async load(): Promise<void> {
     const bytes = await unlessMissing(this.#deps.files.readFile(this.#file));
-    try {
-      this.#dates = bytes && new Map(schema.parse(JSON.parse(new TextDecoder().decode(bytes))));
-    } catch (err) {
-      this.#deps.logger.warn({ err, file: this.#file }, "the tenants' creation times are corrupt");
-    }
-  }
-
-  get isKnown(): boolean {
-    return this.#dates !== undefined;
+    if (bytes === undefined) return;
+    const text = new TextDecoder().decode(bytes);
+    const [json = ""] = text.split("\n");
+    if (text === withChecksum(json)) this.#take(schema.parse(JSON.parse(json)));
+    else this.#deps.logger.warn({ file: this.#file }, "the tenants' creation times are corrupt");
   }
 
   /** Undefined: not known. */
   of(tenant: string): number | undefined {
-    return this.#dates && (this.#dates.get(tenant) ?? 0);
+    if (this.#dates?.has(tenant) === false) return 0;
+    return this.#dates?.get(tenant) ?? undefined;
   }
 
-  /** Before the tenant's folder gets the time, or its head a sample. */
-  set(tenant: string, createdAtMs: number): Promise<void> {
+  /** The blocks directory has gone on without this WAL, so its folders do not date it. Until a start has ended. */
+  get isRestored(): boolean {
+    return this.#stored.restored === true;
+  }
+
+  /** Call before the evidence is overwritten. A full disk must not stop queries. */
+  async noteRestored(): Promise<void> {
+    const stored = { ...this.#stored, restored: true } as const;
+    await this.#write(stored).catch(() => this.#take(stored));
+  }
+
+  /** Before its head gets a sample. Null: the time is a guess. */
+  set(tenant: string, createdAtMs: number | null): Promise<void> {
     return this.#writes.run(async () => {
       if (this.#dates === undefined || this.of(tenant) === createdAtMs) return;
-      await this.#write(new Map(this.#dates).set(tenant, createdAtMs));
+      await this.#write({ tenants: withoutZeros(new Map(this.#dates).set(tenant, createdAtMs)) });
     });
   }
 
   /** At the end of a start. A full disk must not stop queries, and outdated times would delete new samples. */
-  async reset(dates: readonly (readonly [tenant: string, createdAtMs: number])[]): Promise<void> {
+  async reset(dates: Iterable<[tenant: string, createdAtMs: number | null]>): Promise<void> {
     const { files, logger } = this.#deps;
     try {
-      await this.#write(new Map(dates));
+      await this.#write({ tenants: withoutZeros(dates) });
     } catch (err) {
       logger.warn({ err, file: this.#file }, "failed to record the tenants' creation times");
-      this.#dates = undefined;
+      this.#take({});
       await discardFile(files, this.#file);
       await files.syncDirectory(dirname(this.#file));
     }
   }
 
-  async #write(dates: ReadonlyMap<string, number>): Promise<void> {
-    const entries = [...dates].filter(([, createdAtMs]) => createdAtMs !== 0);
-    const text = JSON.stringify(entries);
-    if (this.#dates !== undefined && text === JSON.stringify([...this.#dates])) return;
-    await this.#deps.files.writeFileAtomic(this.#file, new TextEncoder().encode(text));
-    this.#dates = new Map(entries);
+  async #write(stored: Stored): Promise<void> {
+    const json = JSON.stringify(stored);
+    if (json === JSON.stringify(this.#stored)) return;
+    await this.#deps.files.writeFileAtomic(this.#file, ENCODER.encode(withChecksum(json)));
+    this.#take(stored);
   }
+
+  #take(stored: Stored): void {
+    this.#stored = stored;
+    this.#dates = stored.tenants && new Map(stored.tenants);
+  }
+}
+
+function withoutZeros(dates: Iterable<[string, number | null]>): [string, number | null][] {
+  return [...dates].filter(([, createdAtMs]) => createdAtMs !== 0);
+}
+
+function withChecksum(json: string): string {
+  return `${json}\n${crc32c(ENCODER.encode(json)).toString(16).padStart(8, "0")}\n`;
 }

@@ -401,20 +401,22 @@ for (const [restored, isReused] of [
       const dates = new TextDecoder().decode(
         await node.files.readFile("/data/wal/~created-at.tmp"),
       );
-      assert.equal(dates, '[["gone",1700000000001]]');
+      assert.equal(dates, '{"tenants":[["gone",1700000000001]]}\n17df4fe7\n');
     }
     const files = await withRestored(node.files, snapshot, restored);
     const kept = restored === "/data/tsdb" ? ["new"] : [];
     if (restored === "/data/tsdb") {
       await assert.rejects(
         start(bucket, files),
-        /"gone" is from before its deletion.*remove the folder/,
+        /"gone" are from after its deletion.*remove the folder/,
       );
       await files.removeDirectory("/data/tsdb/gone");
     } else {
+      // As from a rollback. A second attempt must find the same.
       const earlier = files.copy();
-      for (const name of ["~wal-id", "~created-at.tmp"]) await earlier.remove(`/data/wal/${name}`);
-      await assert.rejects(start(bucket, earlier), /may hold deleted tenants/);
+      await earlier.remove("/data/wal/~created-at.tmp");
+      for (let attempt = 0; attempt < 2; attempt++)
+        await assert.rejects(start(bucket, earlier), /"gone" may be from before its deletion/);
     }
     const again = await start(bucket, files);
     assert.deepEqual(
@@ -435,10 +437,29 @@ test("a folder with a guessed creation time drops nothing from a WAL whose time 
   await files.writeFileAtomic("/data/tsdb/kept/created-at", Buffer.from(`${START}\n`));
   const down = new MemoryBucket();
   outage(down);
-  await assert.rejects(
-    start(down, files.copy()),
-    /different creation times: make the bucket reachable/,
-  );
+  await assert.rejects(start(down, files.copy()), /cannot be listed: make the bucket reachable/);
   const again = await start(bucket, files);
   assert.deepEqual([await again.names("kept"), again.losses], [["up"], []]);
+});
+
+test("a corrupt list of creation times drops nothing", async () => {
+  const bucket = new MemoryBucket();
+  await deleteTenant(bucket);
+  await bucket.delete(MARK);
+  const node = await start(bucket);
+  await node.push("gone", "up");
+  const files = node.files.copy();
+  files.corrupt("/data/wal/~created-at.tmp", 15, 1);
+  const again = await start(bucket, files);
+  assert.deepEqual([await again.names("gone"), again.losses], [["up"], []]);
+});
+
+test("an earlier release's new WAL is adopted if only another tenant was deleted", async () => {
+  const bucket = new MemoryBucket();
+  await deleteTenant(bucket);
+  const node = await start(bucket);
+  await node.push("kept", "up");
+  const files = node.files.copy();
+  for (const name of ["~wal-id", "~created-at.tmp"]) await files.remove(`/data/wal/${name}`);
+  assert.deepEqual(await (await start(bucket, files)).names("kept"), ["up"]);
 });
