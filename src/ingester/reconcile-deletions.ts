@@ -14,9 +14,9 @@ export interface Dating extends LogReading {
 const QUARANTINE = "start once with -ingester.wal.on-corruption=quarantine";
 
 const REFUSALS = {
-  unlisted: `cannot be dated while tenant deletions cannot be listed: make the bucket reachable, or ${QUARANTINE} to go by its folder`,
+  unlisted: `cannot be dated while tenant deletions cannot be listed: make the bucket reachable, or ${QUARANTINE} to go by its folder, and delete the tenant again if that brings deleted samples back`,
   undated: `may be from before its deletion: ${QUARANTINE} to keep them, and delete the tenant again if they are`,
-  "old-folder": `are from after its deletion, and its folder is from before it: remove the folder, or ${QUARANTINE} to drop both`,
+  "old-folder": `are from after its deletion, and its folder is from before it: move the folder away, or ${QUARANTINE} to drop both`,
 } as const;
 
 type Conflict = keyof typeof REFUSALS | "old-log";
@@ -24,9 +24,13 @@ type Conflict = keyof typeof REFUSALS | "old-log";
 /** Call after the replay. Samples are dropped only if they are known to be deleted, and are not served on a guess. */
 export async function reconcileDeletions(tenants: Tenants, dating: Dating): Promise<void> {
   const { wal, directory, logger, onCorruption, onDataLoss } = dating;
+  const isRestored = await tenants.deletionCount.load();
   for (const tenant of tenants.all()) {
     const { name, head } = tenant;
-    const conflict = head.seriesCount > 0 ? conflictOf(tenant, tenants, dating) : undefined;
+    if (head.seriesCount === 0) continue;
+    const ofLogMs =
+      tenants.walDates.of(name) ?? (isRestored ? undefined : tenant.storedCreatedAtMs);
+    const conflict = conflictOf(tenant, ofLogMs, dating);
     if (conflict === undefined) continue;
     if (conflict !== "old-log" && onCorruption === "fail") {
       throw new CorruptionError(
@@ -44,15 +48,15 @@ export async function reconcileDeletions(tenants: Tenants, dating: Dating): Prom
     await wal.append(name, RECORD.tenantClosed, new Uint8Array(0));
     await wal.sync();
   }
+  if (isRestored) await tenants.deletionCount.add();
 }
 
 /** Times differ for other reasons too, so only a deletion between them counts. */
 function conflictOf(
   { name, storedCreatedAtMs: ofFolderMs }: Tenant,
-  { walDates }: Tenants,
+  ofLogMs: number | undefined,
   { deletedTenants }: Dating,
 ): Conflict | undefined {
-  const ofLogMs = walDates.of(name) ?? (walDates.isRestored ? undefined : ofFolderMs);
   if (ofLogMs === ofFolderMs) return undefined;
   if (deletedTenants?.isCurrent === false) return "unlisted";
   const deletedAtMs = deletedTenants?.deletedAtMs(name);

@@ -21,7 +21,6 @@ export interface Recovery extends LogReading {
 export async function recoverTenants(tenants: Tenants, recovery: Recovery): Promise<ReplayReport> {
   const { wal, directory, logger, walMetrics, onDataLoss } = recovery;
   const isUnpaired = await tenants.walPairing.isUnpaired(tenants.size);
-  if (await tenants.walPairing.isOtherLog()) await tenants.walDates.noteRestored();
   const heads = [...tenants.all()].map(({ name, head }) => ({ tenant: name, files: head.files }));
   const pair = await tenants.walPairing.check(heads);
   const { report, replayed, hasGap, wasInterrupted, markStart } = await replayHeads(

@@ -42,6 +42,15 @@ export async function mayHaveLaterSamples(
   const pushedAtMs = hasPushed ? clock.nowMs() - (clock.monotonicMs() - lastPushMs) : 0;
   // After a restart only the timestamps are left.
   const writtenAtMs = Math.max(pushedAtMs, head.maxTimeMs ?? 0, blocks.endMs);
+  return await isAfterDeletion(name, writtenAtMs, deleted);
+}
+
+/** Whether a write at this time came after the tenant's deletion had ended. */
+export async function isAfterDeletion(
+  name: string,
+  writtenAtMs: number,
+  deleted: DeletedTenants | undefined,
+): Promise<boolean> {
   if (writtenAtMs <= (deleted?.deletedAtMs(name) ?? Infinity) + NOTICE_MS) return false;
   return !(await deleted?.tryIsDeleting(name));
 }

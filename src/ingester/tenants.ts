@@ -23,12 +23,12 @@ import {
   readTenantFolder,
   type TenantFolder,
 } from "../tsdb/own-data.ts";
-import { BlockCount } from "./block-count.ts";
 import { BlockInventory } from "./block-inventory.ts";
 import { DropRecord, type DropRecordDependencies } from "./drop-record.ts";
 import { LocalBlocks } from "./local-blocks.ts";
 import type { IngesterMetrics } from "./metrics.ts";
 import type { IngesterInstanceLimits, IngesterOptions } from "./options.ts";
+import { PairedCount } from "./paired-count.ts";
 import { WalPairing } from "./wal-pairing.ts";
 import { WalTenantDates } from "./wal-tenant-dates.ts";
 
@@ -89,7 +89,9 @@ export function expire(tenant: Tenant): void {
  */
 export class Tenants {
   readonly walPairing: WalPairing;
-  readonly blockCount: BlockCount;
+  /** Of blocks that were added, and of deleted tenants that the WAL has closed. */
+  readonly blockCount: PairedCount;
+  readonly deletionCount: PairedCount;
   readonly walDates: WalTenantDates;
   /** The hours from which samples were removed, or that had samples at the start. Unless the bucket has them, results change without any change to its index. */
   readonly removedHours: LateLog;
@@ -118,7 +120,10 @@ export class Tenants {
     this.#drops = new DropRecord(options.tsdbDirectory, deps);
     this.#inventory = new BlockInventory(options, { ...deps, drops: this.#drops });
     this.walPairing = new WalPairing(options, deps);
-    this.blockCount = new BlockCount(options, deps);
+    const [tsdb, wal] = [options.tsdbDirectory, options.wal.directory];
+    // Earlier releases do not count blocks, and delete that file because of its suffix.
+    this.blockCount = new PairedCount(`${tsdb}/~blocks-added`, `${wal}/~blocks-added.tmp`, deps);
+    this.deletionCount = new PairedCount(`${wal}/~deletions`, `${tsdb}/~deletions`, deps);
     this.walDates = new WalTenantDates(options.wal.directory, deps);
     this.removedHours = new LateLog(deps.clock);
     this.#patterns = new PatternCache();
@@ -459,6 +464,7 @@ export class Tenants {
   }
 
   async #removeFolder(name: string, tenant: Tenant | undefined, why: TenantRemoval): Promise<void> {
+    if (why.reason === "tenant-deleted") await this.deletionCount.add();
     await tenant?.head.reads.finished();
     await tenant?.head.files.close();
     const metas = tenant?.blocks.metas ?? [];

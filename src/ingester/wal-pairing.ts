@@ -167,13 +167,6 @@ export class WalPairing {
     return (await this.#walId()) !== undefined;
   }
 
-  /** Whether the blocks directory was last used with another log, or a later state of this one. Call before `check`. */
-  async isOtherLog(): Promise<boolean> {
-    const [, id, segment] = LINE.exec(await this.#read(this.#tsdbFile)) ?? [];
-    if (id === undefined || (await this.#segments()).length === 0) return false;
-    return (await this.#faultOf(id, Number(segment ?? 0))) !== undefined;
-  }
-
   /** Whether a checkpoint has removed the first records, which may have named blocks. */
   async isTruncated(): Promise<boolean> {
     const segments = await this.#segments();

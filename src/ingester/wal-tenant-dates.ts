@@ -16,7 +16,6 @@ const ENCODER = new TextEncoder();
 const schema = z.object({
   /** Without those whose time is 0. Null: a guess. */
   tenants: z.array(z.tuple([z.string(), z.number().nullable()])).optional(),
-  restored: z.literal(true).optional(),
 });
 
 type Stored = z.infer<typeof schema>;
@@ -52,17 +51,6 @@ export class WalTenantDates {
   of(tenant: string): number | undefined {
     if (this.#dates?.has(tenant) === false) return 0;
     return this.#dates?.get(tenant) ?? undefined;
-  }
-
-  /** The blocks directory has gone on without this WAL, so its folders do not date it. Until a start has ended. */
-  get isRestored(): boolean {
-    return this.#stored.restored === true;
-  }
-
-  /** Call before the evidence is overwritten. A full disk must not stop queries. */
-  async noteRestored(): Promise<void> {
-    const stored = { ...this.#stored, restored: true } as const;
-    await this.#write(stored).catch(() => this.#take(stored));
   }
 
   /** Before its head gets a sample. Null: the time is a guess. */

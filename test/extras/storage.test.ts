@@ -143,6 +143,22 @@ test("a deleted tenant loses its data, on disk too, and starts empty", async () 
   assert.ok(!(await fixture.logged()).includes("secret"));
 });
 
+for (const [pushedAfterMs, losses] of [
+  [0, 0],
+  [MINUTE, 1],
+] as const)
+  test(`metadata that is pushed ${pushedAfterMs} ms after a deletion that the ingester missed is ${losses} losses`, async () => {
+    const fixture = await ExtrasFixture.start();
+    const { bucket, clock, deletedTenants } = fixture;
+    await fixture.push("gone", [], [metadata("old")]);
+    await clock.advance(pushedAfterMs);
+    await fixture.push("gone", [], [metadata("new")]);
+    await new DeletedTenants({ bucket, clock, logger: SILENT }).record("gone", NOW_MS);
+    await deletedTenants.refresh();
+    await clock.advance(0);
+    assert.deepEqual([await fixture.metadata("gone"), fixture.node.reportedLosses], [[], losses]);
+  });
+
 function failRequests({ bucket }: ExtrasFixture, prefix: string): void {
   bucket.before = ({ key }) => {
     if (key.startsWith(prefix)) throw new OpError("object-storage-unavailable", "no answer");

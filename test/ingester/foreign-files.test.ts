@@ -83,7 +83,9 @@ async function contents(files: MemoryFileSystem): Promise<Record<string, string>
   for (const path of await listTree(files, "/data")) {
     // Ours, and the list that we share with Thanos.
     if (
-      /^\/data\/wal\/[\d~]+|~(wal-id|dropped-until|blocks-added)$|thanos\.shipper\.json$/.test(path)
+      /^\/data\/wal\/[\d~]+|~(wal-id|dropped-until|blocks-added|deletions)$|thanos\.shipper\.json$/.test(
+        path,
+      )
     )
       continue;
     found[path] = (await files.stat(path)).isDirectory ? "" : String(await files.readFile(path));

@@ -93,6 +93,7 @@ test("a deleted tenant stops answering at once, refuses pushes, and leaves nothi
     "kept",
     ...entries,
     "~blocks-added",
+    "~deletions",
     "~dropped-until",
     "~wal-id",
   ]);
@@ -305,7 +306,11 @@ test("after a checkpoint without tenants, a new tenant's closed chunks survive a
   await node.push("gone", "m");
   await deleteTenant(bucket, node.deletedTenants);
   await node.fixture.maintain();
-  assert.deepEqual(await node.files.list("/data/tsdb"), ["~dropped-until", "~wal-id"]);
+  assert.deepEqual(await node.files.list("/data/tsdb"), [
+    "~deletions",
+    "~dropped-until",
+    "~wal-id",
+  ]);
 
   const samples = Array.from({ length: 300 }, (_, i): [number, number] => [START + i, i]);
   await node.fixture.push("new", [{ labels: { __name__: "m" }, samples }]);
@@ -408,15 +413,17 @@ for (const [restored, isReused] of [
     if (restored === "/data/tsdb") {
       await assert.rejects(
         start(bucket, files),
-        /"gone" are from after its deletion.*remove the folder/,
+        /"gone" are from after its deletion.*move the folder away/,
       );
       await files.removeDirectory("/data/tsdb/gone");
     } else {
-      // As from a rollback. A second attempt must find the same.
-      const earlier = files.copy();
-      await earlier.remove("/data/wal/~created-at.tmp");
-      for (let attempt = 0; attempt < 2; attempt++)
+      // As from a rollback, and restored again after the refusal.
+      let earlier = files;
+      for (let attempt = 0; attempt < 2; attempt++) {
+        earlier = await withRestored(earlier, snapshot, restored);
+        await earlier.remove("/data/wal/~created-at.tmp");
         await assert.rejects(start(bucket, earlier), /"gone" may be from before its deletion/);
+      }
     }
     const again = await start(bucket, files);
     assert.deepEqual(

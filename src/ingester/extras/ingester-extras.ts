@@ -21,7 +21,7 @@ import type {
 import type { ExemplarPage, ExemplarPageRequest } from "../../rpc/repair.ts";
 import type { WalOptions } from "../../tsdb/wal/options.ts";
 import { BATCH_TYPE, BatchReader, BatchWriter } from "../../wire/extras-batch.ts";
-import { mustNotBeDeleting } from "../tenant-deletion.ts";
+import { isAfterDeletion, mustNotBeDeleting } from "../tenant-deletion.ts";
 import { ExemplarBuffer, type StoredExemplar } from "./exemplar-buffer.ts";
 import {
   ExtrasLog,
@@ -80,6 +80,7 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
   readonly #deps: IngesterExtrasDependencies;
   readonly #turns: Turns;
   readonly #tenants = new Map<string, TenantExtras>();
+  readonly #pushedAtMs = new WeakMap<TenantExtras, number>();
   readonly #totals: ExtrasTotals = {
     exemplars: 0,
     exemplarBytes: 0,
@@ -337,14 +338,20 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
     const deletedAtMs = this.#deps.deletedTenants?.deletedAtMs(name) ?? -1;
     if (tenant === undefined || tenant.createdAtMs > deletedAtMs) return tenant;
     this.#remove(tenant);
+    // An ingester that was cut off from the bucket has mixed new items with the deleted ones.
+    const { deletedTenants, onDataLoss, logger } = this.#deps;
+    isAfterDeletion(name, this.#pushedAtMs.get(tenant) ?? 0, deletedTenants)
+      .then((isLost) => (isLost ? onDataLoss?.() : undefined))
+      .catch((err: unknown) => logger.warn({ err, user: name }, "failed to record a loss"));
     return undefined;
   }
 
   /** A new tenant is dated like a head (docs/formats/deleted-tenants.md). */
   #open(name: string): TenantExtras {
-    return (
-      this.#live(name) ?? this.#add(name, this.#deps.deletedTenants?.creationTimeMs(name) ?? 0)
-    );
+    const tenant =
+      this.#live(name) ?? this.#add(name, this.#deps.deletedTenants?.creationTimeMs(name) ?? 0);
+    this.#pushedAtMs.set(tenant, this.#deps.clock.nowMs());
+    return tenant;
   }
 
   #add(name: string, createdAtMs: number): TenantExtras {

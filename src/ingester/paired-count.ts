@@ -1,13 +1,13 @@
 /**
- * How many blocks the ingester has added, kept in both of its directories (docs/formats/block-entries.md). Everything else that
- * knows of a block is beside it, and goes back with a snapshot of that directory.
+ * Counts changes of one directory there and in another, which shows if the first goes back to a snapshot
+ * (docs/formats/block-entries.md).
  */
+import { dirname } from "node:path";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import { Serial } from "../base/serial.ts";
 import { crc32c } from "../kernel/host/crc32c.ts";
-import type { IngesterOptions } from "./options.ts";
 
 const ENCODER = new TextEncoder();
 
@@ -16,50 +16,50 @@ interface Dependencies {
   readonly logger: Logger;
 }
 
-export class BlockCount {
-  readonly #tsdbDirectory: string;
-  readonly #tsdbFile: string;
-  /** Releases that do not keep the count delete it, because of its suffix. */
-  readonly #walFile: string;
+export class PairedCount {
+  readonly #ownFile: string;
+  readonly #witnessFile: string;
   readonly #deps: Dependencies;
   readonly #writes = new Serial();
   #count = 0;
   #isCreated = false;
   #isUnrecorded = false;
 
-  constructor(options: Pick<IngesterOptions, "wal" | "tsdbDirectory">, deps: Dependencies) {
-    this.#tsdbDirectory = options.tsdbDirectory;
-    this.#tsdbFile = `${options.tsdbDirectory}/~blocks-added`;
-    this.#walFile = `${options.wal.directory}/~blocks-added.tmp`;
+  constructor(ownFile: string, witnessFile: string, deps: Dependencies) {
+    this.#ownFile = ownFile;
+    this.#witnessFile = witnessFile;
     this.#deps = deps;
   }
 
-  /** Whether the blocks directory is older than the WAL. That lasts until the next `add`. */
+  /** Whether the first directory has gone back. That lasts until the next `add`. */
   async load(): Promise<boolean> {
-    const [own, expected = 0] = [await this.#read(this.#tsdbFile), await this.#read(this.#walFile)];
+    const [own, expected = 0] = [
+      await this.#read(this.#ownFile),
+      await this.#read(this.#witnessFile),
+    ];
     this.#count = Math.max(own ?? 0, expected);
     this.#isUnrecorded = expected === 0;
     return own !== undefined && own < expected;
   }
 
-  /** As after an upgrade, when an earlier release may have added blocks. */
+  /** The other directory has no count, as after an upgrade. */
   get isUnrecorded(): boolean {
     return this.#isUnrecorded;
   }
 
-  /** Call once a block is durable. Never rejects: a full disk must not keep it from queries. */
+  /** Call once the change is durable. Never rejects: a full disk must not stop queries. */
   add(): Promise<void> {
     const { files, logger } = this.#deps;
     return this.#writes.run(async () => {
       const bytes = ENCODER.encode(lineOf(++this.#count));
       try {
         // Durable first, so that no power cut leaves it behind the other.
-        await this.#write(this.#tsdbFile, bytes, { mustSync: true });
-        if (!this.#isCreated) await files.syncDirectory(this.#tsdbDirectory);
+        await this.#write(this.#ownFile, bytes, { mustSync: true });
+        if (!this.#isCreated) await files.syncDirectory(dirname(this.#ownFile));
         this.#isCreated = true;
-        await this.#write(this.#walFile, bytes, { mustSync: false });
+        await this.#write(this.#witnessFile, bytes, { mustSync: false });
       } catch (err) {
-        logger.warn({ err }, "failed to count a local block");
+        logger.warn({ err, file: this.#ownFile }, "failed to count a change");
       }
     });
   }
