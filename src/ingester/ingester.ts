@@ -102,6 +102,8 @@ export class Ingester implements LocalIngester {
     const { deletedTenants } = deps;
     deletedTenants?.onRefresh(async () => {
       await expireMarked(this.#tenants, deletedTenants);
+      if (this.#state === "running")
+        void this.#tenants.latestDeletion.raise(deletedTenants.latestMs);
       void this.#removeDeleted();
     });
     this.#admission = new PushAdmission(deps.instanceLimits, (reason) =>

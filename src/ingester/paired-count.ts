@@ -22,6 +22,8 @@ export class PairedCount {
   readonly #deps: Dependencies;
   readonly #writes = new Serial();
   #count = 0;
+  /** What both files have. */
+  #written = 0;
   #isCreated = false;
   #isUnrecorded = false;
 
@@ -31,13 +33,14 @@ export class PairedCount {
     this.#deps = deps;
   }
 
-  /** Whether the first directory has gone back. That lasts until the next `add`. */
+  /** Whether the first directory has gone back. That lasts until the next `raise`. */
   async load(): Promise<boolean> {
     const [own, expected = 0] = [
       await this.#read(this.#ownFile),
       await this.#read(this.#witnessFile),
     ];
     this.#count = Math.max(own ?? 0, expected);
+    this.#written = Math.min(own ?? 0, expected);
     this.#isUnrecorded = expected === 0;
     return own !== undefined && own < expected;
   }
@@ -47,17 +50,26 @@ export class PairedCount {
     return this.#isUnrecorded;
   }
 
-  /** Call once the change is durable. Never rejects: a full disk must not stop queries. */
+  /** Call once the change is durable. */
   add(): Promise<void> {
+    return this.raise(this.#count + 1);
+  }
+
+  /** Also brings a file that is behind up to date. Never rejects: a full disk must not stop queries. */
+  raise(atLeast: number): Promise<void> {
+    this.#count = Math.max(this.#count, atLeast);
     const { files, logger } = this.#deps;
     return this.#writes.run(async () => {
-      const bytes = ENCODER.encode(lineOf(++this.#count));
+      const count = this.#count;
+      if (count === this.#written) return;
+      const bytes = ENCODER.encode(lineOf(count));
       try {
         // Durable first, so that no power cut leaves it behind the other.
         await this.#write(this.#ownFile, bytes, { mustSync: true });
         if (!this.#isCreated) await files.syncDirectory(dirname(this.#ownFile));
         this.#isCreated = true;
         await this.#write(this.#witnessFile, bytes, { mustSync: false });
+        this.#written = count;
       } catch (err) {
         logger.warn({ err, file: this.#ownFile }, "failed to count a change");
       }

@@ -8,7 +8,9 @@ import type { Tenant, Tenants } from "./tenants.ts";
 
 export interface Dating extends LogReading {
   readonly onCorruption: WalOptions["onCorruption"];
-  readonly deletedTenants?: Pick<DeletedTenants, "deletedAtMs" | "isCurrent"> | undefined;
+  readonly deletedTenants?:
+    | Pick<DeletedTenants, "deletedAtMs" | "isCurrent" | "latestMs">
+    | undefined;
 }
 
 const QUARANTINE = "start once with -ingester.wal.on-corruption=quarantine";
@@ -24,7 +26,7 @@ type Conflict = keyof typeof REFUSALS | "old-log";
 /** Call after the replay. Samples are dropped only if they are known to be deleted, and are not served on a guess. */
 export async function reconcileDeletions(tenants: Tenants, dating: Dating): Promise<void> {
   const { wal, directory, logger, onCorruption, onDataLoss } = dating;
-  const isRestored = await tenants.deletionCount.load();
+  const isRestored = await tenants.latestDeletion.load();
   for (const tenant of tenants.all()) {
     const { name, head } = tenant;
     if (head.seriesCount === 0) continue;
@@ -48,7 +50,7 @@ export async function reconcileDeletions(tenants: Tenants, dating: Dating): Prom
     await wal.append(name, RECORD.tenantClosed, new Uint8Array(0));
     await wal.sync();
   }
-  if (isRestored) await tenants.deletionCount.add();
+  await tenants.latestDeletion.raise(dating.deletedTenants?.latestMs ?? 0);
 }
 
 /** Times differ for other reasons too, so only a deletion between them counts. */

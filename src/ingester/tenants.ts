@@ -89,9 +89,9 @@ export function expire(tenant: Tenant): void {
  */
 export class Tenants {
   readonly walPairing: WalPairing;
-  /** Of blocks that were added, and of deleted tenants that the WAL has closed. */
   readonly blockCount: PairedCount;
-  readonly deletionCount: PairedCount;
+  /** The time of the latest tenant deletion that this ingester has listed. */
+  readonly latestDeletion: PairedCount;
   readonly walDates: WalTenantDates;
   /** The hours from which samples were removed, or that had samples at the start. Unless the bucket has them, results change without any change to its index. */
   readonly removedHours: LateLog;
@@ -123,7 +123,7 @@ export class Tenants {
     const [tsdb, wal] = [options.tsdbDirectory, options.wal.directory];
     // Earlier releases do not count blocks, and delete that file because of its suffix.
     this.blockCount = new PairedCount(`${tsdb}/~blocks-added`, `${wal}/~blocks-added.tmp`, deps);
-    this.deletionCount = new PairedCount(`${wal}/~deletions`, `${tsdb}/~deletions`, deps);
+    this.latestDeletion = new PairedCount(`${wal}/~deletions`, `${tsdb}/~deletions`, deps);
     this.walDates = new WalTenantDates(options.wal.directory, deps);
     this.removedHours = new LateLog(deps.clock);
     this.#patterns = new PatternCache();
@@ -464,7 +464,6 @@ export class Tenants {
   }
 
   async #removeFolder(name: string, tenant: Tenant | undefined, why: TenantRemoval): Promise<void> {
-    if (why.reason === "tenant-deleted") await this.deletionCount.add();
     await tenant?.head.reads.finished();
     await tenant?.head.files.close();
     const metas = tenant?.blocks.metas ?? [];

@@ -470,3 +470,16 @@ test("an earlier release's new WAL is adopted if only another tenant was deleted
   for (const name of ["~wal-id", "~created-at.tmp"]) await files.remove(`/data/wal/${name}`);
   assert.deepEqual(await (await start(bucket, files)).names("kept"), ["up"]);
 });
+
+test("a WAL without times is refused if it is restored to before a deletion that found no open tenant", async () => {
+  const bucket = new MemoryBucket();
+  const old = await start(bucket);
+  await old.push("gone", "old");
+  await old.files.remove("/data/wal/~created-at.tmp");
+  const node = await start(bucket);
+  await deleteTenant(bucket, node.deletedTenants);
+  await node.clock.advance(0);
+  await bucket.delete(MARK);
+  const files = await withRestored(node.files, old.files, "/data/wal");
+  await assert.rejects(start(bucket, files), /"gone" may be from before its deletion/);
+});
