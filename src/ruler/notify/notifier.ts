@@ -24,7 +24,7 @@ export class AlertNotifier implements Notifier {
   constructor(options: NotifierOptions, dependencies: NotifierDependencies) {
     const { clock, random, logger, registry } = dependencies;
     this.#dependencies = dependencies;
-    this.#settings = new ValidSettings((tenant) => options.tenantConfig(tenant), logger);
+    this.#settings = new ValidSettings((tenant) => options.tenantConfig(tenant), logger, clock);
     // Tenants with the same settings share an OAuth2 token.
     const clients = new LRUCache<string, AlertmanagerClient>({ max: CLIENTS_MAX });
     this.#shared = {
@@ -58,7 +58,7 @@ export class AlertNotifier implements Notifier {
 
   noteSettings(tenant: string, hasRules: boolean): void {
     if (hasRules) this.#settings.of(tenant);
-    else this.#settings.forget(tenant);
+    else this.#settings.forgetLater(tenant);
   }
 
   async alertmanagers(tenant: string): Promise<Alertmanagers> {

@@ -248,6 +248,23 @@ test("a ruler keeps the valid settings of a tenant whose groups another one runs
   assert.deepEqual([urls, warnings.length], [["http://a/api/v2/alerts"], 1]);
 });
 
+test("valid settings outlast a moment without rules, but not an hour", async () => {
+  for (const [idleMs, sent] of [
+    [1000, ["a:1"]],
+    [3_600_000, []],
+  ] as const) {
+    const servers = new Alertmanagers();
+    const rig = new Rig(servers, { alertmanagerUrl: "http://a" });
+    rig.notifier.noteSettings("t", true);
+    rig.config = { ...CONFIG, alertmanagerUrl: "a:9093" };
+    rig.notifier.noteSettings("t", false);
+    await rig.clock.advance(idleMs);
+    rig.send("1");
+    await rig.clock.advance(0);
+    assert.deepEqual(servers.take(), sent);
+  }
+});
+
 test("stopping drains the queues, for a limited time", async () => {
   const servers = new Alertmanagers();
   const rig = new Rig(servers, { alertmanagerUrl: "http://a,http://b" });
