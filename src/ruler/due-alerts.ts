@@ -10,8 +10,16 @@ interface Occasion {
   readonly nowMs: number;
   /** The last owner may have evaluated, and sent, up to this time without storing it. */
   readonly takenOverMs: number;
-  readonly which: Exclude<Sending, "firing">;
+  readonly which: Sending;
   readonly mayRepeat: boolean;
+}
+
+/** Whether an alert fires at this past time that neither this owner nor an earlier one has sent. */
+export function hasNewAlerts({ rules }: GroupEvaluator, timeMs: number): boolean {
+  return (
+    rules.every(({ notifiedUntilMs }) => notifiedUntilMs < timeMs) &&
+    rules.some(({ alerts }) => alerts.hasUnsentFiring)
+  );
 }
 
 /**
