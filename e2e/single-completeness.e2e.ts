@@ -1,6 +1,7 @@
 /** Whatever has cost a single process samples, a result is complete or says that it is not. */
 import assert from "node:assert/strict";
-import { cp, readdir, readFile, rm, stat, truncate, writeFile } from "node:fs/promises";
+import { execFileSync } from "node:child_process";
+import { cp, mkdir, readdir, readFile, rm, stat, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Cluster } from "./harness/cluster.ts";
@@ -23,6 +24,8 @@ import {
 import { temporaryFolder } from "./harness/folder.ts";
 import { Muninn } from "./harness/muninn.ts";
 import { pollUntil } from "./harness/poll.ts";
+import { unlessRoot } from "./harness/requirements.ts";
+import { SmallDisk } from "./harness/small-disk.ts";
 
 test("a single process and its bucket", async (t) => {
   await using folder = await temporaryFolder("single");
@@ -243,4 +246,35 @@ test("a cached result is not served once queries warn of another single process"
   await push({ muninn: second }, at * 1000);
   await pollUntil("a warning", TIMEOUT_MS, async () => (await samples(first)).warning || undefined);
   assert.match((await get(first, path)).warning, /has not uploaded all its samples/);
+});
+
+test("a start before its bucket is mounted uploads once it is", {
+  skip: unlessRoot(),
+}, async () => {
+  await using folder = await temporaryFolder("late-mount");
+  await using volume = await SmallDisk.mount(16);
+  const [dataDirectory, bucket] = [join(folder.path, "data"), join(folder.path, "bucket")];
+  const flags = [`-blocks-storage.filesystem.dir=${bucket}`];
+  await mkdir(bucket);
+  const mount = (): Disposable => {
+    execFileSync("mount", ["--bind", volume.path, bucket]);
+    return { [Symbol.dispose]: () => void execFileSync("umount", ["-l", bucket]) };
+  };
+  {
+    using _ = mount();
+    await using first = await Muninn.start({ dataDirectory, flags });
+    await push({ muninn: first });
+    await first.flush();
+    await first.stop();
+  }
+  await using second = await Muninn.start({ dataDirectory, flags });
+  await push({ muninn: second });
+  await assert.rejects(second.flush(), /mount or restore it/);
+  assert.deepEqual(await readdir(bucket), []);
+  using _ = mount();
+  await second.flush();
+  await second.stop();
+  await wipe({ dataDirectory });
+  await using third = await Muninn.start({ dataDirectory, flags });
+  await assertComplete([{ muninn: third }], 2 * SERIES);
 });

@@ -33,7 +33,7 @@ export class ObjectStorage {
   #notice: string | undefined;
 
   constructor(
-    config: Pick<Config, "storage" | "rulerStorage">,
+    config: Pick<Config, "storage" | "rulerStorage" | "dataDir">,
     limits: Pick<Overrides, "forTenant">,
     machine: Machine,
     metrics: BucketMetrics,
@@ -42,7 +42,11 @@ export class ObjectStorage {
     this.#clock = machine.clock;
     this.#logger = machine.logger.child({ component: "object-storage" });
     this.#metrics = metrics;
-    const opened = openBlocksBucket(config, limits, { ...machine, logger: this.#logger });
+    const opened = openBlocksBucket(config, limits, {
+      ...machine,
+      logger: this.#logger,
+      dataDir: config.dataDir,
+    });
     this.#bucket = opened.bucket;
     this.#opened = opened;
   }

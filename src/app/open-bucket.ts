@@ -1,5 +1,4 @@
 /** The bucket that a configuration names, for the server and for tools. */
-
 import { join, relative, sep } from "node:path";
 import { assert } from "../base/assert.ts";
 import { MountWatch } from "../base/mount-watch.ts";
@@ -20,7 +19,10 @@ export type Storage = Config["storage"] & Pick<S3Options, "section">;
 export type BucketMachine = Pick<
   Machine,
   "clock" | "random" | "fileSystem" | "logger" | "lockDirectory" | "openS3" | "openCloud"
->;
+> & {
+  /** Of a server, which remembers there that a directory was mounted. */
+  readonly dataDir?: string;
+};
 
 export interface OpenBucket {
   readonly bucket: Bucket;
@@ -71,7 +73,11 @@ export function openBucket(
     return { bucket: prefixed(cloud, storage.storagePrefix), close: () => cloud.close() };
   }
   const files = machine.fileSystem;
-  const deps = { ...machine, files, mount: new MountWatch(files, storage.filesystem.dir) };
+  const deps = {
+    ...machine,
+    files,
+    mount: new MountWatch(files, storage.filesystem.dir, machine.dataDir),
+  };
   const directory = new FileBucket(storage.filesystem.dir, deps, storage.storagePrefix);
   return { bucket: prefixed(directory, storage.storagePrefix), close: async () => undefined };
 }

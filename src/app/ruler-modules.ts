@@ -85,7 +85,7 @@ export const rulerModules: readonly Module<Parts>[] = [
       };
     }
     const storage = ruleBucketOptions(config);
-    const opened = openBucket(storage, limits, machine, 1);
+    const opened = openBucket(storage, limits, { ...machine, dataDir: config.dataDir }, 1);
     const rules = bucket.instrumented(opened.bucket, "ruler-storage");
     const part = new BucketRules(rules, machine.clock, NAME_BYTES_MAX[storage.backend]);
     return { part, stop: () => opened.close(), discard: () => opened.close() };

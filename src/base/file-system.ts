@@ -48,7 +48,7 @@ export interface FileStat {
   readonly modifiedMs: number;
   /** The path is a symbolic link, and the other fields describe its target. */
   readonly isLink?: true;
-  /** Of a directory: its device and inode numbers, if the file system has them. */
+  /** Of a directory: `device:inode`, if the file system has them. */
   readonly inode?: string;
 }
 

@@ -1,5 +1,7 @@
 /** A volume that goes away leaves no directory or another one, which must not be taken for the deletion of all its files. */
-import type { FileSystem } from "./file-system.ts";
+import { createHash } from "node:crypto";
+import { dirname, join, resolve } from "node:path";
+import type { FileStat, FileSystem } from "./file-system.ts";
 import { unlessMissing } from "./own-files.ts";
 import { type Random, randomId } from "./random.ts";
 
@@ -15,36 +17,60 @@ interface Seen {
 export class MountWatch {
   readonly #files: FileSystem;
   readonly #directory: string;
+  readonly #recordFile: string | undefined;
   /** Once the directory has had files. */
   #seen: Seen | undefined;
   #marking: Promise<void> | undefined;
 
-  constructor(files: FileSystem, directory: string) {
+  /** `dataDirectory`: where to record, for the next start, that the directory has files on another volume. */
+  constructor(files: FileSystem, directory: string, dataDirectory?: string) {
     this.#files = files;
     this.#directory = directory;
+    const hash = createHash("sha256").update(resolve(directory)).digest("hex").slice(0, 16);
+    this.#recordFile = dataDirectory && join(dataDirectory, `~mounted-${hash}`);
   }
 
   /** Throws if the directory had files, and is now missing, or is another one without its mark or, if it had none, without files. */
   async check(): Promise<void> {
     const stat = await unlessMissing(this.#files.stat(this.#directory));
     const seen = this.#seen;
-    const isSame = stat?.inode === seen?.inode;
-    if (isSame && stat?.modifiedMs === seen?.modifiedMs) return;
     // A file system without inodes.
-    if (isSame && seen === undefined) return;
+    if (stat !== undefined && stat.inode === undefined) return;
+    const isSame = seen !== undefined && stat?.inode === seen.inode;
+    if (isSame && stat?.modifiedMs === seen.modifiedMs) return;
     const names = (stat && (await unlessMissing(this.#files.list(this.#directory)))) ?? [];
     const marks = names.filter((name) => name.startsWith(MARK));
+    const hasFiles = names.some((name) => name !== "lost+found" && !name.startsWith("."));
+    // A new volume may have the same inode, and earlier releases delete the mark.
     const isKnown = seen?.marks.length
-      ? marks.some((mark) => seen.marks.includes(mark))
-      : names.some((name) => name !== "lost+found" && !name.startsWith("."));
-    if (stat !== undefined && (isSame || isKnown)) {
+      ? marks.some((mark) => seen.marks.includes(mark)) || (isSame && hasFiles)
+      : isSame || hasFiles;
+    if (stat !== undefined && isKnown) {
       this.#seen = { inode: stat.inode, modifiedMs: stat.modifiedMs, marks };
-    } else if (seen !== undefined) {
-      const state = stat === undefined ? "is missing" : "was replaced by one without its files";
-      const advice = "mount or restore it, or restart if it is right as it is";
-      const message = `the directory ${this.#directory} ${state}: ${advice}`;
-      throw Object.assign(new Error(message), { code: "ESTALE" });
+      // A full or read-only disk must not cost the bucket.
+      return await this.#record(stat).catch(() => undefined);
     }
+    const steps = [
+      ...((await this.#isRecorded()) ? [`delete ${this.#recordFile}`] : []),
+      ...(seen === undefined ? [] : ["restart"]),
+    ];
+    if (steps.length === 0) return;
+    const state = stat === undefined ? "is missing" : "was replaced by one without its files";
+    const advice = `mount or restore it, or ${steps.join(" and ")} if it is right as it is`;
+    const message = `the directory ${this.#directory} ${state}: ${advice}`;
+    throw Object.assign(new Error(message), { code: "ESTALE" });
+  }
+
+  async #isRecorded(): Promise<boolean> {
+    const file = this.#recordFile;
+    return file !== undefined && Boolean(await this.#files.stat(file).catch(() => undefined));
+  }
+
+  async #record(stat: FileStat): Promise<void> {
+    const file = this.#recordFile;
+    if (file === undefined || (await this.#isRecorded())) return;
+    if (deviceOf(await this.#files.stat(dirname(file))) === deviceOf(stat)) return;
+    await this.#files.writeFileAtomic(file, new TextEncoder().encode(`${this.#directory}\n`));
   }
 
   /** After a write to the directory. Never rejects: the next write tries again. */
@@ -63,4 +89,8 @@ export class MountWatch {
     await file.close();
     this.#seen = { ...this.#seen, marks: [mark] };
   }
+}
+
+function deviceOf({ inode }: FileStat): string | undefined {
+  return inode?.split(":")[0];
 }

@@ -1,5 +1,15 @@
 import assert from "node:assert/strict";
-import { cp, mkdir, mkdtemp, readdir, rename, rm, symlink, writeFile } from "node:fs/promises";
+import {
+  cp,
+  mkdir,
+  mkdtemp,
+  readdir,
+  rename,
+  rm,
+  symlink,
+  utimes,
+  writeFile,
+} from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -19,13 +29,13 @@ const folder = await mkdtemp(join(tmpdir(), "muninn-mount-"));
 after(() => rm(folder, { recursive: true, force: true }));
 const files = new NodeFileSystem();
 
-function bucketAt(root: string, seed: number): FileBucket {
+function bucketAt(root: string, seed: number, mount = new MountWatch(files, root)): FileBucket {
   return new FileBucket(root, {
     files,
     random: new SeededRandom(seed),
     clock: new SystemClock(),
     lockDirectory: lockDataDirectory,
-    mount: new MountWatch(files, root),
+    mount,
   });
 }
 
@@ -58,6 +68,51 @@ for (const state of ["missing", "an empty mount point", "another process's new b
     await cp(`${root}.away`, root, { recursive: true });
     assert.deepEqual(await keysOf(bucket, ""), ["t/a"]);
   });
+
+test("an empty volume with the inode of the last one is not the bucket", async () => {
+  const { root, bucket } = await opened();
+  for (const name of await readdir(root)) await rm(join(root, name), { recursive: true });
+  await utimes(root, 1, 1);
+  await assert.rejects(keysOf(bucket, ""), /one without its files/);
+});
+
+/** After a run that wrote to the bucket, whose directory has then gone. */
+async function restarted(isOwnVolume: boolean) {
+  const data = await mkdtemp(join(folder, "case-"));
+  const root = `${data}.bucket`;
+  const volumes = new NodeFileSystem();
+  volumes.stat = async (path) => ({
+    ...(await files.stat(path)),
+    ...(isOwnVolume && path === data && { inode: "other:1" }),
+  });
+  await bucketAt(root, 1, new MountWatch(volumes, root, data)).put("t/a", text("a"));
+  await rename(root, `${root}.away`);
+  return { root, bucket: bucketAt(root, 2, new MountWatch(volumes, `${root}/`, data)) };
+}
+
+test("a start before the bucket is mounted reads and writes nothing until it is", async () => {
+  const { root, bucket } = await restarted(true);
+  await assert.rejects(keysOf(bucket, ""), /is missing/);
+  await mkdir(root);
+  const error = { code: "object-storage-unavailable" };
+  await assert.rejects(bucket.get("t/a", 10), error);
+  await assert.rejects(bucket.put("t/b", text("b")), error);
+  await assert.rejects(bucket.putIf("t/b", text("b"), undefined), error);
+  assert.deepEqual(await readdir(root), []);
+  await rename(`${root}.away`, root);
+  assert.deepEqual(await keysOf(bucket, ""), ["t/a"]);
+});
+
+test("deleting the file that the error names begins an empty bucket", async () => {
+  const { bucket } = await restarted(true);
+  const message = String(await keysOf(bucket, "").catch((error) => error));
+  await rm(/delete (\S+\/~mounted-[0-9a-f]{16}) if/.exec(message)?.[1] ?? assert.fail(message));
+  assert.deepEqual(await keysOf(bucket, ""), []);
+});
+
+test("a bucket on the volume of the data directory may be removed between two runs", async () => {
+  assert.deepEqual(await keysOf((await restarted(false)).bucket, ""), []);
+});
 
 test("a bucket whose last object was deleted is empty", async () => {
   const { bucket } = await opened();
