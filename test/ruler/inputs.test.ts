@@ -2,9 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
+import { defaultConfig } from "../../src/config/defaults.ts";
 import type { Sample } from "../../src/promql/engine/result-vector.ts";
+import { readsFrom } from "../../src/ruler/eval/rule-inputs.ts";
 import { ownersOf } from "../../src/ruler/ruler-ring.ts";
-import { everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+import { everyTen, groupOf, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
 const READERS = [
   { record: "total", expr: "r" },
@@ -416,3 +418,22 @@ for (const [expr, needed] of [
     assert.deepEqual(starts(world), [50]);
   });
 }
+
+test("alerts whose constant labels a selector of ALERTS excludes are not its inputs", () => {
+  const reads = (matchers: string, labels: object): boolean => {
+    const rules = [
+      { alert: "Reader", expr: `up unless ALERTS{${matchers}}` },
+      { alert: "Other", expr: "up", labels },
+    ];
+    const [reader, other] = groupOf({ name: "g", rules }).rules;
+    return readsFrom(must(reader, "reader"), must(other, "other"), defaultConfig().limits);
+  };
+  assert.equal(reads('severity="critical"', { severity: "warning" }), false);
+  assert.equal(reads('severity="critical"', { severity: "critical" }), true);
+  assert.equal(reads('severity="critical"', { severity: "{{ $labels.level }}" }), true);
+  assert.equal(reads('severity="critical"', {}), true);
+  assert.equal(
+    reads('alertname="Other",alertstate="firing"', { alertname: "x", alertstate: "y" }),
+    true,
+  );
+});

@@ -117,8 +117,10 @@ export function readsRangeOf(reader: Rule, rules: readonly Rule[], limits: Limit
 
 export function mayRead(selectors: Selectors, rule: Rule): boolean {
   if (rule.kind === "record") return maySelect(selectors, rule);
-  // The other labels of an alert are templates.
-  const labels = [{ name: "alertname", value: rule.name }];
+  const constant = rule.labels.filter(
+    ({ name, value }) => name !== "alertstate" && !value.includes("{{"),
+  );
+  const labels = [{ name: "alertname", value: rule.name }].concat(constant);
   return ALERT_SERIES.some((name) =>
     maySelect(selectors, { ...rule, kind: "record", name, labels }),
   );
