@@ -18,6 +18,7 @@ type Client = Required<AlertmanagerClientConfig> & { readonly oauth2: Required<O
 
 const LOCAL_POLL_MS_MAX = 5_000;
 const NO_OAUTH2 = { clientId: "", clientSecret: "", tokenUrl: "", scopes: [], endpointParams: {} };
+const URL_CREDENTIALS = /(?<=:\/\/)[^/,]*@/g;
 const DRAIN_TIMEOUT_MS = 5_000;
 
 export function isRuleFederationOn({ ruler, tenantFederation }: Config): boolean {
@@ -48,7 +49,7 @@ export function rulerOptions(config: Config, hostName: string): RulerOptions {
   const { ruler, rulerStorage, server, auth } = config;
   const scheme = server.httpTls.certFile === "" ? "http" : "https";
   const ownUrl = `${scheme}://${hostName}:${server.httpListenPort}${server.pathPrefix}`;
-  const externalUrl = ruler.externalUrl || ownUrl;
+  const externalUrl = (ruler.externalUrl || ownUrl).replace(/\/+$/, "");
   const links = { ...auth, grafanaUrl: ruler.grafanaUrl, externalUrl };
   const pollMsMax = rulerStorage.backend === "local" ? LOCAL_POLL_MS_MAX : Infinity;
   return {
@@ -73,8 +74,10 @@ export function notifierOptions(config: Config, limits: LimitsSource): NotifierO
       const shared = config.limits.rulerAlertmanagerClientConfig;
       const overrides = own.rulerAlertmanagerClientConfig;
       const { alertmanager_url: url, invalid = false } = { ...shared, ...overrides };
+      const urls = url || ruler.alertmanagerUrl;
+      const replacesPassword = !overrides.alertmanager_url && authenticationOf(overrides).isAny;
       return {
-        alertmanagerUrl: url || ruler.alertmanagerUrl,
+        alertmanagerUrl: replacesPassword ? urls.replaceAll(URL_CREDENTIALS, "") : urls,
         client: overridden(overridden(ruler.alertmanagerClient, shared), overrides),
         hasInvalidOverrides: invalid,
         externalLabels: labelsOfRecord(own.rulerExternalLabels),
@@ -85,14 +88,22 @@ export function notifierOptions(config: Config, limits: LimitsSource): NotifierO
   };
 }
 
-/** Without the ways to authenticate that `own` replaces. */
-function inherited(base: Client, own: AlertmanagerOverrides): Client {
+function authenticationOf(
+  own: AlertmanagerOverrides,
+): Record<"isBasic" | "isOAuth2" | "isAny", boolean> {
   const isBasic = Boolean(own.basic_auth_username || own.basic_auth_password);
   const isOAuth2 = Object.values(own.oauth2 ?? {}).some(
     (value) => typeof value === "string" && value !== "",
   );
   const isInUrl = targetsOf(own.alertmanager_url ?? "").some(({ credentials }) => credentials);
-  if (!(isBasic || isOAuth2 || isInUrl || own.bearer_token || own.bearer_token_file)) return base;
+  const isBearer = Boolean(own.bearer_token || own.bearer_token_file);
+  return { isBasic, isOAuth2, isAny: isBasic || isOAuth2 || isInUrl || isBearer };
+}
+
+/** Without the ways to authenticate that `own` replaces. */
+function inherited(base: Client, own: AlertmanagerOverrides): Client {
+  const { isBasic, isOAuth2, isAny } = authenticationOf(own);
+  if (!isAny) return base;
   return {
     ...base,
     ...(!isBasic && { basicAuthUsername: "", basicAuthPassword: "" }),

@@ -20,6 +20,7 @@ import {
   stringKind,
   structureKind,
 } from "./kinds.ts";
+import { bad, good, type Parsed } from "./parsed.ts";
 import { formatSize } from "./size.ts";
 import { type Target, targetsKind } from "./targets.ts";
 
@@ -182,6 +183,18 @@ export function structure<T>(
 ): Option<T> {
   const kind = { ...structureKind(name, check, texts.print), textKeys: texts.textKeys ?? [] };
   return option(kind, { ...texts, flag: null }, texts.default);
+}
+
+/** A structure with a flag, which takes JSON. */
+export function jsonStructure<T>(name: string, check: z.ZodType<T>, texts: Texts<T>): Option<T> {
+  const parse = (json: string): Parsed<T> => {
+    try {
+      return good(check.parse(JSON.parse(json)));
+    } catch {
+      return bad(`"${json}" is not a ${name} in JSON`);
+    }
+  };
+  return option({ ...structureKind(name, check), parse }, texts, texts.default);
 }
 
 /** Why a declared option does nothing; undefined if it works. */

@@ -18,7 +18,7 @@ import { during, newApp } from "./app-fixture.ts";
 /** What each path must ask for; the first match counts, and all other paths are the operator's. */
 const EXPECTED: readonly (readonly [RegExp, Access])[] = [
   [/^\/ready$|^\/ui\/|\/status\/buildinfo$/, "public"],
-  [/^\/(cardinality)?$/, "page"],
+  [/^\/(cardinality|graph)?$/, "page"],
   [/^\/metrics$/, "monitor"],
   [/\/status\/(config|flags|runtimeinfo)$/, "operator"],
   [/^\/api\/v1\/(push|write)$|^\/api\/v1\/upload\//, "write"],

@@ -158,3 +158,12 @@ test("-target=ruler opens no cluster ports unless it is given a cluster", async 
     false,
   );
 });
+
+test("a tenant's way to authenticate replaces the password in the process's URLs", async () => {
+  const { config } = await load("", "-ruler.alertmanager-url=http://me:p@w@a,dns+http://b:1/@c");
+  const own = await load("limits: {ruler_alertmanager_client_config: {bearer_token: x}}");
+  const limits = { forTenant: () => own.config.limits, version: 1 };
+  const found = notifierOptions(config, limits).tenantConfig("t");
+  assert.equal(found.alertmanagerUrl, "http://a,dns+http://b:1/@c");
+  assert.deepEqual(notifierConfigProblems(found), []);
+});

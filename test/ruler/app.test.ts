@@ -9,7 +9,7 @@ import { parseRuleGroup } from "../../src/ruler/rules/parse.ts";
 import { RuleParser } from "../../src/ruler/rules/parse-thread.ts";
 import { LocalRules } from "../../src/ruler/store/local-rules.ts";
 import { encodeHistogram } from "../../src/wire/histogram.ts";
-import { during, push } from "../app/app-fixture.ts";
+import { during, portOf, push } from "../app/app-fixture.ts";
 import { RULE_FILES } from "../testkit/corpora.ts";
 import { bearer, credentialsFile } from "../testkit/credentials.ts";
 import { histogram } from "../testkit/histograms.ts";
@@ -370,4 +370,50 @@ test("an external URL that is not an absolute http(s) URL is reported at the sta
     assert.equal(warnings.includes("ruler.external_url"), !/^(https|$)/.test(url), url);
     await stop();
   }
+});
+
+test("a namespace's limits replace the tenant's, and count only its own groups", async () => {
+  const { call, stop } = await start([
+    '-ruler.max-rule-groups-per-tenant-by-namespace={"small":1}',
+    '-ruler.max-rules-per-rule-group-by-namespace={"small":1}',
+  ]);
+  const rule = { record: "r", expr: "1" };
+  const post = (namespace: string, name: string, rules = [rule]) =>
+    call("POST", `${CONFIG}/${namespace}`, { name, rules });
+  assert.equal((await post("other", "a", [rule, rule])).status, 202);
+  assert.equal((await post("small", "a")).status, 202);
+  assert.match((await post("small", "b")).text, /limit: 1 actual: 2.*per-tenant-by-namespace/);
+  assert.match((await post("small", "a", [rule, rule])).text, /per-rule-group-by-namespace/);
+  assert.deepEqual(JSON.parse((await call("GET", "/ruler/tenants")).text), { tenants: ["t"] });
+  await stop();
+});
+
+test("the links of graphLink and tableLink open their query in Explore", async () => {
+  const { server, call, data, toNextTen, stop } = await start(["-ruler.external.url=http://m/"]);
+  const link = (view: string) => `{{ $externalURL }}{{ ${view}Link "a{b='&'}" }}`;
+  const annotations = { graph: link("graph"), table: link("table") };
+  await call("POST", `${CONFIG}/ns`, { ...GROUP, rules: [{ alert: "A", expr: "1", annotations }] });
+  await toNextTen();
+  const [alert] = (await data("alerts")).alerts;
+  for (const view of ["graph", "table"]) {
+    const path = alert.annotations[view].slice("http://m".length);
+    const url = new URL((await fetch(`http://127.0.0.1:${portOf(server)}${path}`)).url);
+    assert.equal(url.pathname, "/");
+    assert.deepEqual(Object.fromEntries(url.searchParams), { query: "a{b='&'}", view });
+  }
+  await stop();
+});
+
+test("listing all groups does not count as a poll of rule files", async () => {
+  const disk = new MemoryFileSystem();
+  await disk.makeDirectory("/rules/t");
+  const file = JSON.stringify({ groups: [{ ...GROUP, rules: [{ record: "r", expr: "1" }] }] });
+  await disk.writeFileAtomic("/rules/t/ns", Buffer.from(file));
+  const flags = ["-ruler-storage.backend=local", "-ruler-storage.local.directory=/rules"];
+  const { call, toNextTen, stop } = await start(flags, disk);
+  await toNextTen();
+  await disk.remove("/rules/t/ns");
+  for (let times = 0; times < 3; times++)
+    assert.match((await call("GET", "/ruler/rule_groups")).text, /record: r/);
+  await stop();
 });

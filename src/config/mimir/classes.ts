@@ -186,7 +186,7 @@ export const CLASS_ROWS: readonly ClassRow[] = [
      limits.max_label_values_limit limits.cardinality_analysis_max_results
      limits.enforce_out_of_order_window_on_distributor limits.active_series_limit_response_code
      ingester.read_path_*_limit server.*_conn_limit frontend.max_body_size
-     limits.ruler_*_by_namespace querier.max_query_into_future querier.max_concurrent_remote_read_queries`,
+     querier.max_query_into_future querier.max_concurrent_remote_read_queries`,
     "this limit is not enforced",
   ),
   warned(

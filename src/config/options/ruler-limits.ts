@@ -2,7 +2,7 @@
 import { z } from "zod";
 import type { AlertmanagerOverrides } from "../../model/limits.ts";
 import { secretMask } from "../kinds.ts";
-import { bool, duration, int, list, structure, text } from "../option.ts";
+import { bool, duration, int, jsonStructure, list, structure, text } from "../option.ts";
 import { relabelConfigs } from "./relabel-configs.ts";
 
 const counts = z.record(z.string(), z.int().nonnegative());
@@ -82,15 +82,15 @@ export const rulerLimits = {
     default: 500,
     doc: "Maximum rule groups that the API stores. 0 means no limit. (Mimir's default is 70.)",
   }),
-  rulerMaxRulesPerRuleGroupByNamespace: structure("map of namespaces to numbers", counts, {
+  rulerMaxRulesPerRuleGroupByNamespace: jsonStructure("map of namespaces to numbers", counts, {
     ...limit("max_rules_per_rule_group_by_namespace"),
     default: {},
-    doc: "Replaces `ruler_max_rules_per_rule_group` in these namespaces.",
+    doc: "Replaces `ruler_max_rules_per_rule_group` in these namespaces. The flag takes JSON.",
   }),
-  rulerMaxRuleGroupsPerTenantByNamespace: structure("map of namespaces to numbers", counts, {
+  rulerMaxRuleGroupsPerTenantByNamespace: jsonStructure("map of namespaces to numbers", counts, {
     ...limit("max_rule_groups_per_tenant_by_namespace"),
     default: {},
-    doc: "Replaces `ruler_max_rule_groups_per_tenant` when a group is added to one of these namespaces.",
+    doc: "Replaces `ruler_max_rule_groups_per_tenant` in these namespaces, and counts only the groups of each. The flag takes JSON.",
   }),
   rulerTenantShardSize: int({
     ...limit("tenant_shard_size"),

@@ -50,23 +50,27 @@ export function checkLimits(
   existing: readonly StoredGroup[],
   limits: Limits,
 ): void {
-  const limitOf = (byNamespace: Readonly<Record<string, number>>, usual: number): number =>
-    Object.hasOwn(byNamespace, namespace) ? (byNamespace[namespace] as number) : usual;
-  const rulesMax = limitOf(
+  const limitOf = (byNamespace: Readonly<Record<string, number>>, usual: number) =>
+    Object.hasOwn(byNamespace, namespace)
+      ? { max: byNamespace[namespace] as number, suffix: "-by-namespace" }
+      : { max: usual, suffix: "" };
+  const rules = limitOf(
     limits.rulerMaxRulesPerRuleGroupByNamespace,
     limits.rulerMaxRulesPerRuleGroup,
   );
-  if (rulesMax > 0 && group.rules.length > rulesMax) {
-    const text = `per-user rules per rule group limit (limit: ${rulesMax} actual: ${group.rules.length}) exceeded; see -ruler.max-rules-per-rule-group`;
+  if (rules.max > 0 && group.rules.length > rules.max) {
+    const text = `per-user rules per rule group limit (limit: ${rules.max} actual: ${group.rules.length}) exceeded; see -ruler.max-rules-per-rule-group${rules.suffix}`;
     throw refusal(group, text);
   }
-  const groupsMax = limitOf(
+  const groups = limitOf(
     limits.rulerMaxRuleGroupsPerTenantByNamespace,
     limits.rulerMaxRuleGroupsPerTenant,
   );
-  const isNew = !existing.some((one) => one.namespace === namespace && one.name === group.name);
-  if (isNew && groupsMax > 0 && existing.length >= groupsMax) {
-    const text = `per-user rule groups limit (limit: ${groupsMax} actual: ${existing.length + 1}) exceeded; see -ruler.max-rule-groups-per-tenant`;
+  const inNamespace = existing.filter((one) => one.namespace === namespace);
+  const count = (groups.suffix === "" ? existing : inNamespace).length;
+  const isNew = !inNamespace.some(({ name }) => name === group.name);
+  if (isNew && groups.max > 0 && count >= groups.max) {
+    const text = `per-user rule groups limit (limit: ${groups.max} actual: ${count + 1}) exceeded; see -ruler.max-rule-groups-per-tenant${groups.suffix}`;
     throw refusal(group, text);
   }
   const minMs = limits.rulerMinRuleEvaluationIntervalMs;

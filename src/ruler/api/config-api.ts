@@ -71,14 +71,20 @@ export class ConfigApi implements RuleConfigService {
     if (problem !== undefined) throw new OpError("rules-unreadable", problem.message);
   }
 
+  async #all(): Promise<ReadonlyMap<string, TenantRules>> {
+    const { source } = this.#deps;
+    return source.lastPoll ?? (await source.loadAll(NEVER_ABORTED));
+  }
+
+  async tenants(): Promise<string[]> {
+    return [...(await this.#all()).keys()].sort();
+  }
+
   async listAll(): Promise<string> {
-    const entries = Array.from(
-      await this.#deps.source.loadAll(NEVER_ABORTED),
-      ([tenant, rules]) => {
-        this.#checkComplete(rules, undefined);
-        return printTenantNamespaces(tenant, namespacesOf(rules.groups));
-      },
-    );
+    const entries = Array.from(await this.#all(), ([tenant, rules]) => {
+      this.#checkComplete(rules, undefined);
+      return printTenantNamespaces(tenant, namespacesOf(rules.groups));
+    });
     return entries.join("") || "{}\n";
   }
 

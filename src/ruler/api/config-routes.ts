@@ -35,6 +35,9 @@ export function registerRulerAdminRoutes(
   app.get("/ruler/rule_groups", routeOptions(app, gate, "operator"), async (_request, reply) =>
     sendYaml(reply, await api.listAll()),
   );
+  app.get("/ruler/tenants", routeOptions(app, gate, "operator"), async () => ({
+    tenants: await api.tenants(),
+  }));
   app.post(
     "/ruler/delete_tenant_config",
     routeOptions(app, gate, "admin"),

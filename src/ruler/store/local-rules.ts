@@ -35,6 +35,7 @@ const POLLS_PER_FULL_READ = 12;
  * is rewritten or replaced does not unload its groups and reset their alerts.
  */
 export class LocalRules implements RuleSource {
+  lastPoll: ReadonlyMap<string, TenantRules> | undefined;
   readonly #directory: string;
   readonly #files: FileSystem;
   readonly #limits: LimitsSource;
@@ -77,7 +78,8 @@ export class LocalRules implements RuleSource {
       else this.#tenantMounts.delete(tenant);
     }
     this.#tenants = tenants;
-    return new Map([...tenants].map(([tenant, files]) => [tenant, rulesOf(files)]));
+    this.lastPoll = new Map([...tenants].map(([tenant, files]) => [tenant, rulesOf(files)]));
+    return this.lastPoll;
   }
 
   /** As of the last poll. */

@@ -30,6 +30,8 @@ export interface RuleProblem {
 export interface RuleSource {
   loadAll(signal: AbortSignal): Promise<ReadonlyMap<string, TenantRules>>;
   load(tenant: string, signal: AbortSignal): Promise<TenantRules>;
+  /** Of a source whose `loadAll` is a poll, which only the catalog may make. Undefined before the first. */
+  readonly lastPoll?: ReadonlyMap<string, TenantRules> | undefined;
   /** Absent: the source is read-only. */
   readonly writer?: RuleWriter;
 }

@@ -16,6 +16,14 @@ export function registerExplore(
   data: Omit<ExplorePageData, "origin" | "ownTenants">,
   bundle: Bundle | undefined,
 ): void {
+  // The template functions graphLink and tableLink lead here.
+  app.get("/graph", PAGE, (request, reply) => {
+    const given = request.query as Record<string, string | string[] | undefined>;
+    const view = given["g0.tab"] === "1" ? "table" : "graph";
+    const search = new URLSearchParams({ query: String(given["g0.expr"] ?? ""), view });
+    if (given["tenant"] !== undefined) search.set("tenant", String(given["tenant"]));
+    return reply.redirect(`./?${search.toString()}`, 302);
+  });
   if (bundle === undefined) {
     app.get("/", PAGE, (_request, reply) => notBuilt(reply));
     return;
