@@ -1,0 +1,22 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Queryable } from "../../src/storage/queryable.ts";
+import { queryFixture } from "./query-fixture.ts";
+
+test("a rule's query runs while its tenant's dashboards hold every place", async () => {
+  const [entered, released] = [Promise.withResolvers<void>(), Promise.withResolvers<never>()];
+  const select = (): Promise<never> => {
+    entered.resolve();
+    return released.promise;
+  };
+  await using fixture = queryFixture([{ select } as unknown as Queryable], { concurrentMax: 1 });
+  const running = fixture.get("query?query=up");
+  await entered.promise;
+  const queued = fixture.get("query?query=vector(1)");
+  const request = { query: "vector(1)", timeMs: fixture.clock.nowMs() };
+  const rule = fixture.component.querier.vector("t", request, new AbortController().signal);
+  assert.equal(await Promise.race([queued, rule.then(({ samples }) => samples[0]?.value)]), 1);
+  released.reject(new Error("released"));
+  await running;
+  assert.equal((await queued).status, 200);
+});
