@@ -253,7 +253,7 @@ test("a start before its bucket is mounted uploads once it is", {
 }, async () => {
   await using folder = await temporaryFolder("late-mount");
   await using volume = await SmallDisk.mount(16);
-  const [dataDirectory, bucket] = [join(folder.path, "data"), join(folder.path, "bucket")];
+  const [dataDirectory, bucket] = [join(folder.path, "data"), join(folder.path, "the bucket")];
   const flags = [`-blocks-storage.filesystem.dir=${bucket}`];
   await mkdir(bucket);
   const mount = (): Disposable => {
@@ -267,10 +267,12 @@ test("a start before its bucket is mounted uploads once it is", {
     await first.flush();
     await first.stop();
   }
+  await cp(volume.path, bucket, { recursive: true });
+  const covered = await readdir(bucket, { recursive: true });
   await using second = await Muninn.start({ dataDirectory, flags });
   await push({ muninn: second });
   await assert.rejects(second.flush(), /mount or restore it/);
-  assert.deepEqual(await readdir(bucket), []);
+  assert.deepEqual(await readdir(bucket, { recursive: true }), covered);
   using _ = mount();
   await second.flush();
   await second.stop();

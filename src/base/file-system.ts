@@ -23,6 +23,8 @@ export interface FileSystem {
   removeEmptyDirectory(path: string): Promise<boolean>;
   /** Makes creations, renames and removals in the folder durable. */
   syncDirectory(path: string): Promise<void>;
+  /** Where the volume of this path is mounted. Undefined if the path is missing or the system does not tell. */
+  mountPointOf?(path: string): Promise<string | undefined>;
   /** Absent: this file system has none. */
   readonly links?: SymbolicLinks;
 }
@@ -48,7 +50,7 @@ export interface FileStat {
   readonly modifiedMs: number;
   /** The path is a symbolic link, and the other fields describe its target. */
   readonly isLink?: true;
-  /** Of a directory: `device:inode`, if the file system has them. */
+  /** Of a directory: its device and inode numbers, if the file system has them. */
   readonly inode?: string;
 }
 

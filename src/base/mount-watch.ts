@@ -1,7 +1,7 @@
 /** A volume that goes away leaves no directory or another one, which must not be taken for the deletion of all its files. */
 import { createHash } from "node:crypto";
 import { dirname, join, resolve } from "node:path";
-import type { FileStat, FileSystem } from "./file-system.ts";
+import type { FileSystem } from "./file-system.ts";
 import { unlessMissing } from "./own-files.ts";
 import { type Random, randomId } from "./random.ts";
 
@@ -20,9 +20,10 @@ export class MountWatch {
   readonly #recordFile: string | undefined;
   /** Once the directory has had files. */
   #seen: Seen | undefined;
+  #isVerified = false;
   #marking: Promise<void> | undefined;
 
-  /** `dataDirectory`: where to record, for the next start, that the directory has files on another volume. */
+  /** `dataDirectory`: where to record, for the next start, the mount point of a directory with files. */
   constructor(files: FileSystem, directory: string, dataDirectory?: string) {
     this.#files = files;
     this.#directory = directory;
@@ -30,8 +31,23 @@ export class MountWatch {
     this.#recordFile = dataDirectory && join(dataDirectory, `~mounted-${hash}`);
   }
 
-  /** Throws if the directory had files, and is now missing, or is another one without its mark or, if it had none, without files. */
+  /** Whether the last check has passed. */
+  get isVerified(): boolean {
+    return this.#isVerified;
+  }
+
+  /** Throws if the directory had files, and is now missing or unmounted, or is another one without its mark or, if it had none, without files. */
   async check(): Promise<void> {
+    try {
+      await this.#check();
+      this.#isVerified = true;
+    } catch (error) {
+      this.#isVerified = false;
+      throw error;
+    }
+  }
+
+  async #check(): Promise<void> {
     const stat = await unlessMissing(this.#files.stat(this.#directory));
     const seen = this.#seen;
     // A file system without inodes.
@@ -45,32 +61,41 @@ export class MountWatch {
     const isKnown = seen?.marks.length
       ? marks.some((mark) => seen.marks.includes(mark)) || (isSame && hasFiles)
       : isSame || hasFiles;
-    if (stat !== undefined && isKnown) {
+    const recorded = await this.#readRecord();
+    const mount = this.#recordFile && (await this.#files.mountPointOf?.(this.#directory));
+    // What lies under a mount point may be an old copy of the same files.
+    const isUnmounted = mount && recorded?.startsWith(mount === "/" ? mount : `${mount}/`);
+    if (stat !== undefined && isKnown && !isUnmounted) {
       this.#seen = { inode: stat.inode, modifiedMs: stat.modifiedMs, marks };
       // A full or read-only disk must not cost the bucket.
-      return await this.#record(stat).catch(() => undefined);
+      if (mount && mount !== recorded) await this.#record(mount).catch(() => undefined);
+      return;
     }
     const steps = [
-      ...((await this.#isRecorded()) ? [`delete ${this.#recordFile}`] : []),
+      ...(recorded === undefined ? [] : [`delete ${this.#recordFile}`]),
       ...(seen === undefined ? [] : ["restart"]),
     ];
     if (steps.length === 0) return;
-    const state = stat === undefined ? "is missing" : "was replaced by one without its files";
+    const other = isUnmounted
+      ? `was on a volume that is no longer mounted at ${recorded}`
+      : "was replaced by one without its files";
     const advice = `mount or restore it, or ${steps.join(" and ")} if it is right as it is`;
-    const message = `the directory ${this.#directory} ${state}: ${advice}`;
+    const message = `the directory ${this.#directory} ${stat ? other : "is missing"}: ${advice}`;
     throw Object.assign(new Error(message), { code: "ESTALE" });
   }
 
-  async #isRecorded(): Promise<boolean> {
-    const file = this.#recordFile;
-    return file !== undefined && Boolean(await this.#files.stat(file).catch(() => undefined));
+  async #readRecord(): Promise<string | undefined> {
+    if (this.#recordFile === undefined) return undefined;
+    // Some targets need no data directory, and may not be able to read it.
+    const bytes = await this.#files.readFile(this.#recordFile).catch(() => undefined);
+    return bytes && new TextDecoder().decode(bytes);
   }
 
-  async #record(stat: FileStat): Promise<void> {
+  async #record(mount: string): Promise<void> {
     const file = this.#recordFile;
-    if (file === undefined || (await this.#isRecorded())) return;
-    if (deviceOf(await this.#files.stat(dirname(file))) === deviceOf(stat)) return;
-    await this.#files.writeFileAtomic(file, new TextEncoder().encode(`${this.#directory}\n`));
+    if (file === undefined || mount === "/") return;
+    if (mount === (await this.#files.mountPointOf?.(dirname(file)))) return;
+    await this.#files.writeFileAtomic(file, new TextEncoder().encode(mount));
   }
 
   /** After a write to the directory. Never rejects: the next write tries again. */
@@ -89,8 +114,4 @@ export class MountWatch {
     await file.close();
     this.#seen = { ...this.#seen, marks: [mark] };
   }
-}
-
-function deviceOf({ inode }: FileStat): string | undefined {
-  return inode?.split(":")[0];
 }

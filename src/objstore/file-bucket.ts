@@ -427,6 +427,10 @@ export class FileBucket implements Bucket {
   ): Promise<T | undefined> {
     checkKey(key);
     signal?.throwIfAborted();
+    const { mount } = this.#deps;
+    // Listings and writes check it often enough for reads that find their file.
+    if (mount?.isVerified === false)
+      await this.#unlessMissing(`reading ${key}`, () => mount.check());
     const found = await this.#unlessMissing(`reading ${key}`, () => run(this.#path(key)));
     if (found === undefined) await this.#mustBeReachable(`reading ${key}`, this.#path(key));
     return found;

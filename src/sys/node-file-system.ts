@@ -59,6 +59,20 @@ export class NodeFileSystem implements FileSystem {
     return (await readdir(path)).toSorted();
   }
 
+  async mountPointOf(path: string): Promise<string | undefined> {
+    const table = await readFile("/proc/self/mounts", "utf8").catch(() => "");
+    const real = await realpath(path).catch(() => undefined);
+    const unescaped = (text = ""): string =>
+      text.replaceAll(/\\([0-7]{3})/g, (_, octal: string) =>
+        String.fromCharCode(Number.parseInt(octal, 8)),
+      );
+    if (real === undefined || table === "") return undefined;
+    const points = new Set(table.split("\n").map((line) => unescaped(line.split(" ")[1])));
+    let point = real;
+    while (point !== "/" && !points.has(point)) point = dirname(point);
+    return point;
+  }
+
   async stat(path: string): Promise<FileStat> {
     const entry = await lstat(path);
     const found = entry.isSymbolicLink() ? await stat(path) : entry;

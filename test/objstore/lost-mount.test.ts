@@ -81,13 +81,11 @@ async function restarted(isOwnVolume: boolean) {
   const data = await mkdtemp(join(folder, "case-"));
   const root = `${data}.bucket`;
   const volumes = new NodeFileSystem();
-  volumes.stat = async (path) => ({
-    ...(await files.stat(path)),
-    ...(isOwnVolume && path === data && { inode: "other:1" }),
-  });
+  const volume = { isMounted: isOwnVolume };
+  volumes.mountPointOf = async (path) => (volume.isMounted && path !== data ? root : folder);
   await bucketAt(root, 1, new MountWatch(volumes, root, data)).put("t/a", text("a"));
   await rename(root, `${root}.away`);
-  return { root, bucket: bucketAt(root, 2, new MountWatch(volumes, `${root}/`, data)) };
+  return { root, volume, bucket: bucketAt(root, 2, new MountWatch(volumes, `${root}/`, data)) };
 }
 
 test("a start before the bucket is mounted reads and writes nothing until it is", async () => {
@@ -100,6 +98,19 @@ test("a start before the bucket is mounted reads and writes nothing until it is"
   await assert.rejects(bucket.putIf("t/b", text("b"), undefined), error);
   assert.deepEqual(await readdir(root), []);
   await rename(`${root}.away`, root);
+  assert.deepEqual(await keysOf(bucket, ""), ["t/a"]);
+});
+
+test("an old copy under the mount point is not the bucket", async () => {
+  const { root, volume, bucket } = await restarted(true);
+  volume.isMounted = false;
+  await cp(`${root}.away`, root, { recursive: true });
+  const error = /no longer mounted at .*\.bucket:/;
+  await assert.rejects(keysOf(bucket, ""), error);
+  await assert.rejects(bucket.get("t/a", 10), error);
+  await assert.rejects(bucket.put("t/b", text("b")), error);
+  await assert.rejects(bucket.delete("t/a"), error);
+  volume.isMounted = true;
   assert.deepEqual(await keysOf(bucket, ""), ["t/a"]);
 });
 
