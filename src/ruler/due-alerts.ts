@@ -10,16 +10,8 @@ interface Occasion {
   readonly nowMs: number;
   /** The last owner may have evaluated, and sent, up to this time without storing it. */
   readonly takenOverMs: number;
-  readonly which: Sending;
+  readonly which: Exclude<Sending, "firing">;
   readonly mayRepeat: boolean;
-}
-
-/** Whether an alert fires at this past time that neither this owner nor an earlier one has sent. */
-export function hasNewAlerts({ rules }: GroupEvaluator, timeMs: number): boolean {
-  return (
-    rules.every(({ notifiedUntilMs }) => notifiedUntilMs < timeMs) &&
-    rules.some(({ alerts }) => alerts.hasUnsentFiring)
-  );
 }
 
 /**
@@ -38,14 +30,16 @@ export function* takeNotifications(
   const delivery = { timeMs, nowMs, validUntilMs };
   const delayMs = mayRepeat ? resendDelayMs : Infinity;
   const all = rules.flatMap((state) => state.outgoing.map((one) => [state, one] as const));
-  for (const [{ rule, isNotifying, provisional }, { alerts, alertsAtMs }] of all) {
+  for (const [{ rule, isNotifying, provisional, backlog }, { alerts, alertsAtMs }] of all) {
     const isTooOld = timeMs - alertsAtMs > alertsLastMs;
     // Or a longer interval, or the end of a replay, would revive them.
     if (isTooOld || (!isNotifying && provisional !== undefined)) alerts.letExpire();
     // Until then, an alert that is resolved here may be firing again in Alertmanager.
     const isCaughtUp =
       alerts !== provisional?.alerts && alertsAtMs >= Math.min(takenOverMs, timeMs);
-    const sending = which === "all" && !isCaughtUp ? "firing" : which;
+    // Alertmanager would notify of an alert that is long over, and let present ones wait for `group_interval`.
+    const wanted = backlog.isInPast && alerts !== provisional?.alerts ? "repeats" : which;
+    const sending = wanted === "all" && !isCaughtUp ? "firing" : wanted;
     const taken = isNotifying && !isTooOld ? alerts.takeDue(delivery, delayMs, sending) : [];
     const due = taken.filter((alert) => provisional?.alerts.hasEnded(alert) !== true);
     if (due.length === 0) continue;

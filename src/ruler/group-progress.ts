@@ -1,12 +1,8 @@
 /** What the readers of a group's rules are told of its progress. */
-
 import type { Clock } from "../base/clock.ts";
 import type { GroupProgress } from "../rpc/ruler.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
-import { gapsByName, type RuleState } from "./eval/rule-state.ts";
-import { outageOf } from "./eval/stored-alerts.ts";
 import { evaluationTimeMs } from "./plan.ts";
-import type { Reached } from "./store/state-format.ts";
 
 const OVERDUE_MS = 1_000;
 
@@ -44,26 +40,4 @@ export class ProgressReport {
         }),
     };
   }
-}
-
-export type ProgressPlan = Pick<Reached, "limit" | "offsetMs" | "intervalMs" | "sampleMs">;
-
-/** What is stored for a next owner. */
-export function reachedOf(
-  rules: readonly RuleState[],
-  timeMs: number,
-  { limit, offsetMs = 0, intervalMs, sampleMs }: ProgressPlan,
-): Reached {
-  const isInOutage =
-    outageOf(rules) !== undefined || rules.some(({ backlog }) => backlog.outage !== undefined);
-  const hasAlerts = intervalMs !== undefined && rules.some(({ rule }) => rule.kind === "alert");
-  return {
-    timeMs,
-    limit,
-    offsetMs,
-    sampleMs,
-    gaps: gapsByName(rules),
-    ...(hasAlerts && { intervalMs }),
-    ...(isInOutage && { isInOutage }),
-  };
 }

@@ -12,11 +12,11 @@
 import { maxOf, minOf } from "../base/arrays.ts";
 import { every } from "../base/clock.ts";
 import type { GroupProgress } from "../rpc/ruler.ts";
-import { hasNewAlerts, takeNotifications } from "./due-alerts.ts";
-import type { Sending } from "./eval/alerts.ts";
+import { takeNotifications } from "./due-alerts.ts";
 import { type Attempt, CATCH_UP_BUDGET_MS, GroupEvaluator } from "./eval/group-evaluator.ts";
-import type { RuleState } from "./eval/rule-state.ts";
-import { type ProgressPlan, ProgressReport, reachedOf } from "./group-progress.ts";
+import { gapsByName, type RuleState } from "./eval/rule-state.ts";
+import { outageOf } from "./eval/stored-alerts.ts";
+import { ProgressReport } from "./group-progress.ts";
 import { GroupReport } from "./group-report.ts";
 import { followLastOwner, type OwnerTimes } from "./last-owner.ts";
 import type { GroupCounts } from "./metrics.ts";
@@ -24,15 +24,13 @@ import { evaluationTimeMs, type GroupPlan, hasSameSchedule, tenantsReadBy } from
 import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
 import { SharedAlerts } from "./shared-alerts.ts";
 import type { Found } from "./state-reader.ts";
-import type { Progress } from "./store/state-format.ts";
+import type { Progress, Reached } from "./store/state-format.ts";
 import { CLOCK_BEHIND_MS_MAX, FLUSH_MS } from "./store/state-store.ts";
 import { allowForUnread, endProvisionalRun, mayHaveAlertState, takeOver } from "./takeover.ts";
 
 /** How long after its time a failed rule is retried while the group's other rules wait. */
 const RETRY_BUDGET_MS = 15_000;
 const RETRY_MS = 1_000;
-/** How long storing the alerts of past times may delay those of the present. */
-const PAST_ALERTS_BUDGET_MS = 15_000;
 /** Old progress is deleted, so a group with a long interval renews its own. */
 const RENEW_PROGRESS_MS = 30 * 60_000;
 /** A group with a long interval does not wait for its next evaluation to repeat a failed write. */
@@ -41,6 +39,8 @@ const STORE_RETRY_MS = 60_000;
 const RECALL_WAIT_MS = 5_000;
 /** Timers run on the monotonic clock, and the wall clock may be set meanwhile. */
 const SLEEP_MS_MAX = 60_000;
+
+type ProgressPlan = Pick<Reached, "limit" | "offsetMs" | "intervalMs" | "sampleMs">;
 
 export class GroupRunner {
   readonly evaluator: GroupEvaluator;
@@ -419,31 +419,18 @@ export class GroupRunner {
     };
     const latestMs = evaluationTimeMs(this.evaluator.plan, clock.nowMs());
     const isOverdue = clock.nowMs() - latestMs > RETRY_BUDGET_MS;
-    let spentMs = 0;
-    // Alertmanager notifies nobody of an alert that it gets only as resolved.
-    const onMadeUp = async (madeUpMs: number): Promise<void> => {
-      if (spentMs > PAST_ALERTS_BUDGET_MS || !hasNewAlerts(this.evaluator, madeUpMs)) return;
-      const startMs = clock.monotonicMs();
-      await this.#store(timeMs);
-      spentMs += clock.monotonicMs() - startMs;
-      if (this.hasStoredState) this.#notify("firing", false);
-    };
-    return { timeMs, latestMs, isOverdue, signal: this.#stopped.signal, shouldRetry, onMadeUp };
+    return { timeMs, latestMs, isOverdue, signal: this.#stopped.signal, shouldRetry };
   }
 
+  /** Progress stays before every backlog, so that a next owner makes it up too. */
   async #publish(timeMs: number, progressPlan?: ProgressPlan): Promise<void> {
-    this.#notify("all", await this.#store(timeMs, progressPlan));
-  }
-
-  /** Progress stays before every backlog, so that a next owner makes it up too. Returns whether alerts may be repeated. */
-  async #store(timeMs: number, progressPlan?: ProgressPlan): Promise<boolean> {
     await this.#deps.pauses.check();
     const mayRepeat = await this.#refresh();
     const { plan, rules } = this.evaluator;
     for (const one of rules) one.replayTo(one.alertsAtMs);
     if (this.#shared.isFollowing) {
       this.#retryStoreAtMs = Infinity;
-      return mayRepeat;
+      return this.#notify("all", mayRepeat);
     }
     // Progress goes back only with the clock, or the stored one would look like another ruler's.
     const leastMs = this.#progressMs <= timeMs ? this.#progressMs : -Infinity;
@@ -456,15 +443,29 @@ export class GroupRunner {
     if (isStored) this.#setProgress(progressMs);
     this.#retryStoreAtMs = isStored ? Infinity : this.#deps.clock.monotonicMs() + STORE_RETRY_MS;
     await this.#deps.pauses.check();
-    return mayRepeat;
+    this.#notify("all", mayRepeat);
   }
 
   #setProgress(timeMs: number): void {
     if (this.#provisional !== undefined) return;
     this.#progressMs = timeMs;
-    const reached = reachedOf(this.evaluator.rules, timeMs, this.#progressPlan);
-    const alertsMs = this.#shared.writtenMs;
-    this.#deps.state.setProgress(this.#plan.stored.id, { ...reached, alertsMs });
+    const { id } = this.#plan.stored;
+    const { rules } = this.evaluator;
+    const isInOutage =
+      outageOf(rules) !== undefined || rules.some(({ backlog }) => backlog.outage !== undefined);
+    const { limit, offsetMs = 0, intervalMs, sampleMs } = this.#progressPlan;
+    const hasAlerts = intervalMs !== undefined && rules.some(({ rule }) => rule.kind === "alert");
+    const gaps = gapsByName(rules);
+    const reached = {
+      timeMs,
+      limit,
+      offsetMs,
+      sampleMs,
+      alertsMs: this.#shared.writtenMs,
+      gaps,
+      ...(hasAlerts && { intervalMs }),
+    };
+    this.#deps.state.setProgress(id, { ...reached, ...(isInOutage && { isInOutage }) });
   }
 
   #renewProgress(nowMs: number): void {
@@ -474,7 +475,7 @@ export class GroupRunner {
     if (timeMs - this.#progressMs > RENEW_PROGRESS_MS) this.#setProgress(timeMs);
   }
 
-  #notify(which: Sending = "all", mayRepeat = true): void {
+  #notify(which: "all" | "repeats" = "all", mayRepeat = true): void {
     if (this.#stopped.signal.aborted) return;
     const { clock, notifier } = this.#deps;
     const occasion = { nowMs: clock.nowMs(), takenOverMs: this.#takenOverMs, which, mayRepeat };

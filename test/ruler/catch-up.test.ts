@@ -136,51 +136,25 @@ test("a group with a long interval stores its alerts once the bucket has recover
   );
 });
 
-/** Reads fail from second 100 to 400. Returns the starts and ends that are sent, without repeats. */
-async function sentAfterReadOutage(world: World, isUp: (at: number) => boolean) {
-  world.scripts.set("up", (at) => {
-    if (now(world) > 100 && now(world) < 400) throw UNAVAILABLE;
-    return isUp(at) ? ONE : [];
-  });
-  await world.start("a");
-  await world.put([
-    { alert: "A", expr: "up" },
-    { record: "r", expr: "up" },
+test("an alert that was over before a long catch-up is not sent as firing, while its rule follows an input", async () => {
+  const world = new World();
+  world.scripts.set("up", () => new Promise((done) => world.clock.after(100, () => done(ONE))));
+  world.scripts.set("r", (at) => [
+    sample({ i: "steady" }),
+    ...(at >= 300 && at < 850 ? [sample({ i: "over" })] : []),
+    ...(at >= 500 ? [sample({ i: "now" })] : []),
   ]);
-  await world.until(700);
+  await world.start("a");
+  await world.put([{ record: "r", expr: "up" }]);
+  await world.put([{ alert: "A", expr: "r" }], { name: "reader" });
+  await world.until(105);
+  await world.stop("a");
+  await world.until(800);
+  await world.start("a");
+  await world.until(940);
   const sent = world.sent.map(({ startsAtMs, endsAtMs, second }) => {
     const end = secondOf(endsAtMs);
     return `${secondOf(startsAtMs)}-${end <= second ? end : ""}`;
   });
-  return [...new Set(sent)];
-}
-
-test("an alert that begins and ends in an outage is sent as firing before it is resolved", async () => {
-  const sent = await sentAfterReadOutage(new World(), (at) => at >= 200 && at < 250);
-  assert.deepEqual(sent, ["200-", "200-250"]);
-});
-
-test("an alert that fires twice in an outage is sent twice, and not resolved in between", async () => {
-  const sent = await sentAfterReadOutage(new World(), (at) => at >= 200 && at !== 250);
-  assert.deepEqual(sent, ["200-", "260-"]);
-});
-
-test("without the bucket, an ended alert is not sent as firing: another ruler may have sent it", async () => {
-  const world = new World();
-  world.failState(() => now(world) > 100);
-  assert.deepEqual(await sentAfterReadOutage(world, (at) => at >= 200 && at < 250), ["200-250"]);
-});
-
-test("a slow bucket and a flapping alert do not hold up the present alerts for long", async () => {
-  const world = new World();
-  const put = world.bucket.put.bind(world.bucket);
-  world.bucket.put = async (...call) => {
-    if (now(world) > 100) await new Promise<void>((done) => world.clock.after(4_000, done));
-    return await put(...call);
-  };
-  await sentAfterReadOutage(world, (at) => at % 20 === 0 || at >= 400);
-  const first = world.sent.find((one) => secondOf(one.startsAtMs) === 400);
-  // The wait for senders ends at about 480.
-  assert.ok(first !== undefined && first.second < 510, String(first?.second));
-  assert.equal(times(world).length, 69);
+  assert.deepEqual([...new Set(sent)], ["10-", "300-850", "500-"]);
 });

@@ -42,11 +42,6 @@ for (const [name, isOn, expected] of [
   ["has not ended", () => true, ["30-"]],
   ["has ended", (at) => at < 70, ["30-70"]],
   ["has ended, and fires again in the downtime", (at) => at < 70 || at >= 200, ["220-"]],
-  [
-    "has ended, and fires only for a part of the downtime",
-    (at) => at < 70 || (at >= 200 && at < 300),
-    ["220-", "220-300"],
-  ],
   ["has ended and is pending again", (at) => at < 70 || (at >= 90 && at < 110), ["30-70"]],
   ["has ended and fired again", (at) => at < 60 || at >= 70, ["90-"]],
   ["has ended twice", (at) => at < 60 || (at >= 70 && at < 100), ["90-100"]],

@@ -54,10 +54,6 @@ export class Alerts {
     return [...this.#replaced.values(), ...this.#alerts.values()];
   }
 
-  get hasUnsentFiring(): boolean {
-    return this.active.some((alert) => alert.firedAtMs !== undefined && !this.#sent.has(alert));
-  }
-
   restore(alerts: readonly StoredAlert[]): void {
     for (const alert of alerts) this.#add(labelsKey(alert.labels), { ...alert });
   }
@@ -289,7 +285,7 @@ export class Alerts {
     this.#alerts.set(key, alert);
   }
 
-  /** A long catch-up sends no resolution before its end. */
+  /** A long catch-up sends nothing before its end. */
   #isOutdated(alert: StoredAlert, timeMs: number): boolean {
     return timeMs - (alert.resolvedAtMs ?? Infinity) > RESOLVED_KEPT_MS && this.#sent.has(alert);
   }

@@ -30,6 +30,8 @@ export function senderWaitMs(outageMs: number, forGracePeriodMs: number): number
 const OTHER_GROUP_WAIT_MS_MAX = 2 * 60_000;
 export const OTHER_GROUP_POLL_MS = 250;
 const OTHER_GROUP_POLL_MS_MAX = 4_000;
+/** Further than a takeover or a slow group gets behind. */
+const FAR_BEHIND_MS = 2 * 60_000;
 /** Rules that the same outage has failed notice its end within this time of each other. */
 const RECOVERY_SPREAD_MS = 15_000;
 
@@ -80,6 +82,7 @@ export class Backlog {
   #otherGroupSinceMs: number | undefined;
   /** The same for the present evaluation time alone. */
   #pollingSinceMs: number | undefined;
+  #isFarBehind = false;
 
   /** `nextMs`: the next evaluation time of its group. */
   progress(nextMs: number, clock: Clock): Omit<RuleProgress, "name" | "missedMs"> {
@@ -116,6 +119,16 @@ export class Backlog {
     }
     this.#pollingSinceMs = undefined;
     return undefined;
+  }
+
+  /** Before each evaluation: how far its time is before the latest. */
+  noteLateness(lateMs: number): void {
+    this.#isFarBehind = lateMs > (this.#isFarBehind ? 0 : FAR_BEHIND_MS);
+  }
+
+  /** It is in a long catch-up, which will soon show whether its alerts still fire. */
+  get isInPast(): boolean {
+    return this.#isFarBehind && this.outage === undefined;
   }
 
   /** The rule has reached the latest evaluation time. */

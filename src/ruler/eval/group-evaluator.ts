@@ -37,8 +37,6 @@ export interface Attempt {
   readonly signal: AbortSignal;
   /** Asked after the transient failure of a rule that was healthy: waits, and says whether to try again. */
   readonly shouldRetry: (timeMs: number) => Promise<boolean>;
-  /** Called after a time that was made up, if more follow. */
-  readonly onMadeUp?: (timeMs: number) => Promise<void>;
 }
 
 /** "untried": nothing was written, so a write outage may go on. The others: storage failed the rule. */
@@ -276,7 +274,6 @@ export class GroupEvaluator {
           : evaluationTimeMs(this.#plan, timeMs) + intervalMs;
       }
       open = this.behind.filter((state) => !held.has(state));
-      if (open.length > 0) await attempt.onMadeUp?.(timeMs);
       // Rules that fail at once do no I/O, so making up would hold the thread.
       if (open.length > 0 && !isTooOld) await pause(clock);
     }
@@ -308,6 +305,7 @@ export class GroupEvaluator {
       if (backlog.outage?.kind === "unreadable") backlog.resumeAtMs = retryAtMs();
       return false;
     }
+    backlog.noteLateness(latestMs - timeMs);
     let outcome = await this.#evaluateRule(state, attempt);
     const failsOnlyThen = async (): Promise<boolean> =>
       outcome === "unreadable" && timeMs < latestMs && (await this.#isReadable(state, attempt));

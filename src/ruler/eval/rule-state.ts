@@ -125,8 +125,6 @@ export class RuleState {
   adoption: Adoption | undefined;
   /** An earlier owner may have had alerts after this time that are not stored. Until they have been looked for. */
   recallSinceMs: number | undefined;
-  /** ALERTS_FOR_STATE shows that an earlier owner has evaluated, and so sent, the alerts up to this time. */
-  notifiedUntilMs = -Infinity;
   /** By which the alerts in ALERTS_FOR_STATE may have begun. */
   formerSchedule: FormerSchedule | undefined;
   /** Since when no evaluation of an alerting rule has been complete, on the wall clock. */
@@ -303,7 +301,7 @@ export class RuleState {
   forgetTimes(): void {
     this.replayTo(Infinity);
     this.alertsAtMs = this.furthestMs = this.failedWriteMs = this.replacedUntilMs = -Infinity;
-    if (this.rule.kind === "alert") this.repeatsUntilMs = this.notifiedUntilMs = -Infinity;
+    if (this.rule.kind === "alert") this.repeatsUntilMs = -Infinity;
     this.gaps = new Gaps();
   }
 

@@ -64,17 +64,8 @@ export async function recallAlerts(
     return;
   }
   // The last owner may or may not have had an edit of the schedule.
-  for (const by of former ? [{ ...plan, ...former }, plan] : [plan]) {
-    const ended = await endedSince(context, by, state, sinceMs - by.intervalMs).catch(
-      () => undefined,
-    );
-    const lastMs = maxOf(
-      Array.from(ended?.values() ?? [], ({ endMs }) => endMs).concat(last?.timeMs ?? []),
-    );
-    // With a longer offset, later evaluations come to the same samples.
-    state.notifiedUntilMs = Math.max(state.notifiedUntilMs, lastMs + plan.offsetMs - by.offsetMs);
-    if (ended) await addEnded(context, by, state, written ?? [], ended).catch(() => undefined);
-  }
+  for (const by of former ? [{ ...plan, ...former }, plan] : [plan])
+    await addEnded(context, by, state, written ?? [], sinceMs).catch(() => undefined);
 }
 
 /** Times at which the rule's query must lack an alert, and one at which it must have it. */
@@ -93,7 +84,7 @@ async function addEnded(
   plan: GroupPlan,
   state: RuleState,
   written: readonly StoredAlert[],
-  ended: ReadonlyMap<string, Ended>,
+  sinceMs: number,
 ): Promise<void> {
   const { rule } = state;
   const others = context.namesakesOf?.(rule, plan) ?? [];
@@ -103,6 +94,8 @@ async function addEnded(
       state.provisional?.alerts.hasEnded(alert) !== true &&
       !others.some((one) => mayWrite(one, alert.labels)),
   );
+  if (firing.length === 0) return;
+  const ended = await endedSince(context, plan, state, sinceMs - plan.intervalMs);
   const latest = new Map(written.map((one) => [labelsKey(one.labels), one]));
   const results = new Map<number, ReadonlySet<string>>();
   const doubts: string[] = [];
