@@ -135,26 +135,3 @@ test("a group with a long interval stores its alerts once the bucket has recover
     [2400],
   );
 });
-
-test("an alert that was over before a long catch-up is not sent as firing, while its rule follows an input", async () => {
-  const world = new World();
-  world.scripts.set("up", () => new Promise((done) => world.clock.after(100, () => done(ONE))));
-  world.scripts.set("r", (at) => [
-    sample({ i: "steady" }),
-    ...(at >= 300 && at < 850 ? [sample({ i: "over" })] : []),
-    ...(at >= 500 ? [sample({ i: "now" })] : []),
-  ]);
-  await world.start("a");
-  await world.put([{ record: "r", expr: "up" }]);
-  await world.put([{ alert: "A", expr: "r" }], { name: "reader" });
-  await world.until(105);
-  await world.stop("a");
-  await world.until(800);
-  await world.start("a");
-  await world.until(940);
-  const sent = world.sent.map(({ startsAtMs, endsAtMs, second }) => {
-    const end = secondOf(endsAtMs);
-    return `${secondOf(startsAtMs)}-${end <= second ? end : ""}`;
-  });
-  assert.deepEqual([...new Set(sent)], ["10-", "300-850", "500-"]);
-});

@@ -90,7 +90,7 @@ export const rulerLimits = {
   rulerMaxRuleGroupsPerTenantByNamespace: jsonStructure("map of namespaces to numbers", counts, {
     ...limit("max_rule_groups_per_tenant_by_namespace"),
     default: {},
-    doc: "Replaces `ruler_max_rule_groups_per_tenant` in these namespaces, and counts only the groups of each. The flag takes JSON.",
+    doc: "Replaces `ruler_max_rule_groups_per_tenant` in these namespaces, and counts only the groups of each. They still count towards the general limit. The flag takes JSON.",
   }),
   rulerTenantShardSize: int({
     ...limit("tenant_shard_size"),

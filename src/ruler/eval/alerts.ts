@@ -23,6 +23,9 @@ export interface Delivery {
 /** How long a resolved alert is sent again. */
 const RESOLVED_KEPT_MS = 15 * 60_000;
 
+/** The `expiresAtMs` of a firing alert that is not sent until an evaluation of the present confirms it. */
+const UNCONFIRMED = 0;
+
 function isKeptFiring(alert: StoredAlert, keepFiringForMs: number, timeMs: number): boolean {
   const sinceMs = alert.keepFiringSinceMs ?? timeMs;
   return alert.firedAtMs !== undefined && keepFiringForMs > 0 && timeMs - sinceMs < keepFiringForMs;
@@ -33,6 +36,8 @@ export class Alerts {
   version = 0;
   readonly #alerts = new Map<string, StoredAlert>();
   readonly #sent = new WeakMap<StoredAlert, Delivery>();
+  /** Those whose labels were last sent as firing, which must not expire in Alertmanager. */
+  readonly #announced = new WeakSet<StoredAlert>();
   /** Resolved ones that became active again. Until they fire again, the resolution is the last news. */
   readonly #replaced = new Map<string, StoredAlert>();
   /** Those that the last result lacked, until `end` or `hold` says what that means. */
@@ -87,6 +92,8 @@ export class Alerts {
         this.#add(key, other);
       } else if (own.activeAtMs <= (other.resolvedAtMs ?? Infinity)) {
         own.activeAtMs = Math.min(own.activeAtMs, other.activeAtMs);
+        const isKnown = before.#sent.has(other) || other.resolvedAtMs !== undefined;
+        if (isKnown && own.expiresAtMs === UNCONFIRMED) this.#confirm(own, false);
         for (const field of ["firedAtMs", "resolvedAtMs"] as const) {
           const timeMs = Math.min(own[field] ?? Infinity, other[field] ?? Infinity);
           if (timeMs < Infinity) this.#set(own, field, timeMs);
@@ -142,8 +149,11 @@ export class Alerts {
   /**
    * Starts and continues alerts, and ends none. Throws an OpError for duplicates, which change
    * nothing. Repeating a time changes nothing either.
+   *
+   * `isPast`: what fires is not sent yet. Alertmanager would notify of an alert that is long over,
+   * and let present ones wait for its `group_interval`.
    */
-  advance(rule: Rule, matches: readonly Match[], timeMs: number): void {
+  advance(rule: Rule, matches: readonly Match[], timeMs: number, isPast: boolean): void {
     const present = new Map(matches.map((match) => [labelsKey(match.labels), match]));
     if (present.size < matches.length) {
       const text = "vector contains metrics with the same labelset after applying alert labels";
@@ -155,7 +165,7 @@ export class Alerts {
         Object.assign(known, match);
         this.#setHeld(known, undefined);
         this.#set(known, "keepFiringSinceMs", undefined);
-        this.#set(known, "expiresAtMs", undefined);
+        this.#confirm(known, isPast);
       } else {
         this.#add(key, { ...match, activeAtMs: timeMs });
         this.version++;
@@ -166,6 +176,10 @@ export class Alerts {
       if (present.has(key)) {
         // A firing alert is pending again if `for` was raised.
         const isDue = timeMs - alert.activeAtMs >= rule.forMs || rule.forMs === 0;
+        if (isPast && isDue && alert.firedAtMs === undefined) {
+          if (this.#announced.has(this.#replaced.get(key) ?? alert)) this.#announced.add(alert);
+          else this.#set(alert, "expiresAtMs", UNCONFIRMED);
+        }
         this.#set(alert, "firedAtMs", isDue ? (alert.firedAtMs ?? timeMs) : undefined);
       } else if (alert.resolvedAtMs === undefined) this.#absent.add(alert);
       else if (this.#isOutdated(alert, timeMs)) this.#forget(alert);
@@ -188,14 +202,14 @@ export class Alerts {
   }
 
   /** The last result was complete, so the alerts that it lacked are over. */
-  end({ keepFiringForMs }: Rule, timeMs: number): void {
+  end({ keepFiringForMs }: Rule, timeMs: number, isPast: boolean): void {
     this.#holdingSinceMs = undefined;
     for (const alert of this.#absent) {
-      this.#set(alert, "expiresAtMs", undefined);
       if (alert.firedAtMs === undefined) this.#forget(alert);
       else if (isKeptFiring(alert, keepFiringForMs, timeMs)) {
         this.#set(alert, "keepFiringSinceMs", alert.keepFiringSinceMs ?? timeMs);
       } else this.#set(alert, "resolvedAtMs", timeMs);
+      this.#confirm(alert, isPast && alert.resolvedAtMs === undefined);
     }
     this.#absent.clear();
   }
@@ -265,18 +279,28 @@ export class Alerts {
       return sent.timeMs + resendDelayMs < timeMs;
     });
     for (const alert of due) {
-      this.#sent.set(alert, delivery);
+      this.#noteSent(alert, delivery);
       this.#set(alert, "expiresAtMs", undefined);
     }
     if (which !== "all") return due;
     for (const [key, alert] of this.#replaced) {
       if (this.#alerts.get(key)?.firedAtMs !== undefined) this.#replaced.delete(key);
       else if (!this.#sent.has(alert)) {
-        this.#sent.set(alert, delivery);
+        this.#noteSent(alert, delivery);
         due.push(alert);
       }
     }
     return due;
+  }
+
+  #noteSent(alert: StoredAlert, delivery: Delivery): void {
+    this.#sent.set(alert, delivery);
+    if (alert.resolvedAtMs === undefined) this.#announced.add(alert);
+    else this.#announced.delete(alert);
+  }
+
+  #confirm(alert: StoredAlert, isPast: boolean): void {
+    if (!isPast || alert.expiresAtMs !== UNCONFIRMED) this.#set(alert, "expiresAtMs", undefined);
   }
 
   #add(key: string, alert: StoredAlert): void {

@@ -32,6 +32,8 @@ export const OTHER_GROUP_POLL_MS = 250;
 const OTHER_GROUP_POLL_MS_MAX = 4_000;
 /** Further than a takeover or a slow group gets behind. */
 const FAR_BEHIND_MS = 2 * 60_000;
+/** Storage that fails now and then can keep a rule from ever catching up. */
+const PAST_MS_MAX = 5 * 60_000;
 /** Rules that the same outage has failed notice its end within this time of each other. */
 const RECOVERY_SPREAD_MS = 15_000;
 
@@ -82,7 +84,10 @@ export class Backlog {
   #otherGroupSinceMs: number | undefined;
   /** The same for the present evaluation time alone. */
   #pollingSinceMs: number | undefined;
-  #isFarBehind = false;
+  /** It is in a long catch-up, whose end will show which of its alerts still fire. */
+  isInPast = false;
+  /** On the monotonic clock. */
+  #farBehindSinceMs: number | undefined;
 
   /** `nextMs`: the next evaluation time of its group. */
   progress(nextMs: number, clock: Clock): Omit<RuleProgress, "name" | "missedMs"> {
@@ -122,13 +127,11 @@ export class Backlog {
   }
 
   /** Before each evaluation: how far its time is before the latest. */
-  noteLateness(lateMs: number): void {
-    this.#isFarBehind = lateMs > (this.#isFarBehind ? 0 : FAR_BEHIND_MS);
-  }
-
-  /** It is in a long catch-up, which will soon show whether its alerts still fire. */
-  get isInPast(): boolean {
-    return this.#isFarBehind && this.outage === undefined;
+  noteLateness(lateMs: number, clock: Clock): void {
+    const nowMs = clock.monotonicMs();
+    if (lateMs <= 0) this.#farBehindSinceMs = undefined;
+    if (lateMs > FAR_BEHIND_MS) this.#farBehindSinceMs ??= nowMs;
+    this.isInPast = nowMs - (this.#farBehindSinceMs ?? -Infinity) < PAST_MS_MAX;
   }
 
   /** The rule has reached the latest evaluation time. */

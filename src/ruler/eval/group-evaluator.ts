@@ -305,7 +305,7 @@ export class GroupEvaluator {
       if (backlog.outage?.kind === "unreadable") backlog.resumeAtMs = retryAtMs();
       return false;
     }
-    backlog.noteLateness(latestMs - timeMs);
+    backlog.noteLateness(latestMs - timeMs, clock);
     let outcome = await this.#evaluateRule(state, attempt);
     const failsOnlyThen = async (): Promise<boolean> =>
       outcome === "unreadable" && timeMs < latestMs && (await this.#isReadable(state, attempt));
@@ -424,7 +424,7 @@ export class GroupEvaluator {
     step.isRead = timeMs <= state.alertsAtMs;
     if (step.isRead) return;
     if (matches === undefined) alerts.ignoreResult();
-    else alerts.advance(rule, matches, timeMs);
+    else alerts.advance(rule, matches, timeMs, state.backlog.isInPast);
     state.heldAfterMs = isOver && mayEnd ? undefined : state.completeAtMs;
     state.alertsAtMs = timeMs;
     if (isOver && mayEnd) state.dropAlerts(limit, result.samples.length);
@@ -447,7 +447,7 @@ export class GroupEvaluator {
       const sinceMs = Math.min(state.heldSinceMs ?? Infinity, clock.nowMs());
       state.heldSinceMs = isComplete ? undefined : sinceMs;
       if (isComplete) state.heldAfterMs = undefined;
-      if (isComplete || isHeldTooLong) alerts.end(rule, timeMs);
+      if (isComplete || isHeldTooLong) alerts.end(rule, timeMs, state.backlog.isInPast);
       else alerts.hold(timeMs);
     }
     if (isOver) throw overLimit(limit, result.samples.length, "alerts");

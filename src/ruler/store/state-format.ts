@@ -14,7 +14,7 @@ export interface StoredAlert {
   keepFiringSinceMs?: number | undefined;
   /** An incomplete evaluation has kept it, and no query has returned it since. */
   isHeld?: true | undefined;
-  /** The `endsAt` that was last sent, if its rule has failed by itself since. 0: none was. */
+  /** The `endsAt` that was last sent, if its rule has failed by itself since. 0: none was, or it has fired only in the past. */
   expiresAtMs?: number | undefined;
 }
 

@@ -1,0 +1,87 @@
+/** Alerts that fire in the evaluations that are made up after a downtime. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+
+const now = (world: World) => secondOf(world.clock.nowMs());
+
+/** No ruler runs from second 105 to 800. The wait for senders ends at 920. */
+async function afterDowntime({
+  inputMs = 100,
+  isOneGroup = false,
+  fails = (_now: number): boolean => false,
+  isSteady = (_at: number): boolean => true,
+}): Promise<World> {
+  const world = new World();
+  world.scripts.set("up", async () => {
+    if (fails(now(world))) throw UNAVAILABLE;
+    await new Promise<void>((done) => world.clock.after(inputMs, done));
+    return [sample({})];
+  });
+  world.scripts.set("r", (at) => [
+    ...(isSteady(at) ? [sample({ i: "steady" })] : []),
+    ...(at >= 200 && at < 850 ? [sample({ i: "over" })] : []),
+    ...(at >= 250 ? [sample({ i: "now" })] : []),
+  ]);
+  await world.start("a");
+  const [input, reader] = [
+    { record: "r", expr: "up" },
+    { alert: "A", expr: "r" },
+  ];
+  await world.put(isOneGroup ? [input, reader] : [input]);
+  if (!isOneGroup) await world.put([reader], { name: "reader" });
+  await world.until(105);
+  await world.stop("a");
+  await world.until(800);
+  await world.start("a");
+  return world;
+}
+
+const firing = (world: World) => world.sent.filter((one) => secondOf(one.endsAtMs) > one.second);
+const starts = (world: World) => [...new Set(firing(world).map((one) => secondOf(one.startsAtMs)))];
+
+test("an alert that is over is sent only as resolved, and one that goes on keeps its start", async () => {
+  const world = await afterDowntime({});
+  await world.until(940);
+  assert.deepEqual(starts(world), [10, 250]);
+  assert.ok(world.sent.some((one) => secondOf(one.endsAtMs) === 850));
+});
+
+test("a past alert is not sent while it is held after a skip to the present", async () => {
+  const world = await afterDowntime({ inputMs: 2_000, isOneGroup: true });
+  await world.until(1500);
+  assert.ok(world.samples("r").length < 120);
+  assert.deepEqual(starts(world), [10, 250]);
+});
+
+test("nor is it by an owner that takes over the catch-up", async () => {
+  const world = await afterDowntime({});
+  await world.until(924);
+  world.kill("a");
+  await world.start("a");
+  await world.until(1200);
+  assert.deepEqual(starts(world), [10, 250]);
+});
+
+test("an alert that has fired again does not expire while an input interrupts the catch-up", async () => {
+  const world = await afterDowntime({
+    isOneGroup: true,
+    fails: (second) => second > 924 && second < 1400,
+    isSteady: (at) => at !== 150 && at !== 180,
+  });
+  await world.until(1700);
+  const sent = firing(world).filter(
+    ({ labels, second }) => second >= 800 && labels.some(({ value }) => value === "steady"),
+  );
+  assert.ok(sent.length > 0);
+  for (const [at, { endsAtMs }] of sent.entries())
+    assert.ok(secondOf(endsAtMs) > (sent[at + 1]?.second ?? 1700));
+});
+
+test("a rule that storage keeps from reaching the present still sends its alerts", async () => {
+  let queries = 0;
+  const fails = (second: number) => second > 924 && ++queries % 4 === 0;
+  const world = await afterDowntime({ isOneGroup: true, inputMs: 200, fails });
+  await world.until(1500);
+  assert.ok(starts(world).includes(250));
+});
