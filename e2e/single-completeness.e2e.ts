@@ -248,6 +248,11 @@ test("a cached result is not served once queries warn of another single process"
   assert.match((await get(first, path)).warning, /has not uploaded all its samples/);
 });
 
+function bind(volume: SmallDisk, path: string): Disposable {
+  execFileSync("mount", ["--bind", volume.path, path]);
+  return { [Symbol.dispose]: () => void execFileSync("umount", ["-l", path]) };
+}
+
 test("a start before its bucket is mounted uploads once it is", {
   skip: unlessRoot(),
 }, async () => {
@@ -256,12 +261,8 @@ test("a start before its bucket is mounted uploads once it is", {
   const [dataDirectory, bucket] = [join(folder.path, "data"), join(folder.path, "the bucket")];
   const flags = [`-blocks-storage.filesystem.dir=${bucket}`];
   await mkdir(bucket);
-  const mount = (): Disposable => {
-    execFileSync("mount", ["--bind", volume.path, bucket]);
-    return { [Symbol.dispose]: () => void execFileSync("umount", ["-l", bucket]) };
-  };
   {
-    using _ = mount();
+    using _ = bind(volume, bucket);
     await using first = await Muninn.start({ dataDirectory, flags });
     await push({ muninn: first });
     await first.flush();
@@ -273,10 +274,37 @@ test("a start before its bucket is mounted uploads once it is", {
   await push({ muninn: second });
   await assert.rejects(second.flush(), /mount or restore it/);
   assert.deepEqual(await readdir(bucket, { recursive: true }), covered);
-  using _ = mount();
+  using _ = bind(volume, bucket);
   await second.flush();
   await second.stop();
   await wipe({ dataDirectory });
   await using third = await Muninn.start({ dataDirectory, flags });
   await assertComplete([{ muninn: third }], 2 * SERIES);
+});
+
+test("a new disk stops trusting a bare mount point once the bucket is mounted", {
+  skip: unlessRoot(),
+}, async () => {
+  await using folder = await temporaryFolder("late-mount");
+  await using volume = await SmallDisk.mount(16);
+  await using disks = await temporaryFolder("disks");
+  const on = (path: string, disk: string) =>
+    Muninn.start({
+      dataDirectory: join(disks.path, disk),
+      flags: [`-blocks-storage.filesystem.dir=${path}`],
+    });
+  await using first = await on(volume.path, "first");
+  await push({ muninn: first });
+  await first.flush();
+  await first.stop();
+  await using second = await on(folder.path, "second");
+  await assertComplete([{ muninn: second }], 0);
+  using _ = bind(volume, folder.path);
+  await pollUntil("a query to fail, warn or be complete", 25_000, async () => {
+    const { count, warning } = await samples(second).catch((error) => ({
+      count: 0,
+      warning: String(error),
+    }));
+    return count === SERIES || /mount or restore it|blocks/.test(warning) || undefined;
+  });
 });

@@ -71,6 +71,12 @@ export class ObjectStorage {
     return this.#opened.clockOffsetMs?.();
   }
 
+  /** Changes when a volume is mounted at the bucket's directory; "" at first. */
+  get changes(): string {
+    const mounts = this.#opened.mount?.mounts ?? 0;
+    return mounts === 0 ? "" : `mount ${mounts}`;
+  }
+
   /** Rejects if the bucket refuses. */
   async start(): Promise<void> {
     if (this.#storage.backend === "filesystem") return;

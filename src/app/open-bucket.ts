@@ -1,6 +1,7 @@
 /** The bucket that a configuration names, for the server and for tools. */
 import { join, relative, sep } from "node:path";
 import { assert } from "../base/assert.ts";
+import { MountRecord } from "../base/mount-record.ts";
 import { MountWatch } from "../base/mount-watch.ts";
 import { tenantOfUsageFile } from "../blocks/layout.ts";
 import { withoutRuleFolder } from "../blocks/rule-folder.ts";
@@ -28,6 +29,7 @@ export interface OpenBucket {
   readonly bucket: Bucket;
   /** See ClosableBucket. */
   readonly clockOffsetMs?: () => number | undefined;
+  readonly mount?: Pick<MountWatch, "mounts">;
   close(): Promise<void>;
 }
 
@@ -72,14 +74,17 @@ export function openBucket(
     const cloud = machine.openCloud(cloudOptions(storage));
     return { bucket: prefixed(cloud, storage.storagePrefix), close: () => cloud.close() };
   }
-  const files = machine.fileSystem;
-  const deps = {
-    ...machine,
-    files,
-    mount: new MountWatch(files, storage.filesystem.dir, machine.dataDir),
+  const { fileSystem: files, logger, dataDir } = machine;
+  const { dir } = storage.filesystem;
+  const record =
+    dataDir === undefined ? undefined : new MountRecord(dir, dataDir, { files, logger });
+  const mount = new MountWatch(files, dir, { record });
+  const directory = new FileBucket(dir, { ...machine, files, mount }, storage.storagePrefix);
+  return {
+    bucket: prefixed(directory, storage.storagePrefix),
+    mount,
+    close: async () => undefined,
   };
-  const directory = new FileBucket(storage.filesystem.dir, deps, storage.storagePrefix);
-  return { bucket: prefixed(directory, storage.storagePrefix), close: async () => undefined };
 }
 
 export function s3Options(

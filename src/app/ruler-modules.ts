@@ -1,9 +1,11 @@
 /** The ruler of this process, and how any process reaches all rulers. */
+
 import { ActiveQueries } from "../api/active-queries.ts";
 import { queryApiMetrics } from "../api/metrics.ts";
 import { QueryHistory } from "../api/query-history.ts";
 import { registerApiRoutes } from "../api/routes.ts";
 import { rulesRoutes } from "../api/rules-routes.ts";
+import { MountRecord } from "../base/mount-record.ts";
 import { perform } from "../base/work.ts";
 import { instanceId } from "../cluster/ring-names.ts";
 import { instanceAddress } from "../cluster/rings.ts";
@@ -80,8 +82,10 @@ export const rulerModules: readonly Module<Parts>[] = [
     const { backend, local } = config.rulerStorage;
     if (backend === "local") {
       const logger = machine.logger.child({ component: "ruler" });
+      const files = machine.fileSystem;
+      const record = new MountRecord(local.directory, config.dataDir, { files, logger });
       return {
-        part: new LocalRules(local.directory, machine.fileSystem, limits, ruleParser, logger),
+        part: new LocalRules(local.directory, files, limits, ruleParser, { logger, record }),
       };
     }
     const storage = ruleBucketOptions(config);

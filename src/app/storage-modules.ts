@@ -55,8 +55,9 @@ export const blockModules: readonly Module<Parts>[] = [
   module(
     "bucketIndexes",
     ["bucket", "deletedTenants", "rings"],
-    ({ config, machine, registry }, { bucket, deletedTenants, rings }) => ({
-      part: new BucketIndexes(
+    ({ config, machine, registry }, { bucket, deletedTenants, rings }) => {
+      const ringChanges = watchBucketChanges(rings.ingester, machine.clock);
+      const part = new BucketIndexes(
         {
           ...bucketIndexesOptions(config),
           ignoreDeletionMarksDelayMs: config.storeGateway.ignoreDeletionMarksDelayMs,
@@ -66,11 +67,12 @@ export const blockModules: readonly Module<Parts>[] = [
           logger: machine.logger.child({ component: "bucket-index" }),
           registry,
           deletedTenants,
-          changes: watchBucketChanges(rings.ingester, machine.clock),
+          changes: () => ringChanges() + bucket.changes,
           bucket: bucket.bucketFor("querier"),
         },
-      ),
-    }),
+      );
+      return { part };
+    },
   ),
 
   module("storeGatewayRing", ["rings", "rpc"], (context, { rings, rpc }) =>

@@ -1,7 +1,7 @@
 /** A volume that goes away leaves no directory or another one, which must not be taken for the deletion of all its files. */
-import { createHash } from "node:crypto";
-import { dirname, join, resolve } from "node:path";
+
 import type { FileSystem } from "./file-system.ts";
+import type { MountRecord, MountState } from "./mount-record.ts";
 import { unlessMissing } from "./own-files.ts";
 import { type Random, randomId } from "./random.ts";
 
@@ -14,21 +14,32 @@ interface Seen {
   readonly marks: readonly string[];
 }
 
+interface MountOptions {
+  readonly record?: MountRecord | undefined;
+  /** People empty and move it, so the record counts only if it is both empty and unmounted. */
+  readonly isEdited?: true;
+}
+
 export class MountWatch {
   readonly #files: FileSystem;
   readonly #directory: string;
-  readonly #recordFile: string | undefined;
+  readonly #options: MountOptions;
   /** Once the directory has had files. */
   #seen: Seen | undefined;
+  #lastMount: MountState | undefined;
+  #mounts = 0;
   #isVerified = false;
   #marking: Promise<void> | undefined;
 
-  /** `dataDirectory`: where to record, for the next start, the mount point of a directory with files. */
-  constructor(files: FileSystem, directory: string, dataDirectory?: string) {
+  constructor(files: FileSystem, directory: string, options: MountOptions = {}) {
     this.#files = files;
     this.#directory = directory;
-    const hash = createHash("sha256").update(resolve(directory)).digest("hex").slice(0, 16);
-    this.#recordFile = dataDirectory && join(dataDirectory, `~mounted-${hash}`);
+    this.#options = options;
+  }
+
+  /** How often a volume has been mounted there since the first check. What was read before may be of the bare mount point. */
+  get mounts(): number {
+    return this.#mounts;
   }
 
   /** Whether the last check has passed. */
@@ -61,18 +72,21 @@ export class MountWatch {
     const isKnown = seen?.marks.length
       ? marks.some((mark) => seen.marks.includes(mark)) || (isSame && hasFiles)
       : isSame || hasFiles;
-    const recorded = await this.#readRecord();
-    const mount = this.#recordFile && (await this.#files.mountPointOf?.(this.#directory));
+    const { record, isEdited } = this.#options;
+    const mount = await record?.read();
+    if (mount?.point !== undefined && mount.point !== (this.#lastMount ?? mount).point)
+      this.#mounts++;
+    this.#lastMount = mount;
     // What lies under a mount point may be an old copy of the same files.
-    const isUnmounted = mount && recorded?.startsWith(mount === "/" ? mount : `${mount}/`);
+    const isUnmounted = mount?.isUnmounted === true && !(isEdited && hasFiles);
     if (stat !== undefined && isKnown && !isUnmounted) {
       this.#seen = { inode: stat.inode, modifiedMs: stat.modifiedMs, marks };
-      // A full or read-only disk must not cost the bucket.
-      if (mount && mount !== recorded) await this.#record(mount).catch(() => undefined);
+      if (mount !== undefined) await record?.update(mount);
       return;
     }
+    const recorded = isEdited && !isUnmounted ? undefined : mount?.recorded;
     const steps = [
-      ...(recorded === undefined ? [] : [`delete ${this.#recordFile}`]),
+      ...(recorded === undefined ? [] : [`delete ${record?.file}`]),
       ...(seen === undefined ? [] : ["restart"]),
     ];
     if (steps.length === 0) return;
@@ -84,21 +98,7 @@ export class MountWatch {
     throw Object.assign(new Error(message), { code: "ESTALE" });
   }
 
-  async #readRecord(): Promise<string | undefined> {
-    if (this.#recordFile === undefined) return undefined;
-    // Some targets need no data directory, and may not be able to read it.
-    const bytes = await this.#files.readFile(this.#recordFile).catch(() => undefined);
-    return bytes && new TextDecoder().decode(bytes);
-  }
-
-  async #record(mount: string): Promise<void> {
-    const file = this.#recordFile;
-    if (file === undefined || mount === "/") return;
-    if (mount === (await this.#files.mountPointOf?.(dirname(file)))) return;
-    await this.#files.writeFileAtomic(file, new TextEncoder().encode(mount));
-  }
-
-  /** After a write to the directory. Never rejects: the next write tries again. */
+  /** With each change of the directory. Never rejects: the next one tries again. */
   async mark(random: Random): Promise<void> {
     if (this.#seen?.marks.length) return;
     this.#marking ??= this.#mark(random).catch(() => undefined);

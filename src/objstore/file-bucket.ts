@@ -312,6 +312,8 @@ export class FileBucket implements Bucket {
         return await this.#mustBeReachable(`deleting ${key}`, this.#path(key));
       }
       await this.#detach(key);
+      // Or an adopted directory would be left looking like a new volume.
+      await this.#deps.mount?.mark(this.#deps.random);
       await files.remove(this.#path(key));
       // Folders exist for their objects only.
       let folder = parentOf(key);

@@ -13,6 +13,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { MountRecord } from "../../src/base/mount-record.ts";
 import { MountWatch } from "../../src/base/mount-watch.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
@@ -76,17 +77,47 @@ test("an empty volume with the inode of the last one is not the bucket", async (
   await assert.rejects(keysOf(bucket, ""), /one without its files/);
 });
 
+/** The data directory does not exist yet, as for a querier. */
+async function onVolume(isMounted = true) {
+  const base = await mkdtemp(join(folder, "case-"));
+  const [data, root] = [join(base, "data"), `${base}.bucket`];
+  const volumes = new NodeFileSystem();
+  const volume = { isMounted };
+  volumes.mountPointOf = async (path) => (volume.isMounted && path !== data ? root : folder);
+  const record = new MountRecord(root, data, { files: volumes, logger: new MemoryLogger() });
+  const start = (seed: number) => bucketAt(root, seed, new MountWatch(files, root, { record }));
+  return { root, volume, record, start };
+}
+
 /** After a run that wrote to the bucket, whose directory has then gone. */
 async function restarted(isOwnVolume: boolean) {
-  const data = await mkdtemp(join(folder, "case-"));
-  const root = `${data}.bucket`;
-  const volumes = new NodeFileSystem();
-  const volume = { isMounted: isOwnVolume };
-  volumes.mountPointOf = async (path) => (volume.isMounted && path !== data ? root : folder);
-  await bucketAt(root, 1, new MountWatch(volumes, root, data)).put("t/a", text("a"));
+  const { root, volume, start } = await onVolume(isOwnVolume);
+  await start(1).put("t/a", text("a"));
   await rename(root, `${root}.away`);
-  return { root, volume, bucket: bucketAt(root, 2, new MountWatch(volumes, `${root}/`, data)) };
+  return { root, volume, bucket: start(2) };
 }
+
+test("an adopted directory is still the bucket after its last object is deleted", async () => {
+  const { root, start } = await onVolume();
+  await mkdir(join(root, "t"), { recursive: true });
+  await writeFile(join(root, "t/a"), "a");
+  await start(1).delete("t/a");
+  assert.deepEqual(await keysOf(start(2), ""), []);
+});
+
+test("rule files may be removed or moved between two runs, but not unmounted", async () => {
+  const { root, volume, record } = await onVolume();
+  const limits = { forTenant: () => defaultConfig().limits, version: 1 };
+  const start = () => new LocalRules(root, files, limits, new RuleParser(), { record }).loadAll();
+  await mkdir(join(root, "t"), { recursive: true });
+  await start();
+  await rm(join(root, "t"), { recursive: true });
+  assert.equal((await start()).size, 0);
+  volume.isMounted = false;
+  await assert.rejects(start(), /no longer mounted/);
+  await mkdir(join(root, "t"));
+  assert.equal((await start()).size, 0);
+});
 
 test("a start before the bucket is mounted reads and writes nothing until it is", async () => {
   const { root, bucket } = await restarted(true);
@@ -138,7 +169,7 @@ test("rule files outlast their volume, and misplaced ones are logged once", asyn
     await writeFile(join(root, path), "groups: [{name: g, rules: [{record: r, expr: up}]}]");
   const [logger, parser] = [new MemoryLogger(), new RuleParser()];
   const limits = { forTenant: () => defaultConfig().limits, version: 1 };
-  const rules = new LocalRules(root, files, limits, parser, logger);
+  const rules = new LocalRules(root, files, limits, parser, { logger });
   for (let poll = 0; poll < 3; poll++) await rules.loadAll();
   assert.deepEqual(
     logger.lines.map(({ fields }) => String(fields["path"]).slice(root.length + 1)).sort(),

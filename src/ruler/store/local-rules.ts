@@ -2,6 +2,7 @@
 import { errorMessage } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { MountRecord } from "../../base/mount-record.ts";
 import { MountWatch } from "../../base/mount-watch.ts";
 import { parseTenant } from "../../http/tenancy.ts";
 import type { LimitsSource } from "../../model/limits.ts";
@@ -53,9 +54,9 @@ export class LocalRules implements RuleSource {
     files: FileSystem,
     limits: LimitsSource,
     parser: RuleParser,
-    logger?: Logger,
+    { logger, record }: { readonly logger?: Logger; readonly record?: MountRecord } = {},
   ) {
-    this.#mount = new MountWatch(files, directory);
+    this.#mount = new MountWatch(files, directory, { record, isEdited: true });
     this.#logger = logger;
     this.#parser = parser;
     this.#directory = directory;
