@@ -30,13 +30,15 @@ export function* takeNotifications(
   const delivery = { timeMs, nowMs, validUntilMs };
   const delayMs = mayRepeat ? resendDelayMs : Infinity;
   const all = rules.flatMap((state) => state.outgoing.map((one) => [state, one] as const));
-  for (const [{ rule, isNotifying, provisional }, { alerts, alertsAtMs }] of all) {
+  for (const [{ rule, isNotifying, provisional, backlog }, { alerts, alertsAtMs }] of all) {
     const isTooOld = timeMs - alertsAtMs > alertsLastMs;
     // Or a longer interval, or the end of a replay, would revive them.
     if (isTooOld || (!isNotifying && provisional !== undefined)) alerts.letExpire();
     // Until then, an alert that is resolved here may be firing again in Alertmanager.
     const isCaughtUp =
-      alerts !== provisional?.alerts && alertsAtMs >= Math.min(takenOverMs, timeMs);
+      !backlog.isInPast &&
+      alerts !== provisional?.alerts &&
+      alertsAtMs >= Math.min(takenOverMs, timeMs);
     const sending = which === "all" && !isCaughtUp ? "firing" : which;
     const taken = isNotifying && !isTooOld ? alerts.takeDue(delivery, delayMs, sending) : [];
     const due = taken.filter((alert) => provisional?.alerts.hasEnded(alert) !== true);

@@ -9,6 +9,7 @@ const now = (world: World) => secondOf(world.clock.nowMs());
 async function afterDowntime({
   inputMs = 100,
   isOneGroup = false,
+  more = {},
   fails = (_now: number): boolean => false,
   isSteady = (_at: number): boolean => true,
 }): Promise<World> {
@@ -26,7 +27,7 @@ async function afterDowntime({
   await world.start("a");
   const [input, reader] = [
     { record: "r", expr: "up" },
-    { alert: "A", expr: "r" },
+    { alert: "A", expr: "r", ...more },
   ];
   await world.put(isOneGroup ? [input, reader] : [input]);
   if (!isOneGroup) await world.put([reader], { name: "reader" });
@@ -85,4 +86,32 @@ test("a rule that storage keeps from reaching the present still sends its alerts
   await world.until(1800);
   assert.ok(world.samples("r").every(([second]) => second < 800));
   assert.ok(starts(world).includes(250));
+});
+
+test("keep_firing_for does not confirm a past alert after a skip to the present", async () => {
+  const more = { keep_firing_for: "1m" };
+  const world = await afterDowntime({ inputMs: 2_000, isOneGroup: true, more });
+  await world.until(1500);
+  assert.deepEqual(starts(world), [10, 250]);
+});
+
+test("resolutions wait for the present, so a dip in the past resolves no alert", async () => {
+  const world = await afterDowntime({ inputMs: 400, isSteady: (at) => at < 820 || at >= 870 });
+  await world.until(1000);
+  const resolved = world.sent.filter((one) => secondOf(one.endsAtMs) <= one.second);
+  assert.deepEqual([...new Set(resolved.map((one) => secondOf(one.endsAtMs)))], [850]);
+  const present = world.sent.find((one) => secondOf(one.startsAtMs) === 250);
+  assert.equal(resolved[0]?.second, present?.second);
+});
+
+test("the time in which storage fails does not count as catching up", async () => {
+  const world = await afterDowntime({});
+  for (const [query, script] of [...world.scripts]) {
+    world.scripts.set(query, (...call) => {
+      if (now(world) < 1400) throw UNAVAILABLE;
+      return script(...call);
+    });
+  }
+  await world.until(1700);
+  assert.deepEqual(starts(world), [10, 250]);
 });

@@ -23,7 +23,7 @@ export interface Delivery {
 /** How long a resolved alert is sent again. */
 const RESOLVED_KEPT_MS = 15 * 60_000;
 
-/** The `expiresAtMs` of a firing alert that is not sent until an evaluation of the present confirms it. */
+/** The `expiresAtMs` of a firing alert that is not sent until a result of the present has it. */
 const UNCONFIRMED = 0;
 
 function isKeptFiring(alert: StoredAlert, keepFiringForMs: number, timeMs: number): boolean {
@@ -93,7 +93,7 @@ export class Alerts {
       } else if (own.activeAtMs <= (other.resolvedAtMs ?? Infinity)) {
         own.activeAtMs = Math.min(own.activeAtMs, other.activeAtMs);
         const isKnown = before.#sent.has(other) || other.resolvedAtMs !== undefined;
-        if (isKnown && own.expiresAtMs === UNCONFIRMED) this.#confirm(own, false);
+        if (isKnown && own.expiresAtMs === UNCONFIRMED) this.#renew(own, true);
         for (const field of ["firedAtMs", "resolvedAtMs"] as const) {
           const timeMs = Math.min(own[field] ?? Infinity, other[field] ?? Infinity);
           if (timeMs < Infinity) this.#set(own, field, timeMs);
@@ -165,7 +165,7 @@ export class Alerts {
         Object.assign(known, match);
         this.#setHeld(known, undefined);
         this.#set(known, "keepFiringSinceMs", undefined);
-        this.#confirm(known, isPast);
+        this.#renew(known, !isPast);
       } else {
         this.#add(key, { ...match, activeAtMs: timeMs });
         this.version++;
@@ -202,14 +202,14 @@ export class Alerts {
   }
 
   /** The last result was complete, so the alerts that it lacked are over. */
-  end({ keepFiringForMs }: Rule, timeMs: number, isPast: boolean): void {
+  end({ keepFiringForMs }: Rule, timeMs: number): void {
     this.#holdingSinceMs = undefined;
     for (const alert of this.#absent) {
       if (alert.firedAtMs === undefined) this.#forget(alert);
       else if (isKeptFiring(alert, keepFiringForMs, timeMs)) {
         this.#set(alert, "keepFiringSinceMs", alert.keepFiringSinceMs ?? timeMs);
       } else this.#set(alert, "resolvedAtMs", timeMs);
-      this.#confirm(alert, isPast && alert.resolvedAtMs === undefined);
+      this.#renew(alert, alert.resolvedAtMs !== undefined);
     }
     this.#absent.clear();
   }
@@ -299,8 +299,10 @@ export class Alerts {
     else this.#announced.delete(alert);
   }
 
-  #confirm(alert: StoredAlert, isPast: boolean): void {
-    if (!isPast || alert.expiresAtMs !== UNCONFIRMED) this.#set(alert, "expiresAtMs", undefined);
+  /** Lets it be sent again. */
+  #renew(alert: StoredAlert, isConfirmed: boolean): void {
+    if (isConfirmed || alert.expiresAtMs !== UNCONFIRMED)
+      this.#set(alert, "expiresAtMs", undefined);
   }
 
   #add(key: string, alert: StoredAlert): void {

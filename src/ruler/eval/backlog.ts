@@ -126,7 +126,7 @@ export class Backlog {
     return undefined;
   }
 
-  /** Before each evaluation: how far its time is before the latest. */
+  /** With each result of an alerting rule: how far its time is before the latest. */
   noteLateness(lateMs: number, clock: Clock): void {
     const nowMs = clock.monotonicMs();
     if (lateMs <= 0) this.#farBehindSinceMs = undefined;

@@ -305,7 +305,6 @@ export class GroupEvaluator {
       if (backlog.outage?.kind === "unreadable") backlog.resumeAtMs = retryAtMs();
       return false;
     }
-    backlog.noteLateness(latestMs - timeMs, clock);
     let outcome = await this.#evaluateRule(state, attempt);
     const failsOnlyThen = async (): Promise<boolean> =>
       outcome === "unreadable" && timeMs < latestMs && (await this.#isReadable(state, attempt));
@@ -423,6 +422,7 @@ export class GroupEvaluator {
     // Another ruler's later alerts may have replaced these meanwhile.
     step.isRead = timeMs <= state.alertsAtMs;
     if (step.isRead) return;
+    state.backlog.noteLateness(attempt.latestMs - timeMs, clock);
     if (matches === undefined) alerts.ignoreResult();
     else alerts.advance(rule, matches, timeMs, state.backlog.isInPast);
     state.heldAfterMs = isOver && mayEnd ? undefined : state.completeAtMs;
@@ -447,7 +447,7 @@ export class GroupEvaluator {
       const sinceMs = Math.min(state.heldSinceMs ?? Infinity, clock.nowMs());
       state.heldSinceMs = isComplete ? undefined : sinceMs;
       if (isComplete) state.heldAfterMs = undefined;
-      if (isComplete || isHeldTooLong) alerts.end(rule, timeMs, state.backlog.isInPast);
+      if (isComplete || isHeldTooLong) alerts.end(rule, timeMs);
       else alerts.hold(timeMs);
     }
     if (isOver) throw overLimit(limit, result.samples.length, "alerts");
