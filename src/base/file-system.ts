@@ -23,8 +23,8 @@ export interface FileSystem {
   removeEmptyDirectory(path: string): Promise<boolean>;
   /** Makes creations, renames and removals in the folder durable. */
   syncDirectory(path: string): Promise<void>;
-  /** Where the volume of this path is mounted. Undefined if the path is missing or the system does not tell. */
-  mountPointOf?(path: string): Promise<string | undefined>;
+  /** Where the volume of this path is mounted, followed by the mount points below it. Empty if the path is missing or the system does not tell. */
+  mountPointsOf?(path: string): Promise<string[]>;
   /** Absent: this file system has none. */
   readonly links?: SymbolicLinks;
 }

@@ -1,15 +1,16 @@
-/** Where a directory's volume was mounted, kept in the data directory for the next start (docs/formats/bucket-layout.md). */
+/** Where a directory's volumes were mounted, kept in the data directory for the next start (docs/formats/bucket-layout.md). */
 import { createHash } from "node:crypto";
 import { dirname, join, resolve } from "node:path";
 import type { FileSystem } from "./file-system.ts";
 import type { Logger } from "./logger.ts";
 
 export interface MountState {
-  /** Of the directory now, unless that is `/` or the data directory's. */
-  readonly point: string | undefined;
+  /** One on each line: that of the directory, unless it is `/` or the data directory's, and those below it. */
+  readonly points: string;
+  readonly hasNested: boolean;
   readonly recorded: string | undefined;
-  /** The directory now lies on a volume above the recorded one. */
-  readonly isUnmounted: boolean;
+  /** A recorded one whose path now lies on the directory's own volume. */
+  readonly unmounted: string | undefined;
 }
 
 interface Dependencies {
@@ -35,19 +36,27 @@ export class MountRecord {
     // Some targets need no data directory, and may not be able to read it.
     const bytes = await files.readFile(this.file).catch(() => undefined);
     const recorded = bytes && new TextDecoder().decode(bytes);
-    const point = await files.mountPointOf?.(this.#directory);
-    const isOwn = point !== "/" && point !== (await files.mountPointOf?.(dirname(this.file)));
-    const isUnmounted = point !== undefined && recorded?.startsWith(join(point, "/")) === true;
-    return { point: isOwn ? point : undefined, recorded, isUnmounted };
+    const [point, ...nested] = (await files.mountPointsOf?.(this.#directory)) ?? [];
+    const [ofData] = (await files.mountPointsOf?.(dirname(this.file))) ?? [];
+    const own = point === undefined || point === "/" || point === ofData ? [] : [point];
+    const isGone = (one: string): boolean =>
+      point !== undefined && one.startsWith(join(point, "/")) && !nested.includes(one);
+    const unmounted = recorded?.split("\n").find(isGone);
+    return {
+      points: own.concat(nested).join("\n"),
+      hasNested: nested.length > 0,
+      recorded,
+      unmounted,
+    };
   }
 
   /** Never rejects: a full or read-only disk must not cost the directory. */
-  async update({ point, recorded }: MountState): Promise<void> {
-    if (point === undefined || point === recorded) return;
+  async update({ points, recorded }: MountState): Promise<void> {
+    if (points === "" || points === recorded) return;
     const { files, logger } = this.#deps;
     try {
       await files.makeDirectory(dirname(this.file));
-      await files.writeFileAtomic(this.file, new TextEncoder().encode(point));
+      await files.writeFileAtomic(this.file, new TextEncoder().encode(points));
     } catch (err) {
       const text = "cannot record a mount in -data-dir; a start without it would go unnoticed";
       if (!this.#hasWarned) logger.warn({ err, directory: this.#directory }, text);

@@ -64,7 +64,10 @@ export class MountWatch {
     // A file system without inodes.
     if (stat !== undefined && stat.inode === undefined) return;
     const isSame = seen !== undefined && stat?.inode === seen.inode;
-    if (isSame && stat?.modifiedMs === seen.modifiedMs) return;
+    // A mount below the directory comes and goes without changing it.
+    const isSettled =
+      this.#lastMount?.hasNested !== true && this.#lastMount?.unmounted === undefined;
+    if (isSame && isSettled && stat?.modifiedMs === seen.modifiedMs) return;
     const names = (stat && (await unlessMissing(this.#files.list(this.#directory)))) ?? [];
     const marks = names.filter((name) => name.startsWith(MARK));
     const hasFiles = names.some((name) => name !== "lost+found" && !name.startsWith("."));
@@ -74,11 +77,10 @@ export class MountWatch {
       : isSame || hasFiles;
     const { record, isEdited } = this.#options;
     const mount = await record?.read();
-    if (mount?.point !== undefined && mount.point !== (this.#lastMount ?? mount).point)
-      this.#mounts++;
+    if (mount?.points && mount.points !== (this.#lastMount ?? mount).points) this.#mounts++;
     this.#lastMount = mount;
     // What lies under a mount point may be an old copy of the same files.
-    const isUnmounted = mount?.isUnmounted === true && !(isEdited && hasFiles);
+    const isUnmounted = mount?.unmounted !== undefined && !(isEdited && hasFiles);
     if (stat !== undefined && isKnown && !isUnmounted) {
       this.#seen = { inode: stat.inode, modifiedMs: stat.modifiedMs, marks };
       if (mount !== undefined) await record?.update(mount);
@@ -91,7 +93,7 @@ export class MountWatch {
     ];
     if (steps.length === 0) return;
     const other = isUnmounted
-      ? `was on a volume that is no longer mounted at ${recorded}`
+      ? `needs a volume that is no longer mounted at ${mount?.unmounted}`
       : "was replaced by one without its files";
     const advice = `mount or restore it, or ${steps.join(" and ")} if it is right as it is`;
     const message = `the directory ${this.#directory} ${stat ? other : "is missing"}: ${advice}`;

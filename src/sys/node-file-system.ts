@@ -59,18 +59,21 @@ export class NodeFileSystem implements FileSystem {
     return (await readdir(path)).toSorted();
   }
 
-  async mountPointOf(path: string): Promise<string | undefined> {
+  async mountPointsOf(path: string): Promise<string[]> {
     const table = await readFile("/proc/self/mounts", "utf8").catch(() => "");
     const real = await realpath(path).catch(() => undefined);
     const unescaped = (text = ""): string =>
       text.replaceAll(/\\([0-7]{3})/g, (_, octal: string) =>
         String.fromCharCode(Number.parseInt(octal, 8)),
       );
-    if (real === undefined || table === "") return undefined;
+    if (real === undefined || table === "") return [];
     const points = new Set(table.split("\n").map((line) => unescaped(line.split(" ")[1])));
     let point = real;
     while (point !== "/" && !points.has(point)) point = dirname(point);
-    return point;
+    // Snapshots in `.zfs` or `.snapshot` are mounted only while they are read.
+    const isBelow = (one: string): boolean =>
+      one.startsWith(`${real}/`) && !one.includes("/.", real.length);
+    return [point].concat([...points].filter(isBelow).sort());
   }
 
   async stat(path: string): Promise<FileStat> {

@@ -82,8 +82,9 @@ async function onVolume(isMounted = true) {
   const base = await mkdtemp(join(folder, "case-"));
   const [data, root] = [join(base, "data"), `${base}.bucket`];
   const volumes = new NodeFileSystem();
-  const volume = { isMounted };
-  volumes.mountPointOf = async (path) => (volume.isMounted && path !== data ? root : folder);
+  const volume = { isMounted, nested: [] as string[] };
+  volumes.mountPointsOf = async (path) =>
+    path === data ? [folder] : [volume.isMounted ? root : folder, ...volume.nested];
   const record = new MountRecord(root, data, { files: volumes, logger: new MemoryLogger() });
   const start = (seed: number) => bucketAt(root, seed, new MountWatch(files, root, { record }));
   return { root, volume, record, start };
@@ -96,6 +97,19 @@ async function restarted(isOwnVolume: boolean) {
   await rename(root, `${root}.away`);
   return { root, volume, bucket: start(2) };
 }
+
+test("a volume below the bucket's directory is missed too, at once and at a start", async () => {
+  const { root, volume, start } = await onVolume(false);
+  volume.nested = [join(root, "t")];
+  const running = start(1);
+  await running.put("t/a", text("a"));
+  assert.deepEqual(await keysOf(running, ""), ["t/a"]);
+  volume.nested = [];
+  for (const bucket of [running, running, start(2)])
+    await assert.rejects(bucket.put("t/b", text("b")), /no longer mounted at .*\/t:/);
+  volume.nested = [join(root, "t")];
+  assert.deepEqual(await keysOf(running, ""), ["t/a"]);
+});
 
 test("an adopted directory is still the bucket after its last object is deleted", async () => {
   const { root, start } = await onVolume();
@@ -170,6 +184,7 @@ test("rule files outlast their volume, and misplaced ones are logged once", asyn
   const [logger, parser] = [new MemoryLogger(), new RuleParser()];
   const limits = { forTenant: () => defaultConfig().limits, version: 1 };
   const rules = new LocalRules(root, files, limits, parser, { logger });
+  await assert.rejects(rules.load("t"), /not been listed/);
   for (let poll = 0; poll < 3; poll++) await rules.loadAll();
   assert.deepEqual(
     logger.lines.map(({ fields }) => String(fields["path"]).slice(root.length + 1)).sort(),

@@ -1,5 +1,5 @@
 /** Prometheus rule files at `<directory>/<tenant>/<namespace>`. */
-import { errorMessage } from "../../base/errors.ts";
+import { errorMessage, OpError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { MountRecord } from "../../base/mount-record.ts";
@@ -85,6 +85,11 @@ export class LocalRules implements RuleSource {
 
   /** As of the last poll. */
   async load(tenant: string): Promise<TenantRules> {
+    if (this.lastPoll === undefined)
+      throw new OpError(
+        "ruler-unavailable",
+        "the rule files have not been listed yet; see the ruler's log",
+      );
     return rulesOf(this.#tenants.get(tenant) ?? new Map());
   }
 
