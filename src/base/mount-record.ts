@@ -7,15 +7,20 @@ import type { Logger } from "./logger.ts";
 export interface MountState {
   /** One on each line: that of the directory, unless it is `/` or the data directory's, and those below it. */
   readonly points: string;
-  readonly hasNested: boolean;
+  /** Those below it that have files. An empty one may stand in for a volume that its host has not mounted. */
+  readonly nested: readonly string[];
   readonly recorded: string | undefined;
-  /** A recorded one whose path now lies on the directory's own volume. */
+  /** A recorded one that is gone. */
   readonly unmounted: string | undefined;
 }
 
 interface Dependencies {
   readonly files: FileSystem;
   readonly logger: Logger;
+}
+
+export function hasFiles(names: readonly string[]): boolean {
+  return names.some((name) => name !== "lost+found" && !name.startsWith("."));
 }
 
 export class MountRecord {
@@ -36,7 +41,9 @@ export class MountRecord {
     // Some targets need no data directory, and may not be able to read it.
     const bytes = await files.readFile(this.file).catch(() => undefined);
     const recorded = bytes && new TextDecoder().decode(bytes);
-    const [point, ...nested] = (await files.mountPointsOf?.(this.#directory)) ?? [];
+    const [point, ...below] = (await files.mountPointsOf?.(this.#directory)) ?? [];
+    const nested: string[] = [];
+    for (const one of below) if (hasFiles(await files.list(one).catch(() => []))) nested.push(one);
     const [ofData] = (await files.mountPointsOf?.(dirname(this.file))) ?? [];
     const own = point === undefined || point === "/" || point === ofData ? [] : [point];
     const isGone = (one: string): boolean =>
@@ -44,7 +51,7 @@ export class MountRecord {
     const unmounted = recorded?.split("\n").find(isGone);
     return {
       points: own.concat(nested).join("\n"),
-      hasNested: nested.length > 0,
+      nested,
       recorded,
       unmounted,
     };

@@ -1,7 +1,7 @@
 /** A volume that goes away leaves no directory or another one, which must not be taken for the deletion of all its files. */
 
 import type { FileSystem } from "./file-system.ts";
-import type { MountRecord, MountState } from "./mount-record.ts";
+import { hasFiles, type MountRecord, type MountState } from "./mount-record.ts";
 import { unlessMissing } from "./own-files.ts";
 import { type Random, randomId } from "./random.ts";
 
@@ -48,9 +48,9 @@ export class MountWatch {
   }
 
   /** Throws if the directory had files, and is now missing or unmounted, or is another one without its mark or, if it had none, without files. */
-  async check(): Promise<void> {
+  async check({ readsMounts = false } = {}): Promise<void> {
     try {
-      await this.#check();
+      await this.#check(readsMounts);
       this.#isVerified = true;
     } catch (error) {
       this.#isVerified = false;
@@ -58,29 +58,29 @@ export class MountWatch {
     }
   }
 
-  async #check(): Promise<void> {
+  async #check(readsMounts: boolean): Promise<void> {
     const stat = await unlessMissing(this.#files.stat(this.#directory));
     const seen = this.#seen;
     // A file system without inodes.
     if (stat !== undefined && stat.inode === undefined) return;
     const isSame = seen !== undefined && stat?.inode === seen.inode;
+    const isUnchanged = this.#isVerified && isSame && stat?.modifiedMs === seen.modifiedMs;
     // A mount below the directory comes and goes without changing it.
-    const isSettled =
-      this.#lastMount?.hasNested !== true && this.#lastMount?.unmounted === undefined;
-    if (isSame && isSettled && stat?.modifiedMs === seen.modifiedMs) return;
-    const names = (stat && (await unlessMissing(this.#files.list(this.#directory)))) ?? [];
-    const marks = names.filter((name) => name.startsWith(MARK));
-    const hasFiles = names.some((name) => name !== "lost+found" && !name.startsWith("."));
-    // A new volume may have the same inode, and earlier releases delete the mark.
-    const isKnown = seen?.marks.length
-      ? marks.some((mark) => seen.marks.includes(mark)) || (isSame && hasFiles)
-      : isSame || hasFiles;
+    if (isUnchanged && !readsMounts && !this.#lastMount?.nested.length) return;
     const { record, isEdited } = this.#options;
     const mount = await record?.read();
+    if (isUnchanged && mount?.points === this.#lastMount?.points && !mount?.unmounted) return;
+    const names = (stat && (await unlessMissing(this.#files.list(this.#directory)))) ?? [];
+    const marks = names.filter((name) => name.startsWith(MARK));
+    const isUsed = hasFiles(names);
+    // A new volume may have the same inode, and earlier releases delete the mark.
+    const isKnown = seen?.marks.length
+      ? marks.some((mark) => seen.marks.includes(mark)) || (isSame && isUsed)
+      : isSame || isUsed;
     if (mount?.points && mount.points !== (this.#lastMount ?? mount).points) this.#mounts++;
     this.#lastMount = mount;
     // What lies under a mount point may be an old copy of the same files.
-    const isUnmounted = mount?.unmounted !== undefined && !(isEdited && hasFiles);
+    const isUnmounted = mount?.unmounted !== undefined && !(isEdited && isUsed);
     if (stat !== undefined && isKnown && !isUnmounted) {
       this.#seen = { inode: stat.inode, modifiedMs: stat.modifiedMs, marks };
       if (mount !== undefined) await record?.update(mount);
@@ -100,12 +100,21 @@ export class MountWatch {
     throw Object.assign(new Error(message), { code: "ESTALE" });
   }
 
-  /** With each change of the directory. Never rejects: the next one tries again. */
+  /** After a write. Never rejects: the next one tries again. */
   async mark(random: Random): Promise<void> {
     if (this.#seen?.marks.length) return;
     this.#marking ??= this.#mark(random).catch(() => undefined);
     await this.#marking;
     this.#marking = undefined;
+  }
+
+  /** Before a deletion, which must not leave a volume looking like a new one. Never rejects. */
+  async markAll(random: Random): Promise<void> {
+    await this.mark(random);
+    for (const point of this.#lastMount?.nested ?? []) {
+      const opened = this.#files.open(`${point}/${MARK}volume`, "write");
+      await opened.then((file) => file.close()).catch(() => undefined);
+    }
   }
 
   async #mark(random: Random): Promise<void> {

@@ -153,6 +153,7 @@ export class FileBucket implements Bucket {
     const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
     await this.#mustBeReachable("listing", this.#directory);
     yield* this.#listFolder(folder, prefix, options);
+    await this.#unlessMissing("listing", async () => this.#deps.mount?.check());
   }
 
   /** `folder` is empty or ends with "/". */
@@ -312,8 +313,7 @@ export class FileBucket implements Bucket {
         return await this.#mustBeReachable(`deleting ${key}`, this.#path(key));
       }
       await this.#detach(key);
-      // Or an adopted directory would be left looking like a new volume.
-      await this.#deps.mount?.mark(this.#deps.random);
+      await this.#deps.mount?.markAll(this.#deps.random);
       await files.remove(this.#path(key));
       // Folders exist for their objects only.
       let folder = parentOf(key);
@@ -345,6 +345,8 @@ export class FileBucket implements Bucket {
       throw error;
     }
     await files.syncDirectory(this.#path(parentOf(key)));
+    // After an unmount, the object would lie under the bare mount point.
+    await this.#deps.mount?.check({ readsMounts: true });
     await this.#deps.mount?.mark(this.#deps.random);
   }
 

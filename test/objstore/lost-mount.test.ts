@@ -13,6 +13,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { memorySource } from "../../src/base/byte-source.ts";
 import { MountRecord } from "../../src/base/mount-record.ts";
 import { MountWatch } from "../../src/base/mount-watch.ts";
 import { SeededRandom } from "../../src/base/random.ts";
@@ -109,6 +110,32 @@ test("a volume below the bucket's directory is missed too, at once and at a star
     await assert.rejects(bucket.put("t/b", text("b")), /no longer mounted at .*\/t:/);
   volume.nested = [join(root, "t")];
   assert.deepEqual(await keysOf(running, ""), ["t/a"]);
+});
+
+test("a volume that is mounted below it later is recorded, and missed if it comes back empty", async () => {
+  const { root, volume, start } = await onVolume(false);
+  const running = start(1);
+  await running.put("t/a", text("a"));
+  await keysOf(running, "");
+  volume.nested = [join(root, "t")];
+  await running.put("t/a", text("b"));
+  await running.delete("t/a");
+  assert.deepEqual(await keysOf(start(2), ""), []);
+  await rm(join(root, "t"), { recursive: true });
+  await mkdir(join(root, "t"));
+  await assert.rejects(keysOf(start(3), ""), /no longer mounted/);
+});
+
+test("a write fails if the volume goes while it is in flight", async () => {
+  const { volume, start } = await onVolume();
+  const bucket = start(1);
+  await bucket.put("t/a", text("a"));
+  const source = memorySource("b", text("b"));
+  const read: typeof source.read = (...call) => {
+    volume.isMounted = false;
+    return source.read(...call);
+  };
+  await assert.rejects(bucket.put("t/b", { ...source, read }), /no longer mounted/);
 });
 
 test("an adopted directory is still the bucket after its last object is deleted", async () => {
