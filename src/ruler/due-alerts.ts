@@ -1,5 +1,5 @@
 /** Which alerts of a group are sent now, and as what. */
-import type { Sending } from "./eval/alerts.ts";
+import { endOf, type Sending } from "./eval/alerts.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import type { Notification } from "./notify/types.ts";
 import { evaluationTimeMs } from "./plan.ts";
@@ -44,11 +44,11 @@ export function* takeNotifications(
     const due = taken.filter((alert) => provisional?.alerts.hasEnded(alert) !== true);
     if (due.length === 0) continue;
     const generatorUrl = linkTo(plan, rule.expr);
-    yield due.map(({ labels, annotations, firedAtMs = 0, resolvedAtMs }) => ({
-      labels,
-      annotations,
-      startsAtMs: firedAtMs,
-      endsAtMs: resolvedAtMs ?? validUntilMs,
+    yield due.map((alert) => ({
+      labels: alert.labels,
+      annotations: alert.annotations,
+      startsAtMs: alert.firedAtMs ?? 0,
+      endsAtMs: endOf(alert) ?? validUntilMs,
       generatorUrl,
     }));
   }

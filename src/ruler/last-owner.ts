@@ -12,6 +12,7 @@ import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
 import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
 import type { Found } from "./state-reader.ts";
+import { OUTAGE_MS } from "./store/state-store.ts";
 import { isDowntime } from "./takeover.ts";
 
 interface Context extends Lookup, Pick<RunnerDependencies, "namesakesOf"> {
@@ -71,6 +72,8 @@ export async function followLastOwner(
       const doneUntilMs = isReplaced ? oldestMs : sinceMs;
       const knownMs = Math.max(doneUntilMs, alertsAtMs, provisional?.alertsAtMs ?? doneUntilMs);
       state.recallSinceMs = whole !== undefined && alerts === undefined ? oldestMs : knownMs;
+      if (alerts?.outage !== undefined)
+        state.catchUpBeforeMs = ownedMs - plan.intervalMs - OUTAGE_MS;
       await inTurn(() => recallAlerts(context, plan, state));
     }
   }

@@ -198,6 +198,8 @@ test("an alert starts on time although storage failed both it and its input for 
   await world.put([{ alert: "A", expr: "r" }], { interval: "1m" });
   await world.until(450);
   assert.deepEqual(seconds(world, "r").slice(0, 42), everyTen(10, 420));
+  // It is over by now, so it is sent a minute after the catch-up.
+  await world.until(490);
   assert.deepEqual(starts(world), [180]);
 });
 

@@ -45,7 +45,11 @@ test("an alert that is over is sent only as resolved, and one that goes on keeps
   const world = await afterDowntime({});
   await world.until(940);
   assert.deepEqual(starts(world), [10, 250]);
-  assert.ok(world.sent.some((one) => secondOf(one.endsAtMs) === 850));
+  const isResolved = () => world.sent.some((one) => secondOf(one.endsAtMs) === 850);
+  // Not before other rules have sent their present alerts.
+  assert.ok(!isResolved());
+  await world.until(1100);
+  assert.ok(isResolved());
 });
 
 test("a past alert is not sent while it is held after a skip to the present", async () => {
@@ -97,11 +101,11 @@ test("keep_firing_for does not confirm a past alert after a skip to the present"
 
 test("resolutions wait for the present, so a dip in the past resolves no alert", async () => {
   const world = await afterDowntime({ inputMs: 400, isSteady: (at) => at < 820 || at >= 870 });
-  await world.until(1000);
+  await world.until(1100);
   const resolved = world.sent.filter((one) => secondOf(one.endsAtMs) <= one.second);
   assert.deepEqual([...new Set(resolved.map((one) => secondOf(one.endsAtMs)))], [850]);
   const present = world.sent.find((one) => secondOf(one.startsAtMs) === 250);
-  assert.equal(resolved[0]?.second, present?.second);
+  assert.ok(Number(resolved[0]?.second) > Number(present?.second));
 });
 
 test("the time in which storage fails does not count as catching up", async () => {
@@ -115,3 +119,41 @@ test("the time in which storage fails does not count as catching up", async () =
   await world.until(1700);
   assert.deepEqual(starts(world), [10, 250]);
 });
+
+test("a past alert that keep_firing_for still keeps firing is sent", async () => {
+  const world = await afterDowntime({ more: { keep_firing_for: "30m" } });
+  await world.until(940);
+  assert.deepEqual(starts(world), [10, 200, 250]);
+});
+
+for (const event of ["a second outage", "a hand-over", "a crash"]) {
+  test(`after ${event} in a catch-up, no past alert fires and none expires in a past dip`, async () => {
+    const world = new World();
+    world.readsForState = world.dropsOutOfOrder = true;
+    const outage = { untilSecond: 1000, reached: 0 };
+    world.scripts.set("x", async (at) => {
+      if (now(world) > 130 && now(world) < outage.untilSecond) throw UNAVAILABLE;
+      await new Promise<void>((done) => world.clock.after(500, done));
+      outage.reached = at;
+      return [
+        ...(at < 250 || at >= 600 ? [sample({ i: "dip" })] : []),
+        ...(at >= 200 && at < 700 ? [sample({ i: "over" })] : []),
+      ];
+    });
+    await world.start("a");
+    await world.put([{ alert: "A", expr: "x" }], { interval: "1m" });
+    await world.until(1000);
+    while (outage.reached !== 420) await world.clock.advance(200);
+    if (event === "a second outage") outage.untilSecond = 1500;
+    else {
+      if (event === "a crash") world.kill("a");
+      else await Promise.all([world.stop("a"), world.clock.advance(1000)]);
+      await world.start("a");
+    }
+    await world.until(2000);
+    assert.deepEqual(starts(world), [60, 600]);
+    const sent = world.sent.filter(({ labels }) => labels.some(({ value }) => value === "dip"));
+    for (const [at, { endsAtMs }] of sent.entries())
+      assert.ok(secondOf(endsAtMs) > (sent[at + 1]?.second ?? 2000));
+  });
+}

@@ -24,7 +24,14 @@ export interface Delivery {
 const RESOLVED_KEPT_MS = 15 * 60_000;
 
 /** The `expiresAtMs` of a firing alert that is not sent until a result of the present has it. */
-const UNCONFIRMED = 0;
+export const UNCONFIRMED = 0;
+/** The resolution of such an alert would start Alertmanager's `group_interval` before other rules have caught up. */
+const QUIET_MS = 60_000;
+
+/** As Alertmanager is told. */
+export function endOf({ resolvedAtMs, isEndWithheld }: StoredAlert): number | undefined {
+  return isEndWithheld ? undefined : resolvedAtMs;
+}
 
 function isKeptFiring(alert: StoredAlert, keepFiringForMs: number, timeMs: number): boolean {
   const sinceMs = alert.keepFiringSinceMs ?? timeMs;
@@ -36,8 +43,10 @@ export class Alerts {
   version = 0;
   readonly #alerts = new Map<string, StoredAlert>();
   readonly #sent = new WeakMap<StoredAlert, Delivery>();
-  /** Those whose labels were last sent as firing, which must not expire in Alertmanager. */
-  readonly #announced = new WeakSet<StoredAlert>();
+  /** Resolved ones that were never sent as firing, and from when they are sent, once that is known. */
+  readonly #quiet = new WeakMap<StoredAlert, number | undefined>();
+  /** The time of the last result, if that was of a long catch-up. */
+  #pastMs: number | undefined;
   /** Resolved ones that became active again. Until they fire again, the resolution is the last news. */
   readonly #replaced = new Map<string, StoredAlert>();
   /** Those that the last result lacked, until `end` or `hold` says what that means. */
@@ -88,6 +97,7 @@ export class Alerts {
   reconcile(before: Alerts): void {
     for (const [key, other] of [...before.#replaced, ...before.#alerts]) {
       const own = this.#alerts.get(key);
+      if (other.resolvedAtMs !== undefined) this.#releaseEnds([own, this.#replaced.get(key)]);
       if (own === undefined || other.activeAtMs > (own.resolvedAtMs ?? Infinity)) {
         this.#add(key, other);
       } else if (own.activeAtMs <= (other.resolvedAtMs ?? Infinity)) {
@@ -114,10 +124,10 @@ export class Alerts {
   }
 
   /** Whether these show that a firing alert of a replay is over. */
-  hasEnded({ labels, activeAtMs, resolvedAtMs }: StoredAlert): boolean {
-    const key = labelsKey(labels);
+  hasEnded(alert: StoredAlert): boolean {
+    const key = labelsKey(alert.labels);
     const endMs = this.#alerts.get(key)?.resolvedAtMs ?? this.#replaced.get(key)?.resolvedAtMs ?? 0;
-    return resolvedAtMs === undefined && activeAtMs < endMs;
+    return endOf(alert) === undefined && alert.activeAtMs < endMs;
   }
 
   /** One of its alerts turns out to have begun earlier. */
@@ -150,7 +160,7 @@ export class Alerts {
    * Starts and continues alerts, and ends none. Throws an OpError for duplicates, which change
    * nothing. Repeating a time changes nothing either.
    *
-   * `isPast`: what fires is not sent yet. Alertmanager would notify of an alert that is long over,
+   * `isPast`: what fires or ends is not sent yet. Alertmanager would notify of an alert that is long over,
    * and let present ones wait for its `group_interval`.
    */
   advance(rule: Rule, matches: readonly Match[], timeMs: number, isPast: boolean): void {
@@ -171,15 +181,15 @@ export class Alerts {
         this.version++;
       }
     }
+    if (!isPast) this.#leavePast(rule, timeMs);
+    this.#pastMs = isPast ? timeMs : undefined;
     this.#absent = new Set();
     for (const [key, alert] of this.#alerts) {
       if (present.has(key)) {
         // A firing alert is pending again if `for` was raised.
         const isDue = timeMs - alert.activeAtMs >= rule.forMs || rule.forMs === 0;
-        if (isPast && isDue && alert.firedAtMs === undefined) {
-          if (this.#announced.has(this.#replaced.get(key) ?? alert)) this.#announced.add(alert);
-          else this.#set(alert, "expiresAtMs", UNCONFIRMED);
-        }
+        const isNews = alert.firedAtMs === undefined && !this.#replaced.get(key)?.isEndWithheld;
+        if (isPast && isDue && isNews) this.#set(alert, "expiresAtMs", UNCONFIRMED);
         this.#set(alert, "firedAtMs", isDue ? (alert.firedAtMs ?? timeMs) : undefined);
       } else if (alert.resolvedAtMs === undefined) this.#absent.add(alert);
       else if (this.#isOutdated(alert, timeMs)) this.#forget(alert);
@@ -208,7 +218,12 @@ export class Alerts {
       if (alert.firedAtMs === undefined) this.#forget(alert);
       else if (isKeptFiring(alert, keepFiringForMs, timeMs)) {
         this.#set(alert, "keepFiringSinceMs", alert.keepFiringSinceMs ?? timeMs);
-      } else this.#set(alert, "resolvedAtMs", timeMs);
+      } else {
+        this.#set(alert, "resolvedAtMs", timeMs);
+        if (alert.expiresAtMs === UNCONFIRMED) this.#quiet.set(alert, undefined);
+        if (alert.expiresAtMs === undefined && this.#pastMs !== undefined)
+          alert.isEndWithheld = true;
+      }
       this.#renew(alert, alert.resolvedAtMs !== undefined);
     }
     this.#absent.clear();
@@ -228,6 +243,7 @@ export class Alerts {
 
   /** The rule has failed by itself. An outage keeps its alerts alive only until they have expired. */
   letExpire(): void {
+    this.#releaseEnds();
     for (const alert of this.active) {
       if (alert.firedAtMs === undefined || alert.expiresAtMs !== undefined) continue;
       this.#set(alert, "expiresAtMs", this.#sent.get(alert)?.validUntilMs ?? 0);
@@ -266,10 +282,14 @@ export class Alerts {
   /** Those that have fired, resolved or not been sent for the resend delay. They count as sent. */
   takeDue(delivery: Delivery, resendDelayMs: number, which: Sending): StoredAlert[] {
     const { timeMs, nowMs } = delivery;
-    const due = this.all.filter((alert) => {
+    const withheld = [...this.#replaced].flatMap(([key, alert]) =>
+      alert.isEndWithheld && this.#alerts.get(key)?.firedAtMs === undefined ? alert : [],
+    );
+    const due = this.all.concat(withheld).filter((alert) => {
       if ((alert.expiresAtMs ?? Infinity) < nowMs) return false;
-      if (which === "repeats" && !this.#sent.has(alert)) return false;
-      if (which === "firing" && alert.resolvedAtMs !== undefined) return false;
+      if (which === "repeats" && !this.#sent.has(alert) && !alert.isEndWithheld) return false;
+      if (which === "firing" && endOf(alert) !== undefined) return false;
+      if (this.#isQuiet(alert, nowMs)) return false;
       if (alert.firedAtMs === undefined) return false;
       const sent = this.#sent.get(alert);
       if (sent === undefined) return true;
@@ -279,24 +299,43 @@ export class Alerts {
       return sent.timeMs + resendDelayMs < timeMs;
     });
     for (const alert of due) {
-      this.#noteSent(alert, delivery);
+      this.#sent.set(alert, delivery);
       this.#set(alert, "expiresAtMs", undefined);
     }
     if (which !== "all") return due;
     for (const [key, alert] of this.#replaced) {
       if (this.#alerts.get(key)?.firedAtMs !== undefined) this.#replaced.delete(key);
-      else if (!this.#sent.has(alert)) {
-        this.#noteSent(alert, delivery);
+      else if (!this.#sent.has(alert) && !this.#isQuiet(alert, nowMs)) {
+        this.#sent.set(alert, delivery);
         due.push(alert);
       }
     }
     return due;
   }
 
-  #noteSent(alert: StoredAlert, delivery: Delivery): void {
-    this.#sent.set(alert, delivery);
-    if (alert.resolvedAtMs === undefined) this.#announced.add(alert);
-    else this.#announced.delete(alert);
+  /** `timeMs`: of a result of the present. */
+  #leavePast({ keepFiringForMs }: Rule, timeMs: number): void {
+    this.#releaseEnds();
+    for (const alert of this.#alerts.values()) {
+      if (alert.expiresAtMs !== UNCONFIRMED || alert.isHeld || this.#pastMs === undefined) continue;
+      this.#renew(alert, timeMs - (alert.keepFiringSinceMs ?? this.#pastMs) < keepFiringForMs);
+    }
+  }
+
+  #releaseEnds(alerts: readonly (StoredAlert | undefined)[] = this.stored): void {
+    for (const alert of alerts) {
+      if (alert?.isEndWithheld === undefined) continue;
+      alert.isEndWithheld = undefined;
+      this.#sent.delete(alert);
+      this.version++;
+    }
+  }
+
+  #isQuiet(alert: StoredAlert, nowMs: number): boolean {
+    if (!this.#quiet.has(alert)) return false;
+    const untilMs = Math.min(this.#quiet.get(alert) ?? Infinity, nowMs + QUIET_MS);
+    this.#quiet.set(alert, untilMs);
+    return nowMs < untilMs;
   }
 
   /** Lets it be sent again. */
@@ -313,7 +352,7 @@ export class Alerts {
 
   /** A long catch-up sends nothing before its end. */
   #isOutdated(alert: StoredAlert, timeMs: number): boolean {
-    return timeMs - (alert.resolvedAtMs ?? Infinity) > RESOLVED_KEPT_MS && this.#sent.has(alert);
+    return timeMs - (endOf(alert) ?? Infinity) > RESOLVED_KEPT_MS && this.#sent.has(alert);
   }
 
   #forget({ labels }: StoredAlert): void {

@@ -86,8 +86,8 @@ export class Backlog {
   #pollingSinceMs: number | undefined;
   /** It is in a long catch-up, whose end will show which of its alerts still fire. */
   isInPast = false;
-  /** On the monotonic clock. */
-  #farBehindSinceMs: number | undefined;
+  /** The time spent in that catch-up, and its last result on the monotonic clock. */
+  #catchUp: { readonly spentMs: number; readonly atMs: number } | undefined;
 
   /** `nextMs`: the next evaluation time of its group. */
   progress(nextMs: number, clock: Clock): Omit<RuleProgress, "name" | "missedMs"> {
@@ -129,9 +129,12 @@ export class Backlog {
   /** With each result of an alerting rule: how far its time is before the latest. */
   noteLateness(lateMs: number, clock: Clock): void {
     const nowMs = clock.monotonicMs();
-    if (lateMs <= 0) this.#farBehindSinceMs = undefined;
-    if (lateMs > FAR_BEHIND_MS) this.#farBehindSinceMs ??= nowMs;
-    this.isInPast = nowMs - (this.#farBehindSinceMs ?? -Infinity) < PAST_MS_MAX;
+    const before = this.#catchUp;
+    // One further outage does not use up the limit.
+    const spentMs = before ? before.spentMs + Math.min(nowMs - before.atMs, FAR_BEHIND_MS) : 0;
+    const isBehind = lateMs > (before ? 0 : FAR_BEHIND_MS);
+    this.#catchUp = isBehind ? { spentMs, atMs: nowMs } : undefined;
+    this.isInPast = isBehind && spentMs < PAST_MS_MAX;
   }
 
   /** The rule has reached the latest evaluation time. */

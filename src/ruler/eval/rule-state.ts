@@ -125,6 +125,8 @@ export class RuleState {
   adoption: Adoption | undefined;
   /** An earlier owner may have had alerts after this time that are not stored. Until they have been looked for. */
   recallSinceMs: number | undefined;
+  /** An earlier owner whose last evaluation lies before this time was catching up, and has not sent what fired in it. */
+  catchUpBeforeMs = -Infinity;
   /** By which the alerts in ALERTS_FOR_STATE may have begun. */
   formerSchedule: FormerSchedule | undefined;
   /** Since when no evaluation of an alerting rule has been complete, on the wall clock. */

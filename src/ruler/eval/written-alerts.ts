@@ -11,7 +11,7 @@ import type { Rule } from "../rules/types.ts";
 import type { StoredAlert } from "../store/state-format.ts";
 import { activeAtOf, alertsOf, isWorthRetrying, recentMsOf } from "./adopted-alerts.ts";
 import { matchAlerts } from "./alert-templates.ts";
-import type { Match } from "./alerts.ts";
+import { type Match, UNCONFIRMED } from "./alerts.ts";
 import { liveDoubtOf } from "./backlog.ts";
 import { keyWithoutMetadata, labelsKey } from "./label-sets.ts";
 import {
@@ -63,6 +63,8 @@ export async function recallAlerts(
     run.ended = await endedSince(context, plan, state, sinceMs).catch(() => new Map());
     return;
   }
+  // An owner that was catching up has sent no ends.
+  if ((last?.timeMs ?? sinceMs) < state.catchUpBeforeMs) return;
   // The last owner may or may not have had an edit of the schedule.
   for (const by of former ? [{ ...plan, ...former }, plan] : [plan])
     await addEnded(context, by, state, written ?? [], sinceMs).catch(() => undefined);
@@ -182,6 +184,8 @@ function addUnstored(
       one.firedAtMs === undefined ? { ...one, activeAtMs: one.activeAtMs + shiftMs } : one,
     );
   if (unstored.length === 0) return;
+  for (const one of timeMs < state.catchUpBeforeMs ? unstored : [])
+    if (one.firedAtMs !== undefined) one.expiresAtMs = UNCONFIRMED;
   state.addProvisional(unstored, timeMs);
   if (run === undefined) return;
   for (const { labels, isHeld } of unstored) if (isHeld) run.unreturned.add(labelsKey(labels));

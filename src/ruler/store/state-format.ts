@@ -14,6 +14,8 @@ export interface StoredAlert {
   keepFiringSinceMs?: number | undefined;
   /** An incomplete evaluation has kept it, and no query has returned it since. */
   isHeld?: true | undefined;
+  /** It ended in a long catch-up, and is sent as firing until that is over: it may have fired again. */
+  isEndWithheld?: true | undefined;
   /** The `endsAt` that was last sent, if its rule has failed by itself since. 0: none was, or it has fired only in the past. */
   expiresAtMs?: number | undefined;
 }
@@ -107,6 +109,7 @@ const alerts = z.array(
     resolvedAtMs: time.optional(),
     keepFiringSinceMs: time.optional(),
     isHeld: z.literal(true).optional(),
+    isEndWithheld: z.literal(true).optional(),
     expiresAtMs: time.optional(),
   }),
 );
