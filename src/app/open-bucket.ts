@@ -77,7 +77,9 @@ export function openBucket(
   const { fileSystem: files, logger, dataDir } = machine;
   const { dir } = storage.filesystem;
   const record =
-    dataDir === undefined ? undefined : new MountRecord(dir, dataDir, { files, logger });
+    dataDir === undefined
+      ? undefined
+      : new MountRecord(dir, dataDir, { files, logger }, storage.storagePrefix);
   const mount = new MountWatch(files, dir, { record });
   const directory = new FileBucket(dir, { ...machine, files, mount }, storage.storagePrefix);
   return {

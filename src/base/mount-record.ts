@@ -27,21 +27,29 @@ export class MountRecord {
   readonly file: string;
   readonly #directory: string;
   readonly #deps: Dependencies;
-  #hasWarned = false;
+  readonly #prefix: string;
+  /** In place of the file, if that cannot be written. */
+  #unwritten: string | undefined;
 
-  constructor(directory: string, dataDirectory: string, deps: Dependencies) {
-    const hash = createHash("sha256").update(resolve(directory)).digest("hex").slice(0, 16);
+  /** `prefix`: the only folder of the directory that is used. */
+  constructor(directory: string, dataDirectory: string, deps: Dependencies, prefix = "") {
+    const hash = createHash("sha256").update(resolve(directory, prefix)).digest("hex").slice(0, 16);
     this.file = join(dataDirectory, `~mounted-${hash}`);
     this.#directory = directory;
     this.#deps = deps;
+    this.#prefix = prefix;
   }
 
   async read(): Promise<MountState> {
     const { files } = this.#deps;
     // Some targets need no data directory, and may not be able to read it.
     const bytes = await files.readFile(this.file).catch(() => undefined);
-    const recorded = bytes && new TextDecoder().decode(bytes);
-    const [point, ...below] = (await files.mountPointsOf?.(this.#directory)) ?? [];
+    const recorded = this.#unwritten ?? (bytes && new TextDecoder().decode(bytes));
+    const all = (await files.mountPointsOf?.(this.#directory)) ?? [];
+    const used =
+      this.#prefix === "" ? all : await files.mountPointsOf?.(join(this.#directory, this.#prefix));
+    const [point] = all;
+    const below = all.slice(1).filter((one) => used?.includes(one));
     const nested: string[] = [];
     for (const one of below) if (hasFiles(await files.list(one).catch(() => []))) nested.push(one);
     const [ofData] = (await files.mountPointsOf?.(dirname(this.file))) ?? [];
@@ -64,10 +72,11 @@ export class MountRecord {
     try {
       await files.makeDirectory(dirname(this.file));
       await files.writeFileAtomic(this.file, new TextEncoder().encode(points));
+      this.#unwritten = undefined;
     } catch (err) {
       const text = "cannot record a mount in -data-dir; a start without it would go unnoticed";
-      if (!this.#hasWarned) logger.warn({ err, directory: this.#directory }, text);
-      this.#hasWarned = true;
+      logger.warn({ err, directory: this.#directory }, text);
+      this.#unwritten = points;
     }
   }
 }

@@ -153,7 +153,9 @@ export class FileBucket implements Bucket {
     const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
     await this.#mustBeReachable("listing", this.#directory);
     yield* this.#listFolder(folder, prefix, options);
-    await this.#unlessMissing("listing", async () => this.#deps.mount?.check());
+    await this.#unlessMissing("listing", async () =>
+      this.#deps.mount?.check({ readsMounts: true }),
+    );
   }
 
   /** `folder` is empty or ends with "/". */

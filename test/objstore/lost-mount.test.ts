@@ -79,16 +79,26 @@ test("an empty volume with the inode of the last one is not the bucket", async (
 });
 
 /** The data directory does not exist yet, as for a querier. */
-async function onVolume(isMounted = true) {
+async function onVolume(isMounted = true, prefix = "") {
   const base = await mkdtemp(join(folder, "case-"));
   const [data, root] = [join(base, "data"), `${base}.bucket`];
   const volumes = new NodeFileSystem();
   const volume = { isMounted, nested: [] as string[] };
   volumes.mountPointsOf = async (path) =>
-    path === data ? [folder] : [volume.isMounted ? root : folder, ...volume.nested];
-  const record = new MountRecord(root, data, { files: volumes, logger: new MemoryLogger() });
+    path === data
+      ? [folder]
+      : [
+          volume.isMounted ? root : folder,
+          ...volume.nested.filter((one) => `${one}/`.startsWith(`${path}/`)),
+        ];
+  const record = new MountRecord(
+    root,
+    data,
+    { files: volumes, logger: new MemoryLogger() },
+    prefix,
+  );
   const start = (seed: number) => bucketAt(root, seed, new MountWatch(files, root, { record }));
-  return { root, volume, record, start };
+  return { root, data, volume, record, start };
 }
 
 /** After a run that wrote to the bucket, whose directory has then gone. */
@@ -136,6 +146,30 @@ test("a write fails if the volume goes while it is in flight", async () => {
     return source.read(...call);
   };
   await assert.rejects(bucket.put("t/b", { ...source, read }), /no longer mounted/);
+});
+
+test("a reader notices a new volume, and its loss even if it cannot write the record", async () => {
+  const { root, data, volume, start } = await onVolume(false);
+  await writeFile(data, "not a directory");
+  await bucketAt(root, 1).put("t/a", text("a"));
+  const reader = start(2);
+  await keysOf(reader, "");
+  volume.nested = [join(root, "t")];
+  await keysOf(reader, "");
+  volume.nested = [];
+  await assert.rejects(keysOf(reader, ""), /no longer mounted.* restart/);
+});
+
+test("a volume outside the storage prefix is not the bucket's", async () => {
+  const { root, volume, start } = await onVolume(false, "p");
+  for (const key of ["p/a", "private/a"]) await bucketAt(root, 1).put(key, text("a"));
+  volume.nested = [join(root, "p"), join(root, "private")];
+  await start(2).delete("p/a");
+  assert.deepEqual(await readdir(join(root, "private")), ["a"]);
+  volume.nested.pop();
+  assert.deepEqual(await keysOf(start(3), "p/"), []);
+  volume.nested.pop();
+  await assert.rejects(keysOf(start(4), "p/"), /no longer mounted/);
 });
 
 test("an adopted directory is still the bucket after its last object is deleted", async () => {
