@@ -1,6 +1,7 @@
 /** Alerts that fire in the evaluations that are made up after a downtime. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { OpError } from "../../src/base/errors.ts";
 import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
 const now = (world: World) => secondOf(world.clock.nowMs());
@@ -126,7 +127,12 @@ test("a past alert that keep_firing_for still keeps firing is sent", async () =>
   assert.deepEqual(starts(world), [10, 200, 250]);
 });
 
-for (const event of ["a second outage", "a hand-over", "a crash"]) {
+for (const event of [
+  "a second outage",
+  "a hand-over",
+  "a crash",
+  "a failed evaluation and a second outage",
+]) {
   test(`after ${event} in a catch-up, no past alert fires and none expires in a past dip`, async () => {
     const world = new World();
     world.readsForState = world.dropsOutOfOrder = true;
@@ -135,6 +141,7 @@ for (const event of ["a second outage", "a hand-over", "a crash"]) {
       if (now(world) > 130 && now(world) < outage.untilSecond) throw UNAVAILABLE;
       await new Promise<void>((done) => world.clock.after(500, done));
       outage.reached = at;
+      if (at === 360 && event.includes("failed")) throw new OpError("execution", "many-to-many");
       return [
         ...(at < 250 || at >= 600 ? [sample({ i: "dip" })] : []),
         ...(at >= 200 && at < 700 ? [sample({ i: "over" })] : []),
@@ -144,7 +151,7 @@ for (const event of ["a second outage", "a hand-over", "a crash"]) {
     await world.put([{ alert: "A", expr: "x" }], { interval: "1m" });
     await world.until(1000);
     while (outage.reached !== 420) await world.clock.advance(200);
-    if (event === "a second outage") outage.untilSecond = 1500;
+    if (event.includes("outage")) outage.untilSecond = 1500;
     else {
       if (event === "a crash") world.kill("a");
       else await Promise.all([world.stop("a"), world.clock.advance(1000)]);
@@ -157,3 +164,14 @@ for (const event of ["a second outage", "a hand-over", "a crash"]) {
       assert.ok(secondOf(endsAtMs) > (sent[at + 1]?.second ?? 2000));
   });
 }
+
+test("state from a catch-up that is read late revives no alert that ended in it", async () => {
+  const world = await afterDowntime({ isSteady: (at) => at < 150 });
+  await world.until(924);
+  world.kill("a");
+  world.failState(() => now(world) < 1500);
+  await world.start("a");
+  await world.until(1700);
+  const late = firing(world).filter(({ second }) => second >= 1500);
+  assert.deepEqual([...new Set(late.map(({ labels }) => labels.at(-1)?.value))], ["now"]);
+});

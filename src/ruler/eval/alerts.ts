@@ -139,6 +139,8 @@ export class Alerts {
 
   /** An alert from before its own. One with the same labels stays, and the end is sent unless that has fired. */
   addEarlier(alert: StoredAlert): void {
+    // The catch-up in which it was stored is over.
+    if (alert.resolvedAtMs !== undefined) alert.isEndWithheld = alert.expiresAtMs = undefined;
     const key = labelsKey(alert.labels);
     const own = this.#alerts.get(key);
     if (own === undefined) this.#alerts.set(key, alert);

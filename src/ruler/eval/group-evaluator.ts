@@ -374,7 +374,8 @@ export class GroupEvaluator {
       state.report({ timeMs, durationMs, samples, fetchedSeries, warnings, error });
       const reason = failure && reasonOf(failure.error);
       state.isNotifying = hasAlerted || reason === "operator";
-      if (!state.isNotifying) state.alerts.letExpire();
+      const isPast = state.backlog.isInPast && timeMs < attempt.latestMs;
+      if (!state.isNotifying && !isPast) state.alerts.letExpire();
       // Only a result shows which series a new or edited rule has.
       const isKnown = step.isRead || state.lastSampleMs > 0;
       if (hasAlerted || (!isPassing && isKnown)) state.lastSampleMs = timeMs - this.#plan.offsetMs;
