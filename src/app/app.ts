@@ -100,14 +100,14 @@ export class App implements Overview {
   };
 
   readonly notices = (): readonly string[] => {
-    const { bucket, ingester, http } = this.parts;
+    const { bucket, bucketIdentity, ingester, http } = this.parts;
     const blocked = ingester?.ingester.status.blocked;
     return [
       ...this.#warnings,
       ...(this.parts.sidecar?.notices ?? []),
       ...(this.parts.ruler?.notices ?? []),
       ...(http?.files.failures ?? []),
-      ...(bucket?.notice === undefined ? [] : [bucket.notice]),
+      ...[bucket?.notice, bucketIdentity?.warning].filter((text) => text !== undefined),
       ...(blocked === undefined ? [] : [`pushes are rejected: ${blocked}`]),
     ];
   };

@@ -55,7 +55,7 @@ import { isRuleFederationOn } from "./ruler-options.ts";
 import { registerRuntimeInfo } from "./runtime-info.ts";
 import { sidecarModules } from "./sidecar-module.ts";
 import { isFlushed, sharesBucket, statePublisher, writerRecords } from "./state-publisher.ts";
-import { blockModules, bucketModules } from "./storage-modules.ts";
+import { blockModules, bucketIdentityModule, bucketModules } from "./storage-modules.ts";
 import { TrafficGate } from "./traffic-gate.ts";
 import { usageModule } from "./usage-module.ts";
 
@@ -134,14 +134,18 @@ export const modules: readonly Module<Parts>[] = [
 
   rulerRingModule,
 
+  bucketIdentityModule,
+
   module(
     "ingester",
-    ["dataDir", "limits", "bucket", "deletedTenants", "cluster", "rings", "rpc"],
+    ["dataDir", "limits", "bucket", "bucketIdentity", "deletedTenants", "cluster", "rings", "rpc"],
     (context, parts) => {
       const { config, machine, registry } = context;
-      const { limits, bucket, rings, rpc } = parts;
+      const { limits, bucket, bucketIdentity, rings, rpc } = parts;
       const cuts = machine.openCutThread();
       const isSingleProcess = parts.cluster.isSingleProcess;
+      const isBucketRead = (): boolean =>
+        isSingleProcess || (sharesBucket(context) && bucketIdentity.warning === undefined);
       const endMark = { file: volumeFiles(config).changingFile, bootId: machine.bootId };
       const part: Ingester = new Ingester(ingesterOptions(config, endMark), {
         ...machine,
@@ -161,8 +165,7 @@ export const modules: readonly Module<Parts>[] = [
         chunkMetrics: headChunkMetrics(registry),
         writeCut: cuts.writeCut,
         admitPush: (tenant) => lifecycler.admitPush(tenant),
-        onDataLoss: (isUploaded = false) =>
-          member.reportLoss(isUploaded && (isSingleProcess || sharesBucket(context))),
+        onDataLoss: (isUploaded = false) => member.reportLoss(isUploaded && isBucketRead()),
         publishDropped: (dropped) => publisher.publishDropped(dropped),
         hasReplicas: !isSingleProcess && rings.ingester.view.options.replicationFactor > 1,
         wasFlushed: () => member.earlierTokens?.isFlushed === true,
@@ -170,13 +173,12 @@ export const modules: readonly Module<Parts>[] = [
         deletedTenants: parts.deletedTenants,
         storage: {
           bucket: bucket.bucketFor("ingester"),
+          identity: bucketIdentity,
           metrics: shippingMetrics(registry, () => part.oldestUnshippedMs),
         },
       });
       rpc.serveIngester(part, () => lifecycler.epochMs);
-      const member = rings.ingesterMember(
-        () => (isSingleProcess || sharesBucket(context)) && isFlushed(part),
-      );
+      const member = rings.ingesterMember(() => isBucketRead() && isFlushed(part));
       const own = { rings, member, ingester: part, isSingleProcess };
       const options = { ...lifecyclerOptions(config), sharesBucket: sharesBucket(context) };
       const publisher = statePublisher(context, { ...own, deletedTenants: parts.deletedTenants });
@@ -187,6 +189,7 @@ export const modules: readonly Module<Parts>[] = [
         ingester: part,
         member,
         publisher,
+        bucketIdentity,
         writers: writerRecords(
           context,
           own,
@@ -198,6 +201,7 @@ export const modules: readonly Module<Parts>[] = [
         part: { ingester: part, lifecycler, member, publisher, writeCopies: cuts.writeCopies },
         start: async () => {
           await lifecycler.enter(instanceAddress(context, "ingester", rpc.address));
+          if (!isSingleProcess && options.sharesBucket) await bucketIdentity.publishAs(member);
           await part.start();
         },
         stop: async () => {
@@ -343,6 +347,7 @@ export const modules: readonly Module<Parts>[] = [
       "rpc",
       "haTracker?",
       "bucket?",
+      "bucketIdentity?",
       "bucketIndexes?",
       "storeGateway?",
       "compactor?",

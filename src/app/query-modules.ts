@@ -89,6 +89,7 @@ export const queryModules: readonly Module<Parts>[] = [
       "cluster",
       "rings",
       "rpc",
+      "bucketIdentity",
       "bucketIndexes",
       "deletions",
       "deletedTenants",
@@ -180,6 +181,7 @@ export const queryModules: readonly Module<Parts>[] = [
       "rings",
       "rpc",
       "caches",
+      "bucketIdentity",
       "bucketIndexes",
       "deletions",
       "deletedTenants",
@@ -293,12 +295,12 @@ function ringStatistics(
   );
 }
 
-/** A single process reads its ingester without a quorum, which would otherwise give this warning. */
+/** What a quorum read does not tell: a member may have the wrong bucket, and a single process reads its ingester directly. */
 function ownLossWarning(
-  { cluster, rings }: Pick<Parts, "cluster" | "rings">,
+  { bucketIdentity, cluster, rings }: Pick<Parts, "bucketIdentity" | "cluster" | "rings">,
   minTimeMs: number,
 ): string | undefined {
-  if (!cluster.isSingleProcess) return undefined;
+  if (!cluster.isSingleProcess) return bucketIdentity.warning;
   const { view, retainedSinceMs } = rings.ingester;
   return incompleteness(planReads(view, retainedSinceMs, minTimeMs), []);
 }
@@ -312,6 +314,7 @@ function answerCache(
     | "caches"
     | "cluster"
     | "rings"
+    | "bucketIdentity"
     | "bucketIndexes"
     | "deletions"
     | "deletedTenants"

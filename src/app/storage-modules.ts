@@ -3,11 +3,13 @@
 import { BlockOwners } from "../blocks/block-owners.ts";
 import { BucketIndexes } from "../blocks/bucket-indexes.ts";
 import { KNOWN_DELETIONS_DEFAULTS, KnownDeletions } from "../blocks/deletions/known-deletions.ts";
+import { readBucketId } from "../blocks/ingested.ts";
 import { instanceId } from "../cluster/ring-names.ts";
 import { CompactorComponent } from "../compactor/component.ts";
 import { ringOwnership } from "../compactor/ownership.ts";
 import { bucketMetrics } from "../objstore/metrics.ts";
 import { watchBucketChanges } from "../replication/bucket-changes.ts";
+import { BucketIdentity } from "../replication/bucket-identity.ts";
 import { membersLacking } from "../replication/capabilities.ts";
 import { deletedByMs, missingDeletions } from "../replication/deletion-state.ts";
 import { StoreGatewayComponent } from "../store-gateway/component.ts";
@@ -33,6 +35,20 @@ export const bucketModules: readonly Module<Parts>[] = [
     return { part, stop: () => part.close() };
   }),
 ];
+
+export const bucketIdentityModule: Module<Parts> = module(
+  "bucketIdentity",
+  ["bucket", "cluster", "rings"],
+  ({ machine }, { bucket, cluster, rings }) => {
+    const counted = bucket.bucketFor("bucket-identity");
+    const readId = (signal: AbortSignal): Promise<string | undefined> =>
+      readBucketId(counted, signal);
+    const part = new BucketIdentity({ ...machine, ring: rings.ingester, readId });
+    const start = (): Promise<void> =>
+      part.start(!cluster.isSingleProcess && bucket.notice === undefined);
+    return { part, start, stop: async () => part.stop() };
+  },
+);
 
 /** The deletions, the bucket indexes, and the members of rings that serve and keep blocks. */
 export const blockModules: readonly Module<Parts>[] = [

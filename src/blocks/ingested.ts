@@ -14,6 +14,15 @@ const ID_MAX_BYTES = 1024;
 
 type Hinted = Pick<BlockMeta, "ulid" | "compaction" | "minTimeMs" | "maxTimeMs">;
 
+/** A digest that a whole copy of the bucket has too; undefined before the first upload. Rejects if the bucket fails. */
+export async function readBucketId(
+  bucket: Bucket,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const id = await bucket.get(ID_KEY, ID_MAX_BYTES, signal);
+  return id && createHash("sha256").update(id).digest("hex").slice(0, 16);
+}
+
 /** Undefined if the bucket has no usable ID. Rejects if it is unavailable. */
 export async function readStamp(
   bucket: Bucket,
@@ -46,7 +55,7 @@ export async function ensureStamp(
 }
 
 /** A block without proof is only read more often, so a refused request must not stop uploads or queries. */
-function unlessUnavailable(error: unknown): undefined {
+export function unlessUnavailable(error: unknown): undefined {
   if (!(error instanceof OpError) || error.code === "object-storage-unavailable") throw error;
 }
 

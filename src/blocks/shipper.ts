@@ -15,7 +15,7 @@ import { formatBlockMeta } from "../tsdb/block/format-block-meta.ts";
 import { INGESTER, OUT_OF_ORDER_HINT } from "./block-source.ts";
 import { readListedMeta } from "./bucket-index-builder.ts";
 import { warnOfReturningSeries } from "./deletions/returning-series.ts";
-import { ensureStamp, withStamp } from "./ingested.ts";
+import { ensureStamp, unlessUnavailable, withStamp } from "./ingested.ts";
 import { CHUNKS_DIRECTORY, INDEX_FILE, isUlid, META_FILE } from "./layout.ts";
 import { withoutOwnLabels } from "./own-labels.ts";
 import { ShippedParts } from "./shipped-parts.ts";
@@ -24,6 +24,8 @@ import { uploadBlock } from "./upload-block.ts";
 
 export const SHIPPED_FILE = "thanos.shipper.json";
 const SHIPPED_VERSION = 1;
+/** In place of a bucket's ID, so that it matches none. */
+const SEVERAL_BUCKETS = "several";
 const SEGMENT_HEADER_BYTES = 8;
 
 export interface ShipperOptions {
@@ -51,6 +53,19 @@ export interface ShipperDependencies {
   readonly logger: Logger;
   readonly metrics: ShipperMetrics;
   readonly beforeUpload?: (tenant: string, ulid: string, meta: BlockMeta) => Promise<void>;
+  /** With it, the list of uploaded blocks holds for one bucket only. */
+  readonly identity?: BucketIdSource;
+}
+
+export interface BucketIdSource {
+  /** Undefined until it has been read. */
+  readonly lastId: string | undefined;
+  read(signal?: AbortSignal): Promise<string>;
+}
+
+interface ShippedList {
+  readonly ulids: ReadonlySet<string>;
+  readonly bucketId?: string | undefined;
 }
 
 /** What is counted under names of the component that ships. */
@@ -67,6 +82,8 @@ export class Shipper {
   /** Only where compacted blocks are uploaded. */
   readonly #parts: ShippedParts | undefined;
   #shipped: ReadonlySet<string> | undefined;
+  /** Of the bucket that has them. */
+  #bucketId: string | undefined;
   /** When this process learned that a block is in the bucket, by the monotonic clock. */
   #knownSinceMs: ReadonlyMap<string, number> = new Map();
 
@@ -78,6 +95,10 @@ export class Shipper {
       { ...options, hasSameLabels: (ulid, signal) => this.#hasSameLabels(ulid, signal) },
       deps,
     );
+  }
+
+  get hasRun(): boolean {
+    return this.#shipped !== undefined;
   }
 
   /** False also as long as nothing was shipped since the start. */
@@ -113,7 +134,7 @@ export class Shipper {
   async ship(signal?: AbortSignal): Promise<{ readonly uploaded: number }> {
     const { files } = this.#deps;
     const { directory } = this.#options;
-    const known = this.#shipped ?? (await this.#read());
+    const known = await this.#inThisBucket(this.#shipped ?? (await this.#read()), signal);
     const ulids = (await files.list(directory)).filter(isUlid);
     const kept = new Set([...known].filter((ulid) => ulids.includes(ulid)));
     await this.#rememberParts(kept);
@@ -152,6 +173,25 @@ export class Shipper {
     await this.#tombstones.ship(new Set([...kept].filter(shipsTombstonesOf)), signal);
     if (invalid.length > 0) throw invalid[0];
     return { uploaded };
+  }
+
+  /** Blocks that went to another bucket are uploaded again, before retention deletes their only reachable copy. */
+  async #inThisBucket(
+    listed: ReadonlySet<string>,
+    signal: AbortSignal | undefined,
+  ): Promise<ReadonlySet<string>> {
+    const { identity, logger } = this.#deps;
+    if (listed.size === 0) this.#bucketId = undefined;
+    const recorded = this.#bucketId;
+    if (recorded === undefined || (identity?.lastId ?? recorded) === recorded) return listed;
+    if ((await identity?.read(signal)) === recorded) return listed;
+    logger.warn(
+      { user: this.#options.tenant, blocks: listed.size },
+      "the bucket is not the one that earlier blocks were uploaded to: uploading the local ones again",
+    );
+    [this.#shipped, this.#bucketId, this.#knownSinceMs] = [new Set(), undefined, new Map()];
+    await this.#write(this.#shipped);
+    return this.#shipped;
   }
 
   /** Other programs may leave out `stats`. */
@@ -225,6 +265,8 @@ export class Shipper {
       const stamp = isIngested
         ? await ensureStamp(this.#deps.bucket, tenant, ulid, signal)
         : undefined;
+      const id = stamp && (await this.#deps.identity?.read(signal).catch(unlessUnavailable));
+      if (id !== undefined) this.#bucketId = (this.#bucketId ?? id) === id ? id : SEVERAL_BUCKETS;
       const metaJson = formatBlockMeta(withStamp({ ...meta, thanos }, stamp));
       const block = { tenant, ulid, directory: `${directory}/${ulid}`, metaJson };
       await uploadBlock({ ...block, resolutionMs: thanos.resolutionMs }, this.#deps, signal);
@@ -271,13 +313,15 @@ export class Shipper {
   }
 
   /** Without the file, or with a damaged one, every block is looked for in the bucket once more. */
-  #read(): Promise<ReadonlySet<string>> {
-    return readShipped(this.#options.directory, this.#deps);
+  async #read(): Promise<ReadonlySet<string>> {
+    const { ulids, bucketId } = await readList(this.#options.directory, this.#deps);
+    this.#bucketId = bucketId;
+    return ulids;
   }
 
   async #write(shipped: ReadonlySet<string>): Promise<void> {
     const text = JSON.stringify(
-      { version: SHIPPED_VERSION, uploaded: [...shipped] },
+      { version: SHIPPED_VERSION, uploaded: [...shipped], muninn_bucket_id: this.#bucketId },
       undefined,
       "\t",
     );
@@ -321,21 +365,29 @@ async function readIfThere(files: FileSystem, path: string): Promise<Uint8Array 
 /** The blocks of a directory that are recorded as uploaded. */
 export async function readShipped(
   directory: string,
-  { files, logger }: Pick<ShipperDependencies, "files" | "logger">,
+  deps: Pick<ShipperDependencies, "files" | "logger">,
 ): Promise<ReadonlySet<string>> {
+  return (await readList(directory, deps)).ulids;
+}
+
+async function readList(
+  directory: string,
+  { files, logger }: Pick<ShipperDependencies, "files" | "logger">,
+): Promise<ShippedList> {
   const file = `${directory}/${SHIPPED_FILE}`;
   const bytes = await readIfThere(files, file);
-  if (bytes === undefined) return new Set();
+  if (bytes === undefined) return { ulids: new Set() };
   try {
-    const { version, uploaded } = JSON.parse(new TextDecoder().decode(bytes)) as {
-      version?: unknown;
-      uploaded?: unknown;
-    };
+    const fields = JSON.parse(new TextDecoder().decode(bytes)) as Record<string, unknown>;
+    const { version, uploaded, muninn_bucket_id: id } = fields;
     if (version !== SHIPPED_VERSION) throw new Error(`version ${String(version)} is unknown`);
     const ulids = Array.isArray(uploaded) ? uploaded : [];
-    return new Set(ulids.filter((ulid) => typeof ulid === "string"));
+    return {
+      ulids: new Set(ulids.filter((ulid) => typeof ulid === "string")),
+      bucketId: typeof id === "string" ? id : undefined,
+    };
   } catch (err) {
     logger.warn({ err, file }, "the list of uploaded blocks is unreadable; rebuilding it");
-    return new Set();
+    return { ulids: new Set() };
   }
 }

@@ -6,7 +6,6 @@ import { untilAborted } from "../base/until-aborted.ts";
 import { mapInSteps } from "../base/work.ts";
 import type { AppendReport, Refusal } from "../kernel/host/head-kernel.ts";
 import type { Limits } from "../model/limits.ts";
-import type { Bucket } from "../objstore/bucket.ts";
 import type { PeerSamples } from "../replication/peer-samples.ts";
 import type { LocalData } from "../replication/repair/local-data.ts";
 import type { LocalIngester, PushResponse, RejectedSamples, SeriesBatch } from "../rpc/ingester.ts";
@@ -28,14 +27,14 @@ import { Checkpoint } from "./checkpoint.ts";
 import { FailoverReads } from "./failover/failover-reads.ts";
 import { headGauges } from "./head-gauges.ts";
 import { Maintenance } from "./maintenance.ts";
-import type { IngesterGauges, IngesterMetrics, ShippingMetrics } from "./metrics.ts";
+import type { IngesterGauges, IngesterMetrics } from "./metrics.ts";
 import type { IngesterOptions } from "./options.ts";
 import { logBytes, PushAdmission } from "./push-admission.ts";
 import { logReport, rejectedOf, withGaps } from "./push-report.ts";
 import { batchRows, decodeRows, frameRows, type PushRows } from "./push-rows.ts";
 import { recoverTenants } from "./recover.ts";
 import { SeriesLimit, type SeriesLimitDependencies } from "./series-limit.ts";
-import { Shipping } from "./shipping.ts";
+import { Shipping, type ShippingDependencies } from "./shipping.ts";
 import { StartCheck } from "./start-check.ts";
 import type { IngesterState, IngesterStatus, TenantStatus } from "./status.ts";
 import { expireMarked, mustNotBeDeleting } from "./tenant-deletion.ts";
@@ -56,7 +55,7 @@ export interface IngesterDependencies
   readonly peerSamples?: PeerSamples | undefined;
   readonly turns?: Turns;
   /** Where blocks go. Absent: they stay here for the retention period, and that is all. */
-  readonly storage?: { readonly bucket: Bucket; readonly metrics: ShippingMetrics };
+  readonly storage?: Pick<ShippingDependencies, "bucket" | "identity" | "metrics">;
 }
 
 const RATE_TICK_MS = 1000;

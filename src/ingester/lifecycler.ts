@@ -8,6 +8,7 @@ import { OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { admissionText } from "../replication/admission.ts";
+import type { BucketIdentity } from "../replication/bucket-identity.ts";
 import type { RingMember } from "../replication/ring-member.ts";
 import type { ReplicaStatePublisher } from "../replication/state-publisher.ts";
 import type { WriterRecords } from "../replication/writers.ts";
@@ -31,6 +32,7 @@ export interface LifecyclerDependencies {
   readonly member: RingMember;
   readonly publisher?: ReplicaStatePublisher;
   readonly writers?: WriterRecords;
+  readonly bucketIdentity?: Pick<BucketIdentity, "isShared">;
   readonly files: FileSystem;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -118,7 +120,8 @@ export class Lifecycler {
   async #drain(): Promise<boolean> {
     this.#isDraining = true;
     const isFlushed = await this.#flushBeforeLeaving();
-    return isFlushed && this.#options.sharesBucket === true;
+    if (!isFlushed || this.#options.sharesBucket !== true) return false;
+    return (await this.#deps.bucketIdentity?.isShared()) ?? true;
   }
 
   /** While the ring still sends queries here: later only the bucket has the samples. */

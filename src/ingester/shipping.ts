@@ -10,7 +10,7 @@ import { mapConcurrently } from "../base/map-concurrently.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import type { Random } from "../base/random.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
-import { readShipped, Shipper } from "../blocks/shipper.ts";
+import { type BucketIdSource, readShipped, Shipper } from "../blocks/shipper.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { ShippingMetrics } from "./metrics.ts";
 import { MissedDeletions } from "./missed-deletions.ts";
@@ -30,6 +30,7 @@ type ShippingOptions = Pick<
 export interface ShippingDependencies {
   readonly files: FileSystem;
   readonly bucket: Bucket;
+  readonly identity?: BucketIdSource;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -104,8 +105,9 @@ export class Shipping {
   }
 
   isShipped(tenant: string, ulid: string): boolean {
-    if (this.#shippedAtStart.get(tenant)?.has(ulid)) return true;
-    return this.#shippers.get(tenant)?.isShipped(ulid) ?? false;
+    const shipper = this.#shippers.get(tenant);
+    if (shipper?.hasRun) return shipper.isShipped(ulid);
+    return this.#shippedAtStart.get(tenant)?.has(ulid) ?? false;
   }
 
   /** How long the block has been in the bucket; 0 until queriers find it there, in an index that may be an hour old. */

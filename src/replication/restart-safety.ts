@@ -25,6 +25,7 @@ export function restartSafety(ring: SafetyRing, unreachable: ReadonlySet<string>
   const busy = [
     ...members.flatMap((member) => whyAway(member, unreachable)),
     ...members.flatMap((member) => whyBehind("running", member)),
+    ...members.flatMap(whyOtherBucket),
   ];
   if (busy.length > 0) return { verdict: "wait", reasons: busy };
   const writers = members.filter(takesWrites);
@@ -70,6 +71,11 @@ function whyAway(member: Member, unreachable: ReadonlySet<string>): string[] {
   const { id, state } = member.instance;
   if (!member.isAlive || state !== "ACTIVE") return [`${id} is ${shownState(member)}`];
   return unreachable.has(id) ? [`${id} does not respond`] : [];
+}
+
+function whyOtherBucket({ instance }: Member): string[] {
+  const { otherBucket } = stateOf(instance);
+  return otherBucket === undefined ? [] : [`${instance.id} has another bucket than ${otherBucket}`];
 }
 
 function whyBehind(phase: "running" | "waiting", { instance }: Member): string[] {

@@ -94,6 +94,10 @@ interface Fields {
   clusterEpochMs: number;
   /** Since then the bucket has all its samples. */
   flushedSinceMs: number;
+  /** Of the bucket that it uploads to (bucket-identity.ts). */
+  bucketId: string;
+  /** The ingesters that upload to another one, as text. */
+  otherBucket: string;
 
   repair: RepairState;
   /** Marks of the losses and requests since which it has compared everything with every peer. */
@@ -189,6 +193,8 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   },
   clusterEpochMs: number("cluster_epoch_ms"),
   flushedSinceMs: number("flushed_since_ms"),
+  bucketId: text("bucket_id"),
+  otherBucket: text("other_bucket"),
   repair: { key: "repair_state", parse: parseRepair, format: repairText },
   copied: list("repair_copied"),
   repairOwners: text("repair_owners"),

@@ -41,7 +41,7 @@ class Port {
     });
   }
 
-  shipper(options: Partial<ShipperOptions> = {}): Shipper {
+  shipper(options: Partial<ShipperOptions> = {}, deps = {}): Shipper {
     const { files, bucket, logger, clock, counts } = this;
     return new Shipper(
       { tenant: "t", directory: DIRECTORY, source: "receive", levelMax: 1, ...options },
@@ -55,6 +55,7 @@ class Port {
           uploadFailures: { inc: () => void counts.failures++ },
           lastUploadSeconds: { set: () => undefined },
         },
+        ...deps,
       },
     );
   }
@@ -364,4 +365,45 @@ test("only an ingester's uploads are indexed as ingested", async () => {
       [isIngested],
     );
   }
+});
+
+/** The dependencies of a shipper on this bucket. */
+function identified(id: string, bucket = new MemoryBucket()) {
+  return { bucket, identity: { lastId: id, read: async () => id } };
+}
+
+test("blocks that went to another bucket are uploaded again, once", async () => {
+  const port = new Port();
+  await port.write(1, { source: "receive" });
+  await port.shipper({}, identified("wrong")).ship();
+  const right = identified("right", port.bucket);
+  assert.deepEqual(await port.shipper({}, right).ship(), { uploaded: 1 });
+  assert.ok((await port.keys()).includes(`t/${ulid(1)}/meta.json`));
+  assert.deepEqual(await port.shipped(), {
+    version: 1,
+    uploaded: [ulid(1)],
+    muninn_bucket_id: "right",
+  });
+  right.identity.lastId = "outdated";
+  assert.deepEqual(await port.shipper({}, right).ship(), { uploaded: 0 });
+});
+
+test("so are they if the bucket was another between two reads of its ID", async () => {
+  const port = new Port();
+  const right = identified("right", port.bucket);
+  await port.write(1, { source: "receive" });
+  await port.shipper({}, right).ship();
+  await port.write(2, { source: "receive" });
+  const wrong = identified("wrong");
+  wrong.identity.lastId = "right";
+  await port.shipper({}, wrong).ship();
+  await port.shipper({}, right).ship();
+  assert.ok((await port.keys()).includes(`t/${ulid(2)}/meta.json`));
+});
+
+test("a list of an earlier release is taken to be of this bucket", async () => {
+  const port = new Port();
+  await port.write(1, { source: "receive" });
+  await port.shipper().ship();
+  assert.deepEqual(await port.shipper({}, identified("any")).ship(), { uploaded: 0 });
 });

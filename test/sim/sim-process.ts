@@ -18,6 +18,7 @@ import type { Logger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import { BlockOwners } from "../../src/blocks/block-owners.ts";
 import { BucketIndexes } from "../../src/blocks/bucket-indexes.ts";
+import { readBucketId } from "../../src/blocks/ingested.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { volumeFiles } from "../../src/cluster/ring-names.ts";
 import { Rings } from "../../src/cluster/rings.ts";
@@ -36,6 +37,7 @@ import { ingesterReadMetrics } from "../../src/querier/metrics.ts";
 import { allSamples, gatewaysOfRing } from "../../src/querier/sources/all-samples.ts";
 import { IngesterQueryable } from "../../src/querier/sources/ingesters/ingester-queryable.ts";
 import { watchBucketChanges } from "../../src/replication/bucket-changes.ts";
+import { BucketIdentity } from "../../src/replication/bucket-identity.ts";
 import { ReplicatedAppender } from "../../src/replication/push/replicated-appender.ts";
 import { ringDigest } from "../../src/replication/ring-digest.ts";
 import type { RingMember } from "../../src/replication/ring-member.ts";
@@ -111,8 +113,10 @@ export class SimProcess {
   readonly #repair: SimRepair | undefined;
   readonly #lifecycler: Lifecycler | undefined;
   #publisher: ReplicaStatePublisher | undefined;
+  readonly #ingesterMember: RingMember | undefined;
   readonly #member: RingMember | undefined;
   readonly #machine: SimMachine;
+  readonly #bucketIdentity: BucketIdentity;
   #served: ServingEndpoint | undefined;
   #haTracker: HaTracker | undefined;
   readonly #registry = new Registry();
@@ -125,9 +129,15 @@ export class SimProcess {
     const context = this.#context();
     this.cluster = new Cluster(context, [RING_VALUE, REPLICA_VALUE]);
     this.rings = new Rings(context, this.cluster);
+    this.#bucketIdentity = new BucketIdentity({
+      ...context.machine,
+      ring: this.rings.ingester,
+      readId: (signal) => readBucketId(machine.bucket, signal),
+    });
     switch (options.role) {
       case "ingester": {
         const member = this.rings.ingesterMember();
+        this.#ingesterMember = member;
         this.#ingester = this.#newIngester(context, member);
         this.#lifecycler = this.#newLifecycler(context, this.#ingester, member);
         if (options.isAlone) this.distributor = this.#newDistributor(context);
@@ -174,8 +184,10 @@ export class SimProcess {
     this.#machine.rpc.serve(this.address, this.#served);
     await this.options.disk.makeDirectory("data");
     await this.ruler?.enter(this.address);
+    await this.#bucketIdentity.start(true);
     if (this.#ingester !== undefined && this.#lifecycler !== undefined) {
       await this.#lifecycler.enter(this.address);
+      if (!this.options.isAlone) await this.#bucketIdentity.publishAs(this.#ingesterMember!);
       await this.#ingester.start();
       await this.#repair?.repair.start();
       await this.#lifecycler.ready();
@@ -225,6 +237,7 @@ export class SimProcess {
     await this.#lifecycler?.leave();
     await this.#repair?.repair.stop();
     await this.#ingester?.stop();
+    this.#bucketIdentity.stop();
     this.rings.stop();
     await this.cluster.stop();
   }
@@ -294,6 +307,7 @@ export class SimProcess {
       publishDropped: async (dropped) => await this.#publisher?.publishDropped(dropped),
       storage: {
         bucket: this.#machine.bucket,
+        identity: this.#bucketIdentity,
         metrics: shippingMetrics(this.#registry, () => ingester.oldestUnshippedMs),
       },
     });
@@ -308,7 +322,15 @@ export class SimProcess {
     const writers = writerRecords(context, own, this.#machine.bucket);
     return new Lifecycler(
       { ...lifecyclerOptions(context.config), sharesBucket: sharesBucket(context) },
-      { ...context.machine, ingester, member, publisher, writers, files: options.disk },
+      {
+        ...context.machine,
+        ingester,
+        member,
+        publisher,
+        writers,
+        bucketIdentity: this.#bucketIdentity,
+        files: options.disk,
+      },
     );
   }
 
@@ -416,6 +438,7 @@ export class SimProcess {
       {
         ingesters,
         ingesterRing: rings.ingester,
+        lossWarning: () => this.#bucketIdentity.warning,
         indexes: this.#newIndexes(context),
         gatewaysFor: gatewaysOfRing(new BlockOwners(rings.storeGateway, this.#limits), {
           clientFor: ({ instance }) => this.#machine.rpc.gateway(this.endpoint, instance),

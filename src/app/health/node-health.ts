@@ -29,6 +29,7 @@ export interface HealthParts {
   readonly rpc: Rpc;
   readonly distributor?: Distributor;
   readonly bucket?: ObjectStorage;
+  readonly bucketIdentity?: { readonly warning: string | undefined };
   readonly ingester?: { readonly ingester: Ingester };
 }
 
@@ -118,7 +119,7 @@ export class NodeHealth implements HealthSource {
       disks: disk?.disks,
       bucket: bucket && {
         backend: config.storage.backend,
-        problem: bucket.notice,
+        problem: bucket.notice ?? this.#parts.bucketIdentity?.warning,
         oldestUnshippedMs: ingester?.oldestUnshippedMs,
       },
       reloadFailures: [...http.files.failures, ...runtimeFileFailures(limits)],

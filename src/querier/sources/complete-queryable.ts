@@ -18,7 +18,7 @@ export interface CompleteQueryableDependencies {
   readonly retainedSinceMs: () => number;
   /** See replication/write-quorums.ts. Absent: 0. */
   readonly extraAheadMs?: ((tenant: string) => number) | undefined;
-  /** For a single process, which reads its ingester without a quorum. */
+  /** What only this process knows: a single process's loss, or that its bucket is not the ingesters'. */
   readonly lossWarning?: ((minTimeMs: number) => string | undefined) | undefined;
 }
 

@@ -1,0 +1,95 @@
+/** Members that do not share a bucket say so, and lose no block once that is corrected. */
+import assert from "node:assert/strict";
+import { mkdir, readdir, rm, symlink } from "node:fs/promises";
+import { join } from "node:path";
+import { test } from "node:test";
+import { Cluster } from "./harness/cluster.ts";
+import type { ClusterNode } from "./harness/cluster-node.ts";
+import {
+  assertComplete,
+  push,
+  remoteRead,
+  restartOf,
+  SERIES,
+  samples,
+  TENANT,
+  TIMEOUT_MS,
+  three,
+  untilSafe,
+  wipe,
+} from "./harness/completeness.ts";
+import { temporaryFolder } from "./harness/folder.ts";
+import { pollUntil } from "./harness/poll.ts";
+
+const bucketAt = (...path: string[]) => [`-blocks-storage.filesystem.dir=${join(...path)}`];
+
+async function flush({ muninn }: ClusterNode): Promise<void> {
+  assert.ok((await muninn.request("/ingester/flush", { method: "POST" })).status < 300);
+}
+
+function untilWarning({ muninn }: ClusterNode, text: RegExp): Promise<unknown> {
+  return pollUntil(
+    `the warning ${text}`,
+    TIMEOUT_MS,
+    async () => text.test((await samples(muninn)).warning) || undefined,
+  );
+}
+
+test("a member on another bucket warns, and uploads its blocks again to the right one", async () => {
+  await using folder = await temporaryFolder("buckets");
+  const [shared, bare] = [join(folder.path, "shared"), join(folder.path, "bare")];
+  await mkdir(bare);
+  await using cluster = await Cluster.start({
+    all: 3,
+    flags: bucketAt(shared),
+    flagsOf: { "all-3": bucketAt(bare) },
+  });
+  const [a, b, c] = three(cluster);
+  await push(a);
+  await flush(a);
+  await untilWarning(c, /not the one that all-1, all-2 uploaded to/);
+  assert.equal((await remoteRead(c.muninn)).status, 503);
+  assert.match((await c.muninn.request("/status")).body, /not the one that/);
+  await pollUntil("the verdict", TIMEOUT_MS, async () =>
+    (await restartOf(a)).reasons.find((one) => one.startsWith("all-3 has another bucket")),
+  );
+  await assertComplete([a, b], SERIES);
+
+  await push(c);
+  await flush(c);
+  await untilWarning(a, /not the one that all-3 uploaded to/);
+  const misplaced = (await readdir(join(bare, TENANT))).filter((name) => name.startsWith("0"));
+  assert.ok(misplaced.length > 0);
+  await c.stop();
+  await rm(bare, { recursive: true });
+  await symlink(shared, bare);
+  await c.start();
+  await flush(c);
+  const stored = await readdir(join(shared, TENANT));
+  assert.deepEqual(
+    misplaced.filter((name) => !stored.includes(name)),
+    [],
+  );
+  await untilSafe([a, b, c]);
+  await assertComplete([a, b, c], 2 * SERIES);
+});
+
+test("a flush to a directory that is not shared does not vouch for a disk", async () => {
+  await using folder = await temporaryFolder("buckets");
+  const names = ["all-1", "all-2", "all-3"];
+  await using cluster = await Cluster.start({
+    all: 3,
+    flags: ["-blocks-storage.tsdb.flush-blocks-on-shutdown=true"],
+    flagsOf: Object.fromEntries(names.map((name) => [name, bucketAt(folder.path, name)])),
+  });
+  const [a, b, c] = three(cluster);
+  await push(a);
+  await untilSafe([a, b, c]);
+  for (const node of [a, b]) {
+    await node.stop();
+    await wipe(node);
+    await rm(join(folder.path, node.name), { recursive: true });
+  }
+  await Promise.all([a.start(), b.start()]);
+  await untilWarning(c, /all-1, all-2 left the ring or lost the disk/);
+});

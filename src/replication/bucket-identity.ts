@@ -1,0 +1,151 @@
+/**
+ * An upload counts only if every querier reads the same bucket. So ingesters publish the ID of theirs, and each process compares
+ * those with its own (docs/ring.md#members-on-different-buckets).
+ */
+import type { Clock } from "../base/clock.ts";
+import type { Logger } from "../base/logger.ts";
+import type { Watch } from "../gossip/kv/watchers.ts";
+import type { Instance } from "../ring/instance.ts";
+import { type RingView, servesReads } from "../ring/ring-view.ts";
+import { BucketTask } from "./bucket-task.ts";
+import type { RingMember } from "./ring-member.ts";
+import { namesText, stateOf } from "./state.ts";
+
+/** No ingester has uploaded to the bucket. */
+const NO_ID = "none";
+const POLL_MS = 60_000;
+/** After a failure or a mismatch. */
+const RETRY_MS = 10_000;
+/** A start or a stop does not wait longer for the bucket or for peers. */
+const WAIT_MS = 2_000;
+
+type Publisher = Pick<RingMember, "instance" | "publishState">;
+
+export interface BucketIdentityDependencies {
+  /** Undefined if the bucket has none. */
+  readonly readId: (signal: AbortSignal) => Promise<string | undefined>;
+  readonly ring: {
+    readonly view: Pick<RingView, "members">;
+    onChange(listener: () => void): Watch;
+  };
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class BucketIdentity {
+  readonly #deps: BucketIdentityDependencies;
+  readonly #stopped = new AbortController();
+  readonly #task: BucketTask;
+  #watch: Watch | undefined;
+  #publisher: Publisher | undefined;
+  #id: string | undefined;
+  /** Published before our last read began, and not what it found. An ID that is newer than that read proves nothing. */
+  #foreignIds: ReadonlySet<string> = new Set();
+  /** Those in the ring when it last changed. */
+  #seenIds: ReadonlySet<string> = new Set();
+  #readsBegun = 0;
+  #readApplied = 0;
+
+  constructor(deps: BucketIdentityDependencies) {
+    this.#deps = deps;
+    this.#task = new BucketTask(deps.clock, async () => {
+      const id = await this.read().catch(() => undefined);
+      return id === undefined || this.#foreignIds.size > 0 ? RETRY_MS : POLL_MS;
+    });
+  }
+
+  async start(mayWait: boolean): Promise<void> {
+    this.#seenIds = this.#publishedIds();
+    this.#watch = this.#deps.ring.onChange(() => {
+      const before = this.#seenIds;
+      this.#seenIds = this.#publishedIds();
+      const isNew = [...this.#seenIds].some((id) => id !== this.#id && !before.has(id));
+      if (isNew) void this.#task.run(0);
+      // Not from within the listener, because it changes the ring.
+      if (this.#foreignIds.size > 0) queueMicrotask(() => void this.#publish());
+    });
+    const first = this.#task.run(WAIT_MS);
+    if (mayWait) await first;
+  }
+
+  stop(): void {
+    this.#watch?.cancel();
+    this.#task.stop();
+    this.#stopped.abort();
+  }
+
+  /** For an ingester on a shared bucket, once it is in the ring. */
+  async publishAs(member: Publisher): Promise<void> {
+    this.#publisher = member;
+    await this.#publish();
+  }
+
+  /** Undefined until the bucket has been read. */
+  get lastId(): string | undefined {
+    return this.#id;
+  }
+
+  /** Rejects if the bucket fails. */
+  async read(signal = this.#stopped.signal): Promise<string> {
+    const published = this.#publishedIds();
+    const order = ++this.#readsBegun;
+    const id = (await this.#deps.readId(signal)) ?? NO_ID;
+    if (order < this.#readApplied) return id;
+    const before = this.warning;
+    published.delete(id);
+    [this.#id, this.#foreignIds, this.#readApplied] = [id, published, order];
+    const { warning } = this;
+    if (warning !== undefined && warning !== before) this.#deps.logger.warn({}, warning);
+    void this.#publish();
+    return id;
+  }
+
+  /** For every query of this process. */
+  get warning(): string | undefined {
+    const names = this.#foreignNames();
+    if (names === undefined) return undefined;
+    return `samples may be missing: the bucket of this process is not the one that ${names} uploaded to; give all members the same blocks_storage, and mount its volume if it is a directory`;
+  }
+
+  /** Whether nothing speaks against peers reading our uploads. After the first upload they need a moment to look for its ID. */
+  async isShared(): Promise<boolean> {
+    const { ring, clock } = this.#deps;
+    const isDisputed = (): boolean =>
+      this.warning !== undefined || this.#peers().some((one) => stateOf(one).otherBucket);
+    const isAgreed = (): boolean =>
+      this.#peers().every((one) => (stateOf(one).bucketId ?? this.#id) === this.#id);
+    if (!isAgreed()) {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const timer = clock.after(WAIT_MS, resolve);
+      const watch = ring.onChange(() => isAgreed() && resolve());
+      await promise;
+      timer.cancel();
+      watch.cancel();
+    }
+    return isAgreed() || !isDisputed();
+  }
+
+  /** The entry of a stopped ingester may be from before a restore of the bucket. */
+  #peers(): Instance[] {
+    const ownId = this.#publisher?.instance?.id;
+    const live = this.#deps.ring.view.members.filter(servesReads);
+    return live.map(({ instance }) => instance).filter(({ id }) => id !== ownId);
+  }
+
+  #publishedIds(): Set<string> {
+    const ids = this.#peers().map((one) => stateOf(one).bucketId ?? NO_ID);
+    return new Set(ids.filter((id) => id !== NO_ID));
+  }
+
+  #foreignNames(): string | undefined {
+    if (this.#foreignIds.size === 0) return undefined;
+    const foreign = this.#peers().filter((one) =>
+      this.#foreignIds.has(stateOf(one).bucketId ?? ""),
+    );
+    return foreign.length === 0 ? undefined : namesText(foreign.map(({ id }) => id));
+  }
+
+  async #publish(): Promise<void> {
+    await this.#publisher?.publishState({ bucketId: this.#id, otherBucket: this.#foreignNames() });
+  }
+}
