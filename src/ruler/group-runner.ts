@@ -386,14 +386,15 @@ export class GroupRunner {
   }
 
   async #makeUp(): Promise<void> {
-    const { plan, behind } = this.evaluator;
+    const { plan, behind, alertsVersion } = this.evaluator;
     // The last time of a new schedule may lie before all that is owed.
     const owedMs = Math.min(this.#doneMs, maxOf(behind.map(({ backlog }) => backlog.owedMs ?? 0)));
     const timeMs = Math.max(evaluationTimeMs(plan, this.#doneMs), owedMs);
     const { evaluations } = this.counts;
     await this.#keepingAlertsAlive(this.evaluator.makeUp(this.#attempt(timeMs)));
     // A rule that waits for its input comes here at every poll.
-    if (this.counts.evaluations > evaluations) await this.#publish(timeMs);
+    const hasChanged = this.evaluator.alertsVersion !== alertsVersion;
+    if (hasChanged || this.counts.evaluations > evaluations) await this.#publish(timeMs);
   }
 
   /** Slow queries and waits must not let alerts expire. Changes wait until they are stored. */

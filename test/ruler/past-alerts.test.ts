@@ -175,3 +175,32 @@ test("state from a catch-up that is read late revives no alert that ended in it"
   const late = firing(world).filter(({ second }) => second >= 1500);
   assert.deepEqual([...new Set(late.map(({ labels }) => labels.at(-1)?.value))], ["now"]);
 });
+
+for (const [outage, failsFrom] of [
+  ["read", 1100],
+  ["write", 900],
+] as const) {
+  test(`what an owner has sent but not stored after a ${outage} outage holds after a downtime`, async () => {
+    const world = new World();
+    world.readsForState = world.dropsOutOfOrder = true;
+    world.scriptForState("A", [{ i: "ended" }, { i: "live" }]);
+    world.scripts.set("x", (at) => {
+      if (outage === "read" && now(world) > 190 && now(world) < 1000) throw UNAVAILABLE;
+      return [sample({ i: at < 1300 ? "ended" : "live" })];
+    });
+    world.failState(() => now(world) > failsFrom && now(world) < 1600);
+    await world.start("a");
+    await world.put([{ alert: "A", expr: "x" }], { interval: "1m" });
+    await world.until(190);
+    if (outage === "write") world.writeFault = UNAVAILABLE;
+    await world.until(1000);
+    world.writeFault = undefined;
+    await world.until(1570);
+    world.kill("a");
+    await world.until(1720);
+    await world.start("a");
+    await world.until(1730);
+    const late = firing(world).filter(({ second }) => second >= 1720);
+    assert.deepEqual([...new Set(late.map(({ labels }) => labels.at(-1)?.value))], ["live"]);
+  });
+}

@@ -72,6 +72,8 @@ export class Backlog {
   #recovering: Outage | undefined;
   /** On the monotonic clock. */
   resumeAtMs = -Infinity;
+  /** When its last wait for senders ends, and so its catch-up begins, on the wall clock. */
+  catchUpAtMs = 0;
   /** When its last outage ended, on the monotonic clock. */
   #recoveredAtMs = -Infinity;
   /** Since when results may have lacked samples, on the monotonic clock. */
@@ -183,7 +185,7 @@ export class Backlog {
   waitForSenders({ waitMs, sinceMs }: SenderWait, clock: Clock): boolean {
     if (waitMs <= 0 || this.outage !== undefined) return false;
     if (sinceMs !== undefined) this.suspectOutage(sinceMs);
-    this.resumeAtMs = this.sendersUntilMs = Math.max(this.resumeAtMs, clock.monotonicMs() + waitMs);
+    this.#waitUntil(Math.max(this.resumeAtMs, clock.monotonicMs() + waitMs), clock);
     return true;
   }
 
@@ -212,7 +214,11 @@ export class Backlog {
     this.outage = undefined;
     // Its inputs can only catch up from now on, however long it has waited for them.
     this.#otherGroupSinceMs = undefined;
-    this.resumeAtMs = endMs + senderWaitMs(outageMs, forGracePeriodMs);
-    this.sendersUntilMs = this.resumeAtMs;
+    this.#waitUntil(endMs + senderWaitMs(outageMs, forGracePeriodMs), clock);
+  }
+
+  #waitUntil(monotonicMs: number, clock: Clock): void {
+    this.resumeAtMs = this.sendersUntilMs = monotonicMs;
+    this.catchUpAtMs = Math.ceil(clock.nowMs() + Math.max(0, monotonicMs - clock.monotonicMs()));
   }
 }

@@ -1,5 +1,5 @@
 /** Converts between the rules of a running group and the state that a next owner reads. */
-import { minOf } from "../../base/arrays.ts";
+import { maxOf, minOf } from "../../base/arrays.ts";
 import type { AlertState } from "../store/state-format.ts";
 import { predecessors, type RuleState, seriesOf } from "./rule-state.ts";
 
@@ -11,6 +11,7 @@ export function outageOf(states: readonly RuleState[]): AlertState["outage"] {
   return {
     sinceMs,
     isUnwritable: states.some(({ backlog }) => backlog.unwritableSinceMs !== undefined),
+    catchUpAtMs: maxOf(states.map(({ backlog }) => backlog.catchUpAtMs)) || undefined,
   };
 }
 

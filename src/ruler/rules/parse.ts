@@ -279,11 +279,12 @@ class Reader {
   }
 
   #limit(tree: Tree | undefined): number {
+    // As in Prometheus, a negative one is none.
     const read = (text: string): number | undefined =>
-      /^(?:0|[1-9][\d_]*)$/.test(text) && Number(text.replaceAll("_", "")) <= LIMIT_MAX
-        ? Number(text.replaceAll("_", ""))
+      /^-?(?:0|[1-9][\d_]*)$/.test(text) && Number(text.replaceAll("_", "")) <= LIMIT_MAX
+        ? Math.max(0, Number(text.replaceAll("_", "")))
         : undefined;
-    return this.#scalar(tree, "limit", `a whole number from 0 to ${LIMIT_MAX}`, read) ?? 0;
+    return this.#scalar(tree, "limit", `a whole number up to ${LIMIT_MAX}`, read) ?? 0;
   }
 
   #boolean(tree: Tree | undefined, key: string): boolean {

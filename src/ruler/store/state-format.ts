@@ -25,7 +25,13 @@ export interface AlertState {
   /** That of the group at that time. */
   readonly intervalMs?: number | undefined;
   /** While writes fail, and after any outage until senders have had time to deliver. */
-  readonly outage?: { readonly sinceMs: number; readonly isUnwritable: boolean } | undefined;
+  readonly outage?:
+    | {
+        readonly sinceMs: number;
+        readonly isUnwritable: boolean;
+        readonly catchUpAtMs?: number | undefined;
+      }
+    | undefined;
   /** Every alerting rule of the group, in order. */
   readonly rules: readonly {
     readonly name: string;
@@ -118,7 +124,9 @@ const alertState = z.object({
   version: z.literal(1),
   evaluatedAtMs: time,
   intervalMs: time.optional(),
-  outage: z.object({ sinceMs: time, isUnwritable: z.boolean() }).optional(),
+  outage: z
+    .object({ sinceMs: time, isUnwritable: z.boolean(), catchUpAtMs: time.optional() })
+    .optional(),
   rules: z.array(
     z.object({
       name: z.string(),

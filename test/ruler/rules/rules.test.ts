@@ -231,7 +231,7 @@ test("problems name the place, group, rule and cause", () => {
       "$label.job",
       `f:19:20: ${down}: annotation "summary": template: __alert_Down:1: undefined variable "$label"`,
     ],
-    ["limit: 10", "limit: -1", 'f:5:8: group "full": limit must be a whole number'],
+    ["limit: 10", "limit: many", 'f:5:8: group "full": limit must be a whole number'],
     ["limit: 10", "concurrency: 2", 'f:5:1: group "full": unknown key "concurrency"; a group can'],
     ["query_offset: 2m", "query_offset: 1m", 'f:3:19: group "full": query_offset and evaluation_'],
     ["name: full", "name: ''", 'f:1:7: group "": the group\'s name must not be empty'],
@@ -265,4 +265,8 @@ test("a mimirtool file may have several namespaces", () => {
     ],
   );
   assert.deepEqual(valueOf(parseRuleFile("# nothing yet\n")), []);
+});
+
+test("a negative limit is none, as in Prometheus", () => {
+  assert.equal(valueOf(parseRuleGroup(FULL.replace("limit: 10", "limit: -1"))).limit, 0);
 });
