@@ -5,6 +5,7 @@ import { Backfiller } from "../ruler/backfill/backfiller.ts";
 import { registerBackfillRoute } from "../ruler/backfill/routes.ts";
 import { recordedRuleQueries } from "../usage/recording.ts";
 import { type Module, moduleOf } from "./module.ts";
+import { querierOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
 import { isRuleFederationOn } from "./ruler-options.ts";
 
@@ -31,6 +32,7 @@ export const backfillModule: Module<Parts> = moduleOf<Parts>()(
     const options = {
       ...config.ruler,
       directory: join(config.dataDir, `backfill-${id}`),
+      evaluation: querierOptions(config),
       federationEnabled: isRuleFederationOn(config),
       isSingleProcess: parts.cluster.isSingleProcess,
       indexDelayMs: config.compactor.cleanupIntervalMs + config.storeGateway.syncIntervalMs,

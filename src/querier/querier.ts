@@ -14,6 +14,7 @@ import type { Turns } from "../base/turns.ts";
 import type { Share } from "../base/work.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import { toldNotes } from "../promql/engine/annotations.ts";
+import { isApproximateNote } from "../promql/engine/approximate.ts";
 import { type PackedVector, unpackVector } from "../promql/engine/result-vector.ts";
 import type { QueryAnswer as WorkerResult } from "../promql/engine/worker.ts";
 import type { SelectorPlan } from "../promql/plan/reads.ts";
@@ -121,7 +122,16 @@ export class Querier implements QueryService, VectorService {
   ): Promise<VectorResult> {
     const window = { startMs: timeMs, endMs: timeMs, stepMs: 0 };
     const options = { lookbackMs, timeoutMs: undefined, limit: 0, partialResponse: false };
-    const planned = this.#plan(tenant, { query, replicaLabels, ...window, ...options });
+    // A fixed coarse resolution is for dashboards: rules would store its estimates as raw samples.
+    const isRaw = this.#deps.limits.forTenant(tenant).queryMaxSourceResolution === "0s";
+    const resolutionMaxMs = isRaw ? 0 : "auto";
+    const planned = this.#plan(tenant, {
+      query,
+      replicaLabels,
+      resolutionMaxMs,
+      ...window,
+      ...options,
+    });
     if (!planned.isWithinLookback) return { samples: [], warnings: [BEYOND_LOOKBACK] };
     checkPartialQueryLength(queriedMs(planned), planned.limits);
     const { clock, turns } = this.#deps;
@@ -133,11 +143,16 @@ export class Querier implements QueryService, VectorService {
       const {
         vector,
         warnings,
+        infos,
         mayLackSamples = false,
       } = await this.#execute(caller, planned, deadline, stats);
       assert(vector !== undefined, "a typed job returns a vector");
       const share = turns.shareOf(caller.turn, deadline.signal);
-      return { samples: await share.run(unpackVector(vector)), warnings, mayLackSamples };
+      return {
+        samples: await share.run(unpackVector(vector)),
+        warnings: warnings.concat(infos.filter(isApproximateNote)),
+        mayLackSamples,
+      };
     } finally {
       deadline.close();
     }

@@ -19,7 +19,7 @@ export interface CatalogDependencies {
   readonly onTenantDeleted: (tenant: string) => Promise<void>;
 }
 
-/** Until the first listing succeeds no rules run, and after an absence old ones. */
+/** Until a failed read is repeated, groups are missing or outdated. */
 const RETRY_MS = 5_000;
 /** Groups must not wait for ever, neither for rule storage nor on a machine that keeps stalling. It ends while they still wait. */
 const OUTDATED_MAX_MS = RECOVERY_WAIT_MS - 1_000;
@@ -40,7 +40,7 @@ export class Catalog {
     | undefined;
   /** Resolves when it is no longer outdated. */
   #current: PromiseWithResolvers<void> | undefined;
-  #reloadRetry: Timer | undefined;
+  #retry: Timer | undefined;
   #isLoaded = false;
   #failure: string | undefined;
   #timer: Timer | undefined;
@@ -74,25 +74,12 @@ export class Catalog {
     deletedTenants.onRefresh(async () => void this.#dropDeleted());
     await this.#poll("initial");
     if (this.#stopped.signal.aborted) return;
-    this.#timer = this.#isLoaded
-      ? every(clock, this.#pollIntervalMs, () => this.#poll("periodic"))
-      : this.#retryLater();
-  }
-
-  #retryLater(): Timer {
-    const { clock } = this.#deps;
-    const retries = every(clock, Math.min(RETRY_MS, this.#pollIntervalMs), async () => {
-      await this.#poll("initial");
-      if (!this.#isLoaded || this.#stopped.signal.aborted) return;
-      retries.cancel();
-      this.#timer = every(clock, this.#pollIntervalMs, () => this.#poll("periodic"));
-    });
-    return retries;
+    this.#timer = every(clock, this.#pollIntervalMs, () => this.#poll("periodic"));
   }
 
   stop(): void {
     this.#timer?.cancel();
-    this.#reloadRetry?.cancel();
+    this.#retry?.cancel();
     this.#stopped.abort();
     this.#endOutdated();
   }
@@ -113,12 +100,9 @@ export class Catalog {
 
   /** Changes through the API are announced only to rulers that count as alive. Never rejects. */
   async reloadMissed(): Promise<void> {
-    const { clock, source } = this.#deps;
+    const { source } = this.#deps;
     if (!this.#isLoaded || source.writer === undefined) return;
     await (this.#waitingReload ??= this.#poll("ring-change"));
-    this.#reloadRetry?.cancel();
-    if (this.#failure !== undefined && !this.#stopped.signal.aborted)
-      this.#reloadRetry = clock.after(RETRY_MS, () => void this.reloadMissed());
   }
 
   /** Like `reloadMissed`, but the catalog is outdated, and this pending, until it has what changed during an absence. */
@@ -196,7 +180,7 @@ export class Catalog {
       for (const { message } of rules.problems.filter((one) => !known.has(one.message))) {
         logger.warn(
           { tenant, problem: message },
-          "cannot load rules; their last good version stays",
+          "cannot load rules; their last good version stays, if there is one",
         );
       }
     }
@@ -218,6 +202,19 @@ export class Catalog {
         this.#failure = errorMessage(err);
       }
       metrics.syncDuration.observe((clock.monotonicMs() - startMs) / 1000);
+      this.#retryIfFailed();
+    });
+  }
+
+  #retryIfFailed(): void {
+    const hasFailed =
+      this.#failure !== undefined ||
+      this.#tenants.values().some(({ problems }) => problems.some((one) => one.isTransient));
+    if (!hasFailed || this.#pollIntervalMs <= RETRY_MS || this.#stopped.signal.aborted) return;
+    const reason = this.#isLoaded ? "periodic" : "initial";
+    this.#retry ??= this.#deps.clock.after(RETRY_MS, () => {
+      this.#retry = undefined;
+      void this.#poll(reason);
     });
   }
 }

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import Fastify, { type onRequestHookHandler } from "fastify";
 import { Registry } from "prom-client";
+import { querierOptions } from "../../src/app/options.ts";
 import { OpError } from "../../src/base/errors.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
@@ -14,6 +15,7 @@ import { defaultConfig } from "../../src/config/defaults.ts";
 import type { Scope } from "../../src/http/access.ts";
 import { answerFor } from "../../src/http/errors.ts";
 import type { Limits } from "../../src/model/limits.ts";
+import { COARSER } from "../../src/promql/engine/approximate.ts";
 import type { VectorRequest, VectorResult } from "../../src/query/vector-service.ts";
 import { Backfiller, type BackfillerOptions } from "../../src/ruler/backfill/backfiller.ts";
 import { registerBackfillRoute } from "../../src/ruler/backfill/routes.ts";
@@ -53,6 +55,7 @@ class Rig {
   readonly #app = Fastify();
   readonly requests: VectorRequest[] = [];
   limits: Partial<Limits> = {};
+  sourceLimits: Partial<Limits> = {};
   scopes: Scope[] = ["rules", "write"];
   /** `minute`: from the start of the range. */
   script: (minute: number, query: string) => VectorResult | Promise<VectorResult> = () => pods("a");
@@ -64,13 +67,20 @@ class Rig {
     const options = {
       ...defaults.ruler,
       directory: "/scratch",
+      evaluation: querierOptions(defaults),
       isSingleProcess: true,
       indexDelayMs: 20 * MINUTE_MS,
       prometheusPrefix: "/prometheus",
       sourceTenantsMax: 0,
       ...own,
     };
-    const limits = { version: 0, forTenant: () => ({ ...defaults.limits, ...this.limits }) };
+    const limits = {
+      version: 0,
+      forTenant: (tenant: string) => ({
+        ...defaults.limits,
+        ...(tenant === "t" ? this.limits : this.sourceLimits),
+      }),
+    };
     const common = { clock, bucket, limits, logger: new MemoryLogger(), registry: new Registry() };
     const backfiller = new Backfiller(options, {
       ...common,
@@ -95,7 +105,7 @@ class Rig {
       reply.code(answerFor(error).status).send(answerFor(error).message),
     );
     app.decorate("requireTenant", async (request: object) => {
-      const caller = { name: "ci", scopes: new Set(this.scopes), tenants: new Set(["t"]) };
+      const caller = { name: "ci", scopes: new Set(this.scopes), tenants: new Set(["t", "b"]) };
       Object.assign(request, { tenant: "t", caller });
     });
     const gate: onRequestHookHandler = (_request, _reply, done) => done();
@@ -228,14 +238,62 @@ test("a failed rule stops the backfill, which resumes there unless the group has
   assert.deepEqual(await rig.stored(), { a: "0134" });
 });
 
-test("a resumed backfill warns of times that have passed the lookback meanwhile", async () => {
+test("a resumed backfill stops at times that have passed the lookback meanwhile", async () => {
   const rig = new Rig(SMALL_STEPS);
   await rig.store([RULE], { limit: 1 });
   rig.script = (minute) => (minute === 2 ? pods("a", "b") : pods("a"));
   await rig.run(1, /exceeded limit of 1/);
   rig.script = () => pods();
   rig.limits = { maxQueryLookbackMs: MINUTE_MS };
-  await rig.run(0, /warning: results may be missing: .* beyond the tenant's max_query_lookback/);
+  await rig.run(1, /beyond the tenant's max_query_lookback/);
+  await rig.run(
+    0,
+    /^Resuming[^]*warning: results may be missing.* beyond the tenant's max_query_lookback/,
+    "--allow-expired",
+  );
+});
+
+test("a source tenant's limits and the reach of a selector count", async () => {
+  const rig = new Rig({ federationEnabled: true });
+  rig.scopes.push("read");
+  rig.sourceLimits = { maxQueryLookbackMs: 60 * MINUTE_MS };
+  await rig.store([{ record: "r", expr: "rate(up[1h])" }], { source_tenants: ["t", "b"] });
+  await rig.run(1, /reads 1h back.* beyond source tenant b's max_query_lookback of 1h/);
+  await rig.store([RULE], { source_tenants: ["t", "b"] });
+  await rig.run(0, /Wrote 5 samples/);
+});
+
+test("series retention counts for inputs that it may select, and for results that it does", async () => {
+  for (const [expr, selector, status, text] of [
+    ["up", '{job="debug"}', 1, /rule "r" .*compactor_series_retention for {job="debug"} of 1m/],
+    ['up{job!="debug"}', '{job="debug"}', 0, /Wrote 5/],
+    ["up", '{__name__=~"debug_.*"}', 0, /Wrote 5/],
+    ["up", 'r{pod="a"}', 1, /samples of .*pod="a".* would be beyond/],
+    ["up", 'r{pod="b"}', 0, /Wrote 5/],
+  ] as const) {
+    const rig = new Rig();
+    rig.limits = { compactorSeriesRetention: [{ selector, periodMs: MINUTE_MS }] };
+    await rig.store([{ record: "r", expr }]);
+    await rig.run(status, text);
+    assert.deepEqual(await rig.stored(), status === 0 ? { a: "01234" } : {});
+  }
+});
+
+test("series that are kept longer than the others can be backfilled", async () => {
+  const rig = new Rig();
+  const compactorSeriesRetention = [{ selector: '{__name__=~"up|r"}', periodMs: 0 }];
+  rig.limits = { compactorBlocksRetentionPeriodMs: MINUTE_MS, compactorSeriesRetention };
+  await rig.store([RULE]);
+  await rig.run(0, /Wrote 5 samples/);
+});
+
+test("estimates from downsampled data are stored only on request", async () => {
+  const rig = new Rig();
+  await rig.store([RULE]);
+  rig.script = () => ({ ...pods("a"), warnings: [`PromQL info: ${COARSER}`] });
+  await rig.run(1, /only downsampled data/);
+  assert.deepEqual(await rig.stored(), {});
+  await rig.run(0, /inexact[^]*Wrote 5 samples/, "--allow-expired");
 });
 
 test("a step says when it has more warnings than it shows", async () => {

@@ -26,6 +26,7 @@ import {
 import { valueType } from "../syntax/signatures.ts";
 import { evaluateAggregate } from "./aggregate.ts";
 import { Annotations } from "./annotations.ts";
+import { COARSER } from "./approximate.ts";
 import { Attempt } from "./attempt.ts";
 import { evaluateBinary } from "./binary.ts";
 import { type EvaluateLimits, QueryBudget, tooMuchMemory } from "./budget.ts";
@@ -44,9 +45,6 @@ import { MemoizedResults } from "./memoized-results.ts";
 import { copySeries, type Emit } from "./series.ts";
 import type { SeriesList } from "./series-list.ts";
 import { type SeriesReader, SetReader } from "./set-reader.ts";
-
-const COARSER =
-  "this is approximate, finer data is no longer stored for some of the time: downsampled data is used";
 
 /**
  * Walks the tree of one query. Vectors are pushed series by series, each with all of its steps; scalars are rows of

@@ -58,6 +58,7 @@ export function registerConfigRoutes(
     (action: ConfigRequest["action"]) => async (request: FastifyRequest, reply: FastifyReply) => {
       const { tenant, caller, body, headers } = request;
       const { namespace, group } = request.params as Pick<ConfigRequest, "namespace" | "group">;
+      if (namespace === "" || group === "") return reply.callNotFound();
       const overrides = String(headers[OVERRIDE_HEADER] ?? "")
         .split(",")
         .map((name) => name.trim());

@@ -15,6 +15,15 @@ export function refusal(message: string): OpError {
   return new OpError("backfill-refused", message);
 }
 
+/** Stored samples cannot be corrected, so a doubt is a refusal unless the request accepts it. Returns the warnings. */
+export function accepted(doubt: string | undefined, isAllowed: boolean): string[] {
+  if (doubt === undefined) return [];
+  if (isAllowed) return [`results may be missing or inexact: ${doubt}`];
+  throw refusal(
+    `${doubt}; start later, or accept such results with --allow-expired (allow_expired)`,
+  );
+}
+
 export function timeText(timeMs: number): string {
   return new Date(timeMs).toISOString();
 }
@@ -69,12 +78,6 @@ export function firstCursor(
   const startMs = timeOf("start", start, nowMs);
   const endMs = end === undefined ? nowMs : timeOf("end", end, nowMs);
   const { offsetMs, intervalMs } = plan;
-  const beyond = beyondLimits(plan, startMs, nowMs);
-  if (beyond !== undefined) {
-    throw refusal(
-      `start is beyond ${beyond.limit}; the earliest is ${timeText(beyond.earliestMs)}`,
-    );
-  }
   const firstMs = evaluationTimeMs(plan, startMs + offsetMs - 1) + intervalMs - offsetMs;
   const lastMs = evaluationTimeMs(plan, Math.min(endMs + offsetMs, nowMs - 1)) - offsetMs;
   if (lastMs < firstMs) {
@@ -84,24 +87,6 @@ export function firstCursor(
   }
   const times = { first_ms: firstMs, last_ms: lastMs, next_ms: firstMs };
   return { digest: digestOf(plan, passes), ...times, pass: 0, inputs: [], outputs: [] };
-}
-
-/** Why queries of this time may find nothing. */
-export function beyondLimits(
-  { limits }: GroupPlan,
-  timeMs: number,
-  nowMs: number,
-): { readonly limit: string; readonly earliestMs: number } | undefined {
-  const periods = [
-    [limits.compactorRetentionRawMs || limits.compactorBlocksRetentionPeriodMs, "retention period"],
-    [limits.maxQueryLookbackMs, "max_query_lookback"],
-  ] as const;
-  for (const [periodMs, what] of periods) {
-    if (periodMs === 0 || timeMs >= nowMs - periodMs) continue;
-    const limit = `the tenant's ${what} of ${formatDuration(periodMs)}`;
-    return { limit, earliestMs: nowMs - periodMs };
-  }
-  return undefined;
 }
 
 function timeOf(name: string, text: string, nowMs: number): number {

@@ -22,8 +22,9 @@ import { discardBlockOutput } from "../../tsdb/data-remover.ts";
 import { type GroupPlan, planGroup } from "../plan.ts";
 import { quoted } from "../rules/validate.ts";
 import type { StoredGroup } from "../store/source.ts";
-import { beyondLimits, checkCursor, firstCursor, passesOf, refusal } from "./backfill-plan.ts";
+import { accepted, checkCursor, firstCursor, passesOf, refusal } from "./backfill-plan.ts";
 import { evaluateRange, type RangeDependencies } from "./evaluate-range.ts";
+import { type Evaluation, expiredInput, expiredResult } from "./expired.ts";
 import {
   type BackfillRequest,
   type BackfillResponse,
@@ -43,6 +44,8 @@ export interface BackfillerOptions {
   readonly isSingleProcess: boolean;
   /** How long a new block takes to reach every process' bucket index. */
   readonly indexDelayMs: number;
+  /** Those of the querier, which say how far back a rule reads. */
+  readonly evaluation: Evaluation;
   readonly stepBytesMax?: number;
 }
 
@@ -66,6 +69,7 @@ const STEP_MS = 15_000;
 const STEP_BYTES_MAX = 64 << 20;
 /** The compactor's largest block range: it never merges a block that crosses one. */
 const DAY_MS = 86_400_000;
+const DOWNSAMPLED = "only downsampled data is left of some inputs";
 const NO_WORK: Work = { samples: 0, gaps: 0, warnings: [] };
 
 export class Backfiller {
@@ -93,8 +97,17 @@ export class Backfiller {
       interval_ms: plan.intervalMs,
       passes: passes.map((rules) => rules.map(({ name }) => name)),
     };
+    const checkInputs = (some: GroupPlan["rules"], fromMs: number): string[] => {
+      const times = { fromMs, nowMs: clock.nowMs() };
+      const { evaluation } = this.#options;
+      return accepted(
+        expiredInput(plan, some, times, { limits, evaluation }),
+        request.allow_expired,
+      );
+    };
     if (request.cursor === undefined) {
       const cursor = firstCursor(plan, passes, request, clock.nowMs());
+      checkInputs(passes.flat(), cursor.first_ms);
       return { state: "running", cursor, ...outline, ...NO_WORK };
     }
     const before = request.cursor;
@@ -103,15 +116,12 @@ export class Backfiller {
       return { state: "waiting", cursor: before, ...outline, ...NO_WORK };
     }
     const rules = passes[before.pass] ?? [];
+    // A long or resumed backfill can fall behind a limit that its start was within.
+    const expired = checkInputs(rules, before.next_ms);
     const { nextMs, ...work } = await this.#inSlot(tenant, (directory) =>
       this.#run(plan, rules, before, request, { directory, signal }),
     );
-    // A long or resumed backfill can fall behind a limit that its start was within.
-    const beyond = beyondLimits(plan, before.next_ms, clock.nowMs());
-    if (beyond !== undefined) {
-      const warning = `results may be missing: part of the range is now beyond ${beyond.limit}`;
-      work.warnings = [warning, ...work.warnings];
-    }
+    work.warnings = [...expired, ...work.warnings];
     const cursor = advanced(before, nextMs, work.block);
     if (cursor.pass < passes.length) return { state: "running", cursor, ...outline, ...work };
     const { isSingleProcess, indexDelayMs } = this.#options;
@@ -166,8 +176,16 @@ export class Backfiller {
     const untilMs = Math.min(lastMs, (Math.floor(fromMs / DAY_MS) + 1) * DAY_MS - 1);
     const bounds = { fromMs, untilMs, durationMaxMs: STEP_MS, bytesMax };
     const options = { ...bounds, rules, allowGaps: request.allow_gaps, federationEnabled, signal };
-    const { buffer, ...rest } = await evaluateRange(plan, options, this.#deps);
-    const work = { ...rest, samples: buffer.sampleCount };
+    const { buffer, isApproximate, ...rest } = await evaluateRange(plan, options, this.#deps);
+    const times = { fromMs: buffer.minTimeMs, nowMs: this.#deps.clock.nowMs() };
+    const doubts = [
+      expiredResult(buffer.labelSets, plan.limits, times),
+      isApproximate ? DOWNSAMPLED : undefined,
+    ];
+    const warnings = doubts
+      .flatMap((one) => accepted(one, request.allow_expired))
+      .concat(rest.warnings);
+    const work = { ...rest, warnings, samples: buffer.sampleCount };
     await this.#checkDeletions(plan.stored.tenant, buffer);
     if (request.dry_run || buffer.isEmpty) return work;
     return { ...work, block: await this.#store(plan.stored, buffer, directory) };

@@ -1,6 +1,7 @@
 /** Evaluates recording rules at past times with the live ruler's evaluator, and keeps what it would write. */
 import { Registry } from "prom-client";
 import { OpError } from "../../base/errors.ts";
+import { isApproximateNote } from "../../promql/engine/approximate.ts";
 import type { HiddenSamples } from "../../query/vector-service.ts";
 import type { RejectedSamples } from "../../rpc/ingester.ts";
 import type { TypedSeries } from "../../write/series.ts";
@@ -37,6 +38,8 @@ export interface EvaluatedRange {
   /** The first time that was not evaluated. */
   readonly nextMs: number;
   readonly gaps: number;
+  /** A query has read downsampled data for want of raw samples. */
+  readonly isApproximate: boolean;
   readonly warnings: string[];
 }
 
@@ -70,6 +73,7 @@ export async function evaluateRange(
     );
   };
   let failures: Failure[] = [];
+  let isApproximate = false;
   const io = bufferedIo(plan, buffer, options, deps);
   const namesakesOf = (rule: Rule): Rule[] =>
     plan.rules.filter((one) => one !== rule && one.kind === rule.kind && one.name === rule.name);
@@ -106,6 +110,8 @@ export async function evaluateRange(
         onRule: ({ rule, last }, failure) => {
           if (last === undefined) return;
           const subject = `rule ${quoted(rule.name)}`;
+          isApproximate ||=
+            last.timeMs - offsetMs >= fromMs && last.warnings.some(isApproximateNote);
           for (const warning of last.warnings) warn(`${subject}: ${warning}`);
           if (failure === undefined) return;
           const text = `${subject} failed at ${timeText(last.timeMs - offsetMs)}: ${last.error}`;
@@ -147,7 +153,7 @@ export async function evaluateRange(
     nextMs += intervalMs;
     bytesMax ??= buffer.sizeBytes + options.bytesMax;
   } while (nextMs <= untilMs && buffer.sizeBytes < bytesMax && clock.monotonicMs() < deadlineMs);
-  return { buffer, nextMs, gaps, warnings: [...warnings] };
+  return { buffer, nextMs, gaps, isApproximate, warnings: [...warnings] };
 }
 
 /** The live ruler's checks of labels and histograms, with a buffer in place of the ingesters. */

@@ -36,6 +36,7 @@ export const REQUEST = z.strictObject({
   end: z.string().optional(),
   dry_run: z.boolean().default(false),
   allow_gaps: z.boolean().default(false),
+  allow_expired: z.boolean().default(false),
   /** Absent: nothing is evaluated, and the response has the first cursor. */
   cursor: CURSOR.optional(),
 });

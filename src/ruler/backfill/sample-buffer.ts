@@ -40,6 +40,10 @@ export class SampleBuffer implements SeriesSource {
     return this.#series.size === 0;
   }
 
+  get labelSets(): Iterable<Labels> {
+    return this.#series.values().map(({ labels }) => labels);
+  }
+
   /** Times must not descend. False: the series has a sample at this time, which stays. A stale marker gives way. */
   add({ labels, value }: Point, timeMs: number): boolean {
     const key = labelsKey(labels);

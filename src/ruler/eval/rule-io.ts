@@ -5,7 +5,7 @@ import { QueryGate } from "../../base/query-gate.ts";
 import { answerFor } from "../../http/errors.ts";
 import { parseTenant } from "../../http/tenancy.ts";
 import type { Histogram } from "../../model/histogram.ts";
-import { formatLabels, type Labels } from "../../model/labels.ts";
+import { formatLabels, type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
 import type { Limits, LimitsSource } from "../../model/limits.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { newQueryStats } from "../../query/stats.ts";
@@ -14,6 +14,7 @@ import type { SeriesAppender, TypedSeries } from "../../write/series.ts";
 import type { TenantMetrics } from "../metrics.ts";
 import type { StoredGroup } from "../store/source.ts";
 import { liveDoubtOf } from "./backlog.ts";
+import { reducedTo } from "./reduce-histogram.ts";
 
 export interface Point {
   readonly labels: Labels;
@@ -145,7 +146,8 @@ export class LiveIo implements RuleIo {
     const limits = this.#deps.limits.forTenant(tenant);
     const series: TypedSeries[] = [];
     let refusal: string | undefined;
-    for (const { labels, value } of points) {
+    for (const { labels, value: result } of points) {
+      const value = typeof result === "object" ? withinLimit(result, limits) : result;
       const fault = labelsFault(labels, limits) ?? this.#valueFault(value, limits);
       if (fault === undefined) series.push({ labels, samples: [{ timestampMs, value }] });
       else if (value !== "stale") refusal ??= `${shown(labels)} is not stored: ${fault}`;
@@ -201,13 +203,23 @@ export async function queryOwn(
   return { samples: result.samples, doubt: liveDoubtOf(result) };
 }
 
+function withinLimit(histogram: Histogram, limits: Limits): Histogram {
+  if (!limits.reduceNativeHistogramOverMaxBuckets) return histogram;
+  return reducedTo(limits.maxNativeHistogramBuckets || Infinity, histogram);
+}
+
 function labelsFault(labels: Labels, limits: Limits): string | undefined {
   const exceeds = (size: number, limit: number): boolean => limit > 0 && size > limit;
   const isLonger = (text: string, limit: number): boolean =>
     exceeds(3 * text.length, limit) && exceeds(Buffer.byteLength(text), limit);
-  // Room for the name, alertname and alertstate, so that any series that was accepted can be alerted on.
-  if (exceeds(labels.length - 3, limits.maxLabelNamesPerSeries)) {
-    return `its ${labels.length} labels exceed max_label_names_per_series`;
+  // Room for the name, alertname and alertstate.
+  const count = labels.length - 3;
+  if (exceeds(count, limits.maxLabelNamesPerSeries)) {
+    // An alert may be on an info series, and adds labels of its own.
+    const isWide = /_info$|^ALERTS(?:_FOR_STATE)?$/.test(labelValue(labels, METRIC_NAME) ?? "");
+    const limit = isWide ? "max_label_names_per_info_series" : "max_label_names_per_series";
+    if (!isWide || exceeds(count, limits.maxLabelNamesPerInfoSeries))
+      return `its ${labels.length} labels exceed ${limit}`;
   }
   for (const { name, value } of labels) {
     if (isLonger(name, limits.maxLabelNameLength)) return "a name exceeds max_label_name_length";

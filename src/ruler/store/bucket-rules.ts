@@ -7,7 +7,14 @@ import { parseTenant } from "../../http/tenancy.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import type { RuleGroup } from "../rules/types.ts";
 import { decodeGroup, encodeGroup } from "./group-message.ts";
-import type { GroupName, RuleSource, RuleWriter, StoredGroup, TenantRules } from "./source.ts";
+import type {
+  GroupName,
+  RuleProblem,
+  RuleSource,
+  RuleWriter,
+  StoredGroup,
+  TenantRules,
+} from "./source.ts";
 
 interface Listed extends GroupName {
   readonly key: string;
@@ -18,7 +25,7 @@ interface Listed extends GroupName {
 interface Entry extends Listed {
   readonly bytes: Uint8Array | undefined;
   readonly stored: StoredGroup | undefined;
-  readonly problem?: string;
+  readonly problem?: RuleProblem;
   /** False: it must be read again even if its size and time are the same. */
   readonly isSettled: boolean;
 }
@@ -104,9 +111,7 @@ export class BucketRules implements RuleSource, RuleWriter {
     else this.#entries.set(tenant, new Map(entries.map((entry) => [entry.key, entry])));
     return {
       groups: entries.flatMap(({ stored }) => stored ?? []),
-      problems: entries.flatMap(({ namespace, problem: message }) =>
-        message === undefined ? [] : [{ namespace, message }],
-      ),
+      problems: entries.flatMap(({ problem }) => problem ?? []),
     };
   }
 
@@ -127,7 +132,9 @@ export class BucketRules implements RuleSource, RuleWriter {
     } catch (error) {
       signal.throwIfAborted();
       const names = `group ${JSON.stringify(object.name)} of namespace ${JSON.stringify(object.namespace)}`;
-      const problem = `cannot read ${names} at ${key}: ${errorMessage(error)}`;
+      const message = `cannot read ${names} at ${key}: ${errorMessage(error)}`;
+      const isTransient = error instanceof OpError && error.code.startsWith("object-storage-");
+      const problem = { namespace: object.namespace, message, isTransient };
       return { ...object, bytes: known?.bytes, stored: known?.stored, problem, isSettled: false };
     }
   }

@@ -24,6 +24,8 @@ export interface TenantRules {
 export interface RuleProblem {
   readonly namespace: string;
   readonly message: string;
+  /** Storage has failed, so the next read may succeed. */
+  readonly isTransient?: boolean;
 }
 
 /** A listing that fails rejects: it is never taken for an empty one. */

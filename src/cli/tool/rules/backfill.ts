@@ -58,7 +58,7 @@ export class Backfill {
   constructor(job: BackfillJob, machine: CommandMachine) {
     this.#job = job;
     this.#machine = machine;
-    // Without --allow-gaps, which may be added on resuming.
+    // Without --allow-gaps and --allow-expired, which may be added on resuming.
     const { namespace, group, definition, rules, start, end } = job.request;
     const parts = [job.url, job.tenant, namespace, group, definition, rules, start, end];
     this.#id = createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, 16);

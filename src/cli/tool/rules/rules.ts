@@ -42,6 +42,7 @@ For backfill:
   --rule=NAME          only this recording rule; may be repeated
   --start=TIME, --end=TIME   RFC 3339, Unix seconds, or a duration before now (7d); the end defaults to now
   --allow-gaps         leave out evaluations in which a rule fails, as the ruler does
+  --allow-expired      store results although retention has removed or downsampled inputs
   --state-file=PATH    where progress is kept (default ./muninn-backfill-HASH.json); the same command resumes
 
 Exit status: 0 success; 1 invalid rules or a refused change; 2 wrong usage or no usable response.`;
@@ -74,6 +75,7 @@ const BACKFILL_FLAGS = {
   start: { type: "string" },
   end: { type: "string" },
   "allow-gaps": { type: "boolean", default: false },
+  "allow-expired": { type: "boolean", default: false },
   "state-file": { type: "string" },
 } as const;
 
@@ -167,6 +169,7 @@ async function backfill(args: string[], machine: CommandMachine): Promise<ExitCo
     end,
     dry_run: values["dry-run"],
     allow_gaps: values["allow-gaps"],
+    allow_expired: values["allow-expired"],
   };
   const url = apiUrl(values, machine);
   const http = await memberClient(values, machine);

@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { OpError } from "../../src/base/errors.ts";
+import { World } from "./fixture.ts";
+import { start } from "./whole-app.ts";
+
+for (const failing of ["get", "list"]) {
+  test(`a change applies within seconds of a failed ${failing}, not at the next poll`, async () => {
+    const world = new World();
+    await world.start("a");
+    world.bucket.before = ({ operation }) => {
+      if (operation === failing) throw new OpError("object-storage-unavailable", "503");
+    };
+    await world.put([{ record: "r", expr: "up" }]);
+    await world.until(12);
+    assert.equal((await world.status()).length, 0);
+    world.bucket.before = () => undefined;
+    await world.until(18);
+    assert.equal((await world.status()).length, 1);
+  });
+}
+
+test("an empty namespace is not an empty list of rules", async (t) => {
+  const { call, stop } = await start();
+  t.after(stop);
+  assert.equal((await call("GET", "/prometheus/config/v1/rules/")).status, 404);
+});
