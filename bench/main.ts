@@ -33,6 +33,7 @@ import { ingest } from "./programs/ingest.ts";
 import { isolation, tenantIsolation } from "./programs/isolation.ts";
 import { manySeries, manySeriesMillion, manySeriesReplicas } from "./programs/many-series.ts";
 import { newSeries } from "./programs/new-series.ts";
+import { noRules } from "./programs/no-rules.ts";
 import { ordinaryLoad } from "./programs/ordinary-load.ts";
 import { paced } from "./programs/paced.ts";
 import { otlpIngest, remoteWrite2 } from "./programs/protocols.ts";
@@ -89,6 +90,7 @@ const PROGRAMS = [
   query90d,
   rules,
   ruleGroups,
+  noRules,
   blocks,
   compaction,
 ];

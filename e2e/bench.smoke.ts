@@ -52,6 +52,7 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   "query-90d": ["query-90d-raw-cpu", "query-90d-cpu"],
   rules: ["rules-cpu"],
   "rule-groups": ["rule-groups-missed", "rule-groups-late", "rule-groups-p99-ratio"],
+  "no-rules": ["no-rules-cpu", "no-rules-memory"],
   compaction: ["merge-speed", "merge-memory"],
 };
 

@@ -7,6 +7,7 @@ import { Cluster } from "./harness/cluster.ts";
 import type { ClusterNode } from "./harness/cluster-node.ts";
 import {
   assertComplete,
+  get,
   push,
   remoteRead,
   restartOf,
@@ -57,7 +58,20 @@ test("a member on another bucket warns, and uploads its blocks again to the righ
 
   await push(c);
   await flush(c);
-  await untilWarning(a, /not the one that all-3 uploaded to/);
+  await pollUntil("a warning of older samples", TIMEOUT_MS, async () => {
+    const { warning } = await get(a.muninn, "query?query=m[7d]");
+    return warning.includes("not the one that all-3 uploaded to") || undefined;
+  });
+  await assertComplete([a, b], 2 * SERIES);
+  for (const [method, path] of [
+    ["POST", "/prometheus/api/v1/admin/tsdb/delete_series?match[]=m"],
+    ["POST", "/compactor/delete_tenant"],
+    ["POST", "/prometheus/config/v1/backfill"],
+    ["DELETE", "/prometheus/config/v1/rules/ns"],
+  ] as const) {
+    const { status, body } = await c.muninn.request(path, { method, tenant: TENANT });
+    assert.deepEqual([status, body.includes("changes are refused")], [503, true], path);
+  }
   const misplaced = (await readdir(join(bare, TENANT))).filter((name) => name.startsWith("0"));
   assert.ok(misplaced.length > 0);
   await c.stop();
@@ -72,6 +86,12 @@ test("a member on another bucket warns, and uploads its blocks again to the righ
   );
   await untilSafe([a, b, c]);
   await assertComplete([a, b, c], 2 * SERIES);
+
+  for (const name of [TENANT, "__mimir_cluster/muninn-bucket-id"])
+    await rm(join(shared, name), { recursive: true, maxRetries: 5 });
+  await flush(c);
+  const again = await readdir(join(shared, TENANT));
+  assert.ok(misplaced.every((name) => again.includes(name)));
 });
 
 test("a flush to a directory that is not shared does not vouch for a disk", async () => {

@@ -8,6 +8,7 @@ import { type Module, moduleOf } from "./module.ts";
 import { querierOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
 import { isRuleFederationOn } from "./ruler-options.ts";
+import { changesHook } from "./storage-modules.ts";
 
 export const backfillModule: Module<Parts> = moduleOf<Parts>()(
   "backfill",
@@ -16,6 +17,7 @@ export const backfillModule: Module<Parts> = moduleOf<Parts>()(
     "gate",
     "limits",
     "bucket",
+    "bucketIdentity",
     "bucketIndexes",
     "deletedTenants",
     "cluster",
@@ -53,6 +55,7 @@ export const backfillModule: Module<Parts> = moduleOf<Parts>()(
       updateIndex: async (tenant) => await parts.compactor?.compactor.cleanNow(tenant),
     });
     parts.http.routes((app) => {
+      app.addHook("preHandler", changesHook(parts.bucketIdentity));
       registerBackfillRoute(app, options, {
         backfiller,
         source,

@@ -171,15 +171,15 @@ export const modules: readonly Module<Parts>[] = [
         wasFlushed: () => member.earlierTokens?.isFlushed === true,
         peerSamples: rings.peerSamples(limits, rpc.ingesterFor),
         deletedTenants: parts.deletedTenants,
+        identity: bucketIdentity,
         storage: {
           bucket: bucket.bucketFor("ingester"),
-          identity: bucketIdentity,
           metrics: shippingMetrics(registry, () => part.oldestUnshippedMs),
         },
       });
       rpc.serveIngester(part, () => lifecycler.epochMs);
       const member = rings.ingesterMember(() => isBucketRead() && isFlushed(part));
-      const own = { rings, member, ingester: part, isSingleProcess };
+      const own = { rings, member, ingester: part, isSingleProcess, bucketIdentity };
       const options = { ...lifecyclerOptions(config), sharesBucket: sharesBucket(context) };
       const publisher = statePublisher(context, { ...own, deletedTenants: parts.deletedTenants });
       const lifecycler: Lifecycler = new Lifecycler(options, {

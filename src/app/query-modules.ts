@@ -44,6 +44,7 @@ import { httpOptions, ingesterReadOptions, querierOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
 import { statisticsRing } from "./ring-shares.ts";
 import { forwardedConfig, rulerModules } from "./ruler-modules.ts";
+import { changesHook } from "./storage-modules.ts";
 
 const module = moduleOf<Parts>();
 
@@ -233,6 +234,7 @@ export const queryModules: readonly Module<Parts>[] = [
       "rings",
       "rpc",
       "bucket",
+      "bucketIdentity",
       "bucketIndexes",
       "deletions",
       "queryOverview",
@@ -277,7 +279,10 @@ export const queryModules: readonly Module<Parts>[] = [
         }
         registerDeletionRoutes(
           app,
-          { prometheusPrefix, onRequest: [gate.hook, app.requireTenant] },
+          {
+            prometheusPrefix,
+            onRequest: [gate.hook, app.requireTenant, changesHook(parts.bucketIdentity)],
+          },
           { ...machine, limits, deletions, bucket: bucket.bucketFor("querier") },
         );
       });
@@ -300,7 +305,7 @@ function ownLossWarning(
   { bucketIdentity, cluster, rings }: Pick<Parts, "bucketIdentity" | "cluster" | "rings">,
   minTimeMs: number,
 ): string | undefined {
-  if (!cluster.isSingleProcess) return bucketIdentity.warning;
+  if (!cluster.isSingleProcess) return bucketIdentity.warningFrom(minTimeMs);
   const { view, retainedSinceMs } = rings.ingester;
   return incompleteness(planReads(view, retainedSinceMs, minTimeMs), []);
 }

@@ -243,6 +243,7 @@ export const rulerApiModule: Module<Parts> = module(
     "ruler",
     "rulers",
     "backfill",
+    "bucketIdentity",
     "queryApi?",
   ],
   ({ config, machine, registry }, parts) => {
@@ -260,6 +261,7 @@ export const rulerApiModule: Module<Parts> = module(
       limits,
       deletedTenants,
       onChange,
+      beforeChange: () => parts.bucketIdentity.mustBeShared(),
     });
     parts.rpc.serve([rulerConfigRoute(api)]);
     http.routes((app) => {

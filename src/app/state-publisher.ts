@@ -11,6 +11,7 @@ import type { Ingester } from "../ingester/ingester.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { FileBucket } from "../objstore/file-bucket.ts";
 import { prefixed } from "../objstore/prefixed.ts";
+import type { BucketIdentity } from "../replication/bucket-identity.ts";
 import { deletionState } from "../replication/deletion-state.ts";
 import type { RingMember } from "../replication/ring-member.ts";
 import type { ReplicaState } from "../replication/state.ts";
@@ -28,6 +29,7 @@ export interface PublisherParts {
   readonly member: RingMember;
   readonly ingester: Pick<Ingester, "status" | "localData" | "oldestUnshippedMs">;
   readonly isSingleProcess: boolean;
+  readonly bucketIdentity?: Pick<BucketIdentity, "warning">;
   readonly deletedTenants?: DeletedTenants;
 }
 
@@ -55,7 +57,7 @@ export function statePublisher(context: Context, parts: PublisherParts): Replica
 
 export function writerRecords(
   context: Context,
-  { rings, member, ingester, isSingleProcess }: PublisherParts,
+  { rings, member, ingester, isSingleProcess, bucketIdentity }: PublisherParts,
   bucket: Bucket,
   isBucketDown = (): boolean => false,
 ): WriterRecords {
@@ -66,7 +68,7 @@ export function writerRecords(
     sharesBucket: sharesBucket(context),
     watchReplaced: rings.watchReplaced,
     isBucketDown,
-    isFlushed: () => isFlushed(ingester),
+    isFlushed: () => bucketIdentity?.warning === undefined && isFlushed(ingester),
   });
 }
 

@@ -1,5 +1,6 @@
 /** The modules around the bucket: what all read it with, and the components that serve and keep its blocks. */
 
+import type { onRequestHookHandler } from "fastify";
 import { BlockOwners } from "../blocks/block-owners.ts";
 import { BucketIndexes } from "../blocks/bucket-indexes.ts";
 import { KNOWN_DELETIONS_DEFAULTS, KnownDeletions } from "../blocks/deletions/known-deletions.ts";
@@ -38,17 +39,24 @@ export const bucketModules: readonly Module<Parts>[] = [
 
 export const bucketIdentityModule: Module<Parts> = module(
   "bucketIdentity",
-  ["bucket", "cluster", "rings"],
-  ({ machine }, { bucket, cluster, rings }) => {
+  ["bucket", "rings"],
+  ({ machine }, { bucket, rings }) => {
     const counted = bucket.bucketFor("bucket-identity");
     const readId = (signal: AbortSignal): Promise<string | undefined> =>
       readBucketId(counted, signal);
     const part = new BucketIdentity({ ...machine, ring: rings.ingester, readId });
-    const start = (): Promise<void> =>
-      part.start(!cluster.isSingleProcess && bucket.notice === undefined);
+    const start = (): Promise<void> => part.start(bucket.notice === undefined);
     return { part, start, stop: async () => part.stop() };
   },
 );
+
+/** For routes whose changes only the bucket keeps. */
+export function changesHook(identity: BucketIdentity): onRequestHookHandler {
+  return ({ method }, _reply, done) => {
+    if (method !== "GET") identity.mustBeShared();
+    done();
+  };
+}
 
 /** The deletions, the bucket indexes, and the members of rings that serve and keep blocks. */
 export const blockModules: readonly Module<Parts>[] = [
@@ -130,6 +138,7 @@ export const blockModules: readonly Module<Parts>[] = [
       "dataDir",
       "limits",
       "bucket",
+      "bucketIdentity",
       "http",
       "cluster",
       "rings",
@@ -156,7 +165,10 @@ export const blockModules: readonly Module<Parts>[] = [
           ? {}
           : { ownership: ringOwnership(rings.compactor, id, shardSizeOf) }),
       });
-      http.routes((app) => part.registerRoutes(app));
+      http.routes((app) => {
+        app.addHook("preHandler", changesHook(parts.bucketIdentity));
+        part.registerRoutes(app);
+      });
       return {
         part,
         start: () => part.start(),

@@ -9,6 +9,7 @@ import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import type { Bucket } from "../objstore/bucket.ts";
+import { unavailable } from "../objstore/errors.ts";
 import type { BlockFile, BlockMeta, ThanosSection } from "../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
 import { formatBlockMeta } from "../tsdb/block/format-block-meta.ts";
@@ -54,7 +55,7 @@ export interface ShipperDependencies {
   readonly metrics: ShipperMetrics;
   readonly beforeUpload?: (tenant: string, ulid: string, meta: BlockMeta) => Promise<void>;
   /** With it, the list of uploaded blocks holds for one bucket only. */
-  readonly identity?: BucketIdSource;
+  readonly identity?: BucketIdSource | undefined;
 }
 
 export interface BucketIdSource {
@@ -103,11 +104,12 @@ export class Shipper {
 
   /** False also as long as nothing was shipped since the start. */
   isShipped(ulid: string): boolean {
-    return this.#shipped?.has(ulid) ?? false;
+    return this.#shipped?.has(ulid) === true && !isOtherBucket(this.#bucketId, this.#deps.identity);
   }
 
   /** How long the block has been in the bucket, as far as this process knows; 0: it is not. */
   shippedForMs(ulid: string): number {
+    if (!this.isShipped(ulid)) return 0;
     const nowMs = this.#deps.clock.monotonicMs();
     return nowMs - (this.#knownSinceMs.get(ulid) ?? nowMs);
   }
@@ -131,7 +133,7 @@ export class Shipper {
    * already; one that has more in it goes up whole, and the compactor finds what is there twice. Ends with the first failure, which it throws: later blocks wait, so
    * that the bucket has no gap where the blocks have none. Everything done so far is remembered.
    */
-  async ship(signal?: AbortSignal): Promise<{ readonly uploaded: number }> {
+  async ship(signal?: AbortSignal, mayRepeat = true): Promise<{ readonly uploaded: number }> {
     const { files } = this.#deps;
     const { directory } = this.#options;
     const known = await this.#inThisBucket(this.#shipped ?? (await this.#read()), signal);
@@ -172,6 +174,11 @@ export class Shipper {
     const { shipsTombstonesOf = () => true } = this.#options;
     await this.#tombstones.ship(new Set([...kept].filter(shipsTombstonesOf)), signal);
     if (invalid.length > 0) throw invalid[0];
+    if (uploaded > 0 && isOtherBucket(this.#bucketId, this.#deps.identity)) {
+      if (!mayRepeat)
+        throw unavailable(this.#deps.bucket.name, "uploading", new Error("its ID keeps changing"));
+      return await this.ship(signal, false);
+    }
     return { uploaded };
   }
 
@@ -183,7 +190,7 @@ export class Shipper {
     const { identity, logger } = this.#deps;
     if (listed.size === 0) this.#bucketId = undefined;
     const recorded = this.#bucketId;
-    if (recorded === undefined || (identity?.lastId ?? recorded) === recorded) return listed;
+    if (!isOtherBucket(recorded, identity)) return listed;
     if ((await identity?.read(signal)) === recorded) return listed;
     logger.warn(
       { user: this.#options.tenant, blocks: listed.size },
@@ -362,12 +369,20 @@ async function readIfThere(files: FileSystem, path: string): Promise<Uint8Array 
   }
 }
 
-/** The blocks of a directory that are recorded as uploaded. */
+/** The blocks of a directory that are recorded as uploaded, unless that was to another bucket. */
 export async function readShipped(
   directory: string,
-  deps: Pick<ShipperDependencies, "files" | "logger">,
+  deps: Pick<ShipperDependencies, "files" | "logger" | "identity">,
 ): Promise<ReadonlySet<string>> {
-  return (await readList(directory, deps)).ulids;
+  const { ulids, bucketId } = await readList(directory, deps);
+  return isOtherBucket(bucketId, deps.identity) ? new Set() : ulids;
+}
+
+function isOtherBucket(
+  recorded: string | undefined,
+  identity: BucketIdSource | undefined,
+): boolean {
+  return recorded !== undefined && (identity?.lastId ?? recorded) !== recorded;
 }
 
 async function readList(

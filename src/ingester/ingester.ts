@@ -55,7 +55,7 @@ export interface IngesterDependencies
   readonly peerSamples?: PeerSamples | undefined;
   readonly turns?: Turns;
   /** Where blocks go. Absent: they stay here for the retention period, and that is all. */
-  readonly storage?: Pick<ShippingDependencies, "bucket" | "identity" | "metrics">;
+  readonly storage?: Pick<ShippingDependencies, "bucket" | "metrics">;
 }
 
 const RATE_TICK_MS = 1000;
@@ -205,6 +205,8 @@ export class Ingester implements LocalIngester {
   async flush(tenant?: string): Promise<void> {
     await this.#maintenance?.flush(tenant);
     this.#countSeries();
+    // Earlier uploads may have gone to a bucket that has since been emptied.
+    await this.#deps.identity?.refresh();
     await this.#shipping?.ship(tenant);
   }
 

@@ -3,6 +3,7 @@
  * those with its own (docs/ring.md#members-on-different-buckets).
  */
 import type { Clock } from "../base/clock.ts";
+import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
 import type { Instance } from "../ring/instance.ts";
@@ -25,7 +26,8 @@ export interface BucketIdentityDependencies {
   /** Undefined if the bucket has none. */
   readonly readId: (signal: AbortSignal) => Promise<string | undefined>;
   readonly ring: {
-    readonly view: Pick<RingView, "members">;
+    readonly view: Pick<RingView, "members" | "minSuccess" | "countUnits">;
+    readonly retainedSinceMs: number;
     onChange(listener: () => void): Watch;
   };
   readonly clock: Clock;
@@ -41,8 +43,8 @@ export class BucketIdentity {
   #id: string | undefined;
   /** Published before our last read began, and not what it found. An ID that is newer than that read proves nothing. */
   #foreignIds: ReadonlySet<string> = new Set();
-  /** Those in the ring when it last changed. */
-  #seenIds: ReadonlySet<string> = new Set();
+  /** `#claims` when the ring last changed. */
+  #seen: ReadonlySet<string> = new Set();
   #readsBegun = 0;
   #readApplied = 0;
 
@@ -55,11 +57,11 @@ export class BucketIdentity {
   }
 
   async start(mayWait: boolean): Promise<void> {
-    this.#seenIds = this.#publishedIds();
+    this.#seen = this.#claims();
     this.#watch = this.#deps.ring.onChange(() => {
-      const before = this.#seenIds;
-      this.#seenIds = this.#publishedIds();
-      const isNew = [...this.#seenIds].some((id) => id !== this.#id && !before.has(id));
+      const before = this.#seen;
+      this.#seen = this.#claims();
+      const isNew = [...this.#seen].some((one) => one !== this.#id && !before.has(one));
       if (isNew) void this.#task.run(0);
       // Not from within the listener, because it changes the ring.
       if (this.#foreignIds.size > 0) queueMicrotask(() => void this.#publish());
@@ -100,7 +102,31 @@ export class BucketIdentity {
     return id;
   }
 
-  /** For every query of this process. */
+  /** Like `read`, but does not wait long, and never rejects. */
+  async refresh(): Promise<void> {
+    const late = Promise.withResolvers<void>();
+    const timer = this.#deps.clock.after(WAIT_MS, late.resolve);
+    await Promise.race([this.read().catch(() => undefined), late.promise]);
+    timer.cancel();
+  }
+
+  /** Before a change that only the bucket keeps is accepted. */
+  mustBeShared(): void {
+    const { warning } = this;
+    if (warning !== undefined)
+      throw new OpError("unavailable", `changes are refused while ${warning}`);
+  }
+
+  /** None for a time that ingesters still hold, if each of its samples is on one that has our bucket. */
+  warningFrom(minTimeMs: number): string | undefined {
+    const { warning } = this;
+    if (warning === undefined) return undefined;
+    const { view, retainedSinceMs } = this.#deps.ring;
+    const others = view.members.filter(({ instance }) => stateOf(instance).bucketId !== this.#id);
+    const isCovered = minTimeMs >= retainedSinceMs && view.countUnits(others) < view.minSuccess;
+    return isCovered ? undefined : warning;
+  }
+
   get warning(): string | undefined {
     const names = this.#foreignNames();
     if (names === undefined) return undefined;
@@ -110,8 +136,7 @@ export class BucketIdentity {
   /** Whether nothing speaks against peers reading our uploads. After the first upload they need a moment to look for its ID. */
   async isShared(): Promise<boolean> {
     const { ring, clock } = this.#deps;
-    const isDisputed = (): boolean =>
-      this.warning !== undefined || this.#peers().some((one) => stateOf(one).otherBucket);
+    const isDisputed = (): boolean => this.#peers().some((one) => stateOf(one).otherBucket);
     const isAgreed = (): boolean =>
       this.#peers().every((one) => (stateOf(one).bucketId ?? this.#id) === this.#id);
     if (!isAgreed()) {
@@ -122,14 +147,26 @@ export class BucketIdentity {
       timer.cancel();
       watch.cancel();
     }
-    return isAgreed() || !isDisputed();
+    return this.warning === undefined && (isAgreed() || !isDisputed());
   }
 
-  /** The entry of a stopped ingester may be from before a restore of the bucket. */
+  /** A stopped ingester counts only if it was seen to differ: its entry may be from before a restore of the bucket. */
   #peers(): Instance[] {
     const ownId = this.#publisher?.instance?.id;
-    const live = this.#deps.ring.view.members.filter(servesReads);
-    return live.map(({ instance }) => instance).filter(({ id }) => id !== ownId);
+    const known = this.#deps.ring.view.members.filter(
+      (one) => servesReads(one) || this.#isForeign(one.instance),
+    );
+    return known.map(({ instance }) => instance).filter(({ id }) => id !== ownId);
+  }
+
+  #isForeign(instance: Instance): boolean {
+    return this.#foreignIds.has(stateOf(instance).bucketId ?? "");
+  }
+
+  /** What may show that our ID is outdated: other IDs, and the peers that report a mismatch. */
+  #claims(): Set<string> {
+    const disputing = this.#peers().filter((one) => stateOf(one).otherBucket !== undefined);
+    return new Set([...this.#publishedIds(), ...disputing.map(({ id }) => id)]);
   }
 
   #publishedIds(): Set<string> {
@@ -139,9 +176,7 @@ export class BucketIdentity {
 
   #foreignNames(): string | undefined {
     if (this.#foreignIds.size === 0) return undefined;
-    const foreign = this.#peers().filter((one) =>
-      this.#foreignIds.has(stateOf(one).bucketId ?? ""),
-    );
+    const foreign = this.#peers().filter((one) => this.#isForeign(one));
     return foreign.length === 0 ? undefined : namesText(foreign.map(({ id }) => id));
   }
 

@@ -4,7 +4,7 @@ import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
 import { decodeBucketIndex, encodeBucketIndex } from "../../src/blocks/bucket-index-json.ts";
 import { readTombstones } from "../../src/blocks/bucket-tombstones.ts";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
-import { Shipper, type ShipperOptions } from "../../src/blocks/shipper.ts";
+import { readShipped, Shipper, type ShipperOptions } from "../../src/blocks/shipper.ts";
 import { writeBlock } from "../../src/tsdb/block/block-writer.ts";
 import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
@@ -369,7 +369,8 @@ test("only an ingester's uploads are indexed as ingested", async () => {
 
 /** The dependencies of a shipper on this bucket. */
 function identified(id: string, bucket = new MemoryBucket()) {
-  return { bucket, identity: { lastId: id, read: async () => id } };
+  const identity = { lastId: id, read: async () => (identity.lastId = id) };
+  return { bucket, identity };
 }
 
 test("blocks that went to another bucket are uploaded again, once", async () => {
@@ -397,6 +398,9 @@ test("so are they if the bucket was another between two reads of its ID", async 
   const wrong = identified("wrong");
   wrong.identity.lastId = "right";
   await port.shipper({}, wrong).ship();
+  assert.ok(await wrong.bucket.attributes(`t/${ulid(1)}/meta.json`));
+  assert.equal((await readShipped(DIRECTORY, { ...port, ...right })).size, 0);
+  assert.equal((await readShipped(DIRECTORY, { ...port, ...wrong })).size, 2);
   await port.shipper({}, right).ship();
   assert.ok((await port.keys()).includes(`t/${ulid(2)}/meta.json`));
 });

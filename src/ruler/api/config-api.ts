@@ -19,6 +19,8 @@ export interface ConfigApiDependencies {
   readonly parser: Pick<RuleParser, "group">;
   readonly limits: LimitsSource;
   readonly deletedTenants: Pick<DeletedTenants, "isDeleting" | "refresh">;
+  /** Throws if other rulers might not see a change. */
+  readonly beforeChange?: () => void;
   /** Tells the rulers. Never rejects. */
   readonly onChange: (tenant: string) => Promise<void>;
 }
@@ -153,6 +155,7 @@ export class ConfigApi implements RuleConfigService {
       const text = "rules are read from files (-ruler-storage.backend=local); change them there";
       throw new OpError("rules-read-only", text);
     }
+    this.#deps.beforeChange?.();
     const next = (): Promise<Result> => run(writer);
     const change = (this.#changes.get(tenant) ?? Promise.resolve()).then(next, next);
     this.#changes.set(tenant, change);
