@@ -122,9 +122,8 @@ export class Querier implements QueryService, VectorService {
   ): Promise<VectorResult> {
     const window = { startMs: timeMs, endMs: timeMs, stepMs: 0 };
     const options = { lookbackMs, timeoutMs: undefined, limit: 0, partialResponse: false };
-    // A fixed coarse resolution is for dashboards: rules would store its estimates as raw samples.
-    const isRaw = this.#deps.limits.forTenant(tenant).queryMaxSourceResolution === "0s";
-    const resolutionMaxMs = isRaw ? 0 : "auto";
+    // An estimate that suits a graph would be stored as exact, and a later rule may compare it with 0.999.
+    const resolutionMaxMs = 0;
     const planned = this.#plan(tenant, {
       query,
       replicaLabels,

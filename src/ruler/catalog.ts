@@ -201,18 +201,21 @@ export class Catalog {
         if (this.#failure === undefined) logger.warn({ err }, "cannot read rule storage");
         this.#failure = errorMessage(err);
       }
-      metrics.syncDuration.observe((clock.monotonicMs() - startMs) / 1000);
-      this.#retryIfFailed();
+      const tookMs = clock.monotonicMs() - startMs;
+      metrics.syncDuration.observe(tookMs / 1000);
+      this.#retryIfFailed(tookMs);
     });
   }
 
-  #retryIfFailed(): void {
+  #retryIfFailed(tookMs: number): void {
     const hasFailed =
       this.#failure !== undefined ||
       this.#tenants.values().some(({ problems }) => problems.some((one) => one.isTransient));
     if (!hasFailed || this.#pollIntervalMs <= RETRY_MS || this.#stopped.signal.aborted) return;
     const reason = this.#isLoaded ? "periodic" : "initial";
-    this.#retry ??= this.#deps.clock.after(RETRY_MS, () => {
+    // Other tenants' changes wait while one slow object is read.
+    const delayMs = Math.max(RETRY_MS, this.#failure === undefined ? 4 * tookMs : 0);
+    this.#retry ??= this.#deps.clock.after(delayMs, () => {
       this.#retry = undefined;
       void this.#poll(reason);
     });

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { emptySeriesSet } from "../../src/storage/encoded-series.ts";
 import type { Queryable } from "../../src/storage/queryable.ts";
 import { queryFixture } from "./query-fixture.ts";
 
@@ -19,4 +20,20 @@ test("a rule's query runs while its tenant's dashboards hold every place", async
   released.reject(new Error("released"));
   await running;
   assert.equal((await queued).status, 200);
+});
+
+test("a rule reads raw samples where a dashboard would read downsampled ones", async () => {
+  const asked: (number | undefined)[] = [];
+  const select: Queryable["select"] = async (_tenant, { hints }) => {
+    asked.push(hints?.resolutionMaxMs);
+    return emptySeriesSet();
+  };
+  await using fixture = queryFixture([{ select } as unknown as Queryable]);
+  const request = { query: "sum(increase(good_total[30d]))", timeMs: fixture.clock.nowMs() };
+  await fixture.get(`query?query=${request.query}`);
+  await fixture.component.querier.vector("t", request, new AbortController().signal);
+  assert.deepEqual(
+    asked.map((resolutionMs) => resolutionMs === 0),
+    [false, true],
+  );
 });

@@ -291,7 +291,7 @@ test("estimates from downsampled data are stored only on request", async () => {
   const rig = new Rig();
   await rig.store([RULE]);
   rig.script = () => ({ ...pods("a"), warnings: [`PromQL info: ${COARSER}`] });
-  await rig.run(1, /only downsampled data/);
+  await rig.run(1, /only downsampled data[^]*Nothing was written/);
   assert.deepEqual(await rig.stored(), {});
   await rig.run(0, /inexact[^]*Wrote 5 samples/, "--allow-expired");
 });

@@ -133,7 +133,7 @@ export class BucketRules implements RuleSource, RuleWriter {
       signal.throwIfAborted();
       const names = `group ${JSON.stringify(object.name)} of namespace ${JSON.stringify(object.namespace)}`;
       const message = `cannot read ${names} at ${key}: ${errorMessage(error)}`;
-      const isTransient = error instanceof OpError && error.code.startsWith("object-storage-");
+      const isTransient = error instanceof OpError && error.code === "object-storage-unavailable";
       const problem = { namespace: object.namespace, message, isTransient };
       return { ...object, bytes: known?.bytes, stored: known?.stored, problem, isSettled: false };
     }

@@ -77,6 +77,10 @@ export class Backfill {
     } catch (error) {
       if (!(error instanceof Refused || error instanceof CommandError)) throw error;
       err(error.message);
+      if (error instanceof Refused && !isDry && (await this.#load())?.blocks === 0) {
+        await discardFile(this.#machine.fileSystem, this.#stateFile);
+        state = undefined;
+      }
       if (state === undefined || isDry) err("Nothing was written.");
       else err(`Run the same command to resume, or delete ${this.#stateFile} to start again.`);
       return error instanceof Refused ? EXIT.refused : EXIT.failed;

@@ -55,7 +55,10 @@ export async function syncRules(
   for (const one of writes) await apply(stored.has(groupKey(one)) ? "update" : "create", one);
   // A group that failed may be the new name of one that would be deleted.
   if (failures === 0) for (const one of deletions) await apply("delete", one);
-  else for (const one of deletions) err(`not deleted, because a write failed: ${groupTitle(one)}`);
+  else if (deletions.length > 0) {
+    for (const one of deletions) err(`not deleted, because a write failed: ${groupTitle(one)}`);
+    err("If the limit on groups is the cause, raise it or delete these first.");
+  }
   const changes = Object.entries(counts).map(([verb, count]) =>
     options.dryRun ? `${count} to ${verb}` : `${count} ${verb}d`,
   );
