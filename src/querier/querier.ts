@@ -315,7 +315,7 @@ export class Querier implements QueryService, VectorService {
       return {
         body,
         warnings: toldNotes(warnings),
-        infos: toldNotes(infos),
+        infos: isTyped ? infos : toldNotes(infos),
         ...(vector && { vector, mayLackSamples: ofSources.size > 0 }),
       };
     } finally {

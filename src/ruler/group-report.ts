@@ -34,7 +34,11 @@ export class GroupReport {
     this.#countedMs[how] = timeMs;
     this.counts[how]++;
     if (how === "missed" && timeMs > beforeMs + intervalMs) {
-      this.#deps.logger.warn(this.#names, "a failing rule has begun to miss evaluations");
+      const fields = { ...this.#names, from: new Date(timeMs).toISOString() };
+      this.#deps.logger.warn(
+        fields,
+        "a rule misses evaluations: storage fails it, or it cannot catch up",
+      );
     }
   }
 

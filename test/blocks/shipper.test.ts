@@ -399,8 +399,9 @@ test("so are they if the bucket was another between two reads of its ID", async 
   wrong.identity.lastId = "right";
   await port.shipper({}, wrong).ship();
   assert.ok(await wrong.bucket.attributes(`t/${ulid(1)}/meta.json`));
-  assert.equal((await readShipped(DIRECTORY, { ...port, ...right })).size, 0);
-  assert.equal((await readShipped(DIRECTORY, { ...port, ...wrong })).size, 2);
+  const { files, logger } = port;
+  assert.equal((await readShipped(DIRECTORY, { files, logger, ...right })).size, 0);
+  assert.equal((await readShipped(DIRECTORY, { files, logger, ...wrong })).size, 2);
   await port.shipper({}, right).ship();
   assert.ok((await port.keys()).includes(`t/${ulid(2)}/meta.json`));
 });

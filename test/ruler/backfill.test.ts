@@ -392,8 +392,11 @@ test("what cannot be backfilled is refused with its reason, and stores nothing",
   await rig.run(1, /no evaluation is due/, "--start=1m");
   rig.script = () => pods("a", "b");
   for (const [limits, pattern] of [
-    [{ compactorBlocksRetentionPeriodMs: MINUTE_MS }, /beyond the tenant's retention period of 1m/],
-    [{ compactorRetentionRawMs: MINUTE_MS }, /beyond the tenant's retention period of 1m/],
+    [
+      { compactorBlocksRetentionPeriodMs: MINUTE_MS },
+      /beyond the tenant's compactor_blocks_retention_period of 1m/,
+    ],
+    [{ compactorRetentionRawMs: MINUTE_MS }, /beyond the tenant's compactor_retention_raw of 1m/],
     [{ maxQueryLookbackMs: MINUTE_MS }, /beyond the tenant's max_query_lookback/],
     [{ rulerBackfillEnabled: false }, /disabled for this tenant by -ruler.backfill-enabled/],
     [{ maxGlobalSeriesPerUser: 1 }, /2 series exceed max_global_series_per_user/],

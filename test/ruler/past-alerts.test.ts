@@ -204,3 +204,35 @@ for (const [outage, failsFrom] of [
     assert.deepEqual([...new Set(late.map(({ labels }) => labels.at(-1)?.value))], ["live"]);
   });
 }
+
+for (const step of [360, 420, 780]) {
+  test(`an alert that was sent but not stored outlasts a crash at ${step} of the next owner's catch-up`, async () => {
+    const world = new World();
+    world.readsForState = world.dropsOutOfOrder = true;
+    world.scriptForState("A", [{ i: "stored" }, { i: "unstored" }]);
+    let reached = 0;
+    world.scripts.set("x", async (at) => {
+      await new Promise<void>((done) => world.clock.after(500, done));
+      reached = at;
+      return [sample({ i: "stored" }), ...(at >= 180 ? [sample({ i: "unstored" })] : [])];
+    });
+    world.failState(() => now(world) > 170 && now(world) < 300);
+    await world.start("a");
+    await world.put([{ alert: "A", expr: "x" }], { interval: "1m" });
+    await world.until(250);
+    world.kill("a");
+    await world.until(1000);
+    await world.start("a");
+    for (let turn = 0; turn < 2000; turn++) if (reached !== step) await world.clock.advance(200);
+    assert.equal(reached, step);
+    const crashed = now(world);
+    world.kill("a");
+    await world.start("a");
+    await world.until(crashed + 30);
+    const sent = firing(world).filter(({ second }) => second >= crashed);
+    assert.deepEqual(
+      new Set(sent.map(({ labels }) => labels.at(-1)?.value)),
+      new Set(["stored", "unstored"]),
+    );
+  });
+}

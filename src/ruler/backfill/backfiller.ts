@@ -69,7 +69,6 @@ const STEP_MS = 15_000;
 const STEP_BYTES_MAX = 64 << 20;
 /** The compactor's largest block range: it never merges a block that crosses one. */
 const DAY_MS = 86_400_000;
-const DOWNSAMPLED = "only downsampled data is left of some inputs";
 const NO_WORK: Work = { samples: 0, gaps: 0, warnings: [] };
 
 export class Backfiller {
@@ -176,12 +175,9 @@ export class Backfiller {
     const untilMs = Math.min(lastMs, (Math.floor(fromMs / DAY_MS) + 1) * DAY_MS - 1);
     const bounds = { fromMs, untilMs, durationMaxMs: STEP_MS, bytesMax };
     const options = { ...bounds, rules, allowGaps: request.allow_gaps, federationEnabled, signal };
-    const { buffer, isApproximate, ...rest } = await evaluateRange(plan, options, this.#deps);
+    const { buffer, approximate, ...rest } = await evaluateRange(plan, options, this.#deps);
     const times = { fromMs: buffer.minTimeMs, nowMs: this.#deps.clock.nowMs() };
-    const doubts = [
-      expiredResult(buffer.labelSets, plan.limits, times),
-      isApproximate ? DOWNSAMPLED : undefined,
-    ];
+    const doubts = [expiredResult(buffer.labelSets, plan.limits, times), approximate];
     const warnings = doubts
       .flatMap((one) => accepted(one, request.allow_expired))
       .concat(rest.warnings);

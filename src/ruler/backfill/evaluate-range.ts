@@ -38,8 +38,8 @@ export interface EvaluatedRange {
   /** The first time that was not evaluated. */
   readonly nextMs: number;
   readonly gaps: number;
-  /** A query has read downsampled data for want of raw samples. */
-  readonly isApproximate: boolean;
+  /** The first rule that has read downsampled data for want of raw samples, as a message. */
+  readonly approximate: string | undefined;
   readonly warnings: string[];
 }
 
@@ -73,7 +73,7 @@ export async function evaluateRange(
     );
   };
   let failures: Failure[] = [];
-  let isApproximate = false;
+  let approximate: string | undefined;
   const io = bufferedIo(plan, buffer, options, deps);
   const namesakesOf = (rule: Rule): Rule[] =>
     plan.rules.filter((one) => one !== rule && one.kind === rule.kind && one.name === rule.name);
@@ -110,8 +110,8 @@ export async function evaluateRange(
         onRule: ({ rule, last }, failure) => {
           if (last === undefined) return;
           const subject = `rule ${quoted(rule.name)}`;
-          isApproximate ||=
-            last.timeMs - offsetMs >= fromMs && last.warnings.some(isApproximateNote);
+          if (last.timeMs - offsetMs >= fromMs && last.warnings.some(isApproximateNote))
+            approximate ??= `only downsampled data is left of the inputs of ${subject}`;
           for (const warning of last.warnings) warn(`${subject}: ${warning}`);
           if (failure === undefined) return;
           const text = `${subject} failed at ${timeText(last.timeMs - offsetMs)}: ${last.error}`;
@@ -153,7 +153,7 @@ export async function evaluateRange(
     nextMs += intervalMs;
     bytesMax ??= buffer.sizeBytes + options.bytesMax;
   } while (nextMs <= untilMs && buffer.sizeBytes < bytesMax && clock.monotonicMs() < deadlineMs);
-  return { buffer, nextMs, gaps, isApproximate, warnings: [...warnings] };
+  return { buffer, nextMs, gaps, approximate, warnings: [...warnings] };
 }
 
 /** The live ruler's checks of labels and histograms, with a buffer in place of the ingesters. */

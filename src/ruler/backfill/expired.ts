@@ -84,13 +84,17 @@ function seriesPeriodsOf(limits: Limits): (Period & { readonly matchers: readonl
       periodMs,
       name: `compactor_series_retention for ${selector}`,
     })),
-    { matchers: [], periodMs: limits.compactorBlocksRetentionPeriodMs, name: "retention period" },
+    {
+      matchers: [],
+      periodMs: limits.compactorBlocksRetentionPeriodMs,
+      name: "compactor_blocks_retention_period",
+    },
   ];
 }
 
 function commonPeriodsOf(limits: Limits): Period[] {
   return [
-    { periodMs: limits.compactorRetentionRawMs, name: "retention period" },
+    { periodMs: limits.compactorRetentionRawMs, name: "compactor_retention_raw" },
     { periodMs: limits.maxQueryLookbackMs, name: "max_query_lookback" },
   ];
 }

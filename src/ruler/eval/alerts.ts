@@ -102,7 +102,10 @@ export class Alerts {
         this.#add(key, other);
       } else if (own.activeAtMs <= (other.resolvedAtMs ?? Infinity)) {
         own.activeAtMs = Math.min(own.activeAtMs, other.activeAtMs);
-        const isKnown = before.#sent.has(other) || other.resolvedAtMs !== undefined;
+        // An earlier owner may have sent it.
+        const isKnown =
+          (other.firedAtMs !== undefined && other.expiresAtMs !== UNCONFIRMED) ||
+          other.resolvedAtMs !== undefined;
         if (isKnown && own.expiresAtMs === UNCONFIRMED) this.#renew(own, true);
         for (const field of ["firedAtMs", "resolvedAtMs"] as const) {
           const timeMs = Math.min(own[field] ?? Infinity, other[field] ?? Infinity);

@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { BucketIdentity } from "../../src/replication/bucket-identity.ts";
+import { type ReplicaState, withState } from "../../src/replication/state.ts";
+import { alive, instance, viewOf } from "../ring/fixture.ts";
+import { MemoryLogger } from "../testkit/loggers.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+
+/** A querier. Its ring has the ingesters i0, i1 and so on, whose look-back begins at 100. */
+async function querier(id: string | undefined) {
+  const clock = new TestClock();
+  const bucket = { id, isDown: false };
+  const listeners: (() => void)[] = [];
+  const onChange = (listener: () => void) => {
+    listeners.push(listener);
+    return { cancel: () => undefined };
+  };
+  const ring = { view: viewOf([]), retainedSinceMs: 100, onChange };
+  const readId = async () => {
+    if (bucket.isDown) throw new Error("503");
+    return bucket.id;
+  };
+  const identity = new BucketIdentity({ readId, ring, clock, logger: new MemoryLogger() });
+  await identity.start(true);
+  const see = (states: ReplicaState[], serving = true) => {
+    const common = serving ? {} : { serving, state: "LEAVING" as const };
+    ring.view = viewOf(
+      states.flatMap((one, at) =>
+        alive(instance(`i${at}`, { ...common, metadata: withState({}, one) })),
+      ),
+    );
+    for (const listener of listeners) listener();
+    return clock.advance(0);
+  };
+  return { identity, bucket, clock, see };
+}
+
+const ids = (...all: string[]) => all.map((bucketId) => ({ bucketId }));
+
+test("the first upload causes no warning, even while the bucket cannot be read", async () => {
+  const { identity, bucket, clock, see } = await querier(undefined);
+  Object.assign(bucket, { id: "a", isDown: true });
+  await see(ids("a", "none", "none"));
+  assert.equal(identity.warning, undefined);
+  bucket.isDown = false;
+  await clock.advance(10_000);
+  assert.deepEqual([identity.lastId, identity.warning], ["a", undefined]);
+});
+
+test("recent queries warn only if a write quorum may have another bucket", async () => {
+  const { identity, see } = await querier("a");
+  await see(ids("a", "a", "b"));
+  assert.equal(identity.warningFrom(100), undefined);
+  assert.match(identity.warningFrom(99) ?? "", /that i2 uploaded to/);
+  await see(ids("a", "none", "b"));
+  assert.match(identity.warningFrom(100) ?? "", /that i2 uploaded to/);
+});
+
+test("a stopped ingester counts only if it was seen to differ, until it is corrected", async () => {
+  const { identity, clock, see } = await querier("a");
+  await see(ids("b"), false);
+  identity.mustBeShared();
+  await see(ids("b"));
+  await see(ids("b"), false);
+  await clock.advance(60_000);
+  assert.throws(() => identity.mustBeShared(), /changes are refused/);
+  await see(ids("a"));
+  assert.equal(identity.warning, undefined);
+});
+
+test("the ID is read again at once when a peer does not find it", async () => {
+  const { identity, bucket, see } = await querier("a");
+  bucket.id = undefined;
+  await see([{ bucketId: "none", otherBucket: "i1" }]);
+  assert.equal(identity.lastId, "none");
+});
