@@ -7,7 +7,6 @@ import { Cluster } from "./harness/cluster.ts";
 import type { ClusterNode } from "./harness/cluster-node.ts";
 import {
   assertComplete,
-  get,
   push,
   remoteRead,
   restartOf,
@@ -58,11 +57,7 @@ test("a member on another bucket warns, and uploads its blocks again to the righ
 
   await push(c);
   await flush(c);
-  await pollUntil("a warning of older samples", TIMEOUT_MS, async () => {
-    const { warning } = await get(a.muninn, "query?query=m[7d]");
-    return warning.includes("not the one that all-3 uploaded to") || undefined;
-  });
-  await assertComplete([a, b], 2 * SERIES);
+  await untilWarning(a, /not the one that all-3 uploaded to/);
   for (const [method, path] of [
     ["POST", "/prometheus/api/v1/admin/tsdb/delete_series?match[]=m"],
     ["POST", "/compactor/delete_tenant"],

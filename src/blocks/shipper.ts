@@ -98,11 +98,13 @@ export class Shipper {
     );
   }
 
-  get hasRun(): boolean {
-    return this.#shipped !== undefined;
+  /** Reads the list of uploaded blocks ahead of the first `ship`. */
+  async load(): Promise<void> {
+    const { ulids, bucketId } = await readList(this.#options.directory, this.#deps);
+    if (this.#shipped === undefined) [this.#shipped, this.#bucketId] = [ulids, bucketId];
   }
 
-  /** False also as long as nothing was shipped since the start. */
+  /** False also before the first `load` or `ship`. */
   isShipped(ulid: string): boolean {
     return this.#shipped?.has(ulid) === true && !isOtherBucket(this.#bucketId, this.#deps.identity);
   }

@@ -10,7 +10,7 @@ import { mapConcurrently } from "../base/map-concurrently.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import type { Random } from "../base/random.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
-import { type BucketIdSource, readShipped, Shipper } from "../blocks/shipper.ts";
+import { type BucketIdSource, Shipper } from "../blocks/shipper.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { ShippingMetrics } from "./metrics.ts";
 import { MissedDeletions } from "./missed-deletions.ts";
@@ -44,8 +44,6 @@ export class Shipping {
   readonly #options: ShippingOptions;
   readonly #deps: ShippingDependencies;
   readonly #shippers = new Map<string, Shipper>();
-  /** By tenant, until its shipper has run and so knows them too. */
-  readonly #shippedAtStart = new Map<string, ReadonlySet<string>>();
   readonly #stopped = new AbortController();
   #timer: Timer | undefined;
   #deletionTimers: readonly Timer[] = [];
@@ -65,14 +63,13 @@ export class Shipping {
 
   async start(): Promise<void> {
     const { clock, tenants } = this.#deps;
-    const { shipIntervalMs, tsdbDirectory } = this.#options;
+    const { shipIntervalMs } = this.#options;
     await mapConcurrently([...tenants.all()], TENANTS_OPENED_AT_ONCE, async ({ name, blocks }) => {
       if (blocks.metas.length === 0) return;
       // The first upload reports a list that cannot be read.
-      const shipped = await readShipped(`${tsdbDirectory}/${name}`, this.#deps).catch(
-        () => undefined,
-      );
-      if (shipped !== undefined) this.#shippedAtStart.set(name, shipped);
+      await this.#shipperOf(name)
+        .load()
+        .catch(() => undefined);
     });
     if (this.#stopped.signal.aborted) return;
     this.#deletionTimers = [
@@ -105,9 +102,7 @@ export class Shipping {
   }
 
   isShipped(tenant: string, ulid: string): boolean {
-    const shipper = this.#shippers.get(tenant);
-    if (shipper?.hasRun) return shipper.isShipped(ulid);
-    return this.#shippedAtStart.get(tenant)?.has(ulid) ?? false;
+    return this.#shippers.get(tenant)?.isShipped(ulid) ?? false;
   }
 
   /** How long the block has been in the bucket; 0 until queriers find it there, in an index that may be an hour old. */
@@ -141,7 +136,6 @@ export class Shipping {
         try {
           await this.missedDeletions.applyPending(this.#deps.tenants.getLive(name));
           if (isLive(name)) await this.#shipTenant(name);
-          this.#shippedAtStart.delete(name);
         } catch (error) {
           if (isLive(name)) failures.push(error);
           isDown ||= this.#stopped.signal.aborted || isOfBucket(error);

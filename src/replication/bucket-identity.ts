@@ -26,8 +26,7 @@ export interface BucketIdentityDependencies {
   /** Undefined if the bucket has none. */
   readonly readId: (signal: AbortSignal) => Promise<string | undefined>;
   readonly ring: {
-    readonly view: Pick<RingView, "members" | "minSuccess" | "countUnits">;
-    readonly retainedSinceMs: number;
+    readonly view: Pick<RingView, "members">;
     onChange(listener: () => void): Watch;
   };
   readonly clock: Clock;
@@ -117,16 +116,7 @@ export class BucketIdentity {
       throw new OpError("unavailable", `changes are refused while ${warning}`);
   }
 
-  /** None for a time that ingesters still hold, if each of its samples is on one that has our bucket. */
-  warningFrom(minTimeMs: number): string | undefined {
-    const { warning } = this;
-    if (warning === undefined) return undefined;
-    const { view, retainedSinceMs } = this.#deps.ring;
-    const others = view.members.filter(({ instance }) => stateOf(instance).bucketId !== this.#id);
-    const isCovered = minTimeMs >= retainedSinceMs && view.countUnits(others) < view.minSuccess;
-    return isCovered ? undefined : warning;
-  }
-
+  /** For every query: after a flush or a backfill, even recent samples may be only in the other bucket. */
   get warning(): string | undefined {
     const names = this.#foreignNames();
     if (names === undefined) return undefined;

@@ -412,3 +412,15 @@ test("a list of an earlier release is taken to be of this bucket", async () => {
   await port.shipper().ship();
   assert.deepEqual(await port.shipper({}, identified("any")).ship(), { uploaded: 0 });
 });
+
+test("a list that was loaded during an outage counts only until the bucket turns out to be another", async () => {
+  const port = new Port();
+  await port.write(1, { source: "receive" });
+  await port.shipper({}, identified("old")).ship();
+  const identity = { lastId: undefined as string | undefined };
+  const shipper = port.shipper({}, { identity });
+  await shipper.load();
+  assert.ok(shipper.isShipped(ulid(1)));
+  identity.lastId = "new";
+  assert.ok(!shipper.isShipped(ulid(1)));
+});

@@ -6,7 +6,7 @@ import { alive, instance, viewOf } from "../ring/fixture.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 
-/** A querier. Its ring has the ingesters i0, i1 and so on, whose look-back begins at 100. */
+/** A querier. Its ring has the ingesters i0, i1 and so on. */
 async function querier(id: string | undefined) {
   const clock = new TestClock();
   const bucket = { id, isDown: false };
@@ -15,7 +15,7 @@ async function querier(id: string | undefined) {
     listeners.push(listener);
     return { cancel: () => undefined };
   };
-  const ring = { view: viewOf([]), retainedSinceMs: 100, onChange };
+  const ring = { view: viewOf([]), onChange };
   const readId = async () => {
     if (bucket.isDown) throw new Error("503");
     return bucket.id;
@@ -47,13 +47,10 @@ test("the first upload causes no warning, even while the bucket cannot be read",
   assert.deepEqual([identity.lastId, identity.warning], ["a", undefined]);
 });
 
-test("recent queries warn only if a write quorum may have another bucket", async () => {
-  const { identity, see } = await querier("a");
-  await see(ids("a", "a", "b"));
-  assert.equal(identity.warningFrom(100), undefined);
-  assert.match(identity.warningFrom(99) ?? "", /that i2 uploaded to/);
-  await see(ids("a", "none", "b"));
-  assert.match(identity.warningFrom(100) ?? "", /that i2 uploaded to/);
+test("one ingester with another bucket is enough, since it may have the right one", async () => {
+  const { identity, see } = await querier(undefined);
+  await see(ids("none", "none", "b"));
+  assert.match(identity.warning ?? "", /that i2 uploaded to/);
 });
 
 test("a stopped ingester counts only if it was seen to differ, until it is corrected", async () => {
