@@ -25,3 +25,19 @@ test("an empty namespace is not an empty list of rules", async (t) => {
   t.after(stop);
   assert.equal((await call("GET", "/prometheus/config/v1/rules/")).status, 404);
 });
+
+test("an object that does not respond delays other tenants for seconds only", async () => {
+  const world = new World();
+  for (const tenant of ["bad", "t"]) await world.put([{ record: "r", expr: "up" }], {}, tenant);
+  const get = world.bucket.get.bind(world.bucket);
+  world.bucket.get = (key, sizeMaxBytes, signal) =>
+    key.startsWith("rules/bad/")
+      ? new Promise((_, reject) => signal?.addEventListener("abort", () => reject(signal.reason)))
+      : get(key, sizeMaxBytes, signal);
+  await world.start("a");
+  await world.until(12);
+  assert.equal((await world.status()).length, 1);
+  world.bucket.get = get;
+  await world.until(55);
+  assert.equal((await world.status("bad")).length, 1);
+});

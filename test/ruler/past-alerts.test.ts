@@ -236,3 +236,40 @@ for (const step of [360, 420, 780]) {
     );
   });
 }
+
+for (const [name, crashes, outageSeconds] of [
+  ["where it begins to fire", [260], 0],
+  ["just before that", [250], 0],
+  ["in each of its episodes", [300, 520], 0],
+  ["and again in an outage", [300], 100],
+] as const) {
+  test(`a past alert is not sent after a crash ${name}`, async () => {
+    const world = new World();
+    world.readsForState = world.dropsOutOfOrder = true;
+    world.scriptForState("A", [{ i: "steady" }, { i: "twice" }]);
+    const storage = { reached: 0, downUntil: 1000 };
+    world.scripts.set("x", async (at) => {
+      if (now(world) > 130 && now(world) < storage.downUntil) throw UNAVAILABLE;
+      await new Promise<void>((done) => world.clock.after(400, done));
+      storage.reached = at;
+      const isOn = (at >= 200 && at < 400) || at >= 500;
+      return [sample({ i: "steady" }), ...(isOn ? [sample({ i: "twice" })] : [])];
+    });
+    await world.start("a");
+    await world.put([{ alert: "A", expr: "x", for: "1m" }]);
+    await world.until(1000);
+    for (const second of crashes) {
+      while (storage.reached !== second) await world.clock.advance(200);
+      storage.downUntil = now(world) + outageSeconds;
+      world.kill("a");
+      await world.start("a");
+    }
+    if (outageSeconds > 0) {
+      await world.until(storage.downUntil);
+      world.kill("a");
+      await world.start("a");
+    }
+    await world.until(2000);
+    assert.deepEqual(starts(world), [70, 560]);
+  });
+}

@@ -24,7 +24,7 @@ export interface Delivery {
 const RESOLVED_KEPT_MS = 15 * 60_000;
 
 /** The `expiresAtMs` of a firing alert that is not sent until a result of the present has it. */
-export const UNCONFIRMED = 0;
+const UNCONFIRMED = 0;
 /** The resolution of such an alert would start Alertmanager's `group_interval` before other rules have caught up. */
 const QUIET_MS = 60_000;
 
@@ -103,9 +103,7 @@ export class Alerts {
       } else if (own.activeAtMs <= (other.resolvedAtMs ?? Infinity)) {
         own.activeAtMs = Math.min(own.activeAtMs, other.activeAtMs);
         // An earlier owner may have sent it.
-        const isKnown =
-          (other.firedAtMs !== undefined && other.expiresAtMs !== UNCONFIRMED) ||
-          other.resolvedAtMs !== undefined;
+        const isKnown = other.firedAtMs !== undefined;
         if (isKnown && own.expiresAtMs === UNCONFIRMED) this.#renew(own, true);
         for (const field of ["firedAtMs", "resolvedAtMs"] as const) {
           const timeMs = Math.min(own[field] ?? Infinity, other[field] ?? Infinity);

@@ -176,6 +176,13 @@ export class Backlog {
     if (kind === "unwritable") this.unwritableSinceMs = sinceMs;
   }
 
+  /** Keeps it in the stored state, in case this owner stops before its own catch-up. */
+  inheritCatchUp(atMs: number | undefined): void {
+    if (atMs === undefined) return;
+    this.catchUpAtMs = Math.max(this.catchUpAtMs, atMs);
+    this.#recovering ??= this.outage;
+  }
+
   /** Nothing was written from `sinceMs` on. If storage fails the rule's first evaluation, it may have since then. */
   suspectOutage(sinceMs: number): void {
     this.#recovering ??= { sinceMs, kind: "unwritable", stuckAtMs: Infinity };

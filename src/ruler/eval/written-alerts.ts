@@ -11,7 +11,7 @@ import type { Rule } from "../rules/types.ts";
 import type { StoredAlert } from "../store/state-format.ts";
 import { activeAtOf, alertsOf, isWorthRetrying, recentMsOf } from "./adopted-alerts.ts";
 import { matchAlerts } from "./alert-templates.ts";
-import { type Match, UNCONFIRMED } from "./alerts.ts";
+import type { Match } from "./alerts.ts";
 import { liveDoubtOf } from "./backlog.ts";
 import { keyWithoutMetadata, labelsKey } from "./label-sets.ts";
 import {
@@ -56,15 +56,17 @@ export async function recallAlerts(
   // Which evaluation a sample is of depends on the schedule that wrote it.
   const early = former && (await lastBy({ ...plan, ...former }));
   const last = former && early && early.timeMs <= former.untilMs ? early : await lastBy(plan);
-  const written = last && (await alertsAt(context, last.by, state, last.timeMs));
+  // An owner that was catching up has sent no change, and the replay finds its alerts again.
+  const isUnsent = (last?.timeMs ?? sinceMs) < state.catchUpBeforeMs;
+  const written =
+    last && !isUnsent ? await alertsAt(context, last.by, state, last.timeMs) : undefined;
   if (last && written) addUnstored(plan, state, written, last.timeMs);
   if (doubts.length === 0) state.recallSinceMs = undefined;
   if (run?.hasStored === false) {
     run.ended = await endedSince(context, plan, state, sinceMs).catch(() => new Map());
     return;
   }
-  // An owner that was catching up has sent no ends.
-  if ((last?.timeMs ?? sinceMs) < state.catchUpBeforeMs) return;
+  if (isUnsent) return;
   // The last owner may or may not have had an edit of the schedule.
   for (const by of former ? [{ ...plan, ...former }, plan] : [plan])
     await addEnded(context, by, state, written ?? [], sinceMs).catch(() => undefined);
@@ -184,8 +186,6 @@ function addUnstored(
       one.firedAtMs === undefined ? { ...one, activeAtMs: one.activeAtMs + shiftMs } : one,
     );
   if (unstored.length === 0) return;
-  for (const one of timeMs < state.catchUpBeforeMs ? unstored : [])
-    if (one.firedAtMs !== undefined) one.expiresAtMs = UNCONFIRMED;
   state.addProvisional(unstored, timeMs);
   if (run === undefined) return;
   for (const { labels, isHeld } of unstored) if (isHeld) run.unreturned.add(labelsKey(labels));

@@ -31,6 +31,8 @@ interface Entry extends Listed {
 }
 
 const GROUP_BYTES_MAX = 16 << 20;
+/** The groups of all tenants wait for the slowest object. */
+const READ_TIMEOUT_MS = 10_000;
 const CONCURRENCY = 16;
 /** Modification times are coarse, so two versions written within this time may look alike. */
 const SETTLE_MS = 10_000;
@@ -115,13 +117,29 @@ export class BucketRules implements RuleSource, RuleWriter {
     };
   }
 
+  async #get(key: string, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    const late = new AbortController();
+    const timer = this.#clock.after(READ_TIMEOUT_MS, () => late.abort());
+    try {
+      return await this.#bucket.get(key, GROUP_BYTES_MAX, AbortSignal.any([signal, late.signal]));
+    } catch (error) {
+      if (!late.signal.aborted) throw error;
+      throw new OpError(
+        "object-storage-unavailable",
+        `no response within ${READ_TIMEOUT_MS / 1000} s`,
+      );
+    } finally {
+      timer.cancel();
+    }
+  }
+
   async #readObject(object: Listed, known: Entry | undefined, signal: AbortSignal): Promise<Entry> {
     const { key, sizeBytes, modifiedMs } = object;
     const isSame = known?.sizeBytes === sizeBytes && known.modifiedMs === modifiedMs;
     if (isSame && known.isSettled) return known;
     const isSettled = Math.abs(this.#clock.nowMs() - modifiedMs) > SETTLE_MS;
     try {
-      const bytes = await this.#bucket.get(key, GROUP_BYTES_MAX, signal);
+      const bytes = await this.#get(key, signal);
       if (bytes === undefined) return { ...object, bytes, stored: undefined, isSettled: false };
       const isUnchanged = known?.bytes !== undefined && Buffer.compare(known.bytes, bytes) === 0;
       const stored = isUnchanged ? known.stored : decodeGroup(bytes);
