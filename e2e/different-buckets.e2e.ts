@@ -108,3 +108,26 @@ test("a flush to a directory that is not shared does not vouch for a disk", asyn
   await Promise.all([a.start(), b.start()]);
   await untilWarning(c, /all-1, all-2 left the ring or lost the disk/);
 });
+
+test("nor does a flush to the bucket that all ingesters had before", async () => {
+  await using folder = await temporaryFolder("buckets");
+  await using cluster = await Cluster.start({
+    ingesters: 1,
+    distributors: 1,
+    queriers: 1,
+    flags: [
+      ...bucketAt(folder.path, "shared"),
+      "-ingester.ring.replication-factor=1",
+      "-blocks-storage.tsdb.flush-blocks-on-shutdown=true",
+    ],
+    flagsOf: { "ingester-1": bucketAt(folder.path, "own") },
+  });
+  const [ingester, querier] = [cluster.node("ingester-1"), cluster.node("querier-1")];
+  await push(cluster.node("distributor-1"));
+  await ingester.stop();
+  await wipe(ingester);
+  await rm(join(folder.path, "own"), { recursive: true });
+  await ingester.start();
+  await cluster.settled();
+  await untilWarning(querier, /ingester-1 left the ring or lost the disk/);
+});

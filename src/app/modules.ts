@@ -200,8 +200,14 @@ export const modules: readonly Module<Parts>[] = [
       return {
         part: { ingester: part, lifecycler, member, publisher, writeCopies: cuts.writeCopies },
         start: async () => {
+          const before = rings.ingester.descriptor.get(
+            instanceId("ingester", config, machine.hostName),
+          );
           await lifecycler.enter(instanceAddress(context, "ingester", rpc.address));
           if (!isSingleProcess && options.sharesBucket) await bucketIdentity.publishAs(member);
+          // A flush to another bucket does not stand in for the disk.
+          if (member.earlierTokens === undefined && bucketIdentity.differsFrom(before))
+            await member.reportLoss();
           await part.start();
         },
         stop: async () => {

@@ -7,7 +7,7 @@ import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
 import type { Instance } from "../ring/instance.ts";
-import { type RingView, servesReads } from "../ring/ring-view.ts";
+import { type Member, type RingView, servesReads } from "../ring/ring-view.ts";
 import { BucketTask } from "./bucket-task.ts";
 import type { RingMember } from "./ring-member.ts";
 import { namesText, stateOf } from "./state.ts";
@@ -120,15 +120,16 @@ export class BucketIdentity {
   get warning(): string | undefined {
     const names = this.#foreignNames();
     if (names === undefined) return undefined;
-    return `samples may be missing: the bucket of this process is not the one that ${names} uploaded to; give all members the same blocks_storage, and mount its volume if it is a directory`;
+    return `samples may be missing: the bucket of this process is not the one that ${names} uploaded to; give all members the same blocks_storage, mount its volume if it is a directory, and start or forget those that are stopped`;
   }
 
   /** Whether nothing speaks against peers reading our uploads. After the first upload they need a moment to look for its ID. */
   async isShared(): Promise<boolean> {
     const { ring, clock } = this.#deps;
-    const isDisputed = (): boolean => this.#peers().some((one) => stateOf(one).otherBucket);
+    const isDisputed = (): boolean =>
+      this.#peers(servesReads).some((one) => stateOf(one).otherBucket);
     const isAgreed = (): boolean =>
-      this.#peers().every((one) => (stateOf(one).bucketId ?? this.#id) === this.#id);
+      this.#peers(servesReads).every((one) => (stateOf(one).bucketId ?? this.#id) === this.#id);
     if (!isAgreed()) {
       const { promise, resolve } = Promise.withResolvers<void>();
       const timer = clock.after(WAIT_MS, resolve);
@@ -140,17 +141,16 @@ export class BucketIdentity {
     return this.warning === undefined && (isAgreed() || !isDisputed());
   }
 
-  /** A stopped ingester counts only if it was seen to differ: its entry may be from before a restore of the bucket. */
-  #peers(): Instance[] {
-    const ownId = this.#publisher?.instance?.id;
-    const known = this.#deps.ring.view.members.filter(
-      (one) => servesReads(one) || this.#isForeign(one.instance),
-    );
-    return known.map(({ instance }) => instance).filter(({ id }) => id !== ownId);
+  /** Whether that ring entry's uploads went to another bucket, by our last read. */
+  differsFrom(entry: Instance | undefined): boolean {
+    const { bucketId = NO_ID } = stateOf(entry ?? {});
+    return bucketId !== NO_ID && bucketId !== (this.#id ?? bucketId);
   }
 
-  #isForeign(instance: Instance): boolean {
-    return this.#foreignIds.has(stateOf(instance).bucketId ?? "");
+  #peers(isWanted: (member: Member) => boolean = () => true): Instance[] {
+    const ownId = this.#publisher?.instance?.id;
+    const members = this.#deps.ring.view.members.filter(isWanted);
+    return members.map(({ instance }) => instance).filter(({ id }) => id !== ownId);
   }
 
   /** What may show that our ID is outdated: other IDs, and the peers that report a mismatch. */
@@ -166,7 +166,9 @@ export class BucketIdentity {
 
   #foreignNames(): string | undefined {
     if (this.#foreignIds.size === 0) return undefined;
-    const foreign = this.#peers().filter((one) => this.#isForeign(one));
+    const foreign = this.#peers().filter((one) =>
+      this.#foreignIds.has(stateOf(one).bucketId ?? NO_ID),
+    );
     return foreign.length === 0 ? undefined : namesText(foreign.map(({ id }) => id));
   }
 

@@ -424,3 +424,15 @@ test("a list that was loaded during an outage counts only until the bucket turns
   identity.lastId = "new";
   assert.ok(!shipper.isShipped(ulid(1)));
 });
+
+test("no block is old enough to be deleted while members have different buckets", async () => {
+  const port = new Port();
+  await port.write(1, { source: "receive" });
+  const deps = identified("ours");
+  const shipper = port.shipper({}, deps);
+  await shipper.ship();
+  await port.clock.advance(1000);
+  assert.equal(shipper.shippedForMs(ulid(1)), 1000);
+  Object.assign(deps.identity, { warning: "another bucket" });
+  assert.equal(shipper.shippedForMs(ulid(1)), 0);
+});

@@ -53,11 +53,8 @@ test("one ingester with another bucket is enough, since it may have the right on
   assert.match(identity.warning ?? "", /that i2 uploaded to/);
 });
 
-test("a stopped ingester counts only if it was seen to differ, until it is corrected", async () => {
+test("a stopped ingester counts until it is corrected", async () => {
   const { identity, clock, see } = await querier("a");
-  await see(ids("b"), false);
-  identity.mustBeShared();
-  await see(ids("b"));
   await see(ids("b"), false);
   await clock.advance(60_000);
   assert.throws(() => identity.mustBeShared(), /changes are refused/);
