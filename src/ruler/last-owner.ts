@@ -72,9 +72,8 @@ export async function followLastOwner(
       const doneUntilMs = isReplaced ? oldestMs : sinceMs;
       const knownMs = Math.max(doneUntilMs, alertsAtMs, provisional?.alertsAtMs ?? doneUntilMs);
       state.recallSinceMs = whole !== undefined && alerts === undefined ? oldestMs : knownMs;
-      backlog.inheritCatchUp(alerts?.outage?.catchUpAtMs);
       // Series that reach the start of the catch-up show that it has ended.
-      const catchUpAtMs = Math.min(alerts?.outage?.catchUpAtMs ?? -Infinity, ownedMs - OUTAGE_MS);
+      const catchUpAtMs = Math.min(backlog.catchUpAtMs ?? -Infinity, ownedMs - OUTAGE_MS);
       state.catchUpBeforeMs = catchUpAtMs - plan.intervalMs;
       await inTurn(() => recallAlerts(context, plan, state));
     }

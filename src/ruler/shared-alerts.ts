@@ -160,6 +160,7 @@ export class SharedAlerts {
       // While progress is held back, only this time keeps a next owner from repeating ended alerts.
       (before.hasAlerts && (behind.length > 0 || state.outage !== undefined)) ||
       state.outage?.isUnwritable === true ||
+      state.rules.some(({ catchUpAtMs }) => catchUpAtMs !== undefined) ||
       // A next owner would take the gap for a new one, and start no alert in the times that it makes up.
       state.rules.some(({ gapMetAtMs }) => gapMetAtMs !== undefined);
     const alerts = isKept ? state : undefined;

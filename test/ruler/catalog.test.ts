@@ -26,9 +26,11 @@ test("an empty namespace is not an empty list of rules", async (t) => {
   assert.equal((await call("GET", "/prometheus/config/v1/rules/")).status, 404);
 });
 
-test("an object that does not respond delays other tenants for seconds only", async () => {
+test("objects that do not respond delay other tenants for seconds only", async () => {
   const world = new World();
-  for (const tenant of ["bad", "t"]) await world.put([{ record: "r", expr: "up" }], {}, tenant);
+  const rules = [{ record: "r", expr: "up" }];
+  await world.put(rules);
+  for (let at = 0; at < 40; at++) await world.put(rules, { name: `g${at}` }, "bad");
   const get = world.bucket.get.bind(world.bucket);
   world.bucket.get = (key, sizeMaxBytes, signal) =>
     key.startsWith("rules/bad/")
@@ -39,5 +41,5 @@ test("an object that does not respond delays other tenants for seconds only", as
   assert.equal((await world.status()).length, 1);
   world.bucket.get = get;
   await world.until(55);
-  assert.equal((await world.status("bad")).length, 1);
+  assert.equal((await world.status("bad")).length, 40);
 });

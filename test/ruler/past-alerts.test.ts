@@ -273,3 +273,37 @@ for (const [name, crashes, outageSeconds] of [
     assert.deepEqual(starts(world), [70, 560]);
   });
 }
+
+for (const isOneGroup of [true, false]) {
+  for (const hasOthers of [true, false]) {
+    test(`nor after a crash with its input in ${isOneGroup ? "its" : "another"} group, ${hasOthers ? "with" : "without"} earlier alerts`, async () => {
+      const world = await afterDowntime({ isOneGroup, inputMs: 400, isSteady: () => hasOthers });
+      world.readsForState = true;
+      world.scriptForState("A", [{ i: "steady" }, { i: "over" }, { i: "now" }]);
+      // The state is as if the crash had come between the write of an alert's series and its own.
+      world.failState(() => world.samples("r").length >= 18 && now(world) < 930);
+      await world.until(930);
+      world.kill("a");
+      await world.start("a");
+      await world.until(1300);
+      assert.deepEqual(starts(world), hasOthers ? [10, 250] : [250]);
+    });
+  }
+}
+
+test("a downtime is taken out of `for` once, however often the ruler restarts", async () => {
+  const world = new World();
+  world.scripts.set("x", () => [sample({})]);
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "x", for: "10m" }]);
+  await world.until(25);
+  await world.stop("a");
+  world.failState(() => now(world) > 3400 && now(world) < 3402, "progress");
+  for (const second of [3400, 3402]) {
+    await world.until(second);
+    if (second > 3400) world.kill("a");
+    await world.start("a");
+  }
+  await world.until(3600);
+  assert.deepEqual(starts(world), [2180]);
+});

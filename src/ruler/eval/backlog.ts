@@ -72,8 +72,6 @@ export class Backlog {
   #recovering: Outage | undefined;
   /** On the monotonic clock. */
   resumeAtMs = -Infinity;
-  /** When its last wait for senders ends, and so its catch-up begins, on the wall clock. */
-  catchUpAtMs = 0;
   /** When its last outage ended, on the monotonic clock. */
   #recoveredAtMs = -Infinity;
   /** Since when results may have lacked samples, on the monotonic clock. */
@@ -88,6 +86,8 @@ export class Backlog {
   #pollingSinceMs: number | undefined;
   /** It is in a long catch-up, whose end will show which of its alerts still fire. */
   isInPast = false;
+  /** When that catch-up begins, on the wall clock. Stored until its end, so that a next owner knows what was not sent. */
+  catchUpAtMs: number | undefined;
   /** The time spent in that catch-up, and its last result on the monotonic clock. */
   #catchUp: { readonly spentMs: number; readonly atMs: number } | undefined;
 
@@ -137,6 +137,16 @@ export class Backlog {
     const isBehind = lateMs > (before ? 0 : FAR_BEHIND_MS);
     this.#catchUp = isBehind ? { spentMs, atMs: nowMs } : undefined;
     this.isInPast = isBehind && spentMs < PAST_MS_MAX;
+    this.catchUpAtMs = this.isInPast ? (this.catchUpAtMs ?? Math.ceil(clock.nowMs())) : undefined;
+  }
+
+  /** An alerting rule cannot evaluate `timeMs` yet. */
+  noteHeld(timeMs: number, clock: Clock): void {
+    const waitMs = this.sendersUntilMs - clock.monotonicMs();
+    const atMs = Math.ceil(clock.nowMs() + waitMs);
+    // Each change is stored, so jitter must be none.
+    const isLater = atMs > (this.catchUpAtMs ?? 0) + OTHER_GROUP_POLL_MS_MAX;
+    if (waitMs > 0 && isLater && atMs - timeMs > FAR_BEHIND_MS) this.catchUpAtMs = atMs;
   }
 
   /** The rule has reached the latest evaluation time. */
@@ -176,13 +186,6 @@ export class Backlog {
     if (kind === "unwritable") this.unwritableSinceMs = sinceMs;
   }
 
-  /** Keeps it in the stored state, in case this owner stops before its own catch-up. */
-  inheritCatchUp(atMs: number | undefined): void {
-    if (atMs === undefined) return;
-    this.catchUpAtMs = Math.max(this.catchUpAtMs, atMs);
-    this.#recovering ??= this.outage;
-  }
-
   /** Nothing was written from `sinceMs` on. If storage fails the rule's first evaluation, it may have since then. */
   suspectOutage(sinceMs: number): void {
     this.#recovering ??= { sinceMs, kind: "unwritable", stuckAtMs: Infinity };
@@ -192,7 +195,7 @@ export class Backlog {
   waitForSenders({ waitMs, sinceMs }: SenderWait, clock: Clock): boolean {
     if (waitMs <= 0 || this.outage !== undefined) return false;
     if (sinceMs !== undefined) this.suspectOutage(sinceMs);
-    this.#waitUntil(Math.max(this.resumeAtMs, clock.monotonicMs() + waitMs), clock);
+    this.resumeAtMs = this.sendersUntilMs = Math.max(this.resumeAtMs, clock.monotonicMs() + waitMs);
     return true;
   }
 
@@ -221,11 +224,7 @@ export class Backlog {
     this.outage = undefined;
     // Its inputs can only catch up from now on, however long it has waited for them.
     this.#otherGroupSinceMs = undefined;
-    this.#waitUntil(endMs + senderWaitMs(outageMs, forGracePeriodMs), clock);
-  }
-
-  #waitUntil(monotonicMs: number, clock: Clock): void {
-    this.resumeAtMs = this.sendersUntilMs = monotonicMs;
-    this.catchUpAtMs = Math.ceil(clock.nowMs() + Math.max(0, monotonicMs - clock.monotonicMs()));
+    this.resumeAtMs = endMs + senderWaitMs(outageMs, forGracePeriodMs);
+    this.sendersUntilMs = this.resumeAtMs;
   }
 }

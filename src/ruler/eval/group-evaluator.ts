@@ -87,8 +87,8 @@ export class GroupEvaluator {
   /** Differs whenever the alerts have changed in a way that must be stored. */
   get alertsVersion(): string {
     const rules = this.#rules.map(
-      ({ alerts, gaps, heldSinceMs }) =>
-        `${alerts.version}:${gaps.inputMs}:${gaps.metAtMs}:${heldSinceMs}`,
+      ({ alerts, gaps, heldSinceMs, backlog }) =>
+        `${alerts.version}:${gaps.inputMs}:${gaps.metAtMs}:${heldSinceMs}:${backlog.catchUpAtMs}`,
     );
     return `${this.#changes}/${JSON.stringify(outageOf(this.#rules))}/${rules.join()}`;
   }
@@ -264,6 +264,7 @@ export class GroupEvaluator {
           // It has not gone on without an input, which may be there at the next attempt.
           state.gaps.inputMs = inputMs;
           state.isNotifying = state.backlog.isDelayed = true;
+          if (state.rule.kind === "alert") state.backlog.noteHeld(timeMs, clock);
           held.add(state);
           continue;
         }

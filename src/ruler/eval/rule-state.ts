@@ -127,6 +127,8 @@ export class RuleState {
   recallSinceMs: number | undefined;
   /** An earlier owner whose last evaluation lies before this time was catching up, and has not sent what fired in it. */
   catchUpBeforeMs = -Infinity;
+  /** As in `AlertState`. */
+  skippedUntilMs = 0;
   /** By which the alerts in ALERTS_FOR_STATE may have begun. */
   formerSchedule: FormerSchedule | undefined;
   /** Since when no evaluation of an alerting rule has been complete, on the wall clock. */
@@ -263,6 +265,7 @@ export class RuleState {
     if (this.rule.kind !== "alert") return;
     this.alerts = new Alerts();
     this.alertsAtMs = -Infinity;
+    this.skippedUntilMs = 0;
     this.gaps = new Gaps();
     this.adoption = { firstMs: Infinity };
     this.heldSinceMs = this.heldAfterMs = this.recallSinceMs = undefined;
@@ -271,8 +274,11 @@ export class RuleState {
   /** A new owner leaves out `durationMs` up to `lastMs`, which does not count towards `for`. */
   skip(durationMs: number, lastMs: number): void {
     for (const { alerts, alertsAtMs } of this.outgoing) {
-      alerts.skip(Math.max(0, Math.min(durationMs, lastMs - alertsAtMs)));
+      alerts.skip(
+        Math.max(0, Math.min(durationMs, lastMs - Math.max(alertsAtMs, this.skippedUntilMs))),
+      );
     }
+    this.skippedUntilMs = Math.max(this.skippedUntilMs, lastMs);
     // An owner that could not store its alerts may have evaluated these times.
     this.adoption ??= { firstMs: Infinity };
   }

@@ -1,5 +1,5 @@
 /** Converts between the rules of a running group and the state that a next owner reads. */
-import { maxOf, minOf } from "../../base/arrays.ts";
+import { minOf } from "../../base/arrays.ts";
 import type { AlertState } from "../store/state-format.ts";
 import { predecessors, type RuleState, seriesOf } from "./rule-state.ts";
 
@@ -11,7 +11,6 @@ export function outageOf(states: readonly RuleState[]): AlertState["outage"] {
   return {
     sinceMs,
     isUnwritable: states.some(({ backlog }) => backlog.unwritableSinceMs !== undefined),
-    catchUpAtMs: maxOf(states.map(({ backlog }) => backlog.catchUpAtMs)) || undefined,
   };
 }
 
@@ -29,6 +28,8 @@ export function alertStateOf(states: readonly RuleState[], evaluatedAtMs: number
         heldAfterMs,
         completeAtMs,
         provisional,
+        backlog,
+        skippedUntilMs,
       }) => ({
         name: rule.name,
         labels: rule.labels,
@@ -41,6 +42,8 @@ export function alertStateOf(states: readonly RuleState[], evaluatedAtMs: number
         }),
         ...(inputRules.length > 0 && alerts.active.length > 0 && { inputs: inputRules }),
         heldSinceMs,
+        catchUpAtMs: backlog.catchUpAtMs,
+        ...(skippedUntilMs > Math.max(0, alertsAtMs) && { skippedUntilMs }),
         ...((heldSinceMs ?? heldAfterMs) !== undefined && {
           completeAtMs: Math.max(0, completeAtMs),
         }),
@@ -83,6 +86,8 @@ export function restoreAlerts(
     if (!isFromFuture) one.gaps.lackInput(gapMs, gapMetAtMs);
     one.inputRules = inputs;
     one.heldSinceMs = heldSinceMs;
+    one.backlog.catchUpAtMs = stored[at]?.catchUpAtMs;
+    one.skippedUntilMs = stored[at]?.skippedUntilMs ?? 0;
     one.heldAfterMs = heldAfterOf(stored[at], timeMs);
     // The state says nothing of a rule that has had no result.
     if (stored[at]?.evaluatedAtMs !== 0) one.adoption = undefined;
@@ -139,6 +144,7 @@ export function takeNewerAlerts(
     one.alertsAtMs = Math.min(latestMs, evaluatedAtMs);
     one.heldAfterMs = heldAfterOf(stored, latestMs);
     one.heldSinceMs = stored.heldSinceMs;
+    one.skippedUntilMs = stored.skippedUntilMs ?? 0;
     one.gaps.lackInput(Math.min(latestMs, stored.gapMs ?? -Infinity), stored.gapMetAtMs);
     one.adoption = undefined;
     hasTaken = true;

@@ -106,8 +106,10 @@ export class BucketRules implements RuleSource, RuleWriter {
     signal: AbortSignal,
   ): Promise<TenantRules> {
     const before = this.#entries.get(tenant);
+    // One for the tenant, so that timeouts do not add up.
+    const late = new AbortController();
     const entries = await mapConcurrently(listed, CONCURRENCY, (object) =>
-      this.#readObject(object, before?.get(object.key), signal),
+      this.#readObject(object, before?.get(object.key), signal, late),
     );
     if (entries.length === 0) this.#entries.delete(tenant);
     else this.#entries.set(tenant, new Map(entries.map((entry) => [entry.key, entry])));
@@ -117,29 +119,38 @@ export class BucketRules implements RuleSource, RuleWriter {
     };
   }
 
-  async #get(key: string, signal: AbortSignal): Promise<Uint8Array | undefined> {
-    const late = new AbortController();
+  async #get(
+    key: string,
+    signal: AbortSignal,
+    late: AbortController,
+  ): Promise<Uint8Array | undefined> {
     const timer = this.#clock.after(READ_TIMEOUT_MS, () => late.abort());
     try {
+      late.signal.throwIfAborted();
       return await this.#bucket.get(key, GROUP_BYTES_MAX, AbortSignal.any([signal, late.signal]));
     } catch (error) {
       if (!late.signal.aborted) throw error;
       throw new OpError(
         "object-storage-unavailable",
-        `no response within ${READ_TIMEOUT_MS / 1000} s`,
+        `an object of this tenant has not responded within ${READ_TIMEOUT_MS / 1000} s`,
       );
     } finally {
       timer.cancel();
     }
   }
 
-  async #readObject(object: Listed, known: Entry | undefined, signal: AbortSignal): Promise<Entry> {
+  async #readObject(
+    object: Listed,
+    known: Entry | undefined,
+    signal: AbortSignal,
+    late: AbortController,
+  ): Promise<Entry> {
     const { key, sizeBytes, modifiedMs } = object;
     const isSame = known?.sizeBytes === sizeBytes && known.modifiedMs === modifiedMs;
     if (isSame && known.isSettled) return known;
     const isSettled = Math.abs(this.#clock.nowMs() - modifiedMs) > SETTLE_MS;
     try {
-      const bytes = await this.#get(key, signal);
+      const bytes = await this.#get(key, signal, late);
       if (bytes === undefined) return { ...object, bytes, stored: undefined, isSettled: false };
       const isUnchanged = known?.bytes !== undefined && Buffer.compare(known.bytes, bytes) === 0;
       const stored = isUnchanged ? known.stored : decodeGroup(bytes);

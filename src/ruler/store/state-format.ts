@@ -25,13 +25,7 @@ export interface AlertState {
   /** That of the group at that time. */
   readonly intervalMs?: number | undefined;
   /** While writes fail, and after any outage until senders have had time to deliver. */
-  readonly outage?:
-    | {
-        readonly sinceMs: number;
-        readonly isUnwritable: boolean;
-        readonly catchUpAtMs?: number | undefined;
-      }
-    | undefined;
+  readonly outage?: { readonly sinceMs: number; readonly isUnwritable: boolean } | undefined;
   /** Every alerting rule of the group, in order. */
   readonly rules: readonly {
     readonly name: string;
@@ -48,6 +42,10 @@ export interface AlertState {
     readonly inputs?: readonly StoredInputs[] | undefined;
     /** Since when none of its evaluations has been complete. */
     readonly heldSinceMs?: number | undefined;
+    /** The start of a long catch-up that has not ended. */
+    readonly catchUpAtMs?: number | undefined;
+    /** The downtime up to this time has been added to its pending alerts. */
+    readonly skippedUntilMs?: number | undefined;
     /** The time of its last complete evaluation, if a later one was not. */
     readonly completeAtMs?: number | undefined;
     /** What an earlier owner had but could not store, until the replay has come as far. */
@@ -124,9 +122,7 @@ const alertState = z.object({
   version: z.literal(1),
   evaluatedAtMs: time,
   intervalMs: time.optional(),
-  outage: z
-    .object({ sinceMs: time, isUnwritable: z.boolean(), catchUpAtMs: time.optional() })
-    .optional(),
+  outage: z.object({ sinceMs: time, isUnwritable: z.boolean() }).optional(),
   rules: z.array(
     z.object({
       name: z.string(),
@@ -140,6 +136,8 @@ const alertState = z.object({
         .array(z.object({ groupId: z.string(), names: z.array(z.string()), lagMs: time }))
         .optional(),
       heldSinceMs: time.optional(),
+      catchUpAtMs: time.optional(),
+      skippedUntilMs: time.optional(),
       completeAtMs: time.optional(),
       provisional: z.object({ evaluatedAtMs: time, alerts }).optional(),
     }),
