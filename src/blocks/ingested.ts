@@ -41,7 +41,7 @@ export async function readStamp(
   }
 }
 
-/** As `readStamp`, but gives a bucket without an ID the random text `newId`. */
+/** As `readStamp`, but gives a bucket without an ID the unique text `newId`. */
 export async function ensureStamp(
   bucket: Bucket,
   tenant: string,

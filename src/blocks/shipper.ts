@@ -274,8 +274,10 @@ export class Shipper {
       await this.#deps.beforeUpload?.(tenant, ulid, meta);
       const thanos = await this.#thanosSection(meta);
       const isIngested = this.#options.source === INGESTER && thanos.source === INGESTER;
+      // With the time, because the same block may be the first in two buckets.
+      const newId = `${ulid}-${clock.nowMs()}`;
       const stamp = isIngested
-        ? await ensureStamp(this.#deps.bucket, tenant, ulid, signal)
+        ? await ensureStamp(this.#deps.bucket, tenant, newId, signal)
         : undefined;
       const id = stamp && (await this.#deps.identity?.read(signal).catch(unlessUnavailable));
       if (id !== undefined) this.#bucketId = (this.#bucketId ?? id) === id ? id : SEVERAL_BUCKETS;

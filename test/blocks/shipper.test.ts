@@ -4,6 +4,7 @@ import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
 import { decodeBucketIndex, encodeBucketIndex } from "../../src/blocks/bucket-index-json.ts";
 import { readTombstones } from "../../src/blocks/bucket-tombstones.ts";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
+import { readBucketId } from "../../src/blocks/ingested.ts";
 import { readShipped, Shipper, type ShipperOptions } from "../../src/blocks/shipper.ts";
 import { writeBlock } from "../../src/tsdb/block/block-writer.ts";
 import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
@@ -435,4 +436,16 @@ test("no block is old enough to be deleted while members have different buckets"
   assert.equal(shipper.shippedForMs(ulid(1)), 1000);
   Object.assign(deps.identity, { warning: "another bucket" });
   assert.equal(shipper.shippedForMs(ulid(1)), 0);
+});
+
+test("two buckets that begin with the same block get different IDs", async () => {
+  const port = new Port();
+  await port.write(1, { source: "receive" });
+  const ids = new Set<string | undefined>([undefined]);
+  for (const deps of [identified("first"), identified("second")]) {
+    await port.shipper({}, deps).ship();
+    ids.add(await readBucketId(deps.bucket, new AbortController().signal));
+    await port.clock.advance(1000);
+  }
+  assert.equal(ids.size, 3);
 });
