@@ -34,7 +34,7 @@ test("objects that do not respond delay other tenants for seconds only", async (
   const get = world.bucket.get.bind(world.bucket);
   world.bucket.get = (key, sizeMaxBytes, signal) =>
     key.startsWith("rules/bad/")
-      ? new Promise((_, reject) => signal?.addEventListener("abort", () => reject(signal.reason)))
+      ? new Promise((_, reject) => signal?.addEventListener("abort", () => reject(new Error())))
       : get(key, sizeMaxBytes, signal);
   await world.start("a");
   await world.until(12);
