@@ -43,3 +43,18 @@ test("objects that do not respond delay other tenants for seconds only", async (
   await world.until(55);
   assert.equal((await world.status("bad")).length, 40);
 });
+
+test("nor do they keep their tenant's other groups from loading", async () => {
+  const world = new World();
+  for (let at = 0; at < 40; at++)
+    await world.put([{ record: "r", expr: "up" }], { name: `g${at}` });
+  const slow = (await Array.fromAsync(world.bucket.list("rules/"))).slice(0, 16);
+  const get = world.bucket.get.bind(world.bucket);
+  world.bucket.get = (key, sizeMaxBytes, signal) =>
+    slow.some((one) => one.key === key)
+      ? new Promise((_, reject) => signal?.addEventListener("abort", () => reject(new Error())))
+      : get(key, sizeMaxBytes, signal);
+  await world.start("a");
+  await world.until(65);
+  assert.equal((await world.status()).length, 24);
+});

@@ -307,3 +307,22 @@ test("a downtime is taken out of `for` once, however often the ruler restarts", 
   await world.until(3600);
   assert.deepEqual(starts(world), [2180]);
 });
+
+test("nor does it count towards `for` after a start with a clock that was ahead", async () => {
+  const world = new World();
+  world.scripts.set("x", () => [sample({})]);
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "x", for: "30m" }]);
+  for (const [stopSecond, startSecond, skewMs] of [
+    [25, 25, 7_200_000],
+    [30, 30, 0],
+    [400, 3400, 0],
+  ] as const) {
+    await world.until(stopSecond);
+    await world.stop("a");
+    await world.until(startSecond);
+    await world.start("a", { skewMs, maxCatchUpMs: 180_000 });
+  }
+  await world.until(3700);
+  assert.deepEqual(starts(world), []);
+});

@@ -242,6 +242,8 @@ export class RuleState {
   /** After each evaluation that will not be repeated. */
   noteEvaluated(timeMs: number, offsetMs: number): void {
     this.furthestMs = Math.max(this.furthestMs, timeMs - offsetMs);
+    // A wrong clock may have put it into the future.
+    this.skippedUntilMs = 0;
     if (this.run === undefined) return;
     this.run.firstMs ??= timeMs;
     for (const { labels, isHeld } of this.run.unreturned.size > 0 ? this.alerts.active : [])

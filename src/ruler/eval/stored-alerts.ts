@@ -86,8 +86,7 @@ export function restoreAlerts(
     if (!isFromFuture) one.gaps.lackInput(gapMs, gapMetAtMs);
     one.inputRules = inputs;
     one.heldSinceMs = heldSinceMs;
-    one.backlog.catchUpAtMs = stored[at]?.catchUpAtMs;
-    one.skippedUntilMs = stored[at]?.skippedUntilMs ?? 0;
+    if (!isFromFuture) takeCatchUp(one, stored[at]);
     one.heldAfterMs = heldAfterOf(stored[at], timeMs);
     // The state says nothing of a rule that has had no result.
     if (stored[at]?.evaluatedAtMs !== 0) one.adoption = undefined;
@@ -108,6 +107,11 @@ export function restoreProvisional(
     if (stored === undefined || stored.evaluatedAtMs < oldestMs) continue;
     one.addProvisional(stored.alerts, Math.min(latestMs, stored.evaluatedAtMs));
   }
+}
+
+function takeCatchUp(state: RuleState, stored: StoredRule | undefined): void {
+  state.backlog.catchUpAtMs = stored?.catchUpAtMs;
+  state.skippedUntilMs = stored?.skippedUntilMs ?? 0;
 }
 
 function storedRules(states: readonly RuleState[], state: AlertState | undefined) {
@@ -144,7 +148,7 @@ export function takeNewerAlerts(
     one.alertsAtMs = Math.min(latestMs, evaluatedAtMs);
     one.heldAfterMs = heldAfterOf(stored, latestMs);
     one.heldSinceMs = stored.heldSinceMs;
-    one.skippedUntilMs = stored.skippedUntilMs ?? 0;
+    takeCatchUp(one, stored);
     one.gaps.lackInput(Math.min(latestMs, stored.gapMs ?? -Infinity), stored.gapMetAtMs);
     one.adoption = undefined;
     hasTaken = true;

@@ -2,6 +2,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { mapConcurrently } from "../../base/map-concurrently.ts";
+import { compareText } from "../../base/text-order.ts";
 import { RULES_FOLDER } from "../../blocks/rule-folder.ts";
 import { parseTenant } from "../../http/tenancy.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
@@ -26,6 +27,8 @@ interface Entry extends Listed {
   readonly bytes: Uint8Array | undefined;
   readonly stored: StoredGroup | undefined;
   readonly problem?: RuleProblem;
+  /** Reads in a row that have timed out. */
+  readonly timeouts?: number;
   /** False: it must be read again even if its size and time are the same. */
   readonly isSettled: boolean;
 }
@@ -108,9 +111,12 @@ export class BucketRules implements RuleSource, RuleWriter {
     const before = this.#entries.get(tenant);
     // One for the tenant, so that timeouts do not add up.
     const late = new AbortController();
-    const entries = await mapConcurrently(listed, CONCURRENCY, (object) =>
+    const timeoutsOf = ({ key }: Listed): number => before?.get(key)?.timeouts ?? 0;
+    const slowLast = listed.toSorted((left, right) => timeoutsOf(left) - timeoutsOf(right));
+    const entries = await mapConcurrently(slowLast, CONCURRENCY, (object) =>
       this.#readObject(object, before?.get(object.key), signal, late),
     );
+    entries.sort((left, right) => compareText(left.key, right.key));
     if (entries.length === 0) this.#entries.delete(tenant);
     else this.#entries.set(tenant, new Map(entries.map((entry) => [entry.key, entry])));
     return {
@@ -124,15 +130,19 @@ export class BucketRules implements RuleSource, RuleWriter {
     signal: AbortSignal,
     late: AbortController,
   ): Promise<Uint8Array | undefined> {
+    if (late.signal.aborted)
+      throw new OpError(
+        "object-storage-unavailable",
+        "another object of this tenant has timed out",
+      );
     const timer = this.#clock.after(READ_TIMEOUT_MS, () => late.abort());
     try {
-      late.signal.throwIfAborted();
       return await this.#bucket.get(key, GROUP_BYTES_MAX, AbortSignal.any([signal, late.signal]));
     } catch (error) {
       if (!late.signal.aborted) throw error;
       throw new OpError(
         "object-storage-unavailable",
-        `an object of this tenant has not responded within ${READ_TIMEOUT_MS / 1000} s`,
+        `no response within ${READ_TIMEOUT_MS / 1000} s`,
       );
     } finally {
       timer.cancel();
@@ -149,6 +159,7 @@ export class BucketRules implements RuleSource, RuleWriter {
     const isSame = known?.sizeBytes === sizeBytes && known.modifiedMs === modifiedMs;
     if (isSame && known.isSettled) return known;
     const isSettled = Math.abs(this.#clock.nowMs() - modifiedMs) > SETTLE_MS;
+    const isTried = !late.signal.aborted;
     try {
       const bytes = await this.#get(key, signal, late);
       if (bytes === undefined) return { ...object, bytes, stored: undefined, isSettled: false };
@@ -163,8 +174,16 @@ export class BucketRules implements RuleSource, RuleWriter {
       const names = `group ${JSON.stringify(object.name)} of namespace ${JSON.stringify(object.namespace)}`;
       const message = `cannot read ${names} at ${key}: ${errorMessage(error)}`;
       const isTransient = error instanceof OpError && error.code === "object-storage-unavailable";
+      const timeouts = (known?.timeouts ?? 0) + Number(isTried && late.signal.aborted);
       const problem = { namespace: object.namespace, message, isTransient };
-      return { ...object, bytes: known?.bytes, stored: known?.stored, problem, isSettled: false };
+      return {
+        ...object,
+        bytes: known?.bytes,
+        stored: known?.stored,
+        problem,
+        timeouts,
+        isSettled: false,
+      };
     }
   }
 }
