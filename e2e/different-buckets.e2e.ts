@@ -47,17 +47,17 @@ test("a member on another bucket warns, and uploads its blocks again to the righ
   const [a, b, c] = three(cluster);
   await push(a);
   await flush(a);
-  await untilWarning(c, /not the one that all-1, all-2 uploaded to/);
+  await untilWarning(c, /not that of all-1, all-2;/);
   assert.equal((await remoteRead(c.muninn)).status, 503);
-  assert.match((await c.muninn.request("/status")).body, /not the one that/);
+  assert.match((await c.muninn.request("/status")).body, /not that of/);
   await pollUntil("the verdict", TIMEOUT_MS, async () =>
     (await restartOf(a)).reasons.find((one) => one.startsWith("all-3 has another bucket")),
   );
-  await assertComplete([a, b], SERIES);
+  await untilWarning(b, /not that of all-3;/);
 
   await push(c);
   await flush(c);
-  await untilWarning(a, /not the one that all-3 uploaded to/);
+  await untilWarning(a, /not that of all-3;/);
   for (const [method, path] of [
     ["POST", "/prometheus/api/v1/admin/tsdb/delete_series?match[]=m"],
     ["POST", "/compactor/delete_tenant"],

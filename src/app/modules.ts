@@ -25,6 +25,7 @@ import { registerLifecycleRoutes } from "../ingester/lifecycle-routes.ts";
 import { Lifecycler } from "../ingester/lifecycler.ts";
 import { ingesterMetrics, shippingMetrics } from "../ingester/metrics.ts";
 import { ReplicatedAppender } from "../replication/push/replicated-appender.ts";
+import { lossAtMs } from "../ring/instance.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
 import { QuerierServer } from "../rpc/querier/server.ts";
 import { BUILD } from "../sys/build.ts";
@@ -206,8 +207,9 @@ export const modules: readonly Module<Parts>[] = [
           await lifecycler.enter(instanceAddress(context, "ingester", rpc.address));
           if (!isSingleProcess && options.sharesBucket) await bucketIdentity.publishAs(member);
           // A flush to another bucket does not stand in for the disk.
-          if (member.earlierTokens === undefined && bucketIdentity.differsFrom(before))
-            await member.reportLoss();
+          const hasNewGap = before && lossAtMs(member.instance ?? before) > lossAtMs(before);
+          const isOtherDisk = member.earlierTokens === undefined || hasNewGap;
+          if (isOtherDisk && bucketIdentity.differsFrom(before)) await member.reportLoss();
           await part.start();
         },
         stop: async () => {

@@ -44,6 +44,7 @@ export class BucketIdentity {
   #foreignIds: ReadonlySet<string> = new Set();
   /** `#claims` when the ring last changed. */
   #seen: ReadonlySet<string> = new Set();
+  #logged: string | undefined;
   #readsBegun = 0;
   #readApplied = 0;
 
@@ -92,11 +93,12 @@ export class BucketIdentity {
     const order = ++this.#readsBegun;
     const id = (await this.#deps.readId(signal)) ?? NO_ID;
     if (order < this.#readApplied) return id;
-    const before = this.warning;
     published.delete(id);
     [this.#id, this.#foreignIds, this.#readApplied] = [id, published, order];
-    const { warning } = this;
-    if (warning !== undefined && warning !== before) this.#deps.logger.warn({}, warning);
+    // At the first read, the ring may still have this ingester's entry from before a correction.
+    const warning = order === 1 ? undefined : this.warning;
+    if (warning !== undefined && warning !== this.#logged) this.#deps.logger.warn({}, warning);
+    this.#logged = warning;
     void this.#publish();
     return id;
   }
@@ -118,16 +120,14 @@ export class BucketIdentity {
 
   /** For every query: after a flush or a backfill, even recent samples may be only in the other bucket. */
   get warning(): string | undefined {
-    const names = this.#foreignNames();
+    const names = this.#foreignNames() ?? this.#disputingNames();
     if (names === undefined) return undefined;
-    return `samples may be missing: the bucket of this process is not the one that ${names} uploaded to; give all members the same blocks_storage, mount its volume if it is a directory, and start or forget those that are stopped`;
+    return `samples may be missing: the bucket of this process is not that of ${names}; give all members the same blocks_storage, mount its volume if it is a directory, and start or forget those that are stopped`;
   }
 
   /** Whether nothing speaks against peers reading our uploads. After the first upload they need a moment to look for its ID. */
   async isShared(): Promise<boolean> {
     const { ring, clock } = this.#deps;
-    const isDisputed = (): boolean =>
-      this.#peers(servesReads).some((one) => stateOf(one).otherBucket);
     const isAgreed = (): boolean =>
       this.#peers(servesReads).every((one) => (stateOf(one).bucketId ?? this.#id) === this.#id);
     if (!isAgreed()) {
@@ -138,7 +138,7 @@ export class BucketIdentity {
       timer.cancel();
       watch.cancel();
     }
-    return this.warning === undefined && (isAgreed() || !isDisputed());
+    return this.warning === undefined;
   }
 
   /** Whether that ring entry's uploads went to another bucket, by our last read. */
@@ -170,6 +170,16 @@ export class BucketIdentity {
       this.#foreignIds.has(stateOf(one).bucketId ?? NO_ID),
     );
     return foreign.length === 0 ? undefined : namesText(foreign.map(({ id }) => id));
+  }
+
+  /** Peers that have looked for an ID in vain. Theirs may be the right bucket, before its first upload. */
+  #disputingNames(): string | undefined {
+    if ((this.#id ?? NO_ID) === NO_ID) return undefined;
+    const disputing = this.#peers(({ instance }) => {
+      const { bucketId, otherBucket } = stateOf(instance);
+      return bucketId === NO_ID && otherBucket !== undefined;
+    });
+    return disputing.length === 0 ? undefined : namesText(disputing.map(({ id }) => id));
   }
 
   async #publish(): Promise<void> {

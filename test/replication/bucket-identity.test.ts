@@ -50,7 +50,7 @@ test("the first upload causes no warning, even while the bucket cannot be read",
 test("one ingester with another bucket is enough, since it may have the right one", async () => {
   const { identity, see } = await querier(undefined);
   await see(ids("none", "none", "b"));
-  assert.match(identity.warning ?? "", /that i2 uploaded to/);
+  assert.match(identity.warning ?? "", /that of i2;/);
 });
 
 test("a stopped ingester counts until it is corrected", async () => {
@@ -67,4 +67,11 @@ test("the ID is read again at once when a peer does not find it", async () => {
   bucket.id = undefined;
   await see([{ bucketId: "none", otherBucket: "i1" }]);
   assert.equal(identity.lastId, "none");
+});
+
+test("a peer that has not found our ID counts, also once it has stopped", async () => {
+  const { identity, see } = await querier("a");
+  await see([{ bucketId: "none", otherBucket: "i1" }], false);
+  assert.match(identity.warning ?? "", /that of i0;/);
+  assert.equal(await identity.isShared(), false);
 });
