@@ -36,3 +36,21 @@ for (const [firstMs, secondMs] of [
     });
   }
 }
+
+for (const [state, wrongSeconds] of [
+  ["pending", 25],
+  ["firing", 125],
+] as const) {
+  test(`an alert that was ${state} by a clock far ahead does not wait for that time`, async () => {
+    const world = new World();
+    world.scripts.set("x", () => [sample({})]);
+    await world.start("a", { skewMs: 2_400_000 });
+    await world.put([{ alert: "A", expr: "x", for: "1m" }]);
+    await world.until(wrongSeconds);
+    await world.stop("a");
+    await world.start("a");
+    await world.until(wrongSeconds + (state === "firing" ? 10 : 70));
+    const { startsAtMs = Infinity, endsAtMs = 0 } = world.sent.at(-1) ?? {};
+    assert.ok(startsAtMs <= world.clock.nowMs() && world.clock.nowMs() < endsAtMs);
+  });
+}

@@ -159,6 +159,17 @@ export class Alerts {
     }
   }
 
+  /** Times after `limitMs` are from a wrong clock, and become `timeMs`. An alert would otherwise wait for them. */
+  dropFuture({ forMs }: Rule, timeMs: number, limitMs: number): void {
+    for (const alert of this.#alerts.values()) {
+      for (const field of ["firedAtMs", "resolvedAtMs", "keepFiringSinceMs"] as const)
+        if ((alert[field] ?? 0) > limitMs) this.#set(alert, field, timeMs);
+      if (alert.activeAtMs <= limitMs) continue;
+      const { firedAtMs } = alert;
+      this.backdate(alert, firedAtMs === undefined ? timeMs : firedAtMs - forMs, firedAtMs);
+    }
+  }
+
   /**
    * Starts and continues alerts, and ends none. Throws an OpError for duplicates, which change
    * nothing. Repeating a time changes nothing either.
