@@ -138,7 +138,11 @@ export class BucketIdentity {
       timer.cancel();
       watch.cancel();
     }
-    return this.warning === undefined;
+    // A peer that stopped before the first upload could not dispute it, so another must confirm it.
+    const stopped = this.#peers((one) => !servesReads(one));
+    const isUnchecked = stopped.some((one) => stateOf(one).bucketId === NO_ID);
+    const isConfirmed = this.#peers().some((one) => stateOf(one).bucketId === this.#id);
+    return this.warning === undefined && (isConfirmed || !isUnchecked);
   }
 
   /** Whether that ring entry's uploads went to another bucket, by our last read. */

@@ -75,3 +75,11 @@ test("a peer that has not found our ID counts, also once it has stopped", async 
   assert.match(identity.warning ?? "", /that of i0;/);
   assert.equal(await identity.isShared(), false);
 });
+
+test("a first upload that no peer was running to look for is not known to be shared", async () => {
+  const { identity, see } = await querier("a");
+  await see(ids("none"), false);
+  assert.equal(await identity.isShared(), false);
+  await see(ids("none", "a"), false);
+  assert.equal(await identity.isShared(), true);
+});
