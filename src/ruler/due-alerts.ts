@@ -4,6 +4,7 @@ import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import type { Notification } from "./notify/types.ts";
 import { evaluationTimeMs } from "./plan.ts";
 import type { RunnerOptions } from "./runner-types.ts";
+import type { StoredAlert } from "./store/state-format.ts";
 import { CLOCK_BEHIND_MS_MAX } from "./store/state-store.ts";
 
 interface Occasion {
@@ -47,9 +48,21 @@ export function* takeNotifications(
     yield due.map((alert) => ({
       labels: alert.labels,
       annotations: alert.annotations,
-      startsAtMs: alert.firedAtMs ?? 0,
-      endsAtMs: endOf(alert) ?? validUntilMs,
+      ...spanOf(alert, nowMs, validUntilMs),
       generatorUrl,
     }));
   }
+}
+
+/** Alertmanager takes an end in the future for firing, and rejects a start after the end. A wrong clock can leave both. */
+function spanOf(
+  alert: StoredAlert,
+  nowMs: number,
+  validUntilMs: number,
+): Pick<Notification, "startsAtMs" | "endsAtMs"> {
+  const bounded = (timeMs: number): number =>
+    timeMs > nowMs + CLOCK_BEHIND_MS_MAX ? nowMs : timeMs;
+  const endMs = endOf(alert);
+  const endsAtMs = endMs === undefined ? validUntilMs : bounded(endMs);
+  return { startsAtMs: Math.min(bounded(alert.firedAtMs ?? 0), endsAtMs), endsAtMs };
 }

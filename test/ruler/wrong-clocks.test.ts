@@ -54,3 +54,39 @@ for (const [state, wrongSeconds] of [
     assert.ok(startsAtMs <= world.clock.nowMs() && world.clock.nowMs() < endsAtMs);
   });
 }
+
+test("a start with a clock far behind does not make a pending alert fire early", async () => {
+  const world = new World();
+  world.scripts.set("x", () => [sample({})]);
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "x", for: "5m" }]);
+  for (const [second, skewMs] of [
+    [25, -360_000],
+    [55, 0],
+  ] as const) {
+    await world.until(second);
+    await world.stop("a");
+    await world.start("a", { skewMs });
+  }
+  await world.until(320);
+  assert.deepEqual(
+    world.sent.map(({ startsAtMs }) => secondOf(startsAtMs)),
+    [310],
+  );
+});
+
+test("an end by a clock far ahead is sent as a resolution once the clock is right", async () => {
+  const world = new World();
+  world.scripts.set("x", (at) => (at > 2400 && at < 2430 ? [sample({})] : []));
+  await world.start("a", { skewMs: 2_400_000 });
+  await world.put([{ alert: "A", expr: "x" }]);
+  await world.until(45);
+  await world.stop("a");
+  await world.start("a");
+  await world.until(55);
+  const sent = world.sent.filter(({ second }) => second >= 45);
+  assert.ok(sent.length > 0);
+  assert.ok(
+    sent.every((one) => one.startsAtMs <= one.endsAtMs && secondOf(one.endsAtMs) <= one.second),
+  );
+});

@@ -45,6 +45,8 @@ export class Alerts {
   readonly #sent = new WeakMap<StoredAlert, Delivery>();
   /** Resolved ones that were never sent as firing, and from when they are sent, once that is known. */
   readonly #quiet = new WeakMap<StoredAlert, number | undefined>();
+  /** The first result here of those that became active in the future. */
+  readonly #seenAtMs = new WeakMap<StoredAlert, number>();
   /** The time of the last result, if that was of a long catch-up. */
   #pastMs: number | undefined;
   /** Resolved ones that became active again. Until they fire again, the resolution is the last news. */
@@ -159,17 +161,6 @@ export class Alerts {
     }
   }
 
-  /** Times after `limitMs` are from a wrong clock, and become `timeMs`. An alert would otherwise wait for them. */
-  dropFuture({ forMs }: Rule, timeMs: number, limitMs: number): void {
-    for (const alert of this.#alerts.values()) {
-      for (const field of ["firedAtMs", "resolvedAtMs", "keepFiringSinceMs"] as const)
-        if ((alert[field] ?? 0) > limitMs) this.#set(alert, field, timeMs);
-      if (alert.activeAtMs <= limitMs) continue;
-      const { firedAtMs } = alert;
-      this.backdate(alert, firedAtMs === undefined ? timeMs : firedAtMs - forMs, firedAtMs);
-    }
-  }
-
   /**
    * Starts and continues alerts, and ends none. Throws an OpError for duplicates, which change
    * nothing. Repeating a time changes nothing either.
@@ -200,8 +191,7 @@ export class Alerts {
     this.#absent = new Set();
     for (const [key, alert] of this.#alerts) {
       if (present.has(key)) {
-        // A firing alert is pending again if `for` was raised.
-        const isDue = timeMs - alert.activeAtMs >= rule.forMs || rule.forMs === 0;
+        const isDue = this.#isDue(alert, rule, timeMs);
         const isNews = alert.firedAtMs === undefined && !this.#replaced.get(key)?.isEndWithheld;
         if (isPast && isDue && isNews) this.#set(alert, "expiresAtMs", UNCONFIRMED);
         this.#set(alert, "firedAtMs", isDue ? (alert.firedAtMs ?? timeMs) : undefined);
@@ -211,6 +201,18 @@ export class Alerts {
     for (const [key, alert] of this.#replaced) {
       if (this.#isOutdated(alert, timeMs)) this.#replaced.delete(key);
     }
+  }
+
+  /** Times after `timeMs` are from another clock. Either may be the wrong one, so they are neither waited for nor corrected early. */
+  #isDue(alert: StoredAlert, { forMs }: Rule, timeMs: number): boolean {
+    if ((alert.firedAtMs ?? timeMs) > timeMs || forMs === 0) return true;
+    if (alert.activeAtMs > timeMs) {
+      const seenMs = Math.min(this.#seenAtMs.get(alert) ?? timeMs, timeMs);
+      this.#seenAtMs.set(alert, seenMs);
+      if (timeMs - seenMs >= forMs) alert.activeAtMs = seenMs;
+    } else this.#seenAtMs.delete(alert);
+    // A firing alert is pending again if `for` was raised.
+    return timeMs - alert.activeAtMs >= forMs;
   }
 
   /** In place of `advance`, for a result that confirms no alert. */
@@ -307,6 +309,8 @@ export class Alerts {
       if (alert.firedAtMs === undefined) return false;
       const sent = this.#sent.get(alert);
       if (sent === undefined) return true;
+      // Repeated shortly before an end from a clock that was ahead, it would count as firing.
+      if ((endOf(alert) ?? nowMs) > nowMs) return false;
       // The clock was set back, or the interval has grown.
       if (sent.timeMs > timeMs) return true;
       if (sent.validUntilMs - sent.timeMs < delivery.validUntilMs - timeMs) return true;

@@ -424,7 +424,7 @@ export class GroupEvaluator {
     // Another ruler's later alerts may have replaced these meanwhile.
     step.isRead = timeMs <= state.alertsAtMs;
     if (step.isRead) return;
-    state.beforeResult(timeMs, attempt.latestMs, clock);
+    state.backlog.noteLateness(attempt.latestMs - timeMs, clock);
     if (matches === undefined) alerts.ignoreResult();
     else alerts.advance(rule, matches, timeMs, state.backlog.isInPast);
     state.heldAfterMs = isOver && mayEnd ? undefined : state.completeAtMs;

@@ -1,6 +1,5 @@
 /** One rule of a running group: what it makes of a query's result, and how it last fared. */
 import { minOf } from "../../base/arrays.ts";
-import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import { type Labels, METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
@@ -9,7 +8,6 @@ import { hashText } from "../../ring/hash-text.ts";
 import { evaluationTimeMs, type FormerSchedule, type GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import type { Reached, StoredAlert } from "../store/state-format.ts";
-import { CLOCK_BEHIND_MS_MAX } from "../store/state-store.ts";
 import { Alerts, type Match } from "./alerts.ts";
 import { Backlog } from "./backlog.ts";
 import { Gaps, LOOKBACK_MS } from "./gaps.ts";
@@ -259,12 +257,6 @@ export class RuleState {
     const { backlog } = this;
     if (this.rule.kind !== "record" || backlog.owedMs === undefined || shorterMs <= 0) return;
     backlog.owedMs = evaluationTimeMs(plan, backlog.owedMs - shorterMs - 1) + plan.intervalMs;
-  }
-
-  /** Before the alerts take the result of `timeMs`. */
-  beforeResult(timeMs: number, latestMs: number, clock: Clock): void {
-    this.backlog.noteLateness(latestMs - timeMs, clock);
-    this.alerts.dropFuture(this.rule, timeMs, clock.nowMs() + CLOCK_BEHIND_MS_MAX);
   }
 
   /** Before a rule that has evaluated nothing continues from stored state. The outages that it knows of remain. */
