@@ -84,7 +84,7 @@ test("an end by a clock far ahead is sent as a resolution once the clock is righ
   await world.stop("a");
   await world.start("a");
   await world.until(55);
-  const sent = world.sent.filter(({ second }) => second >= 45);
+  const sent = world.sent.filter(({ second }) => second < 2400);
   assert.ok(sent.length > 0);
   assert.ok(
     sent.every((one) => one.startsAtMs <= one.endsAtMs && secondOf(one.endsAtMs) <= one.second),

@@ -20,6 +20,12 @@ export interface Delivery {
   readonly validUntilMs: number;
 }
 
+interface ResultTime {
+  readonly timeMs: number;
+  /** The last evaluation time that has come. */
+  readonly latestMs: number;
+}
+
 /** How long a resolved alert is sent again. */
 const RESOLVED_KEPT_MS = 15 * 60_000;
 
@@ -168,7 +174,12 @@ export class Alerts {
    * `isPast`: what fires or ends is not sent yet. Alertmanager would notify of an alert that is long over,
    * and let present ones wait for its `group_interval`.
    */
-  advance(rule: Rule, matches: readonly Match[], timeMs: number, isPast: boolean): void {
+  advance(
+    rule: Rule,
+    matches: readonly Match[],
+    { timeMs, latestMs }: ResultTime,
+    isPast: boolean,
+  ): void {
     const present = new Map(matches.map((match) => [labelsKey(match.labels), match]));
     if (present.size < matches.length) {
       const text = "vector contains metrics with the same labelset after applying alert labels";
@@ -191,7 +202,7 @@ export class Alerts {
     this.#absent = new Set();
     for (const [key, alert] of this.#alerts) {
       if (present.has(key)) {
-        const isDue = this.#isDue(alert, rule, timeMs);
+        const isDue = this.#isDue(alert, rule, { timeMs, latestMs });
         const isNews = alert.firedAtMs === undefined && !this.#replaced.get(key)?.isEndWithheld;
         if (isPast && isDue && isNews) this.#set(alert, "expiresAtMs", UNCONFIRMED);
         this.#set(alert, "firedAtMs", isDue ? (alert.firedAtMs ?? timeMs) : undefined);
@@ -203,10 +214,10 @@ export class Alerts {
     }
   }
 
-  /** Times after `timeMs` are from another clock. Either may be the wrong one, so they are neither waited for nor corrected early. */
-  #isDue(alert: StoredAlert, { forMs }: Rule, timeMs: number): boolean {
+  /** Times in the future are from another clock. Either may be the wrong one, so they are neither waited for nor corrected early. */
+  #isDue(alert: StoredAlert, { forMs }: Rule, { timeMs, latestMs }: ResultTime): boolean {
     if ((alert.firedAtMs ?? timeMs) > timeMs || forMs === 0) return true;
-    if (alert.activeAtMs > timeMs) {
+    if (alert.activeAtMs > latestMs) {
       const seenMs = Math.min(this.#seenAtMs.get(alert) ?? timeMs, timeMs);
       this.#seenAtMs.set(alert, seenMs);
       if (timeMs - seenMs >= forMs) alert.activeAtMs = seenMs;

@@ -426,7 +426,7 @@ export class GroupEvaluator {
     if (step.isRead) return;
     state.backlog.noteLateness(attempt.latestMs - timeMs, clock);
     if (matches === undefined) alerts.ignoreResult();
-    else alerts.advance(rule, matches, timeMs, state.backlog.isInPast);
+    else alerts.advance(rule, matches, attempt, state.backlog.isInPast);
     state.heldAfterMs = isOver && mayEnd ? undefined : state.completeAtMs;
     state.alertsAtMs = timeMs;
     if (isOver && mayEnd) state.dropAlerts(limit, result.samples.length);
