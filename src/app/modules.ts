@@ -146,7 +146,7 @@ export const modules: readonly Module<Parts>[] = [
       const cuts = machine.openCutThread();
       const isSingleProcess = parts.cluster.isSingleProcess;
       const isBucketRead = (): boolean =>
-        isSingleProcess || (sharesBucket(context) && bucketIdentity.warning === undefined);
+        isSingleProcess || (sharesBucket(context) && bucketIdentity.isTrusted);
       const endMark = { file: volumeFiles(config).changingFile, bootId: machine.bootId };
       const part: Ingester = new Ingester(ingesterOptions(config, endMark), {
         ...machine,

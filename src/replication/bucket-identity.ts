@@ -19,6 +19,8 @@ const POLL_MS = 60_000;
 const RETRY_MS = 10_000;
 /** A start or a stop does not wait longer for the bucket or for peers. */
 const WAIT_MS = 2_000;
+/** Unless a flush would otherwise count as a loss. */
+const CONFIRM_WAIT_MS = 5_000;
 
 type Publisher = Pick<RingMember, "instance" | "publishState">;
 
@@ -26,7 +28,7 @@ export interface BucketIdentityDependencies {
   /** Undefined if the bucket has none. */
   readonly readId: (signal: AbortSignal) => Promise<string | undefined>;
   readonly ring: {
-    readonly view: Pick<RingView, "members">;
+    readonly view: Pick<RingView, "members" | "losses">;
     onChange(listener: () => void): Watch;
   };
   readonly clock: Clock;
@@ -132,17 +134,24 @@ export class BucketIdentity {
       this.#peers(servesReads).every((one) => (stateOf(one).bucketId ?? this.#id) === this.#id);
     if (!isAgreed()) {
       const { promise, resolve } = Promise.withResolvers<void>();
-      const timer = clock.after(WAIT_MS, resolve);
+      const isUnconfirmed = this.warning === undefined && !this.isTrusted;
+      const timer = clock.after(isUnconfirmed ? CONFIRM_WAIT_MS : WAIT_MS, resolve);
       const watch = ring.onChange(() => isAgreed() && resolve());
       await promise;
       timer.cancel();
       watch.cancel();
     }
-    // A peer that stopped before the first upload could not dispute it, so another must confirm it.
-    const stopped = this.#peers((one) => !servesReads(one));
-    const isUnchecked = stopped.some((one) => stateOf(one).bucketId === NO_ID);
-    const isConfirmed = this.#peers().some((one) => stateOf(one).bucketId === this.#id);
-    return this.warning === undefined && (isConfirmed || !isUnchecked);
+    return this.isTrusted;
+  }
+
+  /** An ingester that has never found an ID may have the right bucket, so another must have confirmed ours. */
+  get isTrusted(): boolean {
+    if (this.warning !== undefined) return false;
+    if ((this.#id ?? NO_ID) === NO_ID) return true;
+    const ownId = this.#publisher?.instance?.id;
+    const departed = this.#deps.ring.view.losses.filter(({ id }) => id !== ownId);
+    const ids = [...this.#peers(), ...departed].map((one) => stateOf(one).bucketId);
+    return ids.includes(this.#id) || !ids.includes(NO_ID);
   }
 
   /** Whether that ring entry's uploads went to another bucket, by our last read. */

@@ -78,6 +78,8 @@ test("a peer that has not found our ID counts, also once it has stopped", async 
 
 test("a first upload that no peer was running to look for is not known to be shared", async () => {
   const { identity, see } = await querier("a");
+  await see(ids("none"));
+  assert.equal(identity.isTrusted, false);
   await see(ids("none"), false);
   assert.equal(await identity.isShared(), false);
   await see(ids("none", "a"), false);
