@@ -90,3 +90,15 @@ test("an end by a clock far ahead is sent as a resolution once the clock is righ
     sent.every((one) => one.startsAtMs <= one.endsAtMs && secondOf(one.endsAtMs) <= one.second),
   );
 });
+
+test("so is it if the clock is corrected without a restart", async () => {
+  const world = new World();
+  world.scripts.set("x", (at) => (at > 2400 && at < 2430 ? [sample({})] : []));
+  const options = { skewMs: 2_400_000 };
+  await world.start("a", options);
+  await world.put([{ alert: "A", expr: "x" }]);
+  await world.until(45);
+  options.skewMs = 0;
+  await world.until(75);
+  assert.ok(Number(world.sent.at(-1)?.endsAtMs) <= world.clock.nowMs());
+});

@@ -320,11 +320,11 @@ export class Alerts {
       if (alert.firedAtMs === undefined) return false;
       const sent = this.#sent.get(alert);
       if (sent === undefined) return true;
-      // Repeated shortly before an end from a clock that was ahead, it would count as firing.
-      if ((endOf(alert) ?? nowMs) > nowMs) return false;
       // The clock was set back, or the interval has grown.
       if (sent.timeMs > timeMs) return true;
       if (sent.validUntilMs - sent.timeMs < delivery.validUntilMs - timeMs) return true;
+      // Repeated shortly before an end from a clock that was ahead, it would count as firing.
+      if ((endOf(alert) ?? nowMs) > nowMs) return false;
       return sent.timeMs + resendDelayMs < timeMs;
     });
     for (const alert of due) {
