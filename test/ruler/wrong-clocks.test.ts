@@ -102,3 +102,15 @@ test("so is it if the clock is corrected without a restart", async () => {
   await world.until(75);
   assert.ok(Number(world.sent.at(-1)?.endsAtMs) <= world.clock.nowMs());
 });
+
+test("and if the alert is pending again by then", async () => {
+  const world = new World();
+  world.scripts.set("x", (at) => (at === 2480 ? [] : [sample({})]));
+  const options = { skewMs: 2_400_000 };
+  await world.start("a", options);
+  await world.put([{ alert: "A", expr: "x", for: "1m" }]);
+  await world.until(95);
+  options.skewMs = 0;
+  await world.until(125);
+  assert.ok(Number(world.sent.at(-1)?.endsAtMs) <= world.clock.nowMs());
+});

@@ -309,6 +309,11 @@ export class Alerts {
   /** Those that have fired, resolved or not been sent for the resend delay. They count as sent. */
   takeDue(delivery: Delivery, resendDelayMs: number, which: Sending): StoredAlert[] {
     const { timeMs, nowMs } = delivery;
+    // What was sent before the clock was set back is due again.
+    const lastSent = (alert: StoredAlert): Delivery | undefined => {
+      const sent = this.#sent.get(alert);
+      return sent !== undefined && sent.timeMs <= timeMs ? sent : undefined;
+    };
     const withheld = [...this.#replaced].flatMap(([key, alert]) =>
       alert.isEndWithheld && this.#alerts.get(key)?.firedAtMs === undefined ? alert : [],
     );
@@ -318,13 +323,12 @@ export class Alerts {
       if (which === "firing" && endOf(alert) !== undefined) return false;
       if (this.#isQuiet(alert, nowMs)) return false;
       if (alert.firedAtMs === undefined) return false;
-      const sent = this.#sent.get(alert);
-      if (sent === undefined) return true;
-      // The clock was set back, or the interval has grown.
-      if (sent.timeMs > timeMs) return true;
-      if (sent.validUntilMs - sent.timeMs < delivery.validUntilMs - timeMs) return true;
+      const sent = lastSent(alert);
+      if (sent === undefined || sent.validUntilMs === 0) return true;
       // Repeated shortly before an end from a clock that was ahead, it would count as firing.
       if ((endOf(alert) ?? nowMs) > nowMs) return false;
+      // The interval has grown.
+      if (sent.validUntilMs - sent.timeMs < delivery.validUntilMs - timeMs) return true;
       return sent.timeMs + resendDelayMs < timeMs;
     });
     for (const alert of due) {
@@ -334,7 +338,7 @@ export class Alerts {
     if (which !== "all") return due;
     for (const [key, alert] of this.#replaced) {
       if (this.#alerts.get(key)?.firedAtMs !== undefined) this.#replaced.delete(key);
-      else if (!this.#sent.has(alert) && !this.#isQuiet(alert, nowMs)) {
+      else if (lastSent(alert) === undefined && !this.#isQuiet(alert, nowMs)) {
         this.#sent.set(alert, delivery);
         due.push(alert);
       }
