@@ -61,8 +61,8 @@ export interface ShipperDependencies {
 export interface BucketIdSource {
   /** Undefined until it has been read. */
   readonly lastId: string | undefined;
-  /** Set while members have different buckets. */
-  readonly warning?: string | undefined;
+  /** False while members may have different buckets. */
+  readonly isTrusted?: boolean;
   read(signal?: AbortSignal): Promise<string>;
 }
 
@@ -114,7 +114,7 @@ export class Shipper {
   /** How long the block has been in the bucket, as far as this process knows; 0: it is not. */
   shippedForMs(ulid: string): number {
     // Ours may be the wrong bucket, and then the block must be uploaded again.
-    if (!this.isShipped(ulid) || this.#deps.identity?.warning !== undefined) return 0;
+    if (!this.isShipped(ulid) || this.#deps.identity?.isTrusted === false) return 0;
     const nowMs = this.#deps.clock.monotonicMs();
     return nowMs - (this.#knownSinceMs.get(ulid) ?? nowMs);
   }

@@ -141,17 +141,23 @@ export class BucketIdentity {
       timer.cancel();
       watch.cancel();
     }
-    return this.isTrusted;
+    if (this.isTrusted) return true;
+    const reason = this.warning ?? "no other ingester has confirmed that it has the same bucket";
+    this.#deps.logger.warn(
+      { reason },
+      "despite the flush, this disk counts as lost unless it returns",
+    );
+    return false;
   }
 
-  /** An ingester that has never found an ID may have the right bucket, so another must have confirmed ours. */
+  /** Any other ingester, even a departed one, may have the right bucket, so one of them must have confirmed ours. */
   get isTrusted(): boolean {
     if (this.warning !== undefined) return false;
     if ((this.#id ?? NO_ID) === NO_ID) return true;
     const ownId = this.#publisher?.instance?.id;
     const departed = this.#deps.ring.view.losses.filter(({ id }) => id !== ownId);
     const ids = [...this.#peers(), ...departed].map((one) => stateOf(one).bucketId);
-    return ids.includes(this.#id) || !ids.includes(NO_ID);
+    return ids.includes(this.#id) || ids.every((id) => id === undefined);
   }
 
   /** Whether that ring entry's uploads went to another bucket, by our last read. */

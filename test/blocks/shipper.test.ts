@@ -434,7 +434,7 @@ test("no block is old enough to be deleted while members have different buckets"
   await shipper.ship();
   await port.clock.advance(1000);
   assert.equal(shipper.shippedForMs(ulid(1)), 1000);
-  Object.assign(deps.identity, { warning: "another bucket" });
+  Object.assign(deps.identity, { isTrusted: false });
   assert.equal(shipper.shippedForMs(ulid(1)), 0);
 });
 

@@ -32,7 +32,7 @@ async function querier(id: string | undefined) {
     for (const listener of listeners) listener();
     return clock.advance(0);
   };
-  return { identity, bucket, clock, see };
+  return { ring, identity, bucket, clock, see };
 }
 
 const ids = (...all: string[]) => all.map((bucketId) => ({ bucketId }));
@@ -84,4 +84,14 @@ test("a first upload that no peer was running to look for is not known to be sha
   assert.equal(await identity.isShared(), false);
   await see(ids("none", "a"), false);
   assert.equal(await identity.isShared(), true);
+});
+
+test("departed ingesters confirm the bucket, or cast doubt on it", async () => {
+  const { ring, identity } = await querier("a");
+  const trusted = ["a", "b", "none"].map((bucketId) => {
+    const losses = [instance("gone", { metadata: withState({}, { bucketId }) })];
+    Object.assign(ring, { view: { members: [], losses } });
+    return identity.isTrusted;
+  });
+  assert.deepEqual(trusted, [true, false, false]);
 });
