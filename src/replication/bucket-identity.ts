@@ -10,7 +10,7 @@ import type { Instance } from "../ring/instance.ts";
 import { type Member, type RingView, servesReads } from "../ring/ring-view.ts";
 import { BucketTask } from "./bucket-task.ts";
 import type { RingMember } from "./ring-member.ts";
-import { namesText, stateOf } from "./state.ts";
+import { type Metadata, namesText, stateOf } from "./state.ts";
 
 /** No ingester has uploaded to the bucket. */
 const NO_ID = "none";
@@ -150,18 +150,19 @@ export class BucketIdentity {
     return false;
   }
 
-  /** Any other ingester, even a departed one, may have the right bucket, so one of them must have confirmed ours. */
+  /** Any other ingester, even a departed one, may have the right bucket, so one must have confirmed ours and none have another. */
   get isTrusted(): boolean {
     if (this.warning !== undefined) return false;
     if ((this.#id ?? NO_ID) === NO_ID) return true;
     const ownId = this.#publisher?.instance?.id;
     const departed = this.#deps.ring.view.losses.filter(({ id }) => id !== ownId);
+    if (departed.some((one) => this.differsFrom(one))) return false;
     const ids = [...this.#peers(), ...departed].map((one) => stateOf(one).bucketId);
     return ids.includes(this.#id) || ids.every((id) => id === undefined);
   }
 
   /** Whether that ring entry's uploads went to another bucket, by our last read. */
-  differsFrom(entry: Instance | undefined): boolean {
+  differsFrom(entry: { readonly metadata?: Metadata } | undefined): boolean {
     const { bucketId = NO_ID } = stateOf(entry ?? {});
     return bucketId !== NO_ID && bucketId !== (this.#id ?? bucketId);
   }

@@ -88,10 +88,12 @@ test("a first upload that no peer was running to look for is not known to be sha
 
 test("departed ingesters confirm the bucket, or cast doubt on it", async () => {
   const { ring, identity } = await querier("a");
-  const trusted = ["a", "b", "none"].map((bucketId) => {
-    const losses = [instance("gone", { metadata: withState({}, { bucketId }) })];
+  const trusted = [["a"], ["b"], ["none"], ["a", "b"]].map((all) => {
+    const losses = all.map((bucketId) =>
+      instance(bucketId, { metadata: withState({}, { bucketId }) }),
+    );
     Object.assign(ring, { view: { members: [], losses } });
     return identity.isTrusted;
   });
-  assert.deepEqual(trusted, [true, false, false]);
+  assert.deepEqual(trusted, [true, false, false, false]);
 });
