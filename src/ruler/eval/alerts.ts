@@ -324,7 +324,7 @@ export class Alerts {
       if (this.#isQuiet(alert, nowMs)) return false;
       if (alert.firedAtMs === undefined) return false;
       const sent = lastSent(alert);
-      if (sent === undefined || sent.validUntilMs === 0) return true;
+      if (sent === undefined) return true;
       // Repeated shortly before an end from a clock that was ahead, it would count as firing.
       if ((endOf(alert) ?? nowMs) > nowMs) return false;
       // The interval has grown.
