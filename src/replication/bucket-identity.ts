@@ -6,6 +6,7 @@ import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
+import type { RingDescriptor } from "../ring/descriptor.ts";
 import type { Instance } from "../ring/instance.ts";
 import { type Member, type RingView, servesReads } from "../ring/ring-view.ts";
 import { BucketTask } from "./bucket-task.ts";
@@ -29,6 +30,7 @@ export interface BucketIdentityDependencies {
   readonly readId: (signal: AbortSignal) => Promise<string | undefined>;
   readonly ring: {
     readonly view: Pick<RingView, "members" | "losses">;
+    readonly descriptor?: RingDescriptor;
     onChange(listener: () => void): Watch;
   };
   readonly clock: Clock;
@@ -142,7 +144,8 @@ export class BucketIdentity {
       watch.cancel();
     }
     if (this.isTrusted) return true;
-    const reason = this.warning ?? "no other ingester has confirmed that it has the same bucket";
+    const reason =
+      this.warning ?? "no peer has confirmed this bucket, or a departed one had another";
     this.#deps.logger.warn(
       { reason },
       "despite the flush, this disk counts as lost unless it returns",
@@ -156,7 +159,9 @@ export class BucketIdentity {
     if ((this.#id ?? NO_ID) === NO_ID) return true;
     const ownId = this.#publisher?.instance?.id;
     const departed = this.#deps.ring.view.losses.filter(({ id }) => id !== ownId);
-    if (departed.some((one) => this.differsFrom(one))) return false;
+    // Also the tombstones that repair has made up for.
+    const all = [...departed, ...(this.#deps.ring.descriptor?.values() ?? [])];
+    if (all.some((one) => one.id !== ownId && this.differsFrom(one))) return false;
     const ids = [...this.#peers(), ...departed].map((one) => stateOf(one).bucketId);
     return ids.includes(this.#id) || ids.every((id) => id === undefined);
   }

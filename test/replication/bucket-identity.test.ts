@@ -97,3 +97,11 @@ test("departed ingesters confirm the bucket, or cast doubt on it", async () => {
   });
   assert.deepEqual(trusted, [true, false, false, false]);
 });
+
+test("so does a tombstone whose loss has been repaired", async () => {
+  const { ring, identity, see } = await querier("a");
+  await see(ids("a"));
+  const gone = instance("gone", { state: "LEFT", metadata: withState({}, { bucketId: "b" }) });
+  Object.assign(ring, { descriptor: new Map([["gone", gone]]) });
+  assert.equal(identity.isTrusted, false);
+});
