@@ -50,7 +50,7 @@ for (const [state, wrongSeconds] of [
     await world.stop("a");
     await world.start("a");
     await world.until(wrongSeconds + (state === "firing" ? 10 : 70));
-    const { startsAtMs = Infinity, endsAtMs = 0 } = world.sent.at(-1) ?? {};
+    const { startsAtMs, endsAtMs } = world.sent.at(-1) ?? assert.fail("nothing was sent");
     assert.ok(startsAtMs <= world.clock.nowMs() && world.clock.nowMs() < endsAtMs);
   });
 }
