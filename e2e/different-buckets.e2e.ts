@@ -131,3 +131,26 @@ test("nor does a flush to the bucket that all ingesters had before", async () =>
   await cluster.settled();
   await untilWarning(querier, /ingester-1 left the ring or lost the disk/);
 });
+
+test("nor does one by ingesters that agreed on a wrong bucket and have left", async () => {
+  await using folder = await temporaryFolder("buckets");
+  await using cluster = await Cluster.start({
+    ingesters: 4,
+    distributors: 1,
+    queriers: 1,
+    flags: bucketAt(folder.path, "shared"),
+    flagsOf: {
+      "ingester-1": bucketAt(folder.path, "wrong"),
+      "ingester-2": bucketAt(folder.path, "wrong"),
+    },
+  });
+  const right = [cluster.node("ingester-3"), cluster.node("ingester-4")];
+  for (const node of right) await node.stop();
+  await push(cluster.node("distributor-1"));
+  for (const node of [cluster.node("ingester-1"), cluster.node("ingester-2")]) {
+    await node.muninn.request("/ingester/prepare-shutdown", { method: "POST" });
+    await node.stop();
+  }
+  await Promise.all(right.map((node) => node.start()));
+  await untilWarning(cluster.node("querier-1"), /ingester-1, ingester-2 left .* another bucket/);
+});

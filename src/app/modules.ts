@@ -25,7 +25,6 @@ import { registerLifecycleRoutes } from "../ingester/lifecycle-routes.ts";
 import { Lifecycler } from "../ingester/lifecycler.ts";
 import { ingesterMetrics, shippingMetrics } from "../ingester/metrics.ts";
 import { ReplicatedAppender } from "../replication/push/replicated-appender.ts";
-import { lossAtMs } from "../ring/instance.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
 import { QuerierServer } from "../rpc/querier/server.ts";
 import { BUILD } from "../sys/build.ts";
@@ -201,15 +200,8 @@ export const modules: readonly Module<Parts>[] = [
       return {
         part: { ingester: part, lifecycler, member, publisher, writeCopies: cuts.writeCopies },
         start: async () => {
-          const before = rings.ingester.descriptor.get(
-            instanceId("ingester", config, machine.hostName),
-          );
           await lifecycler.enter(instanceAddress(context, "ingester", rpc.address));
-          if (!isSingleProcess && options.sharesBucket) await bucketIdentity.publishAs(member);
-          // A flush to another bucket does not stand in for the disk.
-          const hasNewGap = before && lossAtMs(member.instance ?? before) > lossAtMs(before);
-          const isOtherDisk = member.earlierTokens === undefined || hasNewGap;
-          if (isOtherDisk && bucketIdentity.differsFrom(before)) await member.reportLoss();
+          await bucketIdentity.publishAs(member, isSingleProcess || !options.sharesBucket);
           await part.start();
         },
         stop: async () => {

@@ -305,7 +305,7 @@ function ownLossWarning(
   { bucketIdentity, cluster, rings }: Pick<Parts, "bucketIdentity" | "cluster" | "rings">,
   minTimeMs: number,
 ): string | undefined {
-  if (!cluster.isSingleProcess) return bucketIdentity.warning;
+  if (!cluster.isSingleProcess) return bucketIdentity.warningFrom(minTimeMs);
   const { view, retainedSinceMs } = rings.ingester;
   return incompleteness(planReads(view, retainedSinceMs, minTimeMs), []);
 }

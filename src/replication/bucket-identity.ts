@@ -1,17 +1,24 @@
 /**
  * An upload counts only if every querier reads the same bucket. So ingesters publish the ID of theirs, and each process compares
- * those with its own (docs/ring.md#members-on-different-buckets).
+ * those with its own (docs/ring.md#members-on-different-buckets). What a ring entry says it has flushed is in the bucket that it names.
  */
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
-import type { RingDescriptor } from "../ring/descriptor.ts";
-import type { Instance } from "../ring/instance.ts";
-import { type Member, type RingView, servesReads } from "../ring/ring-view.ts";
+import { type Instance, lossAtMs } from "../ring/instance.ts";
+import {
+  type Loss,
+  localTimeMs,
+  type Member,
+  type RingView,
+  servesReads,
+} from "../ring/ring-view.ts";
 import { BucketTask } from "./bucket-task.ts";
+import { flushedLosses, goneBeforeMs } from "./losses.ts";
 import type { RingMember } from "./ring-member.ts";
-import { type Metadata, namesText, stateOf } from "./state.ts";
+import { namesText, stateOf } from "./state.ts";
+import { AHEAD_MS } from "./write-quorums.ts";
 
 /** No ingester has uploaded to the bucket. */
 const NO_ID = "none";
@@ -23,14 +30,14 @@ const WAIT_MS = 2_000;
 /** Unless a flush would otherwise count as a loss. */
 const CONFIRM_WAIT_MS = 5_000;
 
-type Publisher = Pick<RingMember, "instance" | "publishState">;
+type Publisher = Pick<RingMember, "instance" | "publishState" | "reportLoss">;
 
 export interface BucketIdentityDependencies {
   /** Undefined if the bucket has none. */
   readonly readId: (signal: AbortSignal) => Promise<string | undefined>;
   readonly ring: {
-    readonly view: Pick<RingView, "members" | "losses">;
-    readonly descriptor?: RingDescriptor;
+    readonly view: RingView;
+    readonly retainedSinceMs: number;
     onChange(listener: () => void): Watch;
   };
   readonly clock: Clock;
@@ -43,6 +50,7 @@ export class BucketIdentity {
   readonly #task: BucketTask;
   #watch: Watch | undefined;
   #publisher: Publisher | undefined;
+  #isPrivate = false;
   #id: string | undefined;
   /** Published before our last read began, and not what it found. An ID that is newer than that read proves nothing. */
   #foreignIds: ReadonlySet<string> = new Set();
@@ -80,9 +88,9 @@ export class BucketIdentity {
     this.#stopped.abort();
   }
 
-  /** For an ingester on a shared bucket, once it is in the ring. */
-  async publishAs(member: Publisher): Promise<void> {
-    this.#publisher = member;
+  /** For an ingester, once it is in the ring. `isPrivate`: others are not meant to read its bucket. */
+  async publishAs(member: Publisher, isPrivate: boolean): Promise<void> {
+    [this.#publisher, this.#isPrivate] = [member, isPrivate];
     await this.#publish();
   }
 
@@ -129,6 +137,20 @@ export class BucketIdentity {
     return `samples may be missing: the bucket of this process is not that of ${names}; give all members the same blocks_storage, mount its volume if it is a directory, and start or forget those that are stopped`;
   }
 
+  /** For a query. Ingesters that have left may have known of no other bucket, so only a reader can tell. */
+  warningFrom(minTimeMs: number): string | undefined {
+    const { warning } = this;
+    if (warning !== undefined || this.#foreignIds.size === 0) return warning;
+    const { view } = this.#deps.ring;
+    const departed = this.#flushed().filter(
+      (one) =>
+        this.#foreignIds.has(stateOf(one).bucketId ?? NO_ID) &&
+        localTimeMs(view, one.id, one.lostDataAtMs) > minTimeMs - AHEAD_MS,
+    );
+    if (departed.length === 0) return undefined;
+    return `samples may be missing: ${namesText(departed.map(({ id }) => id))} left the ring after a flush to another bucket; copy the blocks from there`;
+  }
+
   /** Whether nothing speaks against peers reading our uploads. After the first upload they need a moment to look for its ID. */
   async isShared(): Promise<boolean> {
     const { ring, clock } = this.#deps;
@@ -144,8 +166,7 @@ export class BucketIdentity {
       watch.cancel();
     }
     if (this.isTrusted) return true;
-    const reason =
-      this.warning ?? "no peer has confirmed this bucket, or a departed one had another";
+    const reason = this.warning ?? "no peer has confirmed this bucket";
     this.#deps.logger.warn(
       { reason },
       "despite the flush, this disk counts as lost unless it returns",
@@ -153,23 +174,18 @@ export class BucketIdentity {
     return false;
   }
 
-  /** Any other ingester, even a departed one, may have the right bucket, so one must have confirmed ours and none have another. */
+  /** Any other ingester, even a departed one, may have the right bucket, so one must have confirmed ours. */
   get isTrusted(): boolean {
     if (this.warning !== undefined) return false;
     if ((this.#id ?? NO_ID) === NO_ID) return true;
     const ownId = this.#publisher?.instance?.id;
     const departed = this.#deps.ring.view.losses.filter(({ id }) => id !== ownId);
-    // Also the tombstones that repair has made up for.
-    const all = [...departed, ...(this.#deps.ring.descriptor?.values() ?? [])];
-    if (all.some((one) => one.id !== ownId && this.differsFrom(one))) return false;
     const ids = [...this.#peers(), ...departed].map((one) => stateOf(one).bucketId);
     return ids.includes(this.#id) || ids.every((id) => id === undefined);
   }
 
-  /** Whether that ring entry's uploads went to another bucket, by our last read. */
-  differsFrom(entry: { readonly metadata?: Metadata } | undefined): boolean {
-    const { bucketId = NO_ID } = stateOf(entry ?? {});
-    return bucketId !== NO_ID && bucketId !== (this.#id ?? bucketId);
+  #flushed(): Loss[] {
+    return flushedLosses(this.#deps.ring.view.losses);
   }
 
   #peers(isWanted: (member: Member) => boolean = () => true): Instance[] {
@@ -185,7 +201,7 @@ export class BucketIdentity {
   }
 
   #publishedIds(): Set<string> {
-    const ids = this.#peers().map((one) => stateOf(one).bucketId ?? NO_ID);
+    const ids = [...this.#peers(), ...this.#flushed()].map((one) => stateOf(one).bucketId ?? NO_ID);
     return new Set(ids.filter((id) => id !== NO_ID));
   }
 
@@ -207,7 +223,21 @@ export class BucketIdentity {
     return disputing.length === 0 ? undefined : namesText(disputing.map(({ id }) => id));
   }
 
+  /** The entry keeps the ID of its last run until ours is known. A flush to that bucket then no longer stands in for a disk. */
   async #publish(): Promise<void> {
-    await this.#publisher?.publishState({ bucketId: this.#id, otherBucket: this.#foreignNames() });
+    const { ring, logger } = this.#deps;
+    const member = this.#publisher;
+    const own = member?.instance;
+    if (member === undefined || own === undefined || this.#id === undefined) return;
+    const hasMoved = ![NO_ID, this.#id].includes(stateOf(own).bucketId ?? NO_ID);
+    const hasFlushedGap = lossAtMs(own) > Math.max(goneBeforeMs(own), ring.retainedSinceMs);
+    const reported = hasMoved && hasFlushedGap ? member.reportLoss() : undefined;
+    await Promise.all([
+      reported?.catch((err: unknown) => logger.error({ err }, "failed to record a loss")),
+      member.publishState({
+        bucketId: this.#isPrivate ? undefined : this.#id,
+        otherBucket: this.#isPrivate ? undefined : this.#foreignNames(),
+      }),
+    ]);
   }
 }

@@ -360,6 +360,8 @@ function inheritedState(
   return {
     dropped: mergeDropped(entries.map((entry) => stateOf(entry).dropped)),
     quorums: hasMoved ? quorums.map((one) => ({ ...one, zones: 1 })) : quorums,
+    // Until the bucket is read.
+    bucketId: stateOf(entries.at(-1) ?? {}).bucketId,
     // Until the WAL is replayed.
     tenantFilter: stateOf(entries.at(-1) ?? {}).tenantFilter ?? (persisted ? ANY_TENANT : ""),
   };

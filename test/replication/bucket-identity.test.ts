@@ -1,21 +1,21 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { mock, test } from "node:test";
 import { BucketIdentity } from "../../src/replication/bucket-identity.ts";
-import { type ReplicaState, withState } from "../../src/replication/state.ts";
+import { type ReplicaState, stateOf, withState } from "../../src/replication/state.ts";
 import { alive, instance, viewOf } from "../ring/fixture.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 
 /** A querier. Its ring has the ingesters i0, i1 and so on. */
-async function querier(id: string | undefined) {
+async function querier(id: string | undefined, isDown = false) {
   const clock = new TestClock();
-  const bucket = { id, isDown: false };
+  const bucket = { id, isDown };
   const listeners: (() => void)[] = [];
   const onChange = (listener: () => void) => {
     listeners.push(listener);
     return { cancel: () => undefined };
   };
-  const ring = { view: viewOf([]), onChange };
+  const ring = { view: viewOf([]), retainedSinceMs: 1000, onChange };
   const readId = async () => {
     if (bucket.isDown) throw new Error("503");
     return bucket.id;
@@ -95,13 +95,50 @@ test("departed ingesters confirm the bucket, or cast doubt on it", async () => {
     Object.assign(ring, { view: { members: [], losses } });
     return identity.isTrusted;
   });
-  assert.deepEqual(trusted, [true, false, false, false]);
+  assert.deepEqual(trusted, [true, false, false, true]);
 });
 
-test("so does a tombstone whose loss has been repaired", async () => {
-  const { ring, identity, see } = await querier("a");
-  await see(ids("a"));
-  const gone = instance("gone", { state: "LEFT", metadata: withState({}, { bucketId: "b" }) });
-  Object.assign(ring, { descriptor: new Map([["gone", gone]]) });
-  assert.equal(identity.isTrusted, false);
+test("a reader warns of a flush to another bucket, as far as the query reaches back", async () => {
+  const { ring, identity } = await querier("a");
+  const left = (id: string, bucketId: string, more: object) => ({
+    id,
+    lostDataAtMs: 5000,
+    metadata: withState({}, { bucketId }),
+    ...more,
+  });
+  const losses = [
+    left("same", "a", { goneBeforeMs: 0 }),
+    left("unflushed", "b", {}),
+    left("flushed", "b", { goneBeforeMs: 0 }),
+    left("repaired", "b", { goneBeforeMs: 0, isRepaired: true }),
+  ];
+  Object.assign(ring, { view: { members: [], losses, behindMs: new Map() } });
+  await identity.read();
+  assert.match(identity.warningFrom(0) ?? "", /missing: flushed, repaired left/);
+  assert.equal(identity.warningFrom(3_600_000), undefined);
+  assert.equal(identity.warning, undefined);
 });
+
+for (const [name, bucketId, lostDataAtMs, losses] of [
+  ["becomes a loss in another bucket", "b", 5000, 1],
+  ["holds in the same bucket", "a", 5000, 0],
+  ["does not matter past the look-back", "b", 500, 0],
+] as const) {
+  test(`a flushed gap ${name}, also if the bucket is down at the start`, async () => {
+    const { identity, bucket, clock } = await querier("a", true);
+    const metadata = withState({}, { bucketId, goneBeforeMs: 0 });
+    const member = {
+      instance: instance("own", { lostDataAtMs, metadata }),
+      reportLoss: mock.fn(async () => undefined),
+      async publishState(changes: ReplicaState) {
+        this.instance = { ...this.instance, metadata: withState(metadata, changes) };
+      },
+    };
+    await identity.publishAs(member, false);
+    assert.equal(stateOf(member.instance).bucketId, bucketId);
+    bucket.isDown = false;
+    await clock.advance(120_000);
+    assert.equal(stateOf(member.instance).bucketId, "a");
+    assert.equal(member.reportLoss.mock.callCount(), losses);
+  });
+}

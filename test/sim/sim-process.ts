@@ -187,7 +187,7 @@ export class SimProcess {
     await this.#bucketIdentity.start(true);
     if (this.#ingester !== undefined && this.#lifecycler !== undefined) {
       await this.#lifecycler.enter(this.address);
-      if (!this.options.isAlone) await this.#bucketIdentity.publishAs(this.#ingesterMember!);
+      if (!this.options.isAlone) await this.#bucketIdentity.publishAs(this.#ingesterMember!, false);
       await this.#ingester.start();
       await this.#repair?.repair.start();
       await this.#lifecycler.ready();
