@@ -49,6 +49,7 @@ export function* takeNotifications(
       labels: alert.labels,
       annotations: alert.annotations,
       ...spanOf(alert, nowMs, validUntilMs),
+      ...(endOf(alert) !== undefined && { isResolved: true as const }),
       generatorUrl,
     }));
   }

@@ -38,10 +38,18 @@ export interface PostResponse {
   readonly status: number;
   /** Cut off after 64 KiB. */
   readonly body: string;
+  /** The `Date` header, if it is valid. */
+  readonly dateMs?: number | undefined;
 }
 
 const BODY_BYTES_MAX = 64 << 10;
 const TRANSPORTS_MAX = 256;
+
+/** `Date.parse` takes almost any text. Go cannot read the year 10000, which a time near the header's must not reach. */
+function parseDate(text: string): number | undefined {
+  const timeMs = /^\w{3}, \d\d \w{3} [12]\d{3} [\d:]{8} GMT$/.test(text) ? Date.parse(text) : 0;
+  return timeMs > 0 ? timeMs : undefined;
+}
 
 export class UndiciPoster implements HttpPoster {
   readonly #dispatchers = new LRUCache<string, Dispatcher>({
@@ -64,7 +72,7 @@ export class UndiciPoster implements HttpPoster {
             : new ProxyAgent({ uri: proxyUrl, requestTls: tls, proxyTunnel: false });
         this.#dispatchers.set(key, dispatcher);
       }
-      const { statusCode, body } = await request(url, {
+      const { statusCode, headers, body } = await request(url, {
         ...sent,
         method: "POST",
         dispatcher,
@@ -76,7 +84,11 @@ export class UndiciPoster implements HttpPoster {
         size += part.length;
         if (size >= BODY_BYTES_MAX) break;
       }
-      return { status: statusCode, body: Buffer.concat(parts).toString("utf8", 0, BODY_BYTES_MAX) };
+      return {
+        status: statusCode,
+        body: Buffer.concat(parts).toString("utf8", 0, BODY_BYTES_MAX),
+        dateMs: parseDate(String(headers["date"])),
+      };
     } catch (error) {
       const first: unknown = error instanceof AggregateError ? (error.errors[0] ?? error) : error;
       throw new Error(errorMessage(first), { cause: error });

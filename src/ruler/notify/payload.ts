@@ -34,7 +34,16 @@ export function encodeAlert(
     ...(alert.generatorUrl !== "" && { generatorURL: alert.generatorUrl }),
   });
   // Delivered after its end, a firing alert would resolve what another ruler now keeps firing.
-  const isFiring = alert.endsAtMs > now.wallMs;
-  const lifeMs = isFiring ? alert.endsAtMs - now.wallMs : RESOLVED_LIFE_MS;
-  return { key: JSON.stringify(identity), json, isFiring, expiresAtMs: now.monotonicMs + lifeMs };
+  const { endsAtMs } = alert;
+  const isFiring = !alert.isResolved && endsAtMs > now.wallMs;
+  const expiresAtMs = now.monotonicMs + (isFiring ? endsAtMs - now.wallMs : RESOLVED_LIFE_MS);
+  return { key: JSON.stringify(identity), json, isFiring, endsAtMs, expiresAtMs };
+}
+
+/** Alertmanager rejects a start after the end. */
+export function withEnd(json: string, endMs: number | undefined): string {
+  if (endMs === undefined) return json;
+  const alert = JSON.parse(json) as { readonly startsAt: string };
+  const startsAt = new Date(Math.min(Date.parse(alert.startsAt), endMs));
+  return JSON.stringify({ ...alert, startsAt, endsAt: new Date(endMs) });
 }

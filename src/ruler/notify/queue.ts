@@ -5,6 +5,7 @@ export interface QueuedAlert {
   readonly key: string;
   readonly json: string;
   readonly isFiring: boolean;
+  readonly endsAtMs: number;
   /** On the monotonic clock. */
   readonly expiresAtMs: number;
   readonly withdrawn?: AbortSignal | undefined;

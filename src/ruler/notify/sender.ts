@@ -4,7 +4,9 @@ import { errorMessage } from "../../base/errors.ts";
 import type { PostResponse } from "../../sys/http-poster.ts";
 import type { AlertmanagerClient } from "./client.ts";
 import type { NotifierMetrics } from "./metrics.ts";
+import { withEnd } from "./payload.ts";
 import { AlertQueue, type DropReason, type QueuedAlert } from "./queue.ts";
+import { RemoteClock } from "./remote-clock.ts";
 import type { NotifierDependencies, NotifierOptions } from "./types.ts";
 
 export interface SenderContext extends Pick<NotifierDependencies, "clock" | "random" | "logger"> {
@@ -27,11 +29,14 @@ export class Sender {
   readonly #credentials: string | undefined;
   readonly #context: SenderContext;
   readonly #queue: AlertQueue;
+  readonly #remote: RemoteClock;
   readonly #labels: { readonly user: string; readonly alertmanager: string };
   /** At most one of the two is set. */
   #request: AbortController | undefined;
   #timer: Timer | undefined;
   #failures = 0;
+  /** The last batch is sent again for its ends. Only once, since a load balancer may show several clocks. */
+  #isCorrecting = false;
   #batchSize: number;
   #isClosed = false;
 
@@ -40,6 +45,7 @@ export class Sender {
     this.#credentials = credentials;
     this.#context = context;
     this.#queue = new AlertQueue(context.options.queueCapacity, context.onDrop);
+    this.#remote = new RemoteClock(context.clock);
     this.#batchSize = context.options.maxBatchSize;
     this.#labels = { user: context.tenant, alertmanager: url };
     context.metrics.sent.inc(this.#labels, 0);
@@ -78,7 +84,9 @@ export class Sender {
   async #deliver(batch: readonly QueuedAlert[]): Promise<void> {
     const { clock, metrics, tenant, logger, onDrop, onProgress } = this.#context;
     const startMs = clock.monotonicMs();
-    const { status, body } = await this.#post(batch);
+    const endsMs = batch.map((alert) => this.#remote.correctedEndMs(alert));
+    const alerts = batch.map(({ json }, at) => withEnd(json, endsMs[at]));
+    const { status, body, dateMs } = await this.#post(alerts);
     this.#request = undefined;
     if (this.#isClosed) return;
     metrics.latencySeconds.observe({ user: tenant }, (clock.monotonicMs() - startMs) / 1000);
@@ -93,7 +101,16 @@ export class Sender {
       if (this.#failures > 0)
         logger.info({ alertmanager: this.#url }, "Alertmanager accepts alerts again");
       this.#failures = 0;
-      this.#queue.remove(batch);
+      this.#remote.note(dateMs, startMs);
+      const wasMisdated = (alert: QueuedAlert, at: number): boolean =>
+        this.#remote.correctedEndMs({ ...alert, endsAtMs: endsMs[at] ?? alert.endsAtMs }) !==
+        undefined;
+      this.#isCorrecting = !this.#isCorrecting && batch.some(wasMisdated);
+      if (this.#isCorrecting) {
+        const message =
+          "a ruler's clock differs from Alertmanager's: correcting the ends of alerts";
+        logger.warn({ alertmanager: this.#url }, message);
+      } else this.#queue.remove(batch);
     } else if (status === 413 && batch.length > 1) {
       this.#batchSize = Math.ceil(batch.length / 2);
     } else if (REJECTED.has(status)) {
@@ -119,7 +136,7 @@ export class Sender {
   }
 
   /** Status 0: no response came, and the body says why. */
-  async #post(batch: readonly QueuedAlert[]): Promise<PostResponse> {
+  async #post(alerts: readonly string[]): Promise<PostResponse> {
     const { clock, options, tenant, client } = this.#context;
     const request = new AbortController();
     this.#request = request;
@@ -131,7 +148,7 @@ export class Sender {
         url: this.#url,
         credentials: this.#credentials,
         tenant,
-        body: `[${batch.map(({ json }) => json).join(",")}]`,
+        body: `[${alerts.join(",")}]`,
         signal: request.signal,
       });
     } catch (error) {

@@ -16,6 +16,8 @@ export interface Notification {
   readonly annotations: Labels;
   readonly startsAtMs: number;
   readonly endsAtMs: number;
+  /** Even if `endsAtMs`, which another ruler's clock may have set, has yet to come. */
+  readonly isResolved?: true;
   readonly generatorUrl: string;
 }
 

@@ -21,15 +21,17 @@ interface Seen {
 
 async function serve(
   t: TestContext,
-  respond: (seen: Seen) => [status: number, body: string] = () => [200, ""],
+  respond: (seen: Seen) => [status: number, body: string, date?: string] = () => [200, ""],
   tls?: ServerOptions,
 ): Promise<{ address: string; seen: Seen[] }> {
   const seen: Seen[] = [];
   const listener: RequestListener = (request, response) =>
     void text(request).then((body) => {
       seen.push({ request, body });
-      const [status, answer] = respond({ request, body });
-      response.writeHead(status).end(answer);
+      const [status, answer, date] = respond({ request, body });
+      // The notifier runs on virtual time.
+      response.sendDate = false;
+      response.writeHead(status, date === undefined ? {} : { date }).end(answer);
     });
   const server = tls === undefined ? createServer(listener) : createTlsServer(tls, listener);
   await once(server.listen(0, "127.0.0.1"), "listening");
@@ -80,6 +82,19 @@ test("the request has Alertmanager's v2 form, the tenant and the URL's credentia
     },
   ]);
 });
+
+for (const [date, lastEnd] of [
+  ["Tue, 01 Jan 2030 00:00:00 GMT", "2030-01-01T00:04"],
+  ["2030", "2023-"],
+] as const) {
+  test(`the Date "${date}" gives an alert the end ${lastEnd}`, async (t) => {
+    const { address, seen } = await serve(t, () => [200, "", date]);
+    const rig = rigFor(t, `http://${address}`, {});
+    rig.send("1");
+    await rig.notifier.stop();
+    assert.ok(seen.at(-1)?.body.includes(`"endsAt":"${lastEnd}`), seen.at(-1)?.body);
+  });
+}
 
 test("basic authentication overrides the URL, and a token file is read again", async (t) => {
   const { address, seen } = await serve(t);

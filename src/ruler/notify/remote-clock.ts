@@ -1,0 +1,41 @@
+/** An Alertmanager tells firing from resolved alerts by its own clock, which the `Date` of its responses shows. */
+import type { Clock } from "../../base/clock.ts";
+import type { QueuedAlert } from "./queue.ts";
+
+/** `Date` has whole seconds, and proxies cache it. */
+const DATE_ERROR_MS = 2_000;
+/** The validity of a firing alert allows for more than this. */
+const BEHIND_MS_MAX = 30_000;
+
+/**
+ * A correction only prolongs a firing alert or moves a resolution back, so a wrong `Date`, as from a proxy, cannot
+ * turn one into the other.
+ */
+export class RemoteClock {
+  readonly #clock: Clock;
+  /** Bounds of its time minus our monotonic time, which a step of our wall clock does not change. */
+  #offset: { readonly leastMs: number; readonly mostMs: number } | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** `sentMs`: when the request began, on the monotonic clock. */
+  note(dateMs: number | undefined, sentMs: number): void {
+    if (dateMs === undefined) return;
+    const leastMs = dateMs - this.#clock.monotonicMs();
+    this.#offset = { leastMs, mostMs: dateMs + DATE_ERROR_MS - sentMs };
+  }
+
+  /** Undefined if the alert's own end will do. */
+  correctedEndMs({ isFiring, endsAtMs, expiresAtMs }: QueuedAlert): number | undefined {
+    if (this.#offset === undefined) return undefined;
+    const { leastMs, mostMs } = this.#offset;
+    if (isFiring) {
+      const endMs = expiresAtMs + leastMs;
+      return endMs > endsAtMs + BEHIND_MS_MAX ? endMs : undefined;
+    }
+    const nowMs = this.#clock.monotonicMs();
+    return endsAtMs > nowMs + mostMs ? nowMs + leastMs : undefined;
+  }
+}
