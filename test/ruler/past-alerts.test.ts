@@ -326,3 +326,58 @@ test("nor does it count towards `for` after a start with a clock that was ahead"
   await world.until(3700);
   assert.deepEqual(starts(world), []);
 });
+
+test("an alert that ends during a slow catch-up is not sent as firing", async () => {
+  const world = new World();
+  world.scripts.set("x", async (at) => {
+    await new Promise<void>((done) => world.clock.after(600, done));
+    return [
+      ...(at >= 200 && at < 940 ? [sample({ i: "over" })] : []),
+      ...(at >= 250 ? [sample({ i: "now" })] : []),
+    ];
+  });
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "x" }]);
+  await world.until(105);
+  await world.stop("a");
+  await world.until(800);
+  await world.start("a");
+  await world.until(990);
+  assert.deepEqual(starts(world), [250]);
+});
+
+for (const hasInput of [false, true]) {
+  for (const [name, endSecond, stopsAt, isOver] of [
+    ["ended in a catch-up", 500, Infinity, true],
+    ["ended after a catch-up", 1300, Infinity, true],
+    ["had a dip where a catch-up broke off", 500, 600, false],
+  ] as const) {
+    test(`without stored state, an only alert that ${name} ${isOver ? "is over" : "fires"}${hasInput ? ", with an input" : ""}`, async () => {
+      const world = new World();
+      world.readsForState = world.dropsOutOfOrder = true;
+      world.scriptForState("A");
+      const isOn = (at: number) => at < endSecond || (!isOver && at >= 700);
+      const read = (at: number, isFound: boolean) => {
+        if (now(world) > 190 && now(world) < 1000) throw UNAVAILABLE;
+        if (at === stopsAt && now(world) < 1600) world.kill("a");
+        return isFound ? [sample({})] : [];
+      };
+      const isRecorded = (at: number) => world.samples("r").some(([second]) => second === at);
+      world.scripts.set("up", (at) => read(at, true));
+      world.scripts.set("r", (at) => read(at, isOn(at) && (!hasInput || isRecorded(at))));
+      world.failState(() => now(world) > 1100 && now(world) < 1600);
+      await world.start("a");
+      const input = hasInput ? [{ record: "r", expr: "up" }] : [];
+      await world.put([...input, { alert: "A", expr: "r" }], { interval: "1m" });
+      await world.until(1570);
+      world.kill("a");
+      await world.until(1720);
+      await world.start("a");
+      await world.until(isOver ? 2200 : 1730);
+      assert.equal(
+        firing(world).some(({ second }) => second >= 1720),
+        !isOver,
+      );
+    });
+  }
+}

@@ -7,6 +7,7 @@ import { evaluationTimeMs, type GroupPlan, sourcesOf } from "../plan.ts";
 import { adoptAlerts } from "./adopted-alerts.ts";
 import { matchAlerts } from "./alert-templates.ts";
 import type { Match } from "./alerts.ts";
+import type { Attempt, Outcome, Step } from "./attempt.ts";
 import { liveDoubtOf } from "./backlog.ts";
 import type { EvaluatorDependencies } from "./evaluator-dependencies.ts";
 import { BRIDGED_MS } from "./gaps.ts";
@@ -27,29 +28,6 @@ import { hiddenSamples } from "./rule-order.ts";
 import { carryOver, overLimit, type RuleState } from "./rule-state.ts";
 import { outageOf } from "./stored-alerts.ts";
 import { recallBeforeResult } from "./written-alerts.ts";
-
-export interface Attempt {
-  readonly timeMs: number;
-  /** The last evaluation time that has come. */
-  readonly latestMs: number;
-  /** Even that time had passed long before the attempt began. */
-  readonly isOverdue?: boolean;
-  readonly signal: AbortSignal;
-  /** Asked after the transient failure of a rule that was healthy: waits, and says whether to try again. */
-  readonly shouldRetry: (timeMs: number) => Promise<boolean>;
-}
-
-/** "untried": nothing was written, so a write outage may go on. The others: storage failed the rule. */
-type Outcome = "done" | "untried" | "unreadable" | "unwritable";
-
-/** What one attempt at a rule has come to so far. */
-interface Step {
-  isHeld?: boolean;
-  isRead: boolean;
-  samples: number;
-  fetchedSeries?: number;
-  readonly warnings: string[];
-}
 
 /** A group that is still behind after this time cannot catch up, and skips to the present. */
 export const CATCH_UP_BUDGET_MS = 60_000;
@@ -251,6 +229,7 @@ export class GroupEvaluator {
       const owed = ({ backlog }: RuleState): number => backlog.owedMs ?? Infinity;
       const timeMs = open.reduce((least, one) => Math.min(least, owed(one)), attempt.timeMs);
       const isLast = timeMs === attempt.timeMs;
+      const presentMs = evaluationTimeMs(this.#plan, clock.nowMs());
       const isOld = timeMs < attempt.latestMs - reachMs;
       const isTooOld = isOld || spentMs > CATCH_UP_BUDGET_MS;
       for (const state of open.filter((one) => isLast || owed(one) === timeMs)) {
@@ -260,7 +239,7 @@ export class GroupEvaluator {
         if (isTooOld && !isLast) {
           this.giveUp(state, timeMs, timeMs, isOld ? "old" : "slow");
           onBehind(timeMs, "missed");
-        } else if (!(await this.#settle(state, { ...attempt, timeMs }, held))) {
+        } else if (!(await this.#settle(state, { ...attempt, timeMs, presentMs }, held))) {
           // It has not gone on without an input, which may be there at the next attempt.
           state.gaps.inputMs = inputMs;
           state.isNotifying = state.backlog.isDelayed = true;
@@ -424,7 +403,7 @@ export class GroupEvaluator {
     // Another ruler's later alerts may have replaced these meanwhile.
     step.isRead = timeMs <= state.alertsAtMs;
     if (step.isRead) return;
-    state.backlog.noteLateness(attempt.latestMs - timeMs, clock);
+    state.backlog.noteLateness((attempt.presentMs ?? attempt.latestMs) - timeMs, clock);
     if (matches === undefined) alerts.ignoreResult();
     else alerts.advance(rule, matches, attempt, state.backlog.isInPast);
     state.heldAfterMs = isOver && mayEnd ? undefined : state.completeAtMs;

@@ -5,13 +5,14 @@
  */
 import { maxOf } from "../../base/arrays.ts";
 import { errorMessage } from "../../base/errors.ts";
+import { METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { evaluationTimeMs, type GroupPlan, planAt } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import type { StoredAlert } from "../store/state-format.ts";
 import { activeAtOf, alertsOf, isWorthRetrying, recentMsOf } from "./adopted-alerts.ts";
 import { matchAlerts } from "./alert-templates.ts";
-import type { Match } from "./alerts.ts";
+import { type Match, endOf as sentEndOf } from "./alerts.ts";
 import { liveDoubtOf } from "./backlog.ts";
 import { keyWithoutMetadata, labelsKey } from "./label-sets.ts";
 import {
@@ -22,7 +23,7 @@ import {
   TIMES_TRIED_MAX,
 } from "./last-written.ts";
 import { mayWrite, selectorOf } from "./recorded-series.ts";
-import { matcherText } from "./rule-inputs.ts";
+import { type InputRulesOf, matcherText } from "./rule-inputs.ts";
 import { isTransient, queryOwn } from "./rule-io.ts";
 import { hiddenFromEarlier } from "./rule-order.ts";
 import type { Ended, RuleState } from "./rule-state.ts";
@@ -30,10 +31,13 @@ import type { Ended, RuleState } from "./rule-state.ts";
 interface Context extends Lookup {
   readonly options: { readonly externalUrl: string };
   readonly namesakesOf?: (rule: Rule, plan: GroupPlan) => readonly Rule[];
+  readonly inputRulesOf?: InputRulesOf;
 }
 
 /** After this, a slow rule looks for no further held alerts, so that its evaluations can begin. */
 const HELD_SEARCH_MS = 15_000;
+/** The usual interval of an input. */
+const INPUT_AGE_MS = 60_000;
 
 /**
  * Does nothing unless the rule has `recallSinceMs`. That stays if storage fails or may lack samples,
@@ -66,10 +70,9 @@ export async function recallAlerts(
     run.ended = await endedSince(context, plan, state, sinceMs).catch(() => new Map());
     return;
   }
-  if (isUnsent) return;
   // The last owner may or may not have had an edit of the schedule.
   for (const by of former ? [{ ...plan, ...former }, plan] : [plan])
-    await addEnded(context, by, state, written ?? [], sinceMs).catch(() => undefined);
+    await addEnded(context, by, state, written, sinceMs).catch(() => undefined);
 }
 
 /** Times at which the rule's query must lack an alert, and one at which it must have it. */
@@ -82,25 +85,27 @@ interface EndProof {
 /**
  * The stored alerts that an owner has ended since, without storing that. Others may write their series
  * too, so those only give the times of a change, which the rule's own query must show. In doubt they fire.
+ * `written`: undefined if no series that goes on shows that the owner had caught up.
  */
 async function addEnded(
   context: Context,
   plan: GroupPlan,
   state: RuleState,
-  written: readonly StoredAlert[],
+  written: readonly StoredAlert[] | undefined,
   sinceMs: number,
 ): Promise<void> {
   const { rule } = state;
   const others = context.namesakesOf?.(rule, plan) ?? [];
-  const firing = state.alerts.active.filter(
+  const firing = state.alerts.all.filter(
     (alert) =>
       alert.firedAtMs !== undefined &&
+      sentEndOf(alert) === undefined &&
       state.provisional?.alerts.hasEnded(alert) !== true &&
       !others.some((one) => mayWrite(one, alert.labels)),
   );
   if (firing.length === 0) return;
   const ended = await endedSince(context, plan, state, sinceMs - plan.intervalMs);
-  const latest = new Map(written.map((one) => [labelsKey(one.labels), one]));
+  const latest = new Map(written?.map((one) => [labelsKey(one.labels), one]));
   const results = new Map<number, ReadonlySet<string>>();
   const doubts: string[] = [];
   const isReturned = async (key: string, timeMs: number): Promise<boolean | undefined> => {
@@ -110,10 +115,24 @@ async function addEnded(
     }
     return results.get(timeMs)?.has(key);
   };
+  // An end in a catch-up that broke off was not sent, and may be only a dip.
+  const isCaughtUp =
+    written !== undefined ||
+    sinceMs >= state.catchUpBeforeMs ||
+    ended.values().some(({ endMs, isDated }) => isDated && endMs >= state.catchUpBeforeMs);
+  const catchUpMs = evaluationTimeMs(plan, state.catchUpBeforeMs);
+  if (!isCaughtUp && !(await hasInputsAt(context, plan, rule, catchUpMs))) return;
   const found: StoredAlert[] = [];
   for (const alert of firing) {
     const key = labelsKey(alert.labels);
     const again = latest.get(key);
+    if (!isCaughtUp && (await isReturned(key, catchUpMs)) !== false) continue;
+    if (alert.isEndWithheld) {
+      // The owner has found this end itself.
+      if (isCaughtUp) found.push({ ...alert, isEndWithheld: undefined });
+      if (isCaughtUp && again !== undefined) found.push(again);
+      continue;
+    }
     const proof = proofOfEnd(plan, rule, alert, ended.get(key), again);
     if (proof === undefined || proof.endMs <= state.alertsAtMs) continue;
     const isOver =
@@ -126,6 +145,24 @@ async function addEnded(
   }
   const timesMs = found.map((one) => one.resolvedAtMs ?? one.firedAtMs ?? one.activeAtMs);
   if (found.length > 0 && doubts.length === 0) state.addProvisional(found, maxOf(timesMs));
+}
+
+/** Whether the rules that it reads had come to that time. False if in doubt. */
+async function hasInputsAt(
+  { io, signal, inputRulesOf }: Context,
+  plan: GroupPlan,
+  rule: Rule,
+  timeMs: number,
+): Promise<boolean> {
+  const names = new Set(inputRulesOf?.(rule, plan, timeMs).flatMap((one) => one.names));
+  if (names.size > TIMES_TRIED_MAX) return false;
+  const lookbackMs = Math.max(INPUT_AGE_MS, plan.intervalMs);
+  for (const name of names) {
+    const query = `{${matcherText(METRIC_NAME, name)}}`;
+    const request = { query, timeMs: timeMs - plan.offsetMs, lookbackMs };
+    if ((await io.query(plan.stored, request, signal)).samples.length === 0) return false;
+  }
+  return true;
 }
 
 /** `end`, `again`: what its series shows, if that is stale or goes on. */

@@ -1,0 +1,26 @@
+/** One try at evaluating a time, and what comes of it. */
+
+export interface Attempt {
+  readonly timeMs: number;
+  /** The last evaluation time that has come. */
+  readonly latestMs: number;
+  /** The same when its turn came, if earlier times were made up first. */
+  readonly presentMs?: number;
+  /** Even that time had passed long before the attempt began. */
+  readonly isOverdue?: boolean;
+  readonly signal: AbortSignal;
+  /** Asked after the transient failure of a rule that was healthy: waits, and says whether to try again. */
+  readonly shouldRetry: (timeMs: number) => Promise<boolean>;
+}
+
+/** "untried": nothing was written, so a write outage may go on. The others: storage failed the rule. */
+export type Outcome = "done" | "untried" | "unreadable" | "unwritable";
+
+/** What one attempt at a rule has come to so far. */
+export interface Step {
+  isHeld?: boolean;
+  isRead: boolean;
+  samples: number;
+  fetchedSeries?: number;
+  readonly warnings: string[];
+}
