@@ -4,7 +4,7 @@ import type { GroupProgress, RuleProgress } from "../rpc/ruler.ts";
 import { OTHER_GROUP_POLL_MS } from "./eval/backlog.ts";
 import { BRIDGED_MS, LOOKBACK_MS } from "./eval/gaps.ts";
 import {
-  type InputRules,
+  type InputRulesOf,
   type InputsOf,
   namesReadBy,
   namesWrittenBy,
@@ -179,10 +179,11 @@ export class InputWatch {
     for (const { call } of old) await call;
   }
 
-  inputRulesOf(reader: Rule, plan: GroupPlan, timeMs: number): InputRules[] {
+  inputRulesOf(reader: Rule, plan: GroupPlan, timeMs: number): ReturnType<InputRulesOf> {
     return tenantsReadBy(plan).flatMap((tenant) =>
       this.#sourcesAt(reader, plan, tenant, timeMs).map(({ plan: source, ruleNames }) => ({
         groupId: source.stored.id,
+        source,
         names: ruleNames,
         lagMs: plan.offsetMs - source.offsetMs,
       })),

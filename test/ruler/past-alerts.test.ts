@@ -381,3 +381,47 @@ for (const hasInput of [false, true]) {
     });
   }
 }
+
+test("a slow group does not withhold its alerts for a second catch-up", async () => {
+  const world = await afterDowntime({ inputMs: 4_900, isOneGroup: true });
+  await world.until(1020);
+  assert.ok(firing(world).some(({ labels }) => labels.at(-1)?.value === "now"));
+});
+
+for (const [name, isOver] of [
+  ["is over if its input has nothing to record", true],
+  ["outlasts a crash in a dip if keep_firing_for bridges the start of the catch-up", false],
+] as const) {
+  test(`an alert ${name}`, async () => {
+    const world = new World();
+    world.readsForState = world.dropsOutOfOrder = true;
+    world.scriptForState("A");
+    let restartSecond = 1720;
+    for (const query of ["up", "r"]) {
+      world.scripts.set(query, (at) => {
+        if (now(world) > 190 && now(world) < 1000) throw UNAVAILABLE;
+        if (!isOver && at === 600 && restartSecond === 1720) {
+          world.kill("a");
+          restartSecond = 1200;
+        }
+        return at < 300 || (!isOver && at >= 700 && at !== 1020 && at !== 1080) ? [sample({})] : [];
+      });
+    }
+    world.failState(() => isOver && now(world) > 1100 && now(world) < 1600);
+    await world.start("a");
+    const rules = [
+      { record: "r", expr: "up" },
+      { alert: "A", expr: "r", keep_firing_for: "3m" },
+    ];
+    await world.put(rules, { interval: "1m" });
+    await world.until(1190);
+    world.kill("a");
+    await world.until(restartSecond);
+    await world.start("a");
+    await world.until(restartSecond + 10);
+    assert.equal(
+      firing(world).some(({ second }) => second >= restartSecond),
+      !isOver,
+    );
+  });
+}

@@ -21,7 +21,7 @@ export async function start(flags: readonly string[] = [], disk = new MemoryFile
   const posts: PostRequest[] = [];
   const httpPoster = {
     post: async (request: PostRequest) => {
-      posts.push(request);
+      if (request.body !== "[]") posts.push(request);
       return { status: 200, body: "" };
     },
     close: async () => undefined,

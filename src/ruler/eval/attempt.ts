@@ -4,7 +4,7 @@ export interface Attempt {
   readonly timeMs: number;
   /** The last evaluation time that has come. */
   readonly latestMs: number;
-  /** The same when its turn came, if earlier times were made up first. */
+  /** The time whose result ends a catch-up. Later than `latestMs` if that has passed meanwhile. */
   readonly presentMs?: number;
   /** Even that time had passed long before the attempt began. */
   readonly isOverdue?: boolean;

@@ -224,12 +224,14 @@ export class GroupEvaluator {
     const reachMs = Math.floor(options.maxCatchUpMs / intervalMs) * intervalMs;
     this.#orphans.addEdited(this.#plan, this.#deps);
     const held = new Set<RuleState>();
-    let spentMs = 0;
+    let [spentMs, rounds] = [0, 0];
     for (let open = this.behind; open.length > 0; ) {
       const owed = ({ backlog }: RuleState): number => backlog.owedMs ?? Infinity;
       const timeMs = open.reduce((least, one) => Math.min(least, owed(one)), attempt.timeMs);
       const isLast = timeMs === attempt.timeMs;
-      const presentMs = evaluationTimeMs(this.#plan, clock.nowMs());
+      // A slow group would delay its alerts for too long to make up the time that this has taken.
+      const isQuick = spentMs < (rounds * intervalMs) / 4;
+      const presentMs = isQuick ? evaluationTimeMs(this.#plan, clock.nowMs()) : attempt.latestMs;
       const isOld = timeMs < attempt.latestMs - reachMs;
       const isTooOld = isOld || spentMs > CATCH_UP_BUDGET_MS;
       for (const state of open.filter((one) => isLast || owed(one) === timeMs)) {
@@ -253,6 +255,7 @@ export class GroupEvaluator {
           ? undefined
           : evaluationTimeMs(this.#plan, timeMs) + intervalMs;
       }
+      if (!isTooOld) rounds++;
       open = this.behind.filter((state) => !held.has(state));
       // Rules that fail at once do no I/O, so making up would hold the thread.
       if (open.length > 0 && !isTooOld) await pause(clock);

@@ -34,7 +34,11 @@ export interface InputRules {
 }
 
 /** For the evaluation at `timeMs`. Infinity: as the rules are now defined. */
-export type InputRulesOf = (reader: Rule, plan: GroupPlan, timeMs: number) => readonly InputRules[];
+export type InputRulesOf = (
+  reader: Rule,
+  plan: GroupPlan,
+  timeMs: number,
+) => readonly (InputRules & { readonly source: GroupPlan })[];
 
 /** One equality matcher as PromQL. */
 export function matcherText(name: string, value: string): string {

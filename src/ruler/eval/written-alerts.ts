@@ -5,7 +5,6 @@
  */
 import { maxOf } from "../../base/arrays.ts";
 import { errorMessage } from "../../base/errors.ts";
-import { METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { evaluationTimeMs, type GroupPlan, planAt } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
@@ -36,8 +35,6 @@ interface Context extends Lookup {
 
 /** After this, a slow rule looks for no further held alerts, so that its evaluations can begin. */
 const HELD_SEARCH_MS = 15_000;
-/** The usual interval of an input. */
-const INPUT_AGE_MS = 60_000;
 
 /**
  * Does nothing unless the rule has `recallSinceMs`. That stays if storage fails or may lack samples,
@@ -120,13 +117,17 @@ async function addEnded(
     written !== undefined ||
     sinceMs >= state.catchUpBeforeMs ||
     ended.values().some(({ endMs, isDated }) => isDated && endMs >= state.catchUpBeforeMs);
-  const catchUpMs = evaluationTimeMs(plan, state.catchUpBeforeMs);
+  const catchUpMs = evaluationTimeMs(plan, state.catchUpBeforeMs) + plan.intervalMs;
+  const wasOverThen = async (key: string): Promise<boolean> => {
+    for (let backMs = 0; backMs < rule.keepFiringForMs + plan.intervalMs; backMs += plan.intervalMs)
+      if ((await isReturned(key, catchUpMs - backMs)) !== false) return false;
+    return true;
+  };
   if (!isCaughtUp && !(await hasInputsAt(context, plan, rule, catchUpMs))) return;
   const found: StoredAlert[] = [];
   for (const alert of firing) {
     const key = labelsKey(alert.labels);
     const again = latest.get(key);
-    if (!isCaughtUp && (await isReturned(key, catchUpMs)) !== false) continue;
     if (alert.isEndWithheld) {
       // The owner has found this end itself.
       if (isCaughtUp) found.push({ ...alert, isEndWithheld: undefined });
@@ -138,7 +139,8 @@ async function addEnded(
     const isOver =
       (await isReturned(key, proof.endMs)) === false &&
       (await isReturned(key, proof.absentMs)) === false &&
-      (await isReturned(key, proof.presentMs)) === true;
+      (await isReturned(key, proof.presentMs)) === true &&
+      (isCaughtUp || (await wasOverThen(key)));
     if (!isOver) continue;
     found.push({ ...alert, resolvedAtMs: proof.endMs });
     if (again !== undefined) found.push(again);
@@ -147,20 +149,27 @@ async function addEnded(
   if (found.length > 0 && doubts.length === 0) state.addProvisional(found, maxOf(timesMs));
 }
 
-/** Whether the rules that it reads had come to that time. False if in doubt. */
+/** Whether the rules that it reads had come to that time, or had nothing to write. False if in doubt. */
 async function hasInputsAt(
-  { io, signal, inputRulesOf }: Context,
+  context: Context,
   plan: GroupPlan,
   rule: Rule,
   timeMs: number,
+  seen = new Set([rule]),
 ): Promise<boolean> {
-  const names = new Set(inputRulesOf?.(rule, plan, timeMs).flatMap((one) => one.names));
-  if (names.size > TIMES_TRIED_MAX) return false;
-  const lookbackMs = Math.max(INPUT_AGE_MS, plan.intervalMs);
-  for (const name of names) {
-    const query = `{${matcherText(METRIC_NAME, name)}}`;
-    const request = { query, timeMs: timeMs - plan.offsetMs, lookbackMs };
-    if ((await io.query(plan.stored, request, signal)).samples.length === 0) return false;
+  const { io, signal, inputRulesOf } = context;
+  for (const { source, names, lagMs } of inputRulesOf?.(rule, plan, timeMs) ?? []) {
+    const atMs = evaluationTimeMs(source, timeMs - lagMs);
+    for (const input of source.rules) {
+      if (!names.includes(input.name) || seen.has(input)) continue;
+      if (seen.size > TIMES_TRIED_MAX) return false;
+      seen.add(input);
+      if ((await readAt(context, source, selectorOf(input), atMs)).length > 0) continue;
+      const request = { query: input.expr, timeMs: atMs - source.offsetMs };
+      const result = await io.query(source.stored, request, signal);
+      if (result.samples.length > 0 || liveDoubtOf(result) !== undefined) return false;
+      if (!(await hasInputsAt(context, source, input, atMs, seen))) return false;
+    }
   }
   return true;
 }

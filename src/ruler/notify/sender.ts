@@ -37,6 +37,8 @@ export class Sender {
   #failures = 0;
   /** The last batch is sent again for its ends. Only once, since a load balancer may show several clocks. */
   #isCorrecting = false;
+  #hasResponded = false;
+  #hasWarned = false;
   #batchSize: number;
   #isClosed = false;
 
@@ -84,9 +86,7 @@ export class Sender {
   async #deliver(batch: readonly QueuedAlert[]): Promise<void> {
     const { clock, metrics, tenant, logger, onDrop, onProgress } = this.#context;
     const startMs = clock.monotonicMs();
-    const endsMs = batch.map((alert) => this.#remote.correctedEndMs(alert));
-    const alerts = batch.map(({ json }, at) => withEnd(json, endsMs[at]));
-    const { status, body, dateMs } = await this.#post(alerts);
+    const { status, body, isMisdated } = await this.#post(batch);
     this.#request = undefined;
     if (this.#isClosed) return;
     metrics.latencySeconds.observe({ user: tenant }, (clock.monotonicMs() - startMs) / 1000);
@@ -101,16 +101,8 @@ export class Sender {
       if (this.#failures > 0)
         logger.info({ alertmanager: this.#url }, "Alertmanager accepts alerts again");
       this.#failures = 0;
-      this.#remote.note(dateMs, startMs);
-      const wasMisdated = (alert: QueuedAlert, at: number): boolean =>
-        this.#remote.correctedEndMs({ ...alert, endsAtMs: endsMs[at] ?? alert.endsAtMs }) !==
-        undefined;
-      this.#isCorrecting = !this.#isCorrecting && batch.some(wasMisdated);
-      if (this.#isCorrecting) {
-        const message =
-          "a ruler's clock differs from Alertmanager's: correcting the ends of alerts";
-        logger.warn({ alertmanager: this.#url }, message);
-      } else this.#queue.remove(batch);
+      this.#isCorrecting = !this.#isCorrecting && isMisdated === true;
+      if (!this.#isCorrecting) this.#queue.remove(batch);
     } else if (status === 413 && batch.length > 1) {
       this.#batchSize = Math.ceil(batch.length / 2);
     } else if (REJECTED.has(status)) {
@@ -135,26 +127,45 @@ export class Sender {
     });
   }
 
-  /** Status 0: no response came, and the body says why. */
-  async #post(alerts: readonly string[]): Promise<PostResponse> {
-    const { clock, options, tenant, client } = this.#context;
+  /** Status 0: no response came, and the body says why. `isMisdated`: by the clock that the response shows. */
+  async #post(batch: readonly QueuedAlert[]): Promise<PostResponse & { isMisdated?: boolean }> {
+    const { clock, options } = this.#context;
     const request = new AbortController();
     this.#request = request;
     const timeout = clock.after(options.timeoutMs, () =>
       request.abort(new Error(`no response within notification_timeout (${options.timeoutMs} ms)`)),
     );
     try {
-      return await client().post({
-        url: this.#url,
-        credentials: this.#credentials,
-        tenant,
-        body: `[${alerts.join(",")}]`,
-        signal: request.signal,
-      });
+      // A first batch that arrived as resolved would use up its groups' first notification.
+      if (!this.#hasResponded) await this.#send([], request.signal);
+      const endsMs = batch.map((alert) => this.#remote.correctedEndMs(alert));
+      if (endsMs.some((endMs) => endMs !== undefined)) this.#warnOfClock();
+      const alerts = batch.map(({ json }, at) => withEnd(json, endsMs[at]));
+      const response = await this.#send(alerts, request.signal);
+      const sent = batch.map((alert, at) => ({ ...alert, endsAtMs: endsMs[at] ?? alert.endsAtMs }));
+      const isMisdated = sent.some((alert) => this.#remote.correctedEndMs(alert) !== undefined);
+      return { ...response, isMisdated };
     } catch (error) {
       return { status: 0, body: errorMessage(error) };
     } finally {
       timeout.cancel();
     }
+  }
+
+  async #send(alerts: readonly string[], signal: AbortSignal): Promise<PostResponse> {
+    const { clock, tenant, client } = this.#context;
+    const [url, credentials, sentMs] = [this.#url, this.#credentials, clock.monotonicMs()];
+    const body = `[${alerts.join(",")}]`;
+    const response = await client().post({ url, credentials, tenant, body, signal });
+    this.#hasResponded = true;
+    this.#remote.note(response.dateMs, sentMs);
+    return response;
+  }
+
+  #warnOfClock(): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    const message = "a ruler's clock differs from Alertmanager's: correcting the ends of alerts";
+    this.#context.logger.warn({ alertmanager: this.#url }, message);
   }
 }

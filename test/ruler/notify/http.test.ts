@@ -27,7 +27,7 @@ async function serve(
   const seen: Seen[] = [];
   const listener: RequestListener = (request, response) =>
     void text(request).then((body) => {
-      seen.push({ request, body });
+      if (body !== "[]") seen.push({ request, body });
       const [status, answer, date] = respond({ request, body });
       // The notifier runs on virtual time.
       response.sendDate = false;
@@ -153,8 +153,8 @@ test("TLS with a private authority, a client certificate and a server name", asy
   const ciphers: string[] = [];
   const { address } = await serve(
     t,
-    ({ request }) => {
-      ciphers.push((request.socket as TLSSocket).getCipher().standardName);
+    ({ request, body }) => {
+      if (body !== "[]") ciphers.push((request.socket as TLSSocket).getCipher().standardName);
       return [200, ""];
     },
     {

@@ -21,6 +21,7 @@ class Alertmanagers implements HttpPoster {
   batchMax = Number.POSITIVE_INFINITY;
 
   async post({ url, body, signal }: PostRequest): Promise<PostResponse> {
+    if (body === "[]") return { status: 200, body: "" };
     this.requests++;
     const { host } = new URL(url);
     const alerts = JSON.parse(body) as Posted[];
@@ -126,7 +127,7 @@ test("repeats of the batch in flight do not keep other alerts from a slow Alertm
   const rig = new Rig(servers, { alertmanagerUrl: "http://a" }, { maxBatchSize: 2 });
   const post = servers.post.bind(servers);
   servers.post = async (request) => {
-    await new Promise<void>((done) => void rig.clock.after(3000, done));
+    if (request.body !== "[]") await new Promise<void>((done) => void rig.clock.after(3000, done));
     return await post(request);
   };
   for (let second = 0; second < 9; second++) {

@@ -28,9 +28,16 @@ function alertmanager(aheadMs: () => number) {
 
 test("a firing alert is valid as long on an Alertmanager whose clock is ahead", async () => {
   const send = alertmanager(() => 600_000);
-  assert.deepEqual(await send(240_000), ["-600,-360", "-600,240"]);
   assert.deepEqual(await send(240_000), ["-600,240"]);
   assert.deepEqual(await send(0), ["-600,-600"]);
+});
+
+test("a batch is repeated if that clock has jumped", async () => {
+  let aheadMs = 0;
+  const send = alertmanager(() => aheadMs);
+  await send(240_000);
+  aheadMs = 600_000;
+  assert.deepEqual(await send(240_000), ["-600,-360", "-600,240"]);
 });
 
 test("a resolution takes effect at once on one whose clock is behind", async () => {
