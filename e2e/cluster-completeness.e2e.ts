@@ -256,6 +256,28 @@ test("uploaded blocks that are deleted on two members are read before the index 
   await assertComplete([a, b, c], SERIES);
 });
 
+test("samples that only the bucket has are still read after later losses are repaired", async () => {
+  await using bucket = await temporaryFolder("bucket");
+  const flags = [FLUSH_ON_SHUTDOWN, `-blocks-storage.filesystem.dir=${bucket.path}`];
+  // In a young ring, queries read the bucket anyway.
+  await using cluster = await Cluster.start({ all: 3, flags, clockOffsetMs: -5 * 3_600_000 });
+  const [a, b, c] = three(cluster);
+  await Promise.all([a.stop(), b.stop(), c.stop()]);
+  for (const node of [a, b, c]) node.clockOffsetMs = 0;
+  await Promise.all([a.start(), b.start()]);
+  await push(a);
+  await Promise.all([a, b].map((node) => node.stop().then(() => wipe(node))));
+  await Promise.all([a.start(), b.start(), c.start()]);
+  await untilSafe([a, b, c]);
+  for (const node of [a, b]) {
+    await node.kill();
+    await wipe(node);
+    await node.start();
+    await untilSafe([a, b, c]);
+  }
+  await assertComplete([a, b, c], SERIES);
+});
+
 test("with one member dead, the others vouch after a restart and after a kill", async () => {
   await using cluster = await Cluster.start({ all: 3 });
   const [a, b, c] = three(cluster);

@@ -167,7 +167,12 @@ async function frontendOf(
       ...store,
       ingesters: new MemoryQueryable({}),
       ingesterRing: {
-        view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
+        view: {
+          members: [{ instance: holder, isAlive: true }],
+          losses: [],
+          lastLossMs: 0,
+          minSuccess: 1,
+        },
       },
       gatewaysFor: onlyGateway(store.gateway),
     },

@@ -32,6 +32,8 @@ export class ClusterNode implements AsyncDisposable {
   readonly place: NodePlace;
   /** Another built checkout to run from the next start on, such as an earlier release. */
   checkout: string | undefined;
+  /** From the next start on. */
+  clockOffsetMs = 0;
   readonly #flags: readonly string[];
   readonly #earlier: Muninn[] = [];
   #muninn: Muninn | undefined;
@@ -88,6 +90,7 @@ export class ClusterNode implements AsyncDisposable {
       port: httpPort,
       host,
       flags: this.#flags,
+      clockOffsetMs: this.clockOffsetMs,
       ...(this.checkout !== undefined && { checkout: this.checkout }),
       ...(within !== undefined && { within }),
     });

@@ -24,6 +24,8 @@ export interface ClusterOptions {
   readonly compactors?: number;
   /** Another built checkout that all nodes run at first. */
   readonly checkout?: string;
+  /** Of all nodes at first. */
+  readonly clockOffsetMs?: number;
   /** So many with all components, in place of the others. */
   readonly all?: number;
   /** For every node. */
@@ -106,7 +108,10 @@ export class Cluster implements AsyncDisposable {
         return new ClusterNode({ name, target: targetOf(name), dataDirectory, place, flags });
       }),
     );
-    for (const node of nodes) node.checkout = options.checkout;
+    for (const node of nodes) {
+      node.checkout = options.checkout;
+      node.clockOffsetMs = options.clockOffsetMs ?? 0;
+    }
     await Promise.all(nodes.map((node) => node.launch()));
     return new Cluster(nodes, folder);
   }

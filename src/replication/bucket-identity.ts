@@ -44,6 +44,17 @@ export interface BucketIdentityDependencies {
   readonly logger: Logger;
 }
 
+/** The flushes that went to another bucket than that of `own`. */
+export function flushedElsewhere(losses: readonly Loss[], own: Instance | undefined): Loss[] {
+  const { bucketId } = stateOf(own ?? {});
+  if (bucketId === undefined) return [];
+  return flushedLosses(losses).filter((one) => isOtherId(stateOf(one).bucketId, bucketId));
+}
+
+function isOtherId(id: string | undefined, ownId: string): boolean {
+  return id !== undefined && id !== NO_ID && id !== ownId;
+}
+
 export class BucketIdentity {
   readonly #deps: BucketIdentityDependencies;
   readonly #stopped = new AbortController();
@@ -229,7 +240,7 @@ export class BucketIdentity {
     const member = this.#publisher;
     const own = member?.instance;
     if (member === undefined || own === undefined || this.#id === undefined) return;
-    const hasMoved = ![NO_ID, this.#id].includes(stateOf(own).bucketId ?? NO_ID);
+    const hasMoved = isOtherId(stateOf(own).bucketId, this.#id);
     const hasFlushedGap = lossAtMs(own) > Math.max(goneBeforeMs(own), ring.retainedSinceMs);
     const reported = hasMoved && hasFlushedGap ? member.reportLoss() : undefined;
     await Promise.all([

@@ -357,11 +357,12 @@ function inheritedState(
   if (isJoining && hasOnlyCopies) quorums.push({ ...SINGLE_COPY, untilMs });
   // Its new zone may be that of the other copy.
   const hasMoved = entries.some((entry) => entry.zone !== zone);
+  const flushed = entries.find((entry) => goneBeforeMs(entry) < lossAtMs(entry));
   return {
     dropped: mergeDropped(entries.map((entry) => stateOf(entry).dropped)),
     quorums: hasMoved ? quorums.map((one) => ({ ...one, zones: 1 })) : quorums,
     // Until the bucket is read.
-    bucketId: stateOf(entries.at(-1) ?? {}).bucketId,
+    bucketId: stateOf(flushed ?? entries.at(-1) ?? {}).bucketId,
     // Until the WAL is replayed.
     tenantFilter: stateOf(entries.at(-1) ?? {}).tenantFilter ?? (persisted ? ANY_TENANT : ""),
   };

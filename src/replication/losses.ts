@@ -97,15 +97,16 @@ export function flushedLosses(losses: readonly Loss[]): Loss[] {
   return losses.filter((loss) => (loss.goneBeforeMs ?? loss.lostDataAtMs) < loss.lostDataAtMs);
 }
 
-export type BucketChangesView = Pick<RingView, "members" | "losses" | "minSuccess">;
+export type BucketChangesView = Pick<RingView, "members" | "losses" | "lastLossMs" | "minSuccess">;
 
 /**
  * Changes whenever the bucket may have blocks that neither an index lists nor an ingester holds: an ingester has left with a
  * flush or started on an empty disk, a single process has joined or flushed, or its local blocks have been moved.
  */
 export function bucketChangesOf(view: BucketChangesView, nowMs = 0): string {
-  const { members, losses, minSuccess } = view;
+  const { members, losses, lastLossMs, minSuccess } = view;
   const parts = flushedLosses(losses).map(({ id, lostDataAtMs }) => `${id}@${lostDataAtMs}`);
+  if (lastLossMs > Math.max(0, nowMs - DAY_MS)) parts.push(`loss:${lastLossMs}`);
   const holders = holdersOf(members);
   // The ring may know nothing of the disk before it, which may have uploaded blocks just before it went.
   const newestEpochMs = maxOf(holders.map(({ registeredAtMs }) => registeredAtMs));

@@ -27,6 +27,7 @@ export interface KnownOfView {
   readonly zones?: readonly string[];
   /** Instances, members or not, of which acknowledged samples may be gone. */
   readonly losses?: readonly Loss[];
+  readonly lastLossMs?: number;
   readonly ringMembers?: readonly Member[];
   readonly behindMs?: ReadonlyMap<string, number>;
 }
@@ -95,6 +96,11 @@ export class RingView {
   readonly zones: readonly string[];
   /** Instances, members or tombstones, of which acknowledged samples may be gone (`lostDataAtMs`). */
   readonly losses: readonly Loss[];
+  /**
+   * Earlier samples may be in the bucket only. Repaired losses count too: an entry keeps only its latest, which may have replaced
+   * a flush, and repair does not copy from the bucket.
+   */
+  readonly lastLossMs: number;
   /** The instances whose clocks are minutes behind ours or the ring's median, and by how much. */
   readonly behindMs: ReadonlyMap<string, number>;
   /** Each replica is in a zone of its own, so one zone may fail as a whole. */
@@ -119,6 +125,7 @@ export class RingView {
     this.minSuccess = Math.floor(options.replicationFactor / 2) + 1;
     this.zones = known.zones ?? this.#zonesOfMembers();
     this.losses = known.losses ?? [];
+    this.lastLossMs = known.lastLossMs ?? 0;
     this.behindMs = known.behindMs ?? new Map();
     this.spansZones = options.zoneAware && this.zones.length >= options.replicationFactor;
     this.#zoneOf = Uint16Array.from(this.members, (member) =>
@@ -198,8 +205,14 @@ export class RingView {
 
   /** A view of some of the members, for a tenant that has only these. */
   subset(members: Iterable<Member>): RingView {
-    const { zones, losses, ringMembers, behindMs } = this;
-    return new RingView(members, this.options, { zones, losses, ringMembers, behindMs });
+    const { zones, losses, lastLossMs, ringMembers, behindMs } = this;
+    return new RingView(members, this.options, {
+      zones,
+      losses,
+      lastLossMs,
+      ringMembers,
+      behindMs,
+    });
   }
 
   /** How many units (zones or instances, see `spansZones`) these members are. */

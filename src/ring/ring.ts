@@ -9,7 +9,13 @@ import { EMPTY_RING, isSameMetadata, type RingDescriptor } from "./descriptor.ts
 import { HeartbeatWatch } from "./heartbeat-watch.ts";
 import { type Instance, isMember } from "./instance.ts";
 import type { ReplicaRules } from "./replica-rules.ts";
-import { type Loss, type Member, RingView, type RingViewOptions } from "./ring-view.ts";
+import {
+  type Loss,
+  localTimeMs,
+  type Member,
+  RingView,
+  type RingViewOptions,
+} from "./ring-view.ts";
 import { type ShardRequest, shuffleShard } from "./shuffle-shard.ts";
 
 export interface RingOptions extends RingViewOptions {
@@ -67,8 +73,14 @@ export class Ring {
     const { replicas } = this.#options;
     const losses = replicas?.lossesOf(this.#descriptor) ?? [];
     const behindMs = this.#behindMs(nowMs, wallMs);
+    const lastLossMs = (replicas?.allLosses(this.#descriptor) ?? []).reduce(
+      (lastMs, { id, lostDataAtMs }) =>
+        Math.max(lastMs, localTimeMs({ behindMs }, id, lostDataAtMs)),
+      0,
+    );
     const before = this.#view.members;
     const isSame =
+      lastLossMs === this.#view.lastLossMs &&
       behindMs.size === this.#view.behindMs.size &&
       behindMs.entries().every(([id, ms]) => this.#view.behindMs.get(id) === ms) &&
       members.length === before.length &&
@@ -76,7 +88,7 @@ export class Ring {
     if (isSame && hasSameLosses(losses, this.#view.losses)) return this.#view;
     const canKeepTable = !this.#view.table.hasConflicts && hasSameTokens(members, before);
     const known = canKeepTable ? { table: this.#view.table, losses } : { losses };
-    this.#view = new RingView(members, this.#options, { ...known, behindMs });
+    this.#view = new RingView(members, this.#options, { ...known, lastLossMs, behindMs });
     this.#version++;
     this.#shards?.clear();
     return this.#view;

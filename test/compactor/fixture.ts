@@ -179,7 +179,7 @@ export class TestTenant {
 /** What queries read when ingesters have forgotten everything. */
 export function blocksQueryable({ bucket, clock }: TestTenant): Queryable {
   const gateway = newGateway({ bucket, clock });
-  const ingesterRing = { view: { members: [], losses: [], minSuccess: 1 } };
+  const ingesterRing = { view: { members: [], losses: [], lastLossMs: 0, minSuccess: 1 } };
   return allSamples(
     { ingesterRetentionMs: HOUR_MS },
     {

@@ -57,7 +57,12 @@ test("a bucket that nobody has indexed, and what ingesters have of the last hour
     {
       ingesters: new MemoryQueryable({ t: [testSeries(labels, nowMs - HOUR_MS, 60_000, values)] }),
       ingesterRing: {
-        view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
+        view: {
+          members: [{ instance: holder, isAlive: true }],
+          losses: [],
+          lastLossMs: 0,
+          minSuccess: 1,
+        },
       },
       indexes,
       gatewaysFor: onlyGateway(gateway),
@@ -104,7 +109,12 @@ for (const [name, hasDropped, heardMs] of [
       {
         ingesters: new MemoryQueryable({}),
         ingesterRing: {
-          view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
+          view: {
+            members: [{ instance: holder, isAlive: true }],
+            losses: [],
+            lastLossMs: 0,
+            minSuccess: 1,
+          },
           descriptor: new Map([["i", { ...holder, heartbeatMs: clock.nowMs() + heardMs }]]),
         },
         indexes: {
@@ -141,7 +151,12 @@ for (const [name, options] of [
     const queryable = allSamples(options, {
       ingesters: new MemoryQueryable({}),
       ingesterRing: {
-        view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
+        view: {
+          members: [{ instance: holder, isAlive: true }],
+          losses: [],
+          lastLossMs: 0,
+          minSuccess: 1,
+        },
       },
       indexes: {
         get: async (tenant) => stamped(await indexes.get(tenant)),
@@ -178,7 +193,12 @@ test("without a store-gateway, the time that ingesters retain is served, with a 
       ingesters: new MemoryQueryable({ t: [testSeries(labels, agoMs(30), 26 * HOUR_MS, [1, 1])] }),
       ingesterRing: {
         descriptor,
-        view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
+        view: {
+          members: [{ instance: holder, isAlive: true }],
+          losses: [],
+          lastLossMs: 0,
+          minSuccess: 1,
+        },
       },
       indexes: {
         get: async (tenant) => stamped(await indexes.get(tenant)),
@@ -219,7 +239,12 @@ test("the recent blocks of a restored tenant are read from the bucket, as ingest
       {
         ingesters: new MemoryQueryable({}),
         ingesterRing: {
-          view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
+          view: {
+            members: [{ instance: holder, isAlive: true }],
+            losses: [],
+            lastLossMs: 0,
+            minSuccess: 1,
+          },
         },
         indexes: {
           get: async (tenant) => stamped(await indexes.get(tenant)),
@@ -262,7 +287,12 @@ test("a bucket that is down does not keep anybody from what ingesters have", asy
     {
       ingesters: new MemoryQueryable({ t: [testSeries(labels, nowMs - 10, 1, [1])] }),
       ingesterRing: {
-        view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
+        view: {
+          members: [{ instance: holder, isAlive: true }],
+          losses: [],
+          lastLossMs: 0,
+          minSuccess: 1,
+        },
       },
       indexes,
       gatewaysFor: onlyGateway(gateway),

@@ -63,7 +63,7 @@ const samples = allSamples(
   {
     ...store,
     ingesters: Object.assign(new MemoryQueryable({}), { select: async () => ingested() }),
-    ingesterRing: { view: { members: [], losses: [], minSuccess: 1 } },
+    ingesterRing: { view: { members: [], losses: [], lastLossMs: 0, minSuccess: 1 } },
     indexes: { get: index, getSoon: index, reload: index },
     gatewaysFor: onlyGateway(store.gateway),
   },

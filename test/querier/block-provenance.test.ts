@@ -37,7 +37,7 @@ function cluster(hoursAgo: number) {
     { ingesterRetentionMs: 24 * HOUR_MS },
     {
       ingesters: new MemoryQueryable({}),
-      ingesterRing: { view: { members, losses: [], minSuccess: 1 } },
+      ingesterRing: { view: { members, losses: [], lastLossMs: 0, minSuccess: 1 } },
       gatewaysFor: onlyGateway(gateway),
       ...{ indexes, clock, registry },
     },

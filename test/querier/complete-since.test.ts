@@ -7,14 +7,10 @@ const HOUR_MS = 3_600_000;
 const LONG_AGO_MS = NOW_MS - 1000 * HOUR_MS;
 
 /** In hours before now, where `changes` are those of the first of two ingesters. */
-function completeForHours(
-  changes: Parameters<typeof instance>[1],
-  losses: readonly number[] = [],
-): number {
+function completeForHours(changes: Parameters<typeof instance>[1], lastLossMs = 0): number {
   const old = { registeredAtMs: LONG_AGO_MS };
   const members = alive(instance("a", { ...old, ...changes }), instance("b", old));
-  const lost = losses.map((lostDataAtMs) => ({ id: "c", zone: "", lostDataAtMs }));
-  const sinceMs = completeSinceMs({ members, losses: lost }, 13 * HOUR_MS, NOW_MS);
+  const sinceMs = completeSinceMs({ members, lastLossMs }, 13 * HOUR_MS, NOW_MS);
   assert.equal(sinceMs % HOUR_MS, 0);
   return Math.floor((NOW_MS - sinceMs) / HOUR_MS);
 }
@@ -30,7 +26,7 @@ test("one that joined lately takes nothing away, as others have what came before
 });
 
 test("after a loss the bucket is asked for what came before it", () => {
-  assert.equal(completeForHours({}, [NOW_MS - 3 * HOUR_MS]), 2);
+  assert.equal(completeForHours({}, NOW_MS - 3 * HOUR_MS), 2);
 });
 
 test("so it is after the flush of a single process outside the ring", () => {
@@ -40,7 +36,7 @@ test("so it is after the flush of a single process outside the ring", () => {
 
 test("before the first ingester there was nothing; without any the bucket has it all", () => {
   const registeredAtMs = NOW_MS - 2 * HOUR_MS;
-  const young = { members: alive(instance("a", { registeredAtMs })), losses: [] };
+  const young = { members: alive(instance("a", { registeredAtMs })), lastLossMs: 0 };
   assert.ok(completeSinceMs(young, 13 * HOUR_MS, NOW_MS) > registeredAtMs);
-  assert.equal(completeSinceMs({ members: [], losses: [] }, 13 * HOUR_MS, NOW_MS), Infinity);
+  assert.equal(completeSinceMs({ members: [], lastLossMs: 0 }, 13 * HOUR_MS, NOW_MS), Infinity);
 });

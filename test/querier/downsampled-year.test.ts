@@ -80,7 +80,12 @@ const samples = allSamples(
     ...store,
     ingesters: new MemoryQueryable({}),
     ingesterRing: {
-      view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
+      view: {
+        members: [{ instance: holder, isAlive: true }],
+        losses: [],
+        lastLossMs: 0,
+        minSuccess: 1,
+      },
     },
     indexes: { get: index, getSoon: index, reload: index },
     gatewaysFor: onlyGateway(store.gateway),

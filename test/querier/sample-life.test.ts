@@ -37,7 +37,12 @@ class Life {
         ...gateway,
         ingesters: fixture.ingester,
         ingesterRing: {
-          view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
+          view: {
+            members: [{ instance: holder, isAlive: true }],
+            losses: [],
+            lastLossMs: 0,
+            minSuccess: 1,
+          },
         },
         gatewaysFor: onlyGateway(gateway.gateway),
       },

@@ -218,7 +218,7 @@ test("a disk that runs alone again ends its earlier record once it has written t
 test("a change of the bucket counts although the ring has returned to its earlier state", () => {
   const viewOf = (state: ReplicaState) => {
     const members = [{ instance: { ...PEER, metadata: withState({}, state) }, isAlive: true }];
-    return { members, losses: [], minSuccess: 2 };
+    return { members, losses: [], lastLossMs: 0, minSuccess: 2 };
   };
   for (const state of [
     { absentWriters: [WRITER] },

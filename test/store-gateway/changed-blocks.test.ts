@@ -27,7 +27,7 @@ async function query(fixture: GatewayFixture) {
       ...fixture,
       registry: new Registry(),
       ingesters: new MemoryQueryable({}),
-      ingesterRing: { view: { members: [], losses: [], minSuccess: 1 } },
+      ingesterRing: { view: { members: [], losses: [], lastLossMs: 0, minSuccess: 1 } },
       gatewaysFor: onlyGateway(fixture.gateway),
     },
   );

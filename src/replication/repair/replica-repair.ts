@@ -6,6 +6,7 @@ import { hashText } from "../../ring/hash-text.ts";
 import { type Loss, localTimeMs, type Member, servesReads } from "../../ring/ring-view.ts";
 import type { RingWatch } from "../../ring/ring-watch.ts";
 import type { RepairPeer } from "../../rpc/repair.ts";
+import { flushedElsewhere } from "../bucket-identity.ts";
 import { hasCapability } from "../capabilities.ts";
 import { uncheckedIds } from "../completeness.ts";
 import { allLosses, isRepaired, lossMark } from "../losses.ts";
@@ -261,7 +262,12 @@ export class ReplicaRepair {
     const open = view.losses.filter(
       (one) => !isRepaired(one, descriptor) && this.#isRetained(one.id, one.lostDataAtMs),
     );
-    const gone = open.filter(({ id, goneBeforeMs }) => this.#isRetained(id, goneBeforeMs));
+    const elsewhere = flushedElsewhere(view.losses, member.instance);
+    const gone = view.losses.filter((one) =>
+      elsewhere.includes(one)
+        ? this.#isRetained(one.id, one.lostDataAtMs)
+        : open.includes(one) && this.#isRetained(one.id, one.goneBeforeMs),
+    );
     const holders = view.members.filter(({ instance }) => instance.hasData);
     // The loss of an only copy goes on warning after it is closed (losses.ts).
     const mayHaveCostAllCopies = (losses: readonly Loss[]): boolean =>

@@ -4,7 +4,7 @@ import { maxOf, minOf } from "../../../base/arrays.ts";
 import { writerFlushedMs } from "../../../replication/absent-writers.ts";
 import { deletedUntilMs } from "../../../replication/dropped.ts";
 import { stateOf } from "../../../replication/state.ts";
-import { type KnownOfView, localTimeMs, type RingView } from "../../../ring/ring-view.ts";
+import type { RingView } from "../../../ring/ring-view.ts";
 import { RESOLUTIONS_MS } from "../../../tsdb/block/block-meta.ts";
 
 /** Covers future timestamps (creation_grace_period), clock skew and retention during the read. */
@@ -16,15 +16,12 @@ const MARGIN_MS = 15 * 60_000;
  * an ingester has expired may be in the bucket only. Rounded up to the hour: see TieredDependencies.
  */
 export function completeSinceMs(
-  view: Pick<RingView, "members" | "losses"> & Pick<KnownOfView, "behindMs">,
+  { members, lastLossMs }: Pick<RingView, "members" | "lastLossMs">,
   retentionMs: number,
   nowMs: number,
 ): number {
-  const { members, losses } = view;
   const holders = members.filter(({ instance }) => instance.hasData);
   const firstLifeMs = minOf(holders.map(({ instance }) => instance.registeredAtMs));
-  const lossesMs = losses.map(({ id, lostDataAtMs }) => localTimeMs(view, id, lostDataAtMs));
-  const lastLossMs = Math.max(0, maxOf(lossesMs));
   const sinceMs =
     Math.max(
       nowMs - Math.min(shortestRetentionMs(members, retentionMs), retentionMs || Infinity),

@@ -6,7 +6,6 @@ import type { LimitsSource } from "../../../model/limits.ts";
 import { absentWritersOf } from "../../../replication/absent-writers.ts";
 import { planReads, type ReadPlan } from "../../../replication/completeness.ts";
 import { LatencyTracker } from "../../../replication/latency-tracker.ts";
-import { flushedLosses } from "../../../replication/losses.ts";
 import {
   type CatchUp,
   type Hedging,
@@ -142,11 +141,10 @@ export class IngesterQueryable implements IngesterReads {
     const nowMs = this.#deps.clock.nowMs();
     // An ingester that did not respond, or has left, may know of more late samples.
     if (warning !== undefined) return { ...merged, knownSinceMs: nowMs, isIncomplete: true };
-    const { losses, members } = this.#deps.ring.shard({ tenant, size: 0 });
-    const leftMs = flushedLosses(losses).map(({ lostDataAtMs }) => lostDataAtMs);
+    const { lastLossMs, members } = this.#deps.ring.shard({ tenant, size: 0 });
     // So may a single process outside the ring.
     const writtenMs = absentWritersOf(members).map(({ untilMs }) => Math.min(nowMs, untilMs));
-    return { ...merged, knownSinceMs: maxOf([merged.knownSinceMs, ...leftMs, ...writtenMs]) };
+    return { ...merged, knownSinceMs: maxOf([merged.knownSinceMs, lastLossMs, ...writtenMs]) };
   }
 
   async #read<Result>(read: Read, call: IngesterCall<Result>): Promise<Results<Result>> {
