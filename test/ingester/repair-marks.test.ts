@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { incompleteness, planReads } from "../../src/replication/completeness.ts";
 import { openLosses } from "../../src/replication/repair/marks.ts";
-import { MARKS_MAX } from "../../src/replication/state.ts";
+import { MARKS_MAX, withState } from "../../src/replication/state.ts";
 import { RepairCluster } from "./repair-fixture.ts";
 
 async function depart(cluster: RepairCluster, ids: readonly string[], isFlushed: boolean) {
@@ -45,3 +45,26 @@ test("repaired losses stay closed", async () => {
   await cluster.untilSafe();
   assert.deepEqual(openLosses(cluster.ring.view, cluster.ring.descriptor), []);
 });
+
+for (const [bucketId, open] of [
+  ["ours", []],
+  ["other", ["y"]],
+] as const) {
+  test(`a loss is closed only beside a flush to our bucket: ${bucketId}`, async () => {
+    const cluster = await RepairCluster.start();
+    await depart(cluster, ["x"], true);
+    for (const [id, { metadata }] of cluster.ring.descriptor) {
+      const state = { bucketId: id === "x" ? bucketId : "ours" };
+      cluster.change(id, { metadata: withState(metadata, state) });
+    }
+    await cluster.untilSafe();
+    await depart(cluster, ["y"], false);
+    await cluster.clock.advance(60_000);
+    const { view, descriptor } = cluster.ring;
+    assert.deepEqual(
+      openLosses(view, descriptor).map(({ id }) => id),
+      open,
+    );
+    assert.equal(view.lastLossMs, descriptor.get("y")?.lostDataAtMs);
+  });
+}

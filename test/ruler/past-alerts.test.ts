@@ -413,7 +413,7 @@ for (const [name, isOver] of [
       { record: "r", expr: "up" },
       { alert: "A", expr: "r", keep_firing_for: "3m" },
     ];
-    await world.put(rules, { interval: "1m" });
+    await world.put(rules.slice(isOver ? 0 : 1), { interval: "1m" });
     await world.until(1190);
     world.kill("a");
     await world.until(restartSecond);
