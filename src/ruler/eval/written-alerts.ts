@@ -118,10 +118,11 @@ async function addEnded(
     sinceMs >= state.catchUpBeforeMs ||
     ended.values().some(({ endMs, isDated }) => isDated && endMs >= state.catchUpBeforeMs);
   const catchUpMs = evaluationTimeMs(plan, state.catchUpBeforeMs) + plan.intervalMs;
-  const wasOverThen = async (key: string): Promise<boolean> => {
+  const presentMs = evaluationTimeMs(plan, context.clock.nowMs());
+  const staysOver = async (key: string): Promise<boolean> => {
     for (let backMs = 0; backMs < rule.keepFiringForMs + plan.intervalMs; backMs += plan.intervalMs)
       if ((await isReturned(key, catchUpMs - backMs)) !== false) return false;
-    return true;
+    return (await isReturned(key, presentMs)) === false;
   };
   if (!isCaughtUp && !(await hasInputsAt(context, plan, rule, catchUpMs))) return;
   const found: StoredAlert[] = [];
@@ -140,7 +141,7 @@ async function addEnded(
       (await isReturned(key, proof.endMs)) === false &&
       (await isReturned(key, proof.absentMs)) === false &&
       (await isReturned(key, proof.presentMs)) === true &&
-      (isCaughtUp || (await wasOverThen(key)));
+      (isCaughtUp || (await staysOver(key)));
     if (!isOver) continue;
     found.push({ ...alert, resolvedAtMs: proof.endMs });
     if (again !== undefined) found.push(again);

@@ -41,9 +41,10 @@ export function encodeAlert(
 }
 
 /** Alertmanager rejects a start after the end. */
-export function withEnd(json: string, endMs: number | undefined): string {
-  if (endMs === undefined) return json;
-  const alert = JSON.parse(json) as { readonly startsAt: string };
-  const startsAt = new Date(Math.min(Date.parse(alert.startsAt), endMs));
-  return JSON.stringify({ ...alert, startsAt, endsAt: new Date(endMs) });
+export function withEnd(alert: QueuedAlert, endsAtMs: number | undefined): QueuedAlert {
+  if (endsAtMs === undefined) return alert;
+  const fields = JSON.parse(alert.json) as { readonly startsAt: string };
+  const startsAt = new Date(Math.min(Date.parse(fields.startsAt), endsAtMs));
+  const json = JSON.stringify({ ...fields, startsAt, endsAt: new Date(endsAtMs) });
+  return { ...alert, json, endsAtMs };
 }

@@ -27,15 +27,16 @@ export class RemoteClock {
     this.#offset = { leastMs, mostMs: dateMs + DATE_ERROR_MS - sentMs };
   }
 
-  /** Undefined if the alert's own end will do. */
+  /** Undefined if the alert's own end will do. An end that is even a millisecond ahead would leave it firing. */
   correctedEndMs({ isFiring, endsAtMs, expiresAtMs }: QueuedAlert): number | undefined {
     if (this.#offset === undefined) return undefined;
-    const { leastMs, mostMs } = this.#offset;
-    if (isFiring) {
-      const endMs = expiresAtMs + leastMs;
-      return endMs > endsAtMs + BEHIND_MS_MAX ? endMs : undefined;
-    }
-    const nowMs = this.#clock.monotonicMs();
-    return endsAtMs > nowMs + mostMs ? nowMs + leastMs : undefined;
+    const endMs = (isFiring ? expiresAtMs : this.#clock.monotonicMs()) + this.#offset.leastMs;
+    return (isFiring ? endMs > endsAtMs + BEHIND_MS_MAX : endMs < endsAtMs) ? endMs : undefined;
+  }
+
+  /** By more than the header's precision explains. */
+  isMisdated(alert: QueuedAlert): boolean {
+    if (alert.isFiring) return this.correctedEndMs(alert) !== undefined;
+    return alert.endsAtMs > this.#clock.monotonicMs() + (this.#offset?.mostMs ?? Infinity);
   }
 }

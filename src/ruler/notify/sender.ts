@@ -129,37 +129,44 @@ export class Sender {
 
   /** Status 0: no response came, and the body says why. `isMisdated`: by the clock that the response shows. */
   async #post(batch: readonly QueuedAlert[]): Promise<PostResponse & { isMisdated?: boolean }> {
-    const { clock, options } = this.#context;
     const request = new AbortController();
     this.#request = request;
+    const isMisdated = (alert: QueuedAlert): boolean => this.#remote.isMisdated(alert);
+    try {
+      // A first batch that arrived as resolved would use up its groups' first notification.
+      if (!this.#hasResponded) await this.#send([], request);
+      if (batch.some(isMisdated)) this.#warnOfClock();
+      const sent = batch.map((alert) => withEnd(alert, this.#remote.correctedEndMs(alert)));
+      const response = await this.#send(sent, request);
+      return { ...response, isMisdated: sent.some(isMisdated) };
+    } catch (error) {
+      return { status: 0, body: errorMessage(error) };
+    }
+  }
+
+  async #send(alerts: readonly QueuedAlert[], request: AbortController): Promise<PostResponse> {
+    const { clock, options, tenant, client } = this.#context;
+    const sentMs = clock.monotonicMs();
     const timeout = clock.after(options.timeoutMs, () =>
       request.abort(new Error(`no response within notification_timeout (${options.timeoutMs} ms)`)),
     );
     try {
-      // A first batch that arrived as resolved would use up its groups' first notification.
-      if (!this.#hasResponded) await this.#send([], request.signal);
-      const endsMs = batch.map((alert) => this.#remote.correctedEndMs(alert));
-      if (endsMs.some((endMs) => endMs !== undefined)) this.#warnOfClock();
-      const alerts = batch.map(({ json }, at) => withEnd(json, endsMs[at]));
-      const response = await this.#send(alerts, request.signal);
-      const sent = batch.map((alert, at) => ({ ...alert, endsAtMs: endsMs[at] ?? alert.endsAtMs }));
-      const isMisdated = sent.some((alert) => this.#remote.correctedEndMs(alert) !== undefined);
-      return { ...response, isMisdated };
-    } catch (error) {
-      return { status: 0, body: errorMessage(error) };
+      const response = await client().post({
+        url: this.#url,
+        credentials: this.#credentials,
+        tenant,
+        body: `[${alerts.map(({ json }) => json).join(",")}]`,
+        signal: request.signal,
+      });
+      // A server error may come from a proxy.
+      if (response.status < 500) {
+        this.#hasResponded = true;
+        this.#remote.note(response.dateMs, sentMs);
+      }
+      return response;
     } finally {
       timeout.cancel();
     }
-  }
-
-  async #send(alerts: readonly string[], signal: AbortSignal): Promise<PostResponse> {
-    const { clock, tenant, client } = this.#context;
-    const [url, credentials, sentMs] = [this.#url, this.#credentials, clock.monotonicMs()];
-    const body = `[${alerts.join(",")}]`;
-    const response = await client().post({ url, credentials, tenant, body, signal });
-    this.#hasResponded = true;
-    this.#remote.note(response.dateMs, sentMs);
-    return response;
   }
 
   #warnOfClock(): void {

@@ -137,6 +137,20 @@ test("repeats of the batch in flight do not keep other alerts from a slow Alertm
   assert.deepEqual(servers.take(), ["a:12", "a:34", "a:56"]);
 });
 
+test("the empty first batch has a timeout of its own", async () => {
+  const servers = new Alertmanagers();
+  const rig = new Rig(servers, { alertmanagerUrl: "http://a" });
+  const post = servers.post.bind(servers);
+  servers.post = async (request) => {
+    const delay = new Promise<void>((done) => void rig.clock.after(6000, done));
+    await untilAborted(delay, request.signal);
+    return await post(request);
+  };
+  rig.send("1");
+  await rig.clock.advance(12_000);
+  assert.deepEqual(servers.take(), ["a:1"]);
+});
+
 test("a rejected batch is not retried, and one that is too large is split", async () => {
   const servers = new Alertmanagers();
   const rig = new Rig(servers, { alertmanagerUrl: "http://a" });

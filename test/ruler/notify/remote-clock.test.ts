@@ -46,6 +46,11 @@ test("a resolution takes effect at once on one whose clock is behind", async () 
   assert.deepEqual(await send(0), ["0,0"]);
 });
 
+test("even if it is behind by less than a second", async () => {
+  const send = alertmanager(() => -150);
+  assert.deepEqual(await send(0), ["0,0"]);
+});
+
 test("so does an end that another ruler has dated ahead", async () => {
   const send = alertmanager(() => 0);
   assert.deepEqual(await send(240_000), ["0,240"]);
