@@ -123,6 +123,7 @@ export const queryModules: readonly Module<Parts>[] = [
                 local.localData.tenants
                   .getLive(tenant)
                   ?.blocks.metas.some((meta) => meta.ulid === ulid) === true,
+              (tenant) => extraAheadMs(limits.forTenant(tenant)),
             ),
           indexes: bucketIndexes,
           gatewaysFor:

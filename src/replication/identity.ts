@@ -116,10 +116,12 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
   // A tokens file is written only once its instance has served.
   const hasData = member?.hasData === true || ownTokens.length > 0;
   const swapped = member && takesName && !isRestored ? displaced(ring, member, arrival) : undefined;
+  const earlierLossesMs = [known, predecessor].map((one) => stateOf(one ?? {}).lastLossMs ?? 0);
   const state: ReplicaState = {
     ...joiningState(ring, { member, hasData }, nowMs, arrival),
     ...inheritedState(self, [known, predecessor], nowMs, arrival),
     goneBeforeMs: loss.goneBeforeMs,
+    lastLossMs: Math.max(loss.lostDataAtMs, maxOf(earlierLossesMs)) || undefined,
     displaced: isLost ? swapped : member && stateOf(member).displaced,
     progressMs: persisted?.progressMs,
     // A new one for each time alone, so that a copy from before that time cannot claim the record.

@@ -18,6 +18,11 @@ export function allLosses(ring: RingDescriptor): Loss[] {
     .sort((left, right) => right.lostDataAtMs - left.lostDataAtMs);
 }
 
+/** For `RingView.lastLossMs`. */
+export function lastLossOf(instance: Instance, ring: RingDescriptor): number {
+  return Math.max(lossOf(instance, ring).lostDataAtMs, stateOf(instance).lastLossMs ?? 0);
+}
+
 /** Those that still matter to queries of samples, by id. */
 export function lossesOf(ring: RingDescriptor): Loss[] {
   return allLosses(ring)

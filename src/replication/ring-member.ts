@@ -213,11 +213,11 @@ export class RingMember {
     // Without tokens the file does not claim that the instance has served, or that this is the disk of its entry.
     this.#persist({ tokens: NO_TOKENS, registeredAtMs: undefined, ...this.#onDisk, ...damage });
     if (!this.#isGone) {
-      const goneBeforeMs = isInBucket ? this.#goneBeforeMs : undefined;
       // Nothing says how these samples were written, so they may have had no other copy.
       const isUnknown = !own.hasData && (stateOf(own).quorums ?? []).length === 0;
       const metadata = withState(own.metadata, {
-        goneBeforeMs,
+        goneBeforeMs: isInBucket ? this.#goneBeforeMs : undefined,
+        lastLossMs: lostDataAtMs,
         displaced: undefined,
         ...(isUnknown && { quorums: [{ ...SINGLE_COPY, untilMs: nowMs + AHEAD_MS }] }),
       });

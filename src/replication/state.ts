@@ -65,6 +65,8 @@ interface Fields {
   goneBeforeMs: number;
   /** Set by a stop that flushed everything: what `goneBeforeMs` becomes if the disk does not return. */
   flushedGoneBeforeMs: number;
+  /** The latest `lostDataAtMs` of this disk or name, which a tombstone does not overwrite. */
+  lastLossMs: number;
   /** On a tombstone: the new name of its disk. */
   replacedBy: string;
   /** The entry that it overwrote by taking its name. */
@@ -162,6 +164,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   clockBehindMs: number("clock_behind_ms"),
   goneBeforeMs: number("gone_ms"),
   flushedGoneBeforeMs: number("left_gone_ms"),
+  lastLossMs: number("last_loss_ms"),
   replacedBy: text("replaced_by"),
   displaced: {
     key: "displaced_disk",

@@ -7,8 +7,8 @@ export interface ReplicaRules {
   /** A metadata key that changes as often as the heartbeat, and that no lookup depends on. */
   readonly volatileKey: string;
   lossesOf(ring: RingDescriptor): Loss[];
-  /** With the repaired ones. */
-  allLosses(ring: RingDescriptor): Loss[];
+  /** Repaired or not; 0: none. */
+  lastLossOf(instance: Instance, ring: RingDescriptor): number;
   /** The entry as lookups must see it. */
   effective(instance: Instance, ring: RingDescriptor): Instance;
   /** What the instance has published of its clock. */

@@ -73,11 +73,11 @@ export class Ring {
     const { replicas } = this.#options;
     const losses = replicas?.lossesOf(this.#descriptor) ?? [];
     const behindMs = this.#behindMs(nowMs, wallMs);
-    const lastLossMs = (replicas?.allLosses(this.#descriptor) ?? []).reduce(
-      (lastMs, { id, lostDataAtMs }) =>
-        Math.max(lastMs, localTimeMs({ behindMs }, id, lostDataAtMs)),
-      0,
-    );
+    let lastLossMs = 0;
+    for (const [id, instance] of this.#descriptor) {
+      const timeMs = replicas?.lastLossOf(instance, this.#descriptor) ?? 0;
+      lastLossMs = Math.max(lastLossMs, localTimeMs({ behindMs }, id, timeMs));
+    }
     const before = this.#view.members;
     const isSame =
       lastLossMs === this.#view.lastLossMs &&

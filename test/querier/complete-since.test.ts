@@ -7,10 +7,14 @@ const HOUR_MS = 3_600_000;
 const LONG_AGO_MS = NOW_MS - 1000 * HOUR_MS;
 
 /** In hours before now, where `changes` are those of the first of two ingesters. */
-function completeForHours(changes: Parameters<typeof instance>[1], lastLossMs = 0): number {
+function completeForHours(
+  changes: Parameters<typeof instance>[1],
+  lastLossMs = 0,
+  extraAheadMs = 0,
+): number {
   const old = { registeredAtMs: LONG_AGO_MS };
   const members = alive(instance("a", { ...old, ...changes }), instance("b", old));
-  const sinceMs = completeSinceMs({ members, lastLossMs }, 13 * HOUR_MS, NOW_MS);
+  const sinceMs = completeSinceMs({ members, lastLossMs }, 13 * HOUR_MS, NOW_MS, extraAheadMs);
   assert.equal(sinceMs % HOUR_MS, 0);
   return Math.floor((NOW_MS - sinceMs) / HOUR_MS);
 }
@@ -27,6 +31,11 @@ test("one that joined lately takes nothing away, as others have what came before
 
 test("after a loss the bucket is asked for what came before it", () => {
   assert.equal(completeForHours({}, NOW_MS - 3 * HOUR_MS), 2);
+});
+
+test("and for the samples that a raised creation_grace_period let it take ahead", () => {
+  assert.equal(completeForHours({}, NOW_MS - 5 * HOUR_MS, 3 * HOUR_MS), 1);
+  assert.equal(completeForHours({}, 0, 3 * HOUR_MS), 12);
 });
 
 test("so it is after the flush of a single process outside the ring", () => {

@@ -62,6 +62,7 @@ for (const [how, end] of Object.entries(ENDS)) {
         const scene = await Scene.start();
         await scene.restart("a");
         await scene.restart("a2", scene.node.disk.copy());
+        const { lastLossMs } = scene.witness.watch.view;
         if (isRepaired) await scene.repair();
         await end(scene);
         await scene.restart(id, scene.node.disk.copy());
@@ -69,6 +70,7 @@ for (const [how, end] of Object.entries(ENDS)) {
         await end(scene);
         await scene.restart(id, scene.node.disk.copy());
         assert.deepEqual(scene.gone, isRepaired ? [] : [id]);
+        assert.ok(lastLossMs > 0 && scene.witness.watch.view.lastLossMs >= lastLossMs);
         // Under a name that had another disk, the new epoch opens a gap in exemplars.
         if (id === "a") return;
         assert.equal(exemplarLosses(scene.witness.watch.descriptor).length, isRepaired ? 0 : 1);

@@ -47,14 +47,18 @@ export function allSamples(
   deps: AllSamplesDependencies,
 ): Queryable {
   const { ingesters, ingesterRing, lossWarning, extraAheadMs, clock, registry } = deps;
-  const vouchedMs = Math.min(ingesterRetentionMs || Infinity, departuresKeptMs);
-  const sinceMs = (): number => {
+  const sinceMs = (tenant: string): number => {
+    const aheadMs = extraAheadMs?.(tenant) ?? 0;
+    const vouchedMs = Math.min(
+      ingesterRetentionMs || Infinity,
+      Math.max(1, departuresKeptMs - aheadMs),
+    );
     const { view, descriptor } = ingesterRing;
     // Departures expire by the others' clocks, and ours may be behind. The view has old heartbeats.
     const heardMs = view.members.map(
       ({ instance }) => descriptor?.get(instance.id)?.heartbeatMs ?? 0,
     );
-    return completeSinceMs(view, vouchedMs, Math.max(clock.nowMs(), maxOf(heardMs)));
+    return completeSinceMs(view, vouchedMs, Math.max(clock.nowMs(), maxOf(heardMs)), aheadMs);
   };
   const shortestMs = (): number =>
     shortestRetentionMs(ingesterRing.view.members, ingesterRetentionMs);
@@ -68,7 +72,8 @@ export function allSamples(
   const others = new TieredQueryable({
     ingesters,
     completeSinceMs: sinceMs,
-    heldSinceMs: () => completeSinceMs(ingesterRing.view, shortestMs(), clock.nowMs()),
+    heldSinceMs: (tenant) =>
+      completeSinceMs(ingesterRing.view, shortestMs(), clock.nowMs(), extraAheadMs?.(tenant)),
     retainedSinceMs,
     freshSinceMs: () =>
       ingesterRing.view.members.length > 0 ? clock.nowMs() - FRESH_MS : Infinity,
@@ -91,11 +96,14 @@ export function allSamples(
 export function heldBySingleProcess(
   clock: Pick<Clock, "nowMs">,
   hasBlock: (tenant: string, ulid: string) => boolean,
+  extraAheadMs: (tenant: string) => number = () => 0,
 ): AllSamplesDependencies["isHeld"] {
   const startMs = clock.nowMs();
   return (tenant, { ulid, compactionLevel, minTimeMs }) =>
     hasBlock(tenant, ulid) ||
-    (compactionLevel > 1 && minTimeMs > startMs + AHEAD_MS && minTimeMs <= clock.nowMs());
+    (compactionLevel > 1 &&
+      minTimeMs > startMs + AHEAD_MS + extraAheadMs(tenant) &&
+      minTimeMs <= clock.nowMs());
 }
 
 /** The in-process store-gateway, which owns all blocks. */

@@ -49,9 +49,9 @@ export interface TieredDependencies {
    * Ingesters have every acknowledged sample from this time on. A multiple of the coarsest
    * resolution, so no downsampling window is split.
    */
-  readonly completeSinceMs: () => number;
+  readonly completeSinceMs: (tenant: string) => number;
   /** As `completeSinceMs`, unless an ingester has left that the ring no longer remembers. */
-  readonly heldSinceMs?: () => number;
+  readonly heldSinceMs?: (tenant: string) => number;
   /** Start of the ingesters' retention. */
   readonly retainedSinceMs: () => number;
   /** Samples from this time on are normally in no block yet. */
@@ -83,7 +83,7 @@ export class TieredQueryable implements Queryable {
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
     const resolutionMaxMs = request.hints?.resolutionMaxMs ?? 0;
     const choice = request.hints?.isBounded
-      ? { resolutionMaxMs, copiesUntilMs: this.#deps.completeSinceMs() }
+      ? { resolutionMaxMs, copiesUntilMs: this.#deps.completeSinceMs(tenant) }
       : { resolutionMaxMs };
     const tiers = await this.#planTiers(tenant, request, choice);
     const range = tiers.scope
@@ -230,7 +230,7 @@ export class TieredQueryable implements Queryable {
   ): Promise<TierPlan> {
     const { minTimeMs, maxTimeMs } = request;
     const whole = { minTimeMs, maxTimeMs };
-    const completeSinceMs = this.#deps.completeSinceMs();
+    const completeSinceMs = this.#deps.completeSinceMs(tenant);
     // In a new ring, or after a loss, `completeSinceMs` lies in the future.
     const isOld = maxTimeMs < Math.min(completeSinceMs, this.#deps.freshSinceMs());
     if (minTimeMs >= completeSinceMs) {
@@ -266,7 +266,7 @@ export class TieredQueryable implements Queryable {
     const recent = fromMs > maxTimeMs ? undefined : { minTimeMs: fromMs, maxTimeMs };
     const isSpare =
       untilMs === undefined &&
-      minTimeMs >= (this.#deps.heldSinceMs?.() ?? Infinity) &&
+      minTimeMs >= (this.#deps.heldSinceMs?.(tenant) ?? Infinity) &&
       scope.plan.blocks.every(({ block }) => !isUpload(block.source));
     return { scope: { ...scope, isSpare }, recent, isOld, warnings };
   }

@@ -7,7 +7,7 @@ import { stateOf } from "../../../replication/state.ts";
 import type { RingView } from "../../../ring/ring-view.ts";
 import { RESOLUTIONS_MS } from "../../../tsdb/block/block-meta.ts";
 
-/** Covers future timestamps (creation_grace_period), clock skew and retention during the read. */
+/** Covers future timestamps (the default creation_grace_period), clock skew and retention during the read. */
 const MARGIN_MS = 15 * 60_000;
 
 /**
@@ -19,15 +19,14 @@ export function completeSinceMs(
   { members, lastLossMs }: Pick<RingView, "members" | "lastLossMs">,
   retentionMs: number,
   nowMs: number,
+  extraAheadMs = 0,
 ): number {
   const holders = members.filter(({ instance }) => instance.hasData);
   const firstLifeMs = minOf(holders.map(({ instance }) => instance.registeredAtMs));
   const sinceMs =
     Math.max(
       nowMs - Math.min(shortestRetentionMs(members, retentionMs), retentionMs || Infinity),
-      firstLifeMs,
-      lastLossMs,
-      writerFlushedMs(members),
+      Math.max(firstLifeMs, lastLossMs, writerFlushedMs(members)) + extraAheadMs,
     ) + MARGIN_MS;
   const hours = Math.max(sinceMs, expiredUntilMs(members)) / RESOLUTIONS_MS.hour;
   return Math.ceil(hours) * RESOLUTIONS_MS.hour;
