@@ -4,7 +4,7 @@ import type { GroupProgress, RuleProgress } from "../rpc/ruler.ts";
 import { OTHER_GROUP_POLL_MS } from "./eval/backlog.ts";
 import { BRIDGED_MS, LOOKBACK_MS } from "./eval/gaps.ts";
 import {
-  type InputRulesOf,
+  type InputRules,
   type InputsOf,
   namesReadBy,
   namesWrittenBy,
@@ -179,11 +179,10 @@ export class InputWatch {
     for (const { call } of old) await call;
   }
 
-  inputRulesOf(reader: Rule, plan: GroupPlan, timeMs: number): ReturnType<InputRulesOf> {
+  inputRulesOf(reader: Rule, plan: GroupPlan, timeMs: number): InputRules[] {
     return tenantsReadBy(plan).flatMap((tenant) =>
       this.#sourcesAt(reader, plan, tenant, timeMs).map(({ plan: source, ruleNames }) => ({
         groupId: source.stored.id,
-        source,
         names: ruleNames,
         lagMs: plan.offsetMs - source.offsetMs,
       })),

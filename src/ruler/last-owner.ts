@@ -15,7 +15,7 @@ import type { Found } from "./state-reader.ts";
 import { OUTAGE_MS } from "./store/state-store.ts";
 import { isDowntime } from "./takeover.ts";
 
-interface Context extends Lookup, Pick<RunnerDependencies, "namesakesOf" | "inputRulesOf"> {
+interface Context extends Lookup, Pick<RunnerDependencies, "namesakesOf"> {
   readonly options: RunnerOptions;
 }
 

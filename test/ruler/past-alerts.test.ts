@@ -348,7 +348,6 @@ test("an alert that ends during a slow catch-up is not sent as firing", async ()
 
 for (const hasInput of [false, true]) {
   for (const [name, endSecond, stopsAt, isOver] of [
-    ["ended in a catch-up", 500, Infinity, true],
     ["ended after a catch-up", 1300, Infinity, true],
     ["had a dip where a catch-up broke off", 500, 600, false],
   ] as const) {
@@ -356,7 +355,8 @@ for (const hasInput of [false, true]) {
       const world = new World();
       world.readsForState = world.dropsOutOfOrder = true;
       world.scriptForState("A");
-      const isOn = (at: number) => at < endSecond || (!isOver && at >= 700);
+      const isOn = (at: number) =>
+        at < endSecond || (!isOver && at >= 700 && at !== 1020 && at !== 1080);
       const read = (at: number, isFound: boolean) => {
         if (now(world) > 190 && now(world) < 1000) throw UNAVAILABLE;
         if (at === stopsAt && now(world) < 1600) world.kill("a");
@@ -387,41 +387,3 @@ test("a slow group does not withhold its alerts for a second catch-up", async ()
   await world.until(1020);
   assert.ok(firing(world).some(({ labels }) => labels.at(-1)?.value === "now"));
 });
-
-for (const [name, isOver] of [
-  ["is over if its input has nothing to record", true],
-  ["outlasts a crash in a dip if keep_firing_for bridges the start of the catch-up", false],
-] as const) {
-  test(`an alert ${name}`, async () => {
-    const world = new World();
-    world.readsForState = world.dropsOutOfOrder = true;
-    world.scriptForState("A");
-    let restartSecond = 1720;
-    for (const query of ["up", "r"]) {
-      world.scripts.set(query, (at) => {
-        if (now(world) > 190 && now(world) < 1000) throw UNAVAILABLE;
-        if (!isOver && at === 600 && restartSecond === 1720) {
-          world.kill("a");
-          restartSecond = 1200;
-        }
-        return at < 300 || (!isOver && at >= 700 && at !== 1020 && at !== 1080) ? [sample({})] : [];
-      });
-    }
-    world.failState(() => isOver && now(world) > 1100 && now(world) < 1600);
-    await world.start("a");
-    const rules = [
-      { record: "r", expr: "up" },
-      { alert: "A", expr: "r", keep_firing_for: "3m" },
-    ];
-    await world.put(rules.slice(isOver ? 0 : 1), { interval: "1m" });
-    await world.until(1190);
-    world.kill("a");
-    await world.until(restartSecond);
-    await world.start("a");
-    await world.until(restartSecond + 10);
-    assert.equal(
-      firing(world).some(({ second }) => second >= restartSecond),
-      !isOver,
-    );
-  });
-}

@@ -36,9 +36,7 @@ export function noteLeftInputs(
   { timeMs, latestMs }: Evaluation,
 ): void {
   const before = state.inputRules ?? inputRulesOf?.(state.rule, plan, timeMs) ?? [];
-  const inputs = inputRulesOf?.(state.rule, plan, Infinity) ?? [];
-  // Only what is stored with the alerts.
-  state.inputRules = inputs.map(({ groupId, names, lagMs }) => ({ groupId, names, lagMs }));
+  state.inputRules = inputRulesOf?.(state.rule, plan, Infinity) ?? [];
   if (before.length === 0) return;
   const present = new Map(state.inputRules.map(({ groupId, names }) => [groupId, names]));
   for (const { groupId, names, lagMs } of before) {

@@ -34,11 +34,7 @@ export interface InputRules {
 }
 
 /** For the evaluation at `timeMs`. Infinity: as the rules are now defined. */
-export type InputRulesOf = (
-  reader: Rule,
-  plan: GroupPlan,
-  timeMs: number,
-) => readonly (InputRules & { readonly source: GroupPlan })[];
+export type InputRulesOf = (reader: Rule, plan: GroupPlan, timeMs: number) => readonly InputRules[];
 
 /** One equality matcher as PromQL. */
 export function matcherText(name: string, value: string): string {

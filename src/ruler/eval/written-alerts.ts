@@ -11,7 +11,7 @@ import type { Rule } from "../rules/types.ts";
 import type { StoredAlert } from "../store/state-format.ts";
 import { activeAtOf, alertsOf, isWorthRetrying, recentMsOf } from "./adopted-alerts.ts";
 import { matchAlerts } from "./alert-templates.ts";
-import { type Match, endOf as sentEndOf } from "./alerts.ts";
+import type { Match } from "./alerts.ts";
 import { liveDoubtOf } from "./backlog.ts";
 import { keyWithoutMetadata, labelsKey } from "./label-sets.ts";
 import {
@@ -22,7 +22,7 @@ import {
   TIMES_TRIED_MAX,
 } from "./last-written.ts";
 import { mayWrite, selectorOf } from "./recorded-series.ts";
-import { type InputRulesOf, matcherText } from "./rule-inputs.ts";
+import { matcherText } from "./rule-inputs.ts";
 import { isTransient, queryOwn } from "./rule-io.ts";
 import { hiddenFromEarlier } from "./rule-order.ts";
 import type { Ended, RuleState } from "./rule-state.ts";
@@ -30,7 +30,6 @@ import type { Ended, RuleState } from "./rule-state.ts";
 interface Context extends Lookup {
   readonly options: { readonly externalUrl: string };
   readonly namesakesOf?: (rule: Rule, plan: GroupPlan) => readonly Rule[];
-  readonly inputRulesOf?: InputRulesOf;
 }
 
 /** After this, a slow rule looks for no further held alerts, so that its evaluations can begin. */
@@ -93,10 +92,9 @@ async function addEnded(
 ): Promise<void> {
   const { rule } = state;
   const others = context.namesakesOf?.(rule, plan) ?? [];
-  const firing = state.alerts.all.filter(
+  const firing = state.alerts.active.filter(
     (alert) =>
       alert.firedAtMs !== undefined &&
-      sentEndOf(alert) === undefined &&
       state.provisional?.alerts.hasEnded(alert) !== true &&
       !others.some((one) => mayWrite(one, alert.labels)),
   );
@@ -117,62 +115,23 @@ async function addEnded(
     written !== undefined ||
     sinceMs >= state.catchUpBeforeMs ||
     ended.values().some(({ endMs, isDated }) => isDated && endMs >= state.catchUpBeforeMs);
-  const catchUpMs = evaluationTimeMs(plan, state.catchUpBeforeMs) + plan.intervalMs;
-  const presentMs = evaluationTimeMs(plan, context.clock.nowMs());
-  const staysOver = async (key: string): Promise<boolean> => {
-    for (let backMs = 0; backMs < rule.keepFiringForMs + plan.intervalMs; backMs += plan.intervalMs)
-      if ((await isReturned(key, catchUpMs - backMs)) !== false) return false;
-    return (await isReturned(key, presentMs)) === false;
-  };
-  if (!isCaughtUp && !(await hasInputsAt(context, plan, rule, catchUpMs))) return;
+  if (!isCaughtUp) return;
   const found: StoredAlert[] = [];
   for (const alert of firing) {
     const key = labelsKey(alert.labels);
     const again = latest.get(key);
-    if (alert.isEndWithheld) {
-      // The owner has found this end itself.
-      if (isCaughtUp) found.push({ ...alert, isEndWithheld: undefined });
-      if (isCaughtUp && again !== undefined) found.push(again);
-      continue;
-    }
     const proof = proofOfEnd(plan, rule, alert, ended.get(key), again);
     if (proof === undefined || proof.endMs <= state.alertsAtMs) continue;
     const isOver =
       (await isReturned(key, proof.endMs)) === false &&
       (await isReturned(key, proof.absentMs)) === false &&
-      (await isReturned(key, proof.presentMs)) === true &&
-      (isCaughtUp || (await staysOver(key)));
+      (await isReturned(key, proof.presentMs)) === true;
     if (!isOver) continue;
     found.push({ ...alert, resolvedAtMs: proof.endMs });
     if (again !== undefined) found.push(again);
   }
   const timesMs = found.map((one) => one.resolvedAtMs ?? one.firedAtMs ?? one.activeAtMs);
   if (found.length > 0 && doubts.length === 0) state.addProvisional(found, maxOf(timesMs));
-}
-
-/** Whether the rules that it reads had come to that time, or had nothing to write. False if in doubt. */
-async function hasInputsAt(
-  context: Context,
-  plan: GroupPlan,
-  rule: Rule,
-  timeMs: number,
-  seen = new Set([rule]),
-): Promise<boolean> {
-  const { io, signal, inputRulesOf } = context;
-  for (const { source, names, lagMs } of inputRulesOf?.(rule, plan, timeMs) ?? []) {
-    const atMs = evaluationTimeMs(source, timeMs - lagMs);
-    for (const input of source.rules) {
-      if (!names.includes(input.name) || seen.has(input)) continue;
-      if (seen.size > TIMES_TRIED_MAX) return false;
-      seen.add(input);
-      if ((await readAt(context, source, selectorOf(input), atMs)).length > 0) continue;
-      const request = { query: input.expr, timeMs: atMs - source.offsetMs };
-      const result = await io.query(source.stored, request, signal);
-      if (result.samples.length > 0 || liveDoubtOf(result) !== undefined) return false;
-      if (!(await hasInputsAt(context, source, input, atMs, seen))) return false;
-    }
-  }
-  return true;
 }
 
 /** `end`, `again`: what its series shows, if that is stale or goes on. */
