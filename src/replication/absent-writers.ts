@@ -16,9 +16,16 @@ export function absentWritersWarning(
   if (live.length > 0 && live.every(isUnread)) {
     return `samples may be missing: no ingester has been able to read ${PREFIX} in the bucket, which tells whether a single process or another cluster has samples that it has not uploaded; see the ingesters' logs`;
   }
-  const writer = absentWritersOf(members).find(({ untilMs }) => minTimeMs <= untilMs);
+  const isReached = ({ untilMs }: Writer): boolean => minTimeMs <= untilMs;
+  const unknown = live
+    .flatMap(({ instance }) => stateOf(instance).unknownMembers ?? [])
+    .find(isReached);
+  const writer = unknown ?? absentWritersOf(members).find(isReached);
   if (writer === undefined) return undefined;
   const giveUp = `overwrite ${keyOf(writer)} in the bucket with an empty object`;
+  if (unknown !== undefined) {
+    return `samples may be missing: the ring is outdated, since it lacks the disk of ${unknown.id}, which was a member; start that ingester on its data directory, or, if that is gone, ${giveUp}`;
+  }
   if (writer.isCluster) {
     return `samples may be missing: another cluster, or this one before it lost its disks, wrote to this bucket and has not uploaded all its samples; start its ingesters (one was ${writer.id}) on their data directories and flush each (POST /ingester/flush), or, if those are gone, ${giveUp}`;
   }

@@ -4,15 +4,17 @@
  */
 import { minOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
+import type { RingDescriptor } from "../ring/descriptor.ts";
 import type { Instance } from "../ring/instance.ts";
 import { holdersOf, type Member, type RingView, servesReads } from "../ring/ring-view.ts";
 import { incompleteness, planReads } from "./completeness.ts";
-import { clusterEpochOf, type ReplicaState, stateOf } from "./state.ts";
+import { clusterEpochOf, type ReplicaState, stateOf, type Writer } from "./state.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
 import {
   FLUSHED,
   HANDED_OVER,
   type ListedRecord,
+  type Newest,
   REFRESH_MS,
   recordText,
 } from "./writer-record.ts";
@@ -46,16 +48,26 @@ function holderIds({ members, losses }: RingView): string[] {
   return [...new Set([...holdersOf(members), ...losses].map(({ id }) => id))];
 }
 
+function newestOf(entries: readonly Instance[]): Newest | undefined {
+  const [last] = entries.toSorted((left, right) => right.firstDataAtMs - left.firstDataAtMs);
+  return last?.firstDataAtMs ? { id: last.id, first_data_ms: last.firstDataAtMs } : undefined;
+}
+
 export interface ClusterRecordDependencies {
   readonly member: {
     readonly instance: Instance | undefined;
     publishState(changes: ReplicaState): Promise<void>;
   };
-  readonly ring: { readonly view: RingView; readonly retainedSinceMs: number };
+  readonly ring: {
+    readonly view: RingView;
+    readonly retainedSinceMs: number;
+    readonly descriptor?: RingDescriptor;
+  };
   /** Whether the bucket has every sample of this ingester. */
   readonly isFlushed: () => boolean;
   /** Whether one of these ingesters has run since its entry in our ring (member-record.ts). */
   readonly hasAnyRunSince: (ids: readonly string[]) => Promise<boolean>;
+  readonly readNewest: (record: ListedRecord) => Promise<Newest | undefined>;
   readonly put: (epochMs: number, text: string) => Promise<void>;
   readonly clock: Clock;
 }
@@ -67,6 +79,10 @@ export class ClusterRecord {
   /** When it last changed, by the monotonic clock: that of the bucket may differ from ours. */
   #changedAtMs = Number.NEGATIVE_INFINITY;
   #hasListed = false;
+  #hasWritten = false;
+  /** The record has named no ingester that the ring lacks. From then on gossip keeps the ring current. */
+  #isRingChecked = false;
+  #unknown: Newest | undefined;
   /** Once for each time that it had samples, so that a member with an outdated ring does not keep ending the record. */
   #mayEnd = false;
   /** It has stored a push since its start or last flush. */
@@ -92,6 +108,36 @@ export class ClusterRecord {
     return this.#entries.some(
       (one) => stateOf(one).clusterEpochMs === epochMs || diskEpochOf(one) === epochMs,
     );
+  }
+
+  /**
+   * A ring from restored disks, or from disks too full to store it, lacks the ingesters that joined since. The record names the
+   * last of them. Call it before `sync`. `isGivenUp`: the record no longer names one that is still unknown.
+   */
+  async checkRing(
+    listed: readonly ListedRecord[],
+  ): Promise<{ unknown: Writer[]; isGivenUp: boolean }> {
+    const before = this.#unknown;
+    for (const record of this.#isRingChecked ? [] : listed) {
+      const newest = record.state === "open" ? await this.#deps.readNewest(record) : undefined;
+      if (newest === undefined || this.#knows(newest)) continue;
+      this.#unknown = newest;
+      const untilMs = record.modifiedMs + AHEAD_MS + REFRESH_MS;
+      return { unknown: [{ ...record, id: newest.id, untilMs }], isGivenUp: false };
+    }
+    this.#unknown = undefined;
+    this.#isRingChecked ||= listed.length > 0;
+    return { unknown: [], isGivenUp: before !== undefined && !this.#knows(before) };
+  }
+
+  /** Whether the ring has learnt of the ingester since the last check. */
+  get hasCaughtUp(): boolean {
+    return this.#unknown !== undefined && this.#knows(this.#unknown);
+  }
+
+  #knows({ id, first_data_ms: firstDataAtMs }: Newest): boolean {
+    const entry = this.#deps.ring.descriptor?.get(id) ?? this.#entries.find((one) => one.id === id);
+    return (entry?.firstDataAtMs || Infinity) <= firstDataAtMs;
   }
 
   /** Call it after the final heartbeat. Whether the record is left to this member to end. */
@@ -122,7 +168,7 @@ export class ClusterRecord {
     this.#hasListed = true;
     await this.announce();
     const own = member.instance;
-    if (own === undefined || own.firstDataAtMs === 0) return;
+    if (own === undefined || own.firstDataAtMs === 0 || this.#unknown !== undefined) return;
     // A former single process keeps its own record until it has a peer.
     const hasPeer = this.#entries.some(({ id, hasData }) => hasData && id !== own.id);
     const isNeeded = !isFlushed() && (this.hasPush || hasPeer);
@@ -140,12 +186,16 @@ export class ClusterRecord {
       this.#changedAtMs = clock.monotonicMs();
     }
     this.#modifiedMs = open?.modifiedMs;
+    const newest = newestOf(this.#entries);
+    const isUnnamed = newest?.id === own.id && !this.#hasWritten;
     // No leader: the first member that finds it due writes it, and the others see that.
-    const isDue = open === undefined || clock.monotonicMs() - this.#changedAtMs >= REFRESH_MS;
+    const isDue =
+      open === undefined || isUnnamed || clock.monotonicMs() - this.#changedAtMs >= REFRESH_MS;
     const mayEnd = (): boolean => this.#mayEnd && isFlushed() && this.#isUploaded;
     if ((isNeeded && isDue) || others.some(({ state }) => state === "open")) {
       const untilMs = Math.ceil(clock.nowMs()) + AHEAD_MS + REFRESH_MS;
-      await put(epochMs, recordText(own.id, untilMs, {}));
+      await put(epochMs, recordText(own.id, untilMs, {}, newest));
+      this.#isRingChecked = this.#hasWritten = true;
       this.#changedAtMs = clock.monotonicMs();
     } else if (
       mayEnd() &&

@@ -1,6 +1,6 @@
 /** Which acknowledged samples are no longer on the ingester that accepted them, and whether they are anywhere else. */
 import { maxOf } from "../base/arrays.ts";
-import type { RingDescriptor } from "../ring/descriptor.ts";
+import { type RingDescriptor, tombstone } from "../ring/descriptor.ts";
 import { hashText } from "../ring/hash-text.ts";
 import { compareText, type Instance, isMember, lossAtMs } from "../ring/instance.ts";
 import { holdersOf, type Loss, type RingView } from "../ring/ring-view.ts";
@@ -9,6 +9,7 @@ import { isDisplacedDiskBack } from "./succession.ts";
 
 /** Longer than the ingesters' default retention, and than a bucket index is used. */
 const DAY_MS = 86_400_000;
+const HOUR_MS = 3_600_000;
 
 /** Repaired or not, newest first. */
 export function allLosses(ring: RingDescriptor): Loss[] {
@@ -16,6 +17,14 @@ export function allLosses(ring: RingDescriptor): Loss[] {
     .map((instance) => lossOf(instance, ring))
     .filter(({ lostDataAtMs }) => lostDataAtMs > 0)
     .sort((left, right) => right.lostDataAtMs - left.lostDataAtMs);
+}
+
+/** It is not read, so its samples count as lost. Dated by its last push: if each heartbeat made a new loss, repair would close none. */
+export function excluded(instance: Instance): Instance {
+  const { heartbeatMs, hasData, lostDataAtMs } = instance;
+  const { progressMs = Math.ceil(heartbeatMs / HOUR_MS) * HOUR_MS } = stateOf(instance);
+  const lastMs = Math.max(lostDataAtMs, hasData ? progressMs : 0);
+  return { ...tombstone(instance, heartbeatMs), lostDataAtMs: lastMs };
 }
 
 /** For `RingView.lastLossMs`. */

@@ -22,6 +22,7 @@ import {
   isSameFile,
   lastLossMs,
   type PersistedTokens,
+  progressToCheck,
   writeTokenFile,
 } from "./token-file.ts";
 import { ANY_SEGMENT, readWalEnd, readWalId, syncWalEnd, type WalIdentity } from "./wal-end.ts";
@@ -147,9 +148,8 @@ export class RingMember {
     this.earlierTokens = arrival.persisted;
     const disk = identify(watch.descriptor, id, arrival).kind;
     this.#isWalShort = arrival.hasWal === false && this.#onDisk !== undefined && disk !== "lost";
-    if (disk !== "lost" && this.#options.seeds !== undefined) {
-      this.uncheckedProgressMs = this.#onDisk?.uncheckedProgressMs ?? this.#onDisk?.progressMs;
-    }
+    if (disk !== "lost" && this.#options.seeds !== undefined)
+      this.uncheckedProgressMs = progressToCheck(this.#onDisk);
     const entry = entryOf(watch.descriptor, this.#options, nowMs, arrival);
     const instance = this.#lifecycle.enter(watch.descriptor, nowMs, entry);
     logger.info(

@@ -1,7 +1,7 @@
 import type { ReplicaRules } from "../ring/replica-rules.ts";
 import { isUnadmitted } from "./admission.ts";
 import { decideForget, reasonToKeep } from "./auto-forget.ts";
-import { lastLossOf, lossesOf } from "./losses.ts";
+import { excluded, lastLossOf, lossesOf } from "./losses.ts";
 import { stateOf, VOLATILE_KEY } from "./state.ts";
 import { untilReplaced } from "./succession.ts";
 import { isEmptyFilter, mayHoldTenant } from "./tenant-filter.ts";
@@ -10,6 +10,7 @@ import { isEmptyFilter, mayHoldTenant } from "./tenant-filter.ts";
 export const REPLICA_RULES: ReplicaRules = {
   volatileKey: VOLATILE_KEY,
   lossesOf,
+  excluded,
   lastLossOf,
   effective: untilReplaced,
   behindMs: (instance) => stateOf(instance).clockBehindMs,

@@ -78,6 +78,8 @@ interface Fields {
   /** Seeds that have not joined since the cluster started. */
   unheardSeeds: { readonly sinceMs: number; readonly names: string };
   absentWriters: readonly Writer[];
+  /** The ingester that its cluster's record names and its ring lacks (cluster-record.ts). */
+  unknownMembers: readonly Writer[];
   /** A digest of the ended records of other disks. */
   endedWriters: string;
   /** When a writer outside the ring last flushed or was given up. */
@@ -183,6 +185,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
     format: ({ sinceMs, names }) => `${sinceMs} ${names}`,
   },
   absentWriters: { key: "absent_writers", parse: parseWriters, format: writersText },
+  unknownMembers: { key: "unknown_members", parse: parseWriters, format: writersText },
   endedWriters: text("ended_writers"),
   writerFlushedMs: number("writer_flushed_ms"),
   writerEpochMs: number("writer_epoch_ms"),

@@ -49,6 +49,13 @@ export function isOlderThan(file: PersistedTokens | undefined, instance: Instanc
   return file !== undefined && (file.progressMs ?? 0) < (stateOf(instance).progressMs ?? 0);
 }
 
+/** For the member's record. A single process has no progress, so any record of its disk is of a later life. */
+export function progressToCheck(file: PersistedTokens | undefined): number | undefined {
+  return (
+    file?.uncheckedProgressMs ?? file?.progressMs ?? (file?.walId === undefined ? undefined : 1)
+  );
+}
+
 /** 0: none. */
 export function lastLossMs(file: Partial<PersistedTokens> | undefined): number {
   return Math.max(file?.damagedAtMs ?? 0, file?.uploadedDamageAtMs ?? 0);

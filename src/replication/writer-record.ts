@@ -29,7 +29,11 @@ const schema = z.object({
   wal_progress: z.string().optional(),
   volume_id: z.string().optional(),
   last_loss_ms: z.int().nonnegative().optional(),
+  newest: z.object({ id: z.string(), first_data_ms: z.number().positive() }).optional(),
 });
+
+/** The ingester that joined a cluster last. */
+export type Newest = NonNullable<z.infer<typeof schema>["newest"]>;
 
 export interface OpenRecord {
   readonly writer: Writer;
@@ -61,7 +65,7 @@ export function flushKeyOf({ epochMs }: RecordName): string {
   return `${PREFIX}${epochMs}.flushed`;
 }
 
-export function recordText(id: string, untilMs: number, wal: RecordedWal): string {
+export function recordText(id: string, untilMs: number, wal: RecordedWal, newest?: Newest): string {
   const { walId, walEnd, walProgress, volumeId, lastLossMs } = wal;
   return JSON.stringify({
     id,
@@ -71,7 +75,17 @@ export function recordText(id: string, untilMs: number, wal: RecordedWal): strin
     wal_progress: walProgress,
     volume_id: volumeId,
     last_loss_ms: lastLossMs,
+    newest,
   });
+}
+
+/** Rejects if the bucket fails. */
+export async function readNewest(
+  bucket: Bucket,
+  name: RecordName,
+  signal: AbortSignal,
+): Promise<Newest | undefined> {
+  return (await readJson(bucket, keyOf(name), schema, signal))?.newest;
 }
 
 /**

@@ -31,6 +31,7 @@ import {
   REFRESH_MS,
   type RecordedWal,
   type RecordName,
+  readNewest,
   readRecord,
   readRecords,
   recordText,
@@ -129,13 +130,19 @@ export class WriterRecords {
     const memberRecord = new MemberRecord({ ...deps, signal: this.#stopped.signal });
     const hasAnyRunSince = memberRecord.hasAnyRunSince.bind(memberRecord);
     this.#memberRecord = memberRecord;
-    this.#cluster = new ClusterRecord({ ...deps, hasAnyRunSince, put });
+    this.#cluster = new ClusterRecord({
+      ...deps,
+      hasAnyRunSince,
+      put,
+      readNewest: (record) => readNewest(deps.bucket, record, this.#stopped.signal),
+    });
   }
 
   /** Before the ingester serves queries. */
   async start(): Promise<void> {
     const { isSingleProcess, isBucketDown, member, ring, clock } = this.#deps;
     this.#watch = ring.onChange(() => {
+      if (this.#cluster?.hasCaughtUp && this.#listing.isIdle) void this.#listing.run(0);
       if (!this.#hasOwnRecord || !this.#mayHandOver) return;
       this.#hasOwnRecord = false;
       void this.refresh();
@@ -393,10 +400,13 @@ export class WriterRecords {
       this.#deletedMs = Math.max(this.#deletedMs, Math.min(untilMs, Math.ceil(clock.nowMs())));
     }
     this.#lastSeen = [...absent, ...flushed];
+    const members = await this.#cluster?.checkRing(ofCluster);
+    if (members?.isGivenUp) this.#deletedMs = Math.max(this.#deletedMs, Math.ceil(clock.nowMs()));
     const flushedMs = maxOf([this.#deletedMs, ...flushed.map(({ untilMs }) => untilMs)]);
     // Together, so that no querier sees a warning end before it knows to list the bucket.
     await member.publishState({
       absentWriters: absent,
+      ...(members && { unknownMembers: members.unknown }),
       endedWriters: digestOf(others),
       writerFlushedMs: flushedMs < 0 ? undefined : flushedMs,
       writersUnreadSinceMs: undefined,

@@ -9,6 +9,8 @@ export interface ReplicaRules {
   lossesOf(ring: RingDescriptor): Loss[];
   /** Repaired or not; 0: none. */
   lastLossOf(instance: Instance, ring: RingDescriptor): number;
+  /** The tombstone that stands for a member of an excluded zone. */
+  excluded(instance: Instance): Instance;
   /** The entry as lookups must see it. */
   effective(instance: Instance, ring: RingDescriptor): Instance;
   /** What the instance has published of its clock. */

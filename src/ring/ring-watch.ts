@@ -27,8 +27,10 @@ export interface RingWatchOptions extends RingOptions {
   readonly autoForgetPeriods: number;
   /** How long members keep samples; absent or 0: for ever. */
   readonly retentionMs?: number;
-  /** Members in these zones are treated as if they were not there. */
+  /** Members in these zones are treated as if they had left. */
   readonly excludedZones: readonly string[];
+  /** Of this process's member, which must not take its exclusion for being forgotten. */
+  readonly ownId?: string;
 }
 
 export interface RingWatchDependencies {
@@ -172,9 +174,15 @@ export class RingWatch {
   }
 
   #withoutExcludedZones(ring: RingDescriptor): RingDescriptor {
-    const { excludedZones } = this.#options;
+    const { excludedZones, ownId, replicas } = this.#options;
     if (excludedZones.length === 0) return ring;
-    return new Map([...ring].filter(([, { zone }]) => !excludedZones.includes(zone)));
+    const shown = new Map(ring);
+    for (const [id, instance] of ring) {
+      if (!excludedZones.includes(instance.zone)) continue;
+      if (id === ownId || replicas === undefined) shown.delete(id);
+      else if (isMember(instance)) shown.set(id, replicas.excluded(instance));
+    }
+    return shown;
   }
 
   #refresh(): void {

@@ -114,8 +114,11 @@ test("a new ring warns of an earlier one until the record is emptied", async () 
   for (const member of await second.startAll()) await member.push();
   const key = WARNING.exec(second.warning())?.[1] ?? "";
   assert.equal(key, "__mimir_cluster/muninn-writers/cluster-1700000000001.json");
-  const golden = readFileSync(new URL("testdata/writer-record-cluster", import.meta.url));
-  assert.deepEqual(Buffer.from((await bucket.get(key, 4096)) ?? []), golden);
+  const golden = readFileSync(new URL("testdata/writer-record-newest", import.meta.url));
+  assert.equal(Buffer.from((await bucket.get(key, 4096)) ?? []).toString(), golden.toString());
+  await bucket.put(key, readFileSync(new URL("testdata/writer-record-cluster", import.meta.url)));
+  await clock.advance(10_000);
+  assert.match(second.warning(), /one was a/);
   assert.equal(second.warning(clock.nowMs() + 26 * 60_000), "");
   await bucket.put(key, new Uint8Array());
   await clock.advance(10_000);
@@ -257,7 +260,7 @@ test("the last flush ends the record, and the next push opens it", async () => {
   }
 });
 
-test("a cluster keeps one record current, and reads none of its own", async () => {
+test("a cluster keeps one record current, and each member reads it at most once", async () => {
   const { clock, bucket, newRing, outsideWarning } = newSite();
   const members = await newRing().startAll(Array.from({ length: 5 }, (_, at) => `i-${at}`));
   const counts: Record<string, number> = {};
@@ -266,7 +269,7 @@ test("a cluster keeps one record current, and reads none of its own", async () =
   assert.deepEqual({ ...counts }, {});
   for (const member of members) await member.push();
   await clock.advance(25 * 60_000);
-  assert.deepEqual(counts, { list: 5 * (1 + 25 * 6), put: 3 });
+  assert.deepEqual(counts, { list: 5 * (1 + 25 * 6), put: 4, get: 4 });
   assert.match(await outsideWarning(clock.nowMs() + 15 * 60_000), WARNING);
 });
 

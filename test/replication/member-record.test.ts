@@ -2,16 +2,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
-import { writerFlushedMs } from "../../src/replication/absent-writers.ts";
+import { absentWritersWarning, writerFlushedMs } from "../../src/replication/absent-writers.ts";
 import { incompleteness, planReads } from "../../src/replication/completeness.ts";
 import {
   publishReplacedEntries,
   replacedEntryWatcher,
 } from "../../src/replication/replaced-entries.ts";
+import { readTokenFile, writeTokenFile } from "../../src/replication/token-file.ts";
 import { PREFIX } from "../../src/replication/writer-record.ts";
 import { WriterRecords } from "../../src/replication/writers.ts";
 import { during } from "../app/app-fixture.ts";
-import { KEY, RingNode } from "../ring/member-fixture.ts";
+import { KEY, RingNode, TOKENS_FILE } from "../ring/member-fixture.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { TestClock } from "../testkit/test-clock.ts";
@@ -109,6 +110,7 @@ function newSite() {
         await gossip(1000);
       },
       writerFlushedMs: () => writerFlushedMs(first.watch.view.members),
+      absent: () => absentWritersWarning(first.watch.view.members, 0) ?? "",
       gaps: () => planReads(first.watch.view).gaps.filter(({ cause }) => cause !== "unverified"),
       warning: () => incompleteness(planReads(first.watch.view), []) ?? "",
     };
@@ -294,4 +296,40 @@ for (const text of ["", '{"id":"single","until_ms":1700000000000}']) {
       }
     });
   }
+}
+
+test("a snapshot from a disk's time as a single process is older than its record", async () => {
+  const { start } = newSite();
+  const first = await start();
+  await first.push(5);
+  await first.stop();
+  const [disk] = first.snapshot().disks as [MemoryFileSystem];
+  const file = (await readTokenFile(disk, TOKENS_FILE))!;
+  await writeTokenFile(disk, TOKENS_FILE, { ...file, progressMs: undefined });
+  const second = await start({ disks: [disk], ring: undefined });
+  assert.deepEqual(
+    second.gaps().map(({ id }) => id),
+    ["a"],
+  );
+  assert.match(second.absent(), /lacks the disk of c,/);
+});
+
+for (const isGone of [false, true]) {
+  test(`a ring that lacks a later member warns until that ${isGone ? "is given up" : "is known"}`, async () => {
+    const { start, bucket } = newSite();
+    const first = await start();
+    await first.stop();
+    const old = first.snapshot();
+    const second = await start(old, { names: [...NAMES, "d"] });
+    await second.push(5);
+    await second.stop();
+    const third = await start({ ...second.snapshot(), ring: old.ring });
+    await third.push(700);
+    assert.match(third.absent(), /lacks the disk of d,/);
+    if (isGone) {
+      await bucket.put(/overwrite (\S+)/.exec(third.absent())![1]!, new Uint8Array());
+      await third.push(15);
+    } else await third.meet(second.snapshot());
+    assert.deepEqual([third.absent(), third.writerFlushedMs() > 0], ["", isGone]);
+  });
 }

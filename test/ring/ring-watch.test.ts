@@ -144,6 +144,13 @@ test("instances of excluded zones are not there", async () => {
   assert.deepEqual(Object.keys(states(a)), ["a"]);
   assert.equal(a.watch.forget("b"), "unknown");
   assert.deepEqual(Object.keys(states(b)), ["a", "b"]);
+  const { losses, lastLossMs } = a.watch.view;
+  assert.deepEqual(
+    losses.map(({ id }) => id),
+    ["b"],
+  );
+  await clock.advance(60_000);
+  assert.ok(lastLossMs > 0 && a.watch.view.lastLossMs === lastLossMs);
 });
 
 test("what changes is told to people in one line each, newest first, and not without end", async () => {

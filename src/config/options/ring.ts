@@ -79,7 +79,7 @@ export const ringOptions = {
     yaml: "ingester.ring.excluded_zones",
     default: [],
     scope: "cluster",
-    doc: "Zones whose instances are treated as if they were not in the ring.",
+    doc: "Zones whose ingesters are treated as if they had left the ring.",
   }),
   ...heartbeatOptions("ingester.ring", "ingester.ring"),
   numTokens: int({
