@@ -387,3 +387,24 @@ test("a slow group does not withhold its alerts for a second catch-up", async ()
   await world.until(1020);
   assert.ok(firing(world).some(({ labels }) => labels.at(-1)?.value === "now"));
 });
+
+for (const hasOther of [false, true]) {
+  test(`a dip at the end of a catch-up that broke off ends no alert${hasOther ? ", beside one that goes on" : ""}`, async () => {
+    const world = new World();
+    world.readsForState = world.dropsOutOfOrder = true;
+    world.scriptForState("A", [{ i: "dip" }, { i: "other" }]);
+    world.scripts.set("x", (at) => {
+      if (now(world) > 190 && now(world) < 970) throw UNAVAILABLE;
+      if (at === 1080 && now(world) < 1120) world.kill("a");
+      const names = [...(at === 1020 ? [] : ["dip"]), ...(hasOther ? ["other"] : [])];
+      return names.map((i) => sample({ i }));
+    });
+    await world.start("a");
+    await world.put([{ alert: "A", expr: "x" }], { interval: "1m" });
+    await world.until(1120);
+    await world.start("a");
+    await world.until(1130);
+    const sent = firing(world).filter(({ second }) => second >= 1120);
+    assert.ok(sent.some(({ labels }) => labels.at(-1)?.value === "dip"));
+  });
+}

@@ -34,6 +34,8 @@ interface Context extends Lookup {
 
 /** After this, a slow rule looks for no further held alerts, so that its evaluations can begin. */
 const HELD_SEARCH_MS = 15_000;
+/** A catch-up goes on to the times that have come since it began. */
+const CATCH_UP_MS = 2 * 60_000;
 
 /**
  * Does nothing unless the rule has `recallSinceMs`. That stays if storage fails or may lack samples,
@@ -68,7 +70,13 @@ export async function recallAlerts(
   }
   // The last owner may or may not have had an edit of the schedule.
   for (const by of former ? [{ ...plan, ...former }, plan] : [plan])
-    await addEnded(context, by, state, written, sinceMs).catch(() => undefined);
+    await addEnded(
+      context,
+      by,
+      state,
+      { written: written ?? [], lastMs: last?.timeMs ?? sinceMs },
+      sinceMs,
+    ).catch(() => undefined);
 }
 
 /** Times at which the rule's query must lack an alert, and one at which it must have it. */
@@ -81,13 +89,13 @@ interface EndProof {
 /**
  * The stored alerts that an owner has ended since, without storing that. Others may write their series
  * too, so those only give the times of a change, which the rule's own query must show. In doubt they fire.
- * `written`: undefined if no series that goes on shows that the owner had caught up.
+ * `lastMs`: how far the series that go on have come.
  */
 async function addEnded(
   context: Context,
   plan: GroupPlan,
   state: RuleState,
-  written: readonly StoredAlert[] | undefined,
+  { written, lastMs }: { readonly written: readonly StoredAlert[]; readonly lastMs: number },
   sinceMs: number,
 ): Promise<void> {
   const { rule } = state;
@@ -100,7 +108,7 @@ async function addEnded(
   );
   if (firing.length === 0) return;
   const ended = await endedSince(context, plan, state, sinceMs - plan.intervalMs);
-  const latest = new Map(written?.map((one) => [labelsKey(one.labels), one]));
+  const latest = new Map(written.map((one) => [labelsKey(one.labels), one]));
   const results = new Map<number, ReadonlySet<string>>();
   const doubts: string[] = [];
   const isReturned = async (key: string, timeMs: number): Promise<boolean | undefined> => {
@@ -111,11 +119,9 @@ async function addEnded(
     return results.get(timeMs)?.has(key);
   };
   // An end in a catch-up that broke off was not sent, and may be only a dip.
-  const isCaughtUp =
-    written !== undefined ||
-    sinceMs >= state.catchUpBeforeMs ||
-    ended.values().some(({ endMs, isDated }) => isDated && endMs >= state.catchUpBeforeMs);
-  if (!isCaughtUp) return;
+  const endsMs = [...ended.values()].flatMap(({ endMs, isDated }) => (isDated ? endMs : []));
+  if (Math.max(lastMs, maxOf(endsMs)) < state.catchUpBeforeMs + plan.intervalMs + CATCH_UP_MS)
+    return;
   const found: StoredAlert[] = [];
   for (const alert of firing) {
     const key = labelsKey(alert.labels);
