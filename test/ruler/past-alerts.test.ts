@@ -408,3 +408,23 @@ for (const hasOther of [false, true]) {
     assert.ok(sent.some(({ labels }) => labels.at(-1)?.value === "dip"));
   });
 }
+
+test("an alert that was sent but not stored at the end of a catch-up outlasts a crash", async () => {
+  const world = new World();
+  world.readsForState = world.dropsOutOfOrder = true;
+  world.scriptForState("A");
+  world.scripts.set("x", (at) => {
+    if (now(world) > 190 && now(world) < 970) throw UNAVAILABLE;
+    return at >= 600 ? [sample({})] : [];
+  });
+  world.failState(() => now(world) > 1050 && now(world) < 1200);
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "x" }], { interval: "1m" });
+  await world.until(1130);
+  assert.deepEqual(starts(world), [600]);
+  world.kill("a");
+  await world.until(1230);
+  await world.start("a");
+  await world.until(1240);
+  assert.ok(firing(world).some(({ second }) => second >= 1230));
+});
