@@ -79,7 +79,8 @@ export class ClusterRecord {
   /** When it last changed, by the monotonic clock: that of the bucket may differ from ours. */
   #changedAtMs = Number.NEGATIVE_INFINITY;
   #hasListed = false;
-  #hasWritten = false;
+  /** The `newest` that this member last read or wrote. */
+  #named: Newest | undefined;
   /** The record has named no ingester that the ring lacks. From then on gossip keeps the ring current. */
   #isRingChecked = false;
   #unknown: Newest | undefined;
@@ -120,9 +121,10 @@ export class ClusterRecord {
     const before = this.#unknown;
     for (const record of this.#isRingChecked ? [] : listed) {
       const newest = record.state === "open" ? await this.#deps.readNewest(record) : undefined;
+      this.#named = newest ?? this.#named;
       if (newest === undefined || this.#knows(newest)) continue;
-      this.#unknown = newest;
-      const untilMs = record.modifiedMs + AHEAD_MS + REFRESH_MS;
+      const { until_ms: untilMs = record.modifiedMs + AHEAD_MS + REFRESH_MS } = newest;
+      this.#unknown = { ...newest, until_ms: untilMs };
       return { unknown: [{ ...record, id: newest.id, untilMs }], isGivenUp: false };
     }
     this.#unknown = undefined;
@@ -168,7 +170,7 @@ export class ClusterRecord {
     this.#hasListed = true;
     await this.announce();
     const own = member.instance;
-    if (own === undefined || own.firstDataAtMs === 0 || this.#unknown !== undefined) return;
+    if (own === undefined || own.firstDataAtMs === 0) return;
     // A former single process keeps its own record until it has a peer.
     const hasPeer = this.#entries.some(({ id, hasData }) => hasData && id !== own.id);
     const isNeeded = !isFlushed() && (this.hasPush || hasPeer);
@@ -186,16 +188,18 @@ export class ClusterRecord {
       this.#changedAtMs = clock.monotonicMs();
     }
     this.#modifiedMs = open?.modifiedMs;
-    const newest = newestOf(this.#entries);
-    const isUnnamed = newest?.id === own.id && !this.#hasWritten;
+    const newest = this.#unknown ?? newestOf(this.#entries);
+    const isUnnamed = newest?.id !== this.#named?.id;
     // No leader: the first member that finds it due writes it, and the others see that.
     const isDue =
       open === undefined || isUnnamed || clock.monotonicMs() - this.#changedAtMs >= REFRESH_MS;
-    const mayEnd = (): boolean => this.#mayEnd && isFlushed() && this.#isUploaded;
+    const mayEnd = (): boolean =>
+      this.#mayEnd && this.#unknown === undefined && isFlushed() && this.#isUploaded;
     if ((isNeeded && isDue) || others.some(({ state }) => state === "open")) {
       const untilMs = Math.ceil(clock.nowMs()) + AHEAD_MS + REFRESH_MS;
       await put(epochMs, recordText(own.id, untilMs, {}, newest));
-      this.#isRingChecked = this.#hasWritten = true;
+      this.#named = newest;
+      this.#isRingChecked = this.#unknown === undefined;
       this.#changedAtMs = clock.monotonicMs();
     } else if (
       mayEnd() &&

@@ -29,10 +29,16 @@ const schema = z.object({
   wal_progress: z.string().optional(),
   volume_id: z.string().optional(),
   last_loss_ms: z.int().nonnegative().optional(),
-  newest: z.object({ id: z.string(), first_data_ms: z.number().positive() }).optional(),
+  newest: z
+    .object({
+      id: z.string(),
+      first_data_ms: z.number().positive(),
+      until_ms: z.int().nonnegative().optional(),
+    })
+    .optional(),
 });
 
-/** The ingester that joined a cluster last. */
+/** The ingester that joined a cluster last. It has `until_ms` while the writer's ring lacks it. */
 export type Newest = NonNullable<z.infer<typeof schema>["newest"]>;
 
 export interface OpenRecord {

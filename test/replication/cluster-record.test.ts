@@ -269,7 +269,7 @@ test("a cluster keeps one record current, and each member reads it at most once"
   assert.deepEqual({ ...counts }, {});
   for (const member of members) await member.push();
   await clock.advance(25 * 60_000);
-  assert.deepEqual(counts, { list: 5 * (1 + 25 * 6), put: 4, get: 4 });
+  assert.deepEqual(counts, { list: 5 * (1 + 25 * 6), put: 3, get: 4 });
   assert.match(await outsideWarning(clock.nowMs() + 15 * 60_000), WARNING);
 });
 
@@ -337,3 +337,30 @@ for (const hasPush of [false, true]) {
     assert.match(later.warning(), WARNING);
   });
 }
+
+test("the record follows the newest ingester, also one without pushes, until it leaves", async () => {
+  const { clock, newRing, outsideWarning } = newSite();
+  const first = newRing();
+  const members = await first.startAll();
+  for (const member of members) await member.push();
+  const withoutD = () => newRing(new Map(first.entries.entries().filter(([id]) => id !== "d")));
+  const e = await first.start("e");
+  await clock.advance(10_000);
+  await e.stop("removed");
+  await clock.advance(10_000);
+  first.entries.delete("e");
+  const expired = withoutD();
+  const reader = await expired.start("b");
+  assert.equal(expired.warning(), "");
+  await reader.stop("unflushed");
+
+  members.push(await first.start("d"));
+  await clock.advance(10_000);
+  for (const member of members) await member.stop("unflushed");
+  const outdated = withoutD();
+  await (await outdated.start("a")).push();
+  await clock.advance(3_600_000);
+  assert.match(outdated.warning(), /lacks the disk of d,/);
+  assert.equal(outdated.warning(clock.nowMs()), "");
+  assert.match(await outsideWarning(clock.nowMs()), WARNING);
+});

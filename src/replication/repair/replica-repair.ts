@@ -284,8 +284,13 @@ export class ReplicaRepair {
       const theirsMs = heartbeatMs + (stateOf(instance).clockBehindMs ?? 0);
       return isAlive && this.#deps.clock.nowMs() > theirsMs + CLOCK_LEAD_MAX_MS;
     });
+    // In an excluded zone, it does not see its own loss.
+    const isListed = view.members.some(({ instance }) => instance.id === member.instance?.id);
     const canClose =
-      !isAhead && !mayHaveCostAllCopies(gone) && uncheckedIds(view, retainedFromMs).length === 0;
+      isListed &&
+      !isAhead &&
+      !mayHaveCostAllCopies(gone) &&
+      uncheckedIds(view, retainedFromMs).length === 0;
     const closing = (canClose ? open : [])
       .map(lossMark)
       .filter((mark) =>
