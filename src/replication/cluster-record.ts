@@ -50,7 +50,8 @@ function holderIds({ members, losses }: RingView): string[] {
 
 function newestOf(entries: readonly Instance[]): Newest | undefined {
   const [last] = entries.toSorted((left, right) => right.firstDataAtMs - left.firstDataAtMs);
-  return last?.firstDataAtMs ? { id: last.id, first_data_ms: last.firstDataAtMs } : undefined;
+  if (!last?.firstDataAtMs) return undefined;
+  return { id: last.id, first_data_ms: last.firstDataAtMs, epoch_ms: last.registeredAtMs };
 }
 
 export interface ClusterRecordDependencies {
@@ -137,7 +138,9 @@ export class ClusterRecord {
     return this.#unknown !== undefined && this.#knows(this.#unknown);
   }
 
-  #knows({ id, first_data_ms: firstDataAtMs }: Newest): boolean {
+  #knows({ id, first_data_ms: firstDataAtMs, epoch_ms: epochMs }: Newest): boolean {
+    // Once its tombstone has expired, a disk returns with nothing but its epoch.
+    if (this.#entries.some((one) => diskEpochOf(one) === epochMs)) return true;
     const entry = this.#deps.ring.descriptor?.get(id) ?? this.#entries.find((one) => one.id === id);
     return (entry?.firstDataAtMs || Infinity) <= firstDataAtMs;
   }
@@ -189,7 +192,7 @@ export class ClusterRecord {
     }
     this.#modifiedMs = open?.modifiedMs;
     const newest = this.#unknown ?? newestOf(this.#entries);
-    const isUnnamed = newest?.id !== this.#named?.id;
+    const isUnnamed = newest?.id !== this.#named?.id || newest?.epoch_ms !== this.#named?.epoch_ms;
     // No leader: the first member that finds it due writes it, and the others see that.
     const isDue =
       open === undefined || isUnnamed || clock.monotonicMs() - this.#changedAtMs >= REFRESH_MS;

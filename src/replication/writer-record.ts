@@ -33,6 +33,7 @@ const schema = z.object({
     .object({
       id: z.string(),
       first_data_ms: z.number().positive(),
+      epoch_ms: z.number(),
       until_ms: z.int().nonnegative().optional(),
     })
     .optional(),

@@ -364,3 +364,18 @@ test("the record follows the newest ingester, also one without pushes, until it 
   assert.equal(outdated.warning(clock.nowMs()), "");
   assert.match(await outsideWarning(clock.nowMs()), WARNING);
 });
+
+test("the newest ingester's present disk is known under any name", async () => {
+  const { clock, newRing } = newSite();
+  const ring = newRing();
+  const members = await ring.startAll();
+  for (const member of members) await member.push();
+  const replaced = { ...ring.entries.get("c")!, registeredAtMs: clock.nowMs() + 5 };
+  ring.entries.set("c", replaced);
+  await clock.advance(10_000);
+  for (const member of members) await member.stop("unflushed");
+  ring.entries.delete("c");
+  ring.entries.set("r", { ...replaced, id: "r", firstDataAtMs: replaced.registeredAtMs });
+  await ring.startAll(["a", "b", "r"]);
+  assert.equal(ring.warning(), "");
+});
