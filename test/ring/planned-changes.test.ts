@@ -180,3 +180,12 @@ test("an empty disk under a forgotten name is a new loss only if the old one was
   const repaired = others.map((one) => told(one, { repair_closed: lossMark(forgotten) }));
   assert.deepEqual(goneAfter(repaired), [0]);
 });
+
+test("a disk that takes a departed name inherits the bucket of that name's flush", () => {
+  const member = instance("a", { firstDataAtMs: NOW_MS - 1_000_000 });
+  const left = told(tombstone(member, NOW_MS + 1), { left_gone_ms: "0", bucket_id: "wrong" });
+  const predecessor = instance("b", { metadata: { bucket_id: "right" } });
+  const arrival = { address: "h:1", predecessor, quorum: { copies: 2, zones: 1 } };
+  const entry = entryOf(ringOf([left, predecessor]), member, NOW_MS + 10, arrival);
+  assert.equal(entry.instance.metadata["bucket_id"], "wrong");
+});
