@@ -331,7 +331,7 @@ export class GroupRunner {
 
   /** Gives up the evaluations that are too far behind. */
   #nextTimeMs(nowMs: number): number {
-    const { plan, rules, writer } = this.evaluator;
+    const { plan, rules, writer, isTooSlow } = this.evaluator;
     const { intervalMs } = plan;
     const latestMs = evaluationTimeMs(plan, nowMs);
     if (this.#doneMs > nowMs + intervalMs + CLOCK_BEHIND_MS_MAX) {
@@ -350,7 +350,7 @@ export class GroupRunner {
     if (nextMs >= latestMs) return nextMs;
     const monotonicMs = this.#deps.clock.monotonicMs();
     this.#behindSinceMs ??= monotonicMs;
-    const isHopeless = monotonicMs - this.#behindSinceMs > CATCH_UP_BUDGET_MS;
+    const isHopeless = isTooSlow || monotonicMs - this.#behindSinceMs > CATCH_UP_BUDGET_MS;
     const reachMs = isHopeless
       ? 0
       : Math.floor(this.#options.maxCatchUpMs / intervalMs) * intervalMs;
@@ -444,6 +444,7 @@ export class GroupRunner {
     if (isStored && progressPlan !== undefined) this.#progressPlan = progressPlan;
     if (isStored) this.#setProgress(progressMs);
     this.#retryStoreAtMs = isStored ? Infinity : this.#deps.clock.monotonicMs() + STORE_RETRY_MS;
+    if (!isStored) await this.#shared.markSent();
     await this.#deps.pauses.check();
     this.#notify("all", mayRepeat);
   }

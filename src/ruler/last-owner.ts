@@ -12,7 +12,6 @@ import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
 import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
 import type { Found } from "./state-reader.ts";
-import { OUTAGE_MS } from "./store/state-store.ts";
 import { isDowntime } from "./takeover.ts";
 
 interface Context extends Lookup, Pick<RunnerDependencies, "namesakesOf"> {
@@ -65,16 +64,17 @@ export async function followLastOwner(
     const { rule, backlog, alertsAtMs, provisional } = state;
     // The stored alerts are older than the progress says.
     const isReplaced = state.recallSinceMs === alertsAtMs;
+    const mayHaveEnded =
+      alertsAtMs < evaluationTimeMs(plan, ownedMs) &&
+      state.alerts.all.some(({ firedAtMs }) => firedAtMs !== undefined);
     if (rule.kind === "record") {
       const isUnsure = whole !== undefined && (isUnread || backlog.outage !== undefined);
       if (isUnsure) await inTurn(() => followRecords(state));
-    } else if (whole !== undefined || backlog.outage !== undefined || isReplaced) {
+    } else if (whole !== undefined || backlog.outage !== undefined || isReplaced || mayHaveEnded) {
       const doneUntilMs = isReplaced ? oldestMs : sinceMs;
       const knownMs = Math.max(doneUntilMs, alertsAtMs, provisional?.alertsAtMs ?? doneUntilMs);
       state.recallSinceMs = whole !== undefined && alerts === undefined ? oldestMs : knownMs;
-      // Series that reach the start of the catch-up show that it has ended.
-      const catchUpAtMs = Math.min(backlog.catchUpAtMs ?? -Infinity, ownedMs - OUTAGE_MS);
-      state.catchUpBeforeMs = catchUpAtMs - plan.intervalMs;
+      state.isStateReplaced = isReplaced;
       await inTurn(() => recallAlerts(context, plan, state));
     }
   }

@@ -8,6 +8,7 @@
 import { maxOf } from "../base/arrays.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import type { RuleState } from "./eval/rule-state.ts";
+import { SentMarks } from "./eval/sent-marks.ts";
 import { alertStateOf, takeNewerAlerts } from "./eval/stored-alerts.ts";
 import { evaluationTimeMs } from "./plan.ts";
 import type { RunnerDependencies } from "./runner-types.ts";
@@ -26,7 +27,7 @@ const REPEAT_DELAY_MS = 2_000;
  */
 const BACKOFF = 4;
 
-type Dependencies = Pick<RunnerDependencies, "state" | "clock">;
+type Dependencies = Pick<RunnerDependencies, "state" | "clock" | "io">;
 
 export class SharedAlerts {
   /** The time of the alerts that this ruler last wrote. Undefined: it has written none, or deleted them. */
@@ -34,6 +35,7 @@ export class SharedAlerts {
   readonly #evaluator: GroupEvaluator;
   readonly #deps: Dependencies;
   readonly #signal: AbortSignal;
+  readonly #marks: SentMarks;
   #stored = { version: "", atMs: -Infinity, hasAlerts: false };
   /** The times of the object that was last read or written here. Undefined: none was. */
   #knownTimes: string | undefined;
@@ -50,6 +52,7 @@ export class SharedAlerts {
     this.#evaluator = evaluator;
     this.#deps = deps;
     this.#signal = signal;
+    this.#marks = new SentMarks(deps.io);
   }
 
   /**
@@ -137,6 +140,11 @@ export class SharedAlerts {
     this.#taken = { monotonicMs: clock.monotonicMs(), evaluatedAtMs: latestMs };
   }
 
+  /** To be awaited before alerts are sent that are not stored. */
+  async markSent(): Promise<void> {
+    if (!this.#signal.aborted) await this.#marks.write(this.#evaluator.plan, this.#evaluator.rules);
+  }
+
   /** Whether the bucket has the alerts as they are. */
   async store(progressMs: number): Promise<boolean> {
     const { alertsVersion, alertsLastMs, plan, rules, behind } = this.#evaluator;
@@ -160,7 +168,6 @@ export class SharedAlerts {
       // While progress is held back, only this time keeps a next owner from repeating ended alerts.
       (before.hasAlerts && (behind.length > 0 || state.outage !== undefined)) ||
       state.outage?.isUnwritable === true ||
-      state.rules.some(({ catchUpAtMs }) => catchUpAtMs !== undefined) ||
       // A next owner would take the gap for a new one, and start no alert in the times that it makes up.
       state.rules.some(({ gapMetAtMs }) => gapMetAtMs !== undefined);
     const alerts = isKept ? state : undefined;
@@ -176,6 +183,7 @@ export class SharedAlerts {
       this.writtenMs = alerts?.evaluatedAtMs;
     }
     this.#stored = { version, atMs: timeMs, hasAlerts: alerts !== undefined };
+    this.#marks.clear();
     return true;
   }
 }

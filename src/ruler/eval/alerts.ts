@@ -30,7 +30,7 @@ interface ResultTime {
 const RESOLVED_KEPT_MS = 15 * 60_000;
 
 /** The `expiresAtMs` of a firing alert that is not sent until a result of the present has it. */
-const UNCONFIRMED = 0;
+export const UNCONFIRMED = 0;
 /** The resolution of such an alert would start Alertmanager's `group_interval` before other rules have caught up. */
 const QUIET_MS = 60_000;
 
@@ -105,7 +105,7 @@ export class Alerts {
   reconcile(before: Alerts): void {
     for (const [key, other] of [...before.#replaced, ...before.#alerts]) {
       const own = this.#alerts.get(key);
-      if (other.resolvedAtMs !== undefined) this.#releaseEnds([own, this.#replaced.get(key)]);
+      if (other.resolvedAtMs !== undefined) this.releaseEnds([own, this.#replaced.get(key)]);
       if (own === undefined || other.activeAtMs > (own.resolvedAtMs ?? Infinity)) {
         this.#add(key, other);
       } else if (own.activeAtMs <= (other.resolvedAtMs ?? Infinity)) {
@@ -270,7 +270,7 @@ export class Alerts {
 
   /** The rule has failed by itself. An outage keeps its alerts alive only until they have expired. */
   letExpire(): void {
-    this.#releaseEnds();
+    this.releaseEnds();
     for (const alert of this.active) {
       if (alert.firedAtMs === undefined || alert.expiresAtMs !== undefined) continue;
       this.#set(alert, "expiresAtMs", this.#sent.get(alert)?.validUntilMs ?? 0);
@@ -348,14 +348,15 @@ export class Alerts {
 
   /** `timeMs`: of a result of the present. */
   #leavePast({ keepFiringForMs }: Rule, timeMs: number): void {
-    this.#releaseEnds();
+    this.releaseEnds();
     for (const alert of this.#alerts.values()) {
       if (alert.expiresAtMs !== UNCONFIRMED || alert.isHeld || this.#pastMs === undefined) continue;
       this.#renew(alert, timeMs - (alert.keepFiringSinceMs ?? this.#pastMs) < keepFiringForMs);
     }
   }
 
-  #releaseEnds(alerts: readonly (StoredAlert | undefined)[] = this.stored): void {
+  /** Lets ends be sent that a catch-up has withheld. */
+  releaseEnds(alerts: readonly (StoredAlert | undefined)[] = this.stored): void {
     for (const alert of alerts) {
       if (alert?.isEndWithheld === undefined) continue;
       alert.isEndWithheld = undefined;

@@ -86,8 +86,6 @@ export class Backlog {
   #pollingSinceMs: number | undefined;
   /** It is in a long catch-up, whose end will show which of its alerts still fire. */
   isInPast = false;
-  /** When that catch-up begins, on the wall clock. Stored until its end, so that a next owner knows what was not sent. */
-  catchUpAtMs: number | undefined;
   /** The time spent in that catch-up, and its last result on the monotonic clock. */
   #catchUp: { readonly spentMs: number; readonly atMs: number } | undefined;
 
@@ -137,16 +135,6 @@ export class Backlog {
     const isBehind = lateMs > (before ? 0 : FAR_BEHIND_MS);
     this.#catchUp = isBehind ? { spentMs, atMs: nowMs } : undefined;
     this.isInPast = isBehind && spentMs < PAST_MS_MAX;
-    this.catchUpAtMs = this.isInPast ? (this.catchUpAtMs ?? Math.ceil(clock.nowMs())) : undefined;
-  }
-
-  /** An alerting rule cannot evaluate `timeMs` yet. */
-  noteHeld(timeMs: number, clock: Clock): void {
-    const waitMs = this.sendersUntilMs - clock.monotonicMs();
-    const atMs = Math.ceil(clock.nowMs() + waitMs);
-    // Each change is stored, so jitter must be none.
-    const isLater = atMs > (this.catchUpAtMs ?? 0) + OTHER_GROUP_POLL_MS_MAX;
-    if (waitMs > 0 && isLater && atMs - timeMs > FAR_BEHIND_MS) this.catchUpAtMs = atMs;
   }
 
   /** The rule has reached the latest evaluation time. */

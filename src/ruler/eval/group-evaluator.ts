@@ -40,6 +40,8 @@ export class GroupEvaluator {
   readonly #orphans = new Orphans();
   #changes = 0;
   readonly writer: GroupWriter;
+  /** The last catch-up has used up its budget on evaluations that took longer than the interval. */
+  isTooSlow = false;
 
   constructor(plan: GroupPlan, deps: EvaluatorDependencies) {
     this.#plan = plan;
@@ -65,8 +67,8 @@ export class GroupEvaluator {
   /** Differs whenever the alerts have changed in a way that must be stored. */
   get alertsVersion(): string {
     const rules = this.#rules.map(
-      ({ alerts, gaps, heldSinceMs, backlog }) =>
-        `${alerts.version}:${gaps.inputMs}:${gaps.metAtMs}:${heldSinceMs}:${backlog.catchUpAtMs}`,
+      ({ alerts, gaps, heldSinceMs }) =>
+        `${alerts.version}:${gaps.inputMs}:${gaps.metAtMs}:${heldSinceMs}`,
     );
     return `${this.#changes}/${JSON.stringify(outageOf(this.#rules))}/${rules.join()}`;
   }
@@ -234,18 +236,19 @@ export class GroupEvaluator {
       const presentMs = isQuick ? evaluationTimeMs(this.#plan, clock.nowMs()) : attempt.latestMs;
       const isOld = timeMs < attempt.latestMs - reachMs;
       const isTooOld = isOld || spentMs > CATCH_UP_BUDGET_MS;
+      // The time of the attempt has then passed too, and its result would come too late for the lookback.
+      this.isTooSlow = spentMs > Math.max(CATCH_UP_BUDGET_MS, rounds * intervalMs);
       for (const state of open.filter((one) => isLast || owed(one) === timeMs)) {
         const startMs = clock.monotonicMs();
         noteLeftInputs(this.#deps, this.#plan, state, { ...attempt, timeMs });
         const { inputMs } = state.gaps;
-        if (isTooOld && !isLast) {
+        if (isLast ? this.isTooSlow : isTooOld) {
           this.giveUp(state, timeMs, timeMs, isOld ? "old" : "slow");
           onBehind(timeMs, "missed");
         } else if (!(await this.#settle(state, { ...attempt, timeMs, presentMs }, held))) {
           // It has not gone on without an input, which may be there at the next attempt.
           state.gaps.inputMs = inputMs;
           state.isNotifying = state.backlog.isDelayed = true;
-          if (state.rule.kind === "alert") state.backlog.noteHeld(timeMs, clock);
           held.add(state);
           continue;
         }

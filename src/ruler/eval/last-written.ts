@@ -19,6 +19,13 @@ export interface Lookup {
   readonly signal: AbortSignal;
   /** Collects the warnings by which the series may lack samples. */
   readonly doubts?: string[];
+  /** Later samples are ignored. */
+  readonly lastSampleMs?: number;
+}
+
+/** The last evaluation time that a lookup covers. */
+export function lookupEndMs({ clock, lastSampleMs = Infinity }: Lookup, plan: GroupPlan): number {
+  return Math.min(clock.nowMs(), lastSampleMs + plan.offsetMs);
 }
 
 export interface LastWritten {
@@ -52,7 +59,7 @@ export async function lastWritten(
   sinceMs: number,
   resultAt: ResultAt,
 ): Promise<LastWritten | undefined> {
-  const nowMs = lookup.clock.nowMs();
+  const nowMs = lookupEndMs(lookup, plan);
   if (nowMs <= sinceMs) return undefined;
   const query = `timestamp(${selectorOf(rule)})`;
   const request = { query, timeMs: nowMs - plan.offsetMs, lookbackMs: nowMs - sinceMs };

@@ -125,8 +125,8 @@ export class RuleState {
   adoption: Adoption | undefined;
   /** An earlier owner may have had alerts after this time that are not stored. Until they have been looked for. */
   recallSinceMs: number | undefined;
-  /** An earlier owner whose last evaluation lies before this time was catching up, and has not sent what fired in it. */
-  catchUpBeforeMs = -Infinity;
+  /** A late write has replaced the alerts that the last owner stored. */
+  isStateReplaced = false;
   /** As in `AlertState`. */
   skippedUntilMs = 0;
   /** By which the alerts in ALERTS_FOR_STATE may have begun. */

@@ -28,7 +28,6 @@ export function alertStateOf(states: readonly RuleState[], evaluatedAtMs: number
         heldAfterMs,
         completeAtMs,
         provisional,
-        backlog,
         skippedUntilMs,
       }) => ({
         name: rule.name,
@@ -42,7 +41,6 @@ export function alertStateOf(states: readonly RuleState[], evaluatedAtMs: number
         }),
         ...(inputRules.length > 0 && alerts.active.length > 0 && { inputs: inputRules }),
         heldSinceMs,
-        catchUpAtMs: backlog.catchUpAtMs,
         ...(skippedUntilMs > Math.max(0, alertsAtMs) && { skippedUntilMs }),
         ...((heldSinceMs ?? heldAfterMs) !== undefined && {
           completeAtMs: Math.max(0, completeAtMs),
@@ -86,7 +84,7 @@ export function restoreAlerts(
     if (!isFromFuture) one.gaps.lackInput(gapMs, gapMetAtMs);
     one.inputRules = inputs;
     one.heldSinceMs = heldSinceMs;
-    if (!isFromFuture) takeCatchUp(one, stored[at]);
+    if (!isFromFuture) one.skippedUntilMs = stored[at]?.skippedUntilMs ?? 0;
     one.heldAfterMs = heldAfterOf(stored[at], timeMs);
     // The state says nothing of a rule that has had no result.
     if (stored[at]?.evaluatedAtMs !== 0) one.adoption = undefined;
@@ -107,11 +105,6 @@ export function restoreProvisional(
     if (stored === undefined || stored.evaluatedAtMs < oldestMs) continue;
     one.addProvisional(stored.alerts, Math.min(latestMs, stored.evaluatedAtMs));
   }
-}
-
-function takeCatchUp(state: RuleState, stored: StoredRule | undefined): void {
-  state.backlog.catchUpAtMs = stored?.catchUpAtMs;
-  state.skippedUntilMs = stored?.skippedUntilMs ?? 0;
 }
 
 function storedRules(states: readonly RuleState[], state: AlertState | undefined) {
@@ -148,7 +141,7 @@ export function takeNewerAlerts(
     one.alertsAtMs = Math.min(latestMs, evaluatedAtMs);
     one.heldAfterMs = heldAfterOf(stored, latestMs);
     one.heldSinceMs = stored.heldSinceMs;
-    takeCatchUp(one, stored);
+    one.skippedUntilMs = stored.skippedUntilMs ?? 0;
     one.gaps.lackInput(Math.min(latestMs, stored.gapMs ?? -Infinity), stored.gapMetAtMs);
     one.adoption = undefined;
     hasTaken = true;

@@ -11,13 +11,14 @@ import type { Rule } from "../rules/types.ts";
 import type { StoredAlert } from "../store/state-format.ts";
 import { activeAtOf, alertsOf, isWorthRetrying, recentMsOf } from "./adopted-alerts.ts";
 import { matchAlerts } from "./alert-templates.ts";
-import type { Match } from "./alerts.ts";
+import { type Match, UNCONFIRMED } from "./alerts.ts";
 import { liveDoubtOf } from "./backlog.ts";
 import { keyWithoutMetadata, labelsKey } from "./label-sets.ts";
 import {
   keyWithoutName,
   type Lookup,
   lastWritten,
+  lookupEndMs,
   readWritten,
   TIMES_TRIED_MAX,
 } from "./last-written.ts";
@@ -26,6 +27,7 @@ import { matcherText } from "./rule-inputs.ts";
 import { isTransient, queryOwn } from "./rule-io.ts";
 import { hiddenFromEarlier } from "./rule-order.ts";
 import type { Ended, RuleState } from "./rule-state.ts";
+import { lastSentMs } from "./sent-marks.ts";
 
 interface Context extends Lookup {
   readonly options: { readonly externalUrl: string };
@@ -34,8 +36,6 @@ interface Context extends Lookup {
 
 /** After this, a slow rule looks for no further held alerts, so that its evaluations can begin. */
 const HELD_SEARCH_MS = 15_000;
-/** A catch-up goes on to the times that have come since it began. */
-const CATCH_UP_MS = 2 * 60_000;
 
 /**
  * Does nothing unless the rule has `recallSinceMs`. That stays if storage fails or may lack samples,
@@ -49,7 +49,12 @@ export async function recallAlerts(
   const { rule, run, recallSinceMs: sinceMs, formerSchedule: former } = state;
   if (sinceMs === undefined) return;
   const doubts: string[] = [];
-  const context = { ...from, doubts };
+  // Alerts that were stored have no mark.
+  const lastSampleMs =
+    state.isStateReplaced || run?.hasStored === false
+      ? Infinity
+      : await lastSentMs({ ...from, doubts }, plan, state, sinceMs);
+  const context = { ...from, doubts, lastSampleMs };
   const lastBy = async (by: GroupPlan) => {
     const resultAt = (timeMs: number) => matchesAt(context, by, rule, timeMs);
     const found = await lastWritten(context, by, rule, sinceMs, resultAt);
@@ -58,25 +63,19 @@ export async function recallAlerts(
   // Which evaluation a sample is of depends on the schedule that wrote it.
   const early = former && (await lastBy({ ...plan, ...former }));
   const last = former && early && early.timeMs <= former.untilMs ? early : await lastBy(plan);
-  // An owner that was catching up has sent no change, and the replay finds its alerts again.
-  const isUnsent = (last?.timeMs ?? sinceMs) < state.catchUpBeforeMs;
-  const written =
-    last && !isUnsent ? await alertsAt(context, last.by, state, last.timeMs) : undefined;
+  const written = last && (await alertsAt(context, last.by, state, last.timeMs));
   if (last && written) addUnstored(plan, state, written, last.timeMs);
   if (doubts.length === 0) state.recallSinceMs = undefined;
   if (run?.hasStored === false) {
     run.ended = await endedSince(context, plan, state, sinceMs).catch(() => new Map());
     return;
   }
+  if (lastSampleMs === -Infinity) return;
+  // The catch-up in which they were stored has ended.
+  if (lastSampleMs < Infinity && doubts.length === 0) state.alerts.releaseEnds();
   // The last owner may or may not have had an edit of the schedule.
   for (const by of former ? [{ ...plan, ...former }, plan] : [plan])
-    await addEnded(
-      context,
-      by,
-      state,
-      { written: written ?? [], lastMs: last?.timeMs ?? sinceMs },
-      sinceMs,
-    ).catch(() => undefined);
+    await addEnded(context, by, state, written ?? [], sinceMs).catch(() => undefined);
 }
 
 /** Times at which the rule's query must lack an alert, and one at which it must have it. */
@@ -89,13 +88,12 @@ interface EndProof {
 /**
  * The stored alerts that an owner has ended since, without storing that. Others may write their series
  * too, so those only give the times of a change, which the rule's own query must show. In doubt they fire.
- * `lastMs`: how far the series that go on have come.
  */
 async function addEnded(
   context: Context,
   plan: GroupPlan,
   state: RuleState,
-  { written, lastMs }: { readonly written: readonly StoredAlert[]; readonly lastMs: number },
+  written: readonly StoredAlert[],
   sinceMs: number,
 ): Promise<void> {
   const { rule } = state;
@@ -118,10 +116,6 @@ async function addEnded(
     }
     return results.get(timeMs)?.has(key);
   };
-  // An end in a catch-up that broke off was not sent, and may be only a dip.
-  const endsMs = [...ended.values()].flatMap(({ endMs, isDated }) => (isDated ? endMs : []));
-  if (Math.max(lastMs, maxOf(endsMs)) < state.catchUpBeforeMs + plan.intervalMs + CATCH_UP_MS)
-    return;
   const found: StoredAlert[] = [];
   for (const alert of firing) {
     const key = labelsKey(alert.labels);
@@ -187,7 +181,9 @@ function addUnstored(
   timeMs: number,
 ): void {
   const { run, alerts, backlog } = state;
-  const firing = alerts.active.filter(({ firedAtMs }) => firedAtMs !== undefined);
+  const firing = alerts.active.filter(
+    (one) => one.firedAtMs !== undefined && one.expiresAtMs !== UNCONFIRMED,
+  );
   const known = new Set(firing.map(({ labels }) => labelsKey(labels)));
   // A rule that starts without the stored alerts does not make up a downtime.
   const skippedMs = state.alertsAtMs - timeMs;
@@ -272,12 +268,13 @@ function readAt(
 
 /** The alerts whose series have been marked stale. None if in doubt. */
 async function endedSince(
-  { io, clock, signal, namesakesOf }: Context,
+  context: Context,
   plan: GroupPlan,
   { rule, formerSchedule }: RuleState,
   sinceMs: number,
 ): Promise<Map<string, Ended>> {
-  const nowMs = clock.nowMs();
+  const { io, signal, namesakesOf } = context;
+  const nowMs = lookupEndMs(context, plan);
   const [selector, lookbackMs] = [selectorOf(rule), Math.max(1, Math.ceil(nowMs - sinceMs))];
   const read = async (query: string): Promise<readonly Sample[]> => {
     const request = { query, timeMs: nowMs - plan.offsetMs, lookbackMs };

@@ -42,8 +42,6 @@ export interface AlertState {
     readonly inputs?: readonly StoredInputs[] | undefined;
     /** Since when none of its evaluations has been complete. */
     readonly heldSinceMs?: number | undefined;
-    /** The start of a long catch-up that has not ended. */
-    readonly catchUpAtMs?: number | undefined;
     /** The downtime up to this time has been added to its pending alerts. */
     readonly skippedUntilMs?: number | undefined;
     /** The time of its last complete evaluation, if a later one was not. */
@@ -136,7 +134,6 @@ const alertState = z.object({
         .array(z.object({ groupId: z.string(), names: z.array(z.string()), lagMs: time }))
         .optional(),
       heldSinceMs: time.optional(),
-      catchUpAtMs: time.optional(),
       skippedUntilMs: time.optional(),
       completeAtMs: time.optional(),
       provisional: z.object({ evaluatedAtMs: time, alerts }).optional(),

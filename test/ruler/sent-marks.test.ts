@@ -1,0 +1,99 @@
+/** A next owner tells Alertmanager what the last one did, wherever that crashed and whenever its bucket failed. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { labelValue } from "../../src/model/labels.ts";
+import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+
+const now = (world: World) => secondOf(world.clock.nowMs());
+const marks = (world: World) => [...world.written.keys()].filter((one) => one.startsWith("MUNINN"));
+
+/** By the last notification of each. */
+function firing(sent: World["sent"]): string[] {
+  const last = new Map(sent.map((one) => [labelValue(one.labels, "i"), one]));
+  return [...last].flatMap(([i, { isResolved }]) => (isResolved ? [] : i)).sort();
+}
+
+const ALERTS: Record<string, (at: number) => boolean> = {
+  steady: () => true,
+  endsEarly: (at) => at < 180,
+  beginsEarly: (at) => at >= 180,
+  endsInOutage: (at) => at < 400,
+  beginsInOutage: (at) => at >= 400,
+  dip: (at) => at !== 1020 && at !== 540,
+  blip: (at) => at === 1020 || at === 540,
+  endsAfter: (at) => at < 1140,
+  beginsAfter: (at) => at >= 1140,
+};
+
+/** Reads fail from second 190 to 970, and the catch-up begins at about 1090. */
+async function crashAt(step: number, bucketFailsFrom: number, hasSecondOutage = false) {
+  const world = new World();
+  world.readsForState = world.dropsOutOfOrder = true;
+  const names = Object.keys(ALERTS);
+  world.scriptForState(
+    "A",
+    names.map((i) => ({ i })),
+  );
+  const run = { hasCrashed: false };
+  world.scripts.set("x", async (at) => {
+    if (now(world) > 190 && now(world) < 970) throw UNAVAILABLE;
+    if (hasSecondOutage && now(world) > 1091 && now(world) < 1100) throw UNAVAILABLE;
+    await new Promise<void>((done) => world.clock.after(100, done));
+    if (at === step && !run.hasCrashed) {
+      run.hasCrashed = true;
+      world.kill("a");
+    }
+    return names.filter((i) => ALERTS[i]?.(at)).map((i) => sample({ i }));
+  });
+  world.failState(() => now(world) > bucketFailsFrom && !run.hasCrashed);
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "x" }], { interval: "1m" });
+  while (!run.hasCrashed && now(world) < 2000) await world.until(now(world) + 5);
+  assert.ok(run.hasCrashed);
+  return world;
+}
+
+for (const bucketFailsFrom of [170, 1050, 1110, Infinity]) {
+  for (const [step, hasSecondOutage] of [
+    [600, false],
+    [1080, false],
+    [1140, false],
+    [1200, false],
+    [1320, true],
+  ] as const) {
+    test(`the same alerts fire after a crash at ${step}, with a bucket that fails from ${bucketFailsFrom}`, async () => {
+      const world = await crashAt(step, bucketFailsFrom, hasSecondOutage);
+      const before = firing(world.sent.splice(0));
+      await world.until(now(world) + 120);
+      await world.start("a");
+      await world.until(now(world) + 10);
+      assert.deepEqual(firing(world.sent), before);
+      await world.until(2000);
+      const present = Object.keys(ALERTS).filter((i) => ALERTS[i]?.(2000));
+      assert.deepEqual(firing(world.sent), present.sort());
+      const ever = firing(world.sent.filter(({ isResolved }) => !isResolved));
+      assert.deepEqual(ever, [...new Set([...before, ...present])].sort());
+      if (bucketFailsFrom === Infinity) assert.deepEqual(marks(world), []);
+    });
+  }
+}
+
+test("an end that was not stored holds across a quick hand-over, and only rules with alerts are marked", async () => {
+  const world = new World();
+  world.readsForState = world.dropsOutOfOrder = true;
+  world.scriptForState("A");
+  world.scripts.set("x", (at) => (at < 100 ? [sample({})] : []));
+  world.failState(() => now(world) > 95 && now(world) < 103);
+  await world.start("a");
+  await world.put([
+    { alert: "A", expr: "x" },
+    { alert: "B", expr: "y" },
+  ]);
+  await world.until(104);
+  assert.ok(world.sent.splice(0).at(-1)?.isResolved);
+  world.kill("a");
+  await world.start("a");
+  await world.until(200);
+  assert.ok(world.sent.length > 0 && world.sent.every(({ isResolved }) => isResolved));
+  assert.equal(marks(world).length, 1);
+});
