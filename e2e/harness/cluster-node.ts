@@ -34,7 +34,8 @@ export class ClusterNode implements AsyncDisposable {
   checkout: string | undefined;
   /** From the next start on. */
   clockOffsetMs = 0;
-  readonly #flags: readonly string[];
+  /** Of its next start. */
+  flags: readonly string[];
   readonly #earlier: Muninn[] = [];
   #muninn: Muninn | undefined;
   #isFrozen = false;
@@ -44,7 +45,7 @@ export class ClusterNode implements AsyncDisposable {
     this.target = target;
     this.dataDirectory = dataDirectory;
     this.place = place;
-    this.#flags = [
+    this.flags = [
       `-target=${target}`,
       `-server.rpc-listen-address=${place.host}`,
       `-server.rpc-listen-port=${place.rpcPort}`,
@@ -89,7 +90,7 @@ export class ClusterNode implements AsyncDisposable {
       dataDirectory: this.dataDirectory,
       port: httpPort,
       host,
-      flags: this.#flags,
+      flags: this.flags,
       clockOffsetMs: this.clockOffsetMs,
       ...(this.checkout !== undefined && { checkout: this.checkout }),
       ...(within !== undefined && { within }),

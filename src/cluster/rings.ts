@@ -79,7 +79,6 @@ export class Rings {
       replicationFactor: cluster.isSingleProcess ? 1 : ring.replicationFactor,
       zoneAware: ring.zoneAwarenessEnabled,
       excludedZones: ring.excludedZones,
-      ownId: instanceId("ingester", context.config, context.machine.hostName),
       replicas: REPLICA_RULES,
       retentionMs: context.config.tsdb.retentionPeriodMs,
       autoForgetPeriods: ring.autoForgetUnhealthyPeriods,

@@ -55,8 +55,8 @@ export async function arrive(
   const persisted = await readTokenFile(files, tokensFile);
   if (!watch.holdsData) return { address, persisted };
   const oldName = (): Instance | undefined =>
-    persisted && predecessorOf(watch.descriptor, id, persisted);
-  const lastEntry = (): Instance | undefined => oldName() ?? watch.descriptor.get(id);
+    persisted && predecessorOf(watch.wholeDescriptor, id, persisted);
+  const lastEntry = (): Instance | undefined => oldName() ?? watch.wholeDescriptor.get(id);
   const last = lastEntry();
   const isSameVolume =
     persisted?.volumeId !== undefined && persisted.volumeId === (await deps.volumeId());
@@ -73,7 +73,7 @@ export async function arrive(
   const found = oldName();
   if (persisted === undefined || found === undefined) return arrival;
   const fields = { ring: watch.name, instance: id, other: found.id, file: tokensFile };
-  const isEntered = watch.descriptor.get(id)?.registeredAtMs === persisted.registeredAtMs;
+  const isEntered = watch.wholeDescriptor.get(id)?.registeredAtMs === persisted.registeredAtMs;
   if (!hasEnded(found, address) && (await isCopyOf(found, persisted, options, deps))) {
     if (isEntered) return arrival;
     logger.warn(fields, "the data directory is a copy of another instance's: joining as a new one");
@@ -83,7 +83,7 @@ export async function arrive(
     fields,
     "the data directory was registered under another instance ID: replacing that entry",
   );
-  const predecessor = watch.descriptor.get(found.id) ?? found;
+  const predecessor = watch.wholeDescriptor.get(found.id) ?? found;
   if (isEntered) return { ...arrival, predecessor };
   const next = renamed(persisted, predecessor);
   // Before the ring learns of it, or a restart would take the file for that of another disk.
@@ -105,7 +105,7 @@ async function confirmRing(
   const { members, spansZones } = watch.view;
   // A peer that is starting too still shows the entry of the process before it.
   const isRunning = ({ id }: Instance): boolean => {
-    const peer = watch.descriptor.get(id);
+    const peer = watch.wholeDescriptor.get(id);
     return peer !== undefined && hasKeptUp(peer) && peer.heartbeatMs >= startedAtMs(id);
   };
   const peers = members
@@ -146,7 +146,7 @@ async function isCopyOf(
   { heartbeatPeriodMs }: ArrivalOptions,
   { watch, clock, logger }: ArrivalDependencies,
 ): Promise<boolean> {
-  const latest = (): Instance => watch.descriptor.get(found.id) ?? found;
+  const latest = (): Instance => watch.wholeDescriptor.get(found.id) ?? found;
   const sleep = (): Promise<void> =>
     new Promise((resolve) => void clock.after(heartbeatPeriodMs, resolve));
   const beatsAgain = async (): Promise<boolean> => {

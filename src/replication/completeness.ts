@@ -21,6 +21,7 @@ import {
 } from "../ring/ring-view.ts";
 import { absentWritersWarning } from "./absent-writers.ts";
 import { isUnadmitted } from "./admission.ts";
+import { countsSinceMs } from "./losses.ts";
 import { type PastQuorum, type Quorum, stateOf } from "./state.ts";
 import { mayHoldTenant } from "./tenant-filter.ts";
 import {
@@ -81,20 +82,22 @@ export function planReads(view: RingView, sinceMs = 0, minTimeMs = sinceMs): Rea
     byZone: view.spansZones,
     mayFail: fault === undefined ? spare : 0,
     fault,
-    gaps: gapsOf(view, Math.max(sinceMs, minTimeMs - AHEAD_MS)),
-    underReplicated: underReplicated(view, Math.max(sinceMs, minTimeMs)),
+    gaps: gapsOf(view, sinceMs, minTimeMs - AHEAD_MS),
+    underReplicated: underReplicated(view, sinceMs, minTimeMs),
     tolerated: view.minSuccess - 1,
     quorum: quorumOf(view),
   };
 }
 
-function gapsOf(view: RingView, sinceMs: number): Gap[] {
+function gapsOf(view: RingView, lookBackMs: number, minTimeMs = 0): Gap[] {
   const { members, losses } = view;
   const gaps: Gap[] = [];
   const open = losses.filter(({ isRepaired }) => isRepaired !== true);
   for (const loss of open) {
     const { id, zone, lostDataAtMs } = loss;
+    const sinceMs = Math.max(0, countsSinceMs(loss, lookBackMs), minTimeMs);
     const untilMs = localTimeMs(view, id, lostDataAtMs);
+    if (untilMs <= sinceMs) continue;
     const goneBeforeMs = localTimeMs(view, id, loss.goneBeforeMs ?? lostDataAtMs);
     const quorums = quorumsSince(stateOf(loss), quorumOf(view), sinceMs);
     gaps.push({ id, zone, untilMs, quorums, cause: goneBeforeMs > sinceMs ? "lost" : "flushed" });
@@ -102,11 +105,10 @@ function gapsOf(view: RingView, sinceMs: number): Gap[] {
   // A flush uploads only what the disk has, so an unverified ingester stays one after it has left.
   for (const entry of [...members.map(({ instance }) => instance), ...open]) {
     const untilMs = localTimeMs(view, entry.id, stateOf(entry).unverifiedMs ?? 0);
+    if (untilMs <= Math.max(0, lookBackMs, minTimeMs)) continue;
     gaps.push({ id: entry.id, zone: entry.zone, untilMs, cause: "unverified" });
   }
-  return [...gaps, ...uncheckedGaps(view, gaps)].filter(
-    ({ untilMs }) => untilMs > Math.max(0, sinceMs),
-  );
+  return [...gaps, ...uncheckedGaps(view, gaps).filter(({ untilMs }) => untilMs > 0)];
 }
 
 /**
@@ -129,13 +131,17 @@ export function uncheckedIds(view: RingView, sinceMs = 0): string[] {
   return gapsOf(view, sinceMs).flatMap(({ id, cause }) => (cause === "unchecked" ? [id] : []));
 }
 
-function underReplicated(view: RingView, sinceMs: number): UnderReplicated[] {
+function underReplicated(view: RingView, sinceMs: number, minTimeMs: number): UnderReplicated[] {
   const current = quorumOf(view);
   const gone = view.losses.filter(({ goneBeforeMs }) => goneBeforeMs !== 0);
   return [...holdersOf(view.members), ...gone].flatMap((entry) =>
     quorumsOf(stateOf(entry), current, Number.POSITIVE_INFINITY)
       .map((one) => ({ ...one, id: entry.id, untilMs: localTimeMs(view, entry.id, one.untilMs) }))
-      .filter((one) => one.untilMs > Math.max(0, sinceMs) && isWeaker(one, current)),
+      .filter(
+        (one) =>
+          one.untilMs > Math.max(0, countsSinceMs(entry, sinceMs), minTimeMs) &&
+          isWeaker(one, current),
+      ),
   );
 }
 

@@ -24,7 +24,7 @@ export function excluded(instance: Instance): Instance {
   const { heartbeatMs, hasData, lostDataAtMs } = instance;
   const { progressMs = Math.ceil(heartbeatMs / HOUR_MS) * HOUR_MS } = stateOf(instance);
   const lastMs = Math.max(lostDataAtMs, hasData ? progressMs : 0);
-  return { ...tombstone(instance, heartbeatMs), lostDataAtMs: lastMs };
+  return { ...tombstone(instance, heartbeatMs), lostDataAtMs: lastMs, isExcluded: true };
 }
 
 /** For `RingView.lastLossMs`. */
@@ -89,11 +89,28 @@ function lossOf(instance: Instance, ring: RingDescriptor): Loss {
   if (successor === undefined) {
     const lostDataAtMs = lossAtMs(instance);
     const isBack = isMember(instance) && isDisplacedDiskBack(instance, ring);
-    return { id, zone, metadata, lostDataAtMs, goneBeforeMs: isBack ? 0 : goneBeforeMs(instance) };
+    const loss = {
+      id,
+      zone,
+      metadata,
+      lostDataAtMs,
+      goneBeforeMs: isBack ? 0 : goneBeforeMs(instance),
+    };
+    return instance.isExcluded && !hasFlushed(instance) ? { ...loss, neverExpires: true } : loss;
   }
   // The tombstone may arrive before the entry of the new name.
   const isKnown = (ring.get(successor)?.heartbeatMs ?? 0) >= heartbeatMs;
   return { id, zone, metadata, lostDataAtMs: isKnown ? 0 : heartbeatMs };
+}
+
+function hasFlushed(instance: Instance): boolean {
+  const { flushedSinceMs, flushedGoneBeforeMs } = stateOf(instance);
+  return (flushedSinceMs ?? flushedGoneBeforeMs) !== undefined;
+}
+
+/** The start of the look-back for this loss. */
+export function countsSinceMs({ neverExpires }: Loss, sinceMs: number): number {
+  return neverExpires ? 0 : sinceMs;
 }
 
 /** What the entry itself says is gone. A tombstone copies the member's metadata, so it has its own field. */

@@ -126,7 +126,7 @@ export class RingMember {
       this.earlierWal = { ...wal, walEnd };
       if (writerEpochMs !== undefined) this.#uncheckedWalEnd = walEnd ?? ANY_SEGMENT;
     }
-    const earlier = arrival.predecessor ?? watch.descriptor.get(id);
+    const earlier = arrival.predecessor ?? watch.wholeDescriptor.get(id);
     if (earlier && arrival.isCopy !== true && isOlderThan(arrival.persisted, earlier)) {
       logger.warn(
         { ring: watch.name, instance: earlier.id, file: tokensFile },
@@ -146,12 +146,12 @@ export class RingMember {
     this.#onDisk = arrival.isCopy === true ? undefined : arrival.persisted;
     this.#progressMs = arrival.persisted?.progressMs;
     this.earlierTokens = arrival.persisted;
-    const disk = identify(watch.descriptor, id, arrival).kind;
+    const disk = identify(watch.wholeDescriptor, id, arrival).kind;
     this.#isWalShort = arrival.hasWal === false && this.#onDisk !== undefined && disk !== "lost";
     if (disk !== "lost" && this.#options.seeds !== undefined)
       this.uncheckedProgressMs = progressToCheck(this.#onDisk);
-    const entry = entryOf(watch.descriptor, this.#options, nowMs, arrival);
-    const instance = this.#lifecycle.enter(watch.descriptor, nowMs, entry);
+    const entry = entryOf(watch.wholeDescriptor, this.#options, nowMs, arrival);
+    const instance = this.#lifecycle.enter(watch.wholeDescriptor, nowMs, entry);
     logger.info(
       { ring: watch.name, instance: instance.id, tokens: instance.tokens.length, disk },
       instance.tokens.length > 0
@@ -233,7 +233,7 @@ export class RingMember {
 
   /** Of this instance's losses, only samples before this are neither in the bucket nor repaired. */
   get #goneBeforeMs(): number {
-    const { descriptor } = this.#deps.watch;
+    const { wholeDescriptor: descriptor } = this.#deps.watch;
     // A ring that has merged since the start may know of an earlier disk.
     const firstDataAtMs = descriptor.get(this.#own.id)?.firstDataAtMs ?? this.#own.firstDataAtMs;
     return unrepairedBeforeMs({ ...this.#own, firstDataAtMs }, descriptor);
@@ -402,7 +402,7 @@ export class RingMember {
   #step(nowMs = this.#deps.watch.nowMs()): void {
     if (this.#isGone) return;
     const { watch } = this.#deps;
-    const changed = this.#lifecycle.step(watch.descriptor, nowMs, this.#clearance);
+    const changed = this.#lifecycle.step(watch.wholeDescriptor, nowMs, this.#clearance);
     if (changed !== undefined) this.#publish(changed);
     if (this.#lifecycle.isPrepared) this.#seekAdmission();
     if (this.#lifecycle.isActive) {
@@ -449,7 +449,7 @@ export class RingMember {
 
   /** Only once it serves, because the file says that there may be data. It stays while the disk has any that the bucket lacks. */
   #persistTokens(instance: Instance): void {
-    const { holdsData, descriptor } = this.#deps.watch;
+    const { holdsData, wholeDescriptor: descriptor } = this.#deps.watch;
     const { id, tokens, serving, registeredAtMs } = instance;
     const { quorums, flushedGoneBeforeMs, absentWriters, writersUnreadSinceMs } = stateOf(instance);
     // No ring outlives a single process, so only the file has its epoch and its losses.

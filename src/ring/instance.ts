@@ -53,6 +53,8 @@ export interface Instance {
   readonly tokensUpdatedAtMs: number;
   /** Ascending, each once. Shared, never written to. */
   readonly tokens: Uint32Array;
+  /** A tombstone that stands for a member of an excluded zone. It exists only in this process. */
+  readonly isExcluded?: true;
 }
 
 export const NO_TOKENS: Uint32Array = new Uint32Array(0);

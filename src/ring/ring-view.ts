@@ -47,6 +47,8 @@ export interface Loss extends Pick<Instance, "id" | "zone" | "lostDataAtMs"> {
   readonly goneBeforeMs?: number;
   /** Replica repair has made up for it, and it is listed only because the bucket has samples of it. */
   readonly isRepaired?: boolean;
+  /** Nobody has given up its samples, so it counts beyond the look-back. */
+  readonly neverExpires?: true;
   readonly metadata?: Instance["metadata"];
 }
 

@@ -6,7 +6,7 @@ import { type Clock, every, type Timer } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import type { KvStore } from "../gossip/kv/kv-store.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
-import { type RingDescriptor, tombstone } from "./descriptor.ts";
+import { EMPTY_RING, type RingDescriptor, tombstone } from "./descriptor.ts";
 import { type Impact, whatIf } from "./impact.ts";
 import { type Instance, isMember, NO_TOKENS } from "./instance.ts";
 import type { RingGauges, RingMetrics } from "./metrics.ts";
@@ -29,8 +29,6 @@ export interface RingWatchOptions extends RingOptions {
   readonly retentionMs?: number;
   /** Members in these zones are treated as if they had left. */
   readonly excludedZones: readonly string[];
-  /** Of this process's member, which must not take its exclusion for being forgotten. */
-  readonly ownId?: string;
 }
 
 export interface RingWatchDependencies {
@@ -60,6 +58,7 @@ export class RingWatch {
   readonly #kept = new Map<string, string>();
   /** Wall clock at the start less the monotonic one: a clock that is set must not make members look dead. */
   readonly #clockOffsetMs: number;
+  #whole: RingDescriptor = EMPTY_RING;
   #watch: Watch | undefined;
   #timer: Timer | undefined;
 
@@ -99,6 +98,11 @@ export class RingWatch {
 
   get descriptor(): RingDescriptor {
     return this.#ring.descriptor;
+  }
+
+  /** With the members of excluded zones as they are: their names, disks and tokens still count. */
+  get wholeDescriptor(): RingDescriptor {
+    return this.#whole;
   }
 
   /** Changes with each new view. */
@@ -169,17 +173,18 @@ export class RingWatch {
     const { store } = this.#deps;
     const before = this.view;
     const ring = store.get(this.#options.key, RING_VALUE);
+    this.#whole = ring;
     this.#ring.update(this.#withoutExcludedZones(ring), this.nowMs(), this.#deps.clock.nowMs());
     this.#tell(before);
   }
 
   #withoutExcludedZones(ring: RingDescriptor): RingDescriptor {
-    const { excludedZones, ownId, replicas } = this.#options;
+    const { excludedZones, replicas } = this.#options;
     if (excludedZones.length === 0) return ring;
     const shown = new Map(ring);
     for (const [id, instance] of ring) {
       if (!excludedZones.includes(instance.zone)) continue;
-      if (id === ownId || replicas === undefined) shown.delete(id);
+      if (replicas === undefined) shown.delete(id);
       else if (isMember(instance)) shown.set(id, replicas.excluded(instance));
     }
     return shown;

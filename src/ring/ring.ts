@@ -195,10 +195,11 @@ function hasSameLosses(now: readonly Loss[], before: readonly Loss[]): boolean {
   return (
     now.length === before.length &&
     now.every(
-      ({ id, lostDataAtMs, goneBeforeMs, isRepaired }, index) =>
+      ({ id, lostDataAtMs, goneBeforeMs, isRepaired, neverExpires }, index) =>
         before[index]?.id === id &&
         before[index].lostDataAtMs === lostDataAtMs &&
         before[index].goneBeforeMs === goneBeforeMs &&
+        before[index].neverExpires === neverExpires &&
         before[index].isRepaired === isRepaired,
     )
   );

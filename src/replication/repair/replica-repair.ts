@@ -9,7 +9,7 @@ import type { RepairPeer } from "../../rpc/repair.ts";
 import { flushedElsewhere } from "../bucket-identity.ts";
 import { hasCapability } from "../capabilities.ts";
 import { uncheckedIds } from "../completeness.ts";
-import { allLosses, isRepaired, lossMark } from "../losses.ts";
+import { allLosses, countsSinceMs, isRepaired, lossMark } from "../losses.ts";
 import { restartSafety, type SafetyRing } from "../restart-safety.ts";
 import type { RingMember } from "../ring-member.ts";
 import { type RepairState, stateOf } from "../state.ts";
@@ -212,7 +212,7 @@ export class ReplicaRepair {
     const requests = [...requestMarks(view).values()];
     const unverified = view.members.flatMap(({ instance }) => {
       const { unverifiedMs = -Infinity } = stateOf(instance);
-      return this.#isRetained(instance.id, unverifiedMs) ? [`${instance.id}@${unverifiedMs}`] : [];
+      return this.#isRetained(instance, unverifiedMs) ? [`${instance.id}@${unverifiedMs}`] : [];
     });
     // An unverified ingester copies back only its own keys, and distributors may have sent it others.
     if (unverified.some((one) => !this.#unverified.includes(one))) {
@@ -221,7 +221,7 @@ export class ReplicaRepair {
     this.#unverified = unverified;
     const hasGap =
       requests.length + unverified.length > 0 ||
-      open.some((one) => this.#isRetained(one.id, one.lostDataAtMs));
+      open.some((one) => this.#isRetained(one, one.lostDataAtMs));
     const owners = this.#noticeOwners();
     this.#copiedOwners = hasGap ? owners : undefined;
     const isNew =
@@ -238,8 +238,10 @@ export class ReplicaRepair {
     return this.#deps.clock.nowMs() - (this.#options.retentionPeriodMs || Infinity);
   }
 
-  #isRetained(id: string, timeMs = Infinity): boolean {
-    return localTimeMs(this.#deps.ring.view, id, timeMs) > this.#retainedFromMs;
+  #isRetained(loss: Loss, timeMs = Infinity): boolean {
+    return (
+      localTimeMs(this.#deps.ring.view, loss.id, timeMs) > countsSinceMs(loss, this.#retainedFromMs)
+    );
   }
 
   #compareAgain(): void {
@@ -260,13 +262,13 @@ export class ReplicaRepair {
     const retainedFromMs = this.#retainedFromMs;
     // All of them, not only those that repair works on: an older one may be the second of a quorum.
     const open = view.losses.filter(
-      (one) => !isRepaired(one, descriptor) && this.#isRetained(one.id, one.lostDataAtMs),
+      (one) => !isRepaired(one, descriptor) && this.#isRetained(one, one.lostDataAtMs),
     );
     const elsewhere = flushedElsewhere(view.losses, member.instance);
     const gone = view.losses.filter((one) =>
       elsewhere.includes(one)
-        ? this.#isRetained(one.id, one.lostDataAtMs)
-        : open.includes(one) && this.#isRetained(one.id, one.goneBeforeMs),
+        ? this.#isRetained(one, one.lostDataAtMs)
+        : open.includes(one) && this.#isRetained(one, one.goneBeforeMs),
     );
     const holders = view.members.filter(({ instance }) => instance.hasData);
     // The loss of an only copy goes on warning after it is closed (losses.ts).
@@ -274,7 +276,7 @@ export class ReplicaRepair {
       mayBeQuorum(
         losses.map((loss) => {
           const current = quorumOf(view);
-          const quorums = quorumsSince(stateOf(loss), current, retainedFromMs);
+          const quorums = quorumsSince(stateOf(loss), current, countsSinceMs(loss, retainedFromMs));
           return { ...loss, quorums: quorums.map((one) => (one.copies > 1 ? one : current)) };
         }),
       );
@@ -284,13 +286,8 @@ export class ReplicaRepair {
       const theirsMs = heartbeatMs + (stateOf(instance).clockBehindMs ?? 0);
       return isAlive && this.#deps.clock.nowMs() > theirsMs + CLOCK_LEAD_MAX_MS;
     });
-    // In an excluded zone, it does not see its own loss.
-    const isListed = view.members.some(({ instance }) => instance.id === member.instance?.id);
     const canClose =
-      isListed &&
-      !isAhead &&
-      !mayHaveCostAllCopies(gone) &&
-      uncheckedIds(view, retainedFromMs).length === 0;
+      !isAhead && !mayHaveCostAllCopies(gone) && uncheckedIds(view, retainedFromMs).length === 0;
     const closing = (canClose ? open : [])
       .map(lossMark)
       .filter((mark) =>

@@ -1,0 +1,52 @@
+/** An ingester of an excluded zone is not read, so results that may need it say so. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Cluster } from "./harness/cluster.ts";
+import type { ClusterNode } from "./harness/cluster-node.ts";
+import { get, push, SERIES, TIMEOUT_MS, three, wipe } from "./harness/completeness.ts";
+import { pollUntil } from "./harness/poll.ts";
+
+const AGE_MS = 16 * 3_600_000;
+const EXCLUDED = "-ingester.ring.excluded-zones=1";
+
+async function lastDay({ muninn }: ClusterNode) {
+  const { data, warning } = await get<{ result: unknown[] }>(muninn, "query?query=m[1d]");
+  return { count: data.result.length, warning };
+}
+
+test("an excluded ingester counts beyond the look-back, also in its own process", async () => {
+  await using cluster = await Cluster.start({
+    all: 3,
+    clockOffsetMs: -AGE_MS,
+    flags: ["-ingester.ring.zone-awareness-enabled=true"],
+    flagsOf: Object.fromEntries(
+      [1, 2, 3].map((at) => [`all-${at}`, [`-ingester.ring.instance-availability-zone=${at}`]]),
+    ),
+  });
+  const [a, b, c] = three(cluster);
+  await push(a, Date.now() - AGE_MS);
+  await c.stop();
+  await push(a, Date.now() - AGE_MS);
+  await Promise.all([a.stop(), b.stop()]);
+  await wipe(b);
+  for (const node of [a, b, c]) {
+    node.clockOffsetMs = 0;
+    node.flags = [...node.flags, EXCLUDED];
+  }
+  await Promise.all([b.start(), c.start()]);
+  await cluster.seen({ "all-2": "ACTIVE", "all-3": "ACTIVE" });
+  for (const node of [b, c]) assert.match((await lastDay(node)).warning, /all-1, all-2 left/);
+  await a.start();
+  await cluster.seen({ "all-2": "ACTIVE", "all-3": "ACTIVE" });
+  assert.match((await lastDay(a)).warning, /all-1, all-2 left/);
+
+  await Promise.all([a.stop(), b.stop(), c.stop()]);
+  for (const node of [a, b, c]) node.flags = node.flags.filter((one) => one !== EXCLUDED);
+  await Promise.all([a.start(), b.start(), c.start()]);
+  await cluster.settled();
+  const { count } = await pollUntil("the warning to end", TIMEOUT_MS, async () => {
+    const result = await lastDay(c);
+    return result.warning === "" ? result : undefined;
+  });
+  assert.equal(count, 2 * SERIES);
+});
