@@ -1,6 +1,7 @@
 /** What an ingester tells the ring about its samples, from the parts of the process that know. */
 
 import { resolve } from "node:path";
+import { minOf } from "../base/arrays.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { blockFolders, isUlid } from "../blocks/layout.ts";
@@ -13,6 +14,7 @@ import { FileBucket } from "../objstore/file-bucket.ts";
 import { prefixed } from "../objstore/prefixed.ts";
 import type { BucketIdentity } from "../replication/bucket-identity.ts";
 import { deletionState } from "../replication/deletion-state.ts";
+import { UploadProgress } from "../replication/look-back.ts";
 import type { RingMember } from "../replication/ring-member.ts";
 import type { ReplicaState } from "../replication/state.ts";
 import { ReplicaStatePublisher } from "../replication/state-publisher.ts";
@@ -42,6 +44,9 @@ export function statePublisher(context: Context, parts: PublisherParts): Replica
     retentionPeriodMs: context.config.tsdb.retentionPeriodMs,
     tenants: () => ingester.status.tenants.map(({ tenant }) => tenant),
     quorum: () => rings.weakestQuorum,
+    uploads: isSingleProcess
+      ? undefined
+      : new UploadProgress(context.machine.clock, () => oldestUnuploadedMs(ingester.localData)),
     // A single process ends its deletions itself.
     deletions: () =>
       isSingleProcess || !deletedTenants
@@ -70,6 +75,14 @@ export function writerRecords(
     isBucketDown,
     isFlushed: () => bucketIdentity?.warning === undefined && isFlushed(ingester),
   });
+}
+
+function oldestUnuploadedMs({ tenants, shipping }: Ingester["localData"]): number {
+  const timesMs = tenants.allLive().flatMap(({ name, head, blocks }) => {
+    const unshipped = blocks.metas.filter(({ ulid }) => shipping?.isShipped(name, ulid) === false);
+    return [head.stats, ...unshipped].flatMap(({ minTimeMs }) => minTimeMs ?? []);
+  });
+  return minOf(timesMs);
 }
 
 /** Whether the bucket has every sample of this ingester. */

@@ -37,7 +37,7 @@ export function reasonToKeep(view: RingView, member: Member, sinceMs = 0): strin
     return `without it ${percent(writes.share)} of the keys (${writes.rangesBelowQuorum} of ${ranges} ranges) could not be written to ${view.minSuccess} instances${and(writes.because)}`;
   }
   if (!member.instance.hasData) return undefined;
-  const plan = planReads(view, sinceMs, 0);
+  const plan = planReads(view, sinceMs);
   const others = plan.missing.filter((other) => other.instance.id !== member.instance.id);
   const absent = [member, ...others].map(({ instance }) => instance);
   const isComplete = incompleteness(plan, [member]) === undefined;

@@ -28,7 +28,7 @@ function isUploaded(view: RingView, sinceMs: number): boolean {
     return state.flushedSinceMs !== undefined && (isAlive || !instance.serving);
   };
   const missing = view.members.filter((one) => one.instance.hasData && !isFlushed(one));
-  const plan = { ...planReads(view, sinceMs, 0), missing };
+  const plan = { ...planReads(view, sinceMs), missing };
   return (
     // Fewer than a write needs cannot be the whole ring.
     holderIds(view).length >= view.minSuccess &&

@@ -21,7 +21,7 @@ import {
 } from "../ring/ring-view.ts";
 import { absentWritersWarning } from "./absent-writers.ts";
 import { isUnadmitted } from "./admission.ts";
-import { countsSinceMs } from "./losses.ts";
+import { lookBackStartMs } from "./look-back.ts";
 import { type PastQuorum, type Quorum, stateOf } from "./state.ts";
 import { mayHoldTenant } from "./tenant-filter.ts";
 import {
@@ -70,8 +70,9 @@ export interface ReadPlan {
   readonly quorum: Quorum;
 }
 
-/** `sinceMs`: the start of the look-back; older samples are in the bucket. `minTimeMs`: the start of the query. */
-export function planReads(view: RingView, sinceMs = 0, minTimeMs = sinceMs): ReadPlan {
+/** `retainedSinceMs`: as for `lookBackStartMs`. `minTimeMs`: the start of the query. */
+export function planReads(view: RingView, retainedSinceMs = 0, minTimeMs = 0): ReadPlan {
+  const sinceMs = lookBackStartMs(view, retainedSinceMs);
   const holders = view.members.filter(({ instance }) => instance.hasData);
   const missing = holders.filter((member) => !servesReads(member));
   const spare = view.minSuccess - 1 - view.countUnits(missing);
@@ -82,22 +83,20 @@ export function planReads(view: RingView, sinceMs = 0, minTimeMs = sinceMs): Rea
     byZone: view.spansZones,
     mayFail: fault === undefined ? spare : 0,
     fault,
-    gaps: gapsOf(view, sinceMs, minTimeMs - AHEAD_MS),
-    underReplicated: underReplicated(view, sinceMs, minTimeMs),
+    gaps: gapsOf(view, Math.max(sinceMs, minTimeMs - AHEAD_MS)),
+    underReplicated: underReplicated(view, Math.max(sinceMs, minTimeMs)),
     tolerated: view.minSuccess - 1,
     quorum: quorumOf(view),
   };
 }
 
-function gapsOf(view: RingView, lookBackMs: number, minTimeMs = 0): Gap[] {
+function gapsOf(view: RingView, sinceMs: number): Gap[] {
   const { members, losses } = view;
   const gaps: Gap[] = [];
   const open = losses.filter(({ isRepaired }) => isRepaired !== true);
   for (const loss of open) {
     const { id, zone, lostDataAtMs } = loss;
-    const sinceMs = Math.max(0, countsSinceMs(loss, lookBackMs), minTimeMs);
     const untilMs = localTimeMs(view, id, lostDataAtMs);
-    if (untilMs <= sinceMs) continue;
     const goneBeforeMs = localTimeMs(view, id, loss.goneBeforeMs ?? lostDataAtMs);
     const quorums = quorumsSince(stateOf(loss), quorumOf(view), sinceMs);
     gaps.push({ id, zone, untilMs, quorums, cause: goneBeforeMs > sinceMs ? "lost" : "flushed" });
@@ -105,10 +104,11 @@ function gapsOf(view: RingView, lookBackMs: number, minTimeMs = 0): Gap[] {
   // A flush uploads only what the disk has, so an unverified ingester stays one after it has left.
   for (const entry of [...members.map(({ instance }) => instance), ...open]) {
     const untilMs = localTimeMs(view, entry.id, stateOf(entry).unverifiedMs ?? 0);
-    if (untilMs <= Math.max(0, lookBackMs, minTimeMs)) continue;
     gaps.push({ id: entry.id, zone: entry.zone, untilMs, cause: "unverified" });
   }
-  return [...gaps, ...uncheckedGaps(view, gaps).filter(({ untilMs }) => untilMs > 0)];
+  return [...gaps, ...uncheckedGaps(view, gaps)].filter(
+    ({ untilMs }) => untilMs > Math.max(0, sinceMs),
+  );
 }
 
 /**
@@ -128,20 +128,18 @@ function uncheckedGaps(view: RingView, gaps: readonly Gap[]): Gap[] {
 
 /** The members that must read the bucket before a loss can count as the only one. */
 export function uncheckedIds(view: RingView, sinceMs = 0): string[] {
-  return gapsOf(view, sinceMs).flatMap(({ id, cause }) => (cause === "unchecked" ? [id] : []));
+  return planReads(view, sinceMs).gaps.flatMap(({ id, cause }) =>
+    cause === "unchecked" ? [id] : [],
+  );
 }
 
-function underReplicated(view: RingView, sinceMs: number, minTimeMs: number): UnderReplicated[] {
+function underReplicated(view: RingView, sinceMs: number): UnderReplicated[] {
   const current = quorumOf(view);
   const gone = view.losses.filter(({ goneBeforeMs }) => goneBeforeMs !== 0);
   return [...holdersOf(view.members), ...gone].flatMap((entry) =>
     quorumsOf(stateOf(entry), current, Number.POSITIVE_INFINITY)
       .map((one) => ({ ...one, id: entry.id, untilMs: localTimeMs(view, entry.id, one.untilMs) }))
-      .filter(
-        (one) =>
-          one.untilMs > Math.max(0, countsSinceMs(entry, sinceMs), minTimeMs) &&
-          isWeaker(one, current),
-      ),
+      .filter((one) => one.untilMs > Math.max(0, sinceMs) && isWeaker(one, current)),
   );
 }
 

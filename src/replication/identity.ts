@@ -1,5 +1,5 @@
 /** What a disk is to the ring, and the entry with which its instance enters. Pure; arrival.ts gathers the evidence. */
-import { maxOf } from "../base/arrays.ts";
+import { maxOf, minOf } from "../base/arrays.ts";
 import type { RingDescriptor } from "../ring/descriptor.ts";
 import { type Instance, isMember, lossAtMs, NO_TOKENS } from "../ring/instance.ts";
 import type { Entry } from "../ring/lifecycle.ts";
@@ -360,7 +360,9 @@ function inheritedState(
   // Its new zone may be that of the other copy.
   const hasMoved = entries.some((entry) => entry.zone !== zone);
   const flushed = entries.find((entry) => goneBeforeMs(entry) < lossAtMs(entry));
+  const uploadedMs = entries.flatMap((entry) => stateOf(entry).uploadedUntilMs ?? []);
   return {
+    uploadedUntilMs: uploadedMs.length > 0 ? minOf(uploadedMs) : undefined,
     dropped: mergeDropped(entries.map((entry) => stateOf(entry).dropped)),
     quorums: hasMoved ? quorums.map((one) => ({ ...one, zones: 1 })) : quorums,
     // Until the bucket is read.

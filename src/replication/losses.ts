@@ -84,33 +84,23 @@ function hadOnlyCopy(loss: Loss, beforeMs: number): boolean {
 }
 
 function lossOf(instance: Instance, ring: RingDescriptor): Loss {
-  const { id, zone, metadata, heartbeatMs } = instance;
+  const { id, zone, metadata, heartbeatMs, isExcluded } = instance;
   const successor = isMember(instance) ? undefined : stateOf(instance).replacedBy;
   if (successor === undefined) {
     const lostDataAtMs = lossAtMs(instance);
     const isBack = isMember(instance) && isDisplacedDiskBack(instance, ring);
-    const loss = {
+    return {
       id,
       zone,
       metadata,
       lostDataAtMs,
       goneBeforeMs: isBack ? 0 : goneBeforeMs(instance),
+      ...(isExcluded && { isExcluded }),
     };
-    return instance.isExcluded && !hasFlushed(instance) ? { ...loss, neverExpires: true } : loss;
   }
   // The tombstone may arrive before the entry of the new name.
   const isKnown = (ring.get(successor)?.heartbeatMs ?? 0) >= heartbeatMs;
   return { id, zone, metadata, lostDataAtMs: isKnown ? 0 : heartbeatMs };
-}
-
-function hasFlushed(instance: Instance): boolean {
-  const { flushedSinceMs, flushedGoneBeforeMs } = stateOf(instance);
-  return (flushedSinceMs ?? flushedGoneBeforeMs) !== undefined;
-}
-
-/** The start of the look-back for this loss. */
-export function countsSinceMs({ neverExpires }: Loss, sinceMs: number): number {
-  return neverExpires ? 0 : sinceMs;
 }
 
 /** What the entry itself says is gone. A tombstone copies the member's metadata, so it has its own field. */

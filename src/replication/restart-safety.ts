@@ -57,7 +57,7 @@ export function restartSafety(ring: SafetyRing, unreachable: ReadonlySet<string>
 
 /** The first member without which complete results would become incomplete. */
 function whyNeeded(view: RingView, sinceMs: number | undefined): string[] {
-  const plan = planReads(view, sinceMs, 0);
+  const plan = planReads(view, sinceMs);
   // Beyond repair: waiting does not help.
   if (incompleteness(plan, []) !== undefined) return [];
   for (const member of plan.ask) {

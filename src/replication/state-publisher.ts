@@ -4,11 +4,13 @@
  */
 
 import { type Clock, every, type Timer } from "../base/clock.ts";
+import { EMPTY_RING, type RingDescriptor } from "../ring/descriptor.ts";
 import type { Instance } from "../ring/instance.ts";
 import { holdersOf, type RingView } from "../ring/ring-view.ts";
 import type { DeletionState } from "./deletion-state.ts";
 import { type Dropped, mergeDropped } from "./dropped.ts";
-import { goneBeforeMs } from "./losses.ts";
+import { lookBackStartMs, type UploadProgress } from "./look-back.ts";
+import { goneBeforeMs, unrepairedBeforeMs } from "./losses.ts";
 import { hasCopied, hasEnoughOwners, requestMarks } from "./repair/marks.ts";
 import type { RingMember } from "./ring-member.ts";
 import { type PastQuorum, type Quorum, quorumText, type ReplicaState, stateOf } from "./state.ts";
@@ -24,7 +26,7 @@ const CHECK_MS = 1000;
 export interface ReplicaStatePublisherDependencies {
   readonly member: Pick<RingMember, "instance" | "publishState">;
   readonly clock: Clock;
-  readonly ring: { readonly view: RingView };
+  readonly ring: { readonly view: RingView; readonly descriptor?: RingDescriptor };
   /** 0: samples are kept for ever. */
   readonly retentionPeriodMs: number;
   /** Those that have a head or blocks here. */
@@ -32,6 +34,8 @@ export interface ReplicaStatePublisherDependencies {
   /** The weakest that a push may be acknowledged under now. */
   readonly quorum: () => Quorum;
   readonly deletions?: (() => DeletionState) | undefined;
+  /** Absent in a single process. */
+  readonly uploads?: UploadProgress | undefined;
   /** Never rejects. */
   readonly localBlocks: () => Promise<ReplicaState["localBlocks"]>;
 }
@@ -131,7 +135,21 @@ export class ReplicaStatePublisher {
   }
 
   #addQuorum(quorum: PastQuorum): Promise<void> {
-    return this.#deps.member.publishState({ quorums: [...this.#quorums, quorum] });
+    const { member } = this.#deps;
+    const own = member.instance;
+    // Or a loss that is repaired would look like one of these only copies (losses.ts).
+    const isRepaired =
+      quorum.copies === 1 &&
+      own &&
+      goneBeforeMs(own) > 0 &&
+      this.#unrepairedBeforeMs(own) === 0 &&
+      !stateOf(own).displaced;
+    const quorums = [...this.#quorums, quorum];
+    return member.publishState({ quorums, ...(isRepaired && { goneBeforeMs: 0 }) });
+  }
+
+  #unrepairedBeforeMs(own: Instance): number {
+    return unrepairedBeforeMs(own, this.#deps.ring.descriptor ?? EMPTY_RING);
   }
 
   async #check(): Promise<void> {
@@ -154,11 +172,14 @@ export class ReplicaStatePublisher {
     const own = member.instance;
     if (own === undefined) return;
     const present = quorumOf(ring.view);
-    const retainedFromMs = Math.max(0, clock.nowMs() - (retentionPeriodMs || Infinity));
+    const retainedFromMs = Math.max(
+      0,
+      lookBackStartMs(ring.view, clock.nowMs() - (retentionPeriodMs || Infinity)),
+    );
     const isWeak = (one: PastQuorum): boolean =>
       one.untilMs > retainedFromMs && isWeaker(one, present);
     // What went with a lost disk cannot be copied.
-    const canCopy = this.#quorums.some(isWeak) && goneBeforeMs(own) <= retainedFromMs;
+    const canCopy = this.#quorums.some(isWeak) && this.#unrepairedBeforeMs(own) <= retainedFromMs;
     if (!canCopy || isWeaker(quorum(), present)) {
       this.#requested = undefined;
       return await member.publishState({ repairRequest: canCopy ? 0 : undefined });
@@ -184,13 +205,14 @@ export class ReplicaStatePublisher {
   }
 
   async #refresh(): Promise<void> {
-    const { member, tenants, localBlocks } = this.#deps;
+    const { member, tenants, localBlocks, uploads } = this.#deps;
     const blocks = await localBlocks();
     this.#tenants = new Map(
       [...tenants(), ...this.#withExtras].map((tenant) => [tenant, this.#tenants.get(tenant)]),
     );
     const filter = tenantFilter(new Set(this.#tenants.keys()));
-    await member.publishState({ tenantFilter: filter, localBlocks: blocks });
+    const uploadedUntilMs = uploads?.next(stateOf(member.instance ?? {}).uploadedUntilMs);
+    await member.publishState({ tenantFilter: filter, localBlocks: blocks, uploadedUntilMs });
   }
 }
 

@@ -42,13 +42,11 @@ export function localTimeMs(
 }
 
 /** What is known of an instance, member or not, that lost samples: see `lossAtMs`. */
-export interface Loss extends Pick<Instance, "id" | "zone" | "lostDataAtMs"> {
+export interface Loss extends Pick<Instance, "id" | "zone" | "lostDataAtMs" | "isExcluded"> {
   /** Only samples from before this are gone: the others were flushed to the bucket. Absent: all are gone. */
   readonly goneBeforeMs?: number;
   /** Replica repair has made up for it, and it is listed only because the bucket has samples of it. */
   readonly isRepaired?: boolean;
-  /** Nobody has given up its samples, so it counts beyond the look-back. */
-  readonly neverExpires?: true;
   readonly metadata?: Instance["metadata"];
 }
 

@@ -85,7 +85,8 @@ export class Ring {
       behindMs.entries().every(([id, ms]) => this.#view.behindMs.get(id) === ms) &&
       members.length === before.length &&
       members.every(isUnchanged(before, replicas?.volatileKey));
-    if (isSame && hasSameLosses(losses, this.#view.losses)) return this.#view;
+    if (isSame && hasSameLosses(losses, this.#view.losses, replicas?.volatileKey))
+      return this.#view;
     const canKeepTable = !this.#view.table.hasConflicts && hasSameTokens(members, before);
     const known = canKeepTable ? { table: this.#view.table, losses } : { losses };
     this.#view = new RingView(members, this.#options, { ...known, lastLossMs, behindMs });
@@ -191,15 +192,19 @@ export function isSameButHeartbeat(left: Instance, right: Instance, volatileKey?
   );
 }
 
-function hasSameLosses(now: readonly Loss[], before: readonly Loss[]): boolean {
+function hasSameLosses(
+  now: readonly Loss[],
+  before: readonly Loss[],
+  volatileKey?: string,
+): boolean {
   return (
     now.length === before.length &&
     now.every(
-      ({ id, lostDataAtMs, goneBeforeMs, isRepaired, neverExpires }, index) =>
+      ({ id, lostDataAtMs, goneBeforeMs, isRepaired, metadata = {} }, index) =>
         before[index]?.id === id &&
         before[index].lostDataAtMs === lostDataAtMs &&
         before[index].goneBeforeMs === goneBeforeMs &&
-        before[index].neverExpires === neverExpires &&
+        isSameMetadata(before[index].metadata ?? {}, metadata, volatileKey) &&
         before[index].isRepaired === isRepaired,
     )
   );

@@ -9,7 +9,8 @@ import type { RepairPeer } from "../../rpc/repair.ts";
 import { flushedElsewhere } from "../bucket-identity.ts";
 import { hasCapability } from "../capabilities.ts";
 import { uncheckedIds } from "../completeness.ts";
-import { allLosses, countsSinceMs, isRepaired, lossMark } from "../losses.ts";
+import { lookBackStartMs } from "../look-back.ts";
+import { allLosses, isRepaired, lossMark } from "../losses.ts";
 import { restartSafety, type SafetyRing } from "../restart-safety.ts";
 import type { RingMember } from "../ring-member.ts";
 import { type RepairState, stateOf } from "../state.ts";
@@ -83,6 +84,8 @@ export class ReplicaRepair {
   #notBeforeMs = 0;
   #routineAtMs = Infinity;
   #lastTickMs = 0;
+  /** The start of the look-back at the last tick. */
+  #retainedFromMs = 0;
   #timer: Timer | undefined;
 
   constructor(options: RepairOptions, deps: ReplicaRepairDependencies) {
@@ -119,6 +122,9 @@ export class ReplicaRepair {
   }
 
   #tick(): void {
+    const { ring, clock } = this.#deps;
+    const retentionMs = this.#options.retentionPeriodMs || Infinity;
+    this.#retainedFromMs = lookBackStartMs(ring.view, clock.nowMs() - retentionMs);
     this.#noticeOutages();
     this.#noticeClockSteps();
     this.#noticeLosses();
@@ -212,7 +218,7 @@ export class ReplicaRepair {
     const requests = [...requestMarks(view).values()];
     const unverified = view.members.flatMap(({ instance }) => {
       const { unverifiedMs = -Infinity } = stateOf(instance);
-      return this.#isRetained(instance, unverifiedMs) ? [`${instance.id}@${unverifiedMs}`] : [];
+      return this.#isRetained(instance.id, unverifiedMs) ? [`${instance.id}@${unverifiedMs}`] : [];
     });
     // An unverified ingester copies back only its own keys, and distributors may have sent it others.
     if (unverified.some((one) => !this.#unverified.includes(one))) {
@@ -221,7 +227,7 @@ export class ReplicaRepair {
     this.#unverified = unverified;
     const hasGap =
       requests.length + unverified.length > 0 ||
-      open.some((one) => this.#isRetained(one, one.lostDataAtMs));
+      open.some((one) => this.#isRetained(one.id, one.lostDataAtMs));
     const owners = this.#noticeOwners();
     this.#copiedOwners = hasGap ? owners : undefined;
     const isNew =
@@ -234,14 +240,8 @@ export class ReplicaRepair {
     if (isNew) this.#compareAgain();
   }
 
-  get #retainedFromMs(): number {
-    return this.#deps.clock.nowMs() - (this.#options.retentionPeriodMs || Infinity);
-  }
-
-  #isRetained(loss: Loss, timeMs = Infinity): boolean {
-    return (
-      localTimeMs(this.#deps.ring.view, loss.id, timeMs) > countsSinceMs(loss, this.#retainedFromMs)
-    );
+  #isRetained(id: string, timeMs = Infinity): boolean {
+    return localTimeMs(this.#deps.ring.view, id, timeMs) > this.#retainedFromMs;
   }
 
   #compareAgain(): void {
@@ -262,13 +262,13 @@ export class ReplicaRepair {
     const retainedFromMs = this.#retainedFromMs;
     // All of them, not only those that repair works on: an older one may be the second of a quorum.
     const open = view.losses.filter(
-      (one) => !isRepaired(one, descriptor) && this.#isRetained(one, one.lostDataAtMs),
+      (one) => !isRepaired(one, descriptor) && this.#isRetained(one.id, one.lostDataAtMs),
     );
     const elsewhere = flushedElsewhere(view.losses, member.instance);
     const gone = view.losses.filter((one) =>
       elsewhere.includes(one)
-        ? this.#isRetained(one, one.lostDataAtMs)
-        : open.includes(one) && this.#isRetained(one, one.goneBeforeMs),
+        ? this.#isRetained(one.id, one.lostDataAtMs)
+        : open.includes(one) && this.#isRetained(one.id, one.goneBeforeMs),
     );
     const holders = view.members.filter(({ instance }) => instance.hasData);
     // The loss of an only copy goes on warning after it is closed (losses.ts).
@@ -276,7 +276,7 @@ export class ReplicaRepair {
       mayBeQuorum(
         losses.map((loss) => {
           const current = quorumOf(view);
-          const quorums = quorumsSince(stateOf(loss), current, countsSinceMs(loss, retainedFromMs));
+          const quorums = quorumsSince(stateOf(loss), current, retainedFromMs);
           return { ...loss, quorums: quorums.map((one) => (one.copies > 1 ? one : current)) };
         }),
       );

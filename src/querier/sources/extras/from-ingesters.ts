@@ -29,7 +29,7 @@ export function fromIngesters(deps: FromIngestersDependencies): ExtrasSource {
   return async (tenant, { signal, warn, pushedSinceMs }, read) => {
     const plan = (): ReadPlan => {
       const { view, sinceMs } = shardOf(tenant);
-      return planReads(view, sinceMs);
+      return planReads(view, sinceMs, sinceMs);
     };
     const { results, absent, stale } = await readIngestersOnly(
       {

@@ -1,9 +1,9 @@
-/** An ingester of an excluded zone is not read, so results that may need it say so. */
+/** Samples that are older than the look-back but were never uploaded. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Cluster } from "./harness/cluster.ts";
 import type { ClusterNode } from "./harness/cluster-node.ts";
-import { get, push, SERIES, TIMEOUT_MS, three, wipe } from "./harness/completeness.ts";
+import { get, push, SERIES, TIMEOUT_MS, three, untilSafe, wipe } from "./harness/completeness.ts";
 import { pollUntil } from "./harness/poll.ts";
 
 const AGE_MS = 16 * 3_600_000;
@@ -49,4 +49,37 @@ test("an excluded ingester counts beyond the look-back, also in its own process"
     return result.warning === "" ? result : undefined;
   });
   assert.equal(count, 2 * SERIES);
+});
+
+test("only copies are read and repaired if the replication factor is raised after a long stop", async () => {
+  const flags = ["-ingester.ring.replication-factor=1"];
+  await using cluster = await Cluster.start({ all: 3, clockOffsetMs: -AGE_MS, flags });
+  const nodes = three(cluster);
+  const [a] = nodes;
+  const assertCount = async (count: number) => {
+    for (const node of nodes) assert.deepEqual(await lastDay(node), { count, warning: "" });
+  };
+  const restartWith = async (factor: number) => {
+    await Promise.all(nodes.map((node) => node.stop()));
+    for (const node of nodes) {
+      node.clockOffsetMs = 0;
+      node.flags = [...node.flags, `-ingester.ring.replication-factor=${factor}`];
+    }
+    await Promise.all(nodes.map((node) => node.start()));
+    await cluster.settled();
+  };
+  await push(a, Date.now() - AGE_MS);
+  await restartWith(3);
+  await assertCount(SERIES);
+  await untilSafe(nodes);
+  await a.kill();
+  await wipe(a);
+  await a.start();
+  await untilSafe(nodes);
+  await assertCount(SERIES);
+
+  // New only copies do not open the repaired loss again.
+  await restartWith(1);
+  await push(a);
+  await assertCount(2 * SERIES);
 });

@@ -1,0 +1,73 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { incompleteness, planReads } from "../../src/replication/completeness.ts";
+import { UploadProgress } from "../../src/replication/look-back.ts";
+import { excluded } from "../../src/replication/losses.ts";
+import { REPLICA_RULES } from "../../src/replication/rules.ts";
+import { type ReplicaState, withState } from "../../src/replication/state.ts";
+import { AHEAD_MS } from "../../src/replication/write-quorums.ts";
+import { ringOf, tombstone } from "../../src/ring/descriptor.ts";
+import type { Instance } from "../../src/ring/instance.ts";
+import { Ring } from "../../src/ring/ring.ts";
+import { instance } from "../ring/fixture.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+
+const HOUR_MS = 3_600_000;
+const NOW_MS = 1_700_000_000_000;
+const ago = (hours: number) => NOW_MS - hours * HOUR_MS;
+
+function member(id: string, state: ReplicaState = {}, more: Partial<Instance> = {}): Instance {
+  const metadata = withState({}, { uploadedUntilMs: ago(4), ...state });
+  return instance(id, { heartbeatMs: NOW_MS, metadata, ...more });
+}
+
+function warningOf(entries: readonly Instance[], minTimeMs = 0): string {
+  const options = {
+    replicationFactor: 3,
+    zoneAware: false,
+    heartbeatTimeoutMs: 60_000,
+    shardsMax: 1,
+  };
+  const ring = new Ring({ ...options, replicas: REPLICA_RULES });
+  const view = ring.update(ringOf([...entries, member("y"), member("z")]), NOW_MS);
+  return incompleteness(planReads(view, ago(13), minTimeMs), []) ?? "";
+}
+
+const stopped = (state: ReplicaState) =>
+  member(
+    "a",
+    { progressMs: ago(40), uploadedUntilMs: ago(44), ...state },
+    { serving: false, heartbeatMs: ago(40) },
+  );
+
+test("a gap lasts while a stopped or excluded ingester has not uploaded its time", () => {
+  const lost = member("b", {}, { lostDataAtMs: ago(30) });
+  assert.match(warningOf([stopped({}), lost]), /b left .* no response from a/);
+  assert.match(warningOf([excluded(stopped({})), lost]), /a, b left/);
+  assert.equal(warningOf([stopped({}), lost], ago(29)), "");
+  assert.equal(warningOf([stopped({ uploadedUntilMs: ago(29) }), lost]), "");
+});
+
+test("so does a past quorum, and for the look-back after that ingester is forgotten", () => {
+  const only = stopped({ quorums: [{ copies: 1, zones: 1, untilMs: ago(39) }] });
+  assert.match(warningOf([only]), /fewer copies/);
+  assert.match(warningOf([tombstone(only, ago(12))]), /fewer copies/);
+  assert.equal(warningOf([tombstone(only, ago(14))]), "");
+});
+
+test("an upload counts an hour after it was seen, and a late sample takes nothing back", async () => {
+  const clock = new TestClock(NOW_MS);
+  let oldestMs = ago(40);
+  const progress = new UploadProgress(clock, () => oldestMs);
+  let publishedMs = progress.next(undefined);
+  const seen = [];
+  for (oldestMs of [ago(1), ago(1), ago(90), ago(90), Infinity, Infinity]) {
+    await clock.advance(HOUR_MS);
+    publishedMs = progress.next(publishedMs);
+    seen.push(Number(publishedMs) + AHEAD_MS);
+  }
+  assert.deepEqual(seen, [40, 1, 1, 1, 1, -5].map(ago));
+  const restarted = () => new UploadProgress(clock, () => ago(2));
+  assert.equal(restarted().next(ago(20)), ago(20));
+  assert.equal(restarted().next(ago(-100)), ago(2) - AHEAD_MS);
+});
