@@ -9,10 +9,12 @@
 import type { Clock } from "../base/clock.ts";
 import { pause } from "../base/turns.ts";
 import type { LimitsSource } from "../model/limits.ts";
+import { areSentMarks } from "../model/sent-mark.ts";
 import type { RingView, WriteSet } from "../ring/ring-view.ts";
 import { TOKEN_SPACE } from "../ring/token-table.ts";
 import type { PushFrameHeader } from "../wire/push-frame.ts";
 import type { IngesterInstanceLimits } from "./options.ts";
+import type { PushRows } from "./push-rows.ts";
 import type { Tenant } from "./tenants.ts";
 
 export interface SeriesLimitDependencies {
@@ -41,6 +43,8 @@ interface Count {
 
 /** Ranges of the ring that are looked up without a pause. */
 const SLICE_RANGES = 4096;
+/** The ruler needs these series even if the tenant is at its limit. Bounded, since any sender can use their name. */
+const SENT_MARKS_MAX = 2_000;
 
 export class SeriesLimit {
   readonly #deps: SeriesLimitDependencies;
@@ -53,9 +57,11 @@ export class SeriesLimit {
   }
 
   /** The tenant's limit, or what the instance with its `instanceSeries` has left if that is less. 0 is no limit. */
-  headMax(tenant: Tenant, instanceSeries: number): number {
+  headMax(tenant: Tenant, instanceSeries: number, rows: PushRows): number {
     const { maxSeries } = this.#deps.instanceLimits();
-    const own = this.#tenantMax(tenant);
+    let own = this.#tenantMax(tenant);
+    const mayPass = own > 0 && tenant.head.seriesCount + rows.size.seriesCount > own;
+    if (mayPass && areSentMarks(rows.size, () => rows.batch().labels?.bytes)) own += SENT_MARKS_MAX;
     if (maxSeries === 0) return own;
     const left = Math.max(0, maxSeries - instanceSeries) + tenant.head.seriesCount;
     // 0 would mean no limit; one series more than none does no harm.

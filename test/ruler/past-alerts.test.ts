@@ -428,3 +428,16 @@ test("an alert that was sent but not stored at the end of a catch-up outlasts a 
   await world.until(1240);
   assert.ok(firing(world).some(({ second }) => second >= 1230));
 });
+
+test("one query that stalls in a catch-up costs no sample", async () => {
+  const world = new World();
+  world.scripts.set("x", async (at) => {
+    if (now(world) > 190 && now(world) < 330) throw UNAVAILABLE;
+    if (at === 240) await new Promise<void>((done) => world.clock.after(110_000, done));
+    return [sample({})];
+  });
+  await world.start("a");
+  await world.put([{ record: "r", expr: "x" }], { interval: "1m" });
+  await world.until(610);
+  assert.equal(world.samples("r").length, 10);
+});

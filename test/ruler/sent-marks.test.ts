@@ -2,7 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { labelValue } from "../../src/model/labels.ts";
+import { push } from "../app/app-fixture.ts";
+import { namedSeries } from "../testkit/remote-write.ts";
 import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+import { start } from "./whole-app.ts";
 
 const now = (world: World) => secondOf(world.clock.nowMs());
 const marks = (world: World) => [...world.written.keys()].filter((one) => one.startsWith("MUNINN"));
@@ -96,4 +99,64 @@ test("an end that was not stored holds across a quick hand-over, and only rules 
   await world.until(200);
   assert.ok(world.sent.length > 0 && world.sent.every(({ isResolved }) => isResolved));
   assert.equal(marks(world).length, 1);
+});
+
+test("a rule is marked although one of its series is refused", async () => {
+  const world = new World();
+  world.scripts.set("x", () => [sample({}), sample({ i: "x".repeat(5000) })]);
+  world.failState(() => now(world) > 5);
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "x" }]);
+  await world.until(35);
+  const [series = ""] = marks(world);
+  assert.match(series, /^MUNINN_ALERTS_SENT\{rule="[0-9a-f]{16}_[0-9a-f]{8}"\}$/);
+  assert.deepEqual(
+    world.samples(series).map(([second]) => second),
+    [10, 20, 30],
+  );
+});
+
+test("marks alone may pass the tenant's series limit, within a bound", async () => {
+  const { server, clock, stop } = await start(["-ingester.max-global-series-per-user=1"]);
+  const statusOf = async (names: readonly string[], first: number) => {
+    const series = names.map((name, at) =>
+      namedSeries(name, { rule: String(first + at).padStart(25, "0") }, [[clock.nowMs(), 1]]),
+    );
+    return (await push(server, "t", clock.nowMs(), series)).status;
+  };
+  const [mark, other] = ["MUNINN_ALERTS_SENT", "MUNINN_ALERTS_SEND"];
+  assert.equal(await statusOf([other], 0), 200);
+  assert.equal(await statusOf([mark, other], 1), 400);
+  assert.equal(
+    await statusOf(
+      Array.from({ length: 2000 }, () => mark),
+      3,
+    ),
+    200,
+  );
+  assert.equal(await statusOf([mark], 3000), 400);
+  await stop();
+});
+
+test("a past alert that a next owner finds in its series is not sent again", async () => {
+  const world = new World();
+  world.readsForState = world.dropsOutOfOrder = true;
+  world.scriptForState("A");
+  world.scripts.set("x", async (at) => {
+    await new Promise<void>((done) => world.clock.after(1500, done));
+    return at >= 300 && at < 420 ? [sample({})] : [];
+  });
+  world.failState(() => now(world) > 295 && now(world) < 1200);
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "x" }], { interval: "30s" });
+  await world.until(1199);
+  world.kill("a");
+  assert.ok(world.sent.splice(0).at(-1)?.isResolved);
+  await world.until(1215);
+  await world.start("a");
+  await world.until(1600);
+  assert.deepEqual(
+    world.sent.filter(({ isResolved }) => !isResolved),
+    [],
+  );
 });

@@ -4,7 +4,7 @@ import { errorMessage, OpError } from "../../base/errors.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { evaluationTimeMs, type GroupPlan, planAt } from "../plan.ts";
 import type { StoredAlert } from "../store/state-format.ts";
-import type { Match } from "./alerts.ts";
+import { type Match, UNCONFIRMED } from "./alerts.ts";
 import { LOOKBACK_MS } from "./gaps.ts";
 import { labelsKey } from "./label-sets.ts";
 import { keyWithoutName } from "./last-written.ts";
@@ -41,7 +41,10 @@ export async function adoptAlerts(
   const known = new Set(alerts.continued(matches));
   const unknown = matches.filter((match) => !known.has(match));
   const found = unknown.length > 0 ? await readForState(deps, plan, state, evaluation) : [];
-  alerts.restore(alertsOf(found, unknown, plan, state, timeMs));
+  const adopted = alertsOf(found, unknown, plan, state, timeMs);
+  // This result confirms them, unless it is of a long catch-up.
+  for (const one of adopted) if (one.firedAtMs !== undefined) one.expiresAtMs = UNCONFIRMED;
+  alerts.restore(adopted);
   // An alert that an incomplete result lacks may be in a later one.
   const mayLack = adoption.isProvisional && !state.isComplete(timeMs, false);
   if (mayLack !== true) state.adoption = undefined;

@@ -65,6 +65,8 @@ export class Backlog {
   owedMs: number | undefined;
   /** As in `RuleProgress`. */
   isDelayed = true;
+  /** How many of its last queries in a row took longer than the interval. One alone may be a stall. */
+  slowQueries = 0;
   outage: Outage | undefined;
   /** The same for writes alone. Reads may fail and recover meanwhile. */
   unwritableSinceMs: number | undefined;

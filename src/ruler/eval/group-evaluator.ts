@@ -40,7 +40,7 @@ export class GroupEvaluator {
   readonly #orphans = new Orphans();
   #changes = 0;
   readonly writer: GroupWriter;
-  /** The last catch-up has used up its budget on evaluations that took longer than the interval. */
+  /** The last catch-up has used up its budget on a rule whose queries take longer than the interval. */
   isTooSlow = false;
 
   constructor(plan: GroupPlan, deps: EvaluatorDependencies) {
@@ -199,7 +199,9 @@ export class GroupEvaluator {
     const { io, clock, options } = this.#deps;
     const hidden = this.#deps.hiddenFrom?.(rule, timeMs) ?? this.#hidden(backlog, timeMs);
     const request = { query: rule.expr, timeMs: timeMs - this.#plan.offsetMs, hidden };
+    const slowAtMs = clock.monotonicMs() + this.#plan.intervalMs;
     const result = await io.query(this.#plan.stored, request, signal);
+    backlog.slowQueries = clock.monotonicMs() > slowAtMs ? backlog.slowQueries + 1 : 0;
     const doubt = liveDoubtOf(result);
     if (backlog.accepts(doubt !== undefined, clock, options.forGracePeriodMs)) return result;
     throw new OpError("unavailable", `the result may lack samples: ${doubt}`);
@@ -237,7 +239,9 @@ export class GroupEvaluator {
       const isOld = timeMs < attempt.latestMs - reachMs;
       const isTooOld = isOld || spentMs > CATCH_UP_BUDGET_MS;
       // The time of the attempt has then passed too, and its result would come too late for the lookback.
-      this.isTooSlow = spentMs > Math.max(CATCH_UP_BUDGET_MS, rounds * intervalMs);
+      this.isTooSlow =
+        spentMs > Math.max(CATCH_UP_BUDGET_MS, intervalMs) &&
+        open.some(({ backlog }) => backlog.slowQueries > 1);
       for (const state of open.filter((one) => isLast || owed(one) === timeMs)) {
         const startMs = clock.monotonicMs();
         noteLeftInputs(this.#deps, this.#plan, state, { ...attempt, timeMs });

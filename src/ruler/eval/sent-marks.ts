@@ -4,6 +4,7 @@
  */
 import { maxOf } from "../../base/arrays.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
+import { SENT_MARK, SENT_MARK_ID_LENGTH, SENT_MARK_LABEL } from "../../model/sent-mark.ts";
 import { hashText } from "../../ring/hash-text.ts";
 import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
@@ -11,10 +12,9 @@ import { type Lookup, readWritten } from "./last-written.ts";
 import type { RuleIo } from "./rule-io.ts";
 import { type RuleState, ruleKey } from "./rule-state.ts";
 
-const NAME = "MUNINN_ALERTS_SENT";
-
 function idOf({ stored }: GroupPlan, rule: Rule): string {
-  return `${stored.id.slice(-16)}_${hashText(ruleKey(rule)).toString(16)}`;
+  const hash = hashText(ruleKey(rule)).toString(16).padStart(8, "0");
+  return `${stored.id}_${hash}`.slice(-SENT_MARK_ID_LENGTH);
 }
 
 export class SentMarks {
@@ -37,17 +37,17 @@ export class SentMarks {
     const due = states.filter(
       (one) =>
         !one.backlog.isInPast &&
-        one.writtenMs !== marked.get(one) &&
+        one.lastSampleMs > 0 &&
+        one.lastSampleMs !== marked.get(one) &&
         // A notification must not wait for a second write to fail.
         one.backlog.outage?.kind !== "unwritable" &&
         (marked.has(one) || one.alerts.stored.length > 0),
     );
-    for (const [sampleMs, some] of Map.groupBy(due, ({ writtenMs }) => writtenMs)) {
-      if (sampleMs === undefined) continue;
+    for (const [sampleMs, some] of Map.groupBy(due, ({ lastSampleMs }) => lastSampleMs)) {
       const points = Array.from(new Set(some.map(({ rule }) => idOf(plan, rule))), (id) => ({
         labels: [
-          { name: METRIC_NAME, value: NAME },
-          { name: "rule", value: id },
+          { name: METRIC_NAME, value: SENT_MARK },
+          { name: SENT_MARK_LABEL, value: id },
         ],
         value: sampleMs,
       }));
@@ -72,7 +72,7 @@ export async function lastSentMs(
   const offsetMs = Math.max(plan.offsetMs, formerSchedule?.offsetMs ?? 0);
   const lookbackMs = Math.floor(timeMs - sinceMs + offsetMs);
   if (lookbackMs <= 0) return -Infinity;
-  const query = `{${METRIC_NAME}="${NAME}",rule="${idOf(plan, rule)}"}`;
+  const query = `{${METRIC_NAME}="${SENT_MARK}",${SENT_MARK_LABEL}="${idOf(plan, rule)}"}`;
   const marks = await readWritten(lookup, plan, { query, timeMs, lookbackMs });
   return maxOf(marks.map(({ value }) => Number(value)));
 }
