@@ -33,14 +33,13 @@ test("an excluded ingester counts beyond the look-back, also in its own process"
     node.clockOffsetMs = 0;
     node.flags = [...node.flags, EXCLUDED];
   }
-  await Promise.all([b.start(), c.start()]);
-  await cluster.seen({ "all-2": "ACTIVE", "all-3": "ACTIVE" });
-  for (const node of [b, c]) assert.match((await lastDay(node)).warning, /all-1, all-2 left/);
-  await a.start();
+  await Promise.all([a.start(), b.start(), c.start()]);
   await cluster.seen({ "all-2": "ACTIVE", "all-3": "ACTIVE" });
   assert.match((await lastDay(a)).warning, /all-1, all-2 left/);
+  await a.kill();
+  for (const node of [b, c]) assert.match((await lastDay(node)).warning, /all-1, all-2 left/);
 
-  await Promise.all([a.stop(), b.stop(), c.stop()]);
+  await Promise.all([b.stop(), c.stop()]);
   for (const node of [a, b, c]) node.flags = node.flags.filter((one) => one !== EXCLUDED);
   await Promise.all([a.start(), b.start(), c.start()]);
   await cluster.settled();

@@ -25,7 +25,7 @@ import { registerLifecycleRoutes } from "../ingester/lifecycle-routes.ts";
 import { Lifecycler } from "../ingester/lifecycler.ts";
 import { ingesterMetrics, shippingMetrics } from "../ingester/metrics.ts";
 import { ReplicatedAppender } from "../replication/push/replicated-appender.ts";
-import { RING_VALUE } from "../ring/ring-value.ts";
+import { REPLICA_RING_VALUE } from "../replication/rules.ts";
 import { QuerierServer } from "../rpc/querier/server.ts";
 import { BUILD } from "../sys/build.ts";
 import type { DataDirLock } from "../sys/data-dir-lock.ts";
@@ -110,7 +110,7 @@ export const modules: readonly Module<Parts>[] = [
   }),
 
   module("cluster", [], (context) => {
-    const part = new Cluster(context, [RING_VALUE, REPLICA_VALUE]);
+    const part = new Cluster(context, [REPLICA_RING_VALUE, REPLICA_VALUE]);
     return {
       part,
       start: () => part.start(),

@@ -4,7 +4,9 @@
  */
 import { minOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
+import { type RingDescriptor, withoutOldTombstones } from "../ring/descriptor.ts";
 import { holdersOf, type Loss, localTimeMs, type RingView } from "../ring/ring-view.ts";
+import { lossesOf } from "./losses.ts";
 import { stateOf } from "./state.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
 
@@ -22,6 +24,29 @@ export function lookBackStartMs(view: RingView, retainedSinceMs: number): number
   return Math.min(retainedSinceMs, minOf(timesMs));
 }
 
+/** As `withoutOldTombstones`, but an unrepaired loss stays while the look-back reaches it. */
+export function withoutExpiredDepartures(ring: RingDescriptor, beforeMs: number): RingDescriptor {
+  const kept = withoutOldTombstones(ring, beforeMs);
+  if (kept === ring) return ring;
+  const goneMs = new Map(
+    lossesOf(ring).map((one) => [one.id, one.goneBeforeMs ?? one.lostDataAtMs]),
+  );
+  const holders = kept
+    .values()
+    .filter(({ id, hasData }) => hasData || (goneMs.get(id) ?? 0) > beforeMs);
+  const sinceMs = minOf(holders.map((one) => stateOf(one).uploadedUntilMs ?? Infinity));
+  const entries = [...ring].filter(([id]) => kept.has(id) || (goneMs.get(id) ?? 0) > sinceMs);
+  return entries.length === ring.size ? ring : new Map(entries);
+}
+
+/** The median time of the running members' clocks, as of their last heartbeats. */
+export function ringTimeMs({ members }: RingView, ring: RingDescriptor | undefined): number {
+  const timesMs = members.flatMap(
+    ({ instance, isAlive }) => (isAlive && ring?.get(instance.id)?.heartbeatMs) || [],
+  );
+  return timesMs.sort((left, right) => left - right)[(timesMs.length - 1) >> 1] ?? Infinity;
+}
+
 /** Advances this ingester's `uploadedUntilMs`. */
 export class UploadProgress {
   readonly #clock: Clock;
@@ -36,14 +61,14 @@ export class UploadProgress {
   }
 
   /** What to publish in place of `publishedMs`. It is a time of arrival, so a late sample does not set it back. */
-  next(publishedMs: number | undefined): number | undefined {
-    const [nowMs, atMs] = [Math.floor(this.#clock.nowMs()), this.#clock.monotonicMs()];
-    const before = this.#measured;
-    if (before !== undefined && atMs - before.atMs < INDEXED_MS) return publishedMs;
+  next(publishedMs: number | undefined, ringMs = Infinity): number {
+    // With a clock that is ahead, an empty ingester would vouch for samples that have yet to come.
+    const nowMs = Math.floor(Math.min(this.#clock.nowMs(), ringMs));
+    const validMs = (publishedMs ?? Infinity) <= nowMs ? publishedMs : undefined;
+    const [before, atMs] = [this.#measured, this.#clock.monotonicMs()];
+    if (validMs !== undefined && before && atMs - before.atMs < INDEXED_MS) return validMs;
     const untilMs = Math.max(1, Math.min(nowMs, this.#oldestUnuploadedMs()) - AHEAD_MS);
     this.#measured = { untilMs, atMs };
-    // A clock that was ahead has proven nothing.
-    if (publishedMs === undefined || publishedMs > nowMs) return untilMs;
-    return Math.max(publishedMs, Math.min(before?.untilMs ?? 0, untilMs));
+    return Math.max(validMs ?? untilMs, Math.min(before?.untilMs ?? 0, untilMs));
   }
 }

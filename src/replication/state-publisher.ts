@@ -9,7 +9,7 @@ import type { Instance } from "../ring/instance.ts";
 import { holdersOf, type RingView } from "../ring/ring-view.ts";
 import type { DeletionState } from "./deletion-state.ts";
 import { type Dropped, mergeDropped } from "./dropped.ts";
-import { lookBackStartMs, type UploadProgress } from "./look-back.ts";
+import { lookBackStartMs, ringTimeMs, type UploadProgress } from "./look-back.ts";
 import { goneBeforeMs, unrepairedBeforeMs } from "./losses.ts";
 import { hasCopied, hasEnoughOwners, requestMarks } from "./repair/marks.ts";
 import type { RingMember } from "./ring-member.ts";
@@ -153,10 +153,12 @@ export class ReplicaStatePublisher {
   }
 
   async #check(): Promise<void> {
-    const { member, ring, deletions } = this.#deps;
+    const { member, ring, deletions, uploads } = this.#deps;
+    const { uploadedUntilMs } = stateOf(member.instance ?? {});
     await Promise.all([
       member.publishState({
         clockBehindMs: ring.view.behindMs.get(member.instance?.id ?? ""),
+        uploadedUntilMs: uploads?.next(uploadedUntilMs, ringTimeMs(ring.view, ring.descriptor)),
         missesDeletions: undefined,
         unreadDeletions: undefined,
         deletedTenants: undefined,
@@ -205,14 +207,13 @@ export class ReplicaStatePublisher {
   }
 
   async #refresh(): Promise<void> {
-    const { member, tenants, localBlocks, uploads } = this.#deps;
+    const { member, tenants, localBlocks } = this.#deps;
     const blocks = await localBlocks();
     this.#tenants = new Map(
       [...tenants(), ...this.#withExtras].map((tenant) => [tenant, this.#tenants.get(tenant)]),
     );
     const filter = tenantFilter(new Set(this.#tenants.keys()));
-    const uploadedUntilMs = uploads?.next(stateOf(member.instance ?? {}).uploadedUntilMs);
-    await member.publishState({ tenantFilter: filter, localBlocks: blocks, uploadedUntilMs });
+    await member.publishState({ tenantFilter: filter, localBlocks: blocks });
   }
 }
 

@@ -11,6 +11,8 @@ export interface ReplicaRules {
   lastLossOf(instance: Instance, ring: RingDescriptor): number;
   /** The tombstone that stands for a member of an excluded zone. */
   excluded(instance: Instance): Instance;
+  /** Earlier than `retainedSinceMs` while older samples are not uploaded. */
+  lookBackStartMs(view: RingView, retainedSinceMs: number): number;
   /** The entry as lookups must see it. */
   effective(instance: Instance, ring: RingDescriptor): Instance;
   /** What the instance has published of its clock. */

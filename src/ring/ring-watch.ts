@@ -273,7 +273,8 @@ export class RingWatch {
   get retainedSinceMs(): number {
     // The clock may have been ahead at the start, or be so now.
     const nowMs = Math.min(this.nowMs(), this.#deps.clock.nowMs());
-    return nowMs - (this.#options.retentionMs || Number.POSITIVE_INFINITY);
+    const sinceMs = nowMs - (this.#options.retentionMs || Number.POSITIVE_INFINITY);
+    return this.#options.replicas?.lookBackStartMs(this.view, sinceMs) ?? sinceMs;
   }
 
   #gauges(): RingGauges {

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { incompleteness, planReads } from "../../src/replication/completeness.ts";
 import { UploadProgress } from "../../src/replication/look-back.ts";
 import { excluded } from "../../src/replication/losses.ts";
-import { REPLICA_RULES } from "../../src/replication/rules.ts";
+import { REPLICA_RING_VALUE, REPLICA_RULES } from "../../src/replication/rules.ts";
 import { type ReplicaState, withState } from "../../src/replication/state.ts";
 import { AHEAD_MS } from "../../src/replication/write-quorums.ts";
 import { ringOf, tombstone } from "../../src/ring/descriptor.ts";
@@ -70,4 +70,24 @@ test("an upload counts an hour after it was seen, and a late sample takes nothin
   const restarted = () => new UploadProgress(clock, () => ago(2));
   assert.equal(restarted().next(ago(20)), ago(20));
   assert.equal(restarted().next(ago(-100)), ago(2) - AHEAD_MS);
+});
+
+test("an empty ingester whose clock is ahead takes back its claim when it hears the others", () => {
+  const progress = new UploadProgress(new TestClock(ago(-1)), () => Infinity);
+  assert.equal(progress.next(progress.next(undefined), NOW_MS), NOW_MS - AHEAD_MS);
+});
+
+test("the ring remembers an unflushed departure while the look-back reaches it", () => {
+  const left = [
+    tombstone(member("lost", {}, { heartbeatMs: ago(31) }), ago(30)),
+    tombstone(member("flushed", { flushedGoneBeforeMs: 0 }, { heartbeatMs: ago(31) }), ago(30)),
+    tombstone(member("older", {}, { heartbeatMs: ago(51) }), ago(50)),
+  ];
+  const keptBeside = (other: Instance) => [
+    ...REPLICA_RING_VALUE.withoutOldTombstones(ringOf([other, ...left]), ago(24)).keys(),
+  ];
+  assert.deepEqual(keptBeside(stopped({})), ["a", "lost"]);
+  assert.deepEqual(keptBeside(tombstone(stopped({}), ago(1))), ["a", "lost"]);
+  assert.deepEqual(keptBeside(member("a")), ["a"]);
+  assert.deepEqual(keptBeside(tombstone(stopped({}), ago(25))), []);
 });

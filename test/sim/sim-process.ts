@@ -41,8 +41,8 @@ import { BucketIdentity } from "../../src/replication/bucket-identity.ts";
 import { ReplicatedAppender } from "../../src/replication/push/replicated-appender.ts";
 import { ringDigest } from "../../src/replication/ring-digest.ts";
 import type { RingMember } from "../../src/replication/ring-member.ts";
+import { REPLICA_RING_VALUE } from "../../src/replication/rules.ts";
 import type { ReplicaStatePublisher } from "../../src/replication/state-publisher.ts";
-import { RING_VALUE } from "../../src/ring/ring-value.ts";
 import type { Member } from "../../src/ring/ring-view.ts";
 import type { IngesterClient } from "../../src/rpc/ingester.ts";
 import type { Notification } from "../../src/ruler/notify/types.ts";
@@ -127,7 +127,7 @@ export class SimProcess {
     this.clock = new ProcessClock(machine.clock, options.skewMs);
     this.#tenantLimits = options.config.limits;
     const context = this.#context();
-    this.cluster = new Cluster(context, [RING_VALUE, REPLICA_VALUE]);
+    this.cluster = new Cluster(context, [REPLICA_RING_VALUE, REPLICA_VALUE]);
     this.rings = new Rings(context, this.cluster);
     this.#bucketIdentity = new BucketIdentity({
       ...context.machine,

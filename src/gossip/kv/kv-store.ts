@@ -103,7 +103,8 @@ export class KvStore implements GossipUser {
     type: ValueType<Value>,
     change: (current: Value) => Value | undefined,
   ): boolean {
-    assert(this.#types.get(type.id) === type, `type ${type.id} is not registered`);
+    const registered = this.#types.get(type.id);
+    assert(registered !== undefined, `type ${type.id} is not registered`);
     assert(encodeText(key).length <= KEY_BYTES_MAX, "a key of the gossip store is too long");
     this.#metrics.casAttempts.inc();
     let incoming: Value | undefined;
@@ -114,7 +115,7 @@ export class KvStore implements GossipUser {
       throw error;
     }
     if (incoming === undefined) return false;
-    const news = this.#merge(key, type, incoming, "own");
+    const news = this.#merge(key, registered, incoming, "own");
     if (news.length === 0) return false;
     this.#metrics.casSuccesses.inc();
     return true;
