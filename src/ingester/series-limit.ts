@@ -8,8 +8,9 @@
 
 import type { Clock } from "../base/clock.ts";
 import { pause } from "../base/turns.ts";
+import { METRIC_NAME } from "../model/labels.ts";
 import type { LimitsSource } from "../model/limits.ts";
-import { areSentMarks } from "../model/sent-mark.ts";
+import { areSentMarks, SENT_MARK } from "../model/sent-mark.ts";
 import type { RingView, WriteSet } from "../ring/ring-view.ts";
 import { TOKEN_SPACE } from "../ring/token-table.ts";
 import type { PushFrameHeader } from "../wire/push-frame.ts";
@@ -43,7 +44,7 @@ interface Count {
 
 /** Ranges of the ring that are looked up without a pause. */
 const SLICE_RANGES = 4096;
-/** The ruler needs these series even if the tenant is at its limit. Bounded, since any sender can use their name. */
+/** So many of the ruler's marks do not count towards a tenant's limit. Bounded, since any sender can use their name. */
 const SENT_MARKS_MAX = 2_000;
 
 export class SeriesLimit {
@@ -60,8 +61,8 @@ export class SeriesLimit {
   headMax(tenant: Tenant, instanceSeries: number, rows: PushRows): number {
     const { maxSeries } = this.#deps.instanceLimits();
     let own = this.#tenantMax(tenant);
-    const mayPass = own > 0 && tenant.head.seriesCount + rows.size.seriesCount > own;
-    if (mayPass && areSentMarks(rows.size, () => rows.batch().labels?.bytes)) own += SENT_MARKS_MAX;
+    if (own > 0 && tenant.head.seriesCount + rows.size.seriesCount > own)
+      own += roomForMarks(tenant, rows);
     if (maxSeries === 0) return own;
     const left = Math.max(0, maxSeries - instanceSeries) + tenant.head.seriesCount;
     // 0 would mean no limit; one series more than none does no harm.
@@ -138,4 +139,12 @@ export class SeriesLimit {
       set?.members.some(({ instance }) => instance.id === this.#deps.ring?.instanceId) ?? false
     );
   }
+}
+
+function roomForMarks({ head }: Tenant, rows: PushRows): number {
+  if (areSentMarks(rows.size, () => rows.batch().labels?.bytes)) return SENT_MARKS_MAX;
+  const { reader } = head.scan;
+  const nameId = reader.tryNameId(METRIC_NAME);
+  const [pairId] = nameId === undefined ? [] : reader.pairIdsOf(nameId, [SENT_MARK]);
+  return pairId === undefined ? 0 : Math.min(SENT_MARKS_MAX, reader.postings(pairId).length);
 }

@@ -36,8 +36,6 @@ const RETRY_MS = 1_000;
 const RENEW_PROGRESS_MS = 30 * 60_000;
 /** A group with a long interval does not wait for its next evaluation to repeat a failed write. */
 const STORE_RETRY_MS = 60_000;
-/** How long stored alerts wait for the check that the last owner has not ended them. */
-const RECALL_WAIT_MS = 5_000;
 /** Timers run on the monotonic clock, and the wall clock may be set meanwhile. */
 const SLEEP_MS_MAX = 60_000;
 
@@ -177,9 +175,7 @@ export class GroupRunner {
     signal.throwIfAborted();
     this.counts.restoreMs = clock.monotonicMs() - startMs;
     const hasRun = this.#restore(found, startMs);
-    const impatient = clock.after(RECALL_WAIT_MS, () => this.#notify());
     await this.#follow(this.evaluator.rules, found, { doneMs: this.#doneMs, ownedMs });
-    impatient.cancel();
     if (hasRun) this.#notify();
     else this.#createdMs = ownedMs;
     while (!signal.aborted) {
@@ -252,7 +248,8 @@ export class GroupRunner {
 
   #follow(rules: readonly RuleState[], found: Found, times: OwnerTimes): Promise<void> {
     const { plan, alertsLastMs } = this.evaluator;
-    const context = { ...this.#deps, options: this.#options, signal: this.#stopped.signal };
+    const [{ signal }, onOverdue] = [this.#stopped, (): void => this.#notify()];
+    const context = { ...this.#deps, options: this.#options, signal, onOverdue };
     const group = { plan, rules, alertsLastMs };
     return this.#keepingAlertsAlive(followLastOwner(context, group, found, times));
   }

@@ -2,11 +2,14 @@
  * How far the last owner came, by the series that its rules wrote. The state may be unreadable, or old
  * because that owner could not store it (docs/ruler.md#when-the-state-cannot-be-stored).
  */
+
+import { minOf } from "../base/arrays.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { type Lookup, lastWritten } from "./eval/last-written.ts";
 import { pacer } from "./eval/pace.ts";
 import { hiddenFromEarlier } from "./eval/rule-order.ts";
 import type { RuleState } from "./eval/rule-state.ts";
+import { needsMark, readMarks, type SentMark } from "./eval/sent-marks.ts";
 import { recallAlerts } from "./eval/written-alerts.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
@@ -16,7 +19,13 @@ import { isDowntime } from "./takeover.ts";
 
 interface Context extends Lookup, Pick<RunnerDependencies, "namesakesOf"> {
   readonly options: RunnerOptions;
+  /** Stored alerts can wait no longer for the check that the last owner has not ended them. */
+  readonly onOverdue: () => void;
 }
+
+const MARKS_WAIT_MS = 5_000;
+/** No alert expires within this time after an evaluation of its owner (due-alerts.ts). */
+const SENT_VALID_MS = 2 * 60_000;
 
 export interface OwnerTimes {
   /** After which the group continues. */
@@ -58,26 +67,54 @@ export async function followLastOwner(
       backlog.outage = undefined;
     }
   };
-  const inTurn = (work: () => Promise<void>): Promise<void> =>
-    io.inTurn(plan.stored.tenant, signal, work, false).catch(() => undefined);
-  for (const state of rules) {
-    const { rule, backlog, alertsAtMs, provisional } = state;
+  for (const state of rules.filter(({ rule }) => rule.kind === "alert")) {
+    const { backlog, alertsAtMs, provisional } = state;
     // The stored alerts are older than the progress says.
     const isReplaced = state.recallSinceMs === alertsAtMs;
     const mayHaveEnded =
       alertsAtMs < evaluationTimeMs(plan, ownedMs) &&
       state.alerts.all.some(({ firedAtMs }) => firedAtMs !== undefined);
-    if (rule.kind === "record") {
-      const isUnsure = whole !== undefined && (isUnread || backlog.outage !== undefined);
-      if (isUnsure) await inTurn(() => followRecords(state));
-    } else if (whole !== undefined || backlog.outage !== undefined || isReplaced || mayHaveEnded) {
-      const doneUntilMs = isReplaced ? oldestMs : sinceMs;
-      const knownMs = Math.max(doneUntilMs, alertsAtMs, provisional?.alertsAtMs ?? doneUntilMs);
-      state.recallSinceMs = whole !== undefined && alerts === undefined ? oldestMs : knownMs;
-      state.isStateReplaced = isReplaced;
-      await inTurn(() => recallAlerts(context, plan, state));
-    }
+    if (whole === undefined && backlog.outage === undefined && !isReplaced && !mayHaveEnded)
+      continue;
+    const doneUntilMs = isReplaced ? oldestMs : sinceMs;
+    const knownMs = Math.max(doneUntilMs, alertsAtMs, provisional?.alertsAtMs ?? doneUntilMs);
+    state.recallSinceMs = whole !== undefined && alerts === undefined ? oldestMs : knownMs;
+    state.isStateReplaced = isReplaced;
   }
+  const inTurn = <Result>(
+    work: () => Promise<Result>,
+    isQuick = false,
+  ): Promise<Result | undefined> =>
+    io.inTurn(plan.stored.tenant, signal, work, isQuick).catch(() => undefined);
+  let timer = clock.after(MARKS_WAIT_MS, context.onOverdue);
+  const bounded = rules.filter(needsMark);
+  const marks =
+    bounded.length > 0 ? await inTurn(() => certainMarks(context, plan, bounded), true) : undefined;
+  if (marks !== undefined && marks.size > 0) {
+    timer.cancel();
+    const sentMs = minOf(marks.values().map(({ sampleMs }) => sampleMs + plan.offsetMs));
+    const validMs = SENT_VALID_MS - Math.max(0, clock.nowMs() - sentMs);
+    timer = clock.after(Math.max(MARKS_WAIT_MS, validMs), context.onOverdue);
+  }
+  for (const state of rules) {
+    if (marks?.has(state) === false && needsMark(state)) state.recallSinceMs = undefined;
+    if (state.recallSinceMs !== undefined)
+      await inTurn(() => recallAlerts(context, plan, state, marks?.get(state)));
+    const isUnsure = whole !== undefined && (isUnread || state.backlog.outage !== undefined);
+    if (state.rule.kind === "record" && isUnsure) await inTurn(() => followRecords(state));
+  }
+  timer.cancel();
+}
+
+/** Undefined if there may be more. */
+async function certainMarks(
+  context: Context,
+  plan: GroupPlan,
+  states: readonly RuleState[],
+): Promise<Map<RuleState, SentMark> | undefined> {
+  const doubts: string[] = [];
+  const marks = await readMarks({ ...context, doubts }, plan, states);
+  return doubts.length === 0 ? marks : undefined;
 }
 
 async function lastRecordedMs(

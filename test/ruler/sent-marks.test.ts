@@ -117,7 +117,7 @@ test("a rule is marked although one of its series is refused", async () => {
 });
 
 test("marks alone may pass the tenant's series limit, within a bound", async () => {
-  const { server, clock, stop } = await start(["-ingester.max-global-series-per-user=1"]);
+  const { server, clock, stop } = await start(["-ingester.max-global-series-per-user=2"]);
   const statusOf = async (names: readonly string[], first: number) => {
     const series = names.map((name, at) =>
       namedSeries(name, { rule: String(first + at).padStart(25, "0") }, [[clock.nowMs(), 1]]),
@@ -126,10 +126,12 @@ test("marks alone may pass the tenant's series limit, within a bound", async () 
   };
   const [mark, other] = ["MUNINN_ALERTS_SENT", "MUNINN_ALERTS_SEND"];
   assert.equal(await statusOf([other], 0), 200);
+  assert.equal(await statusOf([mark], 4000), 200);
+  assert.equal(await statusOf([other], 4000), 200, "a mark takes no room of other series");
   assert.equal(await statusOf([mark, other], 1), 400);
   assert.equal(
     await statusOf(
-      Array.from({ length: 2000 }, () => mark),
+      Array.from({ length: 1999 }, () => mark),
       3,
     ),
     200,
@@ -160,3 +162,28 @@ test("a past alert that a next owner finds in its series is not sent again", asy
     [],
   );
 });
+
+for (const [name, count, i] of [
+  ["of many rules, whose check takes long", 20, "x"],
+  ["whose series were refused", 1, "x".repeat(5000)],
+] as const) {
+  test(`ended alerts ${name} do not fire again`, async () => {
+    const world = new World();
+    world.readsForState = world.dropsOutOfOrder = true;
+    world.scripts.set("x", async (at) => {
+      await new Promise<void>((done) => world.clock.after(200, done));
+      return at < 300 ? [sample({ i })] : [];
+    });
+    world.failState(() => now(world) > 200 && now(world) < 500);
+    await world.start("a");
+    const rules = Array.from({ length: count }, (_, at) => ({ alert: `A${at}`, expr: "x" }));
+    await world.put(rules, { interval: "1m" });
+    await world.until(499);
+    world.kill("a");
+    assert.ok(world.sent.splice(0).at(-1)?.isResolved);
+    await world.until(515);
+    await world.start("a");
+    await world.until(900);
+    assert.deepEqual([...new Set(world.sent.map(({ endsAtMs }) => secondOf(endsAtMs)))], [300]);
+  });
+}

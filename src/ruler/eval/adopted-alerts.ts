@@ -42,8 +42,9 @@ export async function adoptAlerts(
   const unknown = matches.filter((match) => !known.has(match));
   const found = unknown.length > 0 ? await readForState(deps, plan, state, evaluation) : [];
   const adopted = alertsOf(found, unknown, plan, state, timeMs);
-  // This result confirms them, unless it is of a long catch-up.
-  for (const one of adopted) if (one.firedAtMs !== undefined) one.expiresAtMs = UNCONFIRMED;
+  // This result confirms them, unless it is of a long catch-up. Only another program has sent all that it wrote.
+  for (const one of state.inherited ? adopted : [])
+    if (one.firedAtMs !== undefined) one.expiresAtMs = UNCONFIRMED;
   alerts.restore(adopted);
   // An alert that an incomplete result lacks may be in a later one.
   const mayLack = adoption.isProvisional && !state.isComplete(timeMs, false);

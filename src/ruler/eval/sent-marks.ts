@@ -2,8 +2,8 @@
  * A change of alerts is recorded before it is sent. If the bucket fails, the record is a sample that says up to which time
  * the rule's ALERTS_FOR_STATE has been sent. That series alone cannot tell: a catch-up writes it and sends nothing.
  */
-import { maxOf } from "../../base/arrays.ts";
-import { METRIC_NAME } from "../../model/labels.ts";
+import { minOf } from "../../base/arrays.ts";
+import { labelValue, METRIC_NAME } from "../../model/labels.ts";
 import { SENT_MARK, SENT_MARK_ID_LENGTH, SENT_MARK_LABEL } from "../../model/sent-mark.ts";
 import { hashText } from "../../ring/hash-text.ts";
 import type { GroupPlan } from "../plan.ts";
@@ -44,12 +44,15 @@ export class SentMarks {
         (marked.has(one) || one.alerts.stored.length > 0),
     );
     for (const [sampleMs, some] of Map.groupBy(due, ({ lastSampleMs }) => lastSampleMs)) {
-      const points = Array.from(new Set(some.map(({ rule }) => idOf(plan, rule))), (id) => ({
+      const byId = Map.groupBy(some, ({ rule }) => idOf(plan, rule));
+      const points = Array.from(byId, ([id, same]) => ({
         labels: [
           { name: METRIC_NAME, value: SENT_MARK },
           { name: SENT_MARK_LABEL, value: id },
         ],
-        value: sampleMs,
+        value: same.every((one) => one.completeAtMs - plan.offsetMs === sampleMs)
+          ? sampleMs
+          : -sampleMs,
       }));
       try {
         await this.#io.write(plan.stored.tenant, points, sampleMs);
@@ -61,18 +64,35 @@ export class SentMarks {
   }
 }
 
-/** The sample time of the rule's last mark after the evaluation at `sinceMs`. -Infinity: there is none. */
-export async function lastSentMs(
+export interface SentMark {
+  readonly sampleMs: number;
+  /** That evaluation held no alert. */
+  readonly isComplete: boolean;
+}
+
+/** Whether an earlier owner's alerts count only up to a mark. Those that it stored have none. */
+export function needsMark({ recallSinceMs, isStateReplaced, run }: RuleState): boolean {
+  return recallSinceMs !== undefined && !isStateReplaced && run?.hasStored !== false;
+}
+
+/** The last mark of each rule after its `recallSinceMs`, in one query. */
+export async function readMarks(
   lookup: Lookup,
   plan: GroupPlan,
-  { rule, formerSchedule }: RuleState,
-  sinceMs: number,
-): Promise<number> {
+  states: readonly RuleState[],
+): Promise<Map<RuleState, SentMark>> {
+  const afterMs = ({ recallSinceMs = Infinity, formerSchedule }: RuleState): number =>
+    recallSinceMs - Math.max(plan.offsetMs, formerSchedule?.offsetMs ?? 0);
   const timeMs = lookup.clock.nowMs();
-  const offsetMs = Math.max(plan.offsetMs, formerSchedule?.offsetMs ?? 0);
-  const lookbackMs = Math.floor(timeMs - sinceMs + offsetMs);
-  if (lookbackMs <= 0) return -Infinity;
-  const query = `{${METRIC_NAME}="${SENT_MARK}",${SENT_MARK_LABEL}="${idOf(plan, rule)}"}`;
-  const marks = await readWritten(lookup, plan, { query, timeMs, lookbackMs });
-  return maxOf(marks.map(({ value }) => Number(value)));
+  const lookbackMs = Math.ceil(timeMs - minOf(states.map(afterMs)));
+  const marks = new Map<RuleState, SentMark>();
+  if (lookbackMs <= 0) return marks;
+  const byId = Map.groupBy(states, ({ rule }) => idOf(plan, rule));
+  const query = `{${METRIC_NAME}="${SENT_MARK}",${SENT_MARK_LABEL}=~"${[...byId.keys()].join("|")}"}`;
+  for (const { labels, value } of await readWritten(lookup, plan, { query, timeMs, lookbackMs })) {
+    const mark = { sampleMs: Math.abs(Number(value)), isComplete: Number(value) > 0 };
+    for (const one of byId.get(labelValue(labels, SENT_MARK_LABEL)) ?? [])
+      if (mark.sampleMs > afterMs(one)) marks.set(one, mark);
+  }
+  return marks;
 }

@@ -27,10 +27,11 @@ import { matcherText } from "./rule-inputs.ts";
 import { isTransient, queryOwn } from "./rule-io.ts";
 import { hiddenFromEarlier } from "./rule-order.ts";
 import type { Ended, RuleState } from "./rule-state.ts";
-import { lastSentMs } from "./sent-marks.ts";
+import { needsMark, readMarks, type SentMark } from "./sent-marks.ts";
 
 interface Context extends Lookup {
   readonly options: { readonly externalUrl: string };
+  readonly mark?: SentMark | undefined;
   readonly namesakesOf?: (rule: Rule, plan: GroupPlan) => readonly Rule[];
 }
 
@@ -45,16 +46,17 @@ export async function recallAlerts(
   from: Context,
   plan: GroupPlan,
   state: RuleState,
+  known?: SentMark,
 ): Promise<void> {
   const { rule, run, recallSinceMs: sinceMs, formerSchedule: former } = state;
   if (sinceMs === undefined) return;
   const doubts: string[] = [];
-  // Alerts that were stored have no mark.
-  const lastSampleMs =
-    state.isStateReplaced || run?.hasStored === false
-      ? Infinity
-      : await lastSentMs({ ...from, doubts }, plan, state, sinceMs);
-  const context = { ...from, doubts, lastSampleMs };
+  const isBounded = needsMark(state);
+  const mark =
+    known ??
+    (isBounded ? (await readMarks({ ...from, doubts }, plan, [state])).get(state) : undefined);
+  const lastSampleMs = isBounded ? (mark?.sampleMs ?? -Infinity) : Infinity;
+  const context = { ...from, doubts, lastSampleMs, mark };
   const lastBy = async (by: GroupPlan) => {
     const resultAt = (timeMs: number) => matchesAt(context, by, rule, timeMs);
     const found = await lastWritten(context, by, rule, sinceMs, resultAt);
@@ -72,7 +74,7 @@ export async function recallAlerts(
   }
   if (lastSampleMs === -Infinity) return;
   // The catch-up in which they were stored has ended.
-  if (lastSampleMs < Infinity && doubts.length === 0) state.alerts.releaseEnds();
+  if (mark !== undefined && doubts.length === 0) state.alerts.releaseEnds();
   // The last owner may or may not have had an edit of the schedule.
   for (const by of former ? [{ ...plan, ...former }, plan] : [plan])
     await addEnded(context, by, state, written ?? [], sinceMs).catch(() => undefined);
@@ -120,7 +122,10 @@ async function addEnded(
   for (const alert of firing) {
     const key = labelsKey(alert.labels);
     const again = latest.get(key);
-    const proof = proofOfEnd(plan, rule, alert, ended.get(key), again);
+    const proof =
+      again !== undefined || ended.has(key)
+        ? proofOfEnd(plan, rule, alert, ended.get(key), again)
+        : proofByMark(plan, state, alert, context.mark);
     if (proof === undefined || proof.endMs <= state.alertsAtMs) continue;
     const isOver =
       (await isReturned(key, proof.endMs)) === false &&
@@ -132,6 +137,18 @@ async function addEnded(
   }
   const timesMs = found.map((one) => one.resolvedAtMs ?? one.firedAtMs ?? one.activeAtMs);
   if (found.length > 0 && doubts.length === 0) state.addProvisional(found, maxOf(timesMs));
+}
+
+/** For an alert without a series, which a limit may have refused. */
+function proofByMark(
+  plan: GroupPlan,
+  { rule, formerSchedule }: RuleState,
+  { firedAtMs = 0 }: StoredAlert,
+  mark: SentMark | undefined,
+): EndProof | undefined {
+  if (mark?.isComplete !== true || rule.keepFiringForMs > 0 || formerSchedule) return undefined;
+  const endMs = mark.sampleMs + plan.offsetMs;
+  return { endMs, absentMs: endMs, presentMs: firedAtMs };
 }
 
 /** `end`, `again`: what its series shows, if that is stale or goes on. */
