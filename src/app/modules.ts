@@ -179,7 +179,7 @@ export const modules: readonly Module<Parts>[] = [
       });
       rpc.serveIngester(part, () => lifecycler.epochMs);
       const member = rings.ingesterMember(() => isBucketRead() && isFlushed(part));
-      const own = { rings, member, ingester: part, isSingleProcess, bucketIdentity };
+      const own = { rings, member, ingester: part, limits, isSingleProcess, bucketIdentity };
       const options = { ...lifecyclerOptions(config), sharesBucket: sharesBucket(context) };
       const publisher = statePublisher(context, { ...own, deletedTenants: parts.deletedTenants });
       const lifecycler: Lifecycler = new Lifecycler(options, {

@@ -9,6 +9,7 @@ import { listTenants } from "../blocks/tenants.ts";
 import type { Rings } from "../cluster/rings.ts";
 import { inside } from "../config/defaults.ts";
 import type { Ingester } from "../ingester/ingester.ts";
+import type { LimitsSource } from "../model/limits.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { FileBucket } from "../objstore/file-bucket.ts";
 import { prefixed } from "../objstore/prefixed.ts";
@@ -19,7 +20,7 @@ import type { RingMember } from "../replication/ring-member.ts";
 import type { ReplicaState } from "../replication/state.ts";
 import { ReplicaStatePublisher } from "../replication/state-publisher.ts";
 import { tenantFilter } from "../replication/tenant-filter.ts";
-import { AHEAD_MS } from "../replication/write-quorums.ts";
+import { AHEAD_MS, extraAheadMs } from "../replication/write-quorums.ts";
 import { WriterRecords } from "../replication/writers.ts";
 import type { Context } from "./module.ts";
 
@@ -35,7 +36,10 @@ export interface PublisherParts {
   readonly deletedTenants?: DeletedTenants;
 }
 
-export function statePublisher(context: Context, parts: PublisherParts): ReplicaStatePublisher {
+export function statePublisher(
+  context: Context,
+  parts: PublisherParts & { readonly limits: LimitsSource },
+): ReplicaStatePublisher {
   const { rings, member, ingester, isSingleProcess, deletedTenants } = parts;
   return new ReplicaStatePublisher({
     member,
@@ -46,7 +50,9 @@ export function statePublisher(context: Context, parts: PublisherParts): Replica
     quorum: () => rings.weakestQuorum,
     uploads: isSingleProcess
       ? undefined
-      : new UploadProgress(context.machine.clock, () => oldestUnuploadedMs(ingester.localData)),
+      : new UploadProgress(context.machine.clock, () =>
+          oldestUnuploadedMs(ingester.localData, parts.limits),
+        ),
     // A single process ends its deletions itself.
     deletions: () =>
       isSingleProcess || !deletedTenants
@@ -77,10 +83,14 @@ export function writerRecords(
   });
 }
 
-function oldestUnuploadedMs({ tenants, shipping }: Ingester["localData"]): number {
+function oldestUnuploadedMs(
+  { tenants, shipping }: Ingester["localData"],
+  limits: LimitsSource,
+): number {
   const timesMs = tenants.allLive().flatMap(({ name, head, blocks }) => {
     const unshipped = blocks.metas.filter(({ ulid }) => shipping?.isShipped(name, ulid) === false);
-    return [head.stats, ...unshipped].flatMap(({ minTimeMs }) => minTimeMs ?? []);
+    const aheadMs = extraAheadMs(limits.forTenant(name));
+    return [head.stats, ...unshipped].map(({ minTimeMs = Infinity }) => minTimeMs - aheadMs);
   });
   return minOf(timesMs);
 }

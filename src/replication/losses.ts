@@ -79,8 +79,9 @@ function afterRepair(loss: Loss): Loss[] {
 }
 
 function hadOnlyCopy(loss: Loss, beforeMs: number): boolean {
-  const { quorums = [] } = stateOf(loss);
-  return beforeMs > 0 && quorums.some((one) => one.copies === 1 && one.untilMs > beforeMs - DAY_MS);
+  const { quorums = [], uploadedUntilMs = Infinity } = stateOf(loss);
+  const sinceMs = Math.min(beforeMs - DAY_MS, uploadedUntilMs);
+  return beforeMs > 0 && quorums.some((one) => one.copies === 1 && one.untilMs > sinceMs);
 }
 
 function lossOf(instance: Instance, ring: RingDescriptor): Loss {

@@ -153,12 +153,11 @@ export class ReplicaStatePublisher {
   }
 
   async #check(): Promise<void> {
-    const { member, ring, deletions, uploads } = this.#deps;
-    const { uploadedUntilMs } = stateOf(member.instance ?? {});
+    const { member, ring, deletions } = this.#deps;
     await Promise.all([
       member.publishState({
         clockBehindMs: ring.view.behindMs.get(member.instance?.id ?? ""),
-        uploadedUntilMs: uploads?.next(uploadedUntilMs, ringTimeMs(ring.view, ring.descriptor)),
+        uploadedUntilMs: this.#uploadedUntilMs(),
         missesDeletions: undefined,
         unreadDeletions: undefined,
         deletedTenants: undefined,
@@ -166,6 +165,17 @@ export class ReplicaStatePublisher {
       }),
       this.#checkUnderReplicated(),
     ]);
+  }
+
+  #uploadedUntilMs(): number | undefined {
+    const { member, ring, clock, retentionPeriodMs, uploads } = this.#deps;
+    const own = member.instance;
+    if (own === undefined || uploads === undefined) return undefined;
+    const { uploadedUntilMs } = stateOf(own);
+    // This disk cannot upload what a lost one had. That is given up after the retention, as for a departure.
+    const hasLoss = this.#unrepairedBeforeMs(own) > clock.nowMs() - retentionPeriodMs;
+    if (hasLoss && uploadedUntilMs !== undefined) return uploadedUntilMs;
+    return uploads.next(uploadedUntilMs, ringTimeMs(ring.view, ring.descriptor));
   }
 
   /** Asks the others to copy the samples of weaker quorums. When all have, these count as written under the present one. */

@@ -2,13 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { incompleteness, planReads } from "../../src/replication/completeness.ts";
 import { UploadProgress } from "../../src/replication/look-back.ts";
-import { excluded } from "../../src/replication/losses.ts";
+import { excluded, lossMark } from "../../src/replication/losses.ts";
 import { REPLICA_RING_VALUE, REPLICA_RULES } from "../../src/replication/rules.ts";
-import { type ReplicaState, withState } from "../../src/replication/state.ts";
+import { type ReplicaState, stateOf, withState } from "../../src/replication/state.ts";
+import { ReplicaStatePublisher } from "../../src/replication/state-publisher.ts";
 import { AHEAD_MS } from "../../src/replication/write-quorums.ts";
 import { ringOf, tombstone } from "../../src/ring/descriptor.ts";
 import type { Instance } from "../../src/ring/instance.ts";
 import { Ring } from "../../src/ring/ring.ts";
+import { RingView } from "../../src/ring/ring-view.ts";
 import { instance } from "../ring/fixture.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 
@@ -90,4 +92,35 @@ test("the ring remembers an unflushed departure while the look-back reaches it",
   assert.deepEqual(keptBeside(tombstone(stopped({}), ago(1))), ["a", "lost"]);
   assert.deepEqual(keptBeside(member("a")), ["a"]);
   assert.deepEqual(keptBeside(tombstone(stopped({}), ago(25))), []);
+});
+
+test("repair does not end the loss of only copies that were days old and not uploaded", () => {
+  const gone = tombstone(stopped({ quorums: [{ copies: 1, zones: 1, untilMs: ago(39) }] }), ago(1));
+  assert.match(warningOf([gone, member("b", { closed: [lossMark(gone)] })]), /fewer copies/);
+});
+
+test("an empty disk does not report a lost one's samples as uploaded within the retention", async () => {
+  const clock = new TestClock(NOW_MS);
+  const own = {
+    instance: member("a", { uploadedUntilMs: ago(44) }, { lostDataAtMs: ago(11.75) }),
+    publishState: async (changes: ReplicaState) => {
+      own.instance = { ...own.instance, metadata: withState(own.instance.metadata, changes) };
+    },
+  };
+  const publisher = new ReplicaStatePublisher({
+    member: own,
+    clock,
+    ring: { view: new RingView([], { replicationFactor: 3, zoneAware: false }) },
+    retentionPeriodMs: 13 * HOUR_MS,
+    uploads: new UploadProgress(clock, () => Infinity),
+    tenants: () => [],
+    quorum: () => ({ copies: 2, zones: 1 }),
+    localBlocks: async () => undefined,
+  });
+  await publisher.start();
+  await clock.advance(1.2 * HOUR_MS);
+  assert.equal(stateOf(own.instance).uploadedUntilMs, ago(44));
+  await clock.advance(1.2 * HOUR_MS);
+  assert.equal(stateOf(own.instance).uploadedUntilMs, ago(-1));
+  publisher.stop();
 });

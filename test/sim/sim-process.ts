@@ -317,7 +317,7 @@ export class SimProcess {
   #newLifecycler(context: Context, ingester: Ingester, member: RingMember): Lifecycler {
     const { rings, options } = this;
     const own = { rings, member, ingester, isSingleProcess: options.isAlone };
-    const publisher = statePublisher(context, own);
+    const publisher = statePublisher(context, { ...own, limits: this.#limits });
     this.#publisher = publisher;
     const writers = writerRecords(context, own, this.#machine.bucket);
     return new Lifecycler(
