@@ -2,7 +2,7 @@
 import { endOf, type Sending } from "./eval/alerts.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import type { Notification } from "./notify/types.ts";
-import { evaluationTimeMs } from "./plan.ts";
+import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
 import type { RunnerOptions } from "./runner-types.ts";
 import type { StoredAlert } from "./store/state-format.ts";
 import { CLOCK_BEHIND_MS_MAX } from "./store/state-store.ts";
@@ -13,6 +13,11 @@ interface Occasion {
   readonly takenOverMs: number;
   readonly which: Exclude<Sending, "firing">;
   readonly mayRepeat: boolean;
+}
+
+/** How long a firing alert is still valid when its repeat is due. Alertmanager's clock may be ahead. */
+export function spareValidityMs({ intervalMs }: GroupPlan, resendDelayMs: number): number {
+  return Math.max(2 * intervalMs, 2 * resendDelayMs, CLOCK_BEHIND_MS_MAX);
 }
 
 /**
@@ -26,8 +31,7 @@ export function* takeNotifications(
 ): Generator<Notification[]> {
   const timeMs = evaluationTimeMs(plan, nowMs);
   const periodMs = Math.max(plan.intervalMs, resendDelayMs);
-  // Alertmanager's clock may be ahead, and would take the alert for resolved.
-  const validUntilMs = timeMs + Math.max(4 * periodMs, 2 * periodMs + CLOCK_BEHIND_MS_MAX);
+  const validUntilMs = timeMs + 2 * periodMs + spareValidityMs(plan, resendDelayMs);
   const delivery = { timeMs, nowMs, validUntilMs };
   const delayMs = mayRepeat ? resendDelayMs : Infinity;
   const all = rules.flatMap((state) => state.outgoing.map((one) => [state, one] as const));

@@ -266,8 +266,8 @@ export class GroupRunner {
     this.#progressMs = knownMs ?? this.#progressMs;
     // What the run has evaluated is entered once its alerts are stored.
     this.#retryStoreAtMs = this.#deps.clock.monotonicMs();
-    this.#notify();
     if (knownMs !== undefined) await this.#follow(idle, found, { ...times, doneMs: knownMs });
+    this.#notify();
   }
 
   /**

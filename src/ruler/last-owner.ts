@@ -3,7 +3,8 @@
  * because that owner could not store it (docs/ruler.md#when-the-state-cannot-be-stored).
  */
 
-import { minOf } from "../base/arrays.ts";
+import { maxOf } from "../base/arrays.ts";
+import { spareValidityMs } from "./due-alerts.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { type Lookup, lastWritten } from "./eval/last-written.ts";
 import { pacer } from "./eval/pace.ts";
@@ -23,9 +24,9 @@ interface Context extends Lookup, Pick<RunnerDependencies, "namesakesOf"> {
   readonly onOverdue: () => void;
 }
 
-const MARKS_WAIT_MS = 5_000;
-/** No alert expires within this time after an evaluation of its owner (due-alerts.ts). */
-const SENT_VALID_MS = 2 * 60_000;
+const CHECK_WAIT_MS = 5_000;
+/** For work that queues behind that of all other groups which change owner. */
+const TURN_WAIT_MS = 30_000;
 
 export interface OwnerTimes {
   /** After which the group continues. */
@@ -86,15 +87,24 @@ export async function followLastOwner(
     isQuick = false,
   ): Promise<Result | undefined> =>
     io.inTurn(plan.stored.tenant, signal, work, isQuick).catch(() => undefined);
-  let timer = clock.after(MARKS_WAIT_MS, context.onOverdue);
-  const bounded = rules.filter(needsMark);
-  const marks =
-    bounded.length > 0 ? await inTurn(() => certainMarks(context, plan, bounded), true) : undefined;
-  if (marks !== undefined && marks.size > 0) {
+  let timer = clock.after(CHECK_WAIT_MS, context.onOverdue);
+  const allow = (waitMs: number): void => {
     timer.cancel();
-    const sentMs = minOf(marks.values().map(({ sampleMs }) => sampleMs + plan.offsetMs));
-    const validMs = SENT_VALID_MS - Math.max(0, clock.nowMs() - sentMs);
-    timer = clock.after(Math.max(MARKS_WAIT_MS, validMs), context.onOverdue);
+    timer = clock.after(waitMs, context.onOverdue);
+  };
+  const bounded = rules.filter(needsMark);
+  let marks: Map<RuleState, SentMark> | undefined;
+  if (bounded.length > 0) {
+    allow(TURN_WAIT_MS);
+    marks = await inTurn(() => {
+      allow(CHECK_WAIT_MS);
+      return certainMarks(context, plan, bounded);
+    }, true);
+  }
+  if (marks !== undefined && marks.size > 0) {
+    const sentMs = maxOf(marks.values().map(({ sampleMs }) => sampleMs + plan.offsetMs));
+    const ageMs = Math.max(0, clock.nowMs() - sentMs);
+    allow(Math.max(TURN_WAIT_MS, spareValidityMs(plan, options.resendDelayMs) - ageMs));
   }
   for (const state of rules) {
     if (marks?.has(state) === false && needsMark(state)) state.recallSinceMs = undefined;

@@ -187,3 +187,26 @@ for (const [name, count, i] of [
     assert.deepEqual([...new Set(world.sent.map(({ endsAtMs }) => secondOf(endsAtMs)))], [300]);
   });
 }
+
+test("nor do refused ones with different starts, whose check waits for its turn", async () => {
+  const world = new World();
+  world.readsForState = world.dropsOutOfOrder = true;
+  const series = Array.from({ length: 20 }, (_, at) => sample({ i: String(at).repeat(3000) }));
+  world.scripts.set("x", (at) => (at < 300 ? series.slice(0, at / 10) : []));
+  world.scripts.set("slow", async () => {
+    if (now(world) > 400 && now(world) < 420)
+      await new Promise<void>((done) => world.clock.after(10_000, done));
+    return [];
+  });
+  world.failState(() => now(world) > 250 && now(world) < 400);
+  await world.start("a");
+  await world.put([{ record: "r", expr: "slow" }], { name: "busy" });
+  await world.put([{ alert: "A", expr: "x" }]);
+  await world.until(399);
+  world.kill("a");
+  world.sent.length = 0;
+  await world.until(415);
+  await world.start("a", { maxConcurrent: 1 });
+  await world.until(700);
+  assert.deepEqual([...new Set(world.sent.map(({ endsAtMs }) => secondOf(endsAtMs)))], [300]);
+});

@@ -109,12 +109,12 @@ async function addEnded(
   if (firing.length === 0) return;
   const ended = await endedSince(context, plan, state, sinceMs - plan.intervalMs);
   const latest = new Map(written.map((one) => [labelsKey(one.labels), one]));
-  const results = new Map<number, ReadonlySet<string>>();
+  const results = new Map<number, ReadonlySet<string> | undefined>();
   const doubts: string[] = [];
   const isReturned = async (key: string, timeMs: number): Promise<boolean | undefined> => {
     if (!results.has(timeMs) && results.size < 2 * TIMES_TRIED_MAX) {
-      const matches = await matchesAt(context, plan, rule, timeMs, doubts);
-      results.set(timeMs, new Set(matches.map(({ labels }) => labelsKey(labels))));
+      const matches = await matchesAt(context, plan, rule, timeMs, doubts).catch(() => undefined);
+      results.set(timeMs, matches && new Set(matches.map(({ labels }) => labelsKey(labels))));
     }
     return results.get(timeMs)?.has(key);
   };
@@ -142,13 +142,13 @@ async function addEnded(
 /** For an alert without a series, which a limit may have refused. */
 function proofByMark(
   plan: GroupPlan,
-  { rule, formerSchedule }: RuleState,
+  { rule, formerSchedule, completeAtMs }: RuleState,
   { firedAtMs = 0 }: StoredAlert,
   mark: SentMark | undefined,
 ): EndProof | undefined {
   if (mark?.isComplete !== true || rule.keepFiringForMs > 0 || formerSchedule) return undefined;
   const endMs = mark.sampleMs + plan.offsetMs;
-  return { endMs, absentMs: endMs, presentMs: firedAtMs };
+  return { endMs, absentMs: endMs, presentMs: Math.max(firedAtMs, completeAtMs) };
 }
 
 /** `end`, `again`: what its series shows, if that is stale or goes on. */
