@@ -20,9 +20,11 @@ import { newKvMetrics } from "../gossip/kv/metrics.ts";
 import { KV_DEFAULTS } from "../gossip/kv/options.ts";
 import { encodePairs } from "../gossip/kv/pairs.ts";
 import type { ValueType } from "../gossip/kv/value-type.ts";
+import type { Watch } from "../gossip/kv/watchers.ts";
 import type { Member } from "../gossip/membership/member.ts";
 import { newGossipMetrics } from "../gossip/metrics.ts";
 import { GOSSIP_DEFAULTS, type GossipOptions } from "../gossip/options.ts";
+import { publishReplacedEntries } from "../replication/replaced-entries.ts";
 import { RingSnapshot, type RingSnapshotOptions } from "../replication/ring-snapshot.ts";
 import { ringOf } from "../ring/descriptor.ts";
 import { type Instance, isMember } from "../ring/instance.ts";
@@ -59,6 +61,7 @@ export class Cluster {
   #backoffMs: number;
   #isSynced = false;
   #isStopped = false;
+  #replacedWatch: Watch | undefined;
 
   constructor(context: Context, types: readonly ValueType<unknown>[]) {
     const { config, machine, registry } = context;
@@ -171,6 +174,8 @@ export class Cluster {
     const { gossip } = this;
     if (gossip === undefined) return;
     const { logger } = this.#context.machine;
+    // Before the join, which may overwrite entries of the snapshot.
+    this.#replacedWatch = publishReplacedEntries(this.store, RING_KEYS.ingester);
     for (const snapshot of this.#snapshots) await snapshot.start();
     try {
       await gossip.start();
@@ -260,6 +265,7 @@ export class Cluster {
     if (this.gossip === undefined) return;
     await this.gossip.leave(Math.min(this.#config.leaveTimeoutMs, NOTIFY_TIMEOUT_MS));
     await this.gossip.stop();
+    this.#replacedWatch?.cancel();
     for (const snapshot of this.#snapshots) await snapshot.stop();
   }
 

@@ -4,7 +4,6 @@ import { minOf } from "../base/arrays.ts";
 import type { Logger } from "../base/logger.ts";
 import { addressText, type NetworkAddress } from "../base/network.ts";
 import type { Config } from "../config/config.ts";
-import type { Watch } from "../gossip/kv/watchers.ts";
 import type { LimitsSource } from "../model/limits.ts";
 import { membersLacking, OWN_CAPABILITIES } from "../replication/capabilities.ts";
 import {
@@ -12,11 +11,7 @@ import {
   type PeerSamplesDependencies,
   peerSamples,
 } from "../replication/peer-samples.ts";
-import {
-  publishReplacedEntries,
-  replacedEntryWatcher,
-  type WatchReplaced,
-} from "../replication/replaced-entries.ts";
+import { replacedEntryWatcher, type WatchReplaced } from "../replication/replaced-entries.ts";
 import { RingCatchUp } from "../replication/ring-digest.ts";
 import { RingMember, type RingMemberOptions } from "../replication/ring-member.ts";
 import { REPLICA_RULES } from "../replication/rules.ts";
@@ -62,7 +57,6 @@ export class Rings {
   readonly #metrics: RingMetrics;
   #lacking: { readonly version: number; readonly members: readonly string[] } | undefined;
   #seedWatch: SeedWatch | undefined;
-  #replacedWatch: Watch | undefined;
   #weakest: { readonly version: number; readonly quorum: Quorum } | undefined;
 
   constructor(context: Context, cluster: Cluster) {
@@ -174,12 +168,10 @@ export class Rings {
 
   start(): void {
     for (const ring of this.all) ring.start();
-    this.#replacedWatch = publishReplacedEntries(this.#cluster.store, RING_KEYS.ingester);
   }
 
   stop(): void {
     this.#seedWatch?.stop();
-    this.#replacedWatch?.cancel();
     for (const ring of this.all) ring.stop();
   }
 

@@ -86,7 +86,8 @@ export class MemberRecord {
     if (this.#firstEntry === undefined) return;
     const recordedMs = (await this.#readName(this.#firstEntry.id))?.left_gone_ms;
     if (recordedMs === undefined) return;
-    const watch = watchReplaced?.(this.#firstEntry, (goneMs) => {
+    const watch = watchReplaced?.(this.#firstEntry, (note) => {
+      const goneMs = stateOf(note).flushedGoneBeforeMs;
       if (member.instance === undefined || lossAtMs(member.instance) > 0) return;
       const goneBeforeMs = goneMs === undefined ? undefined : Math.max(goneMs, recordedMs);
       void member.publishState({ goneBeforeMs });

@@ -1,11 +1,11 @@
 /**
  * Ingesters on empty disks may found a ring before they meet a member that has kept the old one. The merge overwrites the old
- * entries, and with them the proof that those disks were flushed. So whoever sees that happen gossips what the entry said, under
+ * entries, and with them what those disks held and whether they were flushed. So whoever sees that happen gossips what the entry said, under
  * a key beside the ring's (docs/formats/ring.md).
  */
 import type { KvStore } from "../gossip/kv/kv-store.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
-import { ringOf, tombstone, withoutTokens } from "../ring/descriptor.ts";
+import { type RingDescriptor, ringOf, tombstone, withoutTokens } from "../ring/descriptor.ts";
 import { type Instance, isMember } from "../ring/instance.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
 import { stateOf, withState } from "./state.ts";
@@ -17,14 +17,20 @@ function replacedKey(ringKey: string): string {
 export function publishReplacedEntries(store: KvStore, ringKey: string): Watch {
   let last = store.get(ringKey, RING_VALUE);
   return store.watchKey(ringKey, RING_VALUE, (ring) => {
-    const notes: Instance[] = [];
-    for (const entry of ring.values()) {
-      const old = last.get(entry.id);
-      if (old !== undefined && isUnawareOf(entry, old)) notes.push(noteOf(old, entry));
-    }
+    const before = last;
     last = ring;
-    if (notes.length > 0) store.update(replacedKey(ringKey), RING_VALUE, () => ringOf(notes));
+    noteReplaced(store, ringKey, before);
   });
+}
+
+/** Publishes the entries of `before` that the ring has overwritten. */
+export function noteReplaced(store: KvStore, ringKey: string, before: RingDescriptor): void {
+  const notes: Instance[] = [];
+  for (const entry of store.get(ringKey, RING_VALUE).values()) {
+    const old = before.get(entry.id);
+    if (old !== undefined && isUnawareOf(entry, old)) notes.push(noteOf(old, entry));
+  }
+  if (notes.length > 0) store.update(replacedKey(ringKey), RING_VALUE, () => ringOf(notes));
 }
 
 /** A new epoch that knew of the old one would state a loss. */
@@ -35,18 +41,18 @@ function isUnawareOf(entry: Instance, old: Instance): boolean {
 
 /** A tombstone, so that it expires. If members disagree about the flush, the one that knows of none wins. */
 function noteOf(old: Instance, { registeredAtMs }: Instance): Instance {
-  const { flushedGoneBeforeMs } = stateOf(old);
+  const { flushedGoneBeforeMs, quorums, uploadedUntilMs, dropped } = stateOf(old);
   return {
     ...withoutTokens(tombstone(old, registeredAtMs)),
     heartbeatMs: registeredAtMs + (flushedGoneBeforeMs === undefined ? 1 : 0),
-    metadata: withState({}, { flushedGoneBeforeMs }),
+    metadata: withState({}, { flushedGoneBeforeMs, quorums, uploadedUntilMs, dropped }),
   };
 }
 
-/** Calls with the `flushedGoneBeforeMs` of the entry that `first`, the first entry of a process, has overwritten. */
+/** Calls with the note of the entry that `first`, the first entry of a process, has overwritten. */
 export type WatchReplaced = (
   first: Pick<Instance, "id" | "registeredAtMs">,
-  listener: (flushedGoneBeforeMs: number | undefined) => void,
+  listener: (note: Instance) => void,
 ) => Watch;
 
 export function replacedEntryWatcher(store: KvStore, ringKey: string): WatchReplaced {
@@ -56,7 +62,7 @@ export function replacedEntryWatcher(store: KvStore, ringKey: string): WatchRepl
       const note = store.get(key, RING_VALUE).get(first.id);
       // An older one is about an earlier replacement.
       if (note === undefined || note.heartbeatMs < first.registeredAtMs) return;
-      listener(stateOf(note).flushedGoneBeforeMs);
+      listener(note);
     };
     notify();
     return store.watchKey(key, RING_VALUE, notify);

@@ -14,6 +14,7 @@ import { EMPTY_RING, type RingDescriptor, ringOf } from "../ring/descriptor.ts";
 import { type Instance, isMember } from "../ring/instance.ts";
 import { isSameButHeartbeat } from "../ring/ring.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
+import { noteReplaced } from "./replaced-entries.ts";
 import { stateOf, VOLATILE_KEY } from "./state.ts";
 
 export interface RingSnapshotOptions {
@@ -78,7 +79,9 @@ export class RingSnapshot {
     this.#old = undefined;
     if (old === undefined) return;
     const hasGoneOn = continues(store.get(key, RING_VALUE), old, clock.nowMs() - ageMsMax);
-    if (!hasGoneOn) store.update(key, RING_VALUE, () => old);
+    if (hasGoneOn) return;
+    noteReplaced(store, key, old);
+    store.update(key, RING_VALUE, () => old);
   }
 
   /** Resolves when the last change is on disk. */

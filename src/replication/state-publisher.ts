@@ -4,6 +4,7 @@
  */
 
 import { type Clock, every, type Timer } from "../base/clock.ts";
+import type { Watch } from "../gossip/kv/watchers.ts";
 import { EMPTY_RING, type RingDescriptor } from "../ring/descriptor.ts";
 import type { Instance } from "../ring/instance.ts";
 import { holdersOf, type RingView } from "../ring/ring-view.ts";
@@ -12,6 +13,7 @@ import { type Dropped, mergeDropped } from "./dropped.ts";
 import { lookBackStartMs, ringTimeMs, type UploadProgress } from "./look-back.ts";
 import { goneBeforeMs, unrepairedBeforeMs } from "./losses.ts";
 import { hasCopied, hasEnoughOwners, requestMarks } from "./repair/marks.ts";
+import type { WatchReplaced } from "./replaced-entries.ts";
 import type { RingMember } from "./ring-member.ts";
 import { type PastQuorum, type Quorum, quorumText, type ReplicaState, stateOf } from "./state.ts";
 import { mayHoldTenant, tenantFilter } from "./tenant-filter.ts";
@@ -36,6 +38,7 @@ export interface ReplicaStatePublisherDependencies {
   readonly deletions?: (() => DeletionState) | undefined;
   /** Absent in a single process. */
   readonly uploads?: UploadProgress | undefined;
+  readonly watchReplaced?: WatchReplaced;
   /** Never rejects. */
   readonly localBlocks: () => Promise<ReplicaState["localBlocks"]>;
 }
@@ -53,6 +56,7 @@ export class ReplicaStatePublisher {
   #requested: Quorum | undefined;
   #timer: Timer | undefined;
   #checkTimer: Timer | undefined;
+  #replaced: Watch | undefined;
 
   constructor(deps: ReplicaStatePublisherDependencies) {
     this.#deps = deps;
@@ -60,12 +64,14 @@ export class ReplicaStatePublisher {
 
   /** After the WAL is replayed. */
   async start(): Promise<void> {
-    const { clock, tenants } = this.#deps;
+    const { clock, tenants, member, watchReplaced } = this.#deps;
     // Samples without any record of how they were written: the token file is gone.
     if (this.#quorums.length === 0 && tenants().length > 0) {
       await this.#addQuorum({ ...SINGLE_COPY, untilMs: clock.nowMs() + AHEAD_MS });
     }
     this.#isStarted = true;
+    this.#replaced =
+      member.instance && watchReplaced?.(member.instance, (note) => this.#inherit(note));
     await this.#refresh();
     await this.#check();
     this.#checkTimer = every(clock, CHECK_MS, () => this.#check());
@@ -75,6 +81,22 @@ export class ReplicaStatePublisher {
   stop(): void {
     this.#timer?.cancel();
     this.#checkTimer?.cancel();
+    this.#replaced?.cancel();
+  }
+
+  /** What its first entry would have inherited (identity.ts), had it known of the one that it overwrote. */
+  #inherit(note: Instance): void {
+    const { member } = this.#deps;
+    const [own, old] = [stateOf(member.instance ?? {}), stateOf(note)];
+    const hasMoved = note.zone !== member.instance?.zone;
+    const quorums = (old.quorums ?? []).map((one) => (hasMoved ? { ...one, zones: 1 } : one));
+    const uploadedMs =
+      old.uploadedUntilMs && Math.min(old.uploadedUntilMs, own.uploadedUntilMs ?? Infinity);
+    void member.publishState({
+      quorums: [...this.#quorums, ...quorums],
+      dropped: mergeDropped([own.dropped, old.dropped]),
+      uploadedUntilMs: uploadedMs ?? own.uploadedUntilMs,
+    });
   }
 
   /** What the response to a push must wait for; undefined in the ordinary case. */
@@ -149,7 +171,10 @@ export class ReplicaStatePublisher {
   }
 
   #unrepairedBeforeMs(own: Instance): number {
-    return unrepairedBeforeMs(own, this.#deps.ring.descriptor ?? EMPTY_RING);
+    const { descriptor = EMPTY_RING } = this.#deps.ring;
+    // A ring that has merged since the start may know of an earlier disk.
+    const { firstDataAtMs } = descriptor.get(own.id) ?? own;
+    return unrepairedBeforeMs({ ...own, firstDataAtMs }, descriptor);
   }
 
   async #check(): Promise<void> {
