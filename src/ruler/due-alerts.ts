@@ -2,7 +2,7 @@
 import { endOf, type Sending } from "./eval/alerts.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import type { Notification } from "./notify/types.ts";
-import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
+import { evaluationTimeMs } from "./plan.ts";
 import type { RunnerOptions } from "./runner-types.ts";
 import type { StoredAlert } from "./store/state-format.ts";
 import { CLOCK_BEHIND_MS_MAX } from "./store/state-store.ts";
@@ -15,9 +15,9 @@ interface Occasion {
   readonly mayRepeat: boolean;
 }
 
-/** How long a firing alert is still valid when its repeat is due. Alertmanager's clock may be ahead. */
-export function spareValidityMs({ intervalMs }: GroupPlan, resendDelayMs: number): number {
-  return Math.max(2 * intervalMs, 2 * resendDelayMs, CLOCK_BEHIND_MS_MAX);
+/** Of a firing alert. Alertmanager's clock may be ahead, and would take it for resolved. */
+export function validityMs(periodMs: number): number {
+  return Math.max(4 * periodMs, 2 * periodMs + CLOCK_BEHIND_MS_MAX);
 }
 
 /**
@@ -31,7 +31,7 @@ export function* takeNotifications(
 ): Generator<Notification[]> {
   const timeMs = evaluationTimeMs(plan, nowMs);
   const periodMs = Math.max(plan.intervalMs, resendDelayMs);
-  const validUntilMs = timeMs + 2 * periodMs + spareValidityMs(plan, resendDelayMs);
+  const validUntilMs = timeMs + validityMs(periodMs);
   const delivery = { timeMs, nowMs, validUntilMs };
   const delayMs = mayRepeat ? resendDelayMs : Infinity;
   const all = rules.flatMap((state) => state.outgoing.map((one) => [state, one] as const));

@@ -4,7 +4,7 @@
  */
 
 import { maxOf } from "../base/arrays.ts";
-import { spareValidityMs } from "./due-alerts.ts";
+import { validityMs } from "./due-alerts.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { type Lookup, lastWritten } from "./eval/last-written.ts";
 import { pacer } from "./eval/pace.ts";
@@ -92,10 +92,13 @@ export async function followLastOwner(
     timer.cancel();
     timer = clock.after(waitMs, context.onOverdue);
   };
+  const intervalMs = Math.min(plan.intervalMs, rules[0]?.formerSchedule?.intervalMs ?? Infinity);
+  const waitAfter = (timeMs: number): number =>
+    checkWaitMs(Math.max(0, clock.nowMs() - timeMs), Math.max(intervalMs, options.resendDelayMs));
   const bounded = rules.filter(needsMark);
   let marks: Map<RuleState, SentMark> | undefined;
   if (bounded.length > 0) {
-    allow(TURN_WAIT_MS);
+    allow(Math.min(TURN_WAIT_MS, waitAfter(doneMs)));
     marks = await inTurn(() => {
       allow(CHECK_WAIT_MS);
       return certainMarks(context, plan, bounded);
@@ -103,8 +106,7 @@ export async function followLastOwner(
   }
   if (marks !== undefined && marks.size > 0) {
     const sentMs = maxOf(marks.values().map(({ sampleMs }) => sampleMs + plan.offsetMs));
-    const ageMs = Math.max(0, clock.nowMs() - sentMs);
-    allow(Math.max(TURN_WAIT_MS, spareValidityMs(plan, options.resendDelayMs) - ageMs));
+    allow(waitAfter(sentMs));
   }
   for (const state of rules) {
     if (marks?.has(state) === false && needsMark(state)) state.recallSinceMs = undefined;
@@ -114,6 +116,15 @@ export async function followLastOwner(
     if (state.rule.kind === "record" && isUnsure) await inTurn(() => followRecords(state));
   }
   timer.cancel();
+}
+
+/** How long alerts may wait whose last known evaluation is `ageMs` old. An expiry is worse than the repeat of an ended alert. */
+function checkWaitMs(ageMs: number, periodMs: number): number {
+  const leftMs = validityMs(periodMs) - ageMs;
+  // They have expired, or were sent later.
+  if (leftMs < 0) return TURN_WAIT_MS;
+  // Their last repeat may be a period older.
+  return Math.max(CHECK_WAIT_MS, leftMs - periodMs - 2 * CHECK_WAIT_MS);
 }
 
 /** Undefined if there may be more. */

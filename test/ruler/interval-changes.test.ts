@@ -63,3 +63,24 @@ test("a restart in an outage writes nothing at a past time of a longer interval"
   await world.until(3000);
   assert.deepEqual(world.samples("r"), [...before, [2280, 1]]);
 });
+
+test("a slow group whose interval grew in a downtime is not restarted for its own progress", async () => {
+  const world = new World();
+  world.scripts.set("x", async () => {
+    await new Promise<void>((done) => world.clock.after(5000, done));
+    return [sample({})];
+  });
+  const rules = [{ record: "r", expr: "x" }];
+  await world.start("a");
+  await world.put(rules, { interval: "1m" });
+  await world.until(500);
+  await world.stop("a");
+  await world.put(rules, { interval: "5m" });
+  await world.until(700);
+  await world.start("a");
+  await world.until(1000);
+  assert.deepEqual(world.samples("r").slice(-2), [
+    [600, 1],
+    [900, 1],
+  ]);
+});

@@ -35,8 +35,8 @@ interface Context extends Lookup {
   readonly namesakesOf?: (rule: Rule, plan: GroupPlan) => readonly Rule[];
 }
 
-/** After this, a slow rule looks for no further held alerts, so that its evaluations can begin. */
-const HELD_SEARCH_MS = 15_000;
+/** After this, a slow rule looks for no further held alerts, nor a failing one for ended ones, so that its evaluations can begin. */
+const SEARCH_MS = 15_000;
 
 /**
  * Does nothing unless the rule has `recallSinceMs`. That stays if storage fails or may lack samples,
@@ -111,9 +111,13 @@ async function addEnded(
   const latest = new Map(written.map((one) => [labelsKey(one.labels), one]));
   const results = new Map<number, ReadonlySet<string> | undefined>();
   const doubts: string[] = [];
+  const endMs = context.clock.monotonicMs() + SEARCH_MS;
+  let hasFailed = false;
   const isReturned = async (key: string, timeMs: number): Promise<boolean | undefined> => {
-    if (!results.has(timeMs) && results.size < 2 * TIMES_TRIED_MAX) {
+    const isStuck = hasFailed && context.clock.monotonicMs() > endMs;
+    if (!isStuck && !results.has(timeMs) && results.size < 2 * TIMES_TRIED_MAX) {
       const matches = await matchesAt(context, plan, rule, timeMs, doubts).catch(() => undefined);
+      hasFailed ||= matches === undefined;
       results.set(timeMs, matches && new Set(matches.map(({ labels }) => labelsKey(labels))));
     }
     return results.get(timeMs)?.has(key);
@@ -246,7 +250,7 @@ async function heldAt(
   timeMs: number,
 ): Promise<StoredAlert[]> {
   const { rule, formerSchedule } = state;
-  const endMs = context.clock.monotonicMs() + HELD_SEARCH_MS;
+  const endMs = context.clock.monotonicMs() + SEARCH_MS;
   const held = new Map<string, StoredAlert>();
   let open = samples.filter((one) => activeAtOf(one, plan, timeMs) < timeMs);
   for (let tries = 0; open.length > 0 && tries < TIMES_TRIED_MAX; tries++) {
