@@ -70,7 +70,11 @@ test("a slow group whose interval grew in a downtime is not restarted for its ow
     await new Promise<void>((done) => world.clock.after(5000, done));
     return [sample({})];
   });
-  const rules = [{ record: "r", expr: "x" }];
+  world.scripts.set("y", () => [sample({})]);
+  const rules = [
+    { record: "r", expr: "y" },
+    { alert: "A", expr: "x" },
+  ];
   await world.start("a");
   await world.put(rules, { interval: "1m" });
   await world.until(500);

@@ -213,18 +213,18 @@ test("nor do refused ones with different starts, whose check waits for its turn"
 
 test("alerts that are about to expire do not wait long for their check", async () => {
   const world = new World();
-  world.scripts.set("x", async () => {
-    await new Promise<void>((done) => world.clock.after(now(world) > 200 ? 20_000 : 0, done));
-    return [sample({})];
-  });
+  world.scripts.get = (query) => async () => {
+    if (query.includes("MUNINN")) await new Promise<void>((done) => world.clock.after(4000, done));
+    return query === "x" ? [sample({})] : [];
+  };
   await world.start("a");
-  for (const name of ["a", "b", "c"]) await world.put([{ record: name, expr: "x" }], { name });
-  await world.put([{ alert: "A", expr: "x" }], { interval: "1m" });
+  for (const name of "abcde")
+    await world.put([{ alert: name, expr: "x" }], { name, interval: "1m" });
   await world.until(175);
   await world.stop("a");
   assert.equal(secondOf(world.sent.splice(0).at(-1)!.endsAtMs), 300);
   await world.until(290);
   await world.start("a", { maxConcurrent: 1 });
   await world.until(299);
-  assert.equal(world.sent.length, 1);
+  assert.equal(world.sent.length, 5);
 });
