@@ -120,6 +120,9 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
   const state: ReplicaState = {
     ...joiningState(ring, { member, hasData }, nowMs, arrival),
     ...inheritedState(self, [known, predecessor], nowMs, arrival),
+    historySinceMs:
+      arrival.seeds &&
+      (known ? stateOf(known).historySinceMs : (persisted?.registeredAtMs ?? stamp)),
     goneBeforeMs: loss.goneBeforeMs,
     lastLossMs: Math.max(loss.lostDataAtMs, maxOf(earlierLossesMs)) || undefined,
     displaced: isLost ? swapped : member && stateOf(member).displaced,

@@ -41,11 +41,14 @@ function isUnawareOf(entry: Instance, old: Instance): boolean {
 
 /** A tombstone, so that it expires. If members disagree about the flush, the one that knows of none wins. */
 function noteOf(old: Instance, { registeredAtMs }: Instance): Instance {
-  const { flushedGoneBeforeMs, quorums, uploadedUntilMs, dropped } = stateOf(old);
+  const { flushedGoneBeforeMs, quorums, uploadedUntilMs, dropped, historySinceMs } = stateOf(old);
   return {
     ...withoutTokens(tombstone(old, registeredAtMs)),
     heartbeatMs: registeredAtMs + (flushedGoneBeforeMs === undefined ? 1 : 0),
-    metadata: withState({}, { flushedGoneBeforeMs, quorums, uploadedUntilMs, dropped }),
+    metadata: withState(
+      {},
+      { flushedGoneBeforeMs, quorums, uploadedUntilMs, dropped, historySinceMs },
+    ),
   };
 }
 

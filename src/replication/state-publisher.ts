@@ -95,6 +95,7 @@ export class ReplicaStatePublisher {
     void member.publishState({
       quorums: [...this.#quorums, ...quorums],
       dropped: mergeDropped([own.dropped, old.dropped]),
+      ...(old.quorums && { historySinceMs: old.historySinceMs }),
       uploadedUntilMs: uploadedMs ?? own.uploadedUntilMs,
     });
   }

@@ -100,6 +100,8 @@ interface Fields {
   flushedSinceMs: number;
   /** Queries find in the bucket what it took before this time (look-back.ts). */
   uploadedUntilMs: number;
+  /** Its `quorums` say nothing of disks that had this name before this time. */
+  historySinceMs: number;
   /** Of the bucket that it uploads to (bucket-identity.ts). */
   bucketId: string;
   /** The ingesters that upload to another one, as text. */
@@ -202,6 +204,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   clusterEpochMs: number("cluster_epoch_ms"),
   flushedSinceMs: number("flushed_since_ms"),
   uploadedUntilMs: number("uploaded_until_ms"),
+  historySinceMs: number("history_since_ms"),
   bucketId: text("bucket_id"),
   otherBucket: text("other_bucket"),
   repair: { key: "repair_state", parse: parseRepair, format: repairText },
