@@ -10,12 +10,13 @@ import { type Lookup, lastWritten } from "./eval/last-written.ts";
 import { pacer } from "./eval/pace.ts";
 import { hiddenFromEarlier } from "./eval/rule-order.ts";
 import type { RuleState } from "./eval/rule-state.ts";
-import { needsMark, readMarks, type SentMark } from "./eval/sent-marks.ts";
+import { type Marks, markOf, marksLookbackMs, needsMark, readMarks } from "./eval/sent-marks.ts";
 import { recallAlerts } from "./eval/written-alerts.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
 import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
 import type { Found } from "./state-reader.ts";
+import type { Progress } from "./store/state-format.ts";
 import { isDowntime } from "./takeover.ts";
 
 interface Context extends Lookup, Pick<RunnerDependencies, "namesakesOf"> {
@@ -25,8 +26,8 @@ interface Context extends Lookup, Pick<RunnerDependencies, "namesakesOf"> {
 }
 
 const CHECK_WAIT_MS = 5_000;
-/** For work that queues behind that of all other groups which change owner. */
-const TURN_WAIT_MS = 30_000;
+const EXPIRED_WAIT_MS = 30_000;
+const MARK_READS = new WeakMap<Progress, Map<string, Promise<Marks | undefined>>>();
 
 export interface OwnerTimes {
   /** After which the group continues. */
@@ -82,60 +83,62 @@ export async function followLastOwner(
     state.recallSinceMs = whole !== undefined && alerts === undefined ? oldestMs : knownMs;
     state.isStateReplaced = isReplaced;
   }
-  const inTurn = <Result>(
-    work: () => Promise<Result>,
-    isQuick = false,
-  ): Promise<Result | undefined> =>
-    io.inTurn(plan.stored.tenant, signal, work, isQuick).catch(() => undefined);
+  const inTurn = (work: () => Promise<void>): Promise<void> =>
+    io.inTurn(plan.stored.tenant, signal, work, false).catch(() => undefined);
   let timer = clock.after(CHECK_WAIT_MS, context.onOverdue);
-  const allow = (waitMs: number): void => {
-    timer.cancel();
-    timer = clock.after(waitMs, context.onOverdue);
-  };
-  const intervalMs = Math.min(plan.intervalMs, rules[0]?.formerSchedule?.intervalMs ?? Infinity);
-  const waitAfter = (timeMs: number): number =>
-    checkWaitMs(Math.max(0, clock.nowMs() - timeMs), Math.max(intervalMs, options.resendDelayMs));
   const bounded = rules.filter(needsMark);
-  let marks: Map<RuleState, SentMark> | undefined;
-  if (bounded.length > 0) {
-    allow(Math.min(TURN_WAIT_MS, waitAfter(doneMs)));
-    marks = await inTurn(() => {
-      allow(CHECK_WAIT_MS);
-      return certainMarks(context, plan, bounded);
-    }, true);
+  const all = bounded.length > 0 ? await sharedMarks(context, plan, bounded, progress) : undefined;
+  const marks = new Map(all && bounded.map((one) => [one, markOf(all, plan, one)]));
+  const sentMs = maxOf(marks.values().map((one) => one?.sampleMs ?? -Infinity)) + plan.offsetMs;
+  if (sentMs > -Infinity) {
+    const intervalMs = Math.min(plan.intervalMs, rules[0]?.formerSchedule?.intervalMs ?? Infinity);
+    const periodMs = Math.max(intervalMs, options.resendDelayMs);
+    timer.cancel();
+    timer = clock.after(
+      checkWaitMs(Math.max(0, clock.nowMs() - sentMs), periodMs),
+      context.onOverdue,
+    );
   }
-  if (marks !== undefined && marks.size > 0) {
-    const sentMs = maxOf(marks.values().map(({ sampleMs }) => sampleMs + plan.offsetMs));
-    allow(waitAfter(sentMs));
-  }
+  for (const [state, mark] of marks) if (mark === undefined) state.recallSinceMs = undefined;
   for (const state of rules) {
-    if (marks?.has(state) === false && needsMark(state)) state.recallSinceMs = undefined;
     if (state.recallSinceMs !== undefined)
-      await inTurn(() => recallAlerts(context, plan, state, marks?.get(state)));
+      await inTurn(() => recallAlerts(context, plan, state, marks.get(state)));
     const isUnsure = whole !== undefined && (isUnread || state.backlog.outage !== undefined);
     if (state.rule.kind === "record" && isUnsure) await inTurn(() => followRecords(state));
   }
   timer.cancel();
 }
 
-/** How long alerts may wait whose last known evaluation is `ageMs` old. An expiry is worse than the repeat of an ended alert. */
+/** How long alerts may wait whose mark is `ageMs` old. An expiry is worse than the repeat of an ended alert. */
 function checkWaitMs(ageMs: number, periodMs: number): number {
   const leftMs = validityMs(periodMs) - ageMs;
-  // They have expired, or were sent later.
-  if (leftMs < 0) return TURN_WAIT_MS;
+  if (leftMs < 0) return EXPIRED_WAIT_MS;
   // Their last repeat may be a period older.
   return Math.max(CHECK_WAIT_MS, leftMs - periodMs - 2 * CHECK_WAIT_MS);
 }
 
-/** Undefined if there may be more. */
-async function certainMarks(
+/** The groups of a takeover share this read, as they do that of `progress`. Undefined if it fails or may lack some. */
+function sharedMarks(
   context: Context,
   plan: GroupPlan,
   states: readonly RuleState[],
-): Promise<Map<RuleState, SentMark> | undefined> {
-  const doubts: string[] = [];
-  const marks = await readMarks({ ...context, doubts }, plan, states);
-  return doubts.length === 0 ? marks : undefined;
+  progress: Progress,
+): Promise<Marks | undefined> {
+  const { io, clock, signal } = context;
+  const { tenant } = plan.stored;
+  const lookbackMs = marksLookbackMs(plan, states, clock.nowMs());
+  const startMs = clock.monotonicMs();
+  const read = async (): Promise<Marks | undefined> => {
+    const doubts: string[] = [];
+    const waitedMs = Math.ceil(clock.monotonicMs() - startMs);
+    const marks = await readMarks({ ...context, doubts }, plan, lookbackMs + waitedMs);
+    return doubts.length === 0 ? marks : undefined;
+  };
+  const reads = MARK_READS.get(progress) ?? new Map<string, Promise<Marks | undefined>>();
+  const key = `${lookbackMs} ${tenant}`;
+  const marks = reads.get(key) ?? io.inTurn(tenant, signal, read, true).catch(() => undefined);
+  MARK_READS.set(progress, reads.set(key, marks));
+  return marks;
 }
 
 async function lastRecordedMs(

@@ -228,3 +228,16 @@ test("alerts that are about to expire do not wait long for their check", async (
   await world.until(299);
   assert.equal(world.sent.length, 5);
 });
+
+test("the groups of a takeover share one query for their marks", async () => {
+  const world = new World();
+  world.scripts.set("x", () => [sample({})]);
+  await world.start("a");
+  for (const name of "abcde") await world.put([{ alert: name, expr: "x" }], { name });
+  await world.until(55);
+  await world.stop("a");
+  await world.until(70);
+  await world.start("a");
+  await world.until(100);
+  assert.equal(world.queries.filter(({ query }) => query.includes("MUNINN")).length, 1);
+});

@@ -114,3 +114,18 @@ test("and if the alert is pending again by then", async () => {
   await world.until(125);
   assert.ok(Number(world.sent.at(-1)?.endsAtMs) <= world.clock.nowMs());
 });
+
+test("progress from a clock that was ahead does not count when its time comes near", async () => {
+  const world = new World();
+  world.scripts.set("x", () => (world.live.has("fast") ? [] : [sample({})]));
+  await world.start("fast", { skewMs: 600_000 });
+  await world.put([{ record: "r", expr: "x" }]);
+  await world.until(305);
+  await world.stop("fast");
+  await world.start("a");
+  await world.until(795);
+  await world.stop("a");
+  await world.start("b");
+  await world.until(955);
+  assert.equal(world.samples("r").filter(([second]) => second > 700).length, 25);
+});

@@ -12,6 +12,8 @@ import { type Lookup, readWritten } from "./last-written.ts";
 import type { RuleIo } from "./rule-io.ts";
 import { type RuleState, ruleKey } from "./rule-state.ts";
 
+const LOOKBACK_STEP_MS = 5 * 60_000;
+
 function idOf({ stored }: GroupPlan, rule: Rule): string {
   const hash = hashText(ruleKey(rule)).toString(16).padStart(8, "0");
   return `${stored.id}_${hash}`.slice(-SENT_MARK_ID_LENGTH);
@@ -75,24 +77,55 @@ export function needsMark({ recallSinceMs, isStateReplaced, run }: RuleState): b
   return recallSinceMs !== undefined && !isStateReplaced && run?.hasStored !== false;
 }
 
-/** The last mark of each rule after its `recallSinceMs`, in one query. */
+function afterMs(plan: GroupPlan, { recallSinceMs = Infinity, formerSchedule }: RuleState): number {
+  return recallSinceMs - Math.max(plan.offsetMs, formerSchedule?.offsetMs ?? 0);
+}
+
+/** How far back the marks of these rules may lie, rounded up so that groups can share a query. */
+export function marksLookbackMs(
+  plan: GroupPlan,
+  states: readonly RuleState[],
+  nowMs: number,
+): number {
+  const ageMs = nowMs - minOf(states.map((one) => afterMs(plan, one)));
+  return Math.max(1, Math.ceil(ageMs / LOOKBACK_STEP_MS)) * LOOKBACK_STEP_MS;
+}
+
+/** The last value of each mark, by its id. */
+export type Marks = ReadonlyMap<string, number>;
+
+/** Those of the whole tenant, or of `rule` alone. */
 export async function readMarks(
   lookup: Lookup,
   plan: GroupPlan,
-  states: readonly RuleState[],
-): Promise<Map<RuleState, SentMark>> {
-  const afterMs = ({ recallSinceMs = Infinity, formerSchedule }: RuleState): number =>
-    recallSinceMs - Math.max(plan.offsetMs, formerSchedule?.offsetMs ?? 0);
-  const timeMs = lookup.clock.nowMs();
-  const lookbackMs = Math.ceil(timeMs - minOf(states.map(afterMs)));
-  const marks = new Map<RuleState, SentMark>();
-  if (lookbackMs <= 0) return marks;
-  const byId = Map.groupBy(states, ({ rule }) => idOf(plan, rule));
-  const query = `{${METRIC_NAME}="${SENT_MARK}",${SENT_MARK_LABEL}=~"${[...byId.keys()].join("|")}"}`;
-  for (const { labels, value } of await readWritten(lookup, plan, { query, timeMs, lookbackMs })) {
-    const mark = { sampleMs: Math.abs(Number(value)), isComplete: Number(value) > 0 };
-    for (const one of byId.get(labelValue(labels, SENT_MARK_LABEL)) ?? [])
-      if (mark.sampleMs > afterMs(one)) marks.set(one, mark);
-  }
-  return marks;
+  lookbackMs: number,
+  rule?: Rule,
+): Promise<Marks> {
+  const matcher = rule === undefined ? "" : `,${SENT_MARK_LABEL}="${idOf(plan, rule)}"`;
+  const query = `{${METRIC_NAME}="${SENT_MARK}"${matcher}}`;
+  const samples = await readWritten(lookup, plan, {
+    query,
+    timeMs: lookup.clock.nowMs(),
+    lookbackMs,
+  });
+  return new Map(
+    samples.map(({ labels, value }) => [labelValue(labels, SENT_MARK_LABEL), Number(value)]),
+  );
+}
+
+/** Undefined unless the rule has one after its `recallSinceMs`. */
+export function markOf(marks: Marks, plan: GroupPlan, state: RuleState): SentMark | undefined {
+  const value = marks.get(idOf(plan, state.rule)) ?? Number.NaN;
+  const sampleMs = Math.abs(value);
+  return sampleMs > afterMs(plan, state) ? { sampleMs, isComplete: value > 0 } : undefined;
+}
+
+export async function readMark(
+  lookup: Lookup,
+  plan: GroupPlan,
+  state: RuleState,
+): Promise<SentMark | undefined> {
+  const lookbackMs = Math.ceil(lookup.clock.nowMs() - afterMs(plan, state));
+  if (lookbackMs <= 0) return undefined;
+  return markOf(await readMarks(lookup, plan, lookbackMs, state.rule), plan, state);
 }

@@ -27,7 +27,7 @@ import { matcherText } from "./rule-inputs.ts";
 import { isTransient, queryOwn } from "./rule-io.ts";
 import { hiddenFromEarlier } from "./rule-order.ts";
 import type { Ended, RuleState } from "./rule-state.ts";
-import { needsMark, readMarks, type SentMark } from "./sent-marks.ts";
+import { needsMark, readMark, type SentMark } from "./sent-marks.ts";
 
 interface Context extends Lookup {
   readonly options: { readonly externalUrl: string };
@@ -52,9 +52,7 @@ export async function recallAlerts(
   if (sinceMs === undefined) return;
   const doubts: string[] = [];
   const isBounded = needsMark(state);
-  const mark =
-    known ??
-    (isBounded ? (await readMarks({ ...from, doubts }, plan, [state])).get(state) : undefined);
+  const mark = known ?? (isBounded ? await readMark({ ...from, doubts }, plan, state) : undefined);
   const lastSampleMs = isBounded ? (mark?.sampleMs ?? -Infinity) : Infinity;
   const context = { ...from, doubts, lastSampleMs, mark };
   const lastBy = async (by: GroupPlan) => {

@@ -126,18 +126,14 @@ export class StateStore {
   /** The latest of what all rulers have stored, and of what this one knows. */
   async readProgress(signal: AbortSignal): Promise<Progress> {
     const { bucket, clock } = this.#deps;
-    // A time that a fast clock has left must not hide the progress of later owners.
-    // At the same time, a ruler that storage does not fail knows better.
-    const rank = ({ timeMs, isInOutage }: Reached): number =>
-      timeMs > clock.nowMs() + CLOCK_BEHIND_MS_MAX ? 0 : timeMs - (isInOutage ? 1 : 0);
-    const keys = await this.#call("list progress", READ_TIMEOUT_MS, signal, async (limited) => {
-      const listed = await Array.fromAsync(bucket.list(PROGRESS, { signal: limited }));
-      return listed.map(({ key }) => key);
-    });
-    const latest = new Map(this.#progress);
+    const keys = await this.#call("list progress", READ_TIMEOUT_MS, signal, (limited) =>
+      Array.fromAsync(bucket.list(PROGRESS, { signal: limited })),
+    );
+    const objects: ProgressObject[] = [];
+    const own = new Map(this.#progress);
     let isPartial = false;
     const presences: (Presence & { isOwn: boolean })[] = [];
-    const read = await mapConcurrently(keys ?? [], CONCURRENCY, (key) =>
+    const read = await mapConcurrently(keys ?? [], CONCURRENCY, ({ key, attributes }) =>
       this.#call(`read ${key}`, READ_TIMEOUT_MS, signal, async (limited) => {
         const bytes = await bucket.get(key, OBJECT_BYTES_MAX, limited);
         const isInherited = key === this.#ownKey && !this.#isOwnRead;
@@ -147,10 +143,15 @@ export class StateStore {
         if (presence && (isInherited || key !== this.#ownKey))
           presences.push({ ...presence, isOwn: isInherited });
         isPartial ||= stored === undefined;
-        for (const [id, reached] of stored ?? []) {
-          if (this.#isOfRemoved(id, reached.timeMs)) continue;
-          const known = latest.get(id);
-          if (known === undefined || rank(reached) > rank(known)) latest.set(id, reached);
+        const entries = [...(stored ?? [])].filter(
+          ([id, { timeMs }]) => !this.#isOfRemoved(id, timeMs),
+        );
+        objects.push({
+          entries,
+          modifiedMs: attributes?.modifiedMs ?? clock.nowMs(),
+          aliveMs: presence?.aliveMs,
+        });
+        for (const [id, reached] of entries) {
           if (isInherited && !this.#progress.has(id)) this.#progress.set(id, reached);
         }
         return true;
@@ -158,6 +159,7 @@ export class StateStore {
     );
     const hasFailed = keys === undefined || read.includes(undefined);
     this.#isOwnRead ||= !hasFailed;
+    const latest = latestOf(own, objects, clock.nowMs());
     const progress = Object.assign(latest, { isPartial, hasFailed, presences });
     this.onProgress?.(progress);
     return progress;
@@ -340,4 +342,38 @@ export class StateStore {
       signal?.removeEventListener("abort", end);
     }
   }
+}
+
+interface ProgressObject {
+  readonly entries: readonly (readonly [string, Reached])[];
+  /** By the bucket's clock. */
+  readonly modifiedMs: number;
+  /** About the same moment by its ruler's. */
+  readonly aliveMs: number | undefined;
+}
+
+/** A time that a fast clock has left must not hide the progress of later owners, not even when that time comes. */
+function latestOf(
+  own: Progress,
+  objects: readonly ProgressObject[],
+  nowMs: number,
+): Map<string, Reached> {
+  const [last] = objects.toSorted((left, right) => right.modifiedMs - left.modifiedMs);
+  const bucketBehindMs = Math.max(0, (last?.aliveMs ?? Infinity) - (last?.modifiedMs ?? 0));
+  const latest = new Map<string, Reached>();
+  const ranks = new Map<string, number>();
+  for (const { entries, modifiedMs } of [{ entries: own, modifiedMs: nowMs }, ...objects]) {
+    const plausibleMs = Math.min(nowMs, modifiedMs + bucketBehindMs) + CLOCK_BEHIND_MS_MAX;
+    for (const [id, reached] of entries) {
+      // At the same time, a ruler that storage does not fail knows better.
+      const rank =
+        reached.timeMs > plausibleMs
+          ? reached.timeMs - Number.MAX_SAFE_INTEGER
+          : reached.timeMs - (reached.isInOutage ? 1 : 0);
+      if (rank <= (ranks.get(id) ?? -Infinity)) continue;
+      ranks.set(id, rank);
+      latest.set(id, reached);
+    }
+  }
+  return latest;
 }
