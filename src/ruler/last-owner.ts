@@ -26,7 +26,8 @@ interface Context extends Lookup, Pick<RunnerDependencies, "namesakesOf"> {
 }
 
 const CHECK_WAIT_MS = 5_000;
-const EXPIRED_WAIT_MS = 30_000;
+/** For the queue of a takeover with many tenants. */
+const LONG_WAIT_MS = 30_000;
 const MARK_READS = new WeakMap<Progress, Map<string, Promise<Marks | undefined>>>();
 
 export interface OwnerTimes {
@@ -85,19 +86,22 @@ export async function followLastOwner(
   }
   const inTurn = (work: () => Promise<void>): Promise<void> =>
     io.inTurn(plan.stored.tenant, signal, work, false).catch(() => undefined);
-  let timer = clock.after(CHECK_WAIT_MS, context.onOverdue);
+  const intervalMs = Math.min(plan.intervalMs, rules[0]?.formerSchedule?.intervalMs ?? Infinity);
+  const waitAfter = (timeMs: number): number =>
+    checkWaitMs(Math.max(0, clock.nowMs() - timeMs), Math.max(intervalMs, options.resendDelayMs));
   const bounded = rules.filter(needsMark);
-  const all = bounded.length > 0 ? await sharedMarks(context, plan, bounded, progress) : undefined;
+  const storedMs = progress.get(plan.stored.id)?.timeMs ?? doneMs;
+  const firstWaitMs =
+    bounded.length > 0 ? Math.min(LONG_WAIT_MS, waitAfter(storedMs)) : CHECK_WAIT_MS;
+  let timer = clock.after(firstWaitMs, context.onOverdue);
+  const read = () => sharedMarks(context, plan, bounded, progress);
+  // The first read ends with the group that began it.
+  const all = bounded.length > 0 ? ((await read()) ?? (await read())) : undefined;
   const marks = new Map(all && bounded.map((one) => [one, markOf(all, plan, one)]));
   const sentMs = maxOf(marks.values().map((one) => one?.sampleMs ?? -Infinity)) + plan.offsetMs;
   if (sentMs > -Infinity) {
-    const intervalMs = Math.min(plan.intervalMs, rules[0]?.formerSchedule?.intervalMs ?? Infinity);
-    const periodMs = Math.max(intervalMs, options.resendDelayMs);
     timer.cancel();
-    timer = clock.after(
-      checkWaitMs(Math.max(0, clock.nowMs() - sentMs), periodMs),
-      context.onOverdue,
-    );
+    timer = clock.after(waitAfter(sentMs), context.onOverdue);
   }
   for (const [state, mark] of marks) if (mark === undefined) state.recallSinceMs = undefined;
   for (const state of rules) {
@@ -109,22 +113,24 @@ export async function followLastOwner(
   timer.cancel();
 }
 
-/** How long alerts may wait whose mark is `ageMs` old. An expiry is worse than the repeat of an ended alert. */
+/** How long alerts may wait whose last known evaluation is `ageMs` old. An expiry is worse than the repeat of an ended alert. */
 function checkWaitMs(ageMs: number, periodMs: number): number {
   const leftMs = validityMs(periodMs) - ageMs;
-  if (leftMs < 0) return EXPIRED_WAIT_MS;
+  // They have expired, or were sent later.
+  if (leftMs < 0) return LONG_WAIT_MS;
   // Their last repeat may be a period older.
   return Math.max(CHECK_WAIT_MS, leftMs - periodMs - 2 * CHECK_WAIT_MS);
 }
 
 /** The groups of a takeover share this read, as they do that of `progress`. Undefined if it fails or may lack some. */
-function sharedMarks(
+async function sharedMarks(
   context: Context,
   plan: GroupPlan,
   states: readonly RuleState[],
   progress: Progress,
 ): Promise<Marks | undefined> {
   const { io, clock, signal } = context;
+  if (signal.aborted) return undefined;
   const { tenant } = plan.stored;
   const lookbackMs = marksLookbackMs(plan, states, clock.nowMs());
   const startMs = clock.monotonicMs();
@@ -138,7 +144,9 @@ function sharedMarks(
   const key = `${lookbackMs} ${tenant}`;
   const marks = reads.get(key) ?? io.inTurn(tenant, signal, read, true).catch(() => undefined);
   MARK_READS.set(progress, reads.set(key, marks));
-  return marks;
+  const found = await marks;
+  if (found === undefined && reads.get(key) === marks) reads.delete(key);
+  return found;
 }
 
 async function lastRecordedMs(

@@ -229,8 +229,13 @@ test("alerts that are about to expire do not wait long for their check", async (
   assert.equal(world.sent.length, 5);
 });
 
-test("the groups of a takeover share one query for their marks", async () => {
+test("the groups of a takeover share one query for their marks, and its retry", async () => {
   const world = new World();
+  world.scripts.set('{__name__="MUNINN_ALERTS_SENT"}', async () => {
+    await new Promise<void>((done) => world.clock.after(300, done));
+    if (now(world) < 70.5) throw UNAVAILABLE;
+    return [];
+  });
   world.scripts.set("x", () => [sample({})]);
   await world.start("a");
   for (const name of "abcde") await world.put([{ alert: name, expr: "x" }], { name });
@@ -239,5 +244,5 @@ test("the groups of a takeover share one query for their marks", async () => {
   await world.until(70);
   await world.start("a");
   await world.until(100);
-  assert.equal(world.queries.filter(({ query }) => query.includes("MUNINN")).length, 1);
+  assert.equal(world.queries.filter(({ query }) => query.includes("MUNINN")).length, 2);
 });

@@ -129,3 +129,20 @@ test("progress from a clock that was ahead does not count when its time comes ne
   await world.until(955);
   assert.equal(world.samples("r").filter(([second]) => second > 700).length, 25);
 });
+
+test("nor is it written again by that ruler once its clock is right", async () => {
+  const world = new World();
+  world.scripts.set("x", (at) => (at > secondOf(world.clock.nowMs()) ? [] : [sample({})]));
+  await world.start("a", { skewMs: 600_000 });
+  await world.put([{ record: "r", expr: "x" }]);
+  await world.until(305);
+  await world.stop("a");
+  for (const id of ["a", "b"]) world.views.set(id, ["b"]);
+  await world.start("b");
+  await world.start("a");
+  await world.until(825);
+  await world.stop("b");
+  world.views.clear();
+  await world.until(955);
+  assert.equal(world.samples("r").filter(([second]) => second > 700).length, 25);
+});

@@ -152,6 +152,8 @@ export class StateStore {
           aliveMs: presence?.aliveMs,
         });
         for (const [id, reached] of entries) {
+          // Written again, the time of a clock that was ahead would become plausible.
+          if (reached.timeMs > clock.nowMs() + CLOCK_BEHIND_MS_MAX) continue;
           if (isInherited && !this.#progress.has(id)) this.#progress.set(id, reached);
         }
         return true;
@@ -352,7 +354,7 @@ interface ProgressObject {
   readonly aliveMs: number | undefined;
 }
 
-/** A time that a fast clock has left must not hide the progress of later owners, not even when that time comes. */
+/** A time that a fast clock has left must not hide the progress of later owners, not even when that time comes near. */
 function latestOf(
   own: Progress,
   objects: readonly ProgressObject[],
@@ -363,7 +365,9 @@ function latestOf(
   const latest = new Map<string, Reached>();
   const ranks = new Map<string, number>();
   for (const { entries, modifiedMs } of [{ entries: own, modifiedMs: nowMs }, ...objects]) {
-    const plausibleMs = Math.min(nowMs, modifiedMs + bucketBehindMs) + CLOCK_BEHIND_MS_MAX;
+    const writtenMs = Math.min(nowMs, modifiedMs + bucketBehindMs);
+    // The bucket's clock may have been set back, so a time that has passed counts.
+    const plausibleMs = Math.max(nowMs, writtenMs + CLOCK_BEHIND_MS_MAX);
     for (const [id, reached] of entries) {
       // At the same time, a ruler that storage does not fail knows better.
       const rank =
