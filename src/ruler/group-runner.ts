@@ -77,8 +77,6 @@ export class GroupRunner {
   #createdMs = -Infinity;
   /** The progress with which this ruler got the group. */
   #foundMs = -Infinity;
-  /** The same as it is stored, which may be later than the last time of a new schedule. */
-  #read: Reached | undefined;
 
   constructor(
     plan: GroupPlan,
@@ -139,7 +137,9 @@ export class GroupRunner {
   isOvertaken(progress: Progress): boolean {
     const reachedMs = progress.get(this.#plan.stored.id)?.timeMs ?? -Infinity;
     const ownMs = this.#shared.isFollowing ? -Infinity : Math.min(this.#doneMs, this.owedMs - 1);
-    return reachedMs !== this.#read?.timeMs && reachedMs > Math.max(ownMs, this.#progressMs);
+    // The progress that it started from may lie between two times of a new schedule.
+    const timeMs = evaluationTimeMs(this.evaluator.plan, reachedMs);
+    return timeMs !== this.#foundMs && reachedMs > Math.max(ownMs, this.#progressMs);
   }
 
   /** Applies after the evaluation in progress, and after the times up to the takeover. */
@@ -232,7 +232,7 @@ export class GroupRunner {
       this.#provisional = { found: whole };
       return this.#wake?.();
     });
-    this.#progressPlan = (this.#read = found.progress.get(plan.stored.id)) ?? plan;
+    this.#progressPlan = found.progress.get(plan.stored.id) ?? plan;
     this.#takenOverMs = evaluationTimeMs(plan, times.nowMs);
     // A last owner whose clock was ahead may have recorded times that have yet to come.
     const aheadMs = evaluationTimeMs(plan, this.#doneMs + plan.intervalMs + FLUSH_MS);
@@ -263,7 +263,7 @@ export class GroupRunner {
     const knownMs = endProvisionalRun(this.evaluator, found, times, this.#options);
     this.#provisional = undefined;
     this.#hasReadAlerts = true;
-    this.#progressPlan = (this.#read = found.progress.get(plan.stored.id)) ?? plan;
+    this.#progressPlan = found.progress.get(plan.stored.id) ?? plan;
     this.#takenOverMs = evaluationTimeMs(plan, times.nowMs);
     this.#progressMs = knownMs ?? this.#progressMs;
     // What the run has evaluated is entered once its alerts are stored.

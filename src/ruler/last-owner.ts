@@ -93,10 +93,18 @@ export async function followLastOwner(
   const storedMs = progress.get(plan.stored.id)?.timeMs ?? doneMs;
   const firstWaitMs =
     bounded.length > 0 ? Math.min(LONG_WAIT_MS, waitAfter(storedMs)) : CHECK_WAIT_MS;
-  let timer = clock.after(firstWaitMs, context.onOverdue);
+  const overdue = Promise.withResolvers<undefined>();
+  let timer = clock.after(firstWaitMs, () => {
+    context.onOverdue();
+    overdue.resolve(undefined);
+  });
   const read = () => sharedMarks(context, plan, bounded, progress);
   // The first read ends with the group that began it.
-  const all = bounded.length > 0 ? ((await read()) ?? (await read())) : undefined;
+  const readTwice = async () => (await read()) ?? (await read());
+  const all = bounded.length > 0 ? await Promise.race([readTwice(), overdue.promise]) : undefined;
+  // After a plain hand-over, their evaluations tell as much as another try would.
+  for (const one of all === undefined && whole === undefined ? bounded : [])
+    if (one.backlog.outage === undefined) one.recallSinceMs = undefined;
   const marks = new Map(all && bounded.map((one) => [one, markOf(all, plan, one)]));
   const sentMs = maxOf(marks.values().map((one) => one?.sampleMs ?? -Infinity)) + plan.offsetMs;
   if (sentMs > -Infinity) {

@@ -246,3 +246,22 @@ test("the groups of a takeover share one query for their marks, and its retry", 
   await world.until(100);
   assert.equal(world.queries.filter(({ query }) => query.includes("MUNINN")).length, 2);
 });
+
+test("a read of marks that hangs costs a hand-over no sample", async () => {
+  const world = new World();
+  world.scripts.get = (query) => async () => {
+    if (query.includes("MUNINN")) await new Promise(() => undefined);
+    return query === "x" ? [sample({})] : [];
+  };
+  await world.start("a");
+  await world.put([
+    { alert: "A", expr: "x" },
+    { record: "r", expr: "x" },
+  ]);
+  await world.until(55);
+  await world.stop("a");
+  await world.until(70);
+  await world.start("a");
+  await world.until(105);
+  assert.equal(world.samples("r").length, 10);
+});

@@ -146,3 +146,19 @@ test("nor is it written again by that ruler once its clock is right", async () =
   await world.until(955);
   assert.equal(world.samples("r").filter(([second]) => second > 700).length, 25);
 });
+
+test("a short run with a clock that is behind erases no progress", async () => {
+  const world = new World();
+  world.scripts.set("x", () => [sample({})]);
+  await world.start("a");
+  await world.put([{ record: "r", expr: "x" }], { interval: "1m" });
+  await world.until(605);
+  await world.stop("a");
+  await world.until(725);
+  await world.start("a", { skewMs: -600_000 });
+  await world.until(760);
+  await world.stop("a");
+  await world.start("a");
+  await world.until(1205);
+  assert.equal(world.samples("r").length, 20);
+});

@@ -153,7 +153,11 @@ export class StateStore {
         });
         for (const [id, reached] of entries) {
           // Written again, the time of a clock that was ahead would become plausible.
-          if (reached.timeMs > clock.nowMs() + CLOCK_BEHIND_MS_MAX) continue;
+          if (
+            reached.timeMs >
+            Math.max(clock.nowMs(), attributes?.modifiedMs ?? Infinity) + CLOCK_BEHIND_MS_MAX
+          )
+            continue;
           if (isInherited && !this.#progress.has(id)) this.#progress.set(id, reached);
         }
         return true;
