@@ -41,9 +41,10 @@ test("corrupt WALs and lost disks", async (t) => {
   const flags = ["-ingester.wal.on-corruption=quarantine"];
   await using cluster = await Cluster.start({ all: 3, flags });
   const [a, b, c] = three(cluster);
-  await push(a);
-  await push(a);
+  // The first catch-up would copy samples that are still in flight into a block, which outlives the WAL.
   await untilSafe([a, b, c]);
+  await push(a);
+  await push(a);
 
   await t.test("a quarantined WAL is a loss, and is repaired before the next restart", async () => {
     for (const node of [a, b]) {

@@ -35,6 +35,8 @@ test("corrupt chunks that a read finds", async (t) => {
   ];
   await using cluster = await Cluster.start({ all: 3, flags });
   const [a, b, c] = three(cluster);
+  // Or the first catch-up might copy samples that are still in flight.
+  await untilSafe([a, b, c]);
   const nowMs = Date.now();
   const samples = Array.from({ length: SAMPLES }, (_, at) => ({
     timestampMs: nowMs - (SAMPLES - at) * 1000,
@@ -47,7 +49,6 @@ test("corrupt chunks that a read finds", async (t) => {
       samples,
     })),
   );
-  await untilSafe([a, b, c]);
 
   await t.test("in the head, they are a loss that is repaired", async () => {
     const file = join(a.dataDirectory, "tsdb", TENANT, "chunks_head", "000001");
