@@ -4,8 +4,8 @@ import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import type { Notification } from "./notify/types.ts";
 import { evaluationTimeMs } from "./plan.ts";
 import type { RunnerOptions } from "./runner-types.ts";
+import { CLOCK_BEHIND_MS_MAX } from "./store/progress-order.ts";
 import type { StoredAlert } from "./store/state-format.ts";
-import { CLOCK_BEHIND_MS_MAX } from "./store/state-store.ts";
 
 interface Occasion {
   readonly nowMs: number;

@@ -25,8 +25,9 @@ import { evaluationTimeMs, type GroupPlan, hasSameSchedule, tenantsReadBy } from
 import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
 import { SharedAlerts } from "./shared-alerts.ts";
 import type { Found } from "./state-reader.ts";
+import { CLOCK_BEHIND_MS_MAX } from "./store/progress-order.ts";
 import type { Progress, Reached } from "./store/state-format.ts";
-import { CLOCK_BEHIND_MS_MAX, FLUSH_MS } from "./store/state-store.ts";
+import { FLUSH_MS } from "./store/state-store.ts";
 import { allowForUnread, endProvisionalRun, mayHaveAlertState, takeOver } from "./takeover.ts";
 
 /** How long after its time a failed rule is retried while the group's other rules wait. */

@@ -3,32 +3,21 @@
  * because that owner could not store it (docs/ruler.md#when-the-state-cannot-be-stored).
  */
 
-import { maxOf } from "../base/arrays.ts";
-import { validityMs } from "./due-alerts.ts";
+import { beginCheck, type CheckContext } from "./check-deadline.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
-import { type Lookup, lastWritten } from "./eval/last-written.ts";
+import { lastWritten } from "./eval/last-written.ts";
 import { pacer } from "./eval/pace.ts";
 import { hiddenFromEarlier } from "./eval/rule-order.ts";
 import type { RuleState } from "./eval/rule-state.ts";
-import { type Marks, markOf, marksLookbackMs, needsMark, readMarks } from "./eval/sent-marks.ts";
+import { needsMark } from "./eval/sent-marks.ts";
 import { recallAlerts } from "./eval/written-alerts.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
-import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
+import type { RunnerDependencies } from "./runner-types.ts";
 import type { Found } from "./state-reader.ts";
-import type { Progress } from "./store/state-format.ts";
 import { isDowntime } from "./takeover.ts";
 
-interface Context extends Lookup, Pick<RunnerDependencies, "namesakesOf"> {
-  readonly options: RunnerOptions;
-  /** Stored alerts can wait no longer for the check that the last owner has not ended them. */
-  readonly onOverdue: () => void;
-}
-
-const CHECK_WAIT_MS = 5_000;
-/** For the queue of a takeover with many tenants. */
-const LONG_WAIT_MS = 30_000;
-const MARK_READS = new WeakMap<Progress, Map<string, Promise<Marks | undefined>>>();
+type Context = CheckContext & Pick<RunnerDependencies, "namesakesOf">;
 
 export interface OwnerTimes {
   /** After which the group continues. */
@@ -86,75 +75,20 @@ export async function followLastOwner(
   }
   const inTurn = (work: () => Promise<void>): Promise<void> =>
     io.inTurn(plan.stored.tenant, signal, work, false).catch(() => undefined);
-  const intervalMs = Math.min(plan.intervalMs, rules[0]?.formerSchedule?.intervalMs ?? Infinity);
-  const waitAfter = (timeMs: number): number =>
-    checkWaitMs(Math.max(0, clock.nowMs() - timeMs), Math.max(intervalMs, options.resendDelayMs));
   const bounded = rules.filter(needsMark);
   const storedMs = progress.get(plan.stored.id)?.timeMs ?? doneMs;
-  const firstWaitMs =
-    bounded.length > 0 ? Math.min(LONG_WAIT_MS, waitAfter(storedMs)) : CHECK_WAIT_MS;
-  const overdue = Promise.withResolvers<undefined>();
-  let timer = clock.after(firstWaitMs, () => {
-    context.onOverdue();
-    overdue.resolve(undefined);
-  });
-  const read = () => sharedMarks(context, plan, bounded, progress);
-  // The first read ends with the group that began it.
-  const readTwice = async () => (await read()) ?? (await read());
-  const all = bounded.length > 0 ? await Promise.race([readTwice(), overdue.promise]) : undefined;
+  const { marks, deadline } = await beginCheck(context, plan, bounded, { progress, storedMs });
   // After a plain hand-over, their evaluations tell as much as another try would.
-  for (const one of all === undefined && whole === undefined ? bounded : [])
+  for (const one of marks === undefined && whole === undefined ? bounded : [])
     if (one.backlog.outage === undefined) one.recallSinceMs = undefined;
-  const marks = new Map(all && bounded.map((one) => [one, markOf(all, plan, one)]));
-  const sentMs = maxOf(marks.values().map((one) => one?.sampleMs ?? -Infinity)) + plan.offsetMs;
-  if (sentMs > -Infinity) {
-    timer.cancel();
-    timer = clock.after(waitAfter(sentMs), context.onOverdue);
-  }
-  for (const [state, mark] of marks) if (mark === undefined) state.recallSinceMs = undefined;
+  for (const [state, mark] of marks ?? []) if (mark === undefined) state.recallSinceMs = undefined;
   for (const state of rules) {
     if (state.recallSinceMs !== undefined)
-      await inTurn(() => recallAlerts(context, plan, state, marks.get(state)));
+      await inTurn(() => recallAlerts(context, plan, state, marks?.get(state)));
     const isUnsure = whole !== undefined && (isUnread || state.backlog.outage !== undefined);
     if (state.rule.kind === "record" && isUnsure) await inTurn(() => followRecords(state));
   }
-  timer.cancel();
-}
-
-/** How long alerts may wait whose last known evaluation is `ageMs` old. An expiry is worse than the repeat of an ended alert. */
-function checkWaitMs(ageMs: number, periodMs: number): number {
-  const leftMs = validityMs(periodMs) - ageMs;
-  // They have expired, or were sent later.
-  if (leftMs < 0) return LONG_WAIT_MS;
-  // Their last repeat may be a period older.
-  return Math.max(CHECK_WAIT_MS, leftMs - periodMs - 2 * CHECK_WAIT_MS);
-}
-
-/** The groups of a takeover share this read, as they do that of `progress`. Undefined if it fails or may lack some. */
-async function sharedMarks(
-  context: Context,
-  plan: GroupPlan,
-  states: readonly RuleState[],
-  progress: Progress,
-): Promise<Marks | undefined> {
-  const { io, clock, signal } = context;
-  if (signal.aborted) return undefined;
-  const { tenant } = plan.stored;
-  const lookbackMs = marksLookbackMs(plan, states, clock.nowMs());
-  const startMs = clock.monotonicMs();
-  const read = async (): Promise<Marks | undefined> => {
-    const doubts: string[] = [];
-    const waitedMs = Math.ceil(clock.monotonicMs() - startMs);
-    const marks = await readMarks({ ...context, doubts }, plan, lookbackMs + waitedMs);
-    return doubts.length === 0 ? marks : undefined;
-  };
-  const reads = MARK_READS.get(progress) ?? new Map<string, Promise<Marks | undefined>>();
-  const key = `${lookbackMs} ${tenant}`;
-  const marks = reads.get(key) ?? io.inTurn(tenant, signal, read, true).catch(() => undefined);
-  MARK_READS.set(progress, reads.set(key, marks));
-  const found = await marks;
-  if (found === undefined && reads.get(key) === marks) reads.delete(key);
-  return found;
+  deadline.cancel();
 }
 
 async function lastRecordedMs(

@@ -5,13 +5,9 @@
 import type { Clock } from "../base/clock.ts";
 import { senderWaitMs } from "./eval/backlog.ts";
 import { PAUSE_MS } from "./pause-watch.ts";
+import { CLOCK_BEHIND_MS_MAX } from "./store/progress-order.ts";
 import type { Presence, Progress } from "./store/state-format.ts";
-import {
-  CLOCK_BEHIND_MS_MAX,
-  HEARTBEAT_MS,
-  OUTAGE_MS,
-  type StateStore,
-} from "./store/state-store.ts";
+import { HEARTBEAT_MS, OUTAGE_MS, type StateStore } from "./store/state-store.ts";
 
 /** A running ruler's stored presence is no older. */
 const ALIVE_MS = HEARTBEAT_MS + 10_000;

@@ -12,8 +12,9 @@ import { SentMarks } from "./eval/sent-marks.ts";
 import { alertStateOf, takeNewerAlerts } from "./eval/stored-alerts.ts";
 import { evaluationTimeMs } from "./plan.ts";
 import type { RunnerDependencies } from "./runner-types.ts";
+import { CLOCK_BEHIND_MS_MAX } from "./store/progress-order.ts";
 import type { AlertState } from "./store/state-format.ts";
-import { CLOCK_BEHIND_MS_MAX, type StoredAlerts } from "./store/state-store.ts";
+import { type StoredAlerts } from "./store/state-store.ts";
 
 /** Rewriting unchanged alerts repairs what an earlier owner's late write has replaced. */
 export const REWRITE_MS: number = 5 * 60_000;
@@ -155,7 +156,10 @@ export class SharedAlerts {
     const behindOf = (one: RuleState) => [one.alertsAtMs < timeMs, one.provisional !== undefined];
     const version = `${alertsVersion}/${rules.map(behindOf).join()}`;
     const before = this.#stored;
-    if (version === before.version && timeMs - before.atMs < REWRITE_MS) return true;
+    // A time from before the clock was set back would make a next owner skip evaluations.
+    const isRecent =
+      timeMs - before.atMs < REWRITE_MS && before.atMs - timeMs <= CLOCK_BEHIND_MS_MAX;
+    if (version === before.version && isRecent) return true;
     const { clock } = this.#deps;
     const startMs = clock.monotonicMs();
     if (startMs < this.#storeAtMs) return false;

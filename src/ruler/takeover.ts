@@ -7,8 +7,9 @@ import { evaluationTimeMs, type FormerSchedule, type GroupPlan, phaseOf } from "
 import type { RunnerOptions } from "./runner-types.ts";
 import { REWRITE_MS } from "./shared-alerts.ts";
 import type { Found } from "./state-reader.ts";
+import { CLOCK_BEHIND_MS_MAX } from "./store/progress-order.ts";
 import type { Progress, Reached } from "./store/state-format.ts";
-import { CLOCK_BEHIND_MS_MAX, FLUSH_MS, OUTAGE_MS } from "./store/state-store.ts";
+import { FLUSH_MS, OUTAGE_MS } from "./store/state-store.ts";
 
 interface Times {
   readonly nowMs: number;

@@ -265,3 +265,40 @@ test("a read of marks that hangs costs a hand-over no sample", async () => {
   await world.until(105);
   assert.equal(world.samples("r").length, 10);
 });
+
+for (const [kept, queryMs] of [
+  [0, 2000],
+  [20, 10],
+] as const) {
+  test(`alerts that ended at many different times do not fire again (kept for ${kept} s)`, async () => {
+    const world = new World();
+    world.readsForState = world.dropsOutOfOrder = true;
+    const series = Array.from({ length: 30 }, (_, at) => ({ i: String(at) }));
+    world.scriptForState("A", series);
+    world.scripts.set("x", async (at) => {
+      await new Promise<void>((done) => world.clock.after(queryMs, done));
+      return series.filter(({ i }) => at < 100 + 10 * Number(i)).map((one) => sample(one));
+    });
+    world.failState(() => now(world) > 95 && now(world) < 450);
+    await world.start("a");
+    await world.put([{ alert: "A", expr: "x", keep_firing_for: `${kept}s` }]);
+    await world.until(449);
+    world.kill("a");
+    assert.deepEqual(firing(world.sent.splice(0)), []);
+    await world.until(460);
+    await world.start("a");
+    await world.until(900);
+    assert.deepEqual(firing(world.sent.filter(({ isResolved }) => !isResolved)), []);
+  });
+}
+
+test("the limit of series per metric refuses no mark", async () => {
+  const { server, clock, stop } = await start(["-ingester.max-global-series-per-metric=1"]);
+  const statuses: number[] = [];
+  for (const name of ["MUNINN_ALERTS_SENT", "other"]) {
+    const series = ["a", "b"].map((rule) => namedSeries(name, { rule }, [[clock.nowMs(), 1]]));
+    statuses.push((await push(server, "t", clock.nowMs(), series)).status);
+  }
+  await stop();
+  assert.deepEqual(statuses, [200, 400]);
+});

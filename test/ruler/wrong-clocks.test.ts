@@ -162,3 +162,47 @@ test("a short run with a clock that is behind erases no progress", async () => {
   await world.until(1205);
   assert.equal(world.samples("r").length, 20);
 });
+
+for (const overlap of [0, 45]) {
+  test(`progress from a fast clock hides no backlog once its time has passed (${overlap} s of two owners)`, async () => {
+    const world = new World();
+    world.scripts.set("x", (at) => (at > secondOf(world.clock.nowMs()) ? [] : [sample({})]));
+    await world.start("fast", { skewMs: 600_000 });
+    await world.put([{ record: "r", expr: "x" }]);
+    await world.until(305 - overlap);
+    for (const id of ["fast", "a"]) world.views.set(id, [id]);
+    await world.start("a");
+    await world.until(305);
+    await world.stop("fast");
+    await world.until(505);
+    await world.stop("a");
+    await world.start("b");
+    await world.until(805);
+    await world.stop("b");
+    await world.until(915);
+    await world.start("c");
+    await world.until(1105);
+    assert.equal(world.samples("r").filter(([second]) => second > 700).length, 40);
+  });
+}
+
+test("alerts that were stored before the clock was set back hide no later evaluation", async () => {
+  const world = new World();
+  world.scripts.set("x", () => [sample({})]);
+  world.scripts.set("y", (at) =>
+    at >= 500 && secondOf(world.clock.nowMs()) > 100 ? [sample({})] : [],
+  );
+  const options = { skewMs: 600_000 };
+  await world.start("a", options);
+  await world.put([
+    { alert: "A", expr: "x" },
+    { alert: "B", expr: "y" },
+  ]);
+  await world.until(45);
+  options.skewMs = 0;
+  await world.until(495);
+  await world.stop("a");
+  await world.start("b");
+  await world.until(505);
+  assert.ok(world.sent.some(({ startsAtMs }) => secondOf(startsAtMs) === 500));
+});

@@ -35,7 +35,7 @@ interface Context extends Lookup {
   readonly namesakesOf?: (rule: Rule, plan: GroupPlan) => readonly Rule[];
 }
 
-/** After this, a slow rule looks for no further held alerts, nor a failing one for ended ones, so that its evaluations can begin. */
+/** After this, a slow rule looks for no further held or ended alerts, so that its evaluations can begin. */
 const SEARCH_MS = 15_000;
 
 /**
@@ -112,8 +112,9 @@ async function addEnded(
   const endMs = context.clock.monotonicMs() + SEARCH_MS;
   let hasFailed = false;
   const isReturned = async (key: string, timeMs: number): Promise<boolean | undefined> => {
-    const isStuck = hasFailed && context.clock.monotonicMs() > endMs;
-    if (!isStuck && !results.has(timeMs) && results.size < 2 * TIMES_TRIED_MAX) {
+    const isCostly = hasFailed || results.size >= 3 * TIMES_TRIED_MAX;
+    const isStuck = isCostly && context.clock.monotonicMs() > endMs;
+    if (!isStuck && !results.has(timeMs)) {
       const matches = await matchesAt(context, plan, rule, timeMs, doubts).catch(() => undefined);
       hasFailed ||= matches === undefined;
       results.set(timeMs, matches && new Set(matches.map(({ labels }) => labelsKey(labels))));
@@ -124,10 +125,10 @@ async function addEnded(
   for (const alert of firing) {
     const key = labelsKey(alert.labels);
     const again = latest.get(key);
-    const proof =
-      again !== undefined || ended.has(key)
-        ? proofOfEnd(plan, rule, alert, ended.get(key), again)
-        : proofByMark(plan, state, alert, context.mark);
+    const exact = proofOfEnd(plan, rule, alert, ended.get(key), again);
+    const byMark = again ? undefined : proofByMark(plan, state, alert, context.mark);
+    // All alerts share the two queries of the mark, and the replay finds the exact end.
+    const proof = results.size < 2 * TIMES_TRIED_MAX ? (exact ?? byMark) : (byMark ?? exact);
     if (proof === undefined || proof.endMs <= state.alertsAtMs) continue;
     const isOver =
       (await isReturned(key, proof.endMs)) === false &&
@@ -141,7 +142,7 @@ async function addEnded(
   if (found.length > 0 && doubts.length === 0) state.addProvisional(found, maxOf(timesMs));
 }
 
-/** For an alert without a series, which a limit may have refused. */
+/** Needs no series, which a limit may have refused. */
 function proofByMark(
   plan: GroupPlan,
   { rule, formerSchedule, completeAtMs }: RuleState,

@@ -76,6 +76,8 @@ export interface Reached {
   readonly sampleMs?: number | undefined;
   /** The time of the alerts that this ruler has stored, if the group has any. */
   readonly alertsMs?: number | undefined;
+  /** It replaces all entries before this time, which a clock that was ahead had reached. */
+  readonly replacesMs?: number | undefined;
   /** By rule name, the last evaluation time for which its series may lack samples. No name: all other rules. */
   readonly gaps: readonly { readonly name?: string | undefined; readonly missedMs: number }[];
   /** Storage failed a rule on this ruler, or a rule waited for senders. */
@@ -149,6 +151,7 @@ const progress = z.object({
   intervals: z.record(z.string(), z.int().positive()).optional(),
   samples: z.record(z.string(), z.number()).optional(),
   alerts: z.record(z.string(), z.number()).optional(),
+  replaces: z.record(z.string(), z.number()).optional(),
   gaps: z
     .record(z.string(), z.array(z.object({ name: z.string().optional(), missedMs: z.number() })))
     .optional(),
@@ -181,6 +184,7 @@ export function encodeProgress(all: Progress, presence?: Presence): Uint8Array {
       intervalMs,
       sampleMs,
       alertsMs,
+      replacesMs = timeMs,
       gaps,
       isInOutage,
     } = reached;
@@ -190,6 +194,7 @@ export function encodeProgress(all: Progress, presence?: Presence): Uint8Array {
     if (intervalMs !== undefined) (stored.intervals ??= {})[id] = intervalMs;
     if (sampleMs !== undefined) (stored.samples ??= {})[id] = sampleMs;
     if (alertsMs !== undefined) (stored.alerts ??= {})[id] = alertsMs;
+    if (replacesMs > timeMs) (stored.replaces ??= {})[id] = replacesMs;
     if (gaps.length > 0) (stored.gaps ??= {})[id] = [...gaps];
     if (isInOutage) (stored.outages ??= []).push(id);
   }
@@ -198,7 +203,7 @@ export function encodeProgress(all: Progress, presence?: Presence): Uint8Array {
 
 export function decodeProgress(bytes: Uint8Array): Progress {
   const text = new TextDecoder().decode(bytes);
-  const { groups, limits, offsets, intervals, samples, alerts, gaps, outages, presence } =
+  const { groups, limits, offsets, intervals, samples, alerts, replaces, gaps, outages, presence } =
     progress.parse(JSON.parse(text));
   const inOutage = new Set(outages);
   const all = new Map<string, Reached>(
@@ -211,6 +216,7 @@ export function decodeProgress(bytes: Uint8Array): Progress {
         ...(intervals?.[id] !== undefined && { intervalMs: intervals[id] }),
         ...(samples?.[id] !== undefined && { sampleMs: samples[id] }),
         ...(alerts?.[id] !== undefined && { alertsMs: alerts[id] }),
+        ...(replaces?.[id] !== undefined && { replacesMs: replaces[id] }),
         gaps: gaps?.[id] ?? [],
         ...(inOutage.has(id) && { isInOutage: true }),
       },

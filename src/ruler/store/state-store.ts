@@ -8,6 +8,7 @@ import { mapConcurrently } from "../../base/map-concurrently.ts";
 import { QueryGate } from "../../base/query-gate.ts";
 import { Serial } from "../../base/serial.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
+import { type ProgressObject, ProgressOrder } from "./progress-order.ts";
 import {
   type AlertState,
   decodeAlertState,
@@ -31,9 +32,6 @@ export interface StoredAlerts {
   readonly state: AlertState | undefined;
   readonly exists: boolean;
 }
-
-/** A clock that is behind the last evaluation by up to this waits for it. Further back, times are repeated. */
-export const CLOCK_BEHIND_MS_MAX: number = 2 * 60_000;
 
 const ROOT = "__mimir_cluster/muninn-ruler/";
 const ALERTS = `${ROOT}alerts/`;
@@ -72,6 +70,7 @@ export class StateStore {
   readonly #removedMs = new Map<string, number>();
   /** Those of them whose alerts it has failed to delete. */
   readonly #undeleted = new Set<string>();
+  readonly #order = new ProgressOrder();
   #hasFlushFailed = false;
   readonly #flushes = new Serial();
   #flush: { readonly timer: Timer; readonly delayMs: number } | undefined;
@@ -152,12 +151,6 @@ export class StateStore {
           aliveMs: presence?.aliveMs,
         });
         for (const [id, reached] of entries) {
-          // Written again, the time of a clock that was ahead would become plausible.
-          if (
-            reached.timeMs >
-            Math.max(clock.nowMs(), attributes?.modifiedMs ?? Infinity) + CLOCK_BEHIND_MS_MAX
-          )
-            continue;
           if (isInherited && !this.#progress.has(id)) this.#progress.set(id, reached);
         }
         return true;
@@ -165,7 +158,7 @@ export class StateStore {
     );
     const hasFailed = keys === undefined || read.includes(undefined);
     this.#isOwnRead ||= !hasFailed;
-    const latest = latestOf(own, objects, clock.nowMs());
+    const latest = this.#order.latestOf(own, objects, clock.nowMs(), !hasFailed);
     const progress = Object.assign(latest, { isPartial, hasFailed, presences });
     this.onProgress?.(progress);
     return progress;
@@ -197,7 +190,12 @@ export class StateStore {
   setProgress(id: string, reached: Reached): void {
     this.#flushWithin(this.#progress.has(id) ? FLUSH_MS : FIRST_FLUSH_MS);
     const gaps = reached.gaps.filter(({ missedMs }) => missedMs >= reached.timeMs - this.#keptMs);
-    this.#progress.set(id, { ...reached, gaps });
+    const replacesMs = this.#order.replacesMs(id, this.#progress.get(id), this.#deps.clock.nowMs());
+    this.#progress.set(id, {
+      ...reached,
+      gaps,
+      ...(replacesMs > reached.timeMs && { replacesMs }),
+    });
   }
 
   /** Stored with the progress. */
@@ -227,9 +225,10 @@ export class StateStore {
     if (!(await this.writeAlerts(id, undefined, signal))) this.#undeleted.add(id);
   }
 
-  /** Repeats the failed writes that no running group would. */
+  /** Repeats the failed writes that no running group would, and follows a ruler whose clock is ahead. */
   async retry(signal: AbortSignal): Promise<void> {
     if (this.#hasFlushFailed) this.#flushWithin(FLUSH_MS);
+    if (this.#order.isUnsettled) await this.readProgress(signal);
     for (const id of this.#undeleted) {
       // The group may have been created again, on any ruler.
       const read = await this.readAlerts(id, signal);
@@ -348,40 +347,4 @@ export class StateStore {
       signal?.removeEventListener("abort", end);
     }
   }
-}
-
-interface ProgressObject {
-  readonly entries: readonly (readonly [string, Reached])[];
-  /** By the bucket's clock. */
-  readonly modifiedMs: number;
-  /** About the same moment by its ruler's. */
-  readonly aliveMs: number | undefined;
-}
-
-/** A time that a fast clock has left must not hide the progress of later owners, not even when that time comes near. */
-function latestOf(
-  own: Progress,
-  objects: readonly ProgressObject[],
-  nowMs: number,
-): Map<string, Reached> {
-  const [last] = objects.toSorted((left, right) => right.modifiedMs - left.modifiedMs);
-  const bucketBehindMs = Math.max(0, (last?.aliveMs ?? Infinity) - (last?.modifiedMs ?? 0));
-  const latest = new Map<string, Reached>();
-  const ranks = new Map<string, number>();
-  for (const { entries, modifiedMs } of [{ entries: own, modifiedMs: nowMs }, ...objects]) {
-    const writtenMs = Math.min(nowMs, modifiedMs + bucketBehindMs);
-    // The bucket's clock may have been set back, so a time that has passed counts.
-    const plausibleMs = Math.max(nowMs, writtenMs + CLOCK_BEHIND_MS_MAX);
-    for (const [id, reached] of entries) {
-      // At the same time, a ruler that storage does not fail knows better.
-      const rank =
-        reached.timeMs > plausibleMs
-          ? reached.timeMs - Number.MAX_SAFE_INTEGER
-          : reached.timeMs - (reached.isInOutage ? 1 : 0);
-      if (rank <= (ranks.get(id) ?? -Infinity)) continue;
-      ranks.set(id, rank);
-      latest.set(id, reached);
-    }
-  }
-  return latest;
 }
