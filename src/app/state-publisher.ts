@@ -48,7 +48,6 @@ export function statePublisher(
     retentionPeriodMs: context.config.tsdb.retentionPeriodMs,
     tenants: () => ingester.status.tenants.map(({ tenant }) => tenant),
     quorum: () => rings.weakestQuorum,
-    watchReplaced: rings.watchReplaced,
     uploads: isSingleProcess
       ? undefined
       : new UploadProgress(context.machine.clock, () =>

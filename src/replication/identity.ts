@@ -1,11 +1,11 @@
 /** What a disk is to the ring, and the entry with which its instance enters. Pure; arrival.ts gathers the evidence. */
-import { maxOf, minOf } from "../base/arrays.ts";
+import { maxOf } from "../base/arrays.ts";
 import type { RingDescriptor } from "../ring/descriptor.ts";
 import { type Instance, isMember, lossAtMs, NO_TOKENS } from "../ring/instance.ts";
 import type { Entry } from "../ring/lifecycle.ts";
 import type { Loss } from "../ring/ring-view.ts";
 import { isUnadmitted } from "./admission.ts";
-import { mergeDropped } from "./dropped.ts";
+import { mergeHistories, withUnknownHistory } from "./history.ts";
 import {
   allLosses,
   goneBeforeMs,
@@ -119,7 +119,12 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
   const earlierLossesMs = [known, predecessor].map((one) => stateOf(one ?? {}).lastLossMs ?? 0);
   const state: ReplicaState = {
     ...joiningState(ring, { member, hasData }, nowMs, arrival),
-    ...inheritedState(self, [known, predecessor], nowMs, arrival),
+    ...inheritedState(
+      self,
+      [known, predecessor && withUnknownHistory(predecessor)],
+      nowMs,
+      arrival,
+    ),
     historySinceMs:
       arrival.seeds &&
       (known ? stateOf(known).historySinceMs : (persisted?.registeredAtMs ?? stamp)),
@@ -360,14 +365,10 @@ function inheritedState(
   const isJoining = seeds !== undefined && entries.length === 0;
   const hasOnlyCopies = quorums.some((one) => one.copies === 1 && one.untilMs > 0);
   if (isJoining && hasOnlyCopies) quorums.push({ ...SINGLE_COPY, untilMs });
-  // Its new zone may be that of the other copy.
   const hasMoved = entries.some((entry) => entry.zone !== zone);
   const flushed = entries.find((entry) => goneBeforeMs(entry) < lossAtMs(entry));
-  const uploadedMs = entries.flatMap((entry) => stateOf(entry).uploadedUntilMs ?? []);
   return {
-    uploadedUntilMs: uploadedMs.length > 0 ? minOf(uploadedMs) : undefined,
-    dropped: mergeDropped(entries.map((entry) => stateOf(entry).dropped)),
-    quorums: hasMoved ? quorums.map((one) => ({ ...one, zones: 1 })) : quorums,
+    ...mergeHistories([...entries.map(stateOf), { quorums }], hasMoved),
     // Until the bucket is read.
     bucketId: stateOf(flushed ?? entries.at(-1) ?? {}).bucketId,
     // Until the WAL is replayed.

@@ -5,7 +5,9 @@
 import { minOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
 import { type RingDescriptor, withoutOldTombstones } from "../ring/descriptor.ts";
+import type { Instance } from "../ring/instance.ts";
 import { holdersOf, type Loss, localTimeMs, type RingView } from "../ring/ring-view.ts";
+import { withUnknownHistory } from "./history.ts";
 import { lossesOf } from "./losses.ts";
 import { stateOf } from "./state.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
@@ -31,10 +33,13 @@ export function withoutExpiredDepartures(ring: RingDescriptor, beforeMs: number)
   const goneMs = new Map(
     lossesOf(ring).map((one) => [one.id, one.goneBeforeMs ?? one.lostDataAtMs]),
   );
-  const holders = kept
-    .values()
-    .filter(({ id, hasData }) => hasData || (goneMs.get(id) ?? 0) > beforeMs);
-  const sinceMs = minOf(holders.map((one) => stateOf(one).uploadedUntilMs ?? Infinity));
+  const isLost = ({ id }: Instance): boolean => (goneMs.get(id) ?? 0) > beforeMs;
+  const holders = kept.values().filter((one) => one.hasData || isLost(one));
+  const sinceMs = minOf(
+    holders.map(
+      (one) => stateOf(isLost(one) ? withUnknownHistory(one) : one).uploadedUntilMs ?? Infinity,
+    ),
+  );
   const entries = [...ring].filter(([id]) => kept.has(id) || (goneMs.get(id) ?? 0) > sinceMs);
   return entries.length === ring.size ? ring : new Map(entries);
 }

@@ -4,9 +4,9 @@ import { type RingDescriptor, tombstone } from "../ring/descriptor.ts";
 import { hashText } from "../ring/hash-text.ts";
 import { compareText, type Instance, isMember, lossAtMs } from "../ring/instance.ts";
 import { holdersOf, type Loss, type RingView } from "../ring/ring-view.ts";
-import { type Metadata, stateOf, withState } from "./state.ts";
+import { withUnknownHistory } from "./history.ts";
+import { stateOf } from "./state.ts";
 import { isDisplacedDiskBack } from "./succession.ts";
-import { AHEAD_MS } from "./write-quorums.ts";
 
 /** Longer than the ingesters' default retention, and than a bucket index is used. */
 const DAY_MS = 86_400_000;
@@ -85,19 +85,9 @@ function hadOnlyCopy(loss: Loss, beforeMs: number): boolean {
   return beforeMs > 0 && quorums.some((one) => one.copies === 1 && one.untilMs > sinceMs);
 }
 
-/** An earlier disk that the entry knows nothing of may have had any quorum that the ring has ever had. */
-function withUnknownHistory(instance: Instance, ring: RingDescriptor): Metadata {
-  const { metadata, firstDataAtMs } = instance;
-  const { historySinceMs = 0, quorums = [] } = stateOf(instance);
-  if (firstDataAtMs === 0 || firstDataAtMs >= historySinceMs) return metadata;
-  const untilMs = Math.ceil(historySinceMs) + AHEAD_MS;
-  const all = ring.values().flatMap((one) => stateOf(one).quorums ?? []);
-  return withState(metadata, { quorums: [...quorums, ...all.map((one) => ({ ...one, untilMs }))] });
-}
-
-function lossOf(instance: Instance, ring: RingDescriptor): Loss {
-  const { id, zone, heartbeatMs, isExcluded } = instance;
-  const metadata = withUnknownHistory(instance, ring);
+function lossOf(entry: Instance, ring: RingDescriptor): Loss {
+  const instance = withUnknownHistory(entry);
+  const { id, zone, metadata, heartbeatMs, isExcluded } = instance;
   const successor = isMember(instance) ? undefined : stateOf(instance).replacedBy;
   if (successor === undefined) {
     const lostDataAtMs = lossAtMs(instance);
@@ -113,7 +103,8 @@ function lossOf(instance: Instance, ring: RingDescriptor): Loss {
   }
   // The tombstone may arrive before the entry of the new name.
   const isKnown = (ring.get(successor)?.heartbeatMs ?? 0) >= heartbeatMs;
-  return { id, zone, metadata, lostDataAtMs: isKnown ? 0 : heartbeatMs };
+  // The successor carries the losses that it knew of. A merge may have shown an earlier disk since.
+  return { id, zone, metadata, lostDataAtMs: isKnown ? lossAtMs(instance) : heartbeatMs };
 }
 
 /** What the entry itself says is gone. A tombstone copies the member's metadata, so it has its own field. */

@@ -1,13 +1,14 @@
 /**
  * Ingesters on empty disks may found a ring before they meet a member that has kept the old one. The merge overwrites the old
  * entries, and with them what those disks held and whether they were flushed. So whoever sees that happen gossips what the entry said, under
- * a key beside the ring's (docs/formats/ring.md).
+ * keys beside the ring's (docs/formats/ring.md).
  */
 import type { KvStore } from "../gossip/kv/kv-store.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
 import { type RingDescriptor, ringOf, tombstone, withoutTokens } from "../ring/descriptor.ts";
 import { type Instance, isMember } from "../ring/instance.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
+import { historyKey, historyNote, lacksHistoryOf } from "./history.ts";
 import { stateOf, withState } from "./state.ts";
 
 function replacedKey(ringKey: string): string {
@@ -26,10 +27,14 @@ export function publishReplacedEntries(store: KvStore, ringKey: string): Watch {
 /** Publishes the entries of `before` that the ring has overwritten. */
 export function noteReplaced(store: KvStore, ringKey: string, before: RingDescriptor): void {
   const notes: Instance[] = [];
+  const history: Instance[] = [];
   for (const entry of store.get(ringKey, RING_VALUE).values()) {
     const old = before.get(entry.id);
-    if (old !== undefined && isUnawareOf(entry, old)) notes.push(noteOf(old, entry));
+    if (old === undefined || old === entry) continue;
+    if (isUnawareOf(entry, old)) notes.push(noteOf(old, entry));
+    if (lacksHistoryOf(entry, old)) history.push(historyNote(old, entry.heartbeatMs));
   }
+  if (history.length > 0) store.update(historyKey(ringKey), RING_VALUE, () => ringOf(history));
   if (notes.length > 0) store.update(replacedKey(ringKey), RING_VALUE, () => ringOf(notes));
 }
 
@@ -41,14 +46,11 @@ function isUnawareOf(entry: Instance, old: Instance): boolean {
 
 /** A tombstone, so that it expires. If members disagree about the flush, the one that knows of none wins. */
 function noteOf(old: Instance, { registeredAtMs }: Instance): Instance {
-  const { flushedGoneBeforeMs, quorums, uploadedUntilMs, dropped, historySinceMs } = stateOf(old);
+  const { flushedGoneBeforeMs } = stateOf(old);
   return {
     ...withoutTokens(tombstone(old, registeredAtMs)),
     heartbeatMs: registeredAtMs + (flushedGoneBeforeMs === undefined ? 1 : 0),
-    metadata: withState(
-      {},
-      { flushedGoneBeforeMs, quorums, uploadedUntilMs, dropped, historySinceMs },
-    ),
+    metadata: withState({}, { flushedGoneBeforeMs }),
   };
 }
 

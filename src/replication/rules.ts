@@ -2,6 +2,7 @@ import type { ReplicaRules } from "../ring/replica-rules.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
 import { isUnadmitted } from "./admission.ts";
 import { decideForget, reasonToKeep } from "./auto-forget.ts";
+import { historyKey, withHistory } from "./history.ts";
 import { lookBackStartMs, withoutExpiredDepartures } from "./look-back.ts";
 import { excluded, lastLossOf, lossesOf } from "./losses.ts";
 import { stateOf, VOLATILE_KEY } from "./state.ts";
@@ -11,6 +12,8 @@ import { isEmptyFilter, mayHoldTenant } from "./tenant-filter.ts";
 /** For the ingester ring. */
 export const REPLICA_RULES: ReplicaRules = {
   volatileKey: VOLATILE_KEY,
+  historyKey,
+  withHistory,
   lossesOf,
   excluded,
   lookBackStartMs,

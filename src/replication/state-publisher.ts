@@ -4,16 +4,15 @@
  */
 
 import { type Clock, every, type Timer } from "../base/clock.ts";
-import type { Watch } from "../gossip/kv/watchers.ts";
 import { EMPTY_RING, type RingDescriptor } from "../ring/descriptor.ts";
 import type { Instance } from "../ring/instance.ts";
 import { holdersOf, type RingView } from "../ring/ring-view.ts";
 import type { DeletionState } from "./deletion-state.ts";
 import { type Dropped, mergeDropped } from "./dropped.ts";
+import { inherited, lacksHistoryOf } from "./history.ts";
 import { lookBackStartMs, ringTimeMs, type UploadProgress } from "./look-back.ts";
 import { goneBeforeMs, unrepairedBeforeMs } from "./losses.ts";
 import { hasCopied, hasEnoughOwners, requestMarks } from "./repair/marks.ts";
-import type { WatchReplaced } from "./replaced-entries.ts";
 import type { RingMember } from "./ring-member.ts";
 import { type PastQuorum, type Quorum, quorumText, type ReplicaState, stateOf } from "./state.ts";
 import { mayHoldTenant, tenantFilter } from "./tenant-filter.ts";
@@ -38,7 +37,6 @@ export interface ReplicaStatePublisherDependencies {
   readonly deletions?: (() => DeletionState) | undefined;
   /** Absent in a single process. */
   readonly uploads?: UploadProgress | undefined;
-  readonly watchReplaced?: WatchReplaced;
   /** Never rejects. */
   readonly localBlocks: () => Promise<ReplicaState["localBlocks"]>;
 }
@@ -56,7 +54,6 @@ export class ReplicaStatePublisher {
   #requested: Quorum | undefined;
   #timer: Timer | undefined;
   #checkTimer: Timer | undefined;
-  #replaced: Watch | undefined;
 
   constructor(deps: ReplicaStatePublisherDependencies) {
     this.#deps = deps;
@@ -64,14 +61,12 @@ export class ReplicaStatePublisher {
 
   /** After the WAL is replayed. */
   async start(): Promise<void> {
-    const { clock, tenants, member, watchReplaced } = this.#deps;
+    const { clock, tenants } = this.#deps;
     // Samples without any record of how they were written: the token file is gone.
     if (this.#quorums.length === 0 && tenants().length > 0) {
       await this.#addQuorum({ ...SINGLE_COPY, untilMs: clock.nowMs() + AHEAD_MS });
     }
     this.#isStarted = true;
-    this.#replaced =
-      member.instance && watchReplaced?.(member.instance, (note) => this.#inherit(note));
     await this.#refresh();
     await this.#check();
     this.#checkTimer = every(clock, CHECK_MS, () => this.#check());
@@ -81,23 +76,6 @@ export class ReplicaStatePublisher {
   stop(): void {
     this.#timer?.cancel();
     this.#checkTimer?.cancel();
-    this.#replaced?.cancel();
-  }
-
-  /** What its first entry would have inherited (identity.ts), had it known of the one that it overwrote. */
-  #inherit(note: Instance): void {
-    const { member } = this.#deps;
-    const [own, old] = [stateOf(member.instance ?? {}), stateOf(note)];
-    const hasMoved = note.zone !== member.instance?.zone;
-    const quorums = (old.quorums ?? []).map((one) => (hasMoved ? { ...one, zones: 1 } : one));
-    const uploadedMs =
-      old.uploadedUntilMs && Math.min(old.uploadedUntilMs, own.uploadedUntilMs ?? Infinity);
-    void member.publishState({
-      quorums: [...this.#quorums, ...quorums],
-      dropped: mergeDropped([own.dropped, old.dropped]),
-      ...(old.quorums && { historySinceMs: old.historySinceMs }),
-      uploadedUntilMs: uploadedMs ?? own.uploadedUntilMs,
-    });
   }
 
   /** What the response to a push must wait for; undefined in the ordinary case. */
@@ -181,6 +159,7 @@ export class ReplicaStatePublisher {
   async #check(): Promise<void> {
     const { member, ring, deletions } = this.#deps;
     await Promise.all([
+      this.#inherit(),
       member.publishState({
         clockBehindMs: ring.view.behindMs.get(member.instance?.id ?? ""),
         uploadedUntilMs: this.#uploadedUntilMs(),
@@ -191,6 +170,15 @@ export class ReplicaStatePublisher {
       }),
       this.#checkUnderReplicated(),
     ]);
+  }
+
+  /** Readers add history to its entry from notes, which expire. */
+  async #inherit(): Promise<void> {
+    const { member, ring } = this.#deps;
+    const own = member.instance;
+    const shown = own && ring.descriptor?.get(own.id);
+    if (own === undefined || shown === undefined || !lacksHistoryOf(own, shown)) return;
+    await member.publishState(inherited({ ...own, firstDataAtMs: shown.firstDataAtMs }, shown));
   }
 
   #uploadedUntilMs(): number | undefined {

@@ -6,6 +6,9 @@ import type { Loss, Member, RingView } from "./ring-view.ts";
 export interface ReplicaRules {
   /** A metadata key that changes as often as the heartbeat, and that no lookup depends on. */
   readonly volatileKey: string;
+  /** Has the `notes` of what overwritten entries said. */
+  historyKey(ringKey: string): string;
+  withHistory(ring: RingDescriptor, notes: RingDescriptor): RingDescriptor;
   lossesOf(ring: RingDescriptor): Loss[];
   /** Repaired or not; 0: none. */
   lastLossOf(instance: Instance, ring: RingDescriptor): number;

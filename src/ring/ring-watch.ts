@@ -59,7 +59,7 @@ export class RingWatch {
   /** Wall clock at the start less the monotonic one: a clock that is set must not make members look dead. */
   readonly #clockOffsetMs: number;
   #whole: RingDescriptor = EMPTY_RING;
-  #watch: Watch | undefined;
+  #watches: readonly Watch[] = [];
   #timer: Timer | undefined;
 
   constructor(options: RingWatchOptions, deps: RingWatchDependencies) {
@@ -73,13 +73,15 @@ export class RingWatch {
 
   start(): void {
     const { store, clock } = this.#deps;
-    this.#watch = store.watchKey(this.#options.key, RING_VALUE, () => this.#update());
+    const { key, replicas } = this.#options;
+    const keys = replicas ? [key, replicas.historyKey(key)] : [key];
+    this.#watches = keys.map((one) => store.watchKey(one, RING_VALUE, () => this.#update()));
     this.#update();
     this.#timer = every(clock, REFRESH_MS, () => this.#refresh());
   }
 
   stop(): void {
-    this.#watch?.cancel();
+    for (const watch of this.#watches) watch.cancel();
     this.#timer?.cancel();
   }
 
@@ -172,7 +174,10 @@ export class RingWatch {
   #update(): void {
     const { store } = this.#deps;
     const before = this.view;
-    const ring = store.get(this.#options.key, RING_VALUE);
+    const { key, replicas } = this.#options;
+    const stored = store.get(key, RING_VALUE);
+    const ring =
+      replicas?.withHistory(stored, store.get(replicas.historyKey(key), RING_VALUE)) ?? stored;
     this.#whole = ring;
     this.#ring.update(this.#withoutExcludedZones(ring), this.nowMs(), this.#deps.clock.nowMs());
     this.#tell(before);

@@ -124,12 +124,3 @@ test("an empty disk does not report a lost one's samples as uploaded within the 
   assert.equal(stateOf(own.instance).uploadedUntilMs, ago(-1));
   publisher.stop();
 });
-
-test("a lost disk of unknown history counts with any quorum that the ring has had", () => {
-  const successor = (historySinceMs: number) =>
-    member("a", { historySinceMs }, { firstDataAtMs: ago(5), registeredAtMs: ago(1) });
-  const peer = (copies: number) => member("b", { quorums: [{ copies, zones: 1, untilMs: 0 }] });
-  assert.match(warningOf([successor(ago(1)), peer(1)]), /fewer copies/);
-  assert.equal(warningOf([successor(ago(1)), peer(2)]), "");
-  assert.equal(warningOf([successor(ago(5)), peer(1)]), "");
-});
