@@ -3,6 +3,7 @@ import { maxOf } from "../base/arrays.ts";
 import type { Timer } from "../base/clock.ts";
 import { validityMs } from "./due-alerts.ts";
 import type { Lookup } from "./eval/last-written.ts";
+import { isTransient } from "./eval/rule-io.ts";
 import type { RuleState } from "./eval/rule-state.ts";
 import {
   type Marks,
@@ -28,10 +29,14 @@ interface Check {
   readonly deadline: Timer;
 }
 
+/** "unavailable": storage has failed it, or may lack some. */
+type Read = Marks | "unavailable" | "failed";
+
 const CHECK_WAIT_MS = 5_000;
 /** For the queue of a takeover with many tenants. */
 const LONG_WAIT_MS = 30_000;
-const MARK_READS = new WeakMap<Progress, Map<string, Promise<Marks | undefined>>>();
+const RETRY_MS = 1_000;
+const MARK_READS = new WeakMap<Progress, Map<string, Promise<Read>>>();
 
 /** Reads the marks of `states`. `storedMs`: the group's stored progress. */
 export async function beginCheck(
@@ -47,14 +52,24 @@ export async function beginCheck(
   const waitAfter = (timeMs: number): number =>
     checkWaitMs(Math.max(0, clock.nowMs() - timeMs), Math.max(intervalMs, options.resendDelayMs));
   const overdue = Promise.withResolvers<undefined>();
-  const deadline = clock.after(Math.min(LONG_WAIT_MS, waitAfter(storedMs)), () => {
+  const waitMs = Math.min(LONG_WAIT_MS, waitAfter(storedMs));
+  const endMs = clock.monotonicMs() + waitMs;
+  const deadline = clock.after(waitMs, () => {
     onOverdue();
     overdue.resolve(undefined);
   });
-  const read = () => sharedMarks(context, plan, states, progress);
-  // The first read ends with the group that began it.
-  const readTwice = async () => (await read()) ?? (await read());
-  const all = await Promise.race([readTwice(), overdue.promise]);
+  const read = async (): Promise<Marks | undefined> => {
+    for (let tries = 0; !context.signal.aborted && clock.monotonicMs() < endMs; tries++) {
+      const found = await sharedMarks(context, plan, states, progress);
+      if (typeof found !== "string") return found;
+      // The first read ends with the group that began it.
+      if (tries === 0) continue;
+      if (found === "failed") break;
+      await new Promise<void>((resolve) => void clock.after(RETRY_MS, resolve));
+    }
+    return undefined;
+  };
+  const all = await Promise.race([read(), overdue.promise]);
   if (all === undefined) return { marks: undefined, deadline };
   const marks = new Map(states.map((one) => [one, markOf(all, plan, one)]));
   const sentMs = maxOf(marks.values().map((one) => one?.sampleMs ?? -Infinity)) + plan.offsetMs;
@@ -72,29 +87,32 @@ function checkWaitMs(ageMs: number, periodMs: number): number {
   return Math.max(CHECK_WAIT_MS, leftMs - periodMs - 2 * CHECK_WAIT_MS);
 }
 
-/** The groups of a takeover share this read, as they do that of `progress`. Undefined if it fails or may lack some. */
+/** The groups of a takeover share this read, as they do that of `progress`. */
 async function sharedMarks(
   context: Lookup,
   plan: GroupPlan,
   states: readonly RuleState[],
   progress: Progress,
-): Promise<Marks | undefined> {
+): Promise<Read> {
   const { io, clock, signal } = context;
-  if (signal.aborted) return undefined;
   const { tenant } = plan.stored;
   const lookbackMs = marksLookbackMs(plan, states, clock.nowMs());
   const startMs = clock.monotonicMs();
-  const read = async (): Promise<Marks | undefined> => {
+  const read = async (): Promise<Read> => {
     const doubts: string[] = [];
     const waitedMs = Math.ceil(clock.monotonicMs() - startMs);
     const marks = await readMarks({ ...context, doubts }, plan, lookbackMs + waitedMs);
-    return doubts.length === 0 ? marks : undefined;
+    return doubts.length === 0 ? marks : "unavailable";
   };
-  const reads = MARK_READS.get(progress) ?? new Map<string, Promise<Marks | undefined>>();
+  const reads = MARK_READS.get(progress) ?? new Map<string, Promise<Read>>();
   const key = `${lookbackMs} ${tenant}`;
-  const marks = reads.get(key) ?? io.inTurn(tenant, signal, read, true).catch(() => undefined);
+  const marks =
+    reads.get(key) ??
+    io
+      .inTurn(tenant, signal, read, true)
+      .catch((error: unknown): Read => (isTransient(error) ? "unavailable" : "failed"));
   MARK_READS.set(progress, reads.set(key, marks));
   const found = await marks;
-  if (found === undefined && reads.get(key) === marks) reads.delete(key);
+  if (typeof found === "string" && reads.get(key) === marks) reads.delete(key);
   return found;
 }

@@ -156,10 +156,13 @@ export class SharedAlerts {
     const behindOf = (one: RuleState) => [one.alertsAtMs < timeMs, one.provisional !== undefined];
     const version = `${alertsVersion}/${rules.map(behindOf).join()}`;
     const before = this.#stored;
-    // A time from before the clock was set back would make a next owner skip evaluations.
-    const isRecent =
-      timeMs - before.atMs < REWRITE_MS && before.atMs - timeMs <= CLOCK_BEHIND_MS_MAX;
-    if (version === before.version && isRecent) return true;
+    // A time from before the clock was set back would make a next owner skip evaluations once it comes near. Until then
+    // it stays: if the new time is the wrong one, that owner would drop the alerts as too old.
+    const aheadMs = before.atMs - timeMs;
+    const isDue =
+      -aheadMs >= REWRITE_MS ||
+      (aheadMs > CLOCK_BEHIND_MS_MAX && aheadMs < Math.max(REWRITE_MS, alertsLastMs / 2));
+    if (version === before.version && !isDue) return true;
     const { clock } = this.#deps;
     const startMs = clock.monotonicMs();
     if (startMs < this.#storeAtMs) return false;

@@ -302,3 +302,23 @@ test("the limit of series per metric refuses no mark", async () => {
   await stop();
   assert.deepEqual(statuses, [200, 400]);
 });
+
+test("an end that was not stored holds if queries fail for some seconds at the takeover", async () => {
+  const world = new World();
+  world.readsForState = world.dropsOutOfOrder = true;
+  world.scriptForState("A");
+  world.scripts.set("x", (at) => (at < 100 ? [sample({})] : []));
+  const get = world.scripts.get.bind(world.scripts);
+  world.scripts.get = (query) =>
+    now(world) > 130 && now(world) < 145 ? () => Promise.reject(UNAVAILABLE) : get(query);
+  world.failState(() => now(world) > 95 && now(world) < 130);
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "x" }]);
+  await world.until(129);
+  world.kill("a");
+  assert.ok(world.sent.splice(0).at(-1)?.isResolved);
+  await world.until(135);
+  await world.start("a");
+  await world.until(300);
+  assert.ok(world.sent.length > 0 && world.sent.every(({ isResolved }) => isResolved));
+});

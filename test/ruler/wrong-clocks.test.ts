@@ -206,3 +206,37 @@ test("alerts that were stored before the clock was set back hide no later evalua
   await world.until(505);
   assert.ok(world.sent.some(({ startsAtMs }) => secondOf(startsAtMs) === 500));
 });
+
+test("a second owner whose clock was corrected does not hide the first one's later progress", async () => {
+  const world = new World();
+  world.scripts.set("x", (at) => (at > secondOf(world.clock.nowMs()) ? [] : [sample({})]));
+  await world.start("a");
+  await world.put([{ record: "r", expr: "x" }]);
+  for (const id of ["fast", "a"]) world.views.set(id, [id]);
+  const options = { skewMs: 1_800_000 };
+  await world.start("fast", options);
+  await world.until(305);
+  options.skewMs = 0;
+  await world.until(405);
+  await world.stop("fast");
+  await world.until(905);
+  await world.stop("a");
+  await world.start("a");
+  await world.until(915);
+  assert.equal(world.samples("r").at(-1)?.[0], 910);
+});
+
+test("an alert keeps its start if a ruler dies whose clock was set back by hours", async () => {
+  const world = new World();
+  world.scripts.set("x", () => [sample({})]);
+  const options = { skewMs: 0 };
+  await world.start("a", options);
+  await world.put([{ alert: "A", expr: "x" }], { interval: "1m" });
+  await world.until(405);
+  options.skewMs = -7_200_000;
+  await world.until(565);
+  world.kill("a");
+  await world.start("a");
+  await world.until(905);
+  assert.equal(secondOf(world.sent.at(-1)!.startsAtMs), 60);
+});

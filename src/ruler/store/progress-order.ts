@@ -15,16 +15,20 @@ export interface ProgressObject {
   readonly aliveMs: number | undefined;
 }
 
-interface Candidate {
-  readonly reached: Reached;
-  readonly isAhead: boolean;
-}
+/** For each group. Each ruler with a fast clock leaves one. */
+const REPLACED_MAX = 16;
+/** Every 15 s, which outlasts the last flush of an owner that has handed a group over. */
+const REREADS = 3;
 
 export class ProgressOrder {
-  /** The last read has found new entries to replace, and their ruler may still be writing. */
-  isUnsettled = false;
   /** By group, as of the last whole read. */
-  #replacesMs: ReadonlyMap<string, number> = new Map();
+  #replaced: ReadonlyMap<string, readonly number[]> = new Map();
+  #rereads = 0;
+
+  /** Whether to read again, because a ruler whose clock is ahead may still be writing. */
+  takeReread(): boolean {
+    return this.#rereads-- > 0;
+  }
 
   /** `isWhole`: no object is missing. */
   latestOf(
@@ -35,52 +39,48 @@ export class ProgressOrder {
   ): Map<string, Reached> {
     const [last] = objects.toSorted((left, right) => right.modifiedMs - left.modifiedMs);
     const bucketBehindMs = Math.max(0, (last?.aliveMs ?? Infinity) - (last?.modifiedMs ?? 0));
-    const latest = new Map<string, Candidate>();
-    const replaces = new Map<string, number>();
-    for (const { entries, modifiedMs } of [{ entries: own, modifiedMs: Infinity }, ...objects]) {
+    const all = [{ entries: own, modifiedMs: Infinity }, ...objects];
+    const replaced = new Map<string, number[]>();
+    const add = (id: string, timesMs: readonly number[]): void =>
+      void replaced.set(id, [...new Set([...timesMs, ...(replaced.get(id) ?? [])])]);
+    for (const { entries } of all) {
+      for (const [id, { replaces }] of entries) if (replaces) add(id, replaces);
+    }
+    const latest = new Map<string, Reached>();
+    const ranks = new Map<string, number>();
+    for (const { entries, modifiedMs } of all) {
       const writtenMs = Math.min(nowMs, modifiedMs + bucketBehindMs);
       // The bucket's clock may have been set back, so a time that has passed counts.
       const plausibleMs = Math.max(nowMs, writtenMs + CLOCK_BEHIND_MS_MAX);
       for (const [id, reached] of entries) {
-        const one = { reached, isAhead: reached.timeMs > plausibleMs };
-        const other = latest.get(id);
-        if (other === undefined || compare(one, other) > 0) latest.set(id, one);
+        const { timeMs, replaces, isInOutage } = reached;
+        // An entry that lists its own time has come to it again.
+        const isReplaced = replaced.get(id)?.includes(timeMs) && !replaces?.includes(timeMs);
         // Unless the bucket agrees, it may be this ruler's clock that is wrong.
-        const isWrong = one.isAhead && reached.timeMs > modifiedMs + CLOCK_BEHIND_MS_MAX;
-        const timeMs = replacesAfter(reached, isWrong);
-        if (timeMs > (replaces.get(id) ?? 0)) replaces.set(id, timeMs);
+        if (isReplaced || timeMs > Math.max(plausibleMs, modifiedMs + CLOCK_BEHIND_MS_MAX)) {
+          add(id, [timeMs]);
+          if (!isReplaced && !this.#replaced.get(id)?.includes(timeMs)) this.#rereads = REREADS;
+        }
+        // At the same time, a ruler that storage does not fail knows better.
+        const rank =
+          timeMs -
+          (isReplaced || timeMs > plausibleMs ? Number.MAX_SAFE_INTEGER : isInOutage ? 1 : 0);
+        if (rank <= (ranks.get(id) ?? -Infinity)) continue;
+        ranks.set(id, rank);
+        latest.set(id, reached);
       }
     }
-    if (isWhole) {
-      this.isUnsettled = replaces
-        .entries()
-        .some(([id, ms]) => ms > (this.#replacesMs.get(id) ?? 0));
-      this.#replacesMs = replaces;
-    }
-    return new Map(latest.entries().map(([id, { reached }]) => [id, reached]));
+    if (isWhole) this.#replaced = replaced;
+    return latest;
   }
 
-  /** For this ruler's next entry, which overwrites `own`. 0: none. */
-  replacesMs(id: string, own: Reached | undefined, nowMs: number): number {
-    const ownMs = own ? replacesAfter(own, own.timeMs > nowMs + CLOCK_BEHIND_MS_MAX) : 0;
-    return Math.max(ownMs, this.#replacesMs.get(id) ?? 0);
+  /** The entry that this ruler stores in place of `before`. */
+  next(id: string, reached: Reached, before: Reached | undefined): Reached {
+    // Other clocks may have been set back with this one.
+    if (reached.timeMs < (before?.timeMs ?? 0) - CLOCK_BEHIND_MS_MAX) this.#rereads = REREADS;
+    const replaces = this.#replaced.get(id)?.filter((timeMs) => timeMs >= reached.timeMs) ?? [];
+    return replaces.length > 0
+      ? { ...reached, replaces: replaces.slice(0, REPLACED_MAX) }
+      : reached;
   }
-}
-
-function replacesAfter(reached: Reached, isReplaced: boolean): number {
-  return isReplaced ? rankOf(reached) + 1 : (reached.replacesMs ?? 0);
-}
-
-function rankOf({ timeMs, replacesMs = timeMs }: Reached): number {
-  return Math.max(timeMs, replacesMs);
-}
-
-function compare(left: Candidate, right: Candidate): number {
-  return (
-    Number(right.isAhead) - Number(left.isAhead) ||
-    rankOf(left.reached) - rankOf(right.reached) ||
-    left.reached.timeMs - right.reached.timeMs ||
-    // At the same time, a ruler that storage does not fail knows better.
-    Number(right.reached.isInOutage ?? false) - Number(left.reached.isInOutage ?? false)
-  );
 }

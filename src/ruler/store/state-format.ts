@@ -76,8 +76,8 @@ export interface Reached {
   readonly sampleMs?: number | undefined;
   /** The time of the alerts that this ruler has stored, if the group has any. */
   readonly alertsMs?: number | undefined;
-  /** It replaces all entries before this time, which a clock that was ahead had reached. */
-  readonly replacesMs?: number | undefined;
+  /** The times of entries that a fast clock has left, which do not count beside this one. */
+  readonly replaces?: readonly number[];
   /** By rule name, the last evaluation time for which its series may lack samples. No name: all other rules. */
   readonly gaps: readonly { readonly name?: string | undefined; readonly missedMs: number }[];
   /** Storage failed a rule on this ruler, or a rule waited for senders. */
@@ -151,7 +151,7 @@ const progress = z.object({
   intervals: z.record(z.string(), z.int().positive()).optional(),
   samples: z.record(z.string(), z.number()).optional(),
   alerts: z.record(z.string(), z.number()).optional(),
-  replaces: z.record(z.string(), z.number()).optional(),
+  replaces: z.record(z.string(), z.array(z.number())).optional(),
   gaps: z
     .record(z.string(), z.array(z.object({ name: z.string().optional(), missedMs: z.number() })))
     .optional(),
@@ -184,7 +184,7 @@ export function encodeProgress(all: Progress, presence?: Presence): Uint8Array {
       intervalMs,
       sampleMs,
       alertsMs,
-      replacesMs = timeMs,
+      replaces,
       gaps,
       isInOutage,
     } = reached;
@@ -194,7 +194,7 @@ export function encodeProgress(all: Progress, presence?: Presence): Uint8Array {
     if (intervalMs !== undefined) (stored.intervals ??= {})[id] = intervalMs;
     if (sampleMs !== undefined) (stored.samples ??= {})[id] = sampleMs;
     if (alertsMs !== undefined) (stored.alerts ??= {})[id] = alertsMs;
-    if (replacesMs > timeMs) (stored.replaces ??= {})[id] = replacesMs;
+    if (replaces !== undefined) (stored.replaces ??= {})[id] = [...replaces];
     if (gaps.length > 0) (stored.gaps ??= {})[id] = [...gaps];
     if (isInOutage) (stored.outages ??= []).push(id);
   }
@@ -216,7 +216,7 @@ export function decodeProgress(bytes: Uint8Array): Progress {
         ...(intervals?.[id] !== undefined && { intervalMs: intervals[id] }),
         ...(samples?.[id] !== undefined && { sampleMs: samples[id] }),
         ...(alerts?.[id] !== undefined && { alertsMs: alerts[id] }),
-        ...(replaces?.[id] !== undefined && { replacesMs: replaces[id] }),
+        ...(replaces?.[id] !== undefined && { replaces: replaces[id] }),
         gaps: gaps?.[id] ?? [],
         ...(inOutage.has(id) && { isInOutage: true }),
       },

@@ -190,12 +190,7 @@ export class StateStore {
   setProgress(id: string, reached: Reached): void {
     this.#flushWithin(this.#progress.has(id) ? FLUSH_MS : FIRST_FLUSH_MS);
     const gaps = reached.gaps.filter(({ missedMs }) => missedMs >= reached.timeMs - this.#keptMs);
-    const replacesMs = this.#order.replacesMs(id, this.#progress.get(id), this.#deps.clock.nowMs());
-    this.#progress.set(id, {
-      ...reached,
-      gaps,
-      ...(replacesMs > reached.timeMs && { replacesMs }),
-    });
+    this.#progress.set(id, this.#order.next(id, { ...reached, gaps }, this.#progress.get(id)));
   }
 
   /** Stored with the progress. */
@@ -228,7 +223,7 @@ export class StateStore {
   /** Repeats the failed writes that no running group would, and follows a ruler whose clock is ahead. */
   async retry(signal: AbortSignal): Promise<void> {
     if (this.#hasFlushFailed) this.#flushWithin(FLUSH_MS);
-    if (this.#order.isUnsettled) await this.readProgress(signal);
+    if (this.#order.takeReread()) await this.readProgress(signal);
     for (const id of this.#undeleted) {
       // The group may have been created again, on any ruler.
       const read = await this.readAlerts(id, signal);
