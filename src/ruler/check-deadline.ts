@@ -27,6 +27,8 @@ interface Check {
   readonly marks: ReadonlyMap<RuleState, SentMark | undefined> | undefined;
   /** To be cancelled when the check ends. */
   readonly deadline: Timer;
+  /** Storage has failed the read, if only at first. */
+  readonly isOutage?: boolean;
 }
 
 /** "unavailable": storage has failed it, or may lack some. */
@@ -49,33 +51,38 @@ export async function beginCheck(
   if (states.length === 0)
     return { marks: undefined, deadline: clock.after(CHECK_WAIT_MS, onOverdue) };
   const intervalMs = Math.min(plan.intervalMs, states[0]?.formerSchedule?.intervalMs ?? Infinity);
+  const periodMs = Math.max(intervalMs, options.resendDelayMs);
   const waitAfter = (timeMs: number): number =>
-    checkWaitMs(Math.max(0, clock.nowMs() - timeMs), Math.max(intervalMs, options.resendDelayMs));
+    checkWaitMs(Math.max(0, clock.nowMs() - timeMs), periodMs);
   const overdue = Promise.withResolvers<undefined>();
   const waitMs = Math.min(LONG_WAIT_MS, waitAfter(storedMs));
-  const endMs = clock.monotonicMs() + waitMs;
+  // An outage holds the progress back, and a ruler that keeps crashing in it must still come to send.
+  const isOld = clock.nowMs() - storedMs > validityMs(periodMs);
+  const endMs = clock.monotonicMs() + (isOld ? CHECK_WAIT_MS : waitMs);
+  let isOutage = false;
   const deadline = clock.after(waitMs, () => {
     onOverdue();
     overdue.resolve(undefined);
   });
   const read = async (): Promise<Marks | undefined> => {
-    for (let tries = 0; !context.signal.aborted && clock.monotonicMs() < endMs; tries++) {
+    for (let tries = 0; !context.signal.aborted; tries++) {
       const found = await sharedMarks(context, plan, states, progress);
       if (typeof found !== "string") return found;
       // The first read ends with the group that began it.
       if (tries === 0) continue;
-      if (found === "failed") break;
+      isOutage ||= found === "unavailable";
+      if (found === "failed" || clock.monotonicMs() + RETRY_MS > endMs) break;
       await new Promise<void>((resolve) => void clock.after(RETRY_MS, resolve));
     }
     return undefined;
   };
   const all = await Promise.race([read(), overdue.promise]);
-  if (all === undefined) return { marks: undefined, deadline };
+  if (all === undefined) return { marks: undefined, deadline, isOutage };
   const marks = new Map(states.map((one) => [one, markOf(all, plan, one)]));
   const sentMs = maxOf(marks.values().map((one) => one?.sampleMs ?? -Infinity)) + plan.offsetMs;
-  if (sentMs === -Infinity) return { marks, deadline };
+  if (sentMs === -Infinity) return { marks, deadline, isOutage };
   deadline.cancel();
-  return { marks, deadline: clock.after(waitAfter(sentMs), onOverdue) };
+  return { marks, deadline: clock.after(waitAfter(sentMs), onOverdue), isOutage };
 }
 
 /** How long alerts may wait whose last known evaluation is `ageMs` old. An expiry is worse than the repeat of an ended alert. */

@@ -77,7 +77,16 @@ export async function followLastOwner(
     io.inTurn(plan.stored.tenant, signal, work, false).catch(() => undefined);
   const bounded = rules.filter(needsMark);
   const storedMs = progress.get(plan.stored.id)?.timeMs ?? doneMs;
-  const { marks, deadline } = await beginCheck(context, plan, bounded, { progress, storedMs });
+  const { marks, deadline, isOutage } = await beginCheck(context, plan, bounded, {
+    progress,
+    storedMs,
+  });
+  // The rules would have met it themselves, had they not waited for the marks.
+  for (const { backlog } of isOutage ? rules : []) {
+    if (backlog.outage !== undefined) continue;
+    const owedMs = Math.min(ownedMs, doneMs + plan.intervalMs);
+    backlog.inherit("unreadable", owedMs, clock.nowMs() + options.forGracePeriodMs);
+  }
   // After a plain hand-over, their evaluations tell as much as another try would.
   for (const one of marks === undefined && whole === undefined ? bounded : [])
     if (one.backlog.outage === undefined) one.recallSinceMs = undefined;

@@ -240,3 +240,30 @@ test("an alert keeps its start if a ruler dies whose clock was set back by hours
   await world.until(905);
   assert.equal(secondOf(world.sent.at(-1)!.startsAtMs), 60);
 });
+
+test("alerts that a clock hours ahead has stored do not make a restart skip evaluations", async () => {
+  const world = new World();
+  world.scripts.set("x", () => [sample({})]);
+  world.scripts.set("y", (at) => (at > 610 && at < 2000 ? [sample({})] : []));
+  const options = { skewMs: 7_200_000 };
+  await world.start("a", options);
+  await world.put(
+    [
+      { alert: "A", expr: "x" },
+      { alert: "B", expr: "y", for: "5m" },
+    ],
+    { interval: "1m" },
+  );
+  await world.until(200);
+  options.skewMs = 0;
+  await world.until(605);
+  await world.stop("a");
+  await world.until(790);
+  await world.start("a");
+  await world.until(965);
+  assert.ok(
+    world.sent.some(
+      ({ labels, startsAtMs }) => labels[0]?.value === "B" && secondOf(startsAtMs) === 960,
+    ),
+  );
+});

@@ -67,6 +67,8 @@ export class Backlog {
   isDelayed = true;
   /** How many of its last queries in a row took longer than the interval. One alone may be a stall. */
   slowQueries = 0;
+  /** On this ruler. */
+  #hasSucceeded = false;
   outage: Outage | undefined;
   /** The same for writes alone. Reads may fail and recover meanwhile. */
   unwritableSinceMs: number | undefined;
@@ -162,7 +164,9 @@ export class Backlog {
 
   /** Storage has failed the evaluation at `timeMs`. */
   fail(kind: Outage["kind"], timeMs: number, latestMs: number): void {
-    const sinceMs = (this.outage ?? this.#recovering)?.sinceMs ?? latestMs;
+    // A new owner cannot tell since when: storage may have gone with the last one.
+    const startMs = this.#hasSucceeded ? latestMs : timeMs;
+    const sinceMs = (this.outage ?? this.#recovering)?.sinceMs ?? startMs;
     const stuckAtMs =
       this.outage?.stuckAtMs ?? (this.unwritableSinceMs ?? latestMs) + OTHER_GROUP_WAIT_MS_MAX;
     this.outage = { sinceMs, kind, stuckAtMs };
@@ -191,6 +195,7 @@ export class Backlog {
 
   /** An evaluation has been read and written. */
   succeed(): void {
+    this.#hasSucceeded = true;
     this.unwritableSinceMs = this.#recovering = undefined;
   }
 

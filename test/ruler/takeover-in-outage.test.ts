@@ -1,0 +1,49 @@
+/** The members that die may take both the owner of a group and the ingesters' quorum with them. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+
+function worldDown(from: number, to: number) {
+  const world = new World();
+  const now = () => secondOf(world.clock.nowMs());
+  const get = world.scripts.get.bind(world.scripts);
+  world.scripts.get = (query) =>
+    now() > from && now() < to ? () => Promise.reject(UNAVAILABLE) : get(query);
+  return { world, now };
+}
+
+for (const hasAlert of [true, false]) {
+  // An evaluation that succeeds within its 15 s of retries relies on the query offset, on any owner.
+  for (const end of [124, 135, 143, 155]) {
+    test(`a group ${hasAlert ? "with" : "without"} alerts waits for senders after an outage until ${end}`, async () => {
+      const { world, now } = worldDown(101, end);
+      const deliveredAt = end + (end - 105) / 4 - 0.1;
+      world.scripts.set("x", (at) => (at < 101 || now() > deliveredAt ? [sample({})] : []));
+      await world.start("a");
+      const alerts = hasAlert ? [{ alert: "A", expr: "x" }] : [];
+      await world.put([{ record: "r", expr: "x" }, ...alerts], { interval: "5s" });
+      await world.until(101);
+      await world.stop("a");
+      await world.until(115);
+      await world.start("b");
+      await world.until(301);
+      assert.equal(world.samples("r").filter(([, value]) => value !== "stale").length, 60);
+      assert.ok(!world.sent.some(({ isResolved }) => isResolved));
+    });
+  }
+}
+
+test("an alert does not expire while its ruler keeps crashing in the outage", async () => {
+  const { world, now } = worldDown(130, 900);
+  world.scripts.set("x", () => [sample({})]);
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "x" }], { interval: "1m" });
+  await world.until(500);
+  while (now() < 800) {
+    world.kill("a");
+    await world.until(now() + 10);
+    await world.start("a");
+    await world.until(now() + 20);
+    assert.ok(secondOf(world.sent.at(-1)!.endsAtMs) > now() + 30);
+  }
+});
