@@ -6,7 +6,7 @@
 import { maxOf, minOf } from "../base/arrays.ts";
 import { type RingDescriptor, tombstone, withoutTokens } from "../ring/descriptor.ts";
 import { hashText } from "../ring/hash-text.ts";
-import type { Instance } from "../ring/instance.ts";
+import { type Instance, isMember } from "../ring/instance.ts";
 import { type Dropped, mergeDropped } from "./dropped.ts";
 import { type PastQuorum, quorumText, type ReplicaState, stateOf, withState } from "./state.ts";
 import { AHEAD_MS, isWeaker, quorumsOf, SINGLE_COPY } from "./write-quorums.ts";
@@ -21,28 +21,35 @@ export function mergeHistories(all: readonly ReplicaState[], hasMoved: boolean):
   const uploadedMs = all.flatMap((one) => one.uploadedUntilMs ?? []);
   return {
     uploadedUntilMs: uploadedMs.length > 0 ? minOf(uploadedMs) : undefined,
+    quorumRepairs: Math.max(0, maxOf(all.map((one) => one.quorumRepairs ?? 0))) || undefined,
     dropped: mergeDropped(all.map((one) => one.dropped)),
     quorums: hasMoved ? quorums.map((one) => ({ ...one, zones: 1 })) : quorums,
   };
 }
 
 export function lacksHistoryOf(entry: Instance, earlier: Instance): boolean {
-  const { quorums, dropped, historySinceMs = 0 } = stateOf(entry);
+  // Release 2eccfe18 does not count its repairs.
+  const { quorums, dropped, historySinceMs = 0, quorumRepairs = Infinity } = stateOf(entry);
   const old = stateOf(earlier);
   // Release 06bb0de states none, and readers know what to assume of it.
   if (quorums === undefined) return false;
+  const hasRepairedSince = quorumRepairs > (old.quorumRepairs ?? 0);
   return (
     historySinceMs > (old.historySinceMs ?? 0) ||
-    (old.quorums ?? []).some((one) => !isCovered(one, quorums)) ||
+    (old.quorums ?? []).some((one) => !isCovered(one, quorums, hasRepairedSince)) ||
     (dropped !== undefined && old.dropped !== undefined && isLater(old.dropped, dropped))
   );
 }
 
 /** Repair sets the time of a weak quorum to 0, and passes it to a stronger one. */
-function isCovered(old: PastQuorum, quorums: readonly PastQuorum[]): boolean {
-  const isRepaired = quorums.some(
-    (one) => one.untilMs === 0 && quorumText(one) === quorumText(old),
-  );
+function isCovered(
+  old: PastQuorum,
+  quorums: readonly PastQuorum[],
+  hasRepairedSince: boolean,
+): boolean {
+  const isRepaired =
+    hasRepairedSince &&
+    quorums.some((one) => one.untilMs === 0 && quorumText(one) === quorumText(old));
   return quorums.some((one) => one.untilMs >= old.untilMs && (isRepaired || !isWeaker(old, one)));
 }
 
@@ -54,13 +61,15 @@ function isLater(dropped: Dropped, than: Dropped): boolean {
 /** The changes by which `entry` takes on the history of an earlier one. */
 export function inherited(
   entry: Instance,
-  earlier: Pick<Instance, "zone" | "metadata">,
+  earlier: Pick<Instance, "zone" | "metadata" | "registeredAtMs">,
 ): ReplicaState {
   const [own, old] = [stateOf(entry), stateOf(earlier)];
   const moved = mergeHistories([old], earlier.zone !== entry.zone);
-  // A flush says nothing of a disk that it did not know of.
+  // A flush says nothing of a disk that it did not know of. The tokens file keeps what its own epoch knew.
+  const isSameDisk = earlier.registeredAtMs === entry.registeredAtMs;
+  const leastMs = isSameDisk ? (old.goneBeforeMs ?? 0) : unknownBeforeMs(entry);
   const unflushed = (goneMs: number | undefined): number | undefined =>
-    goneMs === undefined ? undefined : Math.max(goneMs, unknownBeforeMs(entry));
+    goneMs === undefined ? undefined : Math.max(goneMs, leastMs);
   return {
     ...mergeHistories([own, moved], false),
     ...(own.dropped === undefined && { dropped: undefined }),
@@ -72,7 +81,7 @@ export function inherited(
 }
 
 /** Before this time its name had a disk that the entry knows nothing of; 0: none. */
-function unknownBeforeMs(entry: Instance): number {
+export function unknownBeforeMs(entry: Instance): number {
   const { historySinceMs = 0 } = stateOf(entry);
   return entry.firstDataAtMs > 0 && entry.firstDataAtMs < historySinceMs ? historySinceMs : 0;
 }
@@ -85,7 +94,11 @@ export function withUnknownHistory(entry: Instance): Instance {
     quorums: [{ ...SINGLE_COPY, untilMs: Math.ceil(beforeMs) + AHEAD_MS }],
     uploadedUntilMs: Math.max(1, entry.firstDataAtMs - AHEAD_MS),
   };
-  const changes = inherited(entry, { zone: entry.zone, metadata: withState({}, worst) });
+  const changes = inherited(entry, {
+    zone: entry.zone,
+    registeredAtMs: 0,
+    metadata: withState({}, worst),
+  });
   return { ...entry, metadata: withState(entry.metadata, changes) };
 }
 
@@ -95,30 +108,40 @@ function notePrefix({ id }: Instance): string {
 
 /** A tombstone, so that it expires. Each version of an entry has its own, since members may have seen different ones. */
 export function historyNote(old: Instance, nowMs: number): Instance {
-  const { uploadedUntilMs, dropped, historySinceMs } = stateOf(old);
+  const { uploadedUntilMs, dropped, historySinceMs, quorumRepairs } = stateOf(old);
   const quorums = quorumsOf(stateOf(old), SINGLE_COPY, Math.ceil(nowMs) + AHEAD_MS);
   return {
     ...withoutTokens(tombstone(old, nowMs)),
     id: `${notePrefix(old)}${old.heartbeatMs}`,
     lostDataAtMs: 0,
     firstDataAtMs: 0,
-    metadata: withState({}, { quorums, uploadedUntilMs, dropped, historySinceMs }),
+    metadata: withState({}, { quorums, uploadedUntilMs, dropped, historySinceMs, quorumRepairs }),
   };
 }
 
-/** The ring as readers must see it. */
-export function withHistory(ring: RingDescriptor, notes: RingDescriptor): RingDescriptor {
+/** The ring as readers must see it. `onUsed` is called with each note that adds to it. */
+export function withHistory(
+  ring: RingDescriptor,
+  notes: RingDescriptor,
+  onUsed?: (note: Instance) => void,
+): RingDescriptor {
   if (notes.size === 0) return ring;
-  const byName = Map.groupBy(notes.values(), ({ id }) => id.slice(0, id.indexOf("@") + 1));
+  const ids = new Map(ring.values().map((one) => [notePrefix(one), one.id]));
   const shown = new Map(ring);
-  for (let entry of ring.values()) {
-    // Newest first, so that a quorum which has been repaired stays so.
-    const own = byName.get(notePrefix(entry))?.sort((a, b) => (a.id < b.id ? 1 : -1)) ?? [];
-    for (const note of own) {
-      if (lacksHistoryOf(entry, note))
-        entry = { ...entry, metadata: withState(entry.metadata, inherited(entry, note)) };
+  // Newest first, so that a quorum which has been repaired stays so.
+  for (const note of [...notes.values()].sort((left, right) => (left.id < right.id ? 1 : -1))) {
+    const names = new Set([ids.get(note.id.slice(0, note.id.indexOf("@") + 1))]);
+    for (const name of names) {
+      const entry = name === undefined ? undefined : shown.get(name);
+      if (entry === undefined) continue;
+      if (!isMember(entry)) names.add(stateOf(entry).replacedBy);
+      if (!lacksHistoryOf(entry, note)) continue;
+      shown.set(entry.id, {
+        ...entry,
+        metadata: withState(entry.metadata, inherited(entry, note)),
+      });
+      onUsed?.(note);
     }
-    shown.set(entry.id, entry);
   }
   return shown;
 }

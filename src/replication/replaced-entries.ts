@@ -3,13 +3,16 @@
  * entries, and with them what those disks held and whether they were flushed. So whoever sees that happen gossips what the entry said, under
  * keys beside the ring's (docs/formats/ring.md).
  */
+import { maxOf } from "../base/arrays.ts";
 import type { KvStore } from "../gossip/kv/kv-store.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
 import { type RingDescriptor, ringOf, tombstone, withoutTokens } from "../ring/descriptor.ts";
 import { type Instance, isMember } from "../ring/instance.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
-import { historyKey, historyNote, lacksHistoryOf } from "./history.ts";
+import { historyKey, historyNote, lacksHistoryOf, withHistory } from "./history.ts";
 import { stateOf, withState } from "./state.ts";
+
+const RENEW_MS = 60_000;
 
 function replacedKey(ringKey: string): string {
   return `${ringKey}-replaced`;
@@ -28,11 +31,17 @@ export function publishReplacedEntries(store: KvStore, ringKey: string): Watch {
 export function noteReplaced(store: KvStore, ringKey: string, before: RingDescriptor): void {
   const notes: Instance[] = [];
   const history: Instance[] = [];
-  for (const entry of store.get(ringKey, RING_VALUE).values()) {
+  const ring = store.get(ringKey, RING_VALUE);
+  const nowMs = maxOf(ring.values().map(({ heartbeatMs }) => heartbeatMs));
+  // A tombstone or a dead ingester cannot publish its history, so that note must not expire.
+  withHistory(ring, store.get(historyKey(ringKey), RING_VALUE), (note) => {
+    if (nowMs - note.heartbeatMs > RENEW_MS) history.push({ ...note, heartbeatMs: nowMs });
+  });
+  for (const entry of ring.values()) {
     const old = before.get(entry.id);
     if (old === undefined || old === entry) continue;
     if (isUnawareOf(entry, old)) notes.push(noteOf(old, entry));
-    if (lacksHistoryOf(entry, old)) history.push(historyNote(old, entry.heartbeatMs));
+    if (lacksHistoryOf(entry, old)) history.push(historyNote(old, nowMs));
   }
   if (history.length > 0) store.update(historyKey(ringKey), RING_VALUE, () => ringOf(history));
   if (notes.length > 0) store.update(replacedKey(ringKey), RING_VALUE, () => ringOf(notes));

@@ -14,6 +14,7 @@ import { EMPTY_RING, type RingDescriptor, ringOf } from "../ring/descriptor.ts";
 import { type Instance, isMember } from "../ring/instance.ts";
 import { isSameButHeartbeat } from "../ring/ring.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
+import { historyKey, withHistory } from "./history.ts";
 import { noteReplaced } from "./replaced-entries.ts";
 import { stateOf, VOLATILE_KEY } from "./state.ts";
 
@@ -51,7 +52,7 @@ export class RingSnapshot {
   /** Why the last write failed, as it was logged. */
   #failure = "";
   #writing: Promise<void> | undefined;
-  #watch: Watch | undefined;
+  #watches: readonly Watch[] = [];
   /** Too old to be merged before the join. The file is kept until then. */
   #old: RingDescriptor | undefined;
 
@@ -68,7 +69,9 @@ export class RingSnapshot {
     if (lastHeartbeatMs(ring) > clock.nowMs() - ageMsMax) store.update(key, RING_VALUE, () => ring);
     else if (ownId !== undefined && ring.size > 0) this.#old = stillValid(ring, ownId);
     this.#written = ring;
-    this.#watch = store.watchKey(key, RING_VALUE, () => this.#keep());
+    this.#watches = [key, historyKey(key)].map((one) =>
+      store.watchKey(one, RING_VALUE, () => this.#keep()),
+    );
   }
 
   /** Call it when the peers that respond have provided their state, and before this member registers. */
@@ -86,7 +89,7 @@ export class RingSnapshot {
 
   /** Resolves when the last change is on disk. */
   async stop(): Promise<void> {
-    this.#watch?.cancel();
+    for (const watch of this.#watches) watch.cancel();
     await this.#writing;
   }
 
@@ -125,7 +128,7 @@ export class RingSnapshot {
     const { store, files, logger } = this.#deps;
     const { file, key } = this.#options;
     for (;;) {
-      const ring = store.get(key, RING_VALUE);
+      const ring = withHistory(store.get(key, RING_VALUE), store.get(historyKey(key), RING_VALUE));
       if (isSameRing(ring, this.#written)) return;
       try {
         await files.writeFileAtomic(file, encodeRing(ring));

@@ -9,7 +9,7 @@ import type { Instance } from "../ring/instance.ts";
 import { holdersOf, type RingView } from "../ring/ring-view.ts";
 import type { DeletionState } from "./deletion-state.ts";
 import { type Dropped, mergeDropped } from "./dropped.ts";
-import { inherited, lacksHistoryOf } from "./history.ts";
+import { inherited, lacksHistoryOf, unknownBeforeMs } from "./history.ts";
 import { lookBackStartMs, ringTimeMs, type UploadProgress } from "./look-back.ts";
 import { goneBeforeMs, unrepairedBeforeMs } from "./losses.ts";
 import { hasCopied, hasEnoughOwners, requestMarks } from "./repair/marks.ts";
@@ -177,8 +177,20 @@ export class ReplicaStatePublisher {
     const { member, ring } = this.#deps;
     const own = member.instance;
     const shown = own && ring.descriptor?.get(own.id);
-    if (own === undefined || shown === undefined || !lacksHistoryOf(own, shown)) return;
-    await member.publishState(inherited({ ...own, firstDataAtMs: shown.firstDataAtMs }, shown));
+    if (own === undefined || shown === undefined) return;
+    if (lacksHistoryOf(own, shown))
+      return await member.publishState(
+        inherited({ ...own, firstDataAtMs: shown.firstDataAtMs }, shown),
+      );
+    // Or the worst would be assumed of every later loss too.
+    const unknownMs = unknownBeforeMs(shown);
+    if (unknownMs > 0 && unknownMs + AHEAD_MS < this.#retainedFromMs)
+      await member.publishState({ historySinceMs: undefined });
+  }
+
+  get #retainedFromMs(): number {
+    const { ring, clock, retentionPeriodMs } = this.#deps;
+    return Math.max(0, lookBackStartMs(ring.view, clock.nowMs() - (retentionPeriodMs || Infinity)));
   }
 
   #uploadedUntilMs(): number | undefined {
@@ -194,14 +206,11 @@ export class ReplicaStatePublisher {
 
   /** Asks the others to copy the samples of weaker quorums. When all have, these count as written under the present one. */
   async #checkUnderReplicated(): Promise<void> {
-    const { member, ring, clock, retentionPeriodMs, quorum } = this.#deps;
+    const { member, ring, quorum } = this.#deps;
     const own = member.instance;
     if (own === undefined) return;
     const present = quorumOf(ring.view);
-    const retainedFromMs = Math.max(
-      0,
-      lookBackStartMs(ring.view, clock.nowMs() - (retentionPeriodMs || Infinity)),
-    );
+    const retainedFromMs = this.#retainedFromMs;
     const isWeak = (one: PastQuorum): boolean =>
       one.untilMs > retainedFromMs && isWeaker(one, present);
     // What went with a lost disk cannot be copied.
@@ -227,7 +236,8 @@ export class ReplicaStatePublisher {
           ]
         : [one],
     );
-    await member.publishState({ quorums, repairRequest: undefined });
+    const quorumRepairs = (stateOf(own).quorumRepairs ?? 0) + 1;
+    await member.publishState({ quorums, quorumRepairs, repairRequest: undefined });
   }
 
   async #refresh(): Promise<void> {

@@ -102,6 +102,8 @@ interface Fields {
   uploadedUntilMs: number;
   /** Its `quorums` say nothing of disks that had this name before this time. */
   historySinceMs: number;
+  /** How often repair has ended weak `quorums` of this name. */
+  quorumRepairs: number;
   /** Of the bucket that it uploads to (bucket-identity.ts). */
   bucketId: string;
   /** The ingesters that upload to another one, as text. */
@@ -205,6 +207,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   flushedSinceMs: number("flushed_since_ms"),
   uploadedUntilMs: number("uploaded_until_ms"),
   historySinceMs: number("history_since_ms"),
+  quorumRepairs: number("quorum_repairs"),
   bucketId: text("bucket_id"),
   otherBucket: text("other_bucket"),
   repair: { key: "repair_state", parse: parseRepair, format: repairText },

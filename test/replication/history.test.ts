@@ -2,8 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { incompleteness, planReads } from "../../src/replication/completeness.ts";
+import { historyKey } from "../../src/replication/history.ts";
 import { entryOf } from "../../src/replication/identity.ts";
 import { publishReplacedEntries } from "../../src/replication/replaced-entries.ts";
+import { RingSnapshot } from "../../src/replication/ring-snapshot.ts";
 import { type ReplicaState, stateOf, withState } from "../../src/replication/state.ts";
 import { ReplicaStatePublisher } from "../../src/replication/state-publisher.ts";
 import { replacedBy } from "../../src/replication/succession.ts";
@@ -107,25 +109,86 @@ test("without a note, an earlier disk counts as having had only copies, also aft
   assert.match((await meet([renamed.instance], [])).warning, /fewer copies, and those on n/);
 });
 
-test("the ingester publishes what the notes said, so that it outlives them", async () => {
-  const { querier } = await meet([EMPTY], [old(ONLY)]);
+async function publishedBy(own: Instance, querier: RingNode) {
   const member = {
-    instance: EMPTY,
+    instance: own,
     publishState: async (changes: ReplicaState) => {
-      member.instance = { ...EMPTY, metadata: withState(member.instance.metadata, changes) };
+      member.instance = { ...own, metadata: withState(member.instance.metadata, changes) };
     },
   };
   const publisher = new ReplicaStatePublisher({
     member,
     clock: querier.clock,
     ring: querier.watch,
-    retentionPeriodMs: 0,
+    retentionPeriodMs: 13 * 3_600_000,
     tenants: () => [],
     quorum: () => copies(2),
     localBlocks: async () => undefined,
   });
   await publisher.start();
   publisher.stop();
-  const { quorums, historySinceMs } = stateOf(member.instance);
+  return stateOf(member.instance);
+}
+
+test("the ingester publishes what the notes said, so that it outlives them", async () => {
+  const { querier } = await meet([EMPTY], [old(ONLY)]);
+  const { quorums, historySinceMs } = await publishedBy(EMPTY, querier);
   assert.deepEqual({ quorums, historySinceMs }, { ...ONLY, historySinceMs: ago(90) });
+});
+
+test("an earlier repair does not cover a later use of the same quorum", async () => {
+  const quorums = [copies(1, 0), copies(2, NOW_MS)];
+  const stale = { ...FROM_STALE, metadata: old({ quorums, quorumRepairs: 1 }).metadata };
+  assert.match((await meet([stale], [old({ ...ONLY, quorumRepairs: 1 })])).warning, /fewer copies/);
+  assert.equal((await meet([stale], [old(ONLY)])).warning, "");
+});
+
+test("history follows a rename to the entry that carries the loss", async () => {
+  const renamed = disk("n", ago(1), {}, { heartbeatMs: NOW_MS + 1, lostDataAtMs: ago(1) });
+  const { warning } = await meet([replacedBy("n", FROM_STALE, NOW_MS), renamed], [old(ONLY)]);
+  assert.match(warning, /fewer copies, and those on n/);
+});
+
+test("a disk that restarts without the ring keeps its flushed gap", async () => {
+  const before = {
+    ...FROM_STALE,
+    heartbeatMs: ago(0.5),
+    metadata: old({ ...ONLY, goneBeforeMs: 0 }).metadata,
+  };
+  const after = disk("a", ago(1), { ...ONLY, goneBeforeMs: 0 }, { lostDataAtMs: ago(1) });
+  assert.equal((await meet([after], [before])).warning, "");
+});
+
+test("the history of a tombstone outlives a restart of all members, and the age of its note", async () => {
+  const { querier } = await meet([tombstone(old({}, 3), NOW_MS)], [old(ONLY)]);
+  const { clock, disk: files, logger } = querier;
+  const restarted = new RingNode("querier", { clock });
+  for (const { store } of [querier, restarted]) {
+    const snapshot = new RingSnapshot(
+      { key: KEY, file: "/ring", ageMsMax: 1e9 },
+      { store, files, logger, clock },
+    );
+    await snapshot.start();
+    publishReplacedEntries(store, KEY);
+    store.update(KEY, RING_VALUE, () => ringOf([disk("y", ago(90), {}, { heartbeatMs: ago(-1) })]));
+    await clock.advance(0);
+    await snapshot.stop();
+  }
+  assert.match(incompleteness(planReads(restarted.watch.view, ago(13)), []) ?? "", /fewer copies/);
+  const notes = querier.store.get(historyKey(KEY), RING_VALUE);
+  assert.deepEqual(
+    [...notes.values()].map(({ heartbeatMs }) => heartbeatMs),
+    [ago(-1)],
+  );
+});
+
+test("an unknown history ends when it is past the look-back", async () => {
+  for (const [hours, sinceMs] of [
+    [12, ago(12)],
+    [14, undefined],
+  ] as const) {
+    const own = disk("a", ago(hours));
+    const { querier } = await meet([own], [old({}, 20)], false);
+    assert.equal((await publishedBy(own, querier)).historySinceMs, sinceMs);
+  }
 });
