@@ -68,9 +68,9 @@ export async function beginCheck(
     for (let tries = 0; !context.signal.aborted; tries++) {
       const found = await sharedMarks(context, plan, states, progress);
       if (typeof found !== "string") return found;
+      isOutage ||= found === "unavailable";
       // The first read ends with the group that began it.
       if (tries === 0) continue;
-      isOutage ||= found === "unavailable";
       if (found === "failed" || clock.monotonicMs() + RETRY_MS > endMs) break;
       await new Promise<void>((resolve) => void clock.after(RETRY_MS, resolve));
     }
@@ -117,7 +117,10 @@ async function sharedMarks(
     reads.get(key) ??
     io
       .inTurn(tenant, signal, read, true)
-      .catch((error: unknown): Read => (isTransient(error) ? "unavailable" : "failed"));
+      .catch(
+        (error: unknown): Read =>
+          isTransient(error) && !signal.aborted ? "unavailable" : "failed",
+      );
   MARK_READS.set(progress, reads.set(key, marks));
   const found = await marks;
   if (typeof found === "string" && reads.get(key) === marks) reads.delete(key);

@@ -14,7 +14,7 @@ import { evaluationTimeMs } from "./plan.ts";
 import type { RunnerDependencies } from "./runner-types.ts";
 import { CLOCK_BEHIND_MS_MAX } from "./store/progress-order.ts";
 import type { AlertState } from "./store/state-format.ts";
-import { type StoredAlerts } from "./store/state-store.ts";
+import type { StoredAlerts } from "./store/state-store.ts";
 
 /** Rewriting unchanged alerts repairs what an earlier owner's late write has replaced. */
 export const REWRITE_MS: number = 5 * 60_000;

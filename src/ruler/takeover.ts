@@ -51,7 +51,8 @@ export function takeOver(
   const knownMs = Math.max(progressMs ?? -Infinity, storedMs);
   if (knownMs === -Infinity) return undefined;
   // Alerts from the future are those of the progress if their writer has gone on with a corrected clock.
-  const correctedMs = reached?.alertsMs === storedMs ? Math.min(nowMs, progressMs ?? nowMs) : nowMs;
+  const hasGoneOn = reached?.alertsMs === storedMs && reached.isInOutage !== true;
+  const correctedMs = hasGoneOn ? Math.min(nowMs, progressMs ?? nowMs) : nowMs;
   const lastMs = knownMs > nowMs + CLOCK_BEHIND_MS_MAX ? correctedMs : knownMs;
   const outageMs = nowMs - lastMs - plan.intervalMs;
   const isCurrent =

@@ -86,7 +86,8 @@ test("an alert that has fired again does not expire while an input interrupts th
 
 test("a rule that storage keeps from reaching the present still sends its alerts", async () => {
   let queries = 0;
-  const fails = (second: number) => second > 924 && ++queries % 60 > 3;
+  // Four queries succeed after every 28 attempts.
+  const fails = (second: number) => second > 924 && ++queries % 32 > 3;
   const world = await afterDowntime({ isOneGroup: true, inputMs: 200, fails });
   await world.until(1800);
   assert.ok(world.samples("r").every(([second]) => second < 800));

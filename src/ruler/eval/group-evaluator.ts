@@ -119,13 +119,16 @@ export class GroupEvaluator {
   }
 
   /** Whether the rule can be read at present. */
-  async #isReadable(state: RuleState, { latestMs, signal }: Attempt): Promise<boolean> {
+  async #isReadable(state: RuleState, { timeMs, latestMs, signal }: Attempt): Promise<boolean> {
     try {
       const query = () => this.#query(state, latestMs, signal);
       await this.#deps.io.inTurn(this.#plan.stored.tenant, signal, query, state.isQuick);
       return true;
     } catch (error) {
-      return !isTransient(error);
+      signal.throwIfAborted();
+      if (!isTransient(error)) return true;
+      state.failUnevaluated(timeMs, errorMessage(error));
+      return false;
     }
   }
 
@@ -295,7 +298,9 @@ export class GroupEvaluator {
       if (backlog.outage?.kind === "unreadable") backlog.resumeAtMs = retryAtMs();
       return false;
     }
-    let outcome = await this.#evaluateRule(state, attempt);
+    // Were storage back by now, the evaluation would succeed without the wait for senders.
+    if (probe === "unreadable") this.#deps.onRule(state, "operator");
+    let outcome = probe === "unreadable" ? probe : await this.#evaluateRule(state, attempt);
     const failsOnlyThen = async (): Promise<boolean> =>
       outcome === "unreadable" && timeMs < latestMs && (await this.#isReadable(state, attempt));
     // If the present can be read and this time twice cannot, waiting for it would only delay alerts.
