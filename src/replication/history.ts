@@ -19,9 +19,12 @@ export function historyKey(ringKey: string): string {
 export function mergeHistories(all: readonly ReplicaState[], hasMoved: boolean): ReplicaState {
   const quorums = all.flatMap((one) => one.quorums ?? []);
   const uploadedMs = all.flatMap((one) => one.uploadedUntilMs ?? []);
+  // Neither a tokens file nor release 2eccfe18 has the count.
+  const wasRepaired = quorums.some(({ untilMs }) => untilMs === 0);
   return {
     uploadedUntilMs: uploadedMs.length > 0 ? minOf(uploadedMs) : undefined,
-    quorumRepairs: Math.max(0, maxOf(all.map((one) => one.quorumRepairs ?? 0))) || undefined,
+    quorumRepairs:
+      Math.max(Number(wasRepaired), maxOf(all.map((one) => one.quorumRepairs ?? 0))) || undefined,
     dropped: mergeDropped(all.map((one) => one.dropped)),
     quorums: hasMoved ? quorums.map((one) => ({ ...one, zones: 1 })) : quorums,
   };
@@ -65,14 +68,19 @@ export function inherited(
 ): ReplicaState {
   const [own, old] = [stateOf(entry), stateOf(earlier)];
   const moved = mergeHistories([old], earlier.zone !== entry.zone);
-  // A flush says nothing of a disk that it did not know of. The tokens file keeps what its own epoch knew.
+  // A flush says nothing of a disk that it did not know of. An entry of its own epoch tells what that one cost.
   const isSameDisk = earlier.registeredAtMs === entry.registeredAtMs;
-  const leastMs = isSameDisk ? (old.goneBeforeMs ?? 0) : unknownBeforeMs(entry);
+  const statedMs = isSameDisk ? (old.goneBeforeMs ?? old.flushedGoneBeforeMs) : undefined;
+  const leastMs = statedMs ?? unknownBeforeMs(entry);
   const unflushed = (goneMs: number | undefined): number | undefined =>
     goneMs === undefined ? undefined : Math.max(goneMs, leastMs);
   return {
     ...mergeHistories([own, moved], false),
-    ...(own.dropped === undefined && { dropped: undefined }),
+    // An earlier release would never advance these.
+    ...((own.dropped ?? own.uploadedUntilMs) === undefined && {
+      dropped: undefined,
+      uploadedUntilMs: undefined,
+    }),
     historySinceMs: Math.min(own.historySinceMs ?? 0, old.historySinceMs ?? 0) || undefined,
     flushedGoneBeforeMs: unflushed(own.flushedGoneBeforeMs),
     // Without a loss of its own, it speaks of that very disk (member-record.ts).
@@ -108,14 +116,13 @@ function notePrefix({ id }: Instance): string {
 
 /** A tombstone, so that it expires. Each version of an entry has its own, since members may have seen different ones. */
 export function historyNote(old: Instance, nowMs: number): Instance {
-  const { uploadedUntilMs, dropped, historySinceMs, quorumRepairs } = stateOf(old);
   const quorums = quorumsOf(stateOf(old), SINGLE_COPY, Math.ceil(nowMs) + AHEAD_MS);
   return {
     ...withoutTokens(tombstone(old, nowMs)),
     id: `${notePrefix(old)}${old.heartbeatMs}`,
     lostDataAtMs: 0,
     firstDataAtMs: 0,
-    metadata: withState({}, { quorums, uploadedUntilMs, dropped, historySinceMs, quorumRepairs }),
+    metadata: withState(old.metadata, { quorums, replacedBy: undefined }),
   };
 }
 
@@ -133,9 +140,8 @@ export function withHistory(
     const names = new Set([ids.get(note.id.slice(0, note.id.indexOf("@") + 1))]);
     for (const name of names) {
       const entry = name === undefined ? undefined : shown.get(name);
-      if (entry === undefined) continue;
+      if (entry === undefined || !lacksHistoryOf(entry, note)) continue;
       if (!isMember(entry)) names.add(stateOf(entry).replacedBy);
-      if (!lacksHistoryOf(entry, note)) continue;
       shown.set(entry.id, {
         ...entry,
         metadata: withState(entry.metadata, inherited(entry, note)),

@@ -2,7 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { incompleteness, planReads } from "../../src/replication/completeness.ts";
-import { historyKey } from "../../src/replication/history.ts";
+import {
+  historyKey,
+  historyNote,
+  mergeHistories,
+  withHistory,
+} from "../../src/replication/history.ts";
 import { entryOf } from "../../src/replication/identity.ts";
 import { publishReplacedEntries } from "../../src/replication/replaced-entries.ts";
 import { RingSnapshot } from "../../src/replication/ring-snapshot.ts";
@@ -191,4 +196,30 @@ test("an unknown history ends when it is past the look-back", async () => {
     const { querier } = await meet([own], [old({}, 20)], false);
     assert.equal((await publishedBy(own, querier)).historySinceMs, sinceMs);
   }
+});
+
+test("a disk that restarts without the ring learns of a loss that readers had added to its entry", async () => {
+  const before = {
+    ...FROM_STALE,
+    heartbeatMs: ago(0.5),
+    metadata: old({ ...ONLY, goneBeforeMs: ago(1) }).metadata,
+  };
+  const after = disk("a", ago(1), { ...ONLY, goneBeforeMs: 0 }, { lostDataAtMs: ago(1) });
+  assert.match((await meet([after], [before])).warning, /fewer copies/);
+});
+
+test("a repair by release 2eccfe18 counts as one after the upgrade", () => {
+  assert.equal(mergeHistories([{ quorums: [copies(1, 0), copies(2)] }], false).quorumRepairs, 1);
+});
+
+test("a note that a name has absorbed does not apply to its successor again", () => {
+  const repaired = { quorums: [copies(1, 0), copies(2)], quorumRepairs: 1 };
+  const ring = ringOf([replacedBy("n", old(repaired), NOW_MS), disk("n", ago(1), repaired)]);
+  assert.deepEqual(withHistory(ring, ringOf([historyNote(old(ONLY, 3), NOW_MS)])), ring);
+});
+
+test("an entry of release 2eccfe18 gets quorums, but no upload time that it would never advance", async () => {
+  const entry = { ...EMPTY, metadata: withState({}, { quorums: [copies(2)] }) };
+  const { querier } = await meet([entry], [old(ONLY)]);
+  assert.deepEqual(stateOf(querier.watch.descriptor.get("a")!), ONLY);
 });
