@@ -82,8 +82,12 @@ export function takeOver(
   // Only the stored alerts tell the kind of an outage.
   const isUnknownOutage =
     whole !== undefined && alerts === undefined && reached?.isInOutage === true;
+  // Storage may have failed the last owner until just now, and for longer than the offset covers.
+  const isHeldUp =
+    (reached?.isInOutage ?? reached?.isHeldUp) === true &&
+    evaluationTimeMs(plan, ownedMs) - plan.offsetMs > doneMs;
   // The age of the alerts alone says little about an outage.
-  const waitsForSenders = isOutage && progress.hasFailed !== true;
+  const waitsForSenders = (isOutage || isHeldUp) && progress.hasFailed !== true;
   // In a long write outage, progress passes the times that are given up.
   const writtenMs = Math.min(doneMs, outage?.isUnwritable === true ? outage.sinceMs - 1 : doneMs);
   const offsetMs = reached?.offsetMs ?? 0;

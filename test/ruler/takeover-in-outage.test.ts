@@ -80,3 +80,47 @@ for (const [name, end, fails] of [
     assert.ok(!world.sent.some(({ isResolved }) => isResolved));
   });
 }
+
+for (const [interval, offset, end] of [
+  [60, 60, 455],
+  [5, 2, 345],
+] as const) {
+  test(`an owner that starts as an outage ends waits for senders (interval ${interval} s)`, async () => {
+    const { world, now } = worldDown(310, end);
+    world.scripts.set("x", (at) => (at < 310 || now() > end + 5 ? [sample({})] : []));
+    await world.start("a");
+    await world.put(
+      [
+        { record: "r", expr: "x" },
+        { alert: "A", expr: "x" },
+      ],
+      { interval: `${interval}s`, query_offset: `${offset}s` },
+    );
+    await world.until(311);
+    await world.stop("a");
+    await world.start("between");
+    await world.until(end - 1);
+    await world.stop("between");
+    await world.until(end + 1);
+    await world.start("b");
+    await world.until(601);
+    assert.equal(
+      world.samples("r").filter(([, value]) => value !== "stale").length,
+      600 / interval,
+    );
+    assert.ok(!world.sent.some(({ isResolved }) => isResolved));
+  });
+}
+
+test("a time that fails a few times in a row after an outage is not given up", async () => {
+  const { world, now } = worldDown(101, 170);
+  let failures = 0;
+  world.scripts.set("x", (at) => {
+    if (at === 110 && now() > 170 && failures++ < 4) throw UNAVAILABLE;
+    return [sample({})];
+  });
+  await world.start("a");
+  await world.put([{ record: "r", expr: "x" }]);
+  await world.until(301);
+  assert.equal(world.samples("r").length, 30);
+});

@@ -32,6 +32,8 @@ import { recallBeforeResult } from "./written-alerts.ts";
 /** A group that is still behind after this time cannot catch up, and skips to the present. */
 export const CATCH_UP_BUDGET_MS = 60_000;
 const HELD_RETRY_MS = 5_000;
+/** So that reads which fail at random cost no evaluation. */
+const QUICK_TRIES = 8;
 
 export class GroupEvaluator {
   #plan: GroupPlan;
@@ -303,16 +305,17 @@ export class GroupEvaluator {
     let outcome = probe === "unreadable" ? probe : await this.#evaluateRule(state, attempt);
     const failsOnlyThen = async (): Promise<boolean> =>
       outcome === "unreadable" && timeMs < latestMs && (await this.#isReadable(state, attempt));
-    // If the present can be read and this time twice cannot, waiting for it would only delay alerts.
+    // If the present can be read and this time repeatedly cannot, waiting for it would only delay alerts.
     // It has been retried after a pause first, because a change of the ring fails reads at random.
     const isRetry = backlog.outage === undefined && backlog.undeliveredSinceMs !== undefined;
-    if (isRetry && (await failsOnlyThen())) {
-      outcome = await this.#evaluateRule(state, attempt);
-      if (await failsOnlyThen()) {
+    const untilMs = clock.monotonicMs() + HELD_RETRY_MS;
+    for (let tries = 1; isRetry && (await failsOnlyThen()); tries++) {
+      if (tries >= (clock.monotonicMs() < untilMs ? QUICK_TRIES : 2)) {
         state.gaps.leaveOut(timeMs, timeMs, this.#plan.intervalMs);
         onBehind(timeMs, "missed");
         return true;
       }
+      outcome = await this.#evaluateRule(state, attempt);
     }
     if (outcome === "held") return false;
     if (outcome === "untried") state.gaps.leaveOut(timeMs, timeMs, this.#plan.intervalMs);

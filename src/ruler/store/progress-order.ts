@@ -70,6 +70,13 @@ export class ProgressOrder {
         latest.set(id, reached);
       }
     }
+    for (const { entries } of all) {
+      for (const [id, { timeMs, isInOutage }] of entries) {
+        const best = isInOutage && latest.get(id);
+        if (best?.timeMs === timeMs && !best.isInOutage)
+          latest.set(id, { ...best, isHeldUp: true });
+      }
+    }
     if (isWhole) this.#replaced = replaced;
     return latest;
   }

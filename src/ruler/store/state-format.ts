@@ -82,6 +82,8 @@ export interface Reached {
   readonly gaps: readonly { readonly name?: string | undefined; readonly missedMs: number }[];
   /** Storage failed a rule on this ruler, or a rule waited for senders. */
   readonly isInOutage?: true;
+  /** Not stored: another ruler's entry with this time is in an outage. */
+  readonly isHeldUp?: true;
 }
 
 /** When a ruler last ran groups. */
