@@ -13,10 +13,10 @@ import {
   type SentMark,
 } from "./eval/sent-marks.ts";
 import type { GroupPlan } from "./plan.ts";
-import type { RunnerOptions } from "./runner-types.ts";
+import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
 import type { Progress } from "./store/state-format.ts";
 
-export interface CheckContext extends Lookup {
+export interface CheckContext extends Lookup, Pick<RunnerDependencies, "state"> {
   readonly options: RunnerOptions;
   /** The stored alerts can wait no longer. */
   readonly onOverdue: () => void;
@@ -59,6 +59,7 @@ export async function beginCheck(
   // An outage holds the progress back, and a ruler that keeps crashing in it must still come to send.
   const isOld = clock.nowMs() - storedMs > validityMs(periodMs);
   const endMs = clock.monotonicMs() + (isOld ? CHECK_WAIT_MS : waitMs);
+  const overdueMs = clock.monotonicMs() + waitMs;
   let isOutage = false;
   const deadline = clock.after(waitMs, () => {
     onOverdue();
@@ -68,6 +69,9 @@ export async function beginCheck(
     for (let tries = 0; !context.signal.aborted; tries++) {
       const found = await sharedMarks(context, plan, states, progress);
       if (typeof found !== "string") return found;
+      // After the deadline the group runs, and may have progress of its own.
+      if (found === "unavailable" && !isOutage && clock.monotonicMs() < overdueMs)
+        noteOutage(context, plan, progress);
       isOutage ||= found === "unavailable";
       // The first read ends with the group that began it.
       if (tries === 0) continue;
@@ -76,13 +80,27 @@ export async function beginCheck(
     }
     return undefined;
   };
+  const onAbort = (): void => overdue.resolve(undefined);
+  context.signal.addEventListener("abort", onAbort);
   const all = await Promise.race([read(), overdue.promise]);
+  context.signal.removeEventListener("abort", onAbort);
   if (all === undefined) return { marks: undefined, deadline, isOutage };
   const marks = new Map(states.map((one) => [one, markOf(all, plan, one)]));
   const sentMs = maxOf(marks.values().map((one) => one?.sampleMs ?? -Infinity)) + plan.offsetMs;
   if (sentMs === -Infinity) return { marks, deadline, isOutage };
   deadline.cancel();
   return { marks, deadline: clock.after(waitAfter(sentMs), onOverdue), isOutage };
+}
+
+/** The group may move on before any of its rules has met the outage. */
+function noteOutage(
+  { state, clock, signal }: CheckContext,
+  { stored }: GroupPlan,
+  progress: Progress,
+): void {
+  const reached = progress.hasFailed === true ? undefined : progress.get(stored.id);
+  if (reached !== undefined && reached.timeMs <= clock.nowMs() && !signal.aborted)
+    state.setProgress(stored.id, { ...reached, isInOutage: true });
 }
 
 /** How long alerts may wait whose last known evaluation is `ageMs` old. An expiry is worse than the repeat of an ended alert. */

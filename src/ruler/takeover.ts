@@ -85,7 +85,7 @@ export function takeOver(
   // Storage may have failed the last owner until just now, and for longer than the offset covers.
   const isHeldUp =
     (reached?.isInOutage ?? reached?.isHeldUp) === true &&
-    evaluationTimeMs(plan, ownedMs) - plan.offsetMs > doneMs;
+    ownedMs > Math.max(sinceMs, doneMs + plan.offsetMs);
   // The age of the alerts alone says little about an outage.
   const waitsForSenders = (isOutage || isHeldUp) && progress.hasFailed !== true;
   // In a long write outage, progress passes the times that are given up.

@@ -83,9 +83,11 @@ for (const [name, end, fails] of [
 
 for (const [interval, offset, end] of [
   [60, 60, 455],
+  [60, 60, 417],
+  [5, 2, 338],
   [5, 2, 345],
 ] as const) {
-  test(`an owner that starts as an outage ends waits for senders (interval ${interval} s)`, async () => {
+  test(`an owner that starts as an outage ends waits for senders (at ${end})`, async () => {
     const { world, now } = worldDown(310, end);
     world.scripts.set("x", (at) => (at < 310 || now() > end + 5 ? [sample({})] : []));
     await world.start("a");
@@ -98,6 +100,7 @@ for (const [interval, offset, end] of [
     );
     await world.until(311);
     await world.stop("a");
+    await world.until(320);
     await world.start("between");
     await world.until(end - 1);
     await world.stop("between");
@@ -123,4 +126,25 @@ test("a time that fails a few times in a row after an outage is not given up", a
   await world.put([{ record: "r", expr: "x" }]);
   await world.until(301);
   assert.equal(world.samples("r").length, 30);
+});
+
+test("a range that stays unreadable does not use up the catch-up of other rules", async () => {
+  const { world, now } = worldDown(150, 1900);
+  world.scripts.set("x", async (at) => {
+    await new Promise<void>((done) => world.clock.after(250, done));
+    if (now() > 1900 && at < 1300) throw UNAVAILABLE;
+    return [sample({})];
+  });
+  world.scripts.set("y", () => [sample({})]);
+  await world.start("a");
+  await world.put(
+    [
+      { record: "r", expr: "x" },
+      { record: "s", expr: "y" },
+    ],
+    { interval: "1m" },
+  );
+  await world.until(2405);
+  assert.equal(world.samples("r").filter(([second]) => second > 1300).length, 19);
+  assert.equal(world.samples("s").length, 40);
 });

@@ -67,6 +67,8 @@ export class Backlog {
   isDelayed = true;
   /** How many of its last queries in a row took longer than the interval. One alone may be a stall. */
   slowQueries = 0;
+  /** It has given up an unreadable time since its last success. */
+  isSkipping = false;
   /** On this ruler. */
   #hasSucceeded = false;
   outage: Outage | undefined;
@@ -196,6 +198,7 @@ export class Backlog {
   /** An evaluation has been read and written. */
   succeed(): void {
     this.#hasSucceeded = true;
+    this.isSkipping = false;
     this.unwritableSinceMs = this.#recovering = undefined;
   }
 

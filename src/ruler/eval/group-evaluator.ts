@@ -33,7 +33,7 @@ import { recallBeforeResult } from "./written-alerts.ts";
 export const CATCH_UP_BUDGET_MS = 60_000;
 const HELD_RETRY_MS = 5_000;
 /** So that reads which fail at random cost no evaluation. */
-const QUICK_TRIES = 8;
+const TRIES_MAX = 8;
 
 export class GroupEvaluator {
   #plan: GroupPlan;
@@ -308,9 +308,9 @@ export class GroupEvaluator {
     // If the present can be read and this time repeatedly cannot, waiting for it would only delay alerts.
     // It has been retried after a pause first, because a change of the ring fails reads at random.
     const isRetry = backlog.outage === undefined && backlog.undeliveredSinceMs !== undefined;
-    const untilMs = clock.monotonicMs() + HELD_RETRY_MS;
     for (let tries = 1; isRetry && (await failsOnlyThen()); tries++) {
-      if (tries >= (clock.monotonicMs() < untilMs ? QUICK_TRIES : 2)) {
+      if (tries >= (backlog.isSkipping ? 2 : TRIES_MAX)) {
+        backlog.isSkipping = true;
         state.gaps.leaveOut(timeMs, timeMs, this.#plan.intervalMs);
         onBehind(timeMs, "missed");
         return true;
