@@ -86,6 +86,7 @@ function unmapped(host: string): string {
 class NodeDatagrams implements DatagramSocket {
   readonly address: NetworkAddress;
   readonly #socket: UdpSocket;
+  readonly #inFlight = new Set<(isSent: boolean) => void>();
   #closed = false;
 
   constructor(socket: UdpSocket) {
@@ -98,11 +99,16 @@ class NodeDatagrams implements DatagramSocket {
     if (this.#closed) return Promise.resolve(false);
     const host = isIPv6(this.address.host) && isIPv4(to.host) ? IPV4_MAPPED + to.host : to.host;
     return new Promise((resolve) => {
+      const end = (isSent: boolean): void => {
+        this.#inFlight.delete(end);
+        resolve(isSent);
+      };
+      this.#inFlight.add(end);
       try {
-        this.#socket.send(bytes, to.port, host, (error) => resolve(error === null));
+        this.#socket.send(bytes, to.port, host, (error) => end(error === null));
       } catch {
         // A port or host that cannot be: nobody is there to get it.
-        resolve(false);
+        end(false);
       }
     });
   }
@@ -113,6 +119,8 @@ class NodeDatagrams implements DatagramSocket {
     const closed = once(this.#socket, "close");
     this.#socket.close();
     await closed;
+    // Node never calls back for a packet whose address it had not looked up yet.
+    for (const end of this.#inFlight) end(false);
   }
 }
 

@@ -133,3 +133,10 @@ test("a stream to nobody is refused, and a name resolves", async () => {
   await assert.rejects(network.dial(listener.address, 999.5), /ECONNREFUSED/);
   assert.ok((await network.lookup("localhost")).length > 0);
 });
+
+test("a send ends if its socket is closed at once, so a stop that waits for it does too", async () => {
+  const socket = await new NodeNetwork().bindDatagrams({ host: "127.0.0.1", port: 0 }, () => {});
+  const sent = socket.send(Uint8Array.of(1), socket.address);
+  await socket.close();
+  assert.equal(typeof (await Promise.race([sent, Promise.resolve("pending")])), "boolean");
+});
