@@ -9,6 +9,7 @@ import { MountRecord } from "../base/mount-record.ts";
 import { perform } from "../base/work.ts";
 import { instanceId } from "../cluster/ring-names.ts";
 import { instanceAddress } from "../cluster/rings.ts";
+import { acceptsPushes } from "../replication/writable.ts";
 import { RulerPool, rulerConfigRoute, rulerRoutes } from "../rpc/http/ruler-calls.ts";
 import type { RuleConfigService, RulerClient } from "../rpc/ruler.ts";
 import { AllRulers, askOne } from "../ruler/all-rulers.ts";
@@ -97,7 +98,7 @@ export const rulerModules: readonly Module<Parts>[] = [
 
   module("rulerPeers", ["cluster", "rings", "rpc"], ({ machine, registry }, parts) => {
     const { cluster, rings, rpc } = parts;
-    const ring = new RulerRing(rings.ruler, () => cluster.rulerReachability?.failing());
+    const ring = new RulerRing(rings.ruler, cluster.rulerReachability);
     const pool = new RulerPool(rpc.clientOptions, { clock: machine.clock, registry });
     rings.ruler.onChange(() => {
       pool.retain(new Set(rings.ruler.view.members.map(({ instance }) => instance.id)));
@@ -170,7 +171,7 @@ export const rulerModules: readonly Module<Parts>[] = [
           "ruler.external_url is not an absolute http or https URL; links in alerts will not work",
         );
       }
-      const ring = new RulerRing(rings.ruler, () => cluster.rulerReachability?.failing());
+      const ring = new RulerRing(rings.ruler, cluster.rulerReachability);
       // A group that only this ruler can see must not be left to another.
       const isShared = areRulesShared(config, explicit);
       const writeOutages = new WriteOutages(clock, options.forGracePeriodMs);
@@ -193,7 +194,12 @@ export const rulerModules: readonly Module<Parts>[] = [
         outputsOf: async (id, tenant, names) =>
           (await parts.rulerPeers.live().get(id)?.outputs(tenant, names)) ?? [],
         join: parts.rulerRing.activate,
-        isWritable: () => rings.ingester.view.hasWriteQuorum,
+        isWritable: () =>
+          acceptsPushes(
+            rings.ingester.view,
+            cluster.reachability?.responding(),
+            config.limits.ingestionTenantShardSize,
+          ),
       });
       rpc.serve(rulerRoutes(part));
       const stored = new StoredRuleUses(parts.metricUsage);

@@ -13,11 +13,16 @@ export interface ReachabilityEvent {
 
 const DEAD_MAX = 1000;
 const EVENTS_MAX = 200;
+/** A ring entry may arrive before the news of its process. */
+const UNKNOWN_MS_MAX = 5_000;
 
 export class Reachability {
   readonly #gossip: Pick<Gossip, "members">;
   /** Gossip forgets a dead member sooner than a ring may. */
   readonly #dead = new LRUCache<string, true>({ max: DEAD_MAX });
+  /** On the monotonic clock. */
+  readonly #unknownSinceMs = new LRUCache<string, number>({ max: DEAD_MAX });
+  readonly #clock: Clock;
   readonly #events: ReachabilityEvent[] = [];
 
   readonly #idOf: (member: Member) => string;
@@ -29,12 +34,16 @@ export class Reachability {
     ring: "ingester" | "ruler" = "ingester",
   ) {
     this.#gossip = gossip;
+    this.#clock = clock;
+    const parsed = new WeakMap<Uint8Array, ReturnType<typeof parseMeta>>();
     this.#idOf = ({ name, meta }) => {
-      const ids = parseMeta(meta);
+      const ids = parsed.get(meta) ?? parseMeta(meta);
+      parsed.set(meta, ids);
       return ids[ring] ?? ids["ingester"] ?? name;
     };
     gossip.onMemberChange(({ member }) => {
       const id = this.#idOf(member);
+      this.#unknownSinceMs.delete(id);
       // With random node names, the process that replaces a dead one may have joined already.
       const isDead =
         member.status === "dead" &&
@@ -58,6 +67,24 @@ export class Reachability {
     if (failing.size === 0) return failing;
     for (const member of members) if (member.status === "alive") failing.delete(this.#idOf(member));
     return failing;
+  }
+
+  /** The instances that are alive and not suspected. */
+  responding(): Set<string> {
+    return new Set(this.#gossip.members.filter(({ status }) => status === "alive").map(this.#idOf));
+  }
+
+  /** Gossip tells a new process nothing of earlier deaths, so an instance that stays unknown counts too. */
+  deadAmong(ids: readonly string[]): Set<string> {
+    const [failing, responding] = [this.failing(), this.responding()];
+    const nowMs = this.#clock.monotonicMs();
+    const isDead = (id: string): boolean => {
+      if (responding.has(id) || failing.has(id)) return failing.get(id) === "dead";
+      const sinceMs = this.#unknownSinceMs.get(id) ?? nowMs;
+      this.#unknownSinceMs.set(id, sinceMs);
+      return nowMs - sinceMs >= UNKNOWN_MS_MAX;
+    };
+    return new Set(ids.filter(isDead));
   }
 
   /** Oldest first. */

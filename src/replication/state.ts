@@ -59,6 +59,8 @@ interface Fields {
   unverifiedMs: number;
   /** When its process last stood still, until it has caught up: it may have missed changes of the ring. */
   stalledMs: number;
+  /** It refuses pushes, as with a full disk. */
+  isWalBlocked: true;
   /** How far its clock is behind, for processes that have not heard its heartbeats. */
   clockBehindMs: number;
   /** Of what `lossAtMs` counts, only samples before this are gone. The rest is in the bucket or under another name. */
@@ -169,6 +171,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   progressMs: number("disk_ms"),
   unverifiedMs: number("unverified_ms"),
   stalledMs: number("stalled_ms"),
+  isWalBlocked: { key: "wal_blocked", parse: () => true, format: String },
   clockBehindMs: number("clock_behind_ms"),
   goneBeforeMs: number("gone_ms"),
   flushedGoneBeforeMs: number("left_gone_ms"),

@@ -156,11 +156,6 @@ export class RingView {
     return this.#writeWalk.findsAll ? this.writeSet(0) : undefined;
   }
 
-  /** False: no write can succeed. */
-  get hasWriteQuorum(): boolean {
-    return this.countUnits(this.members.filter(takesWrites)) >= this.minSuccess;
-  }
-
   /** The error for a key that cannot be written to enough instances. */
   writeFault(key: number): string | undefined {
     const { isEnough, members } = this.writeSet(key);

@@ -100,7 +100,6 @@ export class GroupRunner {
         const waitMs = Math.max(wait.waitMs, deps.senders.waitMs(timeMs, this.#createdMs));
         return { ...wait, waitMs };
       },
-      mayBeUnwritable: () => deps.writeOutages.isOut(plan.stored.tenant),
       onRule: (state, failure) => this.#report.onRule(state, failure),
       onBehind: (timeMs, how) => this.#report.onBehind(timeMs, how, this.#plan.intervalMs),
     });

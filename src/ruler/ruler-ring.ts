@@ -3,17 +3,18 @@ import { hashText } from "../ring/hash-text.ts";
 import { type Member, takesWrites } from "../ring/ring-view.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
 
+/** Those of gossip, which come long before a heartbeat times out. */
+interface Verdicts {
+  deadAmong(ids: readonly string[]): ReadonlySet<string>;
+}
+
 export class RulerRing {
   readonly #ring: Pick<RingWatch, "view">;
-  readonly #failing: () => ReadonlyMap<string, "suspect" | "dead"> | undefined;
+  readonly #verdicts: Verdicts | undefined;
 
-  /** `failing`: gossip's verdicts, which come long before a heartbeat times out. */
-  constructor(
-    ring: Pick<RingWatch, "view">,
-    failing: () => ReadonlyMap<string, "suspect" | "dead"> | undefined,
-  ) {
+  constructor(ring: Pick<RingWatch, "view">, verdicts: Verdicts | undefined) {
     this.#ring = ring;
-    this.#failing = failing;
+    this.#verdicts = verdicts;
   }
 
   get isEmpty(): boolean {
@@ -22,10 +23,9 @@ export class RulerRing {
 
   /** In the order of their ids. */
   get live(): readonly Member[] {
-    const failing = this.#failing();
-    return this.#ring.view.members.filter(
-      (member) => takesWrites(member) && failing?.get(member.instance.id) !== "dead",
-    );
+    const active = this.#ring.view.members.filter(takesWrites);
+    const dead = this.#verdicts?.deadAmong(active.map(({ instance }) => instance.id));
+    return active.filter(({ instance }) => dead?.has(instance.id) !== true);
   }
 }
 

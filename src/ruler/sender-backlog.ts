@@ -16,8 +16,8 @@ const READ_AGAIN_MS = 15_000;
 export interface SenderBacklogDependencies {
   readonly clock: Clock;
   readonly state: StateStore;
-  readonly writeOutages: { readonly held: Presence["held"] };
-  /** Whether the ring has enough ingesters for a write. */
+  readonly writeOutages: { readonly held: Presence["held"]; readonly isFailing: boolean };
+  /** Whether enough ingesters accept pushes, by the ring and gossip. */
   readonly isWritable: () => boolean;
 }
 
@@ -48,7 +48,9 @@ export class SenderBacklog {
     const { clock, state } = this.#deps;
     if (!this.#checkWritable() || !hasGroups) return;
     if (this.#uncheckedSinceMs === undefined) {
-      const { held } = this.#deps.writeOutages;
+      const { held, isFailing } = this.#deps.writeOutages;
+      // The next process then counts the outage as an absence.
+      if (isFailing) return;
       const isLater = (held?.untilMs ?? 0) > (this.#held?.untilMs ?? 0);
       state.setPresence({ aliveMs: clock.nowMs(), held: isLater ? held : this.#held });
     } else if (clock.monotonicMs() >= this.#readAtMs) {

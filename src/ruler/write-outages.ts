@@ -18,7 +18,7 @@ const SILENCE_MS_MAX = 2 * 60_000;
 class Writes {
   storedMs: number;
   /** No write has succeeded since `firstMs`. */
-  failing: { readonly sinceMs: number; readonly firstMs: number; lastMs: number } | undefined;
+  failing: { sinceMs: number; readonly firstMs: number; lastMs: number } | undefined;
   /** The last outage after which senders got time to deliver. */
   ended: { readonly sinceMs: number; readonly untilMs: number } | undefined;
 
@@ -87,6 +87,20 @@ export class WriteOutages implements WriteObserver {
     own.fail(nowMs);
     // A tenant that goes on failing after another has written says nothing about the others.
     if ((own.failing?.firstMs ?? nowMs) >= this.#all.storedMs) this.#all.fail(nowMs);
+  }
+
+  /** A rule's write has failed in an outage that it knows to be older, from its reads or its last owner. */
+  backdate(tenant: string, sinceMs: number): void {
+    const own = this.#tenants.peek(tenant);
+    if (own?.failing === undefined) return;
+    const startMs = this.#clock.monotonicMs() - (this.#clock.nowMs() - sinceMs) - 1;
+    const storedMs = own.storedMs > this.#startMs ? own.storedMs : -Infinity;
+    own.failing.sinceMs = Math.min(own.failing.sinceMs, Math.max(storedMs, startMs));
+  }
+
+  /** Whether the latest writes of all tenants have failed. */
+  get isFailing(): boolean {
+    return this.#clock.monotonicMs() - (this.#all.failing?.lastMs ?? -Infinity) < SILENCE_MS_MAX;
   }
 
   /** Whether an outage may still be going on. The tenant's next write shows. */

@@ -37,3 +37,19 @@ test("an ingester is dead until a process with its id is alive, whatever gossip 
     [false, true],
   );
 });
+
+test("a ruler that died before this process started is dead after 5 s, and a suspect is not", async () => {
+  const member = (ruler: string, status: string) =>
+    ({ name: "host", status, meta: Buffer.from(JSON.stringify({ ruler })) }) as unknown as Member;
+  const members = [member("up", "alive"), member("slow", "suspect")];
+  const gossip = { members, onMemberChange: () => ({ cancel: () => undefined }) };
+  const clock = new TestClock();
+  const reachability = new Reachability(gossip, clock, "ruler");
+  const dead = () => [...reachability.deadAmong(["up", "slow", "gone", "new"])];
+  assert.deepEqual(dead(), []);
+  members.push(member("new", "alive"));
+  await clock.advance(5000);
+  assert.deepEqual(dead(), ["gone"]);
+  members.push(member("gone", "alive"));
+  assert.deepEqual(dead(), []);
+});

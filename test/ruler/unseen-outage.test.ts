@@ -156,3 +156,41 @@ test("a short outage counts if it begins in the wait, but occasional failures do
   const rare = Array.from({ length: 20 }, () => [1, "stored", UNAVAILABLE, "stored"] as const);
   assert.equal(await waitAfter(...outage, ...rare.flat()), 0);
 });
+
+test("a rule with nothing to write waits for senders if reads recover before writes", async () => {
+  const world = new World();
+  const now = () => secondOf(world.clock.nowMs());
+  const read = (isAbsent: boolean) => (at: number) => {
+    if (now() > 320 && now() < 412) throw UNAVAILABLE;
+    return (at >= 320 && now() < 430) === isAbsent ? [sample({})] : [];
+  };
+  world.scripts.set("count", read(false)).set("absent(count)", read(true));
+  await world.start("a");
+  await world.put([RECORD, { alert: "A", expr: "absent(count)" }], {
+    interval: "1m",
+    query_offset: "1m",
+  });
+  await world.until(320);
+  world.writeFault = UNAVAILABLE;
+  await world.until(397);
+  await world.stop("a");
+  await world.start("b");
+  await world.until(420);
+  world.writeFault = undefined;
+  await world.until(601);
+  assert.equal(world.samples("r").length, 10);
+  assert.deepEqual(world.sent, []);
+});
+
+for (const rule of [RECORD, ALERT]) {
+  test(`${rule.expr} waits if a restart ends an outage that only pushes have met`, async () => {
+    const { world, writeOutages } = await started([rule]);
+    for (let second = 121; second < 180; second += 5) {
+      await world.until(second);
+      writeOutages.onFailed("t", UNAVAILABLE);
+    }
+    await world.stop("a");
+    await world.start("a");
+    await assertRight(world, rule);
+  });
+}

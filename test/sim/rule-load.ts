@@ -68,7 +68,7 @@ export class RuleLoad {
     const dueMs = Math.min(...this.#rulers.map((one) => one.clock.nowMs())) - INTERVAL_MS;
     const isDone = ({ counts, evaluator, owedMs }: GroupRunner): boolean =>
       (counts.last?.timeMs ?? 0) >= dueMs &&
-      owedMs > dueMs &&
+      owedMs > (counts.last?.timeMs ?? 0) &&
       evaluator.rules.every(({ last }) => !last?.error);
     const isCaughtUp = await this.#until(() => {
       const runners = this.#rulers.flatMap(({ ruler }) => ruler.groups);

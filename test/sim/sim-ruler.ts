@@ -13,6 +13,7 @@ import { xxhashLoaded } from "../../src/promql/engine/xxhash64.ts";
 import { Querier, type QuerierDependencies } from "../../src/querier/querier.ts";
 import { QUERIER_DEFAULTS } from "../../src/query/options.ts";
 import type { RingMember } from "../../src/replication/ring-member.ts";
+import { acceptsPushes } from "../../src/replication/writable.ts";
 import { LiveIo } from "../../src/ruler/eval/rule-io.ts";
 import { TenantMetrics } from "../../src/ruler/metrics.ts";
 import type { Notification } from "../../src/ruler/notify/types.ts";
@@ -65,7 +66,7 @@ export class SimRuler {
     const appender = new SeriesAppender(observed);
     this.clock = clock;
     this.#member = rings.shardingMember("ruler");
-    this.ring = new RulerRing(rings.ruler, () => cluster.rulerReachability?.failing());
+    this.ring = new RulerRing(rings.ruler, cluster.rulerReachability);
     this.ruler = new Ruler(options, {
       ...shared,
       registry,
@@ -86,7 +87,12 @@ export class SimRuler {
       progressOf: () => Promise.reject(new Error("no group of the model reads another")),
       outputsOf: () => Promise.reject(new Error("no rule of the model is removed")),
       join: () => this.#member.ready(),
-      isWritable: () => rings.ingester.view.hasWriteQuorum,
+      isWritable: () =>
+        acceptsPushes(
+          rings.ingester.view,
+          cluster.reachability?.responding(),
+          config.limits.ingestionTenantShardSize,
+        ),
     });
   }
 

@@ -3,6 +3,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { HiddenSamples } from "../../query/vector-service.ts";
 import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
+import type { WriteOutages } from "../write-outages.ts";
 import type { SenderWait } from "./backlog.ts";
 import type { Removed } from "./orphans.ts";
 import type { InputRulesOf, InputsOf } from "./rule-inputs.ts";
@@ -23,8 +24,7 @@ export interface EvaluatorDependencies {
   /** A rule was evaluated after the next time was due, or has given a time up. */
   readonly onBehind: (timeMs: number, how: "late" | "missed") => void;
   readonly senderWait?: (timeMs: number) => SenderWait;
-  /** Other writes have been failing, and none has succeeded since. */
-  readonly mayBeUnwritable?: () => boolean;
+  readonly writeOutages?: Pick<WriteOutages, "isOut" | "backdate">;
   readonly inputsOf?: InputsOf;
   /** Brings what `inputsOf` knows of other rulers up to date. */
   readonly checkInputs?: (...call: Parameters<InputsOf>) => Promise<void>;

@@ -276,7 +276,8 @@ export class GroupEvaluator {
 
   /** False: the rule still owes this time, and its `resumeAtMs` says when to try again. */
   async #settle(state: RuleState, attempt: Attempt, held: Set<RuleState>): Promise<boolean> {
-    const { clock, options, onBehind } = this.#deps;
+    const { clock, options, onBehind, writeOutages } = this.#deps;
+    const { tenant } = this.#plan.stored;
     const { backlog, rule } = state;
     const { timeMs, latestMs } = attempt;
     if (rule.kind === "alert" && timeMs <= state.alertsAtMs) return true;
@@ -287,11 +288,12 @@ export class GroupEvaluator {
     const isPaused = (): boolean => clock.monotonicMs() < backlog.resumeAtMs;
     if (isPaused()) return false;
     // Before it waits for its inputs, so that they all wait for senders at the same time.
-    const isOut = backlog.outage !== undefined || this.#deps.mayBeUnwritable?.() === true;
+    const isOut = backlog.outage !== undefined || writeOutages?.isOut(tenant) === true;
     const probe = isOut && (await this.#probe(state, attempt));
     if (probe === "done") endOutage();
     if (probe === "unwritable") {
       backlog.fail(probe, timeMs, latestMs);
+      writeOutages?.backdate(tenant, backlog.outage?.sinceMs ?? timeMs);
       if (rule.kind === "record") backlog.resumeAtMs = retryAtMs();
     }
     if (this.#waitsForSenders(state, timeMs) || isPaused()) return false;

@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
+import { withState } from "../../src/replication/state.ts";
+import { acceptsPushes } from "../../src/replication/writable.ts";
+import { RingView } from "../../src/ring/ring-view.ts";
+import { alive, grow } from "../ring/fixture.ts";
+
+/** One letter for each ingester: up, dead by gossip, full, or old and so unknown to gossip. */
+function accepts(states: string, { shardSize = 0, zoneAware = false } = {}): boolean {
+  const instances = grow({ count: states.length, tokenCount: 4 }).map((one, at) => ({
+    ...one,
+    zone: `z${at % 3}`,
+    metadata: withState(states[at] === "o" ? {} : OWN_CAPABILITIES, {
+      isWalBlocked: states[at] === "f" || undefined,
+    }),
+  }));
+  const view = new RingView(alive(...instances), { replicationFactor: 3, zoneAware });
+  const responding = instances.filter((_, at) => "uf".includes(states[at]!)).map(({ id }) => id);
+  return acceptsPushes(view, new Set(responding), shardSize);
+}
+
+test("dead ingesters and full disks stop pushes while their heartbeats are fresh", () => {
+  for (const states of ["uuu", "uud", "uuf", "uu", "ooo"]) assert.ok(accepts(states), states);
+  for (const states of ["udd", "uff", "udf", "ud", "u", "uuuudf"])
+    assert.ok(!accepts(states), states);
+});
+
+test("failures within a zone, or outside most shards, do not", () => {
+  assert.ok(accepts("duufuu", { zoneAware: true }));
+  assert.ok(!accepts("dfuuuu", { zoneAware: true }));
+  assert.ok(accepts("dfuuuu", { shardSize: 3 }));
+  assert.ok(!accepts("dffffu", { shardSize: 3 }));
+});
