@@ -37,7 +37,7 @@ class Writes {
     const { failing, ended } = this;
     if (failing !== undefined) {
       const endMs = Math.min(nowMs, failing.lastMs + SILENCE_MS_MAX);
-      const untilMs = endMs + senderWaitMs(endMs - failing.sinceMs, graceMs);
+      const untilMs = endMs + Math.floor(senderWaitMs(endMs - failing.sinceMs, graceMs));
       if (ended !== undefined && failing.sinceMs < ended.untilMs) {
         this.ended = { sinceMs: ended.sinceMs, untilMs: Math.max(untilMs, ended.untilMs) };
       } else if (this.isOut(endMs)) this.ended = { sinceMs: failing.sinceMs, untilMs };
