@@ -339,6 +339,7 @@ function joiningState(
     // So that it notices records that were deleted (writers.ts).
     absentWriters: earlier.absentWriters,
     writerFlushedMs: earlier.writerFlushedMs,
+    outdatedFlushes: earlier.outdatedFlushes,
     admission: member?.hasData === true ? stateOf(member).admission : admission,
     clusterEpochMs: earlier.clusterEpochMs ?? clusterEpochOf(ring.values()),
     unheardSeeds: startMs === 0 ? undefined : unheardSeeds(startMs, seeds),

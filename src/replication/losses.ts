@@ -97,7 +97,11 @@ function lossOf(entry: Instance, ring: RingDescriptor): Loss {
       zone,
       metadata,
       lostDataAtMs,
-      goneBeforeMs: isBack ? 0 : goneBeforeMs(instance),
+      goneBeforeMs: isBack
+        ? 0
+        : isOutdatedFlush(instance, ring)
+          ? lostDataAtMs
+          : goneBeforeMs(instance),
       ...(isExcluded && { isExcluded }),
     };
   }
@@ -105,6 +109,21 @@ function lossOf(entry: Instance, ring: RingDescriptor): Loss {
   const isKnown = (ring.get(successor)?.heartbeatMs ?? 0) >= heartbeatMs;
   // The successor carries the losses that it knew of. A merge may have shown an earlier disk since.
   return { id, zone, metadata, lostDataAtMs: isKnown ? lossAtMs(instance) : heartbeatMs };
+}
+
+/** How far an entry knows the runs of its name. Earlier releases state no progress. */
+export function progressOf(entry: Instance): number {
+  return stateOf(entry).progressMs ?? Math.ceil(entry.heartbeatMs);
+}
+
+/** The same for an entry and its tombstone. */
+export function flushMark(entry: Instance): string {
+  return hashText(`${entry.id}@${stateOf(entry).progressMs ?? entry.registeredAtMs}`).toString(36);
+}
+
+function isOutdatedFlush(entry: Instance, ring: RingDescriptor): boolean {
+  if (isMember(entry) || stateOf(entry).flushedGoneBeforeMs === undefined) return false;
+  return ring.values().some((one) => stateOf(one).outdatedFlushes?.includes(flushMark(entry)));
 }
 
 /** What the entry itself says is gone. A tombstone copies the member's metadata, so it has its own field. */

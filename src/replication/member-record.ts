@@ -6,13 +6,15 @@
 import { z } from "zod";
 import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
+import type { Watch } from "../gossip/kv/watchers.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { RingDescriptor } from "../ring/descriptor.ts";
 import { hashText } from "../ring/hash-text.ts";
 import { type Instance, lossAtMs } from "../ring/instance.ts";
+import { flushMark, progressOf } from "./losses.ts";
 import type { WatchReplaced } from "./replaced-entries.ts";
 import { type ReplicaState, stateOf } from "./state.ts";
-import type { PersistedTokens } from "./token-file.ts";
+import { type PersistedTokens, progressToCheck } from "./token-file.ts";
 import { PREFIX, readJson } from "./writer-record.ts";
 
 const READS_MAX = 16;
@@ -21,7 +23,10 @@ const schema = z.object({
   id: z.string(),
   progress_ms: z.int().nonnegative(),
   left_gone_ms: z.number().nonnegative().optional(),
+  first_data_ms: z.number().nonnegative().optional(),
 });
+
+type Stored = z.infer<typeof schema>;
 
 /** A copy of a running disk has its WAL's ID, but takes new tokens. A new name changes neither. */
 function diskKey({ walId, tokens }: Partial<PersistedTokens>): string | undefined {
@@ -52,28 +57,65 @@ export interface MemberRecordDependencies {
 export class MemberRecord {
   readonly #deps: MemberRecordDependencies;
   #written: string | undefined;
+  #watch: Watch | undefined;
   /** Before it became ACTIVE, which changes its epoch. */
   #firstEntry: Instance | undefined;
 
   constructor(deps: MemberRecordDependencies) {
     this.#deps = deps;
+    deps.signal.addEventListener("abort", () => this.#watch?.cancel());
   }
 
   /** Call it before the first `write`, which destroys the evidence. Rejects if the bucket fails. */
   async check(): Promise<void> {
-    const { bucket, member, ring, signal, logger } = this.#deps;
-    const { uncheckedProgressMs, earlierTokens } = member;
-    if (earlierTokens === undefined) return await this.#inheritFlush();
-    const key = diskKey(earlierTokens);
-    if (key === undefined || uncheckedProgressMs === undefined) return;
-    const record = await readJson(bucket, key, schema, signal);
-    if (record === undefined || record.progress_ms <= uncheckedProgressMs) return;
+    const { member, logger } = this.#deps;
+    const [later] = await Promise.all([
+      this.#laterRuns(),
+      this.#checkFlushes(),
+      member.earlierTokens === undefined && this.#inheritFlush(),
+    ]);
+    if (later.length === 0) return;
     logger.warn(
-      { record: key },
+      { prefix: `${PREFIX}members/` },
       "the data directory is older than its record in the bucket, as after a restore: counting it as a lost disk",
     );
-    const { left_gone_ms: goneBeforeMs = Infinity } = record;
-    await member.reportLoss?.(goneBeforeMs <= Math.max(0, ring.retainedSinceMs));
+    await member.reportLoss?.(later.every((record) => this.#isFlushed(record)));
+  }
+
+  /** Of this disk or name, and unknown to both the tokens file and the ring. */
+  async #laterRuns(): Promise<Stored[]> {
+    const { bucket, member, signal } = this.#deps;
+    const { uncheckedProgressMs: knownMs, earlierTokens = {}, instance: own } = member;
+    if (knownMs === undefined || own === undefined) return [];
+    const isOwnDisk = knownMs === progressToCheck(earlierTokens);
+    const key = isOwnDisk ? diskKey(earlierTokens) : undefined;
+    const [ofDisk, ofName] = await Promise.all([
+      key === undefined ? undefined : readJson(bucket, key, schema, signal),
+      this.#readName(own.id),
+    ]);
+    // A ring that never knew this disk has a record of its own (cluster-record.ts).
+    const isOfOtherRing = isOwnDisk && ofName?.first_data_ms !== own.firstDataAtMs;
+    return [ofDisk, isOfOtherRing ? undefined : ofName].flatMap((record) =>
+      record !== undefined && record.progress_ms > knownMs ? [record] : [],
+    );
+  }
+
+  /** Our ring may be stale, and an ingester that is forgotten never checks its own flush. */
+  async #checkFlushes(): Promise<void> {
+    const { member, ring } = this.#deps;
+    const flushed = [...(ring.descriptor?.values() ?? [])].filter(
+      (entry) => stateOf(entry).flushedGoneBeforeMs !== undefined,
+    );
+    const marks = await mapConcurrently(flushed, READS_MAX, async (entry) => {
+      const record = await this.#readName(entry.id);
+      const isLater = record !== undefined && record.progress_ms > progressOf(entry);
+      return isLater && !this.#isFlushed(record) ? [flushMark(entry)] : [];
+    });
+    await member.publishState({ outdatedFlushes: marks.flat() });
+  }
+
+  #isFlushed({ left_gone_ms: goneBeforeMs = Infinity }: Stored): boolean {
+    return goneBeforeMs <= Math.max(0, this.#deps.ring.retainedSinceMs);
   }
 
   /**
@@ -81,18 +123,18 @@ export class MemberRecord {
    * flush only if both the entry and the record say so: either may have missed a later run.
    */
   async #inheritFlush(): Promise<void> {
-    const { member, watchReplaced, signal } = this.#deps;
+    const { member, watchReplaced } = this.#deps;
     this.#firstEntry ??= member.instance;
     if (this.#firstEntry === undefined) return;
     const recordedMs = (await this.#readName(this.#firstEntry.id))?.left_gone_ms;
     if (recordedMs === undefined) return;
-    const watch = watchReplaced?.(this.#firstEntry, (note) => {
+    this.#watch?.cancel();
+    this.#watch = watchReplaced?.(this.#firstEntry, (note) => {
       const goneMs = stateOf(note).flushedGoneBeforeMs;
       if (member.instance === undefined || lossAtMs(member.instance) > 0) return;
       const goneBeforeMs = goneMs === undefined ? undefined : Math.max(goneMs, recordedMs);
       void member.publishState({ goneBeforeMs });
     });
-    signal.addEventListener("abort", () => watch?.cancel());
   }
 
   /** Whether one of these ingesters has come further than its entry in our ring, as in a group that we cannot reach. */
@@ -106,7 +148,7 @@ export class MemberRecord {
     return (await mapConcurrently(ids, READS_MAX, isAhead)).includes(true);
   }
 
-  async #readName(id: string): Promise<z.infer<typeof schema> | undefined> {
+  async #readName(id: string): Promise<Stored | undefined> {
     const record = await readJson(this.#deps.bucket, nameKey(id), schema, this.#deps.signal);
     return record?.id === id ? record : undefined;
   }
@@ -119,7 +161,12 @@ export class MemberRecord {
     const { progressMs, flushedGoneBeforeMs } = stateOf(own);
     const key = diskKey({ walId, tokens: own.tokens });
     if (key === undefined || progressMs === undefined) return;
-    const record = { id: own.id, progress_ms: progressMs, left_gone_ms: flushedGoneBeforeMs };
+    const record = {
+      id: own.id,
+      progress_ms: progressMs,
+      left_gone_ms: flushedGoneBeforeMs,
+      first_data_ms: own.firstDataAtMs || undefined,
+    };
     const text = JSON.stringify(record);
     if (text === this.#written) return;
     const body = new TextEncoder().encode(text);

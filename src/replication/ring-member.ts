@@ -13,7 +13,7 @@ import { RING_VALUE } from "../ring/ring-value.ts";
 import { Admission } from "./admission.ts";
 import { type ArrivalDependencies, type ArrivalOptions, arrive } from "./arrival.ts";
 import { entryOf, identify, lossToPersist, sharedUntilMs } from "./identity.ts";
-import { unrepairedBeforeMs } from "./losses.ts";
+import { progressOf, unrepairedBeforeMs } from "./losses.ts";
 import { quorumsText, type ReplicaState, stateOf, withState } from "./state.ts";
 import { replacedBy } from "./succession.ts";
 import { isEmptyFilter } from "./tenant-filter.ts";
@@ -67,7 +67,7 @@ export class RingMember {
   earlierWal: WalIdentity | undefined;
   /** What the disk's writer record must be compared with, until it has been: samples taken meanwhile would hide a restore. */
   #uncheckedWalEnd: string | undefined;
-  /** The same for the record of a member, unless the ring has shown the disk to be lost. */
+  /** The same for the records of a member. Of a new or lost disk: how far the ring knew its name. */
   uncheckedProgressMs: number | undefined;
   /** The announcement that this instance replaces another. */
   #succession: Promise<unknown> | undefined;
@@ -148,8 +148,8 @@ export class RingMember {
     this.earlierTokens = arrival.persisted;
     const disk = identify(watch.wholeDescriptor, id, arrival).kind;
     this.#isWalShort = arrival.hasWal === false && this.#onDisk !== undefined && disk !== "lost";
-    if (disk !== "lost" && this.#options.seeds !== undefined)
-      this.uncheckedProgressMs = progressToCheck(this.#onDisk);
+    const fileMs = disk === "lost" ? undefined : progressToCheck(this.#onDisk);
+    if (this.#options.seeds) this.uncheckedProgressMs = fileMs ?? (earlier && progressOf(earlier));
     const entry = entryOf(watch.wholeDescriptor, this.#options, nowMs, arrival);
     const instance = this.#lifecycle.enter(watch.wholeDescriptor, nowMs, entry);
     logger.info(

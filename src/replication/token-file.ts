@@ -50,7 +50,7 @@ export function isOlderThan(file: PersistedTokens | undefined, instance: Instanc
 }
 
 /** For the member's record. A single process has no progress, so any record of its disk is of a later life. */
-export function progressToCheck(file: PersistedTokens | undefined): number | undefined {
+export function progressToCheck(file: Partial<PersistedTokens> | undefined): number | undefined {
   return (
     file?.uncheckedProgressMs ?? file?.progressMs ?? (file?.walId === undefined ? undefined : 1)
   );

@@ -11,6 +11,8 @@ import {
 import { readTokenFile, writeTokenFile } from "../../src/replication/token-file.ts";
 import { PREFIX } from "../../src/replication/writer-record.ts";
 import { WriterRecords } from "../../src/replication/writers.ts";
+import { ringOf, tombstone } from "../../src/ring/descriptor.ts";
+import { RING_VALUE } from "../../src/ring/ring-value.ts";
 import { during } from "../app/app-fixture.ts";
 import { KEY, RingNode, TOKENS_FILE } from "../ring/member-fixture.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
@@ -108,6 +110,12 @@ function newSite() {
         first.store.mergeRemoteState(store.localState());
         await gossip();
         await gossip(1000);
+      },
+      forgetAll: () => {
+        first.store.update(KEY, RING_VALUE, (ring) =>
+          ringOf([...ring.values()].map((one) => tombstone(one, clock.nowMs()))),
+        );
+        return first.store.localState();
       },
       writerFlushedMs: () => writerFlushedMs(first.watch.view.members),
       absent: () => absentWritersWarning(first.watch.view.members, 0) ?? "",
@@ -333,3 +341,39 @@ for (const isGone of [false, true]) {
     assert.deepEqual([third.absent(), third.writerFlushedMs() > 0], ["", isGone]);
   });
 }
+
+for (const flush of [false, true]) {
+  for (const how of ["empty disks", "a start without the bucket", "a forget", "older disks"]) {
+    test(`a stale flush ${flush ? "stands for a later one" : "hides no later run"} after ${how}`, async () => {
+      const { start, bucket } = newSite();
+      const first = await start();
+      await first.stop({ flush: true });
+      const stale = first.snapshot();
+      const second = await start(how === "older disks" ? { ...stale, disks: [] } : stale);
+      await second.push(5);
+      await second.stop({ flush });
+      let life = how === "older disks" ? stale : { ...stale, disks: [] };
+      if (how === "a start without the bucket") {
+        bucket.before = () => Promise.reject(new Error("the bucket is down"));
+        life = (await start(life)).snapshot();
+        bucket.before = () => undefined;
+      }
+      const names = how === "a forget" ? ["x", "y", "z"] : NAMES;
+      if (how === "a forget") life = { ...life, ring: first.forgetAll() };
+      for (let round = 0; round < 2; round++) {
+        const cluster = await start(life, { names });
+        assert.match(cluster.warning(), flush ? /^$/ : LOST);
+        assert.equal(cluster.gaps().length, 3, "queries read the bucket");
+        life = cluster.snapshot();
+      }
+    });
+  }
+}
+
+test("a start on empty disks by mistake costs the real ones nothing", async () => {
+  const { start } = newSite();
+  const first = await start();
+  await first.stop();
+  await start();
+  assert.deepEqual((await start(first.snapshot())).gaps(), []);
+});
