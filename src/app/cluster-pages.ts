@@ -36,7 +36,14 @@ export function clusterSources({ machine }: Context, parts: ClusterParts): Clust
   const { clock } = machine;
   return {
     rings: rings.all.map((ring) =>
-      watchedRing(ring, ring === rings.ruler ? cluster.rulerReachability : cluster.reachability),
+      watchedRing(
+        ring,
+        ring === rings.ruler
+          ? cluster.rulerReachability
+          : ring === rings.ingester
+            ? cluster.reachability
+            : cluster.otherReachability,
+      ),
     ),
     ...(cluster.gossip === undefined
       ? {}

@@ -9,7 +9,7 @@ import { MountRecord } from "../base/mount-record.ts";
 import { perform } from "../base/work.ts";
 import { instanceId } from "../cluster/ring-names.ts";
 import { instanceAddress } from "../cluster/rings.ts";
-import { acceptsPushes } from "../replication/writable.ts";
+import { refusedTenants } from "../replication/writable.ts";
 import { RulerPool, rulerConfigRoute, rulerRoutes } from "../rpc/http/ruler-calls.ts";
 import type { RuleConfigService, RulerClient } from "../rpc/ruler.ts";
 import { AllRulers, askOne } from "../ruler/all-rulers.ts";
@@ -137,6 +137,8 @@ export const rulerModules: readonly Module<Parts>[] = [
       const logger = machine.logger.child({ component: "ruler" });
       const options = rulerOptions(config, machine.hostName);
       const metrics = new TenantMetrics(registry);
+      const writeOutages = new WriteOutages(clock, options.forGracePeriodMs);
+      parts.appender.observer = writeOutages;
       const io = new LiveIo(
         { ...config.ruler, federationEnabled: isRuleFederationOn(config) },
         {
@@ -145,6 +147,7 @@ export const rulerModules: readonly Module<Parts>[] = [
           limits,
           clock,
           metrics,
+          writeOutages,
           oldMembers: () => rings.lackingHistograms,
         },
       );
@@ -174,8 +177,6 @@ export const rulerModules: readonly Module<Parts>[] = [
       const ring = new RulerRing(rings.ruler, cluster.rulerReachability);
       // A group that only this ruler can see must not be left to another.
       const isShared = areRulesShared(config, explicit);
-      const writeOutages = new WriteOutages(clock, options.forGracePeriodMs);
-      parts.appender.observer = writeOutages;
       const part = new Ruler(options, {
         io,
         writeOutages,
@@ -194,12 +195,8 @@ export const rulerModules: readonly Module<Parts>[] = [
         outputsOf: async (id, tenant, names) =>
           (await parts.rulerPeers.live().get(id)?.outputs(tenant, names)) ?? [],
         join: parts.rulerRing.activate,
-        isWritable: () =>
-          acceptsPushes(
-            rings.ingester.view,
-            cluster.reachability?.responding(),
-            config.limits.ingestionTenantShardSize,
-          ),
+        refusedAmong: (tenants) =>
+          refusedTenants(tenants, rings.ingester, limits, cluster.reachability?.responding()),
       });
       rpc.serve(rulerRoutes(part));
       const stored = new StoredRuleUses(parts.metricUsage);

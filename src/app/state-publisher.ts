@@ -48,6 +48,7 @@ export function statePublisher(
     retentionPeriodMs: context.config.tsdb.retentionPeriodMs,
     tenants: () => ingester.status.tenants.map(({ tenant }) => tenant),
     quorum: () => rings.weakestQuorum,
+    isWalBlocked: () => ingester.localData.wal().blocked !== undefined,
     uploads: isSingleProcess
       ? undefined
       : new UploadProgress(context.machine.clock, () =>

@@ -51,6 +51,7 @@ export class Cluster {
   readonly reachability: Reachability | undefined;
   /** The same by the ids of the ruler ring. */
   readonly rulerReachability: Reachability | undefined;
+  readonly otherReachability: Reachability | undefined;
   readonly label: string;
   readonly #config: Config["memberlist"];
   readonly #context: Context;
@@ -94,7 +95,8 @@ export class Cluster {
           user: this.store,
         })
       : undefined;
-    this.reachability = this.gossip && new Reachability(this.gossip, machine.clock);
+    this.reachability = this.gossip && new Reachability(this.gossip, machine.clock, "ingester");
+    this.otherReachability = this.gossip && new Reachability(this.gossip, machine.clock);
     this.rulerReachability = this.gossip && new Reachability(this.gossip, machine.clock, "ruler");
     const deps = { store: this.store, files: machine.fileSystem, clock: machine.clock, logger };
     this.#snapshots = isInCluster

@@ -25,13 +25,14 @@ export class Reachability {
   readonly #clock: Clock;
   readonly #events: ReachabilityEvent[] = [];
 
-  readonly #idOf: (member: Member) => string;
+  /** Undefined if it has no instance in the ring. */
+  readonly #idOf: (member: Member) => string | undefined;
 
-  /** `ring`: whose instance ids members are known by. */
+  /** `ring`: whose instance ids members are known by. Absent: all members count, for the pages of other rings. */
   constructor(
     gossip: Pick<Gossip, "members" | "onMemberChange">,
     clock: Clock,
-    ring: "ingester" | "ruler" = "ingester",
+    ring?: "ingester" | "ruler",
   ) {
     this.#gossip = gossip;
     this.#clock = clock;
@@ -39,10 +40,15 @@ export class Reachability {
     this.#idOf = ({ name, meta }) => {
       const ids = parsed.get(meta) ?? parseMeta(meta);
       parsed.set(meta, ids);
-      return ids[ring] ?? ids["ingester"] ?? name;
+      if (ring === undefined) return ids["ingester"] ?? name;
+      const isInRing = (ids["role"] ?? ring)
+        .split(",")
+        .some((one) => one === ring || one === "all");
+      return isInRing ? (ids[ring] ?? ids["ingester"] ?? name) : undefined;
     };
     gossip.onMemberChange(({ member }) => {
       const id = this.#idOf(member);
+      if (id === undefined) return;
       this.#unknownSinceMs.delete(id);
       // With random node names, the process that replaces a dead one may have joined already.
       const isDead =
@@ -58,20 +64,21 @@ export class Reachability {
 
   /** By instance id. */
   failing(): Map<string, "suspect" | "dead"> {
-    const { members } = this.#gossip;
     const failing = new Map<string, "suspect" | "dead">();
-    for (const member of members) {
-      if (member.status === "suspect") failing.set(this.#idOf(member), "suspect");
-    }
+    for (const id of this.#idsThatAre("suspect")) failing.set(id, "suspect");
     for (const id of this.#dead.keys()) failing.set(id, "dead");
     if (failing.size === 0) return failing;
-    for (const member of members) if (member.status === "alive") failing.delete(this.#idOf(member));
+    for (const id of this.#idsThatAre("alive")) failing.delete(id);
     return failing;
   }
 
   /** The instances that are alive and not suspected. */
   responding(): Set<string> {
-    return new Set(this.#gossip.members.filter(({ status }) => status === "alive").map(this.#idOf));
+    return new Set(this.#idsThatAre("alive"));
+  }
+
+  #idsThatAre(status: Member["status"]): string[] {
+    return this.#gossip.members.flatMap((one) => (one.status === status && this.#idOf(one)) || []);
   }
 
   /** Gossip tells a new process nothing of earlier deaths, so an instance that stays unknown counts too. */

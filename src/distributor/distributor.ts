@@ -104,7 +104,7 @@ export class Distributor {
         const intake = { ...push, ...this.#haDedup.elect(state, push) };
         const outcome =
           this.#rateLimits.checkSamples(intake, state, retryAttempt) ??
-          (await this.#append(intake, state, retryAttempt));
+          (await this.#append(intake, state));
         const hasMetadata = (push.report.extras?.metadata.length ?? 0) > 0;
         if (hasMetadata && outcome.status > 400) this.#decoder.kernel.resendPending(tenant);
         return outcome;
@@ -115,7 +115,7 @@ export class Distributor {
   }
 
   /** Samples first, then exemplars and metadata. */
-  async #append(intake: Intake, state: TenantState, retryAttempt?: string): Promise<PushOutcome> {
+  async #append(intake: Intake, state: TenantState): Promise<PushOutcome> {
     state.counts.requestsReceived++;
     state.counts.samplesReceived += intake.samples;
     this.#ingestionRate.add(intake.samples);
@@ -138,10 +138,10 @@ export class Distributor {
       outcome = outcomeOf(intake, stored);
       // A full ingester may have room later, so the sender should retry.
       if (rejected.some(({ reason }) => reason === "ingester-max-series")) {
-        outcome = { ...outcome, ...this.#refuse("failed", 500, outcome.message, retryAttempt) };
+        outcome = { ...outcome, ...this.#refuse("failed", 500, outcome.message, undefined) };
       }
     } catch (error) {
-      outcome = this.#failed(error, retryAttempt);
+      outcome = this.#failed(error);
     }
     if (stored === undefined || intake.format === "1.0") return outcome;
     return { ...outcome, counts: countsOf(intake, stored) };
@@ -166,7 +166,7 @@ export class Distributor {
   }
 
   /** Nothing counts as stored: a 5xx, so that the sender retries, unless that cannot help. */
-  #failed(error: unknown, retryAttempt: string | undefined): PushOutcome {
+  #failed(error: unknown): PushOutcome {
     const response = answerFor(error);
     const message = `send data to ingesters: ${response.message}`;
     const code = error instanceof OpError ? error.code : "";
@@ -174,7 +174,8 @@ export class Distributor {
     // An ingester's instance limit is not logged push by push.
     const kind = code.startsWith("ingester-max-") ? "instance-limit" : "failed";
     const status = Math.max(500, response.status);
-    return { ...this.#refuse(kind, status, message, retryAttempt), cause: error };
+    // No backoff: samples that stay away long after the ingesters are back resolve alerts.
+    return { ...this.#refuse(kind, status, message, undefined), cause: error };
   }
 
   readonly #refuse: Refuse = (kind, status, message, retryAttempt) => {

@@ -34,6 +34,7 @@ export interface ReplicaStatePublisherDependencies {
   readonly tenants: () => readonly string[];
   /** The weakest that a push may be acknowledged under now. */
   readonly quorum: () => Quorum;
+  readonly isWalBlocked?: () => boolean;
   readonly deletions?: (() => DeletionState) | undefined;
   /** Absent in a single process. */
   readonly uploads?: UploadProgress | undefined;
@@ -157,12 +158,13 @@ export class ReplicaStatePublisher {
   }
 
   async #check(): Promise<void> {
-    const { member, ring, deletions } = this.#deps;
+    const { member, ring, deletions, isWalBlocked } = this.#deps;
     await Promise.all([
       this.#inherit(),
       member.publishState({
         clockBehindMs: ring.view.behindMs.get(member.instance?.id ?? ""),
         uploadedUntilMs: this.#uploadedUntilMs(),
+        isWalBlocked: isWalBlocked?.() || undefined,
         missesDeletions: undefined,
         unreadDeletions: undefined,
         deletedTenants: undefined,

@@ -56,7 +56,7 @@ export interface RulerDependencies
     >,
     Pick<InputWatchDependencies, "progressOf">,
     Pick<RetirementDependencies, "outputsOf">,
-    Pick<SenderBacklogDependencies, "isWritable">,
+    Pick<SenderBacklogDependencies, "refusedAmong">,
     Pick<CatalogDependencies, "source" | "deletedTenants"> {
   readonly notifier: Notifier;
   readonly limits: LimitsSource;
@@ -111,7 +111,8 @@ export class Ruler implements RulerClient {
       onChange: (tenant) => this.#onRules(tenant),
       onTenantDeleted: (tenant) => deps.state.removeTenant(tenant, this.#stopped.signal),
     });
-    this.#senders = new SenderBacklog(deps, options.forGracePeriodMs);
+    const tenants = (): Iterable<string> => this.#assignments.keys();
+    this.#senders = new SenderBacklog({ ...deps, tenants }, options.forGracePeriodMs);
     const onPause = (lengthMs: number): void => this.#senders.notePause(lengthMs);
     this.#pauses = new PauseWatch(deps.clock, () => this.#recoverFromPause(), onPause);
     this.#reader = new StateReader(deps.state, deps.clock, this.#stopped.signal);

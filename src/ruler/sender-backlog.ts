@@ -8,17 +8,22 @@ import { PAUSE_MS } from "./pause-watch.ts";
 import { CLOCK_BEHIND_MS_MAX } from "./store/progress-order.ts";
 import type { Presence, Progress } from "./store/state-format.ts";
 import { HEARTBEAT_MS, OUTAGE_MS, type StateStore } from "./store/state-store.ts";
+import type { WriteOutages } from "./write-outages.ts";
 
 /** A running ruler's stored presence is no older. */
 const ALIVE_MS = HEARTBEAT_MS + 10_000;
 const READ_AGAIN_MS = 15_000;
+/** Every rule asks, and a check goes through all tenants. */
+const RECHECK_MS = 50;
 
 export interface SenderBacklogDependencies {
   readonly clock: Clock;
   readonly state: StateStore;
-  readonly writeOutages: { readonly held: Presence["held"]; readonly isFailing: boolean };
-  /** Whether enough ingesters accept pushes, by the ring and gossip. */
-  readonly isWritable: () => boolean;
+  readonly writeOutages: WriteOutages;
+  /** Those with rules, on any ruler. */
+  readonly tenants: () => Iterable<string>;
+  /** Those whose pushes fail, by the ring and gossip. */
+  readonly refusedAmong: (tenants: readonly string[]) => readonly string[];
 }
 
 export class SenderBacklog {
@@ -30,9 +35,10 @@ export class SenderBacklog {
   #wasPause = false;
   /** Until the stored presences show whether another ruler ran meanwhile: when this one last did. */
   #uncheckedSinceMs: number | undefined = -Infinity;
-  /** Both on the monotonic clock. A process is not writable while it starts. */
+  /** All on the monotonic clock. A process is not writable while it starts. */
   #unwritableSinceMs: number | undefined;
   #readAtMs: number;
+  #checkedMs = -Infinity;
 
   constructor(deps: SenderBacklogDependencies, forGracePeriodMs: number) {
     this.#deps = deps;
@@ -68,7 +74,8 @@ export class SenderBacklog {
    * A group does not wait for an absence before `createdMs`.
    */
   waitMs(timeMs: number, createdMs: number): number {
-    if (this.#unwritableSinceMs !== undefined) this.#checkWritable();
+    const isStale = this.#deps.clock.monotonicMs() - this.#checkedMs > RECHECK_MS;
+    if (this.#unwritableSinceMs !== undefined && isStale) this.#checkWritable();
     const held = this.#held;
     if (held === undefined || timeMs < held.sinceMs || createdMs > this.#backMs) return 0;
     // Or every takeover by a new process would wait.
@@ -80,7 +87,13 @@ export class SenderBacklog {
 
   #checkWritable(): boolean {
     const monotonicMs = this.#deps.clock.monotonicMs();
-    if (!this.#deps.isWritable()) {
+    this.#checkedMs = monotonicMs;
+    const tenants = [...this.#deps.tenants()];
+    // No tenant has this name, so it has the default shard size.
+    if (tenants.length === 0) tenants.push("");
+    const refused = this.#deps.refusedAmong(tenants);
+    this.#deps.writeOutages.noteRefused(refused);
+    if (refused.length === tenants.length) {
       this.#unwritableSinceMs ??= monotonicMs;
       return false;
     }

@@ -1,5 +1,5 @@
 /**
- * Write outages that the ring does not show, known from the pushes and rule writes of this process.
+ * Write outages, known from the pushes and rule writes of this process, and from the state of each tenant's ingesters.
  * A group may have no write of its own in one, but must still wait for senders after it.
  */
 import { LRUCache } from "lru-cache";
@@ -13,6 +13,8 @@ import { OUTAGE_MS } from "./store/state-store.ts";
 const TENANTS_MAX = 10_000;
 /** If nothing is written after a failure, the outage is taken to end this much later. */
 const SILENCE_MS_MAX = 2 * 60_000;
+/** Gossip refutes a false suspicion sooner. */
+const REFUSAL_MS = 10_000;
 
 /** Of one tenant, or of all. Times are on the monotonic clock. */
 class Writes {
@@ -26,9 +28,9 @@ class Writes {
     this.storedMs = startMs;
   }
 
-  fail(nowMs: number): void {
+  fail(nowMs: number, unseenMs: number = OUTAGE_MS): void {
     // It may have begun right after the last write.
-    const sinceMs = Math.max(this.storedMs, nowMs - OUTAGE_MS);
+    const sinceMs = Math.max(this.storedMs, nowMs - unseenMs);
     this.failing ??= { sinceMs, firstMs: nowMs, lastMs: nowMs };
     this.failing.lastMs = nowMs;
   }
@@ -62,6 +64,8 @@ export class WriteOutages implements WriteObserver {
   readonly #tenants = new LRUCache<string, Writes>({ max: TENANTS_MAX });
   /** A ruler without a distributor may see no write of a tenant in an outage, but those of others. */
   readonly #all: Writes;
+  /** By tenant, on the monotonic clock. */
+  #refusedSinceMs: ReadonlyMap<string, number> = new Map();
 
   constructor(clock: Clock, forGracePeriodMs: number) {
     this.#clock = clock;
@@ -70,7 +74,21 @@ export class WriteOutages implements WriteObserver {
     this.#all = new Writes(this.#startMs);
   }
 
+  /** Call it every second or so with the tenants whose ingesters cannot take a whole push. */
+  noteRefused(tenants: readonly string[]): void {
+    const [nowMs, before] = [this.#clock.monotonicMs(), this.#refusedSinceMs];
+    this.#refusedSinceMs = new Map(tenants.map((one) => [one, before.get(one) ?? nowMs]));
+    for (const tenant of tenants) this.#writesOf(tenant).fail(nowMs, REFUSAL_MS);
+    for (const tenant of before.keys())
+      if (!this.#refusedSinceMs.has(tenant)) this.#writesOf(tenant).store(nowMs, this.#graceMs);
+  }
+
+  isRefused(tenant: string): boolean {
+    return this.#clock.monotonicMs() - (this.#refusedSinceMs.get(tenant) ?? Infinity) > REFUSAL_MS;
+  }
+
   onStored(tenant: string): void {
+    if (this.#refusedSinceMs.has(tenant)) return;
     const nowMs = this.#clock.monotonicMs();
     this.#writesOf(tenant).store(nowMs, this.#graceMs);
     const beforeMs = this.#all.ended?.untilMs;

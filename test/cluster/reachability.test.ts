@@ -53,3 +53,18 @@ test("a ruler that died before this process started is dead after 5 s, and a sus
   members.push(member("gone", "alive"));
   assert.deepEqual(dead(), []);
 });
+
+test("a process stands only for the roles that it runs, although ids default to the host name", async () => {
+  const meta = (role: string, ids: object) => Buffer.from(JSON.stringify({ role, ...ids }));
+  const members = [
+    { name: "x", status: "alive", meta: meta("distributor,ingester", { ingester: "one" }) },
+    { name: "two", status: "alive", meta: meta("compactor,ruler", { ruler: "two" }) },
+    { name: "y", status: "alive", meta: meta("all", { ingester: "three" }) },
+  ] as unknown as Member[];
+  const gossip = { members, onMemberChange: () => ({ cancel: () => undefined }) };
+  const responding = (ring: "ingester" | "ruler") => [
+    ...new Reachability(gossip, new TestClock(), ring).responding(),
+  ];
+  assert.deepEqual(responding("ruler"), ["two", "three"]);
+  assert.deepEqual(responding("ingester"), ["one", "three"]);
+});

@@ -143,6 +143,13 @@ test("429 and 500 come with Retry-After", async () => {
   fixture.setInstanceLimits({ maxInflightPushRequests: 0 });
   fixture.ingester.failure = new Error("broken");
   await check(good, { status: 500, text: /send data to ingesters/, retryAfter: true });
+  const { retryAfterSeconds = 0 } = await fixture.distributor.push("t", good, {
+    retryAttempt: "9",
+  });
+  assert.ok(
+    retryAfterSeconds >= 6 && retryAfterSeconds <= 9,
+    "senders return soon after an outage",
+  );
   fixture.ingester.failure = undefined;
 });
 

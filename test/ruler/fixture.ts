@@ -84,6 +84,8 @@ export class World {
   progressCalls = 0;
   /** Of ingesters, by the ring. */
   hasQuorum = true;
+  /** Those whose shard alone lacks it. */
+  readonly refusedTenants = new Set<string>();
   writeFault: OpError | undefined;
   /** Rulers whose writes alone fail. */
   readonly unwritable = new Set<string>();
@@ -273,6 +275,7 @@ export class World {
         limits,
         clock,
         metrics,
+        writeOutages,
         oldMembers: () => [],
       },
     );
@@ -311,7 +314,8 @@ export class World {
           return await other.ruler.outputs(tenant, names);
         },
         join: async () => void this.live.add(id),
-        isWritable: () => this.hasQuorum,
+        refusedAmong: (tenants) =>
+          tenants.filter((one) => !this.hasQuorum || this.refusedTenants.has(one)),
       },
     );
     const process: Process = { ruler, registry, writeOutages, isKilled: false };

@@ -194,3 +194,19 @@ for (const rule of [RECORD, ALERT]) {
     await assertRight(world, rule);
   });
 }
+
+for (const rule of [RECORD, ALERT]) {
+  for (const end of [178, 182]) {
+    test(`${rule.expr} waits if its shard refuses pushes until ${end} but takes small writes`, async () => {
+      const { world } = await started([rule]);
+      await world.put([{ record: "s", expr: "up" }], {}, "other");
+      await world.until(121);
+      world.refusedTenants.add("t");
+      await world.until(end);
+      world.refusedTenants.clear();
+      await world.until(190);
+      assert.deepEqual(world.samples("s").at(-1), [190, 1], "other shards do not wait");
+      await assertRight(world, rule);
+    });
+  }
+}

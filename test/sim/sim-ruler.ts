@@ -13,7 +13,7 @@ import { xxhashLoaded } from "../../src/promql/engine/xxhash64.ts";
 import { Querier, type QuerierDependencies } from "../../src/querier/querier.ts";
 import { QUERIER_DEFAULTS } from "../../src/query/options.ts";
 import type { RingMember } from "../../src/replication/ring-member.ts";
-import { acceptsPushes } from "../../src/replication/writable.ts";
+import { refusedTenants } from "../../src/replication/writable.ts";
 import { LiveIo } from "../../src/ruler/eval/rule-io.ts";
 import { TenantMetrics } from "../../src/ruler/metrics.ts";
 import type { Notification } from "../../src/ruler/notify/types.ts";
@@ -71,7 +71,13 @@ export class SimRuler {
       ...shared,
       registry,
       writeOutages,
-      io: new LiveIo(config.ruler, { ...shared, queries, appender, oldMembers: () => [] }),
+      io: new LiveIo(config.ruler, {
+        ...shared,
+        queries,
+        appender,
+        writeOutages,
+        oldMembers: () => [],
+      }),
       state: new StateStore(options.id, PROGRESS_KEPT_MS, { ...shared, onFailure: () => {} }),
       notifier: {
         send: (_tenant, alerts) => {
@@ -87,12 +93,8 @@ export class SimRuler {
       progressOf: () => Promise.reject(new Error("no group of the model reads another")),
       outputsOf: () => Promise.reject(new Error("no rule of the model is removed")),
       join: () => this.#member.ready(),
-      isWritable: () =>
-        acceptsPushes(
-          rings.ingester.view,
-          cluster.reachability?.responding(),
-          config.limits.ingestionTenantShardSize,
-        ),
+      refusedAmong: (tenants) =>
+        refusedTenants(tenants, rings.ingester, limits, cluster.reachability?.responding()),
     });
   }
 

@@ -393,7 +393,7 @@ export class ReplicaRepair {
   }
 
   #publish(): void {
-    const { member, metrics, ring, local, unreachable } = this.#deps;
+    const { member, metrics, ring, unreachable } = this.#deps;
     const state = this.#shownState();
     const { losses, closed, closedExemplars, clockStepMs } = this.#state;
     const repairOwners = this.#copiedOwners;
@@ -405,7 +405,6 @@ export class ReplicaRepair {
     const current = state.phase === "done" || state.phase === "off" ? { stalledMs: undefined } : {};
     member.setState({
       repair: state,
-      isWalBlocked: local.wal().blocked !== undefined || undefined,
       copied,
       repairOwners,
       closed,

@@ -54,12 +54,15 @@ export interface LiveIoDependencies {
   readonly limits: LimitsSource;
   readonly clock: Clock;
   readonly metrics: TenantMetrics;
+  readonly writeOutages?: { isRefused(tenant: string): boolean };
   /** Members that would lose native histograms. */
   readonly oldMembers: () => readonly string[];
 }
 
 export const FEDERATION_OFF: string =
   "source_tenants needs -ruler.tenant-federation.enabled and -tenant-federation.enabled";
+
+const PUSHES_FAIL = "too many of the tenant's ingesters are down or cannot write their WAL";
 
 /** Several, or one slow guest beside a busy tenant would stop all others. */
 const GUEST_PLACES = 4;
@@ -132,9 +135,11 @@ export class LiveIo implements RuleIo {
 
   async write(tenant: string, points: readonly Point[], timeMs: number): Promise<string[]> {
     if (points.length === 0 || !this.#options.writeEnabled) return [];
-    const { metrics } = this.#deps;
+    const { metrics, writeOutages } = this.#deps;
     metrics.writes.inc({ user: tenant });
     try {
+      // A few series may find a quorum while every push fails, and would pass for a complete result.
+      if (writeOutages?.isRefused(tenant) === true) throw new OpError("unavailable", PUSHES_FAIL);
       return await this.#append(tenant, points, timeMs);
     } catch (error) {
       metrics.failedWrites.inc({ user: tenant, reason: reasonOf(error) });
