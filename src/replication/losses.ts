@@ -90,18 +90,15 @@ function lossOf(entry: Instance, ring: RingDescriptor): Loss {
   const { id, zone, metadata, heartbeatMs, isExcluded } = instance;
   const successor = isMember(instance) ? undefined : stateOf(instance).replacedBy;
   if (successor === undefined) {
-    const lostDataAtMs = lossAtMs(instance);
+    const outdatedMs = isMember(instance) ? 0 : outdatedAtMs(instance, ring);
+    const lostDataAtMs = Math.max(lossAtMs(instance), outdatedMs);
     const isBack = isMember(instance) && isDisplacedDiskBack(instance, ring);
     return {
       id,
       zone,
       metadata,
       lostDataAtMs,
-      goneBeforeMs: isBack
-        ? 0
-        : isOutdatedFlush(instance, ring)
-          ? lostDataAtMs
-          : goneBeforeMs(instance),
+      goneBeforeMs: isBack ? 0 : outdatedMs > 0 ? lostDataAtMs : goneBeforeMs(instance),
       ...(isExcluded && { isExcluded }),
     };
   }
@@ -121,9 +118,12 @@ export function flushMark(entry: Instance): string {
   return hashText(`${entry.id}@${stateOf(entry).progressMs ?? entry.registeredAtMs}`).toString(36);
 }
 
-function isOutdatedFlush(entry: Instance, ring: RingDescriptor): boolean {
-  if (isMember(entry) || stateOf(entry).flushedGoneBeforeMs === undefined) return false;
-  return ring.values().some((one) => stateOf(one).outdatedFlushes?.includes(flushMark(entry)));
+/** When an ingester found that the name has run since the entry's flush; 0: none has. */
+export function outdatedAtMs(entry: Instance, ring: RingDescriptor): number {
+  if (stateOf(entry).flushedGoneBeforeMs === undefined) return 0;
+  const found = [...ring.values()].flatMap((one) => stateOf(one).outdatedFlushes ?? []);
+  const own = found.filter(({ marks }) => marks.includes(flushMark(entry)));
+  return Math.max(0, maxOf(own.map(({ atMs }) => atMs)));
 }
 
 /** What the entry itself says is gone. A tombstone copies the member's metadata, so it has its own field. */

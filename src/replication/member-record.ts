@@ -4,14 +4,15 @@
  * A copy under its name tells what became of that name to those whose ring does not know.
  */
 import { z } from "zod";
+import { maxOf } from "../base/arrays.ts";
 import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
 import type { Bucket } from "../objstore/bucket.ts";
-import type { RingDescriptor } from "../ring/descriptor.ts";
+import { EMPTY_RING, type RingDescriptor } from "../ring/descriptor.ts";
 import { hashText } from "../ring/hash-text.ts";
 import { type Instance, lossAtMs } from "../ring/instance.ts";
-import { flushMark, progressOf } from "./losses.ts";
+import { flushMark, outdatedAtMs, progressOf } from "./losses.ts";
 import type { WatchReplaced } from "./replaced-entries.ts";
 import { type ReplicaState, stateOf } from "./state.ts";
 import { type PersistedTokens, progressToCheck } from "./token-file.ts";
@@ -23,7 +24,6 @@ const schema = z.object({
   id: z.string(),
   progress_ms: z.int().nonnegative(),
   left_gone_ms: z.number().nonnegative().optional(),
-  first_data_ms: z.number().nonnegative().optional(),
 });
 
 type Stored = z.infer<typeof schema>;
@@ -38,12 +38,18 @@ function nameKey(id: string): string {
   return `${PREFIX}members/name-${hashText(id)}.json`;
 }
 
+/** Shared by the disks that have succeeded each other under a name. A ring that never knew them does not overwrite it. */
+function entryKey({ id, firstDataAtMs }: Instance): string {
+  return `${PREFIX}members/entry-${hashText(id)}-${Math.floor(firstDataAtMs)}.json`;
+}
+
 export interface MemberRecordDependencies {
   readonly bucket: Bucket;
   readonly member: {
     readonly instance: Instance | undefined;
     readonly earlierTokens?: Partial<PersistedTokens> | undefined;
     readonly uncheckedProgressMs?: number | undefined;
+    readonly nameProgressMs?: number | undefined;
     readonly walId?: string | undefined;
     reportLoss?(isInBucket: boolean): Promise<void>;
     publishState(changes: ReplicaState): Promise<void>;
@@ -57,6 +63,7 @@ export interface MemberRecordDependencies {
 export class MemberRecord {
   readonly #deps: MemberRecordDependencies;
   #written: string | undefined;
+  #entryKey: string | undefined;
   #watch: Watch | undefined;
   /** Before it became ACTIVE, which changes its epoch. */
   #firstEntry: Instance | undefined;
@@ -84,34 +91,41 @@ export class MemberRecord {
 
   /** Of this disk or name, and unknown to both the tokens file and the ring. */
   async #laterRuns(): Promise<Stored[]> {
-    const { bucket, member, signal } = this.#deps;
+    const { member } = this.#deps;
     const { uncheckedProgressMs: knownMs, earlierTokens = {}, instance: own } = member;
     if (knownMs === undefined || own === undefined) return [];
-    const isOwnDisk = knownMs === progressToCheck(earlierTokens);
-    const key = isOwnDisk ? diskKey(earlierTokens) : undefined;
-    const [ofDisk, ofName] = await Promise.all([
-      key === undefined ? undefined : readJson(bucket, key, schema, signal),
-      this.#readName(own.id),
+    const key = knownMs === progressToCheck(earlierTokens) ? diskKey(earlierTokens) : undefined;
+    // After a run without this check, the ring has the entry of that run.
+    const ringMs = knownMs === earlierTokens.uncheckedProgressMs ? 0 : (member.nameProgressMs ?? 0);
+    const records = await Promise.all([
+      key === undefined ? undefined : this.#readIfAfter(key, knownMs),
+      this.#readIfAfter(entryKey(own), Math.max(knownMs, ringMs)),
     ]);
-    // A ring that never knew this disk has a record of its own (cluster-record.ts).
-    const isOfOtherRing = isOwnDisk && ofName?.first_data_ms !== own.firstDataAtMs;
-    return [ofDisk, isOfOtherRing ? undefined : ofName].flatMap((record) =>
-      record !== undefined && record.progress_ms > knownMs ? [record] : [],
-    );
+    return records.filter((record) => record !== undefined);
   }
 
-  /** Our ring may be stale, and an ingester that is forgotten never checks its own flush. */
+  async #readIfAfter(key: string, progressMs: number): Promise<Stored | undefined> {
+    const record = await readJson(this.#deps.bucket, key, schema, this.#deps.signal);
+    return record !== undefined && record.progress_ms > progressMs ? record : undefined;
+  }
+
+  /** Our ring may be stale, and an ingester that has left or is forgotten never checks its own flush. */
   async #checkFlushes(): Promise<void> {
-    const { member, ring } = this.#deps;
-    const flushed = [...(ring.descriptor?.values() ?? [])].filter(
+    const { member } = this.#deps;
+    const { descriptor: ring = EMPTY_RING } = this.#deps.ring;
+    const flushed = [...ring.values()].filter(
       (entry) => stateOf(entry).flushedGoneBeforeMs !== undefined,
     );
-    const marks = await mapConcurrently(flushed, READS_MAX, async (entry) => {
-      const record = await this.#readName(entry.id);
-      const isLater = record !== undefined && record.progress_ms > progressOf(entry);
-      return isLater && !this.#isFlushed(record) ? [flushMark(entry)] : [];
+    const found = await mapConcurrently(flushed, READS_MAX, async (entry) => {
+      const record = await this.#readIfAfter(entryKey(entry), progressOf(entry));
+      return record === undefined || this.#isFlushed(record) ? [] : [entry];
     });
-    await member.publishState({ outdatedFlushes: marks.flat() });
+    const outdated = found.flat();
+    const nowMs = Math.ceil(member.instance?.heartbeatMs ?? 0);
+    // A later time would be a new loss.
+    const atMs = maxOf(outdated.map((entry) => outdatedAtMs(entry, ring) || nowMs));
+    const marks = outdated.map(flushMark);
+    await member.publishState({ outdatedFlushes: marks.length > 0 ? { atMs, marks } : undefined });
   }
 
   #isFlushed({ left_gone_ms: goneBeforeMs = Infinity }: Stored): boolean {
@@ -155,20 +169,17 @@ export class MemberRecord {
 
   /** States only what the ring entry does, which is durable on the disk. Rejects if the bucket fails. */
   async write(): Promise<void> {
-    const { bucket, member, signal } = this.#deps;
+    const { bucket, member, ring, signal } = this.#deps;
     const { instance: own, walId } = member;
     if (own === undefined) return;
     const { progressMs, flushedGoneBeforeMs } = stateOf(own);
     const key = diskKey({ walId, tokens: own.tokens });
     if (key === undefined || progressMs === undefined) return;
-    const record = {
-      id: own.id,
-      progress_ms: progressMs,
-      left_gone_ms: flushedGoneBeforeMs,
-      first_data_ms: own.firstDataAtMs || undefined,
-    };
+    const record = { id: own.id, progress_ms: progressMs, left_gone_ms: flushedGoneBeforeMs };
     const text = JSON.stringify(record);
-    if (text === this.#written) return;
+    // A ring that has merged since the start may know of an earlier disk.
+    const ofEntry = entryKey(ring.descriptor?.get(own.id) ?? own);
+    if (text === this.#written && ofEntry === this.#entryKey) return;
     const body = new TextEncoder().encode(text);
     const isStartOrFlush = this.#written === undefined || flushedGoneBeforeMs !== undefined;
     const earlierKey = diskKey({ walId: member.earlierTokens?.walId, tokens: own.tokens }) ?? key;
@@ -177,8 +188,10 @@ export class MemberRecord {
       const unflushed = JSON.stringify({ ...record, left_gone_ms: undefined });
       await bucket.put(earlierKey, new TextEncoder().encode(unflushed), signal);
     }
-    if (isStartOrFlush) await bucket.put(nameKey(own.id), body, signal);
+    const copies = isStartOrFlush || ofEntry !== this.#entryKey ? [nameKey(own.id), ofEntry] : [];
+    await Promise.all(copies.map((copy) => bucket.put(copy, body, signal)));
     await bucket.put(key, body, signal);
     this.#written = text;
+    this.#entryKey = ofEntry;
   }
 }

@@ -67,8 +67,10 @@ export class RingMember {
   earlierWal: WalIdentity | undefined;
   /** What the disk's writer record must be compared with, until it has been: samples taken meanwhile would hide a restore. */
   #uncheckedWalEnd: string | undefined;
-  /** The same for the records of a member. Of a new or lost disk: how far the ring knew its name. */
+  /** The same for the records of a member. Of a new or lost disk: `nameProgressMs`. */
   uncheckedProgressMs: number | undefined;
+  /** How far the ring knew its name at the start. */
+  nameProgressMs: number | undefined;
   /** The announcement that this instance replaces another. */
   #succession: Promise<unknown> | undefined;
   #notification: Promise<void> = Promise.resolve();
@@ -126,7 +128,9 @@ export class RingMember {
       this.earlierWal = { ...wal, walEnd };
       if (writerEpochMs !== undefined) this.#uncheckedWalEnd = walEnd ?? ANY_SEGMENT;
     }
-    const earlier = arrival.predecessor ?? watch.wholeDescriptor.get(id);
+    const known = watch.wholeDescriptor.get(id);
+    this.nameProgressMs = known && progressOf(known);
+    const earlier = arrival.predecessor ?? known;
     if (earlier && arrival.isCopy !== true && isOlderThan(arrival.persisted, earlier)) {
       logger.warn(
         { ring: watch.name, instance: earlier.id, file: tokensFile },
@@ -149,7 +153,7 @@ export class RingMember {
     const disk = identify(watch.wholeDescriptor, id, arrival).kind;
     this.#isWalShort = arrival.hasWal === false && this.#onDisk !== undefined && disk !== "lost";
     const fileMs = disk === "lost" ? undefined : progressToCheck(this.#onDisk);
-    if (this.#options.seeds) this.uncheckedProgressMs = fileMs ?? (earlier && progressOf(earlier));
+    if (this.#options.seeds) this.uncheckedProgressMs = fileMs ?? this.nameProgressMs;
     const entry = entryOf(watch.wholeDescriptor, this.#options, nowMs, arrival);
     const instance = this.#lifecycle.enter(watch.wholeDescriptor, nowMs, entry);
     logger.info(
@@ -404,7 +408,7 @@ export class RingMember {
     const { watch } = this.#deps;
     const changed = this.#lifecycle.step(watch.wholeDescriptor, nowMs, this.#clearance);
     if (changed !== undefined) this.#publish(changed);
-    if (this.#lifecycle.isPrepared) this.#seekAdmission();
+    if (this.#lifecycle.isPrepared) this.setState({ awaited: this.#admission.pursue(this.#own) });
     if (this.#lifecycle.isActive) {
       this.#admitting?.stop();
       this.#admitting = undefined;
@@ -425,12 +429,6 @@ export class RingMember {
     if (stateOf(own).admission === undefined) return "writes";
     if (this.#admission.awaited(own).length === 0) return "writes";
     return own.hasData || this.#admission.dead(own).length === 0 ? "reads" : "none";
-  }
-
-  #seekAdmission(): void {
-    const own = this.#own;
-    const awaited = this.#admission.pursue(own);
-    this.setState({ awaited });
   }
 
   #publish(instance: Instance, ...others: readonly Instance[]): void {

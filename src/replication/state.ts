@@ -67,8 +67,8 @@ interface Fields {
   goneBeforeMs: number;
   /** Set by a stop that flushed everything: what `goneBeforeMs` becomes if the disk does not return. */
   flushedGoneBeforeMs: number;
-  /** Marks of the flushes in its ring after which, by the bucket, that name has run again. */
-  outdatedFlushes: readonly string[];
+  /** Marks of the flushes in its ring after which, by the bucket, that name has run again, and when that was found. */
+  outdatedFlushes: { readonly atMs: number; readonly marks: readonly string[] };
   /** The latest `lostDataAtMs` of this disk or name, which a tombstone does not overwrite. */
   lastLossMs: number;
   /** On a tombstone: the new name of its disk. */
@@ -177,7 +177,11 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   clockBehindMs: number("clock_behind_ms"),
   goneBeforeMs: number("gone_ms"),
   flushedGoneBeforeMs: number("left_gone_ms"),
-  outdatedFlushes: list("outdated_flushes"),
+  outdatedFlushes: {
+    key: "outdated_flushes",
+    parse: numberAndText((atMs, rest) => ({ atMs, marks: rest.split(",") })),
+    format: ({ atMs, marks }) => `${atMs} ${marks.slice(0, MARKS_MAX).join()}`,
+  },
   lastLossMs: number("last_loss_ms"),
   replacedBy: text("replaced_by"),
   displaced: {

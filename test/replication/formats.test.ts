@@ -190,7 +190,7 @@ test("the record of a member", async (t) => {
   const record = new MemberRecord({
     bucket,
     member: {
-      instance: instance(WRITER.id, { metadata, tokens }),
+      instance: instance(WRITER.id, { metadata, tokens, firstDataAtMs: 7 }),
       walId,
       earlierTokens: { walId, tokens },
       uncheckedProgressMs: 1_700_000_030_000,
@@ -202,7 +202,7 @@ test("the record of a member", async (t) => {
     logger: new MemoryLogger(),
   });
   await record.write();
-  for (const name of ["disk-0123456789abcdef-5", "name-583044982"]) {
+  for (const name of ["disk-0123456789abcdef-5", "name-583044982", "entry-583044982-7"]) {
     const bytes = await bucket.get(`__mimir_cluster/muninn-writers/members/${name}.json`, 4096);
     assert.deepEqual(Buffer.from(bytes ?? []), golden("member-record"));
   }

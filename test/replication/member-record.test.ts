@@ -94,7 +94,7 @@ function newSite() {
         for (const { node, records } of members) {
           await node.member.leave({ unregister: false, drain: async () => flush });
           await records.stop();
-          await gossip();
+          await gossip(10);
         }
       },
       snapshot: (of = (disk: MemoryFileSystem) => disk.copy()): Life => ({
@@ -377,3 +377,41 @@ test("a start on empty disks by mistake costs the real ones nothing", async () =
   await start();
   assert.deepEqual((await start(first.snapshot())).gaps(), []);
 });
+
+for (const hasTokens of [false, true]) {
+  test(`a flushed run on empty disks hides no restore ${hasTokens ? "with" : "without"} tokens files`, async () => {
+    const { start } = newSite();
+    const first = await start();
+    await first.stop({ flush: true });
+    const stale = first.snapshot();
+    await start({ ...stale, disks: [] });
+    await (await start()).stop({ flush: true });
+    assert.match((await start(hasTokens ? stale : { ...stale, disks: [] })).warning(), LOST);
+  });
+}
+
+test("the later run of a departed name is a new loss, once", async () => {
+  const { start } = newSite();
+  const first = await start();
+  await first.stop({ flush: true });
+  const stale = { disks: [], ring: first.forgetAll() };
+  const laterMs = (await start(stale)).gaps()[0]!.untilMs;
+  const names = ["x", "y", "z"];
+  const restored = await start(stale, { names });
+  assert.ok(restored.gaps().every(({ untilMs }) => untilMs > laterMs));
+  assert.match(restored.warning(), LOST);
+  assert.deepEqual((await start(restored.snapshot(), { names })).gaps(), restored.gaps());
+});
+
+for (const names of ["bac", "bca", "cab", "xab", "cxb"]) {
+  test(`flushed disks that return as ${names} have lost nothing`, async () => {
+    const { start } = newSite();
+    const first = await start();
+    await first.stop({ flush: true });
+    const gaps = (await start(first.snapshot(), { names: [...names] })).gaps();
+    assert.deepEqual(
+      gaps.filter(({ cause }) => cause === "lost"),
+      [],
+    );
+  });
+}
