@@ -196,7 +196,7 @@ export const rulerModules: readonly Module<Parts>[] = [
           (await parts.rulerPeers.live().get(id)?.outputs(tenant, names)) ?? [],
         join: parts.rulerRing.activate,
         refusedAmong: (tenants) =>
-          refusedTenants(tenants, rings.ingester, limits, cluster.reachability?.responding()),
+          refusedTenants(tenants, rings.ingester.view, limits, cluster.reachability?.responding()),
       });
       rpc.serve(rulerRoutes(part));
       const stored = new StoredRuleUses(parts.metricUsage);

@@ -1,12 +1,18 @@
-/** Whether senders can deliver, for a process that sees none of their pushes. Pure. */
+/** Whether senders can deliver, for a process that sees none of their pushes. */
+import { LRUCache } from "lru-cache";
 import type { LimitsSource } from "../model/limits.ts";
 import { type Member, type RingView, takesWrites } from "../ring/ring-view.ts";
-import type { RingWatch } from "../ring/ring-watch.ts";
+import { shuffleShard } from "../ring/shuffle-shard.ts";
 import { hasCapability } from "./capabilities.ts";
+import { REPLICA_RULES } from "./rules.ts";
 import { stateOf } from "./state.ts";
 
 /** Ingester ids by gossip. Undefined in a single process. */
 type Responding = ReadonlySet<string> | undefined;
+
+const TENANTS_MAX = 100_000;
+/** The ring's own cache of shards holds token tables, and so has room for few. */
+const VERDICTS = new WeakMap<RingView, { unfit: string; byShard: LRUCache<string, boolean> }>();
 
 /** An ingester keeps its keys while its WAL is blocked, and after its death until its heartbeat times out. */
 function isFailing({ instance }: Member, responding: Responding): boolean {
@@ -17,27 +23,53 @@ function isFailing({ instance }: Member, responding: Responding): boolean {
   );
 }
 
-export function acceptsPushes(shard: RingView, responding: Responding): boolean {
-  const writers = shard.members.filter(takesWrites);
-  // A push has keys all over the shard, and fails with any of them.
-  const copies = Math.min(shard.countUnits(writers), shard.options.replicationFactor);
+/** The most replicas of one key that can be on these members. */
+function copiesOn({ options, zones }: RingView, members: readonly Member[]): number {
+  const perZone = Math.ceil(options.replicationFactor / zones.length);
+  const byZone = Map.groupBy(members, ({ instance }) => (options.zoneAware ? instance.zone : ""));
+  const copies = byZone.values().reduce((sum, some) => sum + Math.min(perZone, some.length), 0);
+  return Math.min(copies, options.replicationFactor);
+}
+
+/** A push has keys all over the shard, and fails with any of them. */
+export function acceptsPushes(
+  view: RingView,
+  responding: Responding,
+  shard: readonly Member[] = view.members,
+): boolean {
+  const writers = shard.filter(takesWrites);
   const failing = writers.filter((one) => isFailing(one, responding));
-  return copies - shard.countUnits(failing) >= shard.minSuccess;
+  return copiesOn(view, writers) - copiesOn(view, failing) >= view.minSuccess;
 }
 
 export function refusedTenants(
   tenants: readonly string[],
-  ring: Pick<RingWatch, "shard" | "view">,
+  view: RingView,
   limits: LimitsSource,
   responding: Responding,
 ): string[] {
-  const { view } = ring;
   const unfit = view.members.filter((one) => !takesWrites(one) || isFailing(one, responding));
-  // The usual case needs no shards, which are costly to compute.
+  const acceptsWhole = acceptsPushes(view, responding);
   const spare = view.options.replicationFactor - view.minSuccess;
-  if (view.countUnits(unfit) <= spare && acceptsPushes(view, responding)) return [];
-  const byShard = Map.groupBy(tenants, (tenant) =>
-    ring.shard({ tenant, size: limits.forTenant(tenant).ingestionTenantShardSize }),
-  );
-  return [...byShard].flatMap(([shard, some]) => (acceptsPushes(shard, responding) ? [] : some));
+  if (acceptsWhole && copiesOn(view, unfit) <= spare) return [];
+  const verdicts = verdictsOf(view, JSON.stringify(unfit.map(({ instance }) => instance.id)));
+  return tenants.filter((tenant) => {
+    const size = limits.forTenant(tenant).ingestionTenantShardSize;
+    if (size <= 0) return !acceptsWhole;
+    const key = `${size} ${tenant}`;
+    const accepts =
+      verdicts.get(key) ??
+      acceptsPushes(view, responding, shuffleShard(view, { tenant, size }, REPLICA_RULES).members);
+    verdicts.set(key, accepts);
+    return !accepts;
+  });
+}
+
+function verdictsOf(view: RingView, unfit: string): LRUCache<string, boolean> {
+  const known = VERDICTS.get(view);
+  if (known?.unfit === unfit) return known.byShard;
+  // By size, so that it allocates nothing in advance.
+  const byShard = new LRUCache<string, boolean>({ maxSize: TENANTS_MAX, sizeCalculation: () => 1 });
+  VERDICTS.set(view, { unfit, byShard });
+  return byShard;
 }

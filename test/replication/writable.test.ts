@@ -4,13 +4,14 @@ import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { withState } from "../../src/replication/state.ts";
 import { acceptsPushes, refusedTenants } from "../../src/replication/writable.ts";
 import { RingView } from "../../src/ring/ring-view.ts";
+import { shuffleShard } from "../../src/ring/shuffle-shard.ts";
 import { alive, grow } from "../ring/fixture.ts";
 
 /** One letter for each ingester: up, dead by gossip, full, or old and so unknown to gossip. */
-function ringOf(states: string, { zoneAware = false } = {}) {
+function ringOf(states: string, { zoneAware = false, zones = 3 } = {}) {
   const instances = grow({ count: states.length, tokenCount: 4 }).map((one, at) => ({
     ...one,
-    zone: `z${at % 3}`,
+    zone: `z${at % zones}`,
     metadata: withState(states[at] === "o" ? {} : OWN_CAPABILITIES, {
       isWalBlocked: states[at] === "f" || undefined,
     }),
@@ -33,14 +34,28 @@ test("failures within a zone do not", () => {
   assert.ok(!accepts("dfuuuu", { zoneAware: true }));
 });
 
-test("only the tenants of a failing shard are refused", () => {
-  const refused = (states: string) => {
-    const [view, responding] = ringOf(states);
-    const shard = ({ size }: { size: number }) => view.subset(view.members.slice(0, size));
-    const limits = { forTenant: (name: string) => ({ ingestionTenantShardSize: Number(name) }) };
-    return refusedTenants(["3", "4", "5"], { view, shard }, limits as never, responding);
-  };
-  assert.deepEqual(refused("fuuuu"), []);
-  assert.deepEqual(refused("uuufd"), ["5"]);
-  assert.deepEqual(refused("fuufu"), ["4", "5"]);
+test("one of two zones holds two copies, so it can spare no ingester", () => {
+  const [view, responding] = ringOf("fuuuuu", { zoneAware: true, zones: 2 });
+  const zone = view.members.filter(({ instance }) => instance.zone === "z0");
+  assert.ok(acceptsPushes(view, responding));
+  assert.ok(!acceptsPushes(view, responding, zone));
+});
+
+test("only the tenants of a failing shard are refused, until gossip changes its verdict", (t) => {
+  const [view, responding] = ringOf("uuufd");
+  const subset = t.mock.method(view, "subset");
+  const tenants = Array.from({ length: 50 }, (_, at) => `t${at}`);
+  const limits = { forTenant: () => ({ ingestionTenantShardSize: 3 }) } as never;
+  const having = (...places: number[]) =>
+    tenants.filter((tenant) => {
+      const { members } = shuffleShard(view, { tenant, size: 3 });
+      return places.every((at) => members.includes(view.members[at]!));
+    });
+  assert.ok(having(3, 4).length > 0);
+  assert.deepEqual(refusedTenants(tenants, view, limits, responding), having(3, 4));
+  responding.add("i-004");
+  assert.deepEqual(refusedTenants(tenants, view, limits, responding), []);
+  responding.delete("i-000");
+  assert.deepEqual(refusedTenants(tenants, view, limits, responding), having(0, 3));
+  assert.equal(subset.mock.callCount(), 0, "no token table is built");
 });

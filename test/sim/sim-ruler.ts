@@ -94,7 +94,7 @@ export class SimRuler {
       outputsOf: () => Promise.reject(new Error("no rule of the model is removed")),
       join: () => this.#member.ready(),
       refusedAmong: (tenants) =>
-        refusedTenants(tenants, rings.ingester, limits, cluster.reachability?.responding()),
+        refusedTenants(tenants, rings.ingester.view, limits, cluster.reachability?.responding()),
     });
   }
 
