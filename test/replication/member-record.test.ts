@@ -408,7 +408,7 @@ for (const names of ["bac", "bca", "cab", "xab", "cxb"]) {
     const { start } = newSite();
     const first = await start();
     await first.stop({ flush: true });
-    const gaps = (await start(first.snapshot(), { names: [...names] })).gaps();
+    const gaps = (await start(first.snapshot(), { names: names.split("") })).gaps();
     assert.deepEqual(
       gaps.filter(({ cause }) => cause === "lost"),
       [],
