@@ -34,13 +34,15 @@ export function withoutExpiredDepartures(ring: RingDescriptor, beforeMs: number)
     lossesOf(ring).map((one) => [one.id, one.goneBeforeMs ?? one.lostDataAtMs]),
   );
   const isLost = ({ id }: Instance): boolean => (goneMs.get(id) ?? 0) > beforeMs;
-  const holders = kept.values().filter((one) => one.hasData || isLost(one));
+  const holders = ring.values().filter((one) => one.hasData || isLost(one));
   const sinceMs = minOf(
     holders.map(
       (one) => stateOf(isLost(one) ? withUnknownHistory(one) : one).uploadedUntilMs ?? Infinity,
     ),
   );
-  const entries = [...ring].filter(([id]) => kept.has(id) || (goneMs.get(id) ?? 0) > sinceMs);
+  const entries = [...ring].filter(
+    ([id]) => kept.has(id) || (goneMs.get(id) ?? 0) > Math.min(sinceMs, beforeMs),
+  );
   return entries.length === ring.size ? ring : new Map(entries);
 }
 

@@ -2,6 +2,8 @@
  * Only peers can tell a member that its disk is an older snapshot, and they may have been restored too. So each member also
  * states in the bucket how far its disk has come (docs/formats/bucket-layout.md). Nobody else writes that record.
  * A copy under its name tells what became of that name to those whose ring does not know.
+ *
+ * The invariant: a start checks, and then advances, the record of every entry that it continues.
  */
 import { z } from "zod";
 import { maxOf } from "../base/arrays.ts";
@@ -15,6 +17,7 @@ import { type Instance, lossAtMs } from "../ring/instance.ts";
 import { flushMark, outdatedAtMs, progressOf } from "./losses.ts";
 import type { WatchReplaced } from "./replaced-entries.ts";
 import { type ReplicaState, stateOf } from "./state.ts";
+import { formerEntries } from "./succession.ts";
 import { type PersistedTokens, progressToCheck } from "./token-file.ts";
 import { PREFIX, readJson } from "./writer-record.ts";
 
@@ -101,7 +104,27 @@ export class MemberRecord {
       key === undefined ? undefined : this.#readIfAfter(key, knownMs),
       this.#readIfAfter(entryKey(own), Math.max(knownMs, ringMs)),
     ]);
-    return records.filter((record) => record !== undefined);
+    // After the rename, another disk may have taken the old name.
+    const unchecked = this.#formerEntries(own).filter((one) => progressOf(one) >= knownMs);
+    const ofFormer = await mapConcurrently(unchecked, READS_MAX, async (entry) => {
+      const reachedMs = Math.max(knownMs, stateOf(entry).progressMs ?? 0);
+      const record = await this.#readIfAfter(entryKey(entry), reachedMs);
+      return record?.progress_ms === progressOf(entry) ? undefined : record;
+    });
+    return [...records, ...ofFormer].filter((record) => record !== undefined);
+  }
+
+  #formerEntries({ id }: Instance): Instance[] {
+    return formerEntries(this.#deps.ring.descriptor ?? EMPTY_RING, id);
+  }
+
+  /** Or a ring from before the rename would still trust the last flush of the old name. */
+  async #recordRename(entry: Instance): Promise<void> {
+    const { bucket, signal } = this.#deps;
+    const [key, progressMs] = [entryKey(entry), progressOf(entry)];
+    if ((await this.#readIfAfter(key, progressMs - 1)) !== undefined) return;
+    const text = JSON.stringify({ id: entry.id, progress_ms: progressMs });
+    await bucket.put(key, new TextEncoder().encode(text), signal);
   }
 
   async #readIfAfter(key: string, progressMs: number): Promise<Stored | undefined> {
@@ -167,6 +190,13 @@ export class MemberRecord {
     return record?.id === id ? record : undefined;
   }
 
+  /** Whether a merge has brought an earlier disk of its name, whose record is then due. */
+  get isDue(): boolean {
+    const { member, ring } = this.#deps;
+    const own = member.instance && ring.descriptor?.get(member.instance.id);
+    return own !== undefined && this.#entryKey !== undefined && entryKey(own) !== this.#entryKey;
+  }
+
   /** States only what the ring entry does, which is durable on the disk. Rejects if the bucket fails. */
   async write(): Promise<void> {
     const { bucket, member, ring, signal } = this.#deps;
@@ -188,6 +218,8 @@ export class MemberRecord {
       const unflushed = JSON.stringify({ ...record, left_gone_ms: undefined });
       await bucket.put(earlierKey, new TextEncoder().encode(unflushed), signal);
     }
+    const former = this.#written === undefined ? this.#formerEntries(own) : [];
+    await mapConcurrently(former, READS_MAX, (entry) => this.#recordRename(entry));
     const copies = isStartOrFlush || ofEntry !== this.#entryKey ? [nameKey(own.id), ofEntry] : [];
     await Promise.all(copies.map((copy) => bucket.put(copy, body, signal)));
     await bucket.put(key, body, signal);

@@ -143,6 +143,7 @@ export class WriterRecords {
     const { isSingleProcess, isBucketDown, member, ring, clock } = this.#deps;
     this.#watch = ring.onChange(() => {
       if (this.#cluster?.hasCaughtUp && this.#listing.isIdle) void this.#listing.run(0);
+      if (this.#memberRecord?.isDue && this.#recording.isIdle) void this.#recording.run(0);
       if (!this.#hasOwnRecord || !this.#mayHandOver) return;
       this.#hasOwnRecord = false;
       void this.refresh();

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
 import { absentWritersWarning, writerFlushedMs } from "../../src/replication/absent-writers.ts";
 import { incompleteness, planReads } from "../../src/replication/completeness.ts";
+import { withoutExpiredDepartures } from "../../src/replication/look-back.ts";
 import {
   publishReplacedEntries,
   replacedEntryWatcher,
@@ -32,6 +33,7 @@ function newSite() {
   const bucketClock = { nowMs: () => nowMs };
   const bucket = new MemoryBucket(bucketClock);
   let walCount = 0;
+  const allNames = new Set(NAMES);
   const newDisk = async () => {
     const disk = new MemoryFileSystem();
     await disk.makeDirectory("/wal");
@@ -44,12 +46,13 @@ function newSite() {
     nowMs += pauseMs;
     const clock = new TestClock(nowMs);
     const nodes: RingNode[] = [];
+    for (const name of names) allNames.add(name);
     for (const [at, id] of names.entries()) {
       const disk = earlier?.disks[at]?.copy() ?? (await newDisk());
       const member = { seeds: [], walDirectory: "/wal", observePeriodMs: 1 };
       const node = new RingNode(id, { clock, disk, member });
       if (earlier?.ring) node.store.mergeRemoteState(earlier.ring);
-      for (const other of [...NAMES, ...names]) node.reaches.add(other);
+      for (const other of allNames) node.reaches.add(other);
       nodes.push(node);
     }
     const gossip = async (ms = 0) => {
@@ -117,6 +120,7 @@ function newSite() {
         );
         return first.store.localState();
       },
+      ring: () => first.watch.descriptor,
       writerFlushedMs: () => writerFlushedMs(first.watch.view.members),
       absent: () => absentWritersWarning(first.watch.view.members, 0) ?? "",
       gaps: () => planReads(first.watch.view).gaps.filter(({ cause }) => cause !== "unverified"),
@@ -415,3 +419,73 @@ for (const names of ["bac", "bca", "cab", "xab", "cxb"]) {
     );
   });
 }
+
+for (const flush of [false, true]) {
+  for (const isBlind of [false, true]) {
+    test(`a restore under new names finds a later ${flush ? "flush" : "run"} of the old ones${isBlind ? ", after a start without the bucket" : ""}`, async () => {
+      const { start, bucket } = newSite();
+      const first = await start();
+      await first.stop({ flush: true });
+      let life = first.snapshot();
+      const second = await start({ ...life, disks: [] });
+      await second.push(5);
+      await second.stop({ flush });
+      if (isBlind) {
+        bucket.before = () => Promise.reject(new Error("the bucket is down"));
+        life = (await start(life, { names: ["p", "q", "r"] })).snapshot();
+        bucket.before = () => undefined;
+      }
+      const names = ["x", "y", "z"];
+      const restored = await start(life, { names });
+      assert.match(restored.warning(), flush ? /^$/ : /x, y, z left the ring or lost the disk/);
+      assert.equal(restored.gaps().length, 3, "queries read the bucket");
+      assert.deepEqual((await start(restored.snapshot(), { names })).gaps(), restored.gaps());
+    });
+  }
+}
+
+for (const pauseMs of [3_600_000, -3_600_000]) {
+  test(`a stale flush hides no run under new names, ${pauseMs} ms later`, async () => {
+    const { start } = newSite();
+    const first = await start();
+    await first.stop({ flush: true });
+    const stale = first.snapshot();
+    await start(stale, { names: ["x", "y", "c"], pauseMs });
+    assert.match((await start({ ...stale, disks: [] })).warning(), LOST);
+  });
+
+  test(`renames, restarts and the reuse of old names are no loss, ${pauseMs} ms apart`, async () => {
+    const { start } = newSite();
+    let cluster = await start();
+    for (const names of ["xyz", "xyz", "pqr", "xyz", "xyzab", "xyzab"]) {
+      await cluster.stop({ flush: true });
+      cluster = await start(cluster.snapshot(), { names: names.split(""), pauseMs });
+      assert.deepEqual(
+        cluster.gaps().filter(({ cause }) => cause === "lost"),
+        [],
+        names,
+      );
+    }
+  });
+}
+
+test("the tombstone of an outdated flush expires by the date of its loss", async () => {
+  const { start, bucketClock } = newSite();
+  const first = await start();
+  await first.stop({ flush: true });
+  const stale = { disks: [], ring: first.forgetAll() };
+  await start(stale);
+  const ring = (await start(stale, { names: ["x", "y", "z"] })).ring();
+  const idsAt = (offsetMs: number) =>
+    [...withoutExpiredDepartures(ring, bucketClock.nowMs() + offsetMs).keys()].sort().join("");
+  assert.deepEqual([idsAt(-1000), idsAt(3_600_000)], ["abcxyz", "xyz"]);
+});
+
+test("empty disks advance the record of the old entry as soon as they meet its ring", async () => {
+  const { start } = newSite();
+  const first = await start();
+  await first.stop({ flush: true });
+  const stale = first.snapshot();
+  await (await start()).meet(stale);
+  assert.match((await start({ ...stale, disks: [] })).warning(), LOST);
+});
