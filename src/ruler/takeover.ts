@@ -1,4 +1,5 @@
 /** Where a group continues, by the state that its last owner has left (docs/ruler.md#failures). */
+import { unseenMs } from "./eval/backlog.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { mergeStored } from "./eval/provisional-run.ts";
 import { RuleState } from "./eval/rule-state.ts";
@@ -122,6 +123,8 @@ export function takeOver(
     const waits = waitsForSenders && (whole === undefined || one.rule.kind === "record");
     if (outage !== undefined || waits)
       one.backlog.inherit(kind, outage?.sinceMs ?? sinceMs, nowMs + forGracePeriodMs);
+    if (outage !== undefined || (waits && isHeldUp))
+      one.backlog.unseenMs = unseenMs(plan.intervalMs);
     // Writes may still fail after the wait, so empty results are a gap until one succeeds.
     if (waits && isUnknownOutage) one.backlog.unwritableSinceMs ??= sinceMs;
   }

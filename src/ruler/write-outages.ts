@@ -5,7 +5,7 @@
 import { LRUCache } from "lru-cache";
 import type { Clock } from "../base/clock.ts";
 import type { WriteObserver } from "../write/observed-appender.ts";
-import { type SenderWait, senderWaitMs } from "./eval/backlog.ts";
+import { type SenderWait, senderWaitMs, unseenMs } from "./eval/backlog.ts";
 import { isTransient } from "./eval/rule-io.ts";
 import type { Presence } from "./store/state-format.ts";
 import { OUTAGE_MS } from "./store/state-store.ts";
@@ -28,9 +28,9 @@ class Writes {
     this.storedMs = startMs;
   }
 
-  fail(nowMs: number, unseenMs: number = OUTAGE_MS): void {
+  fail(nowMs: number, earlierMs: number = OUTAGE_MS): void {
     // It may have begun right after the last write.
-    const sinceMs = Math.max(this.storedMs, nowMs - unseenMs);
+    const sinceMs = Math.max(this.storedMs, nowMs - earlierMs);
     this.failing ??= { sinceMs, firstMs: nowMs, lastMs: nowMs };
     this.failing.lastMs = nowMs;
   }
@@ -114,6 +114,13 @@ export class WriteOutages implements WriteObserver {
     const startMs = this.#clock.monotonicMs() - (this.#clock.nowMs() - sinceMs) - 1;
     const storedMs = own.storedMs > this.#startMs ? own.storedMs : -Infinity;
     own.failing.sinceMs = Math.min(own.failing.sinceMs, Math.max(storedMs, startMs));
+  }
+
+  /** For how long an outage that a group with this interval meets now may have gone unnoticed, beyond what any group allows for. */
+  unseenMs(tenant: string, intervalMs: number): number {
+    const storedMs = this.#tenants.peek(tenant)?.storedMs ?? this.#startMs;
+    const silentMs = storedMs > this.#startMs ? this.#clock.monotonicMs() - storedMs : Infinity;
+    return unseenMs(Math.min(intervalMs, silentMs));
   }
 
   /** Whether the latest writes of all tenants have failed. */

@@ -210,3 +210,47 @@ for (const rule of [RECORD, ALERT]) {
     });
   }
 }
+
+for (const [interval, from, until] of [
+  [120, 365, 485],
+  [120, 365, 500],
+  [300, 400, 605],
+  [300, 400, 630],
+] as const) {
+  for (const isRestarted of [false, true]) {
+    test(`a group of ${interval} s that meets only the end of an outage at ${until} waits for senders${isRestarted ? " on its next owner" : ""}`, async () => {
+      const world = new World();
+      const now = () => secondOf(world.clock.nowMs());
+      const read = (at: number) => {
+        if (now() > from && now() < until) throw UNAVAILABLE;
+        return at < from || now() > until + 10 ? [sample({})] : [];
+      };
+      world.scripts.set("count", read).set("count > 1", read);
+      await world.start("a");
+      await world.put([RECORD, ALERT], { interval: `${interval}s`, query_offset: "1m" });
+      await world.until(until);
+      if (isRestarted) await world.stop("a").then(() => world.start("b"));
+      await world.until(1201);
+      assert.deepEqual(
+        world.samples("r").map(([, value]) => value),
+        Array.from({ length: 1200 / interval }, () => 1),
+      );
+      assert.deepEqual(
+        [...new Set(world.sent.map(({ startsAtMs }) => secondOf(startsAtMs)))],
+        [interval],
+      );
+    });
+  }
+}
+
+test("a group with a long interval retries a read at once if its tenant has just written", async () => {
+  const { world, writeOutages } = await started([RECORD], { interval: "5m" });
+  world.scripts.set("count", () => {
+    if (secondOf(world.clock.nowMs()) < 301) throw UNAVAILABLE;
+    return [sample({})];
+  });
+  await world.until(290);
+  writeOutages.onStored("t");
+  await world.until(302);
+  assert.deepEqual(world.samples("r"), [[300, 1]]);
+});

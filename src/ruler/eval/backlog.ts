@@ -26,6 +26,11 @@ export function senderWaitMs(outageMs: number, forGracePeriodMs: number): number
   return Math.min(forGracePeriodMs, outageMs / 4);
 }
 
+/** Of a time in which nothing has shown storage to work, this much counts towards an outage. The query offset covers a minute. */
+export function unseenMs(silentMs: number): number {
+  return Math.max(0, Math.min(silentMs, 3 * 60_000) - 60_000);
+}
+
 /** Twice the time that a group may take to catch up. A rule that is stuck must not stop other groups. */
 const OTHER_GROUP_WAIT_MS_MAX = 2 * 60_000;
 export const OTHER_GROUP_POLL_MS = 250;
@@ -74,6 +79,8 @@ export class Backlog {
   outage: Outage | undefined;
   /** The same for writes alone. Reads may fail and recover meanwhile. */
   unwritableSinceMs: number | undefined;
+  /** The outage may have begun so long before its `sinceMs`. */
+  unseenMs = 0;
   /** Storage has recovered from it, but no evaluation has succeeded after the wait for senders. */
   #recovering: Outage | undefined;
   /** On the monotonic clock. */
@@ -199,6 +206,7 @@ export class Backlog {
   succeed(): void {
     this.#hasSucceeded = true;
     this.isSkipping = false;
+    if (this.outage === undefined) this.unseenMs = 0;
     this.unwritableSinceMs = this.#recovering = undefined;
   }
 
@@ -216,7 +224,7 @@ export class Backlog {
     const nowMs = clock.monotonicMs();
     const endsWithWrite = this.outage.kind === "unwritable" || this.outage.isInherited === true;
     const endMs = endsWithWrite ? Math.min(nowMs, writableSinceMs) : nowMs;
-    const outageMs = clock.nowMs() - (nowMs - endMs) - this.outage.sinceMs;
+    const outageMs = clock.nowMs() - (nowMs - endMs) - this.outage.sinceMs + this.unseenMs;
     this.#recovering = this.outage;
     this.#recoveredAtMs = nowMs;
     this.outage = undefined;

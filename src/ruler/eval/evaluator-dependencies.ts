@@ -24,7 +24,7 @@ export interface EvaluatorDependencies {
   /** A rule was evaluated after the next time was due, or has given a time up. */
   readonly onBehind: (timeMs: number, how: "late" | "missed") => void;
   readonly senderWait?: (timeMs: number) => SenderWait;
-  readonly writeOutages?: Pick<WriteOutages, "isOut" | "backdate">;
+  readonly writeOutages?: Pick<WriteOutages, "isOut" | "backdate" | "unseenMs">;
   readonly inputsOf?: InputsOf;
   /** Brings what `inputsOf` knows of other rulers up to date. */
   readonly checkInputs?: (...call: Parameters<InputsOf>) => Promise<void>;

@@ -4,9 +4,6 @@ import { pause } from "../../base/turns.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import type { HiddenSamples } from "../../query/vector-service.ts";
 import { evaluationTimeMs, type GroupPlan, sourcesOf } from "../plan.ts";
-import { adoptAlerts } from "./adopted-alerts.ts";
-import { matchAlerts } from "./alert-templates.ts";
-import type { Match } from "./alerts.ts";
 import type { Attempt, Outcome, Step } from "./attempt.ts";
 import { liveDoubtOf } from "./backlog.ts";
 import type { EvaluatorDependencies } from "./evaluator-dependencies.ts";
@@ -14,6 +11,7 @@ import { BRIDGED_MS } from "./gaps.ts";
 import { GroupWriter, type MayEnd } from "./group-writer.ts";
 import { checkInputs, noteLeftInputs, waitsForInput } from "./input-wait.ts";
 import { labelsKey } from "./label-sets.ts";
+import { matchResult } from "./match-result.ts";
 import { Orphans, type Removed, remainsOf } from "./orphans.ts";
 import { pacer } from "./pace.ts";
 import {
@@ -343,7 +341,8 @@ export class GroupEvaluator {
 
   /** "held": an outage has ended while the rule waited for its turn or a retry. */
   async #evaluateRule(state: RuleState, attempt: Attempt): Promise<Outcome | "held"> {
-    const { io, clock, options, onRule } = this.#deps;
+    const { io, clock, options, onRule, writeOutages } = this.#deps;
+    const { stored, intervalMs } = this.#plan;
     const { timeMs, signal } = attempt;
     for (;;) {
       const step: Step = { isRead: false, samples: 0, warnings: [] };
@@ -353,7 +352,7 @@ export class GroupEvaluator {
         step.isHeld = this.#waitsForSenders(state, timeMs);
         if (!step.isHeld) await this.#run(state, attempt, step);
       };
-      const failure = await io.inTurn(this.#plan.stored.tenant, signal, run, state.isQuick).then(
+      const failure = await io.inTurn(stored.tenant, signal, run, state.isQuick).then(
         () => undefined,
         (error: unknown) => ({ error }),
       );
@@ -363,7 +362,10 @@ export class GroupEvaluator {
       // A notification does not wait for the write of ALERTS.
       const hasAlerted = step.isRead && state.rule.kind === "alert";
       const wasHealthy = state.last?.error === undefined;
-      if (isPassing && !hasAlerted && wasHealthy) {
+      if (isPassing && wasHealthy)
+        state.backlog.unseenMs ||= writeOutages?.unseenMs(stored.tenant, intervalMs) ?? 0;
+      // After a long silence, a retry could succeed at the end of an outage, before senders have delivered.
+      if (isPassing && !hasAlerted && wasHealthy && state.backlog.unseenMs === 0) {
         // The group's other rules wait for the retries.
         for (const { backlog } of this.#rules) backlog.isDelayed = true;
         if (await attempt.shouldRetry(timeMs)) continue;
@@ -418,7 +420,10 @@ export class GroupEvaluator {
     const mayEnd = isHeldTooLong || state.isComplete(timeMs, false);
     // A query such as `a unless b` returns too much where samples are missing.
     const isOver = limit > 0 && result.samples.length > limit;
-    const matches = isOver ? undefined : await this.#match(state, result.samples, attempt, step);
+    const found = { samples: result.samples, hidden: this.#hidden(state.backlog, timeMs), step };
+    const matches = isOver
+      ? undefined
+      : await matchResult(this.#deps, this.#plan, state, found, attempt);
     state.recallSinceMs = undefined;
     // Another ruler's later alerts may have replaced these meanwhile.
     step.isRead = timeMs <= state.alertsAtMs;
@@ -467,33 +472,5 @@ export class GroupEvaluator {
     const sampleMs = timeMs - this.#plan.offsetMs;
     for (const warning of await this.writer.write(state, output, sampleMs, mayEnd))
       step.warnings.push(warning);
-  }
-
-  async #match(
-    state: RuleState,
-    samples: readonly Sample[],
-    attempt: Attempt,
-    step: Step,
-  ): Promise<readonly Match[]> {
-    const { io, options } = this.#deps;
-    const { externalUrl } = options;
-    const { stored, externalLabels } = this.#plan;
-    const { timeMs, signal } = attempt;
-    const hidden = this.#hidden(state.backlog, timeMs);
-    const query = async (expr: string): Promise<readonly Sample[]> =>
-      (await io.query(stored, { query: expr, timeMs, hidden }, signal)).samples;
-    const matches = await matchAlerts(
-      state.rule,
-      samples,
-      { externalLabels, externalUrl, timeMs, query },
-      { clock: this.#deps.clock, tenant: stored.tenant, signal, warnings: step.warnings },
-    );
-    const evaluation = { timeMs, signal, warnings: step.warnings };
-    await adoptAlerts(this.#deps, this.#plan, state, matches, evaluation);
-    signal.throwIfAborted();
-    // `absent` would fire on recorded series that are only beginning again.
-    const { gaps, hasInputs, alerts } = state;
-    const isResuming = hasInputs && gaps.isResuming(timeMs, attempt.latestMs);
-    return isResuming ? alerts.continued(matches) : state.startable(matches, timeMs);
   }
 }
