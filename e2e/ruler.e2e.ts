@@ -136,3 +136,40 @@ test("rules and alerts survive kill -9 of each member in turn", async (t) => {
     }
   }
 });
+
+test("a member with a wrong clock leaves its groups to the others", async () => {
+  await using bucket = await temporaryFolder("ruler-bucket");
+  await using cluster = await Cluster.start({
+    all: 3,
+    flags: [`-common.storage.filesystem.dir=${bucket.path}`, "-memberlist.gossip-interval=40ms"],
+  });
+  const [first, , wrong] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
+  const expr = `vector(time()) > ${Date.now() / 1000 - 120} < ${Date.now() / 1000 + 480}`;
+  for (const name of GROUPS) {
+    const rules = [
+      { record: `recorded_${name}`, expr },
+      { alert: name, expr },
+    ];
+    const body = JSON.stringify({ name, interval: `${INTERVAL_MS}ms`, rules });
+    const request = { method: "POST", tenant: TENANT, body } as const;
+    assert.equal(
+      (await first.muninn.request("/prometheus/config/v1/rules/ns", request)).status,
+      202,
+    );
+  }
+  const before = activeAts(await evaluatedSince(first, Date.now(), CATCH_UP_MS));
+  assert.ok(!before.includes(undefined));
+  for (const offsetMs of [-600_000, 600_000]) {
+    await wrong.stop();
+    wrong.clockOffsetMs = offsetMs;
+    await wrong.start();
+    await pollUntil("it warns", 20_000, () =>
+      wrong.muninn.program.output.includes("off that of most members") ? true : undefined,
+    );
+    assert.deepEqual(
+      activeAts(await evaluatedSince(wrong, Date.now() + 3000, CATCH_UP_MS)),
+      before,
+    );
+    assert.equal(await wrong.metric("cortex_ruler_managers_total"), 0);
+  }
+});

@@ -97,6 +97,7 @@ export interface Parts {
   readonly queryApi: CardinalityAnalysis;
   readonly rulerRing: {
     readonly activate: () => Promise<void>;
+    readonly notices: () => readonly string[];
     readonly leave: () => Promise<void>;
   };
   readonly ruleSource: RuleSource;

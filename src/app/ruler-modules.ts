@@ -11,10 +11,12 @@ import { instanceId } from "../cluster/ring-names.ts";
 import { instanceAddress } from "../cluster/rings.ts";
 import { refusedTenants } from "../replication/writable.ts";
 import { RulerPool, rulerConfigRoute, rulerRoutes } from "../rpc/http/ruler-calls.ts";
+import { StatusPool } from "../rpc/http/status-calls.ts";
 import type { RuleConfigService, RulerClient } from "../rpc/ruler.ts";
 import { AllRulers, askOne } from "../ruler/all-rulers.ts";
 import { ConfigApi } from "../ruler/api/config-api.ts";
 import { registerConfigRoutes, registerRulerAdminRoutes } from "../ruler/api/config-routes.ts";
+import { ClockVote } from "../ruler/clock-vote.ts";
 import { LiveIo } from "../ruler/eval/rule-io.ts";
 import { TenantMetrics } from "../ruler/metrics.ts";
 import { notifierConfigProblems } from "../ruler/notify/config.ts";
@@ -59,15 +61,33 @@ export const rulerRingModule: Module<Parts> = module(
     let entered = Promise.resolve();
     const enter = async (): Promise<void> =>
       member.enter(instanceAddress(context, "ruler", rpc.address));
-    const leave = (): Promise<void> => member.leave({ unregister: true });
+    const { clock, logger } = context.machine;
+    const pool = new StatusPool(rpc.clientOptions, clock);
+    const voters = (): Map<string, () => Promise<number>> => {
+      const others = [...rings.ingester.view.members, ...rings.ruler.view.members]
+        .filter(({ instance, isAlive }) => isAlive && instance.address !== member.instance?.address)
+        .map(({ instance: { address } }) => ({ instanceId: address, address }));
+      pool.retain(new Set(others.map((one) => one.instanceId)));
+      return new Map(others.map((one) => [one.address, () => pool.nowMs(one)]));
+    };
+    const vote = new ClockVote({ clock, logger, voters, member });
+    const activate = async (): Promise<void> => {
+      await entered;
+      if (rpc.address !== undefined) await vote.start();
+      await member.ready();
+    };
+    const leave = (): Promise<void> => {
+      vote.stop();
+      return member.leave({ unregister: true });
+    };
     return {
-      part: { activate: () => entered.then(() => member.ready()), leave },
+      part: { activate, leave, notices: () => vote.notices },
       start: () => {
         entered = enter();
         // `activate` reports a failure, which turns only the ruler off.
         return entered.catch(() => undefined);
       },
-      stop: leave,
+      stop: () => leave().then(() => pool.close()),
     };
   },
 );
@@ -189,7 +209,7 @@ export const rulerModules: readonly Module<Parts>[] = [
         logger,
         metrics,
         registry,
-        liveRulers: () => (isShared ? ring.live.map(({ instance }) => instance.id) : [options.id]),
+        liveRulers: () => (isShared ? ring.owners : [options.id]),
         progressOf: async (id, tenant) =>
           (await parts.rulerPeers.live().get(id)?.progress(tenant)) ?? [],
         outputsOf: async (id, tenant, names) =>
