@@ -137,7 +137,7 @@ test("rules and alerts survive kill -9 of each member in turn", async (t) => {
   }
 });
 
-test("a member with a wrong clock leaves its groups to the others", async () => {
+test("a member with a wrong clock evaluates by the time of the others", async () => {
   await using bucket = await temporaryFolder("ruler-bucket");
   await using cluster = await Cluster.start({
     all: 3,
@@ -164,12 +164,12 @@ test("a member with a wrong clock leaves its groups to the others", async () => 
     wrong.clockOffsetMs = offsetMs;
     await wrong.start();
     await pollUntil("it warns", 20_000, () =>
-      wrong.muninn.program.output.includes("off that of most members") ? true : undefined,
+      wrong.muninn.program.output.includes("the ruler uses their time") ? true : undefined,
     );
     assert.deepEqual(
       activeAts(await evaluatedSince(wrong, Date.now() + 3000, CATCH_UP_MS)),
       before,
     );
-    assert.equal(await wrong.metric("cortex_ruler_managers_total"), 0);
+    assert.equal(await wrong.metric("cortex_ruler_managers_total"), 1);
   }
 });

@@ -106,7 +106,7 @@ export class App implements Overview {
       ...this.#warnings,
       ...(this.parts.sidecar?.notices ?? []),
       ...(this.parts.ruler?.notices ?? []),
-      ...(this.parts.rulerRing?.notices() ?? []),
+      ...(this.parts.rulerRing?.clock.notices ?? []),
       ...(http?.files.failures ?? []),
       ...[bucket?.notice, bucketIdentity?.warning].filter((text) => text !== undefined),
       ...(blocked === undefined ? [] : [`pushes are rejected: ${blocked}`]),

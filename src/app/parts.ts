@@ -30,6 +30,7 @@ import type { ExemplarMetadataClient, ExemplarMetadataReads } from "../rpc/exemp
 import type { IngesterReads } from "../rpc/ingester.ts";
 import type { RuleConfigService, RulerClient } from "../rpc/ruler.ts";
 import type { AllRulers } from "../ruler/all-rulers.ts";
+import type { ClusterClock } from "../ruler/cluster-clock.ts";
 import type { Ruler } from "../ruler/ruler.ts";
 import type { RuleParser } from "../ruler/rules/parse-thread.ts";
 import type { RuleSource } from "../ruler/store/source.ts";
@@ -96,8 +97,8 @@ export interface Parts {
   readonly queryFrontend: QueryFrontend;
   readonly queryApi: CardinalityAnalysis;
   readonly rulerRing: {
+    readonly clock: ClusterClock;
     readonly activate: () => Promise<void>;
-    readonly notices: () => readonly string[];
     readonly leave: () => Promise<void>;
   };
   readonly ruleSource: RuleSource;

@@ -16,7 +16,7 @@ import type { RuleConfigService, RulerClient } from "../rpc/ruler.ts";
 import { AllRulers, askOne } from "../ruler/all-rulers.ts";
 import { ConfigApi } from "../ruler/api/config-api.ts";
 import { registerConfigRoutes, registerRulerAdminRoutes } from "../ruler/api/config-routes.ts";
-import { ClockVote } from "../ruler/clock-vote.ts";
+import { ClusterClock } from "../ruler/cluster-clock.ts";
 import { LiveIo } from "../ruler/eval/rule-io.ts";
 import { TenantMetrics } from "../ruler/metrics.ts";
 import { notifierConfigProblems } from "../ruler/notify/config.ts";
@@ -61,27 +61,26 @@ export const rulerRingModule: Module<Parts> = module(
     let entered = Promise.resolve();
     const enter = async (): Promise<void> =>
       member.enter(instanceAddress(context, "ruler", rpc.address));
-    const { clock, logger } = context.machine;
-    const pool = new StatusPool(rpc.clientOptions, clock);
+    const leave = (): Promise<void> => member.leave({ unregister: true });
+    const pool = new StatusPool(rpc.clientOptions, context.machine.clock);
     const voters = (): Map<string, () => Promise<number>> => {
-      const others = [...rings.ingester.view.members, ...rings.ruler.view.members]
-        .filter(({ instance, isAlive }) => isAlive && instance.address !== member.instance?.address)
-        .map(({ instance: { address } }) => ({ instanceId: address, address }));
-      pool.retain(new Set(others.map((one) => one.instanceId)));
-      return new Map(others.map((one) => [one.address, () => pool.nowMs(one)]));
+      const addresses = [...rings.ruler.view.members, ...rings.ingester.view.members]
+        .sort((left, right) => Number(right.isAlive) - Number(left.isAlive))
+        .map(({ instance }) => instance.address)
+        .filter((address) => address !== member.instance?.address);
+      pool.retain(new Set(addresses));
+      return new Map(
+        addresses.map((address) => [address, () => pool.nowMs({ instanceId: address, address })]),
+      );
     };
-    const vote = new ClockVote({ clock, logger, voters, member });
+    const clock = new ClusterClock({ ...context.machine, voters });
     const activate = async (): Promise<void> => {
       await entered;
-      if (rpc.address !== undefined) await vote.start();
+      if (rpc.address !== undefined) await clock.start();
       await member.ready();
     };
-    const leave = (): Promise<void> => {
-      vote.stop();
-      return member.leave({ unregister: true });
-    };
     return {
-      part: { activate, leave, notices: () => vote.notices },
+      part: { clock, activate, leave },
       start: () => {
         entered = enter();
         // `activate` reports a failure, which turns only the ruler off.
@@ -153,7 +152,8 @@ export const rulerModules: readonly Module<Parts>[] = [
     ],
     ({ config, explicit, machine, registry }, parts) => {
       const { limits, cluster, rings, rpc } = parts;
-      const { clock, fileSystem, random, network: dns } = machine;
+      const { clock } = parts.rulerRing;
+      const { fileSystem, random, network: dns } = machine;
       const logger = machine.logger.child({ component: "ruler" });
       const options = rulerOptions(config, machine.hostName);
       const metrics = new TenantMetrics(registry);
@@ -209,7 +209,7 @@ export const rulerModules: readonly Module<Parts>[] = [
         logger,
         metrics,
         registry,
-        liveRulers: () => (isShared ? ring.owners : [options.id]),
+        liveRulers: () => (isShared ? ring.live.map(({ instance }) => instance.id) : [options.id]),
         progressOf: async (id, tenant) =>
           (await parts.rulerPeers.live().get(id)?.progress(tenant)) ?? [],
         outputsOf: async (id, tenant, names) =>
@@ -226,6 +226,8 @@ export const rulerModules: readonly Module<Parts>[] = [
         perform(stored.record(part.storedGroups, clock.monotonicMs()), share),
       );
       const stop = async (): Promise<void> => {
+        // The ruler may be waiting for a vote.
+        clock.stop();
         await part.stop();
         // In this order, so that no queued alert arrives after a newer one of the next owner.
         await notifier.stop();

@@ -1,5 +1,6 @@
 /** Notices that the process was paused for so long that other rulers may have taken over. */
 import type { Clock, Timer } from "../base/clock.ts";
+import type { ClusterClock } from "./cluster-clock.ts";
 
 /** Gossip takes longer to declare a member dead. */
 export const PAUSE_MS = 4_000;
@@ -8,8 +9,10 @@ export const RECOVERY_WAIT_MS = 10_000;
 
 const RETRY_MS = 1_000;
 
+type WatchedClock = Clock & Partial<Pick<ClusterClock, "pendingVote">>;
+
 export class PauseWatch {
-  readonly #clock: Clock;
+  readonly #clock: WatchedClock;
   readonly #recover: () => Promise<unknown>;
   readonly #onPause: ((lengthMs: number) => void) | undefined;
   #last = { monotonicMs: Infinity, nowMs: Infinity };
@@ -18,7 +21,11 @@ export class PauseWatch {
   #timer: Timer | undefined;
 
   /** `recover` must not reject. */
-  constructor(clock: Clock, recover: () => Promise<unknown>, onPause?: (lengthMs: number) => void) {
+  constructor(
+    clock: WatchedClock,
+    recover: () => Promise<unknown>,
+    onPause?: (lengthMs: number) => void,
+  ) {
     this.#onPause = onPause;
     this.#clock = clock;
     this.#recover = recover;
@@ -31,6 +38,8 @@ export class PauseWatch {
   /** To be called at least every second. After a pause, returns the recovery to wait for. */
   check(): Promise<void> | undefined {
     const [monotonicMs, nowMs] = [this.#clock.monotonicMs(), this.#clock.nowMs()];
+    if (this.#clock.pendingVote !== undefined)
+      return this.#clock.pendingVote.then(() => this.check());
     // The monotonic clock may stand still while a machine is suspended.
     const elapsedMs = Math.max(monotonicMs - this.#last.monotonicMs, nowMs - this.#last.nowMs);
     this.#last = { monotonicMs, nowMs };

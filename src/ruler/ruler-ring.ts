@@ -1,6 +1,6 @@
 /** Which rulers are alive, and which of them evaluates a group. */
 import { hashText } from "../ring/hash-text.ts";
-import type { Member } from "../ring/ring-view.ts";
+import { type Member, takesWrites } from "../ring/ring-view.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
 
 /** Those of gossip, which come long before a heartbeat times out. */
@@ -23,18 +23,9 @@ export class RulerRing {
 
   /** In the order of their ids. */
   get live(): readonly Member[] {
-    const active = this.#ring.view.members.filter(
-      ({ instance, isAlive }) => isAlive && instance.state === "ACTIVE",
-    );
+    const active = this.#ring.view.members.filter(takesWrites);
     const dead = this.#verdicts?.deadAmong(active.map(({ instance }) => instance.id));
     return active.filter(({ instance }) => dead?.has(instance.id) !== true);
-  }
-
-  /** The ids of those that share the groups. A read-only ruler has a wrong clock (clock-vote.ts). */
-  get owners(): string[] {
-    const all = this.live.map(({ instance }) => instance);
-    const sound = all.filter(({ readOnly }) => !readOnly);
-    return (sound.length > 0 ? sound : all).map(({ id }) => id);
   }
 }
 

@@ -30,8 +30,8 @@ export class SenderBacklog {
   readonly #deps: SenderBacklogDependencies;
   readonly #graceMs: number;
   #held: Presence["held"];
-  /** The end of the last absence. */
-  #backMs: number;
+  /** The end of the last absence, on the monotonic clock: the other may have been corrected since. */
+  #backAtMs: number;
   #wasPause = false;
   /** Until the stored presences show whether another ruler ran meanwhile: when this one last did. */
   #uncheckedSinceMs: number | undefined = -Infinity;
@@ -43,10 +43,15 @@ export class SenderBacklog {
   constructor(deps: SenderBacklogDependencies, forGracePeriodMs: number) {
     this.#deps = deps;
     this.#graceMs = forGracePeriodMs;
-    this.#backMs = deps.clock.nowMs();
+    this.#backAtMs = deps.clock.monotonicMs();
     this.#unwritableSinceMs = deps.clock.monotonicMs();
     this.#readAtMs = this.#unwritableSinceMs + READ_AGAIN_MS;
     deps.state.onProgress = (progress) => this.#noteProgress(progress);
+  }
+
+  get #backMs(): number {
+    const { clock } = this.#deps;
+    return clock.nowMs() - Math.round(clock.monotonicMs() - this.#backAtMs);
   }
 
   /** To be called at least every second. The stored presence must not hide an absence that is not measured yet. */
@@ -105,7 +110,7 @@ export class SenderBacklog {
 
   #noteAbsence(lengthMs: number, isPause: boolean): void {
     const { clock } = this.#deps;
-    this.#backMs = clock.nowMs();
+    this.#backAtMs = clock.monotonicMs();
     this.#wasPause = isPause;
     const aliveMs = this.#backMs - Math.ceil(lengthMs);
     this.#held = this.#after({ aliveMs, held: this.#held });

@@ -89,7 +89,7 @@ export class SimRuler {
       },
       source: new BucketRules(bucket, clock, 300),
       deletedTenants: new DeletedTenants(shared),
-      liveRulers: () => this.ring.owners,
+      liveRulers: () => this.ring.live.map(({ instance }) => instance.id),
       progressOf: () => Promise.reject(new Error("no group of the model reads another")),
       outputsOf: () => Promise.reject(new Error("no rule of the model is removed")),
       join: () => this.#member.ready(),

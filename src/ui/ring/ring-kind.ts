@@ -39,7 +39,7 @@ const KINDS: Readonly<Record<string, Omit<RingKind, "one" | "many">>> = {
   ruler: {
     title: "Ruler ring",
     hasQuorum: false,
-    purpose: "Rulers shard rule groups among themselves. One with a wrong clock becomes read-only.",
+    purpose: "Rulers shard rule groups among themselves.",
   },
   sidecar: {
     title: "Sidecar ring",
