@@ -23,6 +23,9 @@ export function absentWritersWarning(
   const writer = unknown ?? absentWritersOf(members).find(isReached);
   if (writer === undefined) return undefined;
   const giveUp = `overwrite ${keyOf(writer)} in the bucket with an empty object`;
+  if (unknown?.id === "") {
+    return `samples may be missing: the ring is outdated, as after a restore, and ingesters that ran since have not uploaded all their samples; start them on their data directories, or, if those are gone, ${giveUp}`;
+  }
   if (unknown !== undefined) {
     return `samples may be missing: the ring is outdated, since it lacks the disk of ${unknown.id}, which was a member; start that ingester on its data directory, or, if that is gone, ${giveUp}`;
   }

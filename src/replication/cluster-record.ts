@@ -8,6 +8,12 @@ import type { RingDescriptor } from "../ring/descriptor.ts";
 import type { Instance } from "../ring/instance.ts";
 import { holdersOf, type Member, type RingView, servesReads } from "../ring/ring-view.ts";
 import { incompleteness, planReads } from "./completeness.ts";
+import {
+  generationOf,
+  isOfEarlierRelease,
+  nextGeneration,
+  quorumGeneration,
+} from "./generation.ts";
 import { clusterEpochOf, type ReplicaState, stateOf, type Writer } from "./state.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
 import {
@@ -82,8 +88,9 @@ export class ClusterRecord {
   #hasListed = false;
   /** The `newest` that this member last read or wrote. */
   #named: Newest | undefined;
-  /** The record has named no ingester that the ring lacks. From then on gossip keeps the ring current. */
-  #isRingChecked = false;
+  /** The epochs of records that have stated nothing that the ring lacks. From then on gossip keeps the ring current. */
+  readonly #checked = new Set<number>();
+  #hasRaisedGeneration = false;
   #unknown: Newest | undefined;
   /** Once for each time that it had samples, so that a member with an outdated ring does not keep ending the record. */
   #mayEnd = false;
@@ -120,16 +127,21 @@ export class ClusterRecord {
     listed: readonly ListedRecord[],
   ): Promise<{ unknown: Writer[]; isGivenUp: boolean }> {
     const before = this.#unknown;
-    for (const record of this.#isRingChecked ? [] : listed) {
+    for (const record of listed.filter(({ epochMs }) => !this.#checked.has(epochMs))) {
       const newest = record.state === "open" ? await this.#deps.readNewest(record) : undefined;
       this.#named = newest ?? this.#named;
-      if (newest === undefined || this.#knows(newest)) continue;
-      const { until_ms: untilMs = record.modifiedMs + AHEAD_MS + REFRESH_MS } = newest;
+      if (newest === undefined) continue;
+      const id = this.#hasDisk(newest) ? "" : newest.id;
+      // An old generation expires like a loss, so it too counts from when it is found.
+      const foundMs = id === "" ? (before?.until_ms ?? Math.ceil(this.#deps.clock.nowMs())) : 0;
+      const untilMs =
+        newest.until_ms ?? Math.max(foundMs, record.modifiedMs + AHEAD_MS + REFRESH_MS);
       this.#unknown = { ...newest, until_ms: untilMs };
-      return { unknown: [{ ...record, id: newest.id, untilMs }], isGivenUp: false };
+      if (this.#knows(this.#unknown)) continue;
+      return { unknown: [{ ...record, id, untilMs }], isGivenUp: false };
     }
     this.#unknown = undefined;
-    this.#isRingChecked ||= listed.length > 0;
+    for (const { epochMs } of listed) this.#checked.add(epochMs);
     return { unknown: [], isGivenUp: before !== undefined && !this.#knows(before) };
   }
 
@@ -138,7 +150,43 @@ export class ClusterRecord {
     return this.#unknown !== undefined && this.#knows(this.#unknown);
   }
 
-  #knows({ id, first_data_ms: firstDataAtMs, epoch_ms: epochMs }: Newest): boolean {
+  /** Call it after `checkRing`. */
+  async raiseGeneration(): Promise<void> {
+    const { member, clock } = this.#deps;
+    if (this.#hasRaisedGeneration || this.#unknown !== undefined) return;
+    this.#hasRaisedGeneration = true;
+    const next = nextGeneration(this.#withDeparted, clock.nowMs());
+    await member.publishState({ generation: Math.max(next, this.#named?.ring_generation ?? 0) });
+  }
+
+  get #withDeparted(): Instance[] {
+    return [...this.#entries, ...(this.#deps.ring.descriptor?.values() ?? [])];
+  }
+
+  #knows(newest: Newest): boolean {
+    const { ring_generation: generation = 0, until_ms: untilMs = Infinity } = newest;
+    const isCurrent =
+      generation <= generationOf(this.#withDeparted) || this.#entries.some(isOfEarlierRelease);
+    return this.#hasDisk(newest) && (isCurrent || untilMs < this.#deps.ring.retainedSinceMs);
+  }
+
+  /** What the record must state, and whether this member has news for it. */
+  #newest(own: Instance): { newest: Newest | undefined; isNew: boolean } {
+    const { id, epoch_ms: epochMs, ring_generation: named = 1 } = this.#named ?? {};
+    const reached = quorumGeneration(this.#deps.ring.view);
+    const last = newestOf(this.#entries);
+    const newest =
+      this.#unknown ??
+      (last && {
+        ...last,
+        ring_generation: Math.max(reached, Math.min(named, generationOf(this.#withDeparted))),
+      });
+    const isRaised =
+      reached > named && generationOf([own]) >= reached && this.#unknown === undefined;
+    return { newest, isNew: isRaised || newest?.id !== id || newest?.epoch_ms !== epochMs };
+  }
+
+  #hasDisk({ id, first_data_ms: firstDataAtMs, epoch_ms: epochMs }: Newest): boolean {
     // Once its tombstone has expired, a disk returns with nothing but its epoch.
     if (this.#entries.some((one) => diskEpochOf(one) === epochMs)) return true;
     const entry = this.#deps.ring.descriptor?.get(id) ?? this.#entries.find((one) => one.id === id);
@@ -191,18 +239,18 @@ export class ClusterRecord {
       this.#changedAtMs = clock.monotonicMs();
     }
     this.#modifiedMs = open?.modifiedMs;
-    const newest = this.#unknown ?? newestOf(this.#entries);
-    const isUnnamed = newest?.id !== this.#named?.id || newest?.epoch_ms !== this.#named?.epoch_ms;
+    const { newest, isNew } = this.#newest(own);
     // No leader: the first member that finds it due writes it, and the others see that.
     const isDue =
-      open === undefined || isUnnamed || clock.monotonicMs() - this.#changedAtMs >= REFRESH_MS;
+      open === undefined || isNew || clock.monotonicMs() - this.#changedAtMs >= REFRESH_MS;
     const mayEnd = (): boolean =>
       this.#mayEnd && this.#unknown === undefined && isFlushed() && this.#isUploaded;
     if ((isNeeded && isDue) || others.some(({ state }) => state === "open")) {
       const untilMs = Math.ceil(clock.nowMs()) + AHEAD_MS + REFRESH_MS;
       await put(epochMs, recordText(own.id, untilMs, {}, newest));
       this.#named = newest;
-      this.#isRingChecked = this.#unknown === undefined;
+      if (this.#unknown === undefined) this.#checked.add(epochMs);
+      else this.#checked.delete(epochMs);
       this.#changedAtMs = clock.monotonicMs();
     } else if (
       mayEnd() &&

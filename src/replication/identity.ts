@@ -5,6 +5,7 @@ import { type Instance, isMember, lossAtMs, NO_TOKENS } from "../ring/instance.t
 import type { Entry } from "../ring/lifecycle.ts";
 import type { Loss } from "../ring/ring-view.ts";
 import { isUnadmitted } from "./admission.ts";
+import { generationAtStart } from "./generation.ts";
 import { mergeHistories, withUnknownHistory } from "./history.ts";
 import {
   allLosses,
@@ -328,7 +329,7 @@ function joiningState(
   ring: RingDescriptor,
   { member, hasData }: { readonly member: Instance | undefined; readonly hasData: boolean },
   nowMs: number,
-  { seeds, predecessor, address }: Arrival,
+  { seeds, predecessor, address, persisted }: Arrival,
 ): ReplicaState {
   if (seeds === undefined) return {};
   const startMs = seedWaitStartMs(ring, hasData, nowMs);
@@ -342,6 +343,7 @@ function joiningState(
     outdatedFlushes: earlier.outdatedFlushes,
     admission: member?.hasData === true ? stateOf(member).admission : admission,
     clusterEpochMs: earlier.clusterEpochMs ?? clusterEpochOf(ring.values()),
+    generation: generationAtStart(ring, persisted, nowMs),
     unheardSeeds: startMs === 0 ? undefined : unheardSeeds(startMs, seeds),
   };
 }

@@ -108,11 +108,9 @@ function lossOf(entry: Instance, ring: RingDescriptor): Loss {
   return { id, zone, metadata, lostDataAtMs: isKnown ? lossAtMs(instance) : heartbeatMs };
 }
 
-/** How far an entry knows the runs of its name. Earlier releases state no progress. A rename counts as one more. */
+/** How far an entry knows the runs of its name. Earlier releases state no progress. */
 export function progressOf(entry: Instance): number {
-  const heartbeatMs = Math.ceil(entry.heartbeatMs);
-  const { progressMs = heartbeatMs, replacedBy } = stateOf(entry);
-  return replacedBy === undefined ? progressMs : Math.max(heartbeatMs, progressMs + 1);
+  return stateOf(entry).progressMs ?? Math.ceil(entry.heartbeatMs);
 }
 
 /** The same for an entry and its tombstone. */

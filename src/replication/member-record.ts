@@ -2,8 +2,6 @@
  * Only peers can tell a member that its disk is an older snapshot, and they may have been restored too. So each member also
  * states in the bucket how far its disk has come (docs/formats/bucket-layout.md). Nobody else writes that record.
  * A copy under its name tells what became of that name to those whose ring does not know.
- *
- * The invariant: a start checks, and then advances, the record of every entry that it continues.
  */
 import { z } from "zod";
 import { maxOf } from "../base/arrays.ts";
@@ -105,26 +103,12 @@ export class MemberRecord {
       this.#readIfAfter(entryKey(own), Math.max(knownMs, ringMs)),
     ]);
     // After the rename, another disk may have taken the old name.
-    const unchecked = this.#formerEntries(own).filter((one) => progressOf(one) >= knownMs);
-    const ofFormer = await mapConcurrently(unchecked, READS_MAX, async (entry) => {
-      const reachedMs = Math.max(knownMs, stateOf(entry).progressMs ?? 0);
-      const record = await this.#readIfAfter(entryKey(entry), reachedMs);
-      return record?.progress_ms === progressOf(entry) ? undefined : record;
-    });
+    const former = formerEntries(this.#deps.ring.descriptor ?? EMPTY_RING, own.id);
+    const unchecked = former.filter(({ heartbeatMs }) => heartbeatMs >= knownMs);
+    const ofFormer = await mapConcurrently(unchecked, READS_MAX, (entry) =>
+      this.#readIfAfter(entryKey(entry), Math.max(knownMs, stateOf(entry).progressMs ?? 0)),
+    );
     return [...records, ...ofFormer].filter((record) => record !== undefined);
-  }
-
-  #formerEntries({ id }: Instance): Instance[] {
-    return formerEntries(this.#deps.ring.descriptor ?? EMPTY_RING, id);
-  }
-
-  /** Or a ring from before the rename would still trust the last flush of the old name. */
-  async #recordRename(entry: Instance): Promise<void> {
-    const { bucket, signal } = this.#deps;
-    const [key, progressMs] = [entryKey(entry), progressOf(entry)];
-    if ((await this.#readIfAfter(key, progressMs - 1)) !== undefined) return;
-    const text = JSON.stringify({ id: entry.id, progress_ms: progressMs });
-    await bucket.put(key, new TextEncoder().encode(text), signal);
   }
 
   async #readIfAfter(key: string, progressMs: number): Promise<Stored | undefined> {
@@ -190,13 +174,6 @@ export class MemberRecord {
     return record?.id === id ? record : undefined;
   }
 
-  /** Whether a merge has brought an earlier disk of its name, whose record is then due. */
-  get isDue(): boolean {
-    const { member, ring } = this.#deps;
-    const own = member.instance && ring.descriptor?.get(member.instance.id);
-    return own !== undefined && this.#entryKey !== undefined && entryKey(own) !== this.#entryKey;
-  }
-
   /** States only what the ring entry does, which is durable on the disk. Rejects if the bucket fails. */
   async write(): Promise<void> {
     const { bucket, member, ring, signal } = this.#deps;
@@ -218,8 +195,6 @@ export class MemberRecord {
       const unflushed = JSON.stringify({ ...record, left_gone_ms: undefined });
       await bucket.put(earlierKey, new TextEncoder().encode(unflushed), signal);
     }
-    const former = this.#written === undefined ? this.#formerEntries(own) : [];
-    await mapConcurrently(former, READS_MAX, (entry) => this.#recordRename(entry));
     const copies = isStartOrFlush || ofEntry !== this.#entryKey ? [nameKey(own.id), ofEntry] : [];
     await Promise.all(copies.map((copy) => bucket.put(copy, body, signal)));
     await bucket.put(key, body, signal);

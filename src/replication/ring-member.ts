@@ -465,6 +465,7 @@ export class RingMember {
       tokens,
       registeredAtMs,
       writerEpochMs: stateOf(instance).writerEpochMs,
+      generation: stateOf(instance).generation,
       uncheckedWalEnd: this.#uncheckedWalEnd,
       uncheckedProgressMs: this.uncheckedProgressMs,
       quorums: quorums && quorumsText(quorums),

@@ -82,7 +82,7 @@ interface Fields {
   /** Seeds that have not joined since the cluster started. */
   unheardSeeds: { readonly sinceMs: number; readonly names: string };
   absentWriters: readonly Writer[];
-  /** The ingester that its cluster's record names and its ring lacks (cluster-record.ts). */
+  /** The ingester that its cluster's record names and its ring lacks (cluster-record.ts). Without an id: the ring is of an earlier generation. */
   unknownMembers: readonly Writer[];
   /** A digest of the ended records of other disks. */
   endedWriters: string;
@@ -100,6 +100,8 @@ interface Fields {
   deletedTenants: { readonly latestMs: number; readonly tenantFilter: string };
   /** Names the writer record of its cluster (cluster-record.ts). */
   clusterEpochMs: number;
+  /** Dates the ring (generation.ts). */
+  generation: number;
   /** Since then the bucket has all its samples. */
   flushedSinceMs: number;
   /** Queries find in the bucket what it took before this time (look-back.ts). */
@@ -214,6 +216,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
     format: ({ latestMs, tenantFilter }) => `${latestMs} ${tenantFilter}`,
   },
   clusterEpochMs: number("cluster_epoch_ms"),
+  generation: number("ring_generation"),
   flushedSinceMs: number("flushed_since_ms"),
   uploadedUntilMs: number("uploaded_until_ms"),
   historySinceMs: number("history_since_ms"),

@@ -40,6 +40,8 @@ export interface PersistedTokens {
   readonly uncheckedWalEnd?: string | undefined;
   /** The same for a member's record (member-record.ts): its `progressMs` at that start. */
   readonly uncheckedProgressMs?: number | undefined;
+  /** That of its ring entry, which a crash may take back (generation.ts). */
+  readonly generation?: number | undefined;
   /** The bucket had a record of another disk, or could not be listed. */
   readonly hasOtherWriters?: true | undefined;
 }
@@ -105,6 +107,7 @@ export async function writeTokenFile(
     writer_epoch_ms: file.writerEpochMs,
     unchecked_wal_end: file.uncheckedWalEnd,
     unchecked_progress_ms: file.uncheckedProgressMs,
+    ring_generation: file.generation,
     has_other_writers: file.hasOtherWriters,
   });
   await files.writeFileAtomic(path, new TextEncoder().encode(text));
@@ -140,6 +143,7 @@ function parseTokens(text: string, path: string): PersistedTokens {
   const uploadedDamageAtMs = timeOf("uploaded_damage_at_ms");
   const writerEpochMs = timeOf("writer_epoch_ms");
   const uncheckedProgressMs = timeOf("unchecked_progress_ms");
+  const generation = timeOf("ring_generation");
   const aloneSinceMs = timeOf("alone_since_ms");
   const {
     write_quorums: quorums,
@@ -164,6 +168,7 @@ function parseTokens(text: string, path: string): PersistedTokens {
     ...(typeof walId === "string" && { walId }),
     ...(typeof uncheckedWalEnd === "string" && { uncheckedWalEnd }),
     ...(uncheckedProgressMs !== undefined && { uncheckedProgressMs }),
+    ...(generation !== undefined && { generation }),
     ...(flushed === true && { isFlushed: true }),
     ...(hasPeers === true && { hasPeers }),
     ...(hasOtherWriters === true && { hasOtherWriters }),

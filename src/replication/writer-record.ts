@@ -34,12 +34,13 @@ const schema = z.object({
       id: z.string(),
       first_data_ms: z.number().positive(),
       epoch_ms: z.number(),
+      ring_generation: z.int().positive().optional(),
       until_ms: z.int().nonnegative().optional(),
     })
     .optional(),
 });
 
-/** The ingester that joined a cluster last. It has `until_ms` while the writer's ring lacks it. */
+/** The ingester that joined a cluster last, and the generation of its ring. It has `until_ms` while the writer's ring lacks either. */
 export type Newest = NonNullable<z.infer<typeof schema>["newest"]>;
 
 export interface OpenRecord {

@@ -143,7 +143,6 @@ export class WriterRecords {
     const { isSingleProcess, isBucketDown, member, ring, clock } = this.#deps;
     this.#watch = ring.onChange(() => {
       if (this.#cluster?.hasCaughtUp && this.#listing.isIdle) void this.#listing.run(0);
-      if (this.#memberRecord?.isDue && this.#recording.isIdle) void this.#recording.run(0);
       if (!this.#hasOwnRecord || !this.#mayHandOver) return;
       this.#hasOwnRecord = false;
       void this.refresh();
@@ -412,6 +411,8 @@ export class WriterRecords {
       writerFlushedMs: flushedMs < 0 ? undefined : flushedMs,
       writersUnreadSinceMs: undefined,
     });
+    // Another cluster's record may turn out to be ours when the rings meet.
+    if (!absent.some(({ isCluster }) => isCluster)) await this.#cluster?.raiseGeneration();
     await this.#cluster?.sync(ofCluster);
     return isSingleProcess && absent.length === 0 ? QUIET_POLL_MS : POLL_MS;
   }

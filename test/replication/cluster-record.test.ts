@@ -91,7 +91,7 @@ function newSite() {
       return members;
     };
     const warning = (minTimeMs = 0) => absentWritersWarning(ring.view.members, minTimeMs) ?? "";
-    return { entries, start, startAll, warning };
+    return { ring, entries, start, startAll, warning };
   };
   const outsideWarning = async (minTimeMs = 0): Promise<string> => {
     const ring = newRing();
@@ -114,11 +114,13 @@ test("a new ring warns of an earlier one until the record is emptied", async () 
   for (const member of await second.startAll()) await member.push();
   const key = WARNING.exec(second.warning())?.[1] ?? "";
   assert.equal(key, "__mimir_cluster/muninn-writers/cluster-1700000000001.json");
-  const golden = readFileSync(new URL("testdata/writer-record-newest", import.meta.url));
+  const golden = readFileSync(new URL("testdata/writer-record-generation", import.meta.url));
   assert.equal(Buffer.from((await bucket.get(key, 4096)) ?? []).toString(), golden.toString());
-  await bucket.put(key, readFileSync(new URL("testdata/writer-record-cluster", import.meta.url)));
-  await clock.advance(10_000);
-  assert.match(second.warning(), /one was a/);
+  for (const name of ["writer-record-newest", "writer-record-cluster"]) {
+    await bucket.put(key, readFileSync(new URL(`testdata/${name}`, import.meta.url)));
+    await clock.advance(10_000);
+    assert.match(second.warning(), /one was a/);
+  }
   assert.equal(second.warning(clock.nowMs() + 26 * 60_000), "");
   await bucket.put(key, new Uint8Array());
   await clock.advance(10_000);
@@ -378,4 +380,24 @@ test("the newest ingester's present disk is known under any name", async () => {
   ring.entries.set("r", { ...replaced, id: "r", firstDataAtMs: replaced.registeredAtMs });
   await ring.startAll(["a", "b", "r"]);
   assert.equal(ring.warning(), "");
+});
+
+test("the warning of an old generation ends with the look-back", async () => {
+  const { clock, newRing } = newSite();
+  const first = newRing();
+  for (const member of await first.startAll()) await member.stop("flushed");
+  const restored = newRing(new Map(first.entries));
+  const members = await first.startAll();
+  for (const member of members) await member.push();
+  for (const member of members) await member.stop("unflushed");
+  await clock.advance(86_400_000);
+  await restored.startAll();
+  for (const [offsetMs, expected] of [
+    [-3_600_000, /as after a restore/],
+    [0, /^$/],
+  ] as const) {
+    restored.ring.retainedSinceMs = clock.nowMs() + offsetMs;
+    await clock.advance(10_000);
+    assert.match(restored.warning(), expected);
+  }
 });

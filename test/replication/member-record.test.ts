@@ -2,135 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
-import { absentWritersWarning, writerFlushedMs } from "../../src/replication/absent-writers.ts";
-import { incompleteness, planReads } from "../../src/replication/completeness.ts";
 import { withoutExpiredDepartures } from "../../src/replication/look-back.ts";
-import {
-  publishReplacedEntries,
-  replacedEntryWatcher,
-} from "../../src/replication/replaced-entries.ts";
 import { readTokenFile, writeTokenFile } from "../../src/replication/token-file.ts";
 import { PREFIX } from "../../src/replication/writer-record.ts";
-import { WriterRecords } from "../../src/replication/writers.ts";
-import { ringOf, tombstone } from "../../src/ring/descriptor.ts";
-import { RING_VALUE } from "../../src/ring/ring-value.ts";
-import { during } from "../app/app-fixture.ts";
-import { KEY, RingNode, TOKENS_FILE } from "../ring/member-fixture.ts";
-import { MemoryBucket } from "../testkit/memory-bucket.ts";
-import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
-import { TestClock } from "../testkit/test-clock.ts";
+import { TOKENS_FILE } from "../ring/member-fixture.ts";
+import type { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 
-const NAMES = ["a", "b", "c"];
-const LOST = /a, b, c left the ring or lost the disk/;
-
-interface Life {
-  readonly disks: readonly MemoryFileSystem[];
-  readonly ring: Uint8Array | undefined;
-}
-
-function newSite() {
-  let nowMs = 1_700_000_000_000;
-  const bucketClock = { nowMs: () => nowMs };
-  const bucket = new MemoryBucket(bucketClock);
-  let walCount = 0;
-  const allNames = new Set(NAMES);
-  const newDisk = async () => {
-    const disk = new MemoryFileSystem();
-    await disk.makeDirectory("/wal");
-    await disk.syncDirectory("/");
-    await disk.writeFileAtomic("/wal/~wal-id", Buffer.from(`${++walCount}`.padStart(16, "0")));
-    return disk;
-  };
-  /** Each life has its own clock, so that the next one kills it. */
-  const start = async (earlier?: Life, { names = NAMES, pauseMs = 3_600_000 } = {}) => {
-    nowMs += pauseMs;
-    const clock = new TestClock(nowMs);
-    const nodes: RingNode[] = [];
-    for (const name of names) allNames.add(name);
-    for (const [at, id] of names.entries()) {
-      const disk = earlier?.disks[at]?.copy() ?? (await newDisk());
-      const member = { seeds: [], walDirectory: "/wal", observePeriodMs: 1 };
-      const node = new RingNode(id, { clock, disk, member });
-      if (earlier?.ring) node.store.mergeRemoteState(earlier.ring);
-      for (const other of allNames) node.reaches.add(other);
-      nodes.push(node);
-    }
-    const gossip = async (ms = 0) => {
-      await clock.advance(ms);
-      for (const from of nodes) {
-        for (const to of nodes) to.store.mergeRemoteState(from.store.localState());
-      }
-      await clock.advance(0);
-    };
-    const members: { node: RingNode; records: WriterRecords }[] = [];
-    for (const [at, node] of nodes.entries()) {
-      const records = new WriterRecords({
-        isSingleProcess: false,
-        sharesBucket: true,
-        bucket,
-        member: node.member,
-        ring: node.watch,
-        watchReplaced: replacedEntryWatcher(node.store, KEY),
-        isFlushed: () => false,
-        clock,
-        logger: node.logger,
-      });
-      const run = async () => {
-        await node.member.enter(`10.0.0.${at}:9095`);
-        await records.start();
-        await node.member.ready();
-        await records.refresh();
-      };
-      await during(clock, run());
-      await gossip();
-      members.push({ node, records });
-    }
-    const [first] = nodes as [RingNode];
-    return {
-      push: async (seconds: number) => {
-        for (let at = 0; at < seconds; at += 5) {
-          for (const { member } of nodes) member.noteWrite();
-          await gossip(5000);
-        }
-      },
-      stop: async ({ flush = false } = {}) => {
-        for (const { node, records } of members) {
-          await node.member.leave({ unregister: false, drain: async () => flush });
-          await records.stop();
-          await gossip(10);
-        }
-      },
-      snapshot: (of = (disk: MemoryFileSystem) => disk.copy()): Life => ({
-        disks: nodes.map(({ disk }) => of(disk)),
-        ring: first.store.localState(),
-      }),
-      /** A member without an ingester has kept the ring of that life. */
-      meet: async ({ ring }: Life, { isRelease = false } = {}) => {
-        const { store } = new RingNode("distributor", { clock });
-        if (ring) store.mergeRemoteState(ring);
-        if (!isRelease) publishReplacedEntries(store, KEY);
-        store.mergeRemoteState(first.store.localState());
-        first.store.mergeRemoteState(store.localState());
-        await gossip();
-        await gossip(1000);
-      },
-      forgetAll: () => {
-        first.store.update(KEY, RING_VALUE, (ring) =>
-          ringOf([...ring.values()].map((one) => tombstone(one, clock.nowMs()))),
-        );
-        return first.store.localState();
-      },
-      ring: () => first.watch.descriptor,
-      writerFlushedMs: () => writerFlushedMs(first.watch.view.members),
-      absent: () => absentWritersWarning(first.watch.view.members, 0) ?? "",
-      gaps: () => planReads(first.watch.view).gaps.filter(({ cause }) => cause !== "unverified"),
-      warning: () => incompleteness(planReads(first.watch.view), []) ?? "",
-    };
-  };
-  return { bucket, bucketClock, start };
-}
-
-type Cluster = Awaited<ReturnType<ReturnType<typeof newSite>["start"]>>;
+import { type Cluster, LOST, NAMES, newSite, OUTDATED } from "./site-fixture.ts";
 
 test("snapshots of all members from before their WALs were replaced are lost disks", async () => {
   const { start } = newSite();
@@ -208,6 +86,7 @@ test("stops, kills and power cuts of all members are no loss, whatever the clock
     const life = cluster.snapshot(round % 3 === 1 ? (disk) => disk.crash(random) : undefined);
     cluster = await start(life, { pauseMs: round % 2 === 0 ? 3_600_000 : -600_000 });
     assert.deepEqual(cluster.gaps(), [], `round ${round}`);
+    assert.equal(cluster.absent(), "", `round ${round}`);
   }
 });
 
@@ -451,7 +330,7 @@ for (const pauseMs of [3_600_000, -3_600_000]) {
     await first.stop({ flush: true });
     const stale = first.snapshot();
     await start(stale, { names: ["x", "y", "c"], pauseMs });
-    assert.match((await start({ ...stale, disks: [] })).warning(), LOST);
+    assert.match((await start({ ...stale, disks: [] })).absent(), OUTDATED);
   });
 
   test(`renames, restarts and the reuse of old names are no loss, ${pauseMs} ms apart`, async () => {
@@ -465,6 +344,7 @@ for (const pauseMs of [3_600_000, -3_600_000]) {
         [],
         names,
       );
+      assert.equal(cluster.absent(), "", names);
     }
   });
 }
@@ -479,13 +359,4 @@ test("the tombstone of an outdated flush expires by the date of its loss", async
   const idsAt = (offsetMs: number) =>
     [...withoutExpiredDepartures(ring, bucketClock.nowMs() + offsetMs).keys()].sort().join("");
   assert.deepEqual([idsAt(-1000), idsAt(3_600_000)], ["abcxyz", "xyz"]);
-});
-
-test("empty disks advance the record of the old entry as soon as they meet its ring", async () => {
-  const { start } = newSite();
-  const first = await start();
-  await first.stop({ flush: true });
-  const stale = first.snapshot();
-  await (await start()).meet(stale);
-  assert.match((await start({ ...stale, disks: [] })).warning(), LOST);
 });

@@ -1,0 +1,59 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { newSite, OUTDATED } from "./site-fixture.ts";
+
+/** Each name has flushed last, so only the cluster's record can tell of the run under new ones. */
+async function outdated() {
+  const site = newSite();
+  const first = await site.start();
+  await first.stop({ flush: true });
+  const stale = first.snapshot();
+  const later = await site.start(stale, { names: ["x", "y", "c"] });
+  await later.push(15);
+  await later.stop({ flush: true });
+  return { ...site, stale: { ...stale, disks: [] }, later: later.snapshot() };
+}
+
+for (const end of ["meets the later ring", "is given up"]) {
+  test(`an outdated ring warns across restarts, until it ${end}`, async () => {
+    const { start, stale, later, bucket } = await outdated();
+    const restored = await start(stale);
+    await restored.push(15);
+    assert.match(restored.absent(), /the ring is outdated, as after a restore/);
+    const again = await start(restored.snapshot());
+    assert.match(again.absent(), OUTDATED);
+    if (end === "is given up")
+      await bucket.put(/overwrite (\S+)/.exec(again.absent())![1]!, new Uint8Array());
+    else await again.meet(later);
+    await again.push(15);
+    assert.equal(again.absent(), "");
+    assert.equal((await start(again.snapshot())).absent(), "");
+  });
+}
+
+test("empty disks that start first do not make an outdated ring current", async () => {
+  const { start, stale } = await outdated();
+  const empty = await start();
+  await empty.push(15);
+  await empty.meet({ ...stale, ring: (await start(stale, { names: ["c"] })).snapshot().ring });
+  await empty.push(30);
+  assert.match(empty.absent(), OUTDATED);
+});
+
+test("the start of one member that is then lost does not outdate the others", async () => {
+  const { start } = newSite();
+  const first = await start();
+  await first.push(15);
+  await first.stop();
+  const life = first.snapshot();
+  await (await start(life, { names: ["a"] })).push(15);
+  assert.equal((await start(life)).absent(), "");
+});
+
+test("tokens files keep a ring current that a crash has taken back", async () => {
+  const { start } = newSite();
+  const first = await start();
+  const second = await start(first.snapshot());
+  await second.push(15);
+  assert.equal((await start({ ...second.snapshot(), ring: first.snapshot().ring })).absent(), "");
+});
