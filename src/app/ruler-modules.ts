@@ -76,7 +76,7 @@ export const rulerRingModule: Module<Parts> = module(
     const clock = new ClusterClock({ ...context.machine, voters });
     const activate = async (): Promise<void> => {
       await entered;
-      if (rpc.address !== undefined) await clock.start();
+      await clock.pendingVote;
       await member.ready();
     };
     return {
@@ -233,7 +233,11 @@ export const rulerModules: readonly Module<Parts>[] = [
         await notifier.stop();
         await parts.rulerRing.leave();
       };
-      return { part, start: async () => part.start(), stop };
+      const start = async (): Promise<void> => {
+        if (rpc.address !== undefined) clock.start();
+        part.start();
+      };
+      return { part, start, stop };
     },
   ),
 

@@ -77,6 +77,7 @@ interface Caller {
   readonly turn: string;
   readonly isTyped: boolean;
   readonly hidden?: VectorRequest["hidden"];
+  readonly nowMs?: number | undefined;
 }
 
 type Evaluated = QueryResult & {
@@ -116,7 +117,7 @@ export class Querier implements QueryService, VectorService {
 
   async vector(
     tenant: string,
-    { query, timeMs, lookbackMs, replicaLabels, hidden }: VectorRequest,
+    { query, timeMs, lookbackMs, replicaLabels, hidden, nowMs }: VectorRequest,
     signal: AbortSignal,
     stats: QueryStats = newQueryStats(),
   ): Promise<VectorResult> {
@@ -124,20 +125,15 @@ export class Querier implements QueryService, VectorService {
     const options = { lookbackMs, timeoutMs: undefined, limit: 0, partialResponse: false };
     // An estimate that suits a graph would be stored as exact, and a later rule may compare it with 0.999.
     const resolutionMaxMs = 0;
-    const planned = this.#plan(tenant, {
-      query,
-      replicaLabels,
-      resolutionMaxMs,
-      ...window,
-      ...options,
-    });
+    const request = { query, replicaLabels, resolutionMaxMs, ...window, ...options };
+    const planned = this.#plan(tenant, request, nowMs);
     if (!planned.isWithinLookback) return { samples: [], warnings: [BEYOND_LOOKBACK] };
     checkPartialQueryLength(queriedMs(planned), planned.limits);
     const { clock, turns } = this.#deps;
     const deadline = new QueryDeadline(this.#options.timeoutMs, signal, clock);
     deadline.stage = "query execution";
     // No tenant's name has a space.
-    const caller = { tenant, turn: `${tenant} rules`, isTyped: true, hidden };
+    const caller = { tenant, turn: `${tenant} rules`, isTyped: true, hidden, nowMs };
     try {
       const {
         vector,
@@ -197,9 +193,9 @@ export class Querier implements QueryService, VectorService {
     return explained(this.#plan(tenant, original).plan);
   }
 
-  #plan(tenant: string, original: QueryRequest): PlannedQuery {
+  #plan(tenant: string, original: QueryRequest, nowMs?: number): PlannedQuery {
     const { limits, clock } = this.#deps;
-    return planRequest(original, limits.forTenant(tenant), this.#options, clock.nowMs());
+    return planRequest(original, limits.forTenant(tenant), this.#options, nowMs ?? clock.nowMs());
   }
 
   labelNames(tenant: string, query: LabelsQuery, signal: AbortSignal): Promise<ListResult<string>> {
@@ -236,7 +232,7 @@ export class Querier implements QueryService, VectorService {
 
   /** One set per selector, in order. */
   async #fetch(
-    { tenant, hidden }: Caller,
+    { tenant, hidden, nowMs }: Caller,
     { request, plan, limits, earliestMs, options }: PlannedQuery,
     { deadline, share }: { readonly deadline: QueryDeadline; readonly share: Share },
     stats: QueryStats,
@@ -270,6 +266,7 @@ export class Querier implements QueryService, VectorService {
       const { shard } = request;
       const set = await queryable.select(tenant, {
         ...bounded,
+        nowMs,
         shard,
         partial,
         observe,

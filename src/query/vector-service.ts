@@ -7,6 +7,8 @@ import type { QueryStats } from "./stats.ts";
 export interface VectorRequest {
   readonly query: string;
   readonly timeMs: number;
+  /** From when max_query_lookback counts, if not by this machine's clock. */
+  readonly nowMs?: number;
   /** Overrides the configured lookback delta. */
   readonly lookbackMs?: number;
   /** Overrides the tenant's labels by which series are deduplicated. */

@@ -15,8 +15,8 @@ const ERROR_MS_MAX = 5_000;
 const VOTERS_MAX = 8;
 const VOTE_PERIOD_MS = 30_000;
 const CHECK_PERIOD_MS = 1_000;
-/** For the other members after a stop of all. Alerts are not sent meanwhile. */
-const START_WAIT_MS = 15_000;
+/** For the other members after a stop of all or a suspension. Alerts are not sent meanwhile. */
+const WAIT_MS_MAX = 15_000;
 
 export interface ClusterClockDependencies {
   readonly clock: Clock;
@@ -26,10 +26,8 @@ export interface ClusterClockDependencies {
 }
 
 export class ClusterClock implements Clock {
-  /** Resolves when a jump has been voted on. It may be the end of a suspension, so evaluations wait. */
-  pendingVote: Promise<void> | undefined;
   readonly #deps: ClusterClockDependencies;
-  readonly #decided = Promise.withResolvers<void>();
+  #wait: (PromiseWithResolvers<void> & { readonly timer: Timer }) | undefined;
   #correctionMs = 0;
   /** The machine's time less the monotonic one, as last read. */
   #epochMs = Number.NaN;
@@ -40,6 +38,11 @@ export class ClusterClock implements Clock {
 
   constructor(deps: ClusterClockDependencies) {
     this.#deps = deps;
+  }
+
+  /** After the start and after a jump, which may be the end of a suspension, the ruler waits for this. */
+  get pendingVote(): Promise<void> | undefined {
+    return this.#wait?.promise;
   }
 
   get notices(): readonly string[] {
@@ -53,7 +56,7 @@ export class ClusterClock implements Clock {
     const jumpMs = Math.round(this.#epochMs - beforeMs);
     if (Math.abs(jumpMs) > ERROR_MS_MAX && this.#timer !== undefined) {
       this.#correctionMs -= jumpMs;
-      this.pendingVote = this.#holdVote(this.#voters());
+      this.#doubt();
     }
     return nowMs + this.#correctionMs;
   }
@@ -70,18 +73,29 @@ export class ClusterClock implements Clock {
     afterIo(this.#deps.clock, run);
   }
 
-  /** Resolves when the ruler may take groups. */
-  async start(): Promise<void> {
+  start(): void {
     this.#timer = every(this, CHECK_PERIOD_MS, () => this.#check());
-    const late = this.after(START_WAIT_MS, this.#decided.resolve);
-    await Promise.all([this.#check(), this.#decided.promise]);
-    late.cancel();
+    this.#doubt();
   }
 
   stop(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    this.#decided.resolve();
+    this.#endWait();
+  }
+
+  #doubt(): void {
+    this.#wait ??= {
+      ...Promise.withResolvers<void>(),
+      timer: this.after(WAIT_MS_MAX, () => this.#endWait()),
+    };
+    void this.#holdVote(this.#voters());
+  }
+
+  #endWait(): void {
+    this.#wait?.timer.cancel();
+    this.#wait?.resolve();
+    this.#wait = undefined;
   }
 
   #voters(): Map<string, () => Promise<number>> {
@@ -90,7 +104,6 @@ export class ClusterClock implements Clock {
 
   async #check(): Promise<void> {
     this.nowMs();
-    if (this.pendingVote !== undefined) return;
     const voters = this.#voters();
     const isSame = [...voters.keys()].join() === this.#vote.voters;
     if (!isSame || this.monotonicMs() >= this.#vote.dueMs) await this.#holdVote(voters);
@@ -104,17 +117,15 @@ export class ClusterClock implements Clock {
     this.nowMs();
     if (this.#vote !== vote) return;
     const offsetsMs = responses.filter((one) => typeof one === "number");
-    const votedMs = majorityOffsetMs(offsetsMs);
-    // The death of a member must not undo a correction.
-    const stands =
-      offsetsMs.length === 0
-        ? this.pendingVote === undefined
-        : offsetsMs.some((ms) => Math.abs(ms - this.#correctionMs) <= RIGHT_MS);
-    this.#correct(votedMs ?? (stands ? this.#correctionMs : 0));
-    this.pendingVote = undefined;
-    const mayChange = votedMs === undefined && voters.size > 1 && responses.includes("down");
-    if (mayChange) vote.dueMs = -Infinity;
-    else this.#decided.resolve();
+    const down = responses.filter((one) => one === "down").length;
+    const votedMs = majorityOffsetMs(offsetsMs, down);
+    const isSupported = offsetsMs.some((ms) => Math.abs(ms - this.#correctionMs) <= RIGHT_MS);
+    // Members that are down must not change the time, unless the others support only the machine's.
+    const isOpen = down > 0 && offsetsMs.every((ms) => Math.abs(ms) > RIGHT_MS);
+    this.#correct(votedMs ?? (isSupported || isOpen ? this.#correctionMs : 0));
+    if (votedMs === undefined && down > 0) vote.dueMs = -Infinity;
+    const mayChange = voters.size > 1 || this.#correctionMs !== 0;
+    if (votedMs !== undefined || isSupported || !isOpen || !mayChange) this.#endWait();
   }
 
   /** "old": its release lacks the call. */
@@ -139,11 +150,12 @@ export class ClusterClock implements Clock {
   }
 }
 
-/** How far most clocks, including ours, are ahead of ours. Undefined without a majority. */
-function majorityOffsetMs(othersMs: readonly number[]): number | undefined {
+/** How far most clocks, including ours and those that are down, are ahead of ours. Undefined without a majority. */
+function majorityOffsetMs(othersMs: readonly number[], down: number): number | undefined {
   const all = [0, ...othersMs].sort((left, right) => left - right);
   const hasMajority = (offsetMs: number): boolean =>
-    all.filter((ms) => Math.abs(ms - offsetMs) <= RIGHT_MS).length > Math.max(1, all.length / 2);
+    all.filter((ms) => Math.abs(ms - offsetMs) <= RIGHT_MS).length >
+    Math.max(1, (all.length + down) / 2);
   if (hasMajority(0)) return 0;
   const medianMs = all[all.length >> 1] ?? 0;
   return Math.abs(medianMs) > WRONG_MS && hasMajority(medianMs) ? Math.round(medianMs) : undefined;

@@ -18,6 +18,8 @@ export interface SelectRequest {
   readonly matchers: readonly Matcher[];
   readonly minTimeMs: number;
   readonly maxTimeMs: number;
+  /** From when the max_query_lookback of federated tenants counts, if not by this machine's clock. */
+  readonly nowMs?: number | undefined;
   /**
    * Only these labels are needed (sorted); others may be left out of the answer. Absent: all labels.
    * The answer then may hold two series with equal labels: they are still two series.

@@ -37,3 +37,19 @@ test("a rule reads raw samples where a dashboard would read downsampled ones", a
     [false, true],
   );
 });
+
+for (const tenant of ["t", "t|t"]) {
+  test(`max_query_lookback of ${tenant} counts from the ruler's time`, async () => {
+    const rangesMs: number[] = [];
+    const select: Queryable["select"] = async (_tenant, { minTimeMs, maxTimeMs }) => {
+      rangesMs.push(maxTimeMs - minTimeMs);
+      return emptySeriesSet();
+    };
+    await using fixture = queryFixture([{ select } as unknown as Queryable]);
+    fixture.setLimits({ maxQueryLookbackMs: 3_600_000 });
+    const nowMs = fixture.clock.nowMs() - 86_400_000;
+    const request = { query: "rate(up[2h])", timeMs: nowMs, nowMs };
+    await fixture.component.querier.vector(tenant, request, new AbortController().signal);
+    assert.deepEqual([...new Set(rangesMs)], [3_600_000]);
+  });
+}

@@ -26,7 +26,8 @@ async function started(own: number, others: readonly number[]) {
     logger: { warn: () => undefined } as never,
     voters: () => new Map(site.others.map((seconds, at) => [`${at}`, ask(seconds)])),
   });
-  void clock.start().then(() => Object.assign(site, { isStarted: true }));
+  clock.start();
+  void clock.pendingVote?.then(() => Object.assign(site, { isStarted: true }));
   await time.advance(2000);
   return Object.assign(site, { clock, error: () => (clock.nowMs() - time.nowMs()) / 1000 });
 }
@@ -40,7 +41,8 @@ for (const [own, others, error] of [
   [0, [600, 600, 0], 0],
   [30, [0, 0], 30],
   [31, [0, 0], 0],
-  [-600, [0, 0, DOWN], 0],
+  [-600, [0, 0, 0, DOWN], 0],
+  [0, [-600, -600, DOWN], 0],
 ] as const) {
   test(`a clock ${own} s off among [${others.join()}] is read as ${error} s off`, async () => {
     const site = await started(own, others);
@@ -50,17 +52,22 @@ for (const [own, others, error] of [
 
 test("a correction outlasts its majority, and ends with a correction of the machine", async () => {
   const site = await started(600, [0, 0]);
-  for (const others of [[0, DOWN], [DOWN, DOWN], []]) {
+  for (const others of [
+    [0, DOWN],
+    [DOWN, DOWN],
+    [600, 0, DOWN],
+    [DOWN, DOWN],
+  ]) {
     site.others = others;
     await site.time.advance(35_000);
     assert.equal(site.error(), 0);
   }
-  site.own = 0;
-  await site.time.advance(1000);
+  Object.assign(site, { own: 0, others: [0, 0] });
+  await site.time.advance(4000);
   assert.deepEqual([site.error(), site.clock.notices], [0, []]);
 });
 
-for (const others of [[0, 0, DOWN], [0]]) {
+for (const others of [[0, 0, DOWN], [0], [DOWN, DOWN]]) {
   test(`jumps that [${others.join()}] do not share never show`, async () => {
     const site = await started(0, others);
     for (const own of [7200, -600, -600, -600, -600, 0, 0, 0]) {
@@ -71,7 +78,7 @@ for (const others of [[0, 0, DOWN], [0]]) {
   });
 }
 
-for (const others of [[600, 600, DOWN], [DOWN]]) {
+for (const others of [[600, 600, DOWN], [600, DOWN, DOWN], []]) {
   test(`after a suspension among [${others.join()}], groups wait for the vote and the recovery`, async () => {
     const site = await started(0, [0, 0]);
     const steps: string[] = [];
@@ -101,4 +108,15 @@ test("eight members are asked every 30 s, until the stop", async () => {
   site.clock.stop();
   await site.time.advance(60_000);
   assert.equal(site.calls, 16);
+});
+
+test("a correction at the start is no pause", async () => {
+  const site = await started(-600, [DOWN, DOWN]);
+  let recoveries = 0;
+  const pauses = new PauseWatch(site.clock, async () => recoveries++);
+  void pauses.check();
+  site.others = [0, 0];
+  await site.time.advance(3000);
+  await pauses.check();
+  assert.deepEqual([site.error(), recoveries], [0, 0]);
 });

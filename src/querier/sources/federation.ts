@@ -66,7 +66,7 @@ export class FederatedQueryable implements Queryable {
   }
 
   /** Skips tenants whose max_query_lookback excludes the whole range. */
-  async #fetch<Request extends { readonly minTimeMs: number; readonly maxTimeMs: number }, Result>(
+  async #fetch<Request extends Pick<SelectRequest, "minTimeMs" | "maxTimeMs" | "nowMs">, Result>(
     name: string,
     request: Request,
     read: (store: SeriesStore, request: Request) => Promise<Result>,
@@ -75,7 +75,7 @@ export class FederatedQueryable implements Queryable {
     const { limits, clock } = this.#deps;
     const left = tenantsOf(name)
       .map((tenant) => {
-        const earliest = earliestMs(limits.forTenant(tenant), clock.nowMs());
+        const earliest = earliestMs(limits.forTenant(tenant), request.nowMs ?? clock.nowMs());
         return { tenant, minTimeMs: Math.max(request.minTimeMs, earliest) };
       })
       .filter(({ minTimeMs }) => minTimeMs <= request.maxTimeMs)

@@ -110,7 +110,8 @@ export class LiveIo implements RuleIo {
     const startMs = clock.monotonicMs();
     metrics.queries.inc(user);
     try {
-      const result = await queries.vector(this.#sourceOf(group), request, signal, stats);
+      const dated = { ...request, nowMs: clock.nowMs() };
+      const result = await queries.vector(this.#sourceOf(group), dated, signal, stats);
       if (stats.fetchedSeries === 0 && !signal.aborted) metrics.emptyQueries.inc(user);
       return { ...result, fetchedSeries: stats.fetchedSeries };
     } catch (error) {
