@@ -8,12 +8,7 @@ import type { RingDescriptor } from "../ring/descriptor.ts";
 import type { Instance } from "../ring/instance.ts";
 import { holdersOf, type Member, type RingView, servesReads } from "../ring/ring-view.ts";
 import { incompleteness, planReads } from "./completeness.ts";
-import {
-  generationOf,
-  isOfEarlierRelease,
-  nextGeneration,
-  quorumGeneration,
-} from "./generation.ts";
+import { generationOf, isGenerationDropped, quorumGeneration } from "./generation.ts";
 import { clusterEpochOf, type ReplicaState, stateOf, type Writer } from "./state.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
 import {
@@ -64,6 +59,7 @@ export interface ClusterRecordDependencies {
   readonly member: {
     readonly instance: Instance | undefined;
     publishState(changes: ReplicaState): Promise<void>;
+    setState?(changes: ReplicaState): void;
   };
   readonly ring: {
     readonly view: RingView;
@@ -90,8 +86,13 @@ export class ClusterRecord {
   #named: Newest | undefined;
   /** The epochs of records that have stated nothing that the ring lacks. From then on gossip keeps the ring current. */
   readonly #checked = new Set<number>();
-  #hasRaisedGeneration = false;
+  /** The generation of this start; 0: not yet raised. */
+  #raised = 0;
+  /** Its ring had no record at the start, so its generation can wait for the next regular write. */
+  #isFounder = false;
   #unknown: Newest | undefined;
+  /** Of the record that states it. */
+  #unknownEpochMs = 0;
   /** Once for each time that it had samples, so that a member with an outdated ring does not keep ending the record. */
   #mayEnd = false;
   /** It has stored a push since its start or last flush. */
@@ -137,6 +138,7 @@ export class ClusterRecord {
       const untilMs =
         newest.until_ms ?? Math.max(foundMs, record.modifiedMs + AHEAD_MS + REFRESH_MS);
       this.#unknown = { ...newest, until_ms: untilMs };
+      this.#unknownEpochMs = record.epochMs;
       if (this.#knows(this.#unknown)) continue;
       return { unknown: [{ ...record, id, untilMs }], isGivenUp: false };
     }
@@ -150,40 +152,46 @@ export class ClusterRecord {
     return this.#unknown !== undefined && this.#knows(this.#unknown);
   }
 
-  /** Call it after `checkRing`. */
-  async raiseGeneration(): Promise<void> {
-    const { member, clock } = this.#deps;
-    if (this.#hasRaisedGeneration || this.#unknown !== undefined) return;
-    this.#hasRaisedGeneration = true;
-    const next = nextGeneration(this.#withDeparted, clock.nowMs());
-    await member.publishState({ generation: Math.max(next, this.#named?.ring_generation ?? 0) });
+  /** Every member keeps the highest, since the one that has raised it may leave. */
+  async #advanceGeneration(epochMs: number): Promise<void> {
+    const { member, ring, clock } = this.#deps;
+    const isOutdated = (one: Member): boolean =>
+      servesReads(one) && stateOf(one.instance).unknownMembers !== undefined;
+    // This member may be on another bucket than one that has found the ring outdated.
+    if (!this.#checked.has(epochMs) || this.#unknown || ring.view.members.some(isOutdated)) return;
+    const highest = Math.max(this.#generationFor(epochMs), this.#named?.ring_generation ?? 0);
+    // Gossip is soon enough, or each start would make all members call each other.
+    if (this.#raised > 0) return member.setState?.({ generation: highest });
+    // The time puts it beyond that of a life which has ended the record.
+    this.#raised = Math.max(highest + 1, Math.ceil(clock.nowMs()));
+    await member.publishState({ generation: this.#raised });
   }
 
-  get #withDeparted(): Instance[] {
-    return [...this.#entries, ...(this.#deps.ring.descriptor?.values() ?? [])];
+  #generationFor(epochMs: number): number {
+    return generationOf(
+      [...this.#entries, ...(this.#deps.ring.descriptor?.values() ?? [])],
+      epochMs,
+    );
   }
 
   #knows(newest: Newest): boolean {
+    const { view, retainedSinceMs } = this.#deps.ring;
     const { ring_generation: generation = 0, until_ms: untilMs = Infinity } = newest;
     const isCurrent =
-      generation <= generationOf(this.#withDeparted) || this.#entries.some(isOfEarlierRelease);
-    return this.#hasDisk(newest) && (isCurrent || untilMs < this.#deps.ring.retainedSinceMs);
+      generation <= this.#generationFor(this.#unknownEpochMs) || isGenerationDropped(view);
+    return this.#hasDisk(newest) && (isCurrent || untilMs < retainedSinceMs);
   }
 
   /** What the record must state, and whether this member has news for it. */
-  #newest(own: Instance): { newest: Newest | undefined; isNew: boolean } {
-    const { id, epoch_ms: epochMs, ring_generation: named = 1 } = this.#named ?? {};
-    const reached = quorumGeneration(this.#deps.ring.view);
+  #newest(epochMs: number): { newest: Newest | undefined; isNew: boolean } {
+    const { id, epoch_ms: diskEpochMs, ring_generation: named = 1 } = this.#named ?? {};
+    const reached = quorumGeneration(this.#deps.ring.view, epochMs);
+    const kept = Math.min(named, this.#generationFor(epochMs));
     const last = newestOf(this.#entries);
-    const newest =
-      this.#unknown ??
-      (last && {
-        ...last,
-        ring_generation: Math.max(reached, Math.min(named, generationOf(this.#withDeparted))),
-      });
+    const newest = this.#unknown ?? (last && { ...last, ring_generation: Math.max(reached, kept) });
     const isRaised =
-      reached > named && generationOf([own]) >= reached && this.#unknown === undefined;
-    return { newest, isNew: isRaised || newest?.id !== id || newest?.epoch_ms !== epochMs };
+      !this.#isFounder && !this.#unknown && named < this.#raised && this.#raised <= reached;
+    return { newest, isNew: isRaised || newest?.id !== id || newest?.epoch_ms !== diskEpochMs };
   }
 
   #hasDisk({ id, first_data_ms: firstDataAtMs, epoch_ms: epochMs }: Newest): boolean {
@@ -214,11 +222,13 @@ export class ClusterRecord {
     return member.publishState({ flushedSinceMs: isFlushed ? flushedSinceMs : undefined });
   }
 
-  /** Call it after each listing, with the records for which `isOwn` holds. Rejects if the bucket fails. */
-  async sync(listed: readonly ListedRecord[]): Promise<void> {
+  /** Call it after each listing, with the records for which `isOwn` held, and the epochs of other clusters' open ones. Rejects if the bucket fails. */
+  async sync(listed: readonly ListedRecord[], foreign: readonly number[]): Promise<void> {
     const { member, ring, isFlushed, hasAnyRunSince, put, clock } = this.#deps;
     const isFirst = !this.#hasListed;
     this.#hasListed = true;
+    if (isFirst)
+      this.#isFounder = listed.length === 0 && clusterEpochOf(this.#entries) === undefined;
     await this.announce();
     const own = member.instance;
     if (own === undefined || own.firstDataAtMs === 0) return;
@@ -228,10 +238,13 @@ export class ClusterRecord {
     const knownMs = clusterEpochOf(this.#entries);
     if (knownMs === undefined && !isNeeded && listed.length === 0) return;
     const epochMs = knownMs ?? minOf(this.#entries.map(diskEpochOf));
+    // The rings have met since the listing, so that record is unchecked.
+    if (foreign.includes(epochMs)) return;
     // The ring first, or a crash could leave a record that no ring claims. An earlier name stays until its record has ended.
     if (stateOf(own).clusterEpochMs === undefined) {
       await member.publishState({ clusterEpochMs: epochMs });
     }
+    await this.#advanceGeneration(epochMs);
     const open = listed.find((one) => one.epochMs === epochMs && one.state === "open");
     const others = listed.filter((one) => one.epochMs !== epochMs && one.state !== "handed over");
     // The age of the one at the first listing is unknown.
@@ -239,7 +252,7 @@ export class ClusterRecord {
       this.#changedAtMs = clock.monotonicMs();
     }
     this.#modifiedMs = open?.modifiedMs;
-    const { newest, isNew } = this.#newest(own);
+    const { newest, isNew } = this.#newest(epochMs);
     // No leader: the first member that finds it due writes it, and the others see that.
     const isDue =
       open === undefined || isNew || clock.monotonicMs() - this.#changedAtMs >= REFRESH_MS;
@@ -261,6 +274,8 @@ export class ClusterRecord {
       this.#mayEnd = !isFlushed();
     }
     for (const other of others) await put(other.epochMs, HANDED_OVER);
-    await member.publishState({ clusterEpochMs: epochMs });
+    // What it has raised under a later epoch says nothing of this record.
+    const isUnchecked = this.#unknown !== undefined && epochMs < (stateOf(own).clusterEpochMs ?? 0);
+    await member.publishState({ clusterEpochMs: epochMs, ...(isUnchecked && { generation: 1 }) });
   }
 }

@@ -126,6 +126,7 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
       nowMs,
       arrival,
     ),
+    generation: arrival.seeds && generationAtStart(predecessor ?? known, persisted),
     historySinceMs:
       arrival.seeds &&
       (known ? stateOf(known).historySinceMs : (persisted?.registeredAtMs ?? stamp)),
@@ -329,7 +330,7 @@ function joiningState(
   ring: RingDescriptor,
   { member, hasData }: { readonly member: Instance | undefined; readonly hasData: boolean },
   nowMs: number,
-  { seeds, predecessor, address, persisted }: Arrival,
+  { seeds, predecessor, address }: Arrival,
 ): ReplicaState {
   if (seeds === undefined) return {};
   const startMs = seedWaitStartMs(ring, hasData, nowMs);
@@ -343,7 +344,6 @@ function joiningState(
     outdatedFlushes: earlier.outdatedFlushes,
     admission: member?.hasData === true ? stateOf(member).admission : admission,
     clusterEpochMs: earlier.clusterEpochMs ?? clusterEpochOf(ring.values()),
-    generation: generationAtStart(ring, persisted, nowMs),
     unheardSeeds: startMs === 0 ? undefined : unheardSeeds(startMs, seeds),
   };
 }

@@ -411,9 +411,10 @@ export class WriterRecords {
       writerFlushedMs: flushedMs < 0 ? undefined : flushedMs,
       writersUnreadSinceMs: undefined,
     });
-    // Another cluster's record may turn out to be ours when the rings meet.
-    if (!absent.some(({ isCluster }) => isCluster)) await this.#cluster?.raiseGeneration();
-    await this.#cluster?.sync(ofCluster);
+    const foreign = open
+      .filter(({ writer }) => writer.isCluster)
+      .map(({ writer }) => writer.epochMs);
+    await this.#cluster?.sync(ofCluster, foreign);
     return isSingleProcess && absent.length === 0 ? QUIET_POLL_MS : POLL_MS;
   }
 

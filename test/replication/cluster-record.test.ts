@@ -385,13 +385,22 @@ test("the newest ingester's present disk is known under any name", async () => {
 test("the warning of an old generation ends with the look-back", async () => {
   const { clock, newRing } = newSite();
   const first = newRing();
-  for (const member of await first.startAll()) await member.stop("flushed");
+  const founders = await first.startAll();
+  for (const member of founders) await member.push();
+  await clock.advance(10_000);
+  for (const member of founders) await member.stop("flushed");
   const restored = newRing(new Map(first.entries));
   const members = await first.startAll();
   for (const member of members) await member.push();
   for (const member of members) await member.stop("unflushed");
   await clock.advance(86_400_000);
   await restored.startAll();
+  // One member that is rolled back does not end it.
+  const last = restored.entries.get("c")!;
+  restored.entries.set("c", {
+    ...last,
+    metadata: withState(last.metadata, { generation: undefined }),
+  });
   for (const [offsetMs, expected] of [
     [-3_600_000, /as after a restore/],
     [0, /^$/],

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { stateOf } from "../../src/replication/state.ts";
 import { newSite, OUTDATED } from "./site-fixture.ts";
 
 /** Each name has flushed last, so only the cluster's record can tell of the run under new ones. */
-async function outdated() {
-  const site = newSite();
+async function outdated(site = newSite()) {
   const first = await site.start();
   await first.stop({ flush: true });
   const stale = first.snapshot();
@@ -56,4 +56,20 @@ test("tokens files keep a ring current that a crash has taken back", async () =>
   const second = await start(first.snapshot());
   await second.push(15);
   assert.equal((await start({ ...second.snapshot(), ring: first.snapshot().ring })).absent(), "");
+});
+
+test("another cluster's open record does not stop the generation", async () => {
+  const site = newSite();
+  await site.start();
+  const { start, stale } = await outdated(site);
+  assert.match((await start(stale)).absent(), OUTDATED);
+});
+
+test("all members adopt the generation of the last start, so that it outlasts that member", async () => {
+  const { start } = newSite();
+  const again = await start((await start()).snapshot(), { names: ["a", "b", "c", "d", "e"] });
+  await again.push(30);
+  const generations = [...again.ring().values()].map((one) => stateOf(one).generation);
+  assert.deepEqual([generations.length, new Set(generations).size], [5, 1]);
+  assert.ok(generations[0]! > 1);
 });
