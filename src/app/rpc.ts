@@ -6,6 +6,7 @@
 import { pushAll } from "../base/arrays.ts";
 import { must } from "../base/assert.ts";
 import type { NetworkAddress } from "../base/network.ts";
+import { randomId } from "../base/random.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { instanceId } from "../cluster/ring-names.ts";
 import type { Rings } from "../cluster/rings.ts";
@@ -50,6 +51,8 @@ interface LocalIngester {
 }
 
 export class Rpc {
+  /** Tells callers that two addresses are of one process. */
+  readonly processId: string;
   readonly #context: Context;
   readonly #deps: RpcDependencies;
   readonly #routes: RpcRoute[] = [];
@@ -62,6 +65,7 @@ export class Rpc {
 
   constructor(context: Context, deps: RpcDependencies) {
     this.#context = context;
+    this.processId = randomId(context.machine.random);
     this.#deps = deps;
   }
 

@@ -16,7 +16,7 @@ import type { RuleConfigService, RulerClient } from "../rpc/ruler.ts";
 import { AllRulers, askOne } from "../ruler/all-rulers.ts";
 import { ConfigApi } from "../ruler/api/config-api.ts";
 import { registerConfigRoutes, registerRulerAdminRoutes } from "../ruler/api/config-routes.ts";
-import { ClusterClock } from "../ruler/cluster-clock.ts";
+import { ClusterClock, type Voters } from "../ruler/cluster-clock.ts";
 import { LiveIo } from "../ruler/eval/rule-io.ts";
 import { TenantMetrics } from "../ruler/metrics.ts";
 import { notifierConfigProblems } from "../ruler/notify/config.ts";
@@ -63,17 +63,17 @@ export const rulerRingModule: Module<Parts> = module(
       member.enter(instanceAddress(context, "ruler", rpc.address));
     const leave = (): Promise<void> => member.leave({ unregister: true });
     const pool = new StatusPool(rpc.clientOptions, context.machine.clock);
-    const voters = (): Map<string, () => Promise<number>> => {
+    const voters = (): Voters => {
       const addresses = [...rings.ruler.view.members, ...rings.ingester.view.members]
         .sort((left, right) => Number(right.isAlive) - Number(left.isAlive))
         .map(({ instance }) => instance.address)
         .filter((address) => address !== member.instance?.address);
       pool.retain(new Set(addresses));
       return new Map(
-        addresses.map((address) => [address, () => pool.nowMs({ instanceId: address, address })]),
+        addresses.map((address) => [address, () => pool.time({ instanceId: address, address })]),
       );
     };
-    const clock = new ClusterClock({ ...context.machine, voters });
+    const clock = new ClusterClock({ ...context.machine, processId: rpc.processId, voters });
     const activate = async (): Promise<void> => {
       await entered;
       await clock.pendingVote;
@@ -197,6 +197,7 @@ export const rulerModules: readonly Module<Parts>[] = [
       const ring = new RulerRing(rings.ruler, cluster.rulerReachability);
       // A group that only this ruler can see must not be left to another.
       const isShared = areRulesShared(config, explicit);
+      const alone = (): string[] => (clock.isStarting ? [] : [options.id]);
       const part = new Ruler(options, {
         io,
         writeOutages,
@@ -209,7 +210,7 @@ export const rulerModules: readonly Module<Parts>[] = [
         logger,
         metrics,
         registry,
-        liveRulers: () => (isShared ? ring.live.map(({ instance }) => instance.id) : [options.id]),
+        liveRulers: () => (isShared ? ring.live.map(({ instance }) => instance.id) : alone()),
         progressOf: async (id, tenant) =>
           (await parts.rulerPeers.live().get(id)?.progress(tenant)) ?? [],
         outputsOf: async (id, tenant, names) =>

@@ -18,17 +18,27 @@ const CHECK_PERIOD_MS = 1_000;
 /** For the other members after a stop of all or a suspension. Alerts are not sent meanwhile. */
 const WAIT_MS_MAX = 15_000;
 
+type Ask = () => Promise<{ readonly nowMs: number; readonly processId?: string | undefined }>;
+
+/** By address. */
+export type Voters = ReadonlyMap<string, Ask>;
+
 export interface ClusterClockDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly processId: string;
   /** The other processes, live ones first, each with a call for the time of its machine. */
-  readonly voters: () => ReadonlyMap<string, () => Promise<number>>;
+  readonly voters: () => Voters;
 }
 
 export class ClusterClock implements Clock {
+  /** Until the first vote has ended. */
+  isStarting = false;
   readonly #deps: ClusterClockDependencies;
   #wait: (PromiseWithResolvers<void> & { readonly timer: Timer }) | undefined;
   #correctionMs = 0;
+  /** Another clock has supported the time since the last jump. */
+  #isConfirmed = false;
   /** The machine's time less the monotonic one, as last read. */
   #epochMs = Number.NaN;
   /** Only the latest vote counts. */
@@ -74,6 +84,7 @@ export class ClusterClock implements Clock {
   }
 
   start(): void {
+    this.isStarting = true;
     this.#timer = every(this, CHECK_PERIOD_MS, () => this.#check());
     this.#doubt();
   }
@@ -85,6 +96,7 @@ export class ClusterClock implements Clock {
   }
 
   #doubt(): void {
+    this.#isConfirmed = false;
     this.#wait ??= {
       ...Promise.withResolvers<void>(),
       timer: this.after(WAIT_MS_MAX, () => this.#endWait()),
@@ -93,12 +105,13 @@ export class ClusterClock implements Clock {
   }
 
   #endWait(): void {
+    this.isStarting = false;
     this.#wait?.timer.cancel();
     this.#wait?.resolve();
     this.#wait = undefined;
   }
 
-  #voters(): Map<string, () => Promise<number>> {
+  #voters(): Voters {
     return new Map(this.#deps.voters().entries().take(VOTERS_MAX));
   }
 
@@ -109,10 +122,11 @@ export class ClusterClock implements Clock {
     if (!isSame || this.monotonicMs() >= this.#vote.dueMs) await this.#holdVote(voters);
   }
 
-  async #holdVote(voters: ReadonlyMap<string, () => Promise<number>>): Promise<void> {
+  async #holdVote(voters: Voters): Promise<void> {
     const vote = { voters: [...voters.keys()].join(), dueMs: this.monotonicMs() + VOTE_PERIOD_MS };
     this.#vote = vote;
-    const responses = await Promise.all(voters.values().map((ask) => this.#offsetMs(ask)));
+    const counted = new Set([this.#deps.processId]);
+    const responses = await Promise.all(voters.values().map((ask) => this.#offsetMs(ask, counted)));
     // A jump since the responses starts another vote.
     this.nowMs();
     if (this.#vote !== vote) return;
@@ -120,24 +134,28 @@ export class ClusterClock implements Clock {
     const down = responses.filter((one) => one === "down").length;
     const votedMs = majorityOffsetMs(offsetsMs, down);
     const isSupported = offsetsMs.some((ms) => Math.abs(ms - this.#correctionMs) <= RIGHT_MS);
-    // Members that are down must not change the time, unless the others support only the machine's.
-    const isOpen = down > 0 && offsetsMs.every((ms) => Math.abs(ms) > RIGHT_MS);
+    // Members that are down must not change the time, unless the others support only a jump of the machine's.
+    this.#isConfirmed ||= votedMs !== undefined || isSupported;
+    const isOpen =
+      down > 0 && (this.#isConfirmed || offsetsMs.every((ms) => Math.abs(ms) > RIGHT_MS));
     this.#correct(votedMs ?? (isSupported || isOpen ? this.#correctionMs : 0));
     if (votedMs === undefined && down > 0) vote.dueMs = -Infinity;
     const mayChange = voters.size > 1 || this.#correctionMs !== 0;
     if (votedMs !== undefined || isSupported || !isOpen || !mayChange) this.#endWait();
   }
 
-  /** "old": its release lacks the call. */
-  async #offsetMs(ask: () => Promise<number>): Promise<number | "down" | "old"> {
+  /** "none": its release lacks the call, or the process has been counted at another address. */
+  async #offsetMs(ask: Ask, counted: Set<string>): Promise<number | "down" | "none"> {
     const { clock } = this.#deps;
     const askedMs = clock.nowMs();
     try {
-      const theirsMs = await ask();
+      const { nowMs: theirsMs, processId } = await ask();
+      if (processId !== undefined && counted.has(processId)) return "none";
+      if (processId !== undefined) counted.add(processId);
       return Math.abs(clock.nowMs() - askedMs) > ERROR_MS_MAX ? "down" : theirsMs - askedMs;
     } catch (error) {
       if (!(error instanceof OpError)) throw error;
-      return error.code === "not-found" ? "old" : "down";
+      return error.code === "not-found" ? "none" : "down";
     }
   }
 

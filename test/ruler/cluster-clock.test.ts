@@ -8,12 +8,12 @@ import { UNAVAILABLE } from "./fixture.ts";
 const DOWN = Number.NaN;
 
 /** The errors of the machines' clocks, in seconds. A member that is down times out. */
-async function started(own: number, others: readonly number[]) {
+async function started(own: number, others: readonly number[], ids: readonly string[] = []) {
   const time = new TestClock(1_700_000_000_000);
   const site = { own, others, calls: 0, isStarted: false, time };
-  const ask = (seconds: number) => async () => {
+  const ask = (seconds: number, at: number) => async () => {
     site.calls++;
-    if (!Number.isNaN(seconds)) return time.nowMs() + seconds * 1000;
+    if (!Number.isNaN(seconds)) return { nowMs: time.nowMs() + seconds * 1000, processId: ids[at] };
     await new Promise<void>((resolve) => time.after(2000, resolve));
     throw UNAVAILABLE;
   };
@@ -23,8 +23,9 @@ async function started(own: number, others: readonly number[]) {
       monotonicMs: () => time.monotonicMs(),
       after: (delayMs, run) => time.after(delayMs, run),
     },
+    processId: "own",
     logger: { warn: () => undefined } as never,
-    voters: () => new Map(site.others.map((seconds, at) => [`${at}`, ask(seconds)])),
+    voters: () => new Map(site.others.map((seconds, at) => [`${at}`, ask(seconds, at)])),
   });
   clock.start();
   void clock.pendingVote?.then(() => Object.assign(site, { isStarted: true }));
@@ -56,6 +57,7 @@ test("a correction outlasts its majority, and ends with a correction of the mach
     [0, DOWN],
     [DOWN, DOWN],
     [600, 0, DOWN],
+    [600, DOWN, DOWN],
     [DOWN, DOWN],
   ]) {
     site.others = others;
@@ -119,4 +121,9 @@ test("a correction at the start is no pause", async () => {
   await site.time.advance(3000);
   await pauses.check();
   assert.deepEqual([site.error(), recoveries], [0, 0]);
+});
+
+test("a process with two addresses has one vote", async () => {
+  assert.equal((await started(600, [600, 0, 0], ["own", "a", "b"])).error(), 0);
+  assert.equal((await started(0, [600, 600], ["a", "a"])).error(), 0);
 });

@@ -212,13 +212,14 @@ for (const rule of [RECORD, ALERT]) {
 }
 
 for (const [interval, from, until] of [
+  [120, 365, 481],
   [120, 365, 485],
   [120, 365, 500],
   [300, 400, 605],
   [300, 400, 630],
 ] as const) {
-  for (const isRestarted of [false, true]) {
-    test(`a group of ${interval} s that meets only the end of an outage at ${until} waits for senders${isRestarted ? " on its next owner" : ""}`, async () => {
+  for (const end of ["", "stop", "kill"] as const) {
+    test(`a group of ${interval} s that meets only the end of an outage at ${until} waits for senders${end && ` after a ${end}`}`, async () => {
       const world = new World();
       const now = () => secondOf(world.clock.nowMs());
       const read = (at: number) => {
@@ -229,7 +230,7 @@ for (const [interval, from, until] of [
       await world.start("a");
       await world.put([RECORD, ALERT], { interval: `${interval}s`, query_offset: "1m" });
       await world.until(until);
-      if (isRestarted) await world.stop("a").then(() => world.start("b"));
+      if (end) await Promise.resolve(world[end]("a")).then(() => world.start("a"));
       await world.until(1201);
       assert.deepEqual(
         world.samples("r").map(([, value]) => value),

@@ -69,7 +69,10 @@ export class NodeHealth implements HealthSource {
       pool: this.#pool,
     };
     parts.rpc.serve(
-      statusRoutes(machine.clock, (tenant) => ownRejections(this.#rejectionSources, tenant)),
+      statusRoutes(
+        () => ({ nowMs: machine.clock.nowMs(), processId: parts.rpc.processId }),
+        (tenant) => ownRejections(this.#rejectionSources, tenant),
+      ),
     );
     this.#memberClocks = withTtlCache(machine.clock, {
       ttlMs: CLOCKS_FRESH_MS,

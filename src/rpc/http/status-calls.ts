@@ -13,7 +13,9 @@ import type { RpcRoute } from "./rpc-route.ts";
 const TIMEOUT_MS = 2_000;
 const RESPONSE_MAX_BYTES = 4 * 2 ** 20;
 
-const clockResponse = z.object({ nowMs: z.number() });
+const clockResponse = z.object({ nowMs: z.number(), processId: z.string().optional() });
+
+export type ClockResponse = z.infer<typeof clockResponse>;
 
 const rejectionsRequest = z.object({ tenant: z.string().optional() });
 
@@ -39,7 +41,7 @@ export type RejectionsResponse = z.infer<typeof rejectionsResponse>;
 
 /** `rejections` gets undefined for all tenants. */
 export function statusRoutes(
-  clock: Clock,
+  time: () => ClockResponse,
   rejections: (tenant: string | undefined) => RejectionsResponse,
 ): RpcRoute[] {
   const route = (path: string, operation: string, respond: (body: Buffer) => object): RpcRoute => ({
@@ -53,7 +55,7 @@ export function statusRoutes(
     route(STATUS_PATHS.rejections, "/muninn.Distributor/Rejections", (body) =>
       rejections(parsed("request", rejectionsRequest, body).tenant),
     ),
-    route(STATUS_PATHS.clock, "/muninn.Member/Clock", () => ({ nowMs: clock.nowMs() })),
+    route(STATUS_PATHS.clock, "/muninn.Member/Clock", time),
   ];
 }
 
@@ -67,8 +69,12 @@ export class StatusPool extends ConnectionPool<RpcConnection> {
     return this.#call(peer, STATUS_PATHS.rejections, { tenant }, rejectionsResponse);
   }
 
+  time(peer: Peer): Promise<ClockResponse> {
+    return this.#call(peer, STATUS_PATHS.clock, {}, clockResponse);
+  }
+
   async nowMs(peer: Peer): Promise<number> {
-    return (await this.#call(peer, STATUS_PATHS.clock, {}, clockResponse)).nowMs;
+    return (await this.time(peer)).nowMs;
   }
 
   async #call<Result>(

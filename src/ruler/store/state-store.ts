@@ -189,6 +189,11 @@ export class StateStore {
   /** Stored within seconds. */
   setProgress(id: string, reached: Reached): void {
     this.#flushWithin(this.#progress.has(id) ? FLUSH_MS : FIRST_FLUSH_MS);
+    // A next owner that finds storage back could not tell that senders are behind.
+    if (reached.isInOutage && !this.#progress.get(id)?.isInOutage) {
+      const hasJustFlushed = this.#deps.clock.monotonicMs() - this.#flushedMs < FIRST_FLUSH_MS;
+      this.#flushWithin(hasJustFlushed ? FIRST_FLUSH_MS : 0);
+    }
     const gaps = reached.gaps.filter(({ missedMs }) => missedMs >= reached.timeMs - this.#keptMs);
     this.#progress.set(id, this.#order.next(id, { ...reached, gaps }, this.#progress.get(id)));
   }
