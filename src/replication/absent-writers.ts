@@ -2,6 +2,7 @@
 import { maxOf } from "../base/arrays.ts";
 import type { Instance } from "../ring/instance.ts";
 import { type Member, servesReads } from "../ring/ring-view.ts";
+import { hasCapability } from "./capabilities.ts";
 import { stateOf, type Writer } from "./state.ts";
 import { keyOf, PREFIX, type RecordName } from "./writer-record.ts";
 
@@ -13,7 +14,10 @@ export function absentWritersWarning(
   const live = members.filter(servesReads);
   const isUnread = ({ instance }: Member): boolean =>
     stateOf(instance).writersUnreadSinceMs !== undefined;
-  if (live.length > 0 && live.every(isUnread)) {
+  // Releases before that capability read no records.
+  const hasRead = (one: Member): boolean =>
+    !isUnread(one) && hasCapability(one.instance, "repair-v2");
+  if (live.some(isUnread) && !live.some(hasRead)) {
     return `samples may be missing: no ingester has been able to read ${PREFIX} in the bucket, which tells whether a single process or another cluster has samples that it has not uploaded; see the ingesters' logs`;
   }
   const isReached = ({ untilMs }: Writer): boolean => minTimeMs <= untilMs;

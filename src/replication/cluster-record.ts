@@ -93,6 +93,7 @@ export class ClusterRecord {
   #unknown: Newest | undefined;
   /** Of the record that states it. */
   #unknownEpochMs = 0;
+  #givenUp: { readonly newest: Newest; readonly atMs: number } | undefined;
   /** Once for each time that it had samples, so that a member with an outdated ring does not keep ending the record. */
   #mayEnd = false;
   /** It has stored a push since its start or last flush. */
@@ -122,12 +123,10 @@ export class ClusterRecord {
 
   /**
    * A ring from restored disks, or from disks too full to store it, lacks the ingesters that joined since. The record names the
-   * last of them. Call it before `sync`. `isGivenUp`: the record no longer names one that is still unknown.
+   * last of them. Call it before `sync`.
    */
-  async checkRing(
-    listed: readonly ListedRecord[],
-  ): Promise<{ unknown: Writer[]; isGivenUp: boolean }> {
-    const before = this.#unknown;
+  async checkRing(listed: readonly ListedRecord[]): Promise<Writer[]> {
+    let before = this.#unknown;
     for (const record of listed.filter(({ epochMs }) => !this.#checked.has(epochMs))) {
       const newest = record.state === "open" ? await this.#deps.readNewest(record) : undefined;
       this.#named = newest ?? this.#named;
@@ -140,16 +139,30 @@ export class ClusterRecord {
       this.#unknown = { ...newest, until_ms: untilMs };
       this.#unknownEpochMs = record.epochMs;
       if (this.#knows(this.#unknown)) continue;
-      return { unknown: [{ ...record, id, untilMs }], isGivenUp: false };
+      if (id !== "" || untilMs >= this.#deps.ring.retainedSinceMs)
+        return [{ ...record, id, untilMs }];
+      before = undefined;
     }
     this.#unknown = undefined;
     for (const { epochMs } of listed) this.#checked.add(epochMs);
-    return { unknown: [], isGivenUp: before !== undefined && !this.#knows(before) };
+    if (before === undefined) return [];
+    this.#givenUp = { newest: before, atMs: Math.ceil(this.#deps.clock.nowMs()) };
+    return [];
   }
 
-  /** Whether the ring has learnt of the ingester since the last check. */
-  get hasCaughtUp(): boolean {
-    return this.#unknown !== undefined && this.#knows(this.#unknown);
+  /** Whether the ring has learnt since the last check what it lacked. It then counts as current, without the bucket. */
+  catchUp(): boolean {
+    if (this.#unknown === undefined || !this.#knows(this.#unknown)) return false;
+    this.#unknown = undefined;
+    return true;
+  }
+
+  /** When the record stopped stating what the ring still lacks. Members that were out of reach may have ended it. */
+  get givenUpMs(): number {
+    // Once the ring has raised its own generation, that proves nothing.
+    if (this.#raised === 0 && this.#givenUp !== undefined && this.#knows(this.#givenUp.newest))
+      this.#givenUp = undefined;
+    return this.#givenUp?.atMs ?? -Infinity;
   }
 
   /** Every member keeps the highest, since the one that has raised it may leave. */
@@ -162,6 +175,11 @@ export class ClusterRecord {
     const highest = Math.max(this.#generationFor(epochMs), this.#named?.ring_generation ?? 0);
     // Gossip is soon enough, or each start would make all members call each other.
     if (this.#raised > 0) return member.setState?.({ generation: highest });
+    // One that is cut off would overtake the others without knowing of their run.
+    const running = ring.view.members.filter(
+      (one) => servesReads(one) || one.instance.id === member.instance?.id,
+    );
+    if (ring.view.countUnits(running) < ring.view.minSuccess) return;
     // The time puts it beyond that of a life which has ended the record.
     this.#raised = Math.max(highest + 1, Math.ceil(clock.nowMs()));
     await member.publishState({ generation: this.#raised });
@@ -175,11 +193,8 @@ export class ClusterRecord {
   }
 
   #knows(newest: Newest): boolean {
-    const { view, retainedSinceMs } = this.#deps.ring;
-    const { ring_generation: generation = 0, until_ms: untilMs = Infinity } = newest;
-    const isCurrent =
-      generation <= this.#generationFor(this.#unknownEpochMs) || isGenerationDropped(view);
-    return this.#hasDisk(newest) && (isCurrent || untilMs < retainedSinceMs);
+    const isCurrent = (newest.ring_generation ?? 0) <= this.#generationFor(this.#unknownEpochMs);
+    return this.#hasDisk(newest) && (isCurrent || isGenerationDropped(this.#deps.ring.view));
   }
 
   /** What the record must state, and whether this member has news for it. */

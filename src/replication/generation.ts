@@ -20,8 +20,11 @@ export function generationOf(entries: readonly Instance[], epochMs: number): num
 export function generationAtStart(
   earlier: Instance | undefined,
   file: PersistedTokens | undefined,
+  clusterEpochMs: number | undefined,
 ): number | undefined {
   const known = Math.max(stateOf(earlier ?? {}).generation ?? 0, file?.generation ?? 0);
+  // It may be that of another cluster's record.
+  if (known > 0 && stateOf(earlier ?? {}).clusterEpochMs !== clusterEpochMs) return 1;
   return known || ((earlier ?? file) === undefined ? 1 : undefined);
 }
 

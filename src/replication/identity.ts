@@ -118,15 +118,17 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
   const hasData = member?.hasData === true || ownTokens.length > 0;
   const swapped = member && takesName && !isRestored ? displaced(ring, member, arrival) : undefined;
   const earlierLossesMs = [known, predecessor].map((one) => stateOf(one ?? {}).lastLossMs ?? 0);
+  const joining = joiningState(ring, { member, hasData }, nowMs, arrival);
   const state: ReplicaState = {
-    ...joiningState(ring, { member, hasData }, nowMs, arrival),
+    ...joining,
     ...inheritedState(
       self,
       [known, predecessor && withUnknownHistory(predecessor)],
       nowMs,
       arrival,
     ),
-    generation: arrival.seeds && generationAtStart(predecessor ?? known, persisted),
+    generation:
+      arrival.seeds && generationAtStart(predecessor ?? known, persisted, joining.clusterEpochMs),
     historySinceMs:
       arrival.seeds &&
       (known ? stateOf(known).historySinceMs : (persisted?.registeredAtMs ?? stamp)),

@@ -142,7 +142,10 @@ export class WriterRecords {
   async start(): Promise<void> {
     const { isSingleProcess, isBucketDown, member, ring, clock } = this.#deps;
     this.#watch = ring.onChange(() => {
-      if (this.#cluster?.hasCaughtUp && this.#listing.isIdle) void this.#listing.run(0);
+      if (this.#cluster?.catchUp()) {
+        void member.publishState({ unknownMembers: undefined });
+        void this.#listing.run(0);
+      }
       if (!this.#hasOwnRecord || !this.#mayHandOver) return;
       this.#hasOwnRecord = false;
       void this.refresh();
@@ -400,13 +403,13 @@ export class WriterRecords {
       this.#deletedMs = Math.max(this.#deletedMs, Math.min(untilMs, Math.ceil(clock.nowMs())));
     }
     this.#lastSeen = [...absent, ...flushed];
-    const members = await this.#cluster?.checkRing(ofCluster);
-    if (members?.isGivenUp) this.#deletedMs = Math.max(this.#deletedMs, Math.ceil(clock.nowMs()));
-    const flushedMs = maxOf([this.#deletedMs, ...flushed.map(({ untilMs }) => untilMs)]);
+    const unknownMembers = await this.#cluster?.checkRing(ofCluster);
+    const goneMs = Math.max(this.#deletedMs, this.#cluster?.givenUpMs ?? -Infinity);
+    const flushedMs = maxOf([goneMs, ...flushed.map(({ untilMs }) => untilMs)]);
     // Together, so that no querier sees a warning end before it knows to list the bucket.
     await member.publishState({
       absentWriters: absent,
-      ...(members && { unknownMembers: members.unknown }),
+      ...(unknownMembers && { unknownMembers }),
       endedWriters: digestOf(others),
       writerFlushedMs: flushedMs < 0 ? undefined : flushedMs,
       writersUnreadSinceMs: undefined,

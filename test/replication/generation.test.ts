@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { stateOf } from "../../src/replication/state.ts";
+import { generationAtStart } from "../../src/replication/generation.ts";
+import { stateOf, withState } from "../../src/replication/state.ts";
+import { instance } from "../ring/fixture.ts";
 import { newSite, OUTDATED } from "./site-fixture.ts";
 
 /** Each name has flushed last, so only the cluster's record can tell of the run under new ones. */
@@ -26,7 +28,7 @@ for (const end of ["meets the later ring", "is given up"]) {
       await bucket.put(/overwrite (\S+)/.exec(again.absent())![1]!, new Uint8Array());
     else await again.meet(later);
     await again.push(15);
-    assert.equal(again.absent(), "");
+    assert.deepEqual([again.absent(), again.writerFlushedMs() > 0], ["", end === "is given up"]);
     assert.equal((await start(again.snapshot())).absent(), "");
   });
 }
@@ -73,3 +75,42 @@ test("all members adopt the generation of the last start, so that it outlasts th
   assert.deepEqual([generations.length, new Set(generations).size], [5, 1]);
   assert.ok(generations[0]! > 1);
 });
+
+test("a member that starts alone does not raise the generation", async () => {
+  const { start } = newSite();
+  const first = await start();
+  await first.push(15);
+  await first.stop({ flush: true });
+  const alone = await start(first.snapshot(), { names: ["a"] });
+  await alone.push(15);
+  assert.equal(
+    stateOf(alone.ring().get("a")!).generation,
+    stateOf(first.ring().get("a")!).generation,
+  );
+});
+
+test("a generation is not taken along to another cluster's record", () => {
+  const earlier = instance("a", { metadata: withState({}, { generation: 7, clusterEpochMs: 2 }) });
+  assert.deepEqual(
+    [1, 2].map((epochMs) => generationAtStart(earlier, undefined, epochMs)),
+    [1, 7],
+  );
+});
+
+for (const how of ["is down", "has the record ended"]) {
+  test(`a member that was cut off keeps no warning if it catches up while the bucket ${how}`, async () => {
+    const { start, bucket } = newSite();
+    const first = await start();
+    await first.stop();
+    const later = await start(first.snapshot());
+    await later.push(30);
+    const alone = await start(first.snapshot(), { names: ["a"] });
+    const key = /overwrite (\S+)/.exec(alone.absent())![1]!;
+    if (how === "is down") bucket.before = () => Promise.reject(new Error("the bucket is down"));
+    else await bucket.put(key, new Uint8Array());
+    await alone.push(15);
+    await alone.meet(later.snapshot());
+    await alone.push(15);
+    assert.deepEqual([alone.absent(), alone.writerFlushedMs()], ["", -Infinity]);
+  });
+}

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { absentWritersWarning } from "../../src/replication/absent-writers.ts";
 import { watchBucketChanges } from "../../src/replication/bucket-changes.ts";
+import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { entryOf } from "../../src/replication/identity.ts";
 import { type ReplicaState, stateOf, withState } from "../../src/replication/state.ts";
 import { AHEAD_MS } from "../../src/replication/write-quorums.ts";
@@ -161,7 +162,8 @@ test("queries warn until some ingester has read the records", async (t) => {
     );
   };
   assert.match(warning() ?? "", /no ingester has been able to read/);
-  assert.equal(warning(PEER), undefined);
+  assert.equal(warning({ ...PEER, metadata: OWN_CAPABILITIES }), undefined);
+  assert.equal(warning(PEER), warning(), "an earlier release reads none");
   list.mock.restore();
   await clock.advance(10_000);
   await settle();
