@@ -82,6 +82,8 @@ export class ClusterRecord {
   /** When it last changed, by the monotonic clock: that of the bucket may differ from ours. */
   #changedAtMs = Number.NEGATIVE_INFINITY;
   #hasListed = false;
+  /** At the last check. */
+  #hadQuorum = true;
   /** The `newest` that this member last read or wrote. */
   #named: Newest | undefined;
   /** The epochs of records that have stated nothing that the ring lacks. From then on gossip keeps the ring current. */
@@ -127,6 +129,9 @@ export class ClusterRecord {
    */
   async checkRing(listed: readonly ListedRecord[]): Promise<Writer[]> {
     let before = this.#unknown;
+    // Gossip does not keep the ring of a member current that is cut off.
+    if (!this.#hadQuorum || !this.#hasQuorum) this.#checked.clear();
+    this.#hadQuorum = this.#hasQuorum;
     for (const record of listed.filter(({ epochMs }) => !this.#checked.has(epochMs))) {
       const newest = record.state === "open" ? await this.#deps.readNewest(record) : undefined;
       this.#named = newest ?? this.#named;
@@ -176,13 +181,16 @@ export class ClusterRecord {
     // Gossip is soon enough, or each start would make all members call each other.
     if (this.#raised > 0) return member.setState?.({ generation: highest });
     // One that is cut off would overtake the others without knowing of their run.
-    const running = ring.view.members.filter(
-      (one) => servesReads(one) || one.instance.id === member.instance?.id,
-    );
-    if (ring.view.countUnits(running) < ring.view.minSuccess) return;
+    if (!this.#hasQuorum) return;
     // The time puts it beyond that of a life which has ended the record.
     this.#raised = Math.max(highest + 1, Math.ceil(clock.nowMs()));
     await member.publishState({ generation: this.#raised });
+  }
+
+  get #hasQuorum(): boolean {
+    const [{ view }, id] = [this.#deps.ring, this.#deps.member.instance?.id];
+    const running = view.members.filter((one) => servesReads(one) || one.instance.id === id);
+    return view.countUnits(running) >= view.minSuccess;
   }
 
   #generationFor(epochMs: number): number {

@@ -410,3 +410,17 @@ test("the warning of an old generation ends with the look-back", async () => {
     assert.match(restored.warning(), expected);
   }
 });
+
+test("a member that is cut off does not end the record of names that it does not know", async () => {
+  const { clock, newRing, outsideWarning } = newSite();
+  const first = newRing();
+  const [a, b, c] = await first.startAll();
+  for (const member of [a!, b!, c!]) await member.push();
+  await clock.advance(10_000);
+  for (const member of [a!, b!]) await member.stop("flushed");
+  const others = await newRing(new Map(first.entries)).startAll(["x", "y"]);
+  for (const member of others) await member.push();
+  for (const member of others) await member.stop("unflushed");
+  await c!.stop("flushed");
+  assert.match(await outsideWarning(), WARNING);
+});
