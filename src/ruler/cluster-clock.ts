@@ -37,8 +37,8 @@ export class ClusterClock implements Clock {
   readonly #deps: ClusterClockDependencies;
   #wait: (PromiseWithResolvers<void> & { readonly timer: Timer }) | undefined;
   #correctionMs = 0;
-  /** Another clock has supported the time since the last jump. */
-  #isConfirmed = false;
+  /** The voters whose last response since the last jump supported the time. */
+  #supporters = new Set<string>();
   /** The machine's time less the monotonic one, as last read. */
   #epochMs = Number.NaN;
   /** Only the latest vote counts. */
@@ -96,7 +96,7 @@ export class ClusterClock implements Clock {
   }
 
   #doubt(): void {
-    this.#isConfirmed = false;
+    this.#supporters.clear();
     this.#wait ??= {
       ...Promise.withResolvers<void>(),
       timer: this.after(WAIT_MS_MAX, () => this.#endWait()),
@@ -135,10 +135,17 @@ export class ClusterClock implements Clock {
     const votedMs = majorityOffsetMs(offsetsMs, down);
     const isSupported = offsetsMs.some((ms) => Math.abs(ms - this.#correctionMs) <= RIGHT_MS);
     // Members that are down must not change the time, unless the others support only a jump of the machine's.
-    this.#isConfirmed ||= votedMs !== undefined || isSupported;
+    const names = [...voters.keys()];
+    const silent = names.filter(
+      (name, at) => responses[at] === "down" && this.#supporters.has(name),
+    );
     const isOpen =
-      down > 0 && (this.#isConfirmed || offsetsMs.every((ms) => Math.abs(ms) > RIGHT_MS));
+      down > 0 && (silent.length > 0 || offsetsMs.every((ms) => Math.abs(ms) > RIGHT_MS));
     this.#correct(votedMs ?? (isSupported || isOpen ? this.#correctionMs : 0));
+    const agreeing = names.filter(
+      (_, at) => Math.abs(Number(responses[at]) - this.#correctionMs) <= RIGHT_MS,
+    );
+    this.#supporters = new Set([...silent, ...agreeing]);
     if (votedMs === undefined && down > 0) vote.dueMs = -Infinity;
     const mayChange = voters.size > 1 || this.#correctionMs !== 0;
     if (votedMs !== undefined || isSupported || !isOpen || !mayChange) this.#endWait();

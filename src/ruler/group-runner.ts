@@ -26,7 +26,7 @@ import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
 import { SharedAlerts } from "./shared-alerts.ts";
 import type { Found } from "./state-reader.ts";
 import { CLOCK_BEHIND_MS_MAX } from "./store/progress-order.ts";
-import type { Progress, Reached } from "./store/state-format.ts";
+import type { Progress, ProgressPlan } from "./store/state-format.ts";
 import { FLUSH_MS } from "./store/state-store.ts";
 import { allowForUnread, endProvisionalRun, mayHaveAlertState, takeOver } from "./takeover.ts";
 
@@ -39,8 +39,6 @@ const RENEW_PROGRESS_MS = 30 * 60_000;
 const STORE_RETRY_MS = 60_000;
 /** Timers run on the monotonic clock, and the wall clock may be set meanwhile. */
 const SLEEP_MS_MAX = 60_000;
-
-type ProgressPlan = Pick<Reached, "limit" | "offsetMs" | "intervalMs" | "sampleMs">;
 
 export class GroupRunner {
   readonly evaluator: GroupEvaluator;
@@ -100,7 +98,11 @@ export class GroupRunner {
         const waitMs = Math.max(wait.waitMs, deps.senders.waitMs(timeMs, this.#createdMs));
         return { ...wait, waitMs };
       },
-      onRule: (state, failure) => this.#report.onRule(state, failure),
+      onRule: (state, failure) => {
+        this.#report.onRule(state, failure);
+        // A stop may come before the evaluation ends.
+        if (failure && state.backlog.unseenMs > 0) this.#setProgress(this.#progressMs);
+      },
       onBehind: (timeMs, how) => this.#report.onBehind(timeMs, how, this.#plan.intervalMs),
     });
     this.#shared = new SharedAlerts(this.evaluator, deps, this.#stopped.signal);
@@ -451,20 +453,18 @@ export class GroupRunner {
   #setProgress(timeMs: number): void {
     if (this.#provisional !== undefined) return;
     this.#progressMs = timeMs;
-    const { id } = this.#plan.stored;
-    const { rules } = this.evaluator;
+    const [{ id }, { rules }] = [this.#plan.stored, this.evaluator];
     const isInOutage =
-      outageOf(rules) !== undefined || rules.some(({ backlog }) => backlog.outage !== undefined);
+      outageOf(rules) !== undefined || rules.some(({ backlog }) => backlog.isInOutage);
     const { limit, offsetMs = 0, intervalMs, sampleMs } = this.#progressPlan;
     const hasAlerts = intervalMs !== undefined && rules.some(({ rule }) => rule.kind === "alert");
-    const gaps = gapsByName(rules);
     const reached = {
       timeMs,
       limit,
       offsetMs,
       sampleMs,
       alertsMs: this.#shared.writtenMs,
-      gaps,
+      gaps: gapsByName(rules),
       ...(hasAlerts && { intervalMs }),
     };
     this.#deps.state.setProgress(id, { ...reached, ...(isInOutage && { isInOutage }) });

@@ -127,3 +127,12 @@ test("a process with two addresses has one vote", async () => {
   assert.equal((await started(600, [600, 0, 0], ["own", "a", "b"])).error(), 0);
   assert.equal((await started(0, [600, 600], ["a", "a"])).error(), 0);
 });
+
+test("a ruler follows its repaired clock once the other live ones are repaired", async () => {
+  const site = await started(-100, [-100, DOWN, DOWN]);
+  site.own = 0;
+  await site.time.advance(5000);
+  site.others = [0, DOWN, DOWN];
+  await site.time.advance(10_000);
+  assert.equal(site.error(), 0);
+});

@@ -2,7 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OpError } from "../../src/base/errors.ts";
+import { StateStore } from "../../src/ruler/store/state-store.ts";
 import { WriteOutages } from "../../src/ruler/write-outages.ts";
+import { MemoryLogger } from "../testkit/loggers.ts";
+import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
@@ -254,4 +257,48 @@ test("a group with a long interval retries a read at once if its tenant has just
   writeOutages.onStored("t");
   await world.until(302);
   assert.deepEqual(world.samples("r"), [[300, 1]]);
+});
+
+for (const isStopped of [false, true]) {
+  test(`all rules wait if storage returns during an evaluation${isStopped ? " that is stopped" : ""}`, async () => {
+    const world = new World();
+    const now = () => secondOf(world.clock.nowMs());
+    world.scripts.set("count", async (at) => {
+      if (now() < 365 || now() > 487) return [sample({}, at < 365 || now() > 497 ? 2 : 1)];
+      await new Promise<void>((resolve) => world.clock.after(4000, resolve));
+      throw UNAVAILABLE;
+    });
+    await world.start("a");
+    await world.put(
+      ["p", "q", "r"].map((record) => ({ record, expr: "count" })),
+      { interval: "2m", query_offset: "1m" },
+    );
+    await world.until(487);
+    const stopped = isStopped && world.stop("a");
+    await world.until(489);
+    if (stopped) await stopped.then(() => world.start("b"));
+    await world.until(601);
+    assert.deepEqual(
+      world.samples("r").map(([, value]) => value),
+      [2, 2, 2, 2, 2],
+    );
+  });
+}
+
+test("groups that enter an outage one by one do not queue writes to a slow bucket", async () => {
+  const [clock, bucket] = [new TestClock(0), new MemoryBucket()];
+  bucket.before = () => new Promise<void>((resolve) => clock.after(4000, resolve));
+  const state = new StateStore("a", 3_600_000, {
+    bucket,
+    clock,
+    logger: new MemoryLogger(),
+    onFailure: () => undefined,
+  });
+  for (let at = 0; at < 60; at++) {
+    state.setProgress(`${at}`, { timeMs: 1, limit: 0, gaps: [], isInOutage: true });
+    await clock.advance(1000);
+  }
+  const flushed = state.flush().then(() => "flushed");
+  await clock.advance(8000);
+  assert.equal(await Promise.race([flushed, Promise.resolve("waiting")]), "flushed");
 });

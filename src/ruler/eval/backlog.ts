@@ -102,6 +102,10 @@ export class Backlog {
   /** The time spent in that catch-up, and its last result on the monotonic clock. */
   #catchUp: { readonly spentMs: number; readonly atMs: number } | undefined;
 
+  get isInOutage(): boolean {
+    return this.outage !== undefined || this.unseenMs > 0;
+  }
+
   /** `nextMs`: the next evaluation time of its group. */
   progress(nextMs: number, clock: Clock): Omit<RuleProgress, "name" | "missedMs"> {
     return {

@@ -339,10 +339,22 @@ export class GroupEvaluator {
     return wait !== undefined && backlog.waitForSenders(wait, this.#deps.clock);
   }
 
+  #allowForUnseen(state: RuleState, { timeMs, latestMs }: Attempt, { isRead }: Step): void {
+    const unseenMs =
+      this.#deps.writeOutages?.unseenMs(this.#plan.stored.tenant, this.#plan.intervalMs) ?? 0;
+    state.backlog.unseenMs ||= unseenMs;
+    if (unseenMs === 0 || isRead) return;
+    // Storage may be back by the turn of the other rules. Those that have waited do not wait again.
+    for (const { backlog } of this.behind.filter((one) => one.backlog.unseenMs === 0)) {
+      backlog.unseenMs = unseenMs;
+      if (backlog.outage === undefined) backlog.fail("unreadable", timeMs, latestMs);
+    }
+  }
+
   /** "held": an outage has ended while the rule waited for its turn or a retry. */
   async #evaluateRule(state: RuleState, attempt: Attempt): Promise<Outcome | "held"> {
-    const { io, clock, options, onRule, writeOutages } = this.#deps;
-    const { stored, intervalMs } = this.#plan;
+    const { io, clock, options, onRule } = this.#deps;
+    const { stored } = this.#plan;
     const { timeMs, signal } = attempt;
     for (;;) {
       const step: Step = { isRead: false, samples: 0, warnings: [] };
@@ -362,8 +374,7 @@ export class GroupEvaluator {
       // A notification does not wait for the write of ALERTS.
       const hasAlerted = step.isRead && state.rule.kind === "alert";
       const wasHealthy = state.last?.error === undefined;
-      if (isPassing && wasHealthy)
-        state.backlog.unseenMs ||= writeOutages?.unseenMs(stored.tenant, intervalMs) ?? 0;
+      if (isPassing && wasHealthy) this.#allowForUnseen(state, attempt, step);
       // After a long silence, a retry could succeed at the end of an outage, before senders have delivered.
       if (isPassing && !hasAlerted && wasHealthy && state.backlog.unseenMs === 0) {
         // The group's other rules wait for the retries.

@@ -226,3 +226,5 @@ export function decodeProgress(bytes: Uint8Array): Progress {
   );
   return presence === undefined ? all : Object.assign(all, { presences: [presence] });
 }
+
+export type ProgressPlan = Pick<Reached, "limit" | "offsetMs" | "intervalMs" | "sampleMs">;

@@ -252,7 +252,7 @@ export class StateStore {
   #flushWithin(delayMs: number): void {
     if (this.#flush !== undefined && this.#flush.delayMs <= delayMs) return;
     this.#flush?.timer.cancel();
-    this.#flush = { delayMs, timer: this.#deps.clock.after(delayMs, () => void this.flush()) };
+    this.#flush = { delayMs, timer: this.#deps.clock.after(delayMs, () => void this.flushSoon()) };
   }
 
   /** Resolves when the present progress is stored, or that has failed. Groups that are edited together share the write. */
