@@ -136,8 +136,9 @@ export class ClusterClock implements Clock {
     const isSupported = offsetsMs.some((ms) => Math.abs(ms - this.#correctionMs) <= RIGHT_MS);
     // Members that are down must not change the time, unless the others support only a jump of the machine's.
     const names = [...voters.keys()];
-    const silent = names.filter(
-      (name, at) => responses[at] === "down" && this.#supporters.has(name),
+    // Also those that have moved to another address.
+    const silent = [...this.#supporters].filter(
+      (name) => typeof responses[names.indexOf(name)] !== "number",
     );
     const isOpen =
       down > 0 && (silent.length > 0 || offsetsMs.every((ms) => Math.abs(ms) > RIGHT_MS));
@@ -145,7 +146,7 @@ export class ClusterClock implements Clock {
     const agreeing = names.filter(
       (_, at) => Math.abs(Number(responses[at]) - this.#correctionMs) <= RIGHT_MS,
     );
-    this.#supporters = new Set([...silent, ...agreeing]);
+    this.#supporters = new Set([...agreeing, ...silent].slice(0, VOTERS_MAX));
     if (votedMs === undefined && down > 0) vote.dueMs = -Infinity;
     const mayChange = voters.size > 1 || this.#correctionMs !== 0;
     if (votedMs !== undefined || isSupported || !isOpen || !mayChange) this.#endWait();

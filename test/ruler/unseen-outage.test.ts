@@ -302,3 +302,29 @@ test("groups that enter an outage one by one do not queue writes to a slow bucke
   await clock.advance(8000);
   assert.equal(await Promise.race([flushed, Promise.resolve("waiting")]), "flushed");
 });
+
+for (const first of ["broken", "vector(1)"]) {
+  test(`a group waits if only its first rule, ${first}, meets the end of an outage`, async () => {
+    const world = new World();
+    const now = () => secondOf(world.clock.nowMs());
+    world.scripts.set("vector(1)", () => [sample({})]);
+    world.scripts.set("broken", () => {
+      throw now() === 540 ? UNAVAILABLE : new OpError("execution", "many-to-many");
+    });
+    world.scripts.set("count", async (at) => {
+      await new Promise<void>((resolve) => world.clock.after(1000, resolve));
+      return [sample({}, at < 365 || now() > 565 ? 2 : 1)];
+    });
+    await world.start("a");
+    await world.put([{ alert: "F", expr: first }, RECORD], { interval: "3m", query_offset: "1m" });
+    await world.until(539);
+    world.writeFault = UNAVAILABLE;
+    await world.until(540.5);
+    world.writeFault = undefined;
+    await world.until(730);
+    assert.deepEqual(
+      world.samples("r").map(([, value]) => value),
+      [2, 2, 2, 2],
+    );
+  });
+}

@@ -339,15 +339,17 @@ export class GroupEvaluator {
     return wait !== undefined && backlog.waitForSenders(wait, this.#deps.clock);
   }
 
-  #allowForUnseen(state: RuleState, { timeMs, latestMs }: Attempt, { isRead }: Step): void {
-    const unseenMs =
-      this.#deps.writeOutages?.unseenMs(this.#plan.stored.tenant, this.#plan.intervalMs) ?? 0;
+  #allowForUnseen(state: RuleState, { timeMs, latestMs }: Attempt): void {
+    const { clock, writeOutages } = this.#deps;
+    const unseenMs = writeOutages?.unseenMs(this.#plan.stored.tenant, this.#plan.intervalMs) ?? 0;
     state.backlog.unseenMs ||= unseenMs;
-    if (unseenMs === 0 || isRead) return;
+    if (unseenMs === 0) return;
     // Storage may be back by the turn of the other rules. Those that have waited do not wait again.
-    for (const { backlog } of this.behind.filter((one) => one.backlog.unseenMs === 0)) {
+    const dueAtMs = clock.monotonicMs() - (clock.nowMs() - timeMs);
+    for (const { backlog } of this.behind.filter((one) => one.backlog.sendersUntilMs < dueAtMs)) {
       backlog.unseenMs = unseenMs;
-      if (backlog.outage === undefined) backlog.fail("unreadable", timeMs, latestMs);
+      if (backlog.outage === undefined && backlog !== state.backlog)
+        backlog.fail("unreadable", timeMs, latestMs);
     }
   }
 
@@ -374,7 +376,7 @@ export class GroupEvaluator {
       // A notification does not wait for the write of ALERTS.
       const hasAlerted = step.isRead && state.rule.kind === "alert";
       const wasHealthy = state.last?.error === undefined;
-      if (isPassing && wasHealthy) this.#allowForUnseen(state, attempt, step);
+      if (isPassing) this.#allowForUnseen(state, attempt);
       // After a long silence, a retry could succeed at the end of an outage, before senders have delivered.
       if (isPassing && !hasAlerted && wasHealthy && state.backlog.unseenMs === 0) {
         // The group's other rules wait for the retries.
