@@ -52,10 +52,7 @@ test("an excluded ingester counts beyond the look-back, also in its own process"
 
 test("only copies are read and repaired if the replication factor is raised after a long stop", async () => {
   // A block in a member's own bucket would cause another warning.
-  const flags = [
-    "-ingester.ring.replication-factor=1",
-    "-blocks-storage.tsdb.head-compaction-interval=15m",
-  ];
+  const flags = ["-ingester.ring.replication-factor=1", "-blocks-storage.tsdb.ship-interval=15m"];
   await using cluster = await Cluster.start({ all: 3, clockOffsetMs: -AGE_MS, flags });
   const nodes = three(cluster);
   const [a] = nodes;
