@@ -150,7 +150,7 @@ export class ClusterRecord {
     }
     this.#unknown = undefined;
     for (const { epochMs } of listed) this.#checked.add(epochMs);
-    if (before === undefined) return [];
+    if (before === undefined || this.#knows(before)) return [];
     this.#givenUp = { newest: before, atMs: Math.ceil(this.#deps.clock.nowMs()) };
     return [];
   }
