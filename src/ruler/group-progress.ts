@@ -1,10 +1,32 @@
-/** What the readers of a group's rules are told of its progress. */
+/** What a next owner and the readers of a group's rules are told of its progress. */
 import type { Clock } from "../base/clock.ts";
 import type { GroupProgress } from "../rpc/ruler.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
+import { gapsByName, type RuleState } from "./eval/rule-state.ts";
+import { outageOf } from "./eval/stored-alerts.ts";
 import { evaluationTimeMs } from "./plan.ts";
+import type { ProgressPlan, Reached } from "./store/state-format.ts";
 
 const OVERDUE_MS = 1_000;
+
+export function reachedOf(
+  rules: readonly RuleState[],
+  { limit, offsetMs = 0, intervalMs, sampleMs }: ProgressPlan,
+  times: Pick<Reached, "timeMs" | "alertsMs">,
+): Reached {
+  const isInOutage =
+    outageOf(rules) !== undefined || rules.some(({ backlog }) => backlog.isInOutage);
+  const hasAlerts = intervalMs !== undefined && rules.some(({ rule }) => rule.kind === "alert");
+  return {
+    ...times,
+    limit,
+    offsetMs,
+    sampleMs,
+    gaps: gapsByName(rules),
+    ...(hasAlerts && { intervalMs }),
+    ...(isInOutage && { isInOutage }),
+  };
+}
 
 export class ProgressReport {
   readonly #clock: Clock;

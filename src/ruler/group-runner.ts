@@ -15,9 +15,8 @@ import type { GroupProgress } from "../rpc/ruler.ts";
 import { takeNotifications } from "./due-alerts.ts";
 import type { Attempt } from "./eval/attempt.ts";
 import { CATCH_UP_BUDGET_MS, GroupEvaluator } from "./eval/group-evaluator.ts";
-import { gapsByName, type RuleState } from "./eval/rule-state.ts";
-import { outageOf } from "./eval/stored-alerts.ts";
-import { ProgressReport } from "./group-progress.ts";
+import type { RuleState } from "./eval/rule-state.ts";
+import { ProgressReport, reachedOf } from "./group-progress.ts";
 import { GroupReport } from "./group-report.ts";
 import { followLastOwner, type OwnerTimes } from "./last-owner.ts";
 import type { GroupCounts } from "./metrics.ts";
@@ -234,7 +233,7 @@ export class GroupRunner {
       this.#provisional = { found: whole };
       return this.#wake?.();
     });
-    this.#progressPlan = found.progress.get(plan.stored.id) ?? plan;
+    this.#continueFrom(found.progress);
     this.#takenOverMs = evaluationTimeMs(plan, times.nowMs);
     // A last owner whose clock was ahead may have recorded times that have yet to come.
     const aheadMs = evaluationTimeMs(plan, this.#doneMs + plan.intervalMs + FLUSH_MS);
@@ -248,6 +247,13 @@ export class GroupRunner {
     if (knownMs === undefined) this.#setProgress(this.#doneMs);
     else this.#progressMs = knownMs;
     return knownMs !== undefined;
+  }
+
+  #continueFrom(progress: Progress): void {
+    const { plan } = this.evaluator;
+    const reached = progress.get(plan.stored.id);
+    this.#progressPlan = reached ?? plan;
+    this.#shared.writtenMs ??= reached?.alertsMs;
   }
 
   #follow(rules: readonly RuleState[], found: Found, times: OwnerTimes): Promise<void> {
@@ -265,7 +271,7 @@ export class GroupRunner {
     const knownMs = endProvisionalRun(this.evaluator, found, times, this.#options);
     this.#provisional = undefined;
     this.#hasReadAlerts = true;
-    this.#progressPlan = found.progress.get(plan.stored.id) ?? plan;
+    this.#continueFrom(found.progress);
     this.#takenOverMs = evaluationTimeMs(plan, times.nowMs);
     this.#progressMs = knownMs ?? this.#progressMs;
     // What the run has evaluated is entered once its alerts are stored.
@@ -422,7 +428,8 @@ export class GroupRunner {
     };
     const latestMs = evaluationTimeMs(this.evaluator.plan, clock.nowMs());
     const isOverdue = clock.nowMs() - latestMs > RETRY_BUDGET_MS;
-    return { timeMs, latestMs, isOverdue, signal: this.#stopped.signal, shouldRetry };
+    const publish = (): Promise<void> => this.#publish(timeMs);
+    return { timeMs, latestMs, isOverdue, signal: this.#stopped.signal, shouldRetry, publish };
   }
 
   /** Progress stays before every backlog, so that a next owner makes it up too. */
@@ -453,21 +460,9 @@ export class GroupRunner {
   #setProgress(timeMs: number): void {
     if (this.#provisional !== undefined) return;
     this.#progressMs = timeMs;
-    const [{ id }, { rules }] = [this.#plan.stored, this.evaluator];
-    const isInOutage =
-      outageOf(rules) !== undefined || rules.some(({ backlog }) => backlog.isInOutage);
-    const { limit, offsetMs = 0, intervalMs, sampleMs } = this.#progressPlan;
-    const hasAlerts = intervalMs !== undefined && rules.some(({ rule }) => rule.kind === "alert");
-    const reached = {
-      timeMs,
-      limit,
-      offsetMs,
-      sampleMs,
-      alertsMs: this.#shared.writtenMs,
-      gaps: gapsByName(rules),
-      ...(hasAlerts && { intervalMs }),
-    };
-    this.#deps.state.setProgress(id, { ...reached, ...(isInOutage && { isInOutage }) });
+    const times = { timeMs, alertsMs: this.#shared.writtenMs };
+    const reached = reachedOf(this.evaluator.rules, this.#progressPlan, times);
+    this.#deps.state.setProgress(this.#plan.stored.id, reached);
   }
 
   #renewProgress(nowMs: number): void {

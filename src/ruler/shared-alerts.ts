@@ -31,7 +31,7 @@ const BACKOFF = 4;
 type Dependencies = Pick<RunnerDependencies, "state" | "clock" | "io">;
 
 export class SharedAlerts {
-  /** The time of the alerts that this ruler last wrote. Undefined: it has written none, or deleted them. */
+  /** The time of the alerts that this ruler, or else the last owner, last wrote. Undefined: there are none. */
   writtenMs: number | undefined;
   readonly #evaluator: GroupEvaluator;
   readonly #deps: Dependencies;
@@ -187,8 +187,8 @@ export class SharedAlerts {
         return false;
       }
       this.#knownTimes = timesOf(alerts);
-      this.writtenMs = alerts?.evaluatedAtMs;
     }
+    this.writtenMs = alerts?.evaluatedAtMs;
     this.#stored = { version, atMs: timeMs, hasAlerts: alerts !== undefined };
     this.#marks.clear();
     return true;

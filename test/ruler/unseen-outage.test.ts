@@ -328,3 +328,23 @@ for (const first of ["broken", "vector(1)"]) {
     );
   });
 }
+
+test("a new owner whose first evaluation fails keeps the time of the stored alerts in its progress", async () => {
+  const { world } = await started([ALERT], { interval: "2m" });
+  await world.until(130);
+  await world.stop("a");
+  const storedSeconds = async () => {
+    const state = new StateStore("reader", 3_600_000, { ...world, onFailure: () => undefined });
+    const progress = await state.readProgress(new AbortController().signal);
+    return [...progress.values()].map(({ alertsMs, isInOutage }) => [
+      secondOf(Number(alertsMs)),
+      isInOutage,
+    ]);
+  };
+  assert.deepEqual(await storedSeconds(), [[120, undefined]]);
+  world.scripts.set("count > 1", () => Promise.reject(UNAVAILABLE));
+  world.failState(() => secondOf(world.clock.nowMs()) >= 240, "alerts");
+  await world.start("a");
+  await world.until(255);
+  assert.deepEqual(await storedSeconds(), [[120, true]]);
+});

@@ -128,6 +128,7 @@ export async function evaluateRange(
       latestMs: atMs,
       signal,
       shouldRetry: async () => false,
+      publish: async () => undefined,
     });
     const outage = failures.find(({ isOwn }) => !isOwn);
     if (outage !== undefined) throw new OpError("backfill-incomplete", outage.text);

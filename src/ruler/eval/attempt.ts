@@ -11,6 +11,8 @@ export interface Attempt {
   readonly signal: AbortSignal;
   /** Asked after the transient failure of a rule that was healthy: waits, and says whether to try again. */
   readonly shouldRetry: (timeMs: number) => Promise<boolean>;
+  /** Publishes the alerts of a time that was made up, before the next result replaces them. */
+  readonly publish: () => Promise<void>;
 }
 
 /** "untried": nothing was written, so a write outage may go on. The others: storage failed the rule. */

@@ -245,7 +245,9 @@ export class GroupEvaluator {
       this.isTooSlow =
         spentMs > Math.max(CATCH_UP_BUDGET_MS, intervalMs) &&
         open.some(({ backlog }) => backlog.slowQueries > 1);
+      let hasNews = false;
       for (const state of open.filter((one) => isLast || owed(one) === timeMs)) {
+        const { version } = state.alerts;
         const startMs = clock.monotonicMs();
         noteLeftInputs(this.#deps, this.#plan, state, { ...attempt, timeMs });
         const { inputMs } = state.gaps;
@@ -259,6 +261,7 @@ export class GroupEvaluator {
           held.add(state);
           continue;
         }
+        hasNews ||= state.alerts.version !== version && !state.backlog.isInPast;
         if (clock.nowMs() < timeMs + intervalMs) state.backlog.isDelayed = false;
         spentMs += clock.monotonicMs() - startMs;
         state.backlog.owedMs = isLast
@@ -267,6 +270,7 @@ export class GroupEvaluator {
       }
       if (!isTooOld) rounds++;
       open = this.behind.filter((state) => !held.has(state));
+      if (open.length > 0 && hasNews) await attempt.publish();
       // Rules that fail at once do no I/O, so making up would hold the thread.
       if (open.length > 0 && !isTooOld) await pause(clock);
     }

@@ -74,7 +74,7 @@ export interface Reached {
   readonly intervalMs?: number;
   /** Its last sample time, if the schedule has changed since. `intervalMs` is then the new one. */
   readonly sampleMs?: number | undefined;
-  /** The time of the alerts that this ruler has stored, if the group has any. */
+  /** The time of the alerts that were last stored, if the group has any. */
   readonly alertsMs?: number | undefined;
   /** The times of entries that a fast clock has left, which do not count beside this one. */
   readonly replaces?: readonly number[];
