@@ -1,6 +1,6 @@
 /**
  * How far the last owner came, by the series that its rules wrote. The state may be unreadable, or old
- * because that owner could not store it (docs/ruler.md#when-the-state-cannot-be-stored).
+ * because that owner could not store it (docs/ruler-failures.md#when-the-state-cannot-be-stored).
  */
 
 import { beginCheck, type CheckContext } from "./check-deadline.ts";

@@ -1,4 +1,4 @@
-/** Where a group continues, by the state that its last owner has left (docs/ruler.md#failures). */
+/** Where a group continues, by the state that its last owner has left (docs/ruler-failures.md). */
 import { unseenMs } from "./eval/backlog.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { mergeStored } from "./eval/provisional-run.ts";

@@ -1,4 +1,4 @@
-/** How a run with faults may differ from the same run without them (docs/ruler.md#failures). */
+/** How a run with faults may differ from the same run without them (docs/ruler-failures.md). */
 import { labelValue } from "../../../src/model/labels.ts";
 import { START_MS, secondOf, type World } from "../fixture.ts";
 import { CRAWL, type Definition, END, type Faults, type Setup, type Span } from "./scenario.ts";

@@ -1,4 +1,4 @@
-/** What the takeovers in a bucket outage cannot know (docs/ruler.md#when-the-state-cannot-be-read). */
+/** What the takeovers in a bucket outage cannot know (docs/ruler-failures.md#when-the-state-cannot-be-read). */
 import type { Faults, Span } from "./scenario.ts";
 
 /** How long a new owner waits for its state, and the time between its attempts meanwhile. */
