@@ -1,5 +1,6 @@
 /** Passes over the tokens of a YAML text, which cost far less than parsing it. */
 import { CST, Lexer } from "yaml";
+import type { Oddity } from "../../base/file-text.ts";
 
 export const DEPTH_MAX = 32;
 /** Characters that repairs may read again. */
@@ -38,6 +39,24 @@ export function sizeProblem(text: string, tokensMax: number): string | undefined
     if (token.type === "seq-item-ind" || token.type === "explicit-key-ind") indicators++;
     else if (token.type !== "space") indicators = 0;
     if (brackets + indicators > DEPTH_MAX) return `nested more than ${DEPTH_MAX} deep`;
+  }
+  return undefined;
+}
+
+const GO_LINE_END = /[\u0085\u2028\u2029]/;
+/** In quotes, Go keeps a line or paragraph separator, but drops the white space around it. */
+const GO_LINE_END_IN_QUOTES = /\u0085|(?<=\s)[\u2028\u2029]|[\u2028\u2029](?=\s)/;
+
+/** Go's YAML has more line ends than YAML 1.2, and indents after them. Read as text, one could swallow the next key. */
+export function findGoLineEnd(text: string): Oddity | undefined {
+  if (!GO_LINE_END.test(text)) return undefined;
+  for (const token of tokensOf(text, 0)) {
+    const isQuoted = token.type === "single-quoted-scalar" || token.type === "double-quoted-scalar";
+    const found = (isQuoted ? GO_LINE_END_IN_QUOTES : GO_LINE_END).exec(token.text);
+    if (found === null) continue;
+    const code = found[0].charCodeAt(0).toString(16).padStart(4, "0");
+    const message = `the invisible character U+${code} ends a line for some YAML parsers only; remove it, or write it as \\u${code} in double quotes`;
+    return { offset: token.offset + found.index, message };
   }
   return undefined;
 }

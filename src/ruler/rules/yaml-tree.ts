@@ -17,7 +17,7 @@ import {
   type YAMLMap,
 } from "yaml";
 import { decodeText, findIndentingTab, findOddSpace, type Oddity } from "../../base/file-text.ts";
-import { DEPTH_MAX, sizeProblem, withoutGoExtensions } from "./yaml-scan.ts";
+import { DEPTH_MAX, findGoLineEnd, sizeProblem, withoutGoExtensions } from "./yaml-scan.ts";
 
 export type Tree = Text | List | Mapping | { readonly kind: "null"; readonly offset: number };
 
@@ -85,6 +85,8 @@ export function readYamlTrees(input: string | Uint8Array, tokensMax: number): Ya
     const errors = [{ offset: text.indexOf("\ufffd"), message: "the file is not valid UTF-8" }];
     return { documents: [], errors, oddities: [], place };
   }
+  const lineEnd = findGoLineEnd(text);
+  if (lineEnd !== undefined) return { documents: [], errors: [lineEnd], oddities: [], place };
   if (strict.errors.length === 0) return build(strict);
   const parsesAs = (other: string): Parsed | undefined => {
     if (other === text || sizeProblem(other, tokensMax) !== undefined) return undefined;

@@ -270,3 +270,14 @@ test("a mimirtool file may have several namespaces", () => {
 test("a negative limit is none, as in Prometheus", () => {
   assert.equal(valueOf(parseRuleGroup(FULL.replace("limit: 10", "limit: -1"))).limit, 0);
 });
+
+test("a character that only Go reads as a line end is refused where that changes the value", () => {
+  const annotated = (value: string) =>
+    parseRuleGroup(`name: g\nrules:\n- alert: A\n  expr: up\n  annotations:\n    a: ${value}\n`);
+  for (const value of ["'x\u2028      y'", "|\n      x\n      y\u2029    z: z", '"x\u0085y"']) {
+    const expected = /\d+:\d+.* U\+(2028|2029|0085) .* write it as \\u\1 in double quotes/;
+    assert.match(problemsOf(annotated(value)), expected);
+  }
+  for (const value of ['"x\u2028y"', "'x\u2028y'", '"x\\u2028y"'])
+    assert.deepEqual(valueOf(annotated(value)).rules[0], valueOf(annotated('"x\\Ly"')).rules[0]);
+});
