@@ -254,7 +254,9 @@ export class Ingester implements LocalIngester {
       isCutShort: this.#wal?.isCutShort === true,
       blocked: this.#wal?.blocked?.message,
     });
-    return { ...parts, mustRun: () => this.#mustRun(), wal, admit: this.#deps.admitPush };
+    const reachedLimit = () => this.#admission.reachedLimit;
+    const mustRun = () => this.#mustRun();
+    return { ...parts, mustRun, wal, reachedLimit, admit: this.#deps.admitPush };
   }
 
   /** What the gauges show at a scrape. */
@@ -298,6 +300,9 @@ export class Ingester implements LocalIngester {
         open = this.#tenants.getLive(tenant);
       }
       return await (open ? this.#pushOpen(open, rows) : this.#pushNew(tenant, rows));
+    } catch (error) {
+      this.#admission.noteFailure(error);
+      throw error;
     } finally {
       this.#admission.leave(sizeBytes);
     }
@@ -387,6 +392,7 @@ export class Ingester implements LocalIngester {
     const isFull = maxSeries > 0 && this.#series >= maxSeries;
     if (refusal.reason !== "max-series-per-user" || !isFull) return rejectedOf(refusal, limits);
     this.#deps.metrics.instanceRejected.inc({ reason: "ingester_max_series" });
+    this.#admission.noteLimit("ingester-max-series");
     return { ...refusal, reason: "ingester-max-series", limit: maxSeries };
   }
 

@@ -3,6 +3,9 @@ import { EwmaRate } from "../base/ewma-rate.ts";
 import type { IngesterInstanceLimits } from "./options.ts";
 import type { PushSize } from "./push-rows.ts";
 
+/** Longer than a scrape interval, after which the same series come again. */
+const LIMIT_REMEMBERED_MS = 2 * 60_000;
+
 /**
  * Counts the pushes under way and the samples that come in, and refuses pushes by the instance limits, which protect
  * the process: what they refuse is answered with 5xx and comes again.
@@ -13,6 +16,7 @@ export class PushAdmission {
   readonly #rate = new EwmaRate();
   #requests = 0;
   #bytes = 0;
+  #reached = { id: "", leftMs: 0 };
 
   /** `limits` is read at every push: the runtime file may change them. */
   constructor(limits: () => IngesterInstanceLimits, rejected: (reason: string) => void) {
@@ -32,14 +36,33 @@ export class PushAdmission {
     return this.#rate.perSecond;
   }
 
+  /** The error id of a limit of this ingester at which it has recently rejected a push. */
+  get reachedLimit(): string | undefined {
+    return this.#reached.leftMs > 0 ? this.#reached.id : undefined;
+  }
+
+  noteLimit(id: string): void {
+    this.#reached = { id, leftMs: LIMIT_REMEMBERED_MS };
+  }
+
+  /** Call it with the error of any push. */
+  noteFailure(error: unknown): void {
+    if (!(error instanceof OpError)) return;
+    if (error.code.startsWith("ingester-max-") || error.code === "head-full")
+      this.noteLimit(error.code);
+  }
+
   /** Once a second. */
   tick(intervalMs: number): void {
+    this.#reached.leftMs -= intervalMs;
     this.#rate.tick(intervalMs);
   }
 
   /** Throws if a limit is reached. `leave` with what this answers. */
   enter(size: PushSize): number {
-    this.#check();
+    const refusal = this.#refusal();
+    this.noteFailure(refusal);
+    if (refusal !== undefined) throw refusal;
     const sizeBytes = memoryBytes(size);
     this.#requests++;
     this.#bytes += sizeBytes;
@@ -55,12 +78,12 @@ export class PushAdmission {
     this.#rate.add(samples);
   }
 
-  #check(): void {
+  #refusal(): OpError | undefined {
     const { maxInflightPushRequests, maxInflightPushRequestsBytes, maxIngestionRate } =
       this.#limits();
     if (maxInflightPushRequests > 0 && this.#requests >= maxInflightPushRequests) {
       this.#rejected("ingester_max_inflight_push_requests");
-      throw new OpError(
+      return new OpError(
         "ingester-max-inflight-push-requests",
         `the write request has been rejected because the ingester has ${maxInflightPushRequests} in-flight push requests (err-mimir-ingester-max-inflight-push-requests). The WAL or its disk is slow; retry, or configure -ingester.instance-limits.max-inflight-push-requests`,
       );
@@ -68,18 +91,19 @@ export class PushAdmission {
     // The push that passes the limit is still taken: a limit below the size of one push would refuse all.
     if (maxInflightPushRequestsBytes > 0 && this.#bytes >= maxInflightPushRequestsBytes) {
       this.#rejected("ingester_max_inflight_push_requests_bytes");
-      throw new OpError(
+      return new OpError(
         "ingester-max-inflight-push-requests-bytes",
         `the write request has been rejected because the ingester has ${this.#bytes} bytes of in-flight push requests, with a limit of ${maxInflightPushRequestsBytes} (err-mimir-ingester-max-inflight-push-requests-bytes). The WAL or its disk is slow; retry, or configure -ingester.instance-limits.max-inflight-push-requests-bytes`,
       );
     }
     if (maxIngestionRate > 0 && this.#rate.perSecond >= maxIngestionRate) {
       this.#rejected("ingester_max_ingestion_rate");
-      throw new OpError(
+      return new OpError(
         "ingester-max-ingestion-rate",
         `the write request has been rejected because the ingester reached its limit of ${maxIngestionRate} samples per second (err-mimir-ingester-max-ingestion-rate). Retry, add ingesters, or configure -ingester.instance-limits.max-ingestion-rate`,
       );
     }
+    return undefined;
   }
 }
 

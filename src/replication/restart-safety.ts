@@ -38,6 +38,8 @@ export function restartSafety(ring: SafetyRing, unreachable: ReadonlySet<string>
     const reason = `a write needs ${view.minSuccess} of its ${copies} replicas, so none can be spared`;
     return { verdict: "never", reasons: [reason] };
   }
+  const limited = members.flatMap(whyLimited);
+  if (limited.length > 0) return { verdict: "wait", reasons: limited };
   const waiting = members.flatMap((member) => whyBehind("waiting", member));
   const unrepairing = members.flatMap(whyNoRepair);
   // Peers of a release without repair wait for it for ever.
@@ -76,6 +78,13 @@ function whyAway(member: Member, unreachable: ReadonlySet<string>): string[] {
 function whyOtherBucket({ instance }: Member): string[] {
   const { otherBucket } = stateOf(instance);
   return otherBucket === undefined ? [] : [`${instance.id} has another bucket than ${otherBucket}`];
+}
+
+/** The others alone make the quorum of those pushes. */
+function whyLimited({ instance }: Member): string[] {
+  const { reachedLimit } = stateOf(instance);
+  if (reachedLimit === undefined) return [];
+  return [`${instance.id} has rejected pushes at a limit (${reachedLimit})`];
 }
 
 function whyBehind(phase: "running" | "waiting", { instance }: Member): string[] {

@@ -61,6 +61,8 @@ interface Fields {
   stalledMs: number;
   /** It refuses pushes, as with a full disk. */
   isWalBlocked: true;
+  /** The error id of a limit of its own at which it has recently rejected a push. */
+  reachedLimit: string;
   /** How far its clock is behind, for processes that have not heard its heartbeats. */
   clockBehindMs: number;
   /** Of what `lossAtMs` counts, only samples before this are gone. The rest is in the bucket or under another name. */
@@ -176,6 +178,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   unverifiedMs: number("unverified_ms"),
   stalledMs: number("stalled_ms"),
   isWalBlocked: { key: "wal_blocked", parse: () => true, format: String },
+  reachedLimit: text("reached_limit"),
   clockBehindMs: number("clock_behind_ms"),
   goneBeforeMs: number("gone_ms"),
   flushedGoneBeforeMs: number("left_gone_ms"),

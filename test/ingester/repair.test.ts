@@ -460,3 +460,37 @@ test("a state file of version 1 is read, and written again the same", async () =
   await state.save();
   assert.equal(Buffer.from(await files.readFile("/r/state.json")).toString(), text);
 });
+
+for (const [limit, tenant, id] of [
+  [{ maxSeries: 3 }, "t", "ingester-max-series"],
+  [{ maxTenants: 1 }, "u", "ingester-max-tenants"],
+  [{ maxIngestionRate: 0.001 }, "t", "ingester-max-ingestion-rate"],
+] as const) {
+  test(`a restart is not safe while an ingester rejects pushes with ${id}`, async () => {
+    let instanceLimits = {};
+    const cluster = await RepairCluster.start({ instanceLimits: () => instanceLimits });
+    await cluster.push("abc", "t", samples("m", 3, [NOW]));
+    const more = samples("more", 2, [NOW + 1000]);
+    await cluster.push("bc", tenant, more);
+    await cluster.clock.advance(1000);
+    instanceLimits = limit;
+    await Promise.allSettled([cluster.node("a").fixture.push(tenant, more)]);
+    instanceLimits = {};
+    await cluster.clock.advance(100_000);
+    assert.deepEqual(cluster.safety, {
+      verdict: "wait",
+      reasons: [`a has rejected pushes at a limit (${id})`],
+    });
+    await cluster.untilSafe();
+    await assertSame(cluster, "a", "b", tenant);
+  });
+}
+
+test("a loss is repaired while an ingester is at a limit", async () => {
+  const cluster = await RepairCluster.start({ instanceLimits: () => ({ maxSeries: 3 }) });
+  await cluster.push("abc", "t", samples("m", 3, [NOW]));
+  await cluster.node("a").fixture.push("t", samples("more", 1, [NOW]));
+  await cluster.replaceDisk("b");
+  await cluster.clock.advance(30_000);
+  assert.deepEqual([cluster.ring.view.losses, cluster.safety.verdict], [[], "wait"]);
+});

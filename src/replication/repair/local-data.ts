@@ -60,6 +60,8 @@ export interface LocalData {
     /** Why the disk rejects writes, while it does. */
     readonly blocked: string | undefined;
   };
+  /** The error id of a limit of the ingester at which it has recently rejected a push. */
+  readonly reachedLimit: () => string | undefined;
   /** Throws unless the ingester is running. */
   readonly mustRun: () => void;
   /** As for a push: resolves when the ring says that this ingester holds the tenant. */

@@ -77,6 +77,7 @@ export class ReplicaRepair {
   #unverified: readonly string[] = [];
   /** What peers must agree on, while a gap or a request is open. */
   #copiedOwners: string | undefined;
+  #reachedLimit: string | undefined;
   #running: Running | undefined;
   #ended: Promise<void> = Promise.resolve();
   #failure: string | undefined;
@@ -164,6 +165,10 @@ export class ReplicaRepair {
     const hasStalled = clock.monotonicMs() - this.#lastTickMs > STALL_MS;
     const missesPushes = hasStalled || local.wal().blocked !== undefined;
     if (missesPushes) this.#fallBehind(settleMs + BREAKER_MS);
+    // Only afterwards: a limit may last, and must not hold up the repair of losses.
+    const reachedLimit = local.reachedLimit();
+    if (reachedLimit === undefined && this.#reachedLimit !== undefined) this.#fallBehind(0);
+    this.#reachedLimit = reachedLimit;
     if (hasStalled) member.setState({ stalledMs: Math.floor(clock.nowMs()) });
     this.#lastTickMs = clock.monotonicMs();
     if (member.instance?.state !== "ACTIVE") {
@@ -410,6 +415,7 @@ export class ReplicaRepair {
       closed,
       closedExemplars,
       clockStepMs,
+      reachedLimit: this.#reachedLimit,
       ...verified,
       ...current,
     });
