@@ -1,6 +1,6 @@
 /**
  * A ring that was restored with its disks cannot tell by itself that it is old. So each start raises a number in it, but only once the ring
- * has reached the number in the cluster's record (cluster-record.ts). An old ring thus stays behind, whatever became of its names. Pure.
+ * has reached the number in the cluster's record (ring-check.ts). An old ring thus stays behind, whatever became of its names. Pure.
  */
 import { maxOf } from "../base/arrays.ts";
 import type { Instance } from "../ring/instance.ts";

@@ -142,7 +142,7 @@ export class WriterRecords {
   async start(): Promise<void> {
     const { isSingleProcess, isBucketDown, member, ring, clock } = this.#deps;
     this.#watch = ring.onChange(() => {
-      if (this.#cluster?.catchUp()) {
+      if (this.#cluster?.ringCheck.catchUp()) {
         void member.publishState({ unknownMembers: undefined });
         void this.#listing.run(0);
       }
@@ -403,8 +403,8 @@ export class WriterRecords {
       this.#deletedMs = Math.max(this.#deletedMs, Math.min(untilMs, Math.ceil(clock.nowMs())));
     }
     this.#lastSeen = [...absent, ...flushed];
-    const unknownMembers = await this.#cluster?.checkRing(ofCluster);
-    const goneMs = Math.max(this.#deletedMs, this.#cluster?.givenUpMs ?? -Infinity);
+    const unknownMembers = await this.#cluster?.ringCheck.check(ofCluster);
+    const goneMs = Math.max(this.#deletedMs, this.#cluster?.ringCheck.givenUpMs ?? -Infinity);
     const flushedMs = maxOf([goneMs, ...flushed.map(({ untilMs }) => untilMs)]);
     // Together, so that no querier sees a warning end before it knows to list the bucket.
     await member.publishState({
