@@ -62,8 +62,6 @@ type Self = Pick<Instance, "id" | "zone" | "metadata">;
 interface OwnLoss {
   readonly lostDataAtMs: number;
   readonly goneBeforeMs?: number | undefined;
-  /** The name has lost nothing since repair closed its departure. */
-  readonly isRepaired?: true;
 }
 
 export function identify(ring: RingDescriptor, id: string, arrival: Arrival): Identity {
@@ -159,8 +157,7 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
     tokens,
     tokensUpdatedAtMs: tokens === member?.tokens ? member.tokensUpdatedAtMs : stamp,
   };
-  const repair = inheritedRepair(ring, entry, arrival, loss);
-  return { ...entry, metadata: withState(entry.metadata, repair) };
+  return { ...entry, metadata: withState(entry.metadata, inheritedRepair(ring, entry, arrival)) };
 }
 
 /** After a rollback, an earlier release has dropped the key and the WAL's ID. A disk's first record is named by its registration. */
@@ -168,17 +165,16 @@ function writerEpochOf(file: PersistedTokens | undefined): number | undefined {
   return file?.writerEpochMs ?? (file?.walId === undefined ? file?.registeredAtMs : undefined);
 }
 
-/** A mark has a name and a time, so a repaired loss would open again under a new name, or with a new epoch. */
+/** A mark names the instance, so a repaired loss would open again under a new name. */
 function inheritedRepair(
   ring: RingDescriptor,
   entry: Instance,
   { predecessor }: Arrival,
-  { isRepaired: wasRepaired }: OwnLoss,
 ): ReplicaState {
   const own = { ...entry, lostDataAtMs: lossAtMs(entry) };
   const earlier = allLosses(ring).filter(({ id }) => id === own.id || id === predecessor?.id);
   const isNew = earlier.every(({ lostDataAtMs }) => lostDataAtMs < own.lostDataAtMs);
-  if (own.lostDataAtMs === 0 || (isNew && !wasRepaired)) return {};
+  if (own.lostDataAtMs === 0 || isNew) return {};
   // The tombstone of a disk that is back hides the loss that it had before.
   const hidden = (loss: Loss): Loss =>
     loss.id === predecessor?.id ? { ...loss, lostDataAtMs: own.lostDataAtMs } : loss;
@@ -298,7 +294,7 @@ function repairedLoss(ring: RingDescriptor, known: Instance): OwnLoss | undefine
   const lostDataAtMs = lossAtMs(known);
   if (isMember(known) || !isRepaired({ ...known, lostDataAtMs }, ring)) return undefined;
   const isOpen = lossesOf(ring).some((loss) => loss.id === known.id && loss.goneBeforeMs !== 0);
-  return isOpen ? undefined : { lostDataAtMs, goneBeforeMs: 0, isRepaired: true };
+  return isOpen ? undefined : { lostDataAtMs, goneBeforeMs: 0 };
 }
 
 function earlierEntries(

@@ -21,14 +21,14 @@ export function validityMs(periodMs: number): number {
 }
 
 /**
- * One list for each rule. They count as sent. Firing alerts stay alive in Alertmanager while rules
+ * They count as sent. Firing alerts stay alive in Alertmanager while rules
  * cannot be evaluated, within the outage tolerance.
  */
 export function* takeNotifications(
   { plan, rules, alertsLastMs }: GroupEvaluator,
   { resendDelayMs, linkTo }: RunnerOptions,
   { nowMs, takenOverMs, which, mayRepeat }: Occasion,
-): Generator<Notification[]> {
+): Generator<Notification> {
   const timeMs = evaluationTimeMs(plan, nowMs);
   const periodMs = Math.max(plan.intervalMs, resendDelayMs);
   const validUntilMs = timeMs + validityMs(periodMs);
@@ -49,7 +49,7 @@ export function* takeNotifications(
     const due = taken.filter((alert) => provisional?.alerts.hasEnded(alert) !== true);
     if (due.length === 0) continue;
     const generatorUrl = linkTo(plan, rule.expr);
-    yield due.map((alert) => ({
+    yield* due.map((alert) => ({
       labels: alert.labels,
       annotations: alert.annotations,
       ...spanOf(alert, nowMs, validUntilMs),

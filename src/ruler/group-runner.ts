@@ -20,8 +20,9 @@ import { ProgressReport, reachedOf } from "./group-progress.ts";
 import { GroupReport } from "./group-report.ts";
 import { followLastOwner, type OwnerTimes } from "./last-owner.ts";
 import type { GroupCounts } from "./metrics.ts";
+import { Outbox } from "./outbox.ts";
 import { evaluationTimeMs, type GroupPlan, hasSameSchedule, tenantsReadBy } from "./plan.ts";
-import type { RunnerDependencies, RunnerOptions } from "./runner-types.ts";
+import type { Publishing, RunnerDependencies, RunnerOptions } from "./runner-types.ts";
 import { SharedAlerts } from "./shared-alerts.ts";
 import type { Found } from "./state-reader.ts";
 import { CLOCK_BEHIND_MS_MAX } from "./store/progress-order.ts";
@@ -51,6 +52,7 @@ export class GroupRunner {
   readonly #report: GroupReport;
   readonly #progress: ProgressReport;
   readonly #shared: SharedAlerts;
+  readonly #outbox: Outbox;
   #plan: GroupPlan;
   /** Everything up to this time has been evaluated, given up, or is in the backlog of a rule. */
   #doneMs: number;
@@ -105,6 +107,7 @@ export class GroupRunner {
       onBehind: (timeMs, how) => this.#report.onBehind(timeMs, how, this.#plan.intervalMs),
     });
     this.#shared = new SharedAlerts(this.evaluator, deps, this.#stopped.signal);
+    this.#outbox = new Outbox(plan.stored.tenant, deps, this.#handedOver.signal);
     this.ended = this.#run(progress).catch((error: unknown) => {
       if (!this.#stopped.signal.aborted) throw error;
     });
@@ -151,6 +154,7 @@ export class GroupRunner {
 
   stop(): Promise<void> {
     this.#stopped.abort();
+    this.#outbox.flush();
     this.#wake?.();
     return this.ended;
   }
@@ -316,7 +320,8 @@ export class GroupRunner {
     const { limit, offsetMs = 0, sampleMs = this.#progressMs - offsetMs } = this.#progressPlan;
     const { intervalMs } = this.evaluator.plan;
     const known = Number.isFinite(sampleMs) && { sampleMs };
-    await this.#publish(this.#reachedMs, { limit, offsetMs, intervalMs, ...known });
+    const progressPlan = { limit, offsetMs, intervalMs, ...known };
+    await this.#publish(this.#reachedMs, { progressPlan });
     await this.#deps.state.flushSoon();
   }
 
@@ -388,7 +393,7 @@ export class GroupRunner {
     this.counts.last = { timeMs, durationMs };
     this.#progress.noteEvaluation(durationMs);
     metrics.groupDuration.observe({ user: this.#plan.stored.tenant }, durationMs / 1000);
-    await this.#publish(timeMs);
+    await this.#publish(timeMs, { isLate: timeMs < attempt.latestMs });
     // Rules that fail at once do no I/O, so catching up would hold the thread.
     if (timeMs < attempt.latestMs) await this.#sleep(0);
   }
@@ -402,7 +407,8 @@ export class GroupRunner {
     await this.#keepingAlertsAlive(this.evaluator.makeUp(this.#attempt(timeMs)));
     // A rule that waits for its input comes here at every poll.
     const hasChanged = this.evaluator.alertsVersion !== alertsVersion;
-    if (hasChanged || this.counts.evaluations > evaluations) await this.#publish(timeMs);
+    if (!hasChanged && this.counts.evaluations === evaluations) return;
+    await this.#publish(timeMs, { isLate: this.#outbox.mayWaitFor(this.evaluator.behind) });
   }
 
   /** Slow queries and waits must not let alerts expire. Changes wait until they are stored. */
@@ -428,19 +434,19 @@ export class GroupRunner {
     };
     const latestMs = evaluationTimeMs(this.evaluator.plan, clock.nowMs());
     const isOverdue = clock.nowMs() - latestMs > RETRY_BUDGET_MS;
-    const publish = (): Promise<void> => this.#publish(timeMs);
+    const publish = (): Promise<void> => this.#publish(timeMs, { isLate: true });
     return { timeMs, latestMs, isOverdue, signal: this.#stopped.signal, shouldRetry, publish };
   }
 
   /** Progress stays before every backlog, so that a next owner makes it up too. */
-  async #publish(timeMs: number, progressPlan?: ProgressPlan): Promise<void> {
+  async #publish(timeMs: number, { isLate, progressPlan }: Publishing = {}): Promise<void> {
     await this.#deps.pauses.check();
     const mayRepeat = await this.#refresh();
     const { plan, rules } = this.evaluator;
     for (const one of rules) one.replayTo(one.alertsAtMs);
     if (this.#shared.isFollowing) {
       this.#retryStoreAtMs = Infinity;
-      return this.#notify("all", mayRepeat);
+      return this.#notify("all", mayRepeat, isLate);
     }
     // Progress goes back only with the clock, or the stored one would look like another ruler's.
     const leastMs = this.#progressMs <= timeMs ? this.#progressMs : -Infinity;
@@ -454,7 +460,7 @@ export class GroupRunner {
     this.#retryStoreAtMs = isStored ? Infinity : this.#deps.clock.monotonicMs() + STORE_RETRY_MS;
     if (!isStored) await this.#shared.markSent();
     await this.#deps.pauses.check();
-    this.#notify("all", mayRepeat);
+    this.#notify("all", mayRepeat, isLate);
   }
 
   #setProgress(timeMs: number): void {
@@ -472,12 +478,11 @@ export class GroupRunner {
     if (timeMs - this.#progressMs > RENEW_PROGRESS_MS) this.#setProgress(timeMs);
   }
 
-  #notify(which: "all" | "repeats" = "all", mayRepeat = true): void {
+  #notify(which: "all" | "repeats" = "all", mayRepeat = true, isLate = false): void {
     if (this.#stopped.signal.aborted) return;
-    const { clock, notifier } = this.#deps;
-    const occasion = { nowMs: clock.nowMs(), takenOverMs: this.#takenOverMs, which, mayRepeat };
-    for (const some of takeNotifications(this.evaluator, this.#options, occasion))
-      notifier.send(this.#plan.stored.tenant, some, this.#handedOver.signal);
+    const nowMs = this.#deps.clock.nowMs();
+    const occasion = { nowMs, takenOverMs: this.#takenOverMs, which, mayRepeat };
+    this.#outbox.add(takeNotifications(this.evaluator, this.#options, occasion), isLate);
   }
 
   /** Ends early when the group is updated or stopped. */

@@ -9,6 +9,7 @@ import type { PauseWatch } from "./pause-watch.ts";
 import type { GroupPlan } from "./plan.ts";
 import type { SenderBacklog } from "./sender-backlog.ts";
 import type { StateReader } from "./state-reader.ts";
+import type { ProgressPlan } from "./store/state-format.ts";
 import type { StateStore } from "./store/state-store.ts";
 import type { WriteOutages } from "./write-outages.ts";
 
@@ -39,4 +40,11 @@ export interface RunnerDependencies
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: TenantMetrics;
+}
+
+export interface Publishing {
+  /** Results of later times are about to follow. */
+  readonly isLate?: boolean;
+  /** In place of that of the evaluation. */
+  readonly progressPlan?: ProgressPlan;
 }

@@ -7,7 +7,6 @@ import { planReads, ReadQuorum } from "../../src/replication/completeness.ts";
 import { entryOf } from "../../src/replication/identity.ts";
 import {
   bucketChangesOf,
-  exemplarLosses,
   flushedLosses,
   lossesOf,
   lossMark,
@@ -180,19 +179,6 @@ test("an empty disk under a forgotten name is a new loss only if the old one was
   assert.deepEqual(goneAfter(others), [NOW_MS + 60_000]);
   const repaired = others.map((one) => told(one, { repair_closed: lossMark(forgotten) }));
   assert.deepEqual(goneAfter(repaired), [0]);
-});
-
-test("nor does it lose exemplars, unless the old one has", () => {
-  const [old, ...others] = grow({ count: 3, tokenCount: 4 }) as [Instance, ...Instance[]];
-  const forgotten = tombstone({ ...old, firstDataAtMs: old.registeredAtMs }, NOW_MS + 1);
-  const lossesAfter = (closed: Instance["metadata"]): string[] => {
-    const ring = ringOf([forgotten, ...others.map((one) => told(one, closed))]);
-    const entry = entryOf(ring, old, NOW_MS + 60_000, { address: "new:9095" }).instance;
-    return exemplarLosses(ringOf([...ring.values(), entry])).map(({ id }) => id);
-  };
-  const mark = lossMark(forgotten);
-  assert.deepEqual(lossesAfter({ repair_closed: mark }), [old.id]);
-  assert.deepEqual(lossesAfter({ repair_closed: mark, repair_closed_exemplars: mark }), []);
 });
 
 test("a disk that takes a departed name inherits the bucket of that name's flush", () => {

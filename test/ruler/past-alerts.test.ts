@@ -442,19 +442,3 @@ test("one query that stalls in a catch-up costs no sample", async () => {
   await world.until(610);
   assert.equal(world.samples("r").length, 10);
 });
-
-test("each episode of an alert in a short outage is sent, in order", async () => {
-  const world = new World();
-  world.scripts.set("x", (at) => {
-    if (now(world) > 15 && now(world) < 80) throw UNAVAILABLE;
-    return at === 30 || at === 50 || at >= 70 ? [sample({})] : [];
-  });
-  await world.start("a");
-  await world.put([{ alert: "A", expr: "x" }]);
-  await world.until(110);
-  const spans = world.sent.map(({ startsAtMs, endsAtMs, second }) => {
-    const end = secondOf(endsAtMs);
-    return `${secondOf(startsAtMs)}-${end > second ? "" : end}`;
-  });
-  assert.deepEqual([...new Set(spans)], ["30-", "30-40", "50-", "50-60", "70-"]);
-});

@@ -11,7 +11,7 @@ export interface Attempt {
   readonly signal: AbortSignal;
   /** Asked after the transient failure of a rule that was healthy: waits, and says whether to try again. */
   readonly shouldRetry: (timeMs: number) => Promise<boolean>;
-  /** Publishes the alerts of a time that was made up, before the next result replaces them. */
+  /** Stores and queues the alerts of a time that was made up, before the next result replaces them. */
   readonly publish: () => Promise<void>;
 }
 

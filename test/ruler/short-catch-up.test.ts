@@ -1,0 +1,62 @@
+/** Alerts in a catch-up of under 2 minutes. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { labelValue } from "../../src/model/labels.ts";
+import type { Notification } from "../../src/ruler/notify/types.ts";
+import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+
+const now = (world: World) => secondOf(world.clock.nowMs());
+
+test("each episode of an alert in a short outage is queued, in order", async () => {
+  const world = new World();
+  world.scripts.set("x", (at) => {
+    if (now(world) > 15 && now(world) < 80) throw UNAVAILABLE;
+    return at === 30 || at === 50 || at >= 70 ? [sample({})] : [];
+  });
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "x" }]);
+  await world.until(110);
+  const spans = world.sent.map(({ startsAtMs, endsAtMs, second }) => {
+    const end = secondOf(endsAtMs);
+    return `${secondOf(startsAtMs)}-${end > second ? "" : end}`;
+  });
+  assert.deepEqual([...new Set(spans)], ["30-", "30-40", "50-", "50-60", "70-"]);
+});
+
+for (const [cause, queryMs, first] of [
+  ["an outage", 100, [30, 50, 60, 70]],
+  ["a downtime", 100, [30, 50, 60, 70]],
+  ["a downtime", 1500, [30, 50, 60]],
+] as const) {
+  test(`a short catch-up after ${cause} with queries of ${queryMs} ms is sent together, within 5 s`, async () => {
+    const world = new World();
+    world.scripts.set("x", async (at) => {
+      if (now(world) > 15 && now(world) < 80) throw UNAVAILABLE;
+      await new Promise<void>((done) => world.clock.after(queryMs, done));
+      return at >= 30 ? [sample({ at: String(at >= 50 ? Math.min(at, 70) : 30) })] : [];
+    });
+    const batches: (readonly Notification[])[] = [];
+    const notifier = {
+      send: (_: string, alerts: readonly Notification[]) => void batches.push(alerts),
+      alertmanagers: async () => ({ urls: [], warnings: [] }),
+      removeTenant: async () => undefined,
+      stop: async () => undefined,
+    };
+    await world.start("a", { notifier });
+    await world.put(["A", "B"].map((alert) => ({ alert, expr: "x" })));
+    await world.until(15);
+    if (cause === "a downtime") await world.stop("a");
+    await world.until(80);
+    if (cause === "a downtime") await world.start("a", { notifier });
+    await world.until(130);
+    const startsIn = (alerts: readonly Notification[], name: string) =>
+      new Set(
+        alerts
+          .filter(({ labels }) => labelValue(labels, "alertname") === name)
+          .map(({ startsAtMs }) => secondOf(startsAtMs)),
+      );
+    assert.deepEqual(startsIn(batches.flat(), "B"), new Set([30, 50, 60, 70]));
+    for (const name of queryMs < 1000 ? "AB" : "A")
+      assert.deepEqual(startsIn(batches[0] ?? [], name), new Set(first));
+  });
+}
