@@ -34,6 +34,7 @@ export function lacksHistoryOf(entry: Instance, earlier: Instance): boolean {
   // Release 2eccfe18 does not count its repairs.
   const { quorums, dropped, historySinceMs = 0, quorumRepairs = Infinity } = stateOf(entry);
   const old = stateOf(earlier);
+  if (missedDiskBeforeMs(entry, earlier) > 0) return true;
   // Release 06bb0de states none, and readers know what to assume of it.
   if (quorums === undefined) return false;
   const hasRepairedSince = quorumRepairs > (old.quorumRepairs ?? 0);
@@ -42,6 +43,20 @@ export function lacksHistoryOf(entry: Instance, earlier: Instance): boolean {
     (old.quorums ?? []).some((one) => !isCovered(one, quorums, hasRepairedSince)) ||
     (dropped !== undefined && old.dropped !== undefined && isLater(old.dropped, dropped))
   );
+}
+
+/** The end of the entry's vacancy if `earlier` is a disk from within it, or this disk after it has learnt of one; otherwise 0. */
+function missedDiskBeforeMs(
+  entry: Instance,
+  earlier: Pick<Instance, "metadata" | "registeredAtMs">,
+): number {
+  const [{ vacancy }, { registeredAtMs }] = [stateOf(entry), earlier];
+  if (vacancy === undefined) return 0;
+  const isMissed =
+    registeredAtMs === entry.registeredAtMs
+      ? stateOf(earlier).vacancy === undefined
+      : vacancy.sinceMs < registeredAtMs && registeredAtMs < vacancy.untilMs;
+  return isMissed ? vacancy.untilMs : 0;
 }
 
 /** Repair sets the time of a weak quorum to 0, and passes it to a stronger one. */
@@ -71,7 +86,8 @@ export function inherited(
   // A flush says nothing of a disk that it did not know of. An entry of its own epoch tells what that one cost.
   const isSameDisk = earlier.registeredAtMs === entry.registeredAtMs;
   const statedMs = isSameDisk ? (old.goneBeforeMs ?? old.flushedGoneBeforeMs) : undefined;
-  const leastMs = statedMs ?? unknownBeforeMs(entry);
+  const missedMs = missedDiskBeforeMs(entry, earlier);
+  const leastMs = Math.max(missedMs, statedMs ?? unknownBeforeMs(entry));
   const unflushed = (goneMs: number | undefined): number | undefined =>
     goneMs === undefined ? undefined : Math.max(goneMs, leastMs);
   return {
@@ -82,6 +98,7 @@ export function inherited(
       uploadedUntilMs: undefined,
     }),
     historySinceMs: Math.min(own.historySinceMs ?? 0, old.historySinceMs ?? 0) || undefined,
+    ...(missedMs > 0 && { vacancy: undefined }),
     flushedGoneBeforeMs: unflushed(own.flushedGoneBeforeMs),
     // Without a loss of its own, it speaks of that very disk (member-record.ts).
     ...(entry.lostDataAtMs > 0 && { goneBeforeMs: unflushed(own.goneBeforeMs) }),

@@ -9,6 +9,7 @@ import { generationAtStart } from "./generation.ts";
 import { mergeHistories, withUnknownHistory } from "./history.ts";
 import {
   allLosses,
+  exemplarLosses,
   goneBeforeMs,
   isRepaired,
   lossesOf,
@@ -62,6 +63,7 @@ type Self = Pick<Instance, "id" | "zone" | "metadata">;
 interface OwnLoss {
   readonly lostDataAtMs: number;
   readonly goneBeforeMs?: number | undefined;
+  readonly vacancy?: ReplicaState["vacancy"];
 }
 
 export function identify(ring: RingDescriptor, id: string, arrival: Arrival): Identity {
@@ -133,6 +135,7 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
       arrival.seeds &&
       (known ? stateOf(known).historySinceMs : (persisted?.registeredAtMs ?? stamp)),
     goneBeforeMs: loss.goneBeforeMs,
+    vacancy: loss.vacancy ?? (isLost ? undefined : stateOf(predecessor ?? known ?? {}).vacancy),
     lastLossMs: Math.max(loss.lostDataAtMs, maxOf(earlierLossesMs)) || undefined,
     displaced: isLost ? swapped : member && stateOf(member).displaced,
     progressMs: persisted?.progressMs,
@@ -261,7 +264,7 @@ function ownLoss(
     const flushed = known && !takesName && !isRestored ? stateOf(known) : {};
     return { lostDataAtMs: nowMs, goneBeforeMs: flushed.flushedGoneBeforeMs };
   }
-  const repaired = known && persisted === undefined ? repairedLoss(ring, known) : undefined;
+  const repaired = known && persisted === undefined ? repairedLoss(ring, known, nowMs) : undefined;
   if (repaired !== undefined) return repaired;
   const entries = earlierEntries(known, predecessor, persisted);
   // A later time makes a new mark, which must not open again what repair has closed.
@@ -289,12 +292,15 @@ function ownLoss(
   return { lostDataAtMs: nowMs, goneBeforeMs: goneMs };
 }
 
-/** An empty disk under a forgotten name loses nothing more if the old one has been repaired. */
-function repairedLoss(ring: RingDescriptor, known: Instance): OwnLoss | undefined {
+/** An empty disk under a forgotten name loses nothing more if the old one has been repaired, and no other has come between (history.ts). */
+function repairedLoss(ring: RingDescriptor, known: Instance, nowMs: number): OwnLoss | undefined {
   const lostDataAtMs = lossAtMs(known);
   if (isMember(known) || !isRepaired({ ...known, lostDataAtMs }, ring)) return undefined;
   const isOpen = lossesOf(ring).some((loss) => loss.id === known.id && loss.goneBeforeMs !== 0);
-  return isOpen ? undefined : { lostDataAtMs, goneBeforeMs: 0 };
+  if (isOpen) return undefined;
+  const hasExemplars = !exemplarLosses(ring).some(({ id }) => id === known.id);
+  const vacancy = { sinceMs: Math.ceil(lostDataAtMs), untilMs: Math.floor(nowMs), hasExemplars };
+  return { lostDataAtMs, goneBeforeMs: 0, vacancy };
 }
 
 function earlierEntries(

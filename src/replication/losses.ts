@@ -53,7 +53,9 @@ function remainderOf(loss: Loss, ring: RingDescriptor): Loss[] {
 /** Those that may have cost exemplars or metadata, which the bucket never has. */
 export function exemplarLosses(ring: RingDescriptor): Loss[] {
   return allLosses(ring).filter(
-    (loss) => !isRepaired(loss, ring, "closedExemplars") || hadOnlyCopy(loss, loss.lostDataAtMs),
+    (loss) =>
+      !(loss.isNominal || isRepaired(loss, ring, "closedExemplars")) ||
+      hadOnlyCopy(loss, loss.lostDataAtMs),
   );
 }
 
@@ -93,11 +95,14 @@ function lossOf(entry: Instance, ring: RingDescriptor): Loss {
     const outdatedMs = isMember(instance) ? 0 : outdatedAtMs(instance, ring);
     const lostDataAtMs = Math.max(lossAtMs(instance), outdatedMs);
     const isBack = isMember(instance) && isDisplacedDiskBack(instance, ring);
+    const { vacancy } = stateOf(instance);
+    const isNominal = vacancy?.hasExemplars === true && instance.lostDataAtMs <= vacancy.sinceMs;
     return {
       id,
       zone,
       metadata,
       lostDataAtMs,
+      ...(isNominal && { isNominal }),
       goneBeforeMs: isBack ? 0 : outdatedMs > 0 ? lostDataAtMs : goneBeforeMs(instance),
       ...(isExcluded && { isExcluded }),
     };

@@ -110,6 +110,8 @@ interface Fields {
   uploadedUntilMs: number;
   /** Its `quorums` say nothing of disks that had this name before this time. */
   historySinceMs: number;
+  /** Its name is taken to have had no disk in this time, which began with a repaired departure. `hasExemplars`: those were repaired too. */
+  vacancy: { readonly sinceMs: number; readonly untilMs: number; readonly hasExemplars: boolean };
   /** How often repair has ended weak `quorums` of this name. */
   quorumRepairs: number;
   /** Of the bucket that it uploads to (bucket-identity.ts). */
@@ -223,6 +225,16 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   flushedSinceMs: number("flushed_since_ms"),
   uploadedUntilMs: number("uploaded_until_ms"),
   historySinceMs: number("history_since_ms"),
+  vacancy: {
+    key: "vacant_ms",
+    parse: numberAndText((sinceMs, rest) => ({
+      sinceMs,
+      untilMs: Number.parseInt(rest, 10) || sinceMs,
+      hasExemplars: rest.endsWith(" exemplars"),
+    })),
+    format: ({ sinceMs, untilMs, hasExemplars }) =>
+      `${sinceMs} ${untilMs}${hasExemplars ? " exemplars" : ""}`,
+  },
   quorumRepairs: number("quorum_repairs"),
   bucketId: text("bucket_id"),
   otherBucket: text("other_bucket"),

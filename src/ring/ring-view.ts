@@ -47,6 +47,8 @@ export interface Loss extends Pick<Instance, "id" | "zone" | "lostDataAtMs" | "i
   readonly goneBeforeMs?: number;
   /** Replica repair has made up for it, and it is listed only because the bucket has samples of it. */
   readonly isRepaired?: boolean;
+  /** Only the epoch is new: the last disk of its name was repaired, exemplars and metadata included. */
+  readonly isNominal?: true;
   readonly metadata?: Instance["metadata"];
 }
 

@@ -307,7 +307,7 @@ export class ReplicaRepair {
     const newlyClosed = added.filter((loss) => !state.closed.includes(lossMark(loss)));
     // The bucket has no exemplars or metadata, so for them a flushed disk is a lost one.
     const hasAllExemplars =
-      !mayHaveCostAllCopies(open) &&
+      !mayHaveCostAllCopies(open.filter(({ isNominal }) => !isNominal)) &&
       holders.every(({ instance }) => hasCapability(instance, "repair-v2"));
     const exemplars = added
       .filter((loss) =>

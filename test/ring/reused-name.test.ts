@@ -1,0 +1,74 @@
+/** An empty disk under the name of an ingester that has left and was repaired. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { inherited, lacksHistoryOf } from "../../src/replication/history.ts";
+import { exemplarLosses, lossMark } from "../../src/replication/losses.ts";
+import { publishReplacedEntries } from "../../src/replication/replaced-entries.ts";
+import { stateOf } from "../../src/replication/state.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { KEY, RingNode } from "./member-fixture.ts";
+import { Scene } from "./scene.ts";
+
+async function departed(): Promise<Scene> {
+  const scene = await Scene.start();
+  await scene.push(5);
+  await scene.stop({ unregister: true });
+  // The epoch moves when the ingester becomes ACTIVE.
+  scene.prepare = ({ member }) => {
+    const ready = member.ready.bind(member);
+    member.ready = () => scene.clock.advance(1500).then(ready);
+  };
+  return scene;
+}
+
+const lostExemplars = ({ witness }: Scene): string[] =>
+  exemplarLosses(witness.watch.descriptor).map(({ id }) => id);
+
+test("it has lost neither samples nor exemplars, until its own disk is damaged", async () => {
+  const scene = await departed();
+  await scene.repair();
+  await scene.restart("a", new MemoryFileSystem());
+  assert.deepEqual([scene.gone, lostExemplars(scene)], [[], []]);
+  await scene.node.member.reportLoss(true);
+  await scene.clock.advance(400);
+  assert.deepEqual(lostExemplars(scene), ["a"]);
+});
+
+test("it has lost exemplars if repair could not vouch for them", async () => {
+  const scene = await departed();
+  scene.witness.member.setState({ closed: scene.witness.watch.view.losses.map(lossMark) });
+  await scene.clock.advance(400);
+  await scene.restart("a", new MemoryFileSystem());
+  assert.deepEqual([scene.gone, lostExemplars(scene)], [[], ["a"]]);
+});
+
+for (const isRestarted of [false, true]) {
+  test(`it does not hide a disk that its ring has missed${isRestarted ? ", even after a restart" : ""}`, async () => {
+    const scene = await departed();
+    await scene.repair();
+    const { clock, witness } = scene;
+    const unseen = new RingNode("a", { clock, member: { seeds: [] } });
+    unseen.store.mergeRemoteState(witness.store.localState());
+    unseen.reaches.add("w");
+    await unseen.join();
+    const { store } = new RingNode("absent", { clock });
+    store.mergeRemoteState(unseen.store.localState());
+    publishReplacedEntries(store, KEY);
+    await clock.advance(2000);
+    await scene.restart("a", new MemoryFileSystem());
+    if (isRestarted) {
+      await scene.stop();
+      await scene.restart("a", scene.node.disk);
+    }
+    assert.deepEqual(scene.gone, []);
+    store.mergeRemoteState(witness.store.localState());
+    await clock.advance(0);
+    witness.store.mergeRemoteState(store.localState());
+    await clock.advance(400);
+    assert.deepEqual([scene.gone, lostExemplars(scene)], [["a"], ["a"]]);
+    // The note expires, so the ingester must take it over.
+    const [own, shown] = [scene.node.member.instance!, witness.watch.descriptor.get("a")!];
+    assert.ok(lacksHistoryOf(own, shown));
+    assert.equal(inherited(own, shown).goneBeforeMs, stateOf(shown).goneBeforeMs);
+  });
+}
