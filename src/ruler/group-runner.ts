@@ -407,8 +407,7 @@ export class GroupRunner {
     await this.#keepingAlertsAlive(this.evaluator.makeUp(this.#attempt(timeMs)));
     // A rule that waits for its input comes here at every poll.
     const hasChanged = this.evaluator.alertsVersion !== alertsVersion;
-    if (!hasChanged && this.counts.evaluations === evaluations) return;
-    await this.#publish(timeMs, { isLate: this.#outbox.mayWaitFor(this.evaluator.behind) });
+    if (hasChanged || this.counts.evaluations > evaluations) await this.#publish(timeMs);
   }
 
   /** Slow queries and waits must not let alerts expire. Changes wait until they are stored. */
@@ -482,7 +481,8 @@ export class GroupRunner {
     if (this.#stopped.signal.aborted) return;
     const nowMs = this.#deps.clock.nowMs();
     const occasion = { nowMs, takenOverMs: this.#takenOverMs, which, mayRepeat };
-    this.#outbox.add(takeNotifications(this.evaluator, this.#options, occasion), isLate);
+    const holds = isLate || this.#outbox.mayWait(which, this.evaluator.behind);
+    this.#outbox.add(takeNotifications(this.evaluator, this.#options, occasion), holds);
   }
 
   /** Ends early when the group is updated or stopped. */

@@ -27,7 +27,8 @@ export class Outbox {
   }
 
   /** Whether one of these rules that are behind is about to have alerts: rules recover from an outage one by one. */
-  mayWaitFor(behind: readonly RuleState[]): boolean {
+  mayWait(which: "all" | "repeats", behind: readonly RuleState[]): boolean {
+    if (which === "repeats") return this.#timer !== undefined;
     const untilMs = this.#deps.clock.monotonicMs() + HOLD_MS_MAX;
     return behind.some(
       ({ rule, backlog }) =>
@@ -40,10 +41,12 @@ export class Outbox {
     for (const alert of alerts) this.#held.push(alert);
     if (!isLate || this.#held.length > HELD_MAX) return this.flush();
     if (this.#held.length === 0) return;
-    this.#timer ??= this.#deps.clock.after(HOLD_MS_MAX, async () => {
-      await this.#deps.pauses.check();
-      this.flush();
-    });
+    this.#timer ??= this.#deps.clock.after(HOLD_MS_MAX, () => void this.#endHold());
+  }
+
+  async #endHold(): Promise<void> {
+    await this.#deps.pauses.check();
+    this.flush();
   }
 
   flush(): void {

@@ -60,3 +60,23 @@ for (const [cause, queryMs, first] of [
       assert.deepEqual(startsIn(batches[0] ?? [], name), new Set(first));
   });
 }
+
+test("alerts wait for those of a rule that waits for its input", async () => {
+  const world = new World();
+  world.scripts.set("x", (at) => (at >= 30 ? [sample({})] : []));
+  world.scripts.set("r", (at) => (at >= 30 ? [sample({})] : []));
+  world.scripts.set("slow", async () => {
+    await new Promise<void>((done) => world.clock.after(600, done));
+    return [sample({})];
+  });
+  await world.start("a");
+  await world.put([{ record: "r", expr: "slow" }], { name: "input" });
+  await world.put(["x", "r"].map((expr) => ({ alert: expr, expr })));
+  await world.until(15);
+  await world.stop("a");
+  await world.until(52);
+  await world.start("a");
+  await world.until(60);
+  assert.equal(world.sent.length, 2);
+  assert.equal(world.sent[0]?.second, world.sent[1]?.second);
+});

@@ -334,7 +334,9 @@ test("a new owner whose first evaluation fails keeps the time of the stored aler
   await world.until(130);
   await world.stop("a");
   const storedSeconds = async () => {
-    const state = new StateStore("reader", 3_600_000, { ...world, onFailure: () => undefined });
+    const { bucket, clock, logger } = world;
+    const deps = { bucket, clock, logger, onFailure: () => undefined };
+    const state = new StateStore("reader", 3_600_000, deps);
     const progress = await state.readProgress(new AbortController().signal);
     return [...progress.values()].map(({ alertsMs, isInOutage }) => [
       secondOf(Number(alertsMs)),

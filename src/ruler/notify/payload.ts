@@ -1,6 +1,7 @@
 /** An alert as Alertmanager's v2 API takes it. */
 import type { Labels } from "../../model/labels.ts";
 import type { Relabel } from "../../model/relabel.ts";
+import { labelsKey } from "../eval/label-sets.ts";
 import type { QueuedAlert } from "./queue.ts";
 import type { Notification } from "./types.ts";
 
@@ -10,6 +11,16 @@ const RESOLVED_LIFE_MS = 15 * 60_000;
 export interface Labelling {
   readonly externalLabels: Labels;
   readonly relabel: Relabel;
+}
+
+/** Without the firing alerts that have started again later in the list. Alertmanager would notify of them before it reads on. */
+export function withoutSuperseded(alerts: readonly Notification[]): Notification[] {
+  const keys = alerts.map(({ labels }) => labelsKey(labels));
+  const lastStartsMs = new Map(alerts.map(({ startsAtMs }, at) => [keys[at], startsAtMs]));
+  return alerts.filter(
+    ({ isResolved, startsAtMs }, at) =>
+      isResolved || startsAtMs >= (lastStartsMs.get(keys[at]) ?? 0),
+  );
 }
 
 /** Undefined: relabelling drops it. */
