@@ -45,17 +45,20 @@ export function lacksHistoryOf(entry: Instance, earlier: Instance): boolean {
   );
 }
 
-/** The end of the entry's vacancy if `earlier` is a disk from within it, or this disk after it has learnt of one; otherwise 0. */
+/** The end of the entry's vacancy if `earlier` is another disk that has run since its start, or this disk after it has learnt of one; otherwise 0. */
 function missedDiskBeforeMs(
   entry: Instance,
   earlier: Pick<Instance, "metadata" | "registeredAtMs">,
 ): number {
   const [{ vacancy }, { registeredAtMs }] = [stateOf(entry), earlier];
   if (vacancy === undefined) return 0;
+  const old = stateOf(earlier);
+  // Earlier releases state no progress, nor does a disk that has not served.
+  const { progressMs = old.vacancy === undefined ? registeredAtMs : 0 } = old;
   const isMissed =
     registeredAtMs === entry.registeredAtMs
-      ? stateOf(earlier).vacancy === undefined
-      : vacancy.sinceMs < registeredAtMs && registeredAtMs < vacancy.untilMs;
+      ? old.vacancy === undefined
+      : progressMs > vacancy.sinceMs;
   return isMissed ? vacancy.untilMs : 0;
 }
 

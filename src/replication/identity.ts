@@ -11,6 +11,7 @@ import {
   allLosses,
   exemplarLosses,
   goneBeforeMs,
+  isNominalLoss,
   isRepaired,
   lossesOf,
   lossMark,
@@ -135,7 +136,8 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
       arrival.seeds &&
       (known ? stateOf(known).historySinceMs : (persisted?.registeredAtMs ?? stamp)),
     goneBeforeMs: loss.goneBeforeMs,
-    vacancy: loss.vacancy ?? (isLost ? undefined : stateOf(predecessor ?? known ?? {}).vacancy),
+    vacancy:
+      loss.vacancy ?? (isLost ? undefined : keptVacancy(known, predecessor, persisted, stamp)),
     lastLossMs: Math.max(loss.lostDataAtMs, maxOf(earlierLossesMs)) || undefined,
     displaced: isLost ? swapped : member && stateOf(member).displaced,
     progressMs: persisted?.progressMs,
@@ -299,8 +301,27 @@ function repairedLoss(ring: RingDescriptor, known: Instance, nowMs: number): Own
   const isOpen = lossesOf(ring).some((loss) => loss.id === known.id && loss.goneBeforeMs !== 0);
   if (isOpen) return undefined;
   const hasExemplars = !exemplarLosses(ring).some(({ id }) => id === known.id);
-  const vacancy = { sinceMs: Math.ceil(lostDataAtMs), untilMs: Math.floor(nowMs), hasExemplars };
+  const sinceMs = Math.ceil(Math.max(lostDataAtMs, stateOf(known).progressMs ?? 0));
+  const vacancy = { sinceMs, untilMs: Math.floor(nowMs), hasExemplars };
   return { lostDataAtMs, goneBeforeMs: 0, vacancy };
+}
+
+/** A vacancy belongs to one disk, and lasts until that has served. */
+function keptVacancy(
+  known: Instance | undefined,
+  predecessor: Instance | undefined,
+  persisted: PersistedTokens | undefined,
+  nowMs: number,
+): ReplicaState["vacancy"] {
+  const [before] = predecessor ? [predecessor] : earlierEntries(known, undefined, persisted);
+  const { vacancy } = stateOf(before ?? {});
+  if (vacancy === undefined || before === undefined) return undefined;
+  if (predecessor === undefined && !isMember(before)) return undefined;
+  return {
+    sinceMs: vacancy.sinceMs,
+    untilMs: persisted === undefined ? Math.floor(nowMs) : vacancy.untilMs,
+    hasExemplars: predecessor === undefined && known !== undefined && isNominalLoss(known),
+  };
 }
 
 function earlierEntries(

@@ -95,14 +95,12 @@ function lossOf(entry: Instance, ring: RingDescriptor): Loss {
     const outdatedMs = isMember(instance) ? 0 : outdatedAtMs(instance, ring);
     const lostDataAtMs = Math.max(lossAtMs(instance), outdatedMs);
     const isBack = isMember(instance) && isDisplacedDiskBack(instance, ring);
-    const { vacancy } = stateOf(instance);
-    const isNominal = vacancy?.hasExemplars === true && instance.lostDataAtMs <= vacancy.sinceMs;
     return {
       id,
       zone,
       metadata,
       lostDataAtMs,
-      ...(isNominal && { isNominal }),
+      ...(isNominalLoss(instance) && { isNominal: true }),
       goneBeforeMs: isBack ? 0 : outdatedMs > 0 ? lostDataAtMs : goneBeforeMs(instance),
       ...(isExcluded && { isExcluded }),
     };
@@ -111,6 +109,13 @@ function lossOf(entry: Instance, ring: RingDescriptor): Loss {
   const isKnown = (ring.get(successor)?.heartbeatMs ?? 0) >= heartbeatMs;
   // The successor carries the losses that it knew of. A merge may have shown an earlier disk since.
   return { id, zone, metadata, lostDataAtMs: isKnown ? lossAtMs(instance) : heartbeatMs };
+}
+
+/** For `Loss.isNominal`. A restart states the epoch as the time of the loss. */
+export function isNominalLoss(entry: Instance): boolean {
+  const [{ vacancy }, lostMs] = [stateOf(entry), Math.ceil(entry.lostDataAtMs)];
+  if (vacancy?.hasExemplars !== true) return false;
+  return lostMs <= vacancy.untilMs || lostMs === Math.ceil(entry.registeredAtMs);
 }
 
 /** How far an entry knows the runs of its name. Earlier releases state no progress. */

@@ -29,9 +29,21 @@ test("it has lost neither samples nor exemplars, until its own disk is damaged",
   await scene.repair();
   await scene.restart("a", new MemoryFileSystem());
   assert.deepEqual([scene.gone, lostExemplars(scene)], [[], []]);
+  await scene.stop();
+  await scene.restart("a", scene.node.disk);
+  assert.deepEqual([scene.gone, lostExemplars(scene)], [[], []]);
   await scene.node.member.reportLoss(true);
   await scene.clock.advance(400);
   assert.deepEqual(lostExemplars(scene), ["a"]);
+});
+
+test("its own unrepaired departure is a loss for the next empty disk", async () => {
+  const scene = await departed();
+  await scene.repair();
+  await scene.restart("a", new MemoryFileSystem());
+  await scene.stop({ unregister: true });
+  await scene.restart("a", new MemoryFileSystem());
+  assert.deepEqual([scene.gone, lostExemplars(scene)], [["a"], ["a"]]);
 });
 
 test("it has lost exemplars if repair could not vouch for them", async () => {
@@ -42,12 +54,20 @@ test("it has lost exemplars if repair could not vouch for them", async () => {
   assert.deepEqual([scene.gone, lostExemplars(scene)], [[], ["a"]]);
 });
 
-for (const isRestarted of [false, true]) {
-  test(`it does not hide a disk that its ring has missed${isRestarted ? ", even after a restart" : ""}`, async () => {
+for (const [isRestarted, missed] of [
+  [false, "an empty disk"],
+  [true, "an empty disk"],
+  [false, "a return of the old disk"],
+] as const) {
+  test(`it does not hide ${missed} that its ring has missed${isRestarted ? ", even after a restart" : ""}`, async () => {
     const scene = await departed();
     await scene.repair();
     const { clock, witness } = scene;
-    const unseen = new RingNode("a", { clock, member: { seeds: [] } });
+    const unseen = new RingNode("a", {
+      clock,
+      member: { seeds: [] },
+      ...(missed !== "an empty disk" && { disk: scene.node.disk }),
+    });
     unseen.store.mergeRemoteState(witness.store.localState());
     unseen.reaches.add("w");
     await unseen.join();
