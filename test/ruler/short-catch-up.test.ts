@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { labelValue } from "../../src/model/labels.ts";
+import { withoutSuperseded } from "../../src/ruler/notify/payload.ts";
 import type { Notification } from "../../src/ruler/notify/types.ts";
 import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
@@ -79,4 +80,21 @@ test("alerts wait for those of a rule that waits for its input", async () => {
   await world.until(60);
   assert.equal(world.sent.length, 2);
   assert.equal(world.sent[0]?.second, world.sent[1]?.second);
+});
+
+test("rules whose alerts have the same labels neither resolve nor supersede each other's", async () => {
+  const world = new World();
+  world.scripts.set("long", (at) => (at >= 20 && at < 60 ? [sample({})] : []));
+  world.scripts.set("short", (at) => (at === 30 ? [sample({})] : []));
+  await world.start("a");
+  await world.put(["long", "short"].map((expr) => ({ alert: "A", expr })));
+  await world.until(55);
+  const spans = (alerts: readonly Notification[]) =>
+    alerts.map(({ startsAtMs, isResolved }) => [secondOf(startsAtMs), isResolved === true]);
+  assert.deepEqual(spans(withoutSuperseded(world.sent)), [
+    [20, false],
+    [30, false],
+  ]);
+  await world.until(65);
+  assert.deepEqual(spans(world.sent.slice(2)), [[20, true]]);
 });

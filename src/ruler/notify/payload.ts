@@ -15,7 +15,7 @@ export interface Labelling {
 
 /** Without the firing alerts that have started again later in the list. Alertmanager would notify of them before it reads on. */
 export function withoutSuperseded(alerts: readonly Notification[]): Notification[] {
-  const keys = alerts.map(({ labels }) => labelsKey(labels));
+  const keys = alerts.map(({ labels, rulePosition }) => `${rulePosition} ${labelsKey(labels)}`);
   const lastStartsMs = new Map(alerts.map(({ startsAtMs }, at) => [keys[at], startsAtMs]));
   return alerts.filter(
     ({ isResolved, startsAtMs }, at) =>

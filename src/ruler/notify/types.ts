@@ -19,6 +19,8 @@ export interface Notification {
   /** Even if `endsAtMs`, which another ruler's clock may have set, has yet to come. */
   readonly isResolved?: true;
   readonly generatorUrl: string;
+  /** In its group, if another rule there has the same name, and so may have an alert with the same labels. */
+  readonly rulePosition?: number;
 }
 
 /** One for all tenants of a process. It has no timers or connections until the first `send`. */
