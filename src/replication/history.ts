@@ -53,6 +53,8 @@ function missedDiskBeforeMs(
   const [{ vacancy }, { registeredAtMs }] = [stateOf(entry), earlier];
   if (vacancy === undefined) return 0;
   const old = stateOf(earlier);
+  // The same disk, whose epoch a rename changes.
+  if (old.vacancy?.untilMs === vacancy.untilMs) return 0;
   // Earlier releases state no progress, nor does a disk that has not served.
   const { progressMs = old.vacancy === undefined ? registeredAtMs : 0 } = old;
   const isMissed =

@@ -301,7 +301,8 @@ function repairedLoss(ring: RingDescriptor, known: Instance, nowMs: number): Own
   const isOpen = lossesOf(ring).some((loss) => loss.id === known.id && loss.goneBeforeMs !== 0);
   if (isOpen) return undefined;
   const hasExemplars = !exemplarLosses(ring).some(({ id }) => id === known.id);
-  const sinceMs = Math.ceil(Math.max(lostDataAtMs, stateOf(known).progressMs ?? 0));
+  // Any later run has more progress, whatever its clock.
+  const sinceMs = Math.ceil(stateOf(known).progressMs ?? lostDataAtMs);
   const vacancy = { sinceMs, untilMs: Math.floor(nowMs), hasExemplars };
   return { lostDataAtMs, goneBeforeMs: 0, vacancy };
 }

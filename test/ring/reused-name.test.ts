@@ -6,6 +6,7 @@ import { exemplarLosses, lossMark } from "../../src/replication/losses.ts";
 import { publishReplacedEntries } from "../../src/replication/replaced-entries.ts";
 import { stateOf } from "../../src/replication/state.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { TestClock } from "../testkit/test-clock.ts";
 import { KEY, RingNode } from "./member-fixture.ts";
 import { Scene } from "./scene.ts";
 
@@ -37,6 +38,16 @@ test("it has lost neither samples nor exemplars, until its own disk is damaged",
   assert.deepEqual(lostExemplars(scene), ["a"]);
 });
 
+test("it has lost no samples under a new name", async () => {
+  const scene = await departed();
+  publishReplacedEntries(scene.witness.store, KEY);
+  await scene.repair();
+  await scene.restart("a", new MemoryFileSystem());
+  await scene.stop();
+  await scene.restart("b", scene.node.disk);
+  assert.deepEqual(scene.gone, []);
+});
+
 test("its own unrepaired departure is a loss for the next empty disk", async () => {
   const scene = await departed();
   await scene.repair();
@@ -58,13 +69,14 @@ for (const [isRestarted, missed] of [
   [false, "an empty disk"],
   [true, "an empty disk"],
   [false, "a return of the old disk"],
+  [false, "a return with a slow clock"],
 ] as const) {
   test(`it does not hide ${missed} that its ring has missed${isRestarted ? ", even after a restart" : ""}`, async () => {
     const scene = await departed();
     await scene.repair();
     const { clock, witness } = scene;
     const unseen = new RingNode("a", {
-      clock,
+      clock: missed.includes("slow") ? new TestClock(clock.nowMs() - 120_000) : clock,
       member: { seeds: [] },
       ...(missed !== "an empty disk" && { disk: scene.node.disk }),
     });
