@@ -405,9 +405,10 @@ export class RingMember {
 
   #step(nowMs = this.#deps.watch.nowMs()): void {
     if (this.#isGone) return;
-    const { watch } = this.#deps;
+    const [{ watch }, wasActive] = [this.#deps, this.#lifecycle.isActive];
     const changed = this.#lifecycle.step(watch.wholeDescriptor, nowMs, this.#clearance);
     if (changed !== undefined) this.#publish(changed);
+    if (wasActive && changed?.state === "JOINING") void this.#recordProgress(); // It was forgotten.
     if (this.#lifecycle.isPrepared) this.setState({ awaited: this.#admission.pursue(this.#own) });
     if (this.#lifecycle.isActive) {
       this.#admitting?.stop();

@@ -104,3 +104,14 @@ for (const [isRestarted, missed] of [
     assert.equal(inherited(own, shown).goneBeforeMs, stateOf(shown).goneBeforeMs);
   });
 }
+
+test("a member that registers again after its eviction has more progress than its tombstone", async () => {
+  const scene = await Scene.start();
+  const progressMs = () => Number(stateOf(scene.witness.watch.descriptor.get("a")!).progressMs);
+  await scene.evict();
+  const evictedMs = progressMs();
+  scene.node.isCut = false;
+  await scene.clock.advance(6000);
+  assert.equal(scene.witness.watch.descriptor.get("a")?.state, "ACTIVE");
+  assert.ok(progressMs() > evictedMs);
+});
