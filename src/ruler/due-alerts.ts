@@ -1,8 +1,6 @@
 /** Which alerts of a group are sent now, and as what. */
 import { endOf, type Sending } from "./eval/alerts.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
-import { labelsKey } from "./eval/label-sets.ts";
-import type { RuleState } from "./eval/rule-state.ts";
 import type { Notification } from "./notify/types.ts";
 import { evaluationTimeMs } from "./plan.ts";
 import type { RunnerOptions } from "./runner-types.ts";
@@ -52,26 +50,16 @@ export function* takeNotifications(
     const due = taken.filter((alert) => provisional?.alerts.hasEnded(alert) !== true);
     if (due.length === 0) continue;
     const generatorUrl = linkTo(plan, rule.expr);
-    const namesakes = rules.filter((one) => one !== state && one.rule.name === rule.name);
-    yield* withoutEndsOf(namesakes, due).map((alert) => ({
+    const hasNamesake = rules.some((one) => one !== state && one.rule.name === rule.name);
+    yield* due.map((alert) => ({
       labels: alert.labels,
       annotations: alert.annotations,
       ...spanOf(alert, nowMs, validUntilMs),
       ...(endOf(alert) !== undefined && { isResolved: true as const }),
       generatorUrl,
-      ...(namesakes.length > 0 && { rulePosition: rules.indexOf(state) }),
+      ...(hasNamesake && { rulePosition: rules.indexOf(state) }),
     }));
   }
-}
-
-/** Alertmanager has one alert for a label set, so it must not be resolved while another rule fires it. */
-function withoutEndsOf(others: readonly RuleState[], due: StoredAlert[]): StoredAlert[] {
-  if (others.length === 0 || due.every((alert) => endOf(alert) === undefined)) return due;
-  const firing = others
-    .flatMap(({ isNotifying, alerts }) => (isNotifying ? alerts.active : []))
-    .filter(({ firedAtMs, expiresAtMs }) => firedAtMs !== undefined && expiresAtMs === undefined);
-  const keys = new Set(firing.map(({ labels }) => labelsKey(labels)));
-  return due.filter((alert) => endOf(alert) === undefined || !keys.has(labelsKey(alert.labels)));
 }
 
 /** Alertmanager takes an end in the future for firing, and rejects a start after the end. A wrong clock can leave both. */

@@ -154,7 +154,7 @@ export class GroupRunner {
 
   stop(): Promise<void> {
     this.#stopped.abort();
-    this.#outbox.flush();
+    this.#outbox.close();
     this.#wake?.();
     return this.ended;
   }

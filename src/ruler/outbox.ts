@@ -19,6 +19,8 @@ export class Outbox {
   readonly #withdrawn: AbortSignal;
   #held: Notification[] = [];
   #timer: Timer | undefined;
+  /** When it began to hold alerts, on the monotonic clock. */
+  #sinceMs = 0;
 
   constructor(tenant: string, deps: Dependencies, withdrawn: AbortSignal) {
     this.#tenant = tenant;
@@ -39,17 +41,24 @@ export class Outbox {
   /** `isLate`: results of later times are about to follow. */
   add(alerts: Iterable<Notification>, isLate: boolean): void {
     for (const alert of alerts) this.#held.push(alert);
-    if (!isLate || this.#held.length > HELD_MAX) return this.flush();
-    if (this.#held.length === 0) return;
-    this.#timer ??= this.#deps.clock.after(HOLD_MS_MAX, () => void this.#endHold());
+    if (!isLate || this.#held.length > HELD_MAX) return this.#flush();
+    if (this.#held.length === 0 || this.#timer !== undefined) return;
+    this.#sinceMs = this.#deps.clock.monotonicMs();
+    this.#timer = this.#deps.clock.after(HOLD_MS_MAX, () => void this.#endHold());
   }
 
   async #endHold(): Promise<void> {
     await this.#deps.pauses.check();
-    this.flush();
+    this.#flush();
   }
 
-  flush(): void {
+  /** Alerts that are overdue were held through a pause, in which another ruler may have ended them. */
+  close(): void {
+    if (this.#deps.clock.monotonicMs() - this.#sinceMs > HOLD_MS_MAX) this.#held = [];
+    this.#flush();
+  }
+
+  #flush(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
     const alerts = this.#held;

@@ -82,19 +82,37 @@ test("alerts wait for those of a rule that waits for its input", async () => {
   assert.equal(world.sent[0]?.second, world.sent[1]?.second);
 });
 
-test("rules whose alerts have the same labels neither resolve nor supersede each other's", async () => {
+test("a rule's alert does not supersede an equal one of another rule", async () => {
   const world = new World();
-  world.scripts.set("long", (at) => (at >= 20 && at < 60 ? [sample({})] : []));
-  world.scripts.set("short", (at) => (at === 30 ? [sample({})] : []));
+  world.scripts.set("first", (at) => (at >= 20 ? [sample({})] : []));
+  world.scripts.set("second", (at) => (at >= 30 ? [sample({})] : []));
   await world.start("a");
-  await world.put(["long", "short"].map((expr) => ({ alert: "A", expr })));
-  await world.until(55);
-  const spans = (alerts: readonly Notification[]) =>
-    alerts.map(({ startsAtMs, isResolved }) => [secondOf(startsAtMs), isResolved === true]);
-  assert.deepEqual(spans(withoutSuperseded(world.sent)), [
-    [20, false],
-    [30, false],
-  ]);
-  await world.until(65);
-  assert.deepEqual(spans(world.sent.slice(2)), [[20, true]]);
+  await world.put(["first", "second"].map((expr) => ({ alert: "A", expr })));
+  await world.until(35);
+  const starts = withoutSuperseded(world.sent).map(({ startsAtMs }) => secondOf(startsAtMs));
+  assert.deepEqual(starts, [20, 30]);
 });
+
+for (const isPaused of [false, true]) {
+  test(`a stop ${isPaused ? "after a pause drops" : "sends"} the alerts that are held`, async () => {
+    const world = new World();
+    world.scripts.set("x", async (at) => {
+      await new Promise<void>((done) => world.clock.after(1000, done));
+      return at >= 20 ? [sample({})] : [];
+    });
+    await world.start("a");
+    await world.put([{ alert: "A", expr: "x" }]);
+    await world.until(15);
+    await world.stop("a");
+    await world.until(52);
+    await world.start("a");
+    await world.until(53.5);
+    assert.equal(world.sent.length, 0);
+    const resume = isPaused ? world.pause("a") : undefined;
+    if (isPaused) await world.until(80);
+    const stopped = world.stop("a");
+    resume?.();
+    await Promise.all([stopped, world.clock.advance(2000)]);
+    assert.equal(world.sent.length, isPaused ? 0 : 1);
+  });
+}
