@@ -307,7 +307,7 @@ function repairedLoss(ring: RingDescriptor, known: Instance, nowMs: number): Own
   return { lostDataAtMs, goneBeforeMs: 0, vacancy };
 }
 
-/** A vacancy belongs to one disk, and lasts until that has served. */
+/** A vacancy belongs to one disk. Until a disk has served, each start extends it. */
 function keptVacancy(
   known: Instance | undefined,
   predecessor: Instance | undefined,
