@@ -91,9 +91,10 @@ export class Lifecycler {
       );
     }
     const { member, publisher, writers } = this.#deps;
-    member.noteWrite();
+    const started = member.noteWrite();
     const [published, recorded] = [publisher?.notePush(tenant), writers?.notePush()];
-    return recorded === undefined ? published : Promise.all([published, recorded]);
+    if (started === undefined && recorded === undefined) return published;
+    return Promise.all([started, published, recorded]);
   }
 
   /** Pushes and queries are still served while the others are notified. */

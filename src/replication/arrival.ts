@@ -91,6 +91,28 @@ export async function arrive(
   return { ...arrival, persisted: next, predecessor };
 }
 
+/** `sharedMs`: that of `sharedUntilMs`. */
+export function warnOfDisk(
+  { predecessor, persisted, isCopy }: Arrival,
+  sharedMs: number,
+  { id, tokensFile }: ArrivalOptions,
+  { watch, logger }: ArrivalDependencies,
+): void {
+  const earlier = predecessor ?? watch.wholeDescriptor.get(id);
+  if (earlier && isCopy !== true && isOlderThan(persisted, earlier)) {
+    logger.warn(
+      { ring: watch.name, instance: earlier.id, file: tokensFile },
+      "the data directory is older than its entry in the ring, as after a restore: counting it as a lost disk",
+    );
+  }
+  if (sharedMs > Math.max(0, watch.retainedSinceMs)) {
+    logger.warn(
+      { file: tokensFile },
+      "this single process has the data directory of a cluster member, so queries lack the samples of its peers: set -memberlist.join, or delete the file if they have all been flushed",
+    );
+  }
+}
+
 /**
  * Whether our ring has the latest entry of this disk, and so would show that it is an older snapshot. It does after an
  * exchange with all peers that could share a sample with it. One witness is enough only on the same volume, because it

@@ -9,6 +9,7 @@ import { hashText } from "../ring/hash-text.ts";
 import { type Instance, isMember } from "../ring/instance.ts";
 import { type Dropped, mergeDropped } from "./dropped.ts";
 import { type PastQuorum, quorumText, type ReplicaState, stateOf, withState } from "./state.ts";
+import { missedDiskBeforeMs } from "./vacancy.ts";
 import { AHEAD_MS, isWeaker, quorumsOf, SINGLE_COPY } from "./write-quorums.ts";
 
 export function historyKey(ringKey: string): string {
@@ -43,25 +44,6 @@ export function lacksHistoryOf(entry: Instance, earlier: Instance): boolean {
     (old.quorums ?? []).some((one) => !isCovered(one, quorums, hasRepairedSince)) ||
     (dropped !== undefined && old.dropped !== undefined && isLater(old.dropped, dropped))
   );
-}
-
-/** The end of the entry's vacancy if `earlier` is another disk that has run since its start, or this disk after it has learnt of one; otherwise 0. */
-function missedDiskBeforeMs(
-  entry: Instance,
-  earlier: Pick<Instance, "metadata" | "registeredAtMs">,
-): number {
-  const [{ vacancy }, { registeredAtMs }] = [stateOf(entry), earlier];
-  if (vacancy === undefined) return 0;
-  const old = stateOf(earlier);
-  // The same disk, whose epoch a rename changes.
-  if (old.vacancy?.untilMs === vacancy.untilMs) return 0;
-  // Earlier releases state no progress, nor does a disk that has not served.
-  const { progressMs = old.vacancy === undefined ? registeredAtMs : 0 } = old;
-  const isMissed =
-    registeredAtMs === entry.registeredAtMs
-      ? old.vacancy === undefined
-      : progressMs > vacancy.sinceMs;
-  return isMissed ? vacancy.untilMs : 0;
 }
 
 /** Repair sets the time of a weak quorum to 0, and passes it to a stronger one. */

@@ -11,7 +11,6 @@ import {
   allLosses,
   exemplarLosses,
   goneBeforeMs,
-  isNominalLoss,
   isRepaired,
   lossesOf,
   lossMark,
@@ -30,6 +29,7 @@ import { displacedProgressMs, hasEnded } from "./succession.ts";
 import { ANY_TENANT } from "./tenant-filter.ts";
 import { isOlderThan, type PersistedTokens } from "./token-file.ts";
 import { seedWaitStartMs, unheardSeeds } from "./unheard-seeds.ts";
+import { inheritedVacancy, vacancyAfter } from "./vacancy.ts";
 import { AHEAD_MS, quorumsOf, SINGLE_COPY } from "./write-quorums.ts";
 
 export interface Arrival {
@@ -136,8 +136,7 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
       arrival.seeds &&
       (known ? stateOf(known).historySinceMs : (persisted?.registeredAtMs ?? stamp)),
     goneBeforeMs: loss.goneBeforeMs,
-    vacancy:
-      loss.vacancy ?? (isLost ? undefined : keptVacancy(known, predecessor, persisted, stamp)),
+    vacancy: loss.vacancy ?? keptVacancy(known, { ...arrival, ...identity }, stamp),
     lastLossMs: Math.max(loss.lostDataAtMs, maxOf(earlierLossesMs)) || undefined,
     displaced: isLost ? swapped : member && stateOf(member).displaced,
     progressMs: persisted?.progressMs,
@@ -294,35 +293,25 @@ function ownLoss(
   return { lostDataAtMs: nowMs, goneBeforeMs: goneMs };
 }
 
-/** An empty disk under a forgotten name loses nothing more if the old one has been repaired, and no other has come between (history.ts). */
+/** An empty disk under a forgotten name loses nothing more if the old one has been repaired, and no other has come between (vacancy.ts). */
 function repairedLoss(ring: RingDescriptor, known: Instance, nowMs: number): OwnLoss | undefined {
   const lostDataAtMs = lossAtMs(known);
   if (isMember(known) || !isRepaired({ ...known, lostDataAtMs }, ring)) return undefined;
   const isOpen = lossesOf(ring).some((loss) => loss.id === known.id && loss.goneBeforeMs !== 0);
   if (isOpen) return undefined;
   const hasExemplars = !exemplarLosses(ring).some(({ id }) => id === known.id);
-  // Any later run has more progress, whatever its clock.
-  const sinceMs = Math.ceil(stateOf(known).progressMs ?? lostDataAtMs);
-  const vacancy = { sinceMs, untilMs: Math.floor(nowMs), hasExemplars };
-  return { lostDataAtMs, goneBeforeMs: 0, vacancy };
+  return { lostDataAtMs, goneBeforeMs: 0, vacancy: vacancyAfter(known, hasExemplars, nowMs) };
 }
 
-/** A vacancy belongs to one disk. Until a disk has served, each start extends it. */
 function keptVacancy(
   known: Instance | undefined,
-  predecessor: Instance | undefined,
-  persisted: PersistedTokens | undefined,
+  { kind, persisted, predecessor }: Arrival & Identity,
   nowMs: number,
 ): ReplicaState["vacancy"] {
-  const [before] = predecessor ? [predecessor] : earlierEntries(known, undefined, persisted);
-  const { vacancy } = stateOf(before ?? {});
-  if (vacancy === undefined || before === undefined) return undefined;
-  if (predecessor === undefined && !isMember(before)) return undefined;
-  return {
-    sinceMs: vacancy.sinceMs,
-    untilMs: persisted === undefined ? Math.floor(nowMs) : vacancy.untilMs,
-    hasExemplars: predecessor === undefined && known !== undefined && isNominalLoss(known),
-  };
+  if (kind === "new") return inheritedVacancy(known, "empty", nowMs);
+  if (kind === "renamed") return inheritedVacancy(predecessor, "other", nowMs);
+  const isSame = kind === "same" && known && (isMember(known) || isDiskOf(known, persisted));
+  return inheritedVacancy(known, isSame ? "same" : "other", nowMs);
 }
 
 function earlierEntries(

@@ -7,6 +7,7 @@ import { holdersOf, type Loss, type RingView } from "../ring/ring-view.ts";
 import { withUnknownHistory } from "./history.ts";
 import { stateOf } from "./state.ts";
 import { isDisplacedDiskBack } from "./succession.ts";
+import { isNominalLoss } from "./vacancy.ts";
 
 /** Longer than the ingesters' default retention, and than a bucket index is used. */
 const DAY_MS = 86_400_000;
@@ -109,13 +110,6 @@ function lossOf(entry: Instance, ring: RingDescriptor): Loss {
   const isKnown = (ring.get(successor)?.heartbeatMs ?? 0) >= heartbeatMs;
   // The successor carries the losses that it knew of. A merge may have shown an earlier disk since.
   return { id, zone, metadata, lostDataAtMs: isKnown ? lossAtMs(instance) : heartbeatMs };
-}
-
-/** For `Loss.isNominal`. A restart states the epoch as the time of the loss. */
-export function isNominalLoss(entry: Instance): boolean {
-  const [{ vacancy }, lostMs] = [stateOf(entry), Math.ceil(entry.lostDataAtMs)];
-  if (vacancy?.hasExemplars !== true) return false;
-  return lostMs <= vacancy.untilMs || lostMs === Math.ceil(entry.registeredAtMs);
 }
 
 /** How far an entry knows the runs of its name. Earlier releases state no progress. */

@@ -11,26 +11,27 @@ import { type Clearance, Lifecycle, type LifecycleOptions } from "../ring/lifecy
 import type { RingMetrics } from "../ring/metrics.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
 import { Admission } from "./admission.ts";
-import { type ArrivalDependencies, type ArrivalOptions, arrive } from "./arrival.ts";
+import { type ArrivalDependencies, type ArrivalOptions, arrive, warnOfDisk } from "./arrival.ts";
 import { entryOf, identify, lossToPersist, sharedUntilMs } from "./identity.ts";
 import { progressOf, unrepairedBeforeMs } from "./losses.ts";
 import { quorumsText, type ReplicaState, stateOf, withState } from "./state.ts";
 import { replacedBy } from "./succession.ts";
 import { isEmptyFilter } from "./tenant-filter.ts";
+import { lastLossMs, type PersistedTokens, progressToCheck } from "./token-file.ts";
+import { TokenWriter } from "./token-writer.ts";
 import {
-  isOlderThan,
-  isSameFile,
-  lastLossMs,
-  type PersistedTokens,
-  progressToCheck,
-  writeTokenFile,
-} from "./token-file.ts";
-import { ANY_SEGMENT, readWalEnd, readWalId, syncWalEnd, type WalIdentity } from "./wal-end.ts";
+  ANY_SEGMENT,
+  readWalEnd,
+  readWalId,
+  readWalIdentity,
+  syncWalEnd,
+  type WalIdentity,
+} from "./wal-end.ts";
 import { AHEAD_MS, SINGLE_COPY } from "./write-quorums.ts";
 
 /** From a single process's first push until its WAL has a segment. */
 const FIRST_SEGMENT_MS = 100;
-/** How long `publishState` waits for the notification. Pushes wait for it. */
+/** How long pushes wait for a notification of the other members. */
 const NOTIFY_WAIT_MS = 250;
 /** Progress is published a little before a heartbeat is due, and so replaces it. */
 const PROGRESS_PERIODS = 0.8;
@@ -56,11 +57,11 @@ export class RingMember {
   readonly #options: RingMemberOptions;
   readonly #deps: RingMemberDependencies;
   readonly #lifecycle: Lifecycle;
+  readonly #file: TokenWriter;
   readonly #activeWaiters = new Set<() => void>();
   #admitting: Admission | undefined;
   #listening: Watch | undefined;
   #timer: Timer | undefined;
-  #onDisk: PersistedTokens | undefined;
   /** The tokens file at the start. */
   earlierTokens: PersistedTokens | undefined;
   /** The WAL before its replay, unless the tokens file already shows it to be short. */
@@ -76,17 +77,15 @@ export class RingMember {
   #notification: Promise<void> = Promise.resolve();
   /** Begins when `#notification` ends. */
   #nextNotification: Promise<void> | undefined;
-  #writing: Promise<void> = Promise.resolve();
-  /** The next value for the tokens file, and the last one that is durable. */
+  /** Until the progress with which a run begins is published. Pushes wait for it. */
+  #runStart: Promise<void> | undefined;
+  /** The next value for the tokens file. */
   #progressMs: number | undefined;
-  #durableProgressMs: number | undefined;
   #progressTimer: Timer | undefined;
   /** What this process has found out about its disk, for the tokens file. */
   #disk: Pick<PersistedTokens, "volumeId" | "walId" | "walEnd" | "isFlushed" | "aloneSinceMs"> = {};
   /** Until it is reported as a loss. */
   #isWalShort = false;
-  /** The last write of the tokens file failed. */
-  #isUnwritten = false;
   #hasNewWrites = false;
   #hasServed = false;
   #isGone = false;
@@ -97,6 +96,7 @@ export class RingMember {
     this.#options = options;
     this.#deps = deps;
     this.#lifecycle = new Lifecycle(options);
+    this.#file = new TokenWriter(options.tokensFile, deps);
   }
 
   get instance(): Instance | undefined {
@@ -110,7 +110,9 @@ export class RingMember {
 
   /** Samples from before this are gone from this disk, and were not uploaded. */
   get damagedAtMs(): number | undefined {
-    return this.#isWalShort && !this.#onDisk?.isFlushed ? Infinity : this.#onDisk?.damagedAtMs;
+    return this.#isWalShort && !this.#file.latest?.isFlushed
+      ? Infinity
+      : this.#file.latest?.damagedAtMs;
   }
 
   get #own(): Instance {
@@ -120,39 +122,28 @@ export class RingMember {
   /** Registers under this address (host:port). Throws a CorruptionError if the tokens file is corrupt. */
   async enter(address: string): Promise<void> {
     const { watch, logger, announce } = this.#deps;
-    const { id, tokensFile } = this.#options;
+    const { id } = this.#options;
     const arrival = await arrive(address, this.#options, this.#deps);
     if (arrival.hasWal !== false && this.#options.walDirectory !== undefined) {
-      const wal = await this.#readWal();
+      const wal = await readWalIdentity(this.#deps, this.#options.walDirectory);
       const { uncheckedWalEnd: walEnd = wal.walEnd, writerEpochMs } = arrival.persisted ?? {};
       this.earlierWal = { ...wal, walEnd };
       if (writerEpochMs !== undefined) this.#uncheckedWalEnd = walEnd ?? ANY_SEGMENT;
     }
     const known = watch.wholeDescriptor.get(id);
     this.nameProgressMs = known && progressOf(known);
-    const earlier = arrival.predecessor ?? known;
-    if (earlier && arrival.isCopy !== true && isOlderThan(arrival.persisted, earlier)) {
-      logger.warn(
-        { ring: watch.name, instance: earlier.id, file: tokensFile },
-        "the data directory is older than its entry in the ring, as after a restore: counting it as a lost disk",
-      );
-    }
     const nowMs = watch.nowMs();
     const sharedMs = sharedUntilMs(arrival, nowMs);
     this.#disk = { aloneSinceMs: sharedMs || undefined };
-    if (sharedMs > Math.max(0, watch.retainedSinceMs)) {
-      logger.warn(
-        { file: tokensFile },
-        "this single process has the data directory of a cluster member, so queries lack the samples of its peers: set -memberlist.join, or delete the file if they have all been flushed",
-      );
-    }
+    warnOfDisk(arrival, sharedMs, this.#options, this.#deps);
     // The losses in a copied file are those of the original.
-    this.#onDisk = arrival.isCopy === true ? undefined : arrival.persisted;
+    this.#file.latest = arrival.isCopy === true ? undefined : arrival.persisted;
     this.#progressMs = arrival.persisted?.progressMs;
     this.earlierTokens = arrival.persisted;
     const disk = identify(watch.wholeDescriptor, id, arrival).kind;
-    this.#isWalShort = arrival.hasWal === false && this.#onDisk !== undefined && disk !== "lost";
-    const fileMs = disk === "lost" ? undefined : progressToCheck(this.#onDisk);
+    this.#isWalShort =
+      arrival.hasWal === false && this.#file.latest !== undefined && disk !== "lost";
+    const fileMs = disk === "lost" ? undefined : progressToCheck(this.#file.latest);
     if (this.#options.seeds) this.uncheckedProgressMs = fileMs ?? this.nameProgressMs;
     const entry = entryOf(watch.wholeDescriptor, this.#options, nowMs, arrival);
     const instance = this.#lifecycle.enter(watch.wholeDescriptor, nowMs, entry);
@@ -175,10 +166,11 @@ export class RingMember {
   /** For a writer record, which must state nothing that a power cut can take back. */
   async readWal(): Promise<WalIdentity & { readonly lastLossMs?: number }> {
     const { walDirectory } = this.#options;
-    const [wal, lossMs] = [await this.#readWal(), lastLossMs(this.#onDisk)];
+    const wal = await readWalIdentity(this.#deps, walDirectory);
+    const lossMs = lastLossMs(this.#file.latest);
     if (walDirectory && wal.walEnd) await syncWalEnd(this.#deps.files, walDirectory, wal.walEnd);
-    await this.#writing;
-    return lossMs === 0 || this.#isUnwritten ? wal : { ...wal, lastLossMs: lossMs };
+    await this.#file.settled;
+    return lossMs === 0 || this.#file.hasFailed ? wal : { ...wal, lastLossMs: lossMs };
   }
 
   /** The disk has been compared with its writer record. Resolves when that is persisted. */
@@ -186,14 +178,7 @@ export class RingMember {
     this.#uncheckedWalEnd = undefined;
     this.uncheckedProgressMs = undefined;
     if (this.instance !== undefined) this.#persistTokens(this.instance);
-    await this.#writing;
-  }
-
-  async #readWal(): Promise<WalIdentity> {
-    const [{ files, volumeId }, { walDirectory }] = [this.#deps, this.#options];
-    const walId = await readWalId(files, walDirectory);
-    if (walId === undefined) return {};
-    return { walId, walEnd: await readWalEnd(files, walDirectory), volumeId: await volumeId() };
+    await this.#file.settled;
   }
 
   setState(changes: ReplicaState): void {
@@ -215,7 +200,12 @@ export class RingMember {
       ? { uploadedDamageAtMs: lostDataAtMs }
       : { damagedAtMs: lostDataAtMs };
     // Without tokens the file does not claim that the instance has served, or that this is the disk of its entry.
-    this.#persist({ tokens: NO_TOKENS, registeredAtMs: undefined, ...this.#onDisk, ...damage });
+    this.#file.write({
+      tokens: NO_TOKENS,
+      registeredAtMs: undefined,
+      ...this.#file.latest,
+      ...damage,
+    });
     if (!this.#isGone) {
       // Nothing says how these samples were written, so they may have had no other copy.
       const isUnknown = !own.hasData && (stateOf(own).quorums ?? []).length === 0;
@@ -227,8 +217,8 @@ export class RingMember {
       });
       this.#publish(this.#lifecycle.update({ lostDataAtMs, metadata }, nowMs));
     }
-    await Promise.all([this.#writing, this.#hasServed && this.#notify()]);
-    if (!this.#isUnwritten) return;
+    await Promise.all([this.#file.settled, this.#hasServed && this.#notify()]);
+    if (!this.#file.hasFailed) return;
     throw new OpError(
       "unavailable",
       `cannot record lost samples in ${this.#options.tokensFile}: check the space and permissions of its directory (-ingester.ring.tokens-file-path)`,
@@ -245,7 +235,7 @@ export class RingMember {
 
   /** Only after the replay, which refuses a start whose WAL volume is merely not mounted. The evidence lasts until it serves. */
   async #reportShortWal(): Promise<void> {
-    const isFlushed = this.#onDisk?.isFlushed === true;
+    const isFlushed = this.#file.latest?.isFlushed === true;
     if (!isFlushed) {
       this.#deps.logger.warn(
         { directory: this.#options.walDirectory, file: this.#options.tokensFile },
@@ -264,9 +254,13 @@ export class RingMember {
     if (this.instance === before) return;
     // `ready` announces whatever was set before.
     if (!this.#hasServed) return;
+    await Promise.all([this.#file.settled, this.#notifyBriefly()]);
+  }
+
+  async #notifyBriefly(): Promise<void> {
     const late = Promise.withResolvers<void>();
     const timer = this.#deps.clock.after(NOTIFY_WAIT_MS, late.resolve);
-    await Promise.all([this.#writing, Promise.race([this.#notify(), late.promise])]);
+    await Promise.race([this.#notify(), late.promise]);
     timer.cancel();
   }
 
@@ -296,14 +290,29 @@ export class RingMember {
     if (!this.#lifecycle.isActive && !this.#isGone) {
       await new Promise<void>((resolve) => this.#activeWaiters.add(resolve));
     }
-    // The tokens must survive a crash before anything is acknowledged under them.
-    await this.#recordProgress();
+    await this.#runStart;
     await Promise.all([this.#succession, this.#announce()]);
   }
 
-  /** The disk is about to get samples that an earlier snapshot of it lacks. */
-  noteWrite(): void {
+  /** The disk is about to get samples that an earlier snapshot of it lacks. They are acknowledged once the result resolves. */
+  noteWrite(): Promise<void> | undefined {
     this.#hasNewWrites = true;
+    this.#scheduleProgress();
+    return this.#runStart;
+  }
+
+  /** Before a push is acknowledged, the tokens must survive a crash, and others must be able to tell this run from the last. */
+  #beginRun(): void {
+    const isReplica = this.#options.seeds !== undefined;
+    const start = this.#recordProgress()
+      .then(() => (isReplica ? this.#notifyBriefly() : undefined))
+      .finally(() => {
+        if (this.#runStart === start) this.#runStart = undefined;
+      });
+    this.#runStart = start;
+  }
+
+  #scheduleProgress(): void {
     // A single process records only that its WAL has a segment.
     const isAlone = this.#options.seeds === undefined;
     if (this.#progressTimer !== undefined || (isAlone && this.#disk.walEnd !== undefined)) return;
@@ -317,7 +326,7 @@ export class RingMember {
   async #onProgressDue(): Promise<void> {
     await this.#recordProgress();
     this.#progressTimer = undefined;
-    if (this.#hasNewWrites && !this.#isGone) this.noteWrite();
+    if (this.#hasNewWrites && !this.#isGone) this.#scheduleProgress();
   }
 
   /** Resolves when the token file is written. Publishes only what is durable, so that no crash looks like a restore. */
@@ -339,10 +348,9 @@ export class RingMember {
       );
       this.#persistTokens(instance);
     }
-    await this.#writing;
-    if (isRecorded && this.#durableProgressMs !== undefined) {
-      this.setState({ progressMs: this.#durableProgressMs });
-    }
+    await this.#file.settled;
+    const progressMs = this.#file.durable?.progressMs;
+    if (isRecorded && progressMs !== undefined) this.setState({ progressMs });
   }
 
   setReadOnly(readOnly: boolean): void {
@@ -385,12 +393,12 @@ export class RingMember {
     if (unregister) this.#persistTokens(own);
     const flushedGoneBeforeMs = isFlushed ? this.#goneBeforeMs : undefined;
     // A disk that has no record of this stop cannot be told from its earlier snapshots.
-    const unrecorded = this.#isUnwritten && { unverifiedMs: Math.ceil(watch.nowMs()) };
+    const unrecorded = this.#file.hasFailed && { unverifiedMs: Math.ceil(watch.nowMs()) };
     const metadata = withState(own.metadata, { flushedGoneBeforeMs, ...unrecorded });
     const final = { unregister, metadata, isEmpty: isEmptyFilter(stateOf(own).tenantFilter) };
     this.#publish(this.#lifecycle.finalHeartbeat(watch.nowMs(), final));
     for (const resolve of this.#activeWaiters) resolve();
-    await this.#writing;
+    await this.#file.settled;
     await this.#announce();
   }
 
@@ -408,7 +416,8 @@ export class RingMember {
     const [{ watch }, wasActive] = [this.#deps, this.#lifecycle.isActive];
     const changed = this.#lifecycle.step(watch.wholeDescriptor, nowMs, this.#clearance);
     if (changed !== undefined) this.#publish(changed);
-    if (wasActive && changed?.state === "JOINING") void this.#recordProgress(); // It was forgotten.
+    // One that finds itself forgotten still gets pushes from distributors that do not know.
+    if (wasActive !== this.#lifecycle.isActive) this.#beginRun();
     if (this.#lifecycle.isPrepared) this.setState({ awaited: this.#admission.pursue(this.#own) });
     if (this.#lifecycle.isActive) {
       this.#admitting?.stop();
@@ -455,14 +464,15 @@ export class RingMember {
     const isAlone = this.#options.seeds === undefined;
     if (serving) this.#hasServed = true;
     if (!isMember(instance)) {
-      if (!holdsData || (!isAlone && flushedGoneBeforeMs !== undefined)) this.#persist(undefined);
+      if (!holdsData || (!isAlone && flushedGoneBeforeMs !== undefined))
+        this.#file.write(undefined);
       return;
     }
     if (!this.#hasServed) return;
     const { damagedAtMs, uploadedDamageAtMs } =
-      (isAlone ? this.#onDisk : lossToPersist(instance, descriptor)) ?? {};
+      (isAlone ? this.#file.latest : lossToPersist(instance, descriptor)) ?? {};
     const hasPeers = !isAlone && descriptor.values().some((one) => one.id !== id && isMember(one));
-    this.#persist({
+    this.#file.write({
       tokens,
       registeredAtMs,
       writerEpochMs: stateOf(instance).writerEpochMs,
@@ -477,24 +487,5 @@ export class RingMember {
       hasOtherWriters: (absentWriters ?? writersUnreadSinceMs) === undefined ? undefined : true,
       ...this.#disk,
     });
-  }
-
-  #persist(file: PersistedTokens | undefined): void {
-    const { tokensFile } = this.#options;
-    if (tokensFile === undefined || (isSameFile(file, this.#onDisk) && !this.#isUnwritten)) return;
-    this.#onDisk = file;
-    const { files, logger } = this.#deps;
-    const write = async (): Promise<void> => {
-      try {
-        if (file === undefined) await files.remove(tokensFile);
-        else await writeTokenFile(files, tokensFile, file);
-        this.#durableProgressMs = file?.progressMs;
-        this.#isUnwritten = false;
-      } catch (error) {
-        this.#isUnwritten = true;
-        logger.error({ err: error, file: tokensFile }, "failed to persist the tokens");
-      }
-    };
-    this.#writing = this.#writing.then(write);
   }
 }

@@ -41,6 +41,16 @@ export async function readWalId(
   return new TextDecoder().decode(bytes?.subarray(0, ID_LENGTH)) || undefined;
 }
 
+export async function readWalIdentity(
+  disk: { readonly files: FileSystem; readonly volumeId: () => Promise<string | undefined> },
+  directory: string | undefined,
+): Promise<WalIdentity> {
+  const walId = await readWalId(disk.files, directory);
+  if (walId === undefined) return {};
+  const walEnd = await readWalEnd(disk.files, directory);
+  return { walId, walEnd, volumeId: await disk.volumeId() };
+}
+
 /** Makes the WAL durable up to an end that `readWalEnd` has returned. The WAL itself reports a disk that fails. */
 export async function syncWalEnd(files: FileSystem, directory: string, end: string): Promise<void> {
   try {

@@ -84,7 +84,7 @@ export function newSite() {
     return {
       push: async (seconds: number) => {
         for (let at = 0; at < seconds; at += 5) {
-          for (const { member } of nodes) member.noteWrite();
+          for (const { member } of nodes) void member.noteWrite();
           await gossip(5000);
         }
       },

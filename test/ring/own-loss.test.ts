@@ -93,7 +93,7 @@ test("a single process warns of segments that were deleted after a kill", async 
   const options = { clock: new TestClock(), disk, member, watch: { replicationFactor: 1 } };
   const first = new RingNode("a", options);
   await first.join();
-  first.member.noteWrite();
+  void first.member.noteWrite();
   await withWal(disk, WAL);
   await first.clock.advance(200);
   const next = new RingNode("a", { ...options, disk: await withWal(disk.copy(), id) });

@@ -56,7 +56,7 @@ test("stops, kills and power cuts at any moment are no loss", async () => {
   const random = new SeededRandom(1);
   for (let round = 0; round < 18; round++) {
     await scene.push(round % 7);
-    scene.node.member.noteWrite();
+    void scene.node.member.noteWrite();
     if (round % 3 === 0) await scene.stop();
     const { disk } = scene.node;
     await scene.restart(

@@ -65,13 +65,26 @@ test("it has lost exemplars if repair could not vouch for them", async () => {
   assert.deepEqual([scene.gone, lostExemplars(scene)], [[], ["a"]]);
 });
 
-for (const [isRestarted, missed] of [
-  [false, "an empty disk"],
-  [true, "an empty disk"],
-  [false, "a return of the old disk"],
-  [false, "a return with a slow clock"],
+test("it has lost no samples if it is flushed and replaced", async () => {
+  const scene = await departed();
+  publishReplacedEntries(scene.witness.store, KEY);
+  await scene.repair();
+  await scene.restart("a", new MemoryFileSystem());
+  await scene.push(5);
+  await scene.stop({ drain: async () => true });
+  await scene.restart("a", new MemoryFileSystem());
+  assert.deepEqual([scene.gone, lostExemplars(scene)], [[], ["a"]]);
+});
+
+for (const [later, missed] of [
+  ["", "an empty disk"],
+  ["a restart", "an empty disk"],
+  ["a flush and a new disk", "an empty disk"],
+  ["a removal and a new disk", "an empty disk"],
+  ["", "a return of the old disk"],
+  ["", "a return with a slow clock"],
 ] as const) {
-  test(`it does not hide ${missed} that its ring has missed${isRestarted ? ", even after a restart" : ""}`, async () => {
+  test(`it does not hide ${missed} that its ring has missed${later && `, even after ${later}`}`, async () => {
     const scene = await departed();
     await scene.repair();
     const { clock, witness } = scene;
@@ -88,9 +101,12 @@ for (const [isRestarted, missed] of [
     publishReplacedEntries(store, KEY);
     await clock.advance(2000);
     await scene.restart("a", new MemoryFileSystem());
-    if (isRestarted) {
+    if (later === "a restart") {
       await scene.stop();
       await scene.restart("a", scene.node.disk);
+    } else if (later !== "") {
+      await scene.stop({ unregister: later.includes("removal"), drain: async () => true });
+      await scene.restart("a", new MemoryFileSystem());
     }
     assert.deepEqual(scene.gone, []);
     store.mergeRemoteState(witness.store.localState());
@@ -115,3 +131,40 @@ test("a member that registers again after its eviction has more progress than it
   assert.equal(scene.witness.watch.descriptor.get("a")?.state, "ACTIVE");
   assert.ok(progressMs() > evictedMs);
 });
+
+for (const how of ["registers again", "restarts"]) {
+  test(`an evicted member that ${how} acknowledges no push before it has published that run`, async () => {
+    const scene = await Scene.start();
+    await scene.evict();
+    const { disk, self } = scene.node;
+    const progressAtAck: unknown[] = [];
+    scene.prepare = ({ member, store }) => {
+      const update = store.update.bind(store);
+      let hasRequested = false;
+      store.update = (...args) => {
+        const { admission } = stateOf(member.instance!);
+        if (hasRequested && admission === undefined) {
+          queueMicrotask(async () => {
+            await member.noteWrite();
+            progressAtAck.push(stateOf(member.instance!).progressMs);
+          });
+        }
+        hasRequested = admission !== undefined;
+        return update(...args);
+      };
+    };
+    const write = disk.writeFileAtomic.bind(disk);
+    disk.writeFileAtomic = async (...args) => {
+      await new Promise<void>((done) => scene.clock.after(700, done));
+      return write(...args);
+    };
+    if (how === "restarts") await scene.restart("a", disk);
+    else {
+      scene.prepare(scene.node);
+      scene.node.isCut = false;
+    }
+    await scene.clock.advance(6000);
+    assert.equal(progressAtAck.length, 1);
+    assert.ok(Number(progressAtAck[0]) > Number(stateOf(self).progressMs));
+  });
+}

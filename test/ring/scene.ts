@@ -47,7 +47,7 @@ export class Scene {
 
   async push(seconds: number): Promise<void> {
     for (let second = 0; second < seconds; second++) {
-      this.node.member.noteWrite();
+      void this.node.member.noteWrite();
       await this.clock.advance(1000);
     }
   }
