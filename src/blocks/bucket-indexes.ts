@@ -342,7 +342,9 @@ export class BucketIndexes {
   #isCurrent(tenant: string, entry: Entry, index: BucketIndex, nowMs: number): boolean {
     if (!this.#isStale(index, nowMs)) return true;
     const since = new Date(index.updatedAtMs).toISOString();
-    this.#complain(tenant, entry, `no compactor has written the bucket index since ${since}`);
+    const cause = index.updatedAtMs > nowMs ? "" : "no compactor has written it since, or ";
+    const reason = `it is dated ${since}: ${cause}the compactor's clock differs from this one`;
+    this.#complain(tenant, entry, reason);
     return false;
   }
 
