@@ -296,6 +296,8 @@ export class HttpServer {
     app.addContentTypeParser("application/x-protobuf", parse);
     app.addHook("onRoute", (route) => this.#onRoute(route));
     app.addHook("onRequest", (request, reply, done) => {
+      // Go's servers take an empty header for none, and Fastify for an invalid type.
+      if (request.raw.headers["content-type"] === "") delete request.raw.headers["content-type"];
       this.#onRequest(request, reply, noteGarbage);
       if (this.#guard === undefined) done();
       else this.#guard.admit(request, reply, done);

@@ -51,7 +51,7 @@ const TENANT = { "x-scope-orgid": "team-a" };
 
 test("a body arrives as bytes whatever its type", async () => {
   const { server } = fixtureWithRoutes();
-  for (const type of ["application/x-protobuf", "application/json", "a/b", "text/plain"]) {
+  for (const type of ["application/x-protobuf", "application/json", "a/b", "text/plain", ""]) {
     const answer = await server.app.inject({
       method: "POST",
       url: "/api/v1/push",
