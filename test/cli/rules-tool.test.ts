@@ -118,6 +118,19 @@ test("check reads folders and names each problem", async () => {
   assert.deepEqual(await run({}, ["check", "/r"]), { status: 1, text: "no rule files were found" });
 });
 
+test("check warns of alerting rules with the same name and labels", async () => {
+  const alert = (expr: string, labels = {}) => ({ alert: "A", expr, labels });
+  const files = {
+    "a.yaml": file({ name: "g", rules: [alert("a", { team: "x" }), alert("b", { team: "y" })] }),
+    "b.yaml": file({ name: "h", labels: { team: "x" }, rules: [alert("c")] }),
+  };
+  const result = await run(files, ["check", "/r"]);
+  assert.equal(result.status, 0);
+  assert.deepEqual(result.text.split("\n").slice(0, -1), [
+    'warning: /r/b.yaml: group "h", rule 1 ("A") has the name and labels of /r/a.yaml: group "g", rule 1 ("A"); if both return a series, the end of either alert resolves the other in Alertmanager',
+  ]);
+});
+
 test("check knows the tenant's settings from flags", async () => {
   const files = { "a.yaml": file(group("g", "limitk(1, up)")) };
   assert.equal((await run(files, ["check", "/r"])).status, 1);

@@ -2,9 +2,10 @@
 import { basename, extname, join } from "node:path";
 import { errorMessage } from "../../../base/errors.ts";
 import type { FileSystem } from "../../../base/file-system.ts";
+import { labelsKey, overlaid } from "../../../ruler/eval/label-sets.ts";
 import { parseNamespaceFile } from "../../../ruler/rules/parse.ts";
 import type { RuleGroup } from "../../../ruler/rules/types.ts";
-import { quoted, type ValidationOptions } from "../../../ruler/rules/validate.ts";
+import { quoted, subjectText, type ValidationOptions } from "../../../ruler/rules/validate.ts";
 import { RULE_FILE_BYTES_MAX } from "../../../ruler/rules/yaml-tree.ts";
 
 export interface LocalGroup {
@@ -58,7 +59,22 @@ export async function readRuleFiles(
     const files = same.map(({ file }) => file).join(", ");
     found.problems.push(`${files}: ${groupTitle(same[0] as LocalGroup)} is defined more than once`);
   }
+  for (const warning of equalAlerts(found.groups)) found.warnings.push(warning);
   return found;
+}
+
+function* equalAlerts(groups: readonly LocalGroup[]): Generator<string> {
+  const seen = new Map<string, string>();
+  for (const { file, group } of groups) {
+    for (const [at, { kind, name, labels }] of group.rules.entries()) {
+      if (kind !== "alert") continue;
+      const key = JSON.stringify([name, labelsKey(overlaid(group.labels, labels))]);
+      const [first, place] = [seen.get(key), `${file}: ${subjectText(group.name, at, name)}`];
+      if (first === undefined) seen.set(key, place);
+      else
+        yield `${place} has the name and labels of ${first}; if both return a series, the end of either alert resolves the other in Alertmanager`;
+    }
+  }
 }
 
 function addFile(
