@@ -15,7 +15,7 @@ const OTHERS: Readonly<Record<string, string>> = {
   "src/blocks/index-header-file.ts": "a store-gateway's index headers",
   "src/store-gateway/stored-block.ts": "a store-gateway's index headers",
   "src/store-gateway/stored-blocks.ts": "a store-gateway's index headers",
-  "src/replication/ring-member.ts": "its tokens file",
+  "src/replication/token-writer.ts": "its tokens file",
   "src/cli/tool/block/rewrite.ts": "its own output",
   "src/cli/tool/credential.ts": "the file that it edits",
 };
