@@ -75,6 +75,8 @@ export class Node {
 }
 
 export class ExtrasFixture {
+  /** Each ingester's part of a cluster-wide limit. */
+  share = 1;
   readonly clock = new TestClock(NOW_MS);
   readonly bucket = new MemoryBucket();
   readonly deletedTenants = new DeletedTenants({
@@ -171,7 +173,7 @@ export class ExtrasFixture {
       logger: SILENT,
       registry: node.registry,
       limits: this.#source,
-      shareOf: (_tenant, globalMax) => globalMax,
+      shareOf: (_tenant, globalMax) => globalMax * this.share,
       onDataLoss: async () => void node.reportedLosses++,
       deletedTenants,
     });

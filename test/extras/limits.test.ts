@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ExtrasOutcome } from "../../src/distributor/extras-store.ts";
+import type { ExemplarPageRequest } from "../../src/rpc/repair.ts";
 import { ExtrasFixture, exemplar, MINUTE, metadata, NOW_MS } from "./fixture.ts";
 
 function ids({ refusals }: ExtrasOutcome): string[] {
@@ -125,4 +126,25 @@ test("a large push is stored whole, and a query over the limit fails", async () 
   );
   await fixture.push("t", [exemplar("one_more", NOW_MS)]);
   await assert.rejects(fixture.exemplars("t"), { code: "max-exemplars-per-query" });
+});
+
+test("a smaller share of the ring evicts no exemplar, and repair copies metadata beyond it", async () => {
+  const limits = { maxGlobalExemplarsPerUser: 4, maxGlobalMetadataPerUser: 4 };
+  const [old, added] = [await ExtrasFixture.start(1, limits), await ExtrasFixture.start(1, limits)];
+  const names = ["a", "b", "c", "d"];
+  await old.push(
+    "t",
+    names.map((name) => exemplar(name, NOW_MS)),
+    names.map((name) => metadata(name)),
+  );
+  old.share = added.share = 0.5;
+  await old.node.store.maintain();
+  const owner = { ownsSeries: () => true, ownsMetric: () => true };
+  for (let next: ExemplarPageRequest | undefined = { afterMs: 0 }; next; ) {
+    const page = old.node.store.repairPage("t", next);
+    await added.node.store.restore("t", page, owner);
+    next = page.next;
+  }
+  for (const one of [old, added])
+    assert.deepEqual([(await one.exemplars("t")).length, (await one.metadata("t")).length], [4, 4]);
 });

@@ -39,7 +39,7 @@ export const seriesLimits = {
     yaml: "limits.max_global_exemplars_per_user",
     flag: "ingester.max-global-exemplars-per-user",
     default: 100_000,
-    doc: "Number of exemplars kept, across all ingesters; new ones replace the oldest. 0 discards exemplars without an error.",
+    doc: "Number of exemplars kept; new ones replace the oldest. Each ingester applies the whole limit, so a large ring may keep more. 0 discards exemplars without an error.",
   }),
   ignoreOooExemplars: bool({
     yaml: "limits.ignore_ooo_exemplars",

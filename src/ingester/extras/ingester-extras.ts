@@ -291,7 +291,7 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
     return tenant === undefined ? { createdAtMs: 0, records: [] } : repairPageOf(tenant, request);
   }
 
-  /** Copies keep the peer's arrival times, so they expire with the originals. */
+  /** Copies keep the peer's arrival times, so they expire with the originals. Metadata has passed the limits there. */
   async restore(name: string, page: ExemplarPage, owner: Ownership): Promise<void> {
     const { deletedTenants, clock } = this.#deps;
     if (page.records.length === 0 || (await deletedTenants?.isDeleting(name))) return;
@@ -299,7 +299,6 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
     const log = this.#mustRun();
     log.admit(page.records.reduce((sum, { batch }) => sum + batch.length, 0));
     const tenant = this.#live(name) ?? this.#add(name, page.createdAtMs);
-    const room = this.#metadataRoom(tenant);
     const exemplars: StoredExemplar[] = [];
     const metadata: StoredMetadata[] = [];
     this.#change(tenant, () => {
@@ -313,7 +312,7 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
         }
         for (const one of type === BATCH_TYPE.metadata ? reader.metadata() : []) {
           if (!owner.ownsMetric(one.metricFamily)) continue;
-          const entry = tenant.metadata.add(one, storedAtMs, room);
+          const entry = tenant.metadata.add(one, storedAtMs, UNLIMITED);
           if (typeof entry === "string") continue;
           if (entry.loggedAtMs <= storedAtMs - this.#metadataRetentionMs / 2) metadata.push(entry);
         }
@@ -453,9 +452,9 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
     return sizeBytes > Math.max(this.#options.checkpointBytes, 2 * (exemplarBytes + metadataBytes));
   }
 
+  /** The whole limit: after a change of the ring, or with few series, a tenant below it has more than a share here. */
   #enforceTenantLimit(tenant: TenantExtras): boolean {
-    const { limits, shareOf } = this.#deps;
-    const countMax = shareOf(tenant.name, limits.forTenant(tenant.name).maxGlobalExemplarsPerUser);
+    const countMax = this.#deps.limits.forTenant(tenant.name).maxGlobalExemplarsPerUser;
     return this.#evict(tenant, "tenant_limit", () => tenant.exemplars.count > countMax);
   }
 
