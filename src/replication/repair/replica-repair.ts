@@ -19,6 +19,7 @@ import { CopyStore, type CopyStoreDependencies } from "./copy-store.ts";
 import { ExemplarOwners } from "./exemplar-owners.ts";
 import { ownedKeyRanges } from "./key-ranges.ts";
 import type { ExemplarStore } from "./local-data.ts";
+import { loneExemplarsMs } from "./lone-exemplars.ts";
 import {
   hasCopied,
   hasEnoughOwners,
@@ -311,7 +312,9 @@ export class ReplicaRepair {
       holders.every(({ instance }) => hasCapability(instance, "repair-v2"));
     const exemplars = added
       .filter((loss) =>
-        isClosing(loss) ? hasAllExemplars : isRepaired(loss, descriptor, "closedExemplars"),
+        isClosing(loss)
+          ? hasAllExemplars && stateOf(loss).loneExemplarsMs === undefined
+          : isRepaired(loss, descriptor, "closedExemplars"),
       )
       .map(lossMark);
     if (newlyClosed.length === 0 && exemplars.every((mark) => state.closedExemplars.includes(mark)))
@@ -398,7 +401,8 @@ export class ReplicaRepair {
   }
 
   #publish(): void {
-    const { member, metrics, ring, unreachable } = this.#deps;
+    const { member, metrics, ring, unreachable, clock } = this.#deps;
+    const own = member.instance;
     const state = this.#shownState();
     const { losses, closed, closedExemplars, clockStepMs } = this.#state;
     const repairOwners = this.#copiedOwners;
@@ -416,6 +420,7 @@ export class ReplicaRepair {
       closedExemplars,
       clockStepMs,
       reachedLimit: this.#reachedLimit,
+      loneExemplarsMs: own && loneExemplarsMs(own, ring, clock.nowMs(), this.#retainedFromMs),
       ...verified,
       ...current,
     });
