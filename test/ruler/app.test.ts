@@ -314,6 +314,8 @@ test("rule files are served but cannot be changed", async () => {
   assert.equal(data.groups[0].file, "a.yaml");
   assert.match(warnings[0], /^\/rules\/t\/b\.yaml:1:9/);
   assert.equal((await call("DELETE", `${CONFIG}/a.yaml`)).status, 400);
+  assert.equal((await call("GET", `${CONFIG}/a.yaml/${data.groups[0].name}`)).status, 200);
+  assert.equal((await call("GET", `${CONFIG}/test/test`)).status, 400, "Grafana's probe");
   await stop();
 });
 

@@ -25,6 +25,7 @@ export interface ConfigApiDependencies {
   readonly onChange: (tenant: string) => Promise<void>;
 }
 
+const READ_ONLY = "rules are read from files (-ruler-storage.backend=local); change them there";
 const NEVER_ABORTED = new AbortController().signal;
 
 export class ConfigApi implements RuleConfigService {
@@ -54,6 +55,9 @@ export class ConfigApi implements RuleConfigService {
     const found = groups.find(({ name }) => name === group);
     if (found === undefined) this.#checkComplete(rules, namespace);
     if (found === undefined && group !== undefined) {
+      // Grafana asks for a missing group, and offers to edit rules unless it gets a 400.
+      if (this.#deps.source.writer === undefined)
+        throw new OpError("rules-read-only", `no such group; ${READ_ONLY}`);
       throw new OpError("rule-group-not-found", "group does not exist");
     }
     const guarded = this.#deps.limits
@@ -151,10 +155,7 @@ export class ConfigApi implements RuleConfigService {
     run: (writer: RuleWriter) => Promise<Result>,
   ): Promise<Result> {
     const { writer } = this.#deps.source;
-    if (writer === undefined) {
-      const text = "rules are read from files (-ruler-storage.backend=local); change them there";
-      throw new OpError("rules-read-only", text);
-    }
+    if (writer === undefined) throw new OpError("rules-read-only", READ_ONLY);
     this.#deps.beforeChange?.();
     const next = (): Promise<Result> => run(writer);
     const change = (this.#changes.get(tenant) ?? Promise.resolve()).then(next, next);
