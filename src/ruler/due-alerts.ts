@@ -1,6 +1,7 @@
 /** Which alerts of a group are sent now, and as what. */
 import { endOf, type Sending } from "./eval/alerts.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
+import { labelsKey } from "./eval/label-sets.ts";
 import type { Notification } from "./notify/types.ts";
 import { evaluationTimeMs } from "./plan.ts";
 import type { RunnerOptions } from "./runner-types.ts";
@@ -21,10 +22,28 @@ export function validityMs(periodMs: number): number {
 }
 
 /**
- * They count as sent. Firing alerts stay alive in Alertmanager while rules
+ * They count as sent. Alertmanager keeps one alert for a label set, in the state that it got last. So the end of one rule's alert is
+ * followed by any equal one that another rule fires.
+ */
+export function takeNotifications(
+  group: GroupEvaluator,
+  options: RunnerOptions,
+  occasion: Occasion,
+): Notification[] {
+  const due = [...takeDue(group, options, occasion)];
+  const shared = due.filter((one) => one.isResolved && one.rulePosition !== undefined);
+  if (shared.length === 0) return due;
+  const keys = new Set(shared.map(({ labels }) => labelsKey(labels)));
+  for (const { alerts } of group.rules.flatMap(({ outgoing }) => outgoing)) alerts.repeat(keys);
+  const repeats = takeDue(group, options, { ...occasion, which: "repeats", mayRepeat: false });
+  return due.concat(Array.from(repeats, (one) => ({ ...one, followsEnd: true })));
+}
+
+/**
+ * Firing alerts stay alive in Alertmanager while rules
  * cannot be evaluated, within the outage tolerance.
  */
-export function* takeNotifications(
+function* takeDue(
   { plan, rules, alertsLastMs }: GroupEvaluator,
   { resendDelayMs, linkTo }: RunnerOptions,
   { nowMs, takenOverMs, which, mayRepeat }: Occasion,

@@ -121,7 +121,10 @@ test("check reads folders and names each problem", async () => {
 test("check warns of alerting rules with the same name and labels", async () => {
   const alert = (expr: string, labels = {}) => ({ alert: "A", expr, labels });
   const files = {
-    "a.yaml": file({ name: "g", rules: [alert("a", { team: "x" }), alert("b", { team: "y" })] }),
+    "a.yaml": file({
+      name: "g",
+      rules: [alert("a", { team: "x" }), alert("b", { team: "y" }), alert("d", { team: "y" })],
+    }),
     "b.yaml": file({ name: "h", labels: { team: "x" }, rules: [alert("c")] }),
   };
   const result = await run(files, ["check", "/r"]);

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { labelValue } from "../../src/model/labels.ts";
-import { withoutSuperseded } from "../../src/ruler/notify/payload.ts";
+import { encodeAlert, withoutSuperseded } from "../../src/ruler/notify/payload.ts";
+import { AlertQueue } from "../../src/ruler/notify/queue.ts";
 import type { Notification } from "../../src/ruler/notify/types.ts";
 import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
@@ -114,5 +115,30 @@ for (const isPaused of [false, true]) {
     resume?.();
     await Promise.all([stopped, world.clock.advance(2000)]);
     assert.equal(world.sent.length, isPaused ? 0 : 1);
+  });
+}
+
+for (const order of [
+  ["ends", "goes_on"],
+  ["goes_on", "ends"],
+]) {
+  test(`the end of an alert is always followed by an equal one that fires: ${order.join()}`, async () => {
+    const world = new World();
+    world.scripts.set("ends", (at) => (at < 50 ? [sample({})] : []));
+    world.scripts.set("goes_on", (at) => (at >= 30 && at < 300 ? [sample({})] : []));
+    await world.start("a");
+    await world.put(order.map((expr) => ({ alert: "A", expr })));
+    await world.until(135);
+    world.kill("a");
+    await world.until(150);
+    await world.start("a");
+    await world.until(400);
+    const labelling = { externalLabels: [], relabel: () => true };
+    for (const [second, alerts] of Map.groupBy(world.sent, (one) => one.second)) {
+      const queue = new AlertQueue(100, () => {});
+      queue.add(alerts.map((one) => encodeAlert(one, labelling, { wallMs: 0, monotonicMs: 0 })!));
+      assert.equal(queue.takeAll().at(-1)?.isFiring, second < 300, `at ${second}`);
+    }
+    assert.ok(world.sent.some(({ isResolved, second }) => isResolved && second === 50));
   });
 }

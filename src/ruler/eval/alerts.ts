@@ -26,6 +26,7 @@ interface ResultTime {
   readonly latestMs: number;
 }
 
+const LONG_AGO: Delivery = { timeMs: 0, nowMs: 0, validUntilMs: 0 };
 /** How long a resolved alert is sent again. */
 const RESOLVED_KEPT_MS = 15 * 60_000;
 
@@ -97,7 +98,7 @@ export class Alerts {
         other.firedAtMs ??= own.firedAtMs;
       else if (own.activeAtMs > timeMs) this.#add(key, own);
     }
-    for (const alert of this.all) this.#sent.set(alert, { timeMs: 0, nowMs: 0, validUntilMs: 0 });
+    for (const alert of this.all) this.#sent.set(alert, LONG_AGO);
     this.version++;
   }
 
@@ -352,6 +353,14 @@ export class Alerts {
     for (const alert of this.#alerts.values()) {
       if (alert.expiresAtMs !== UNCONFIRMED || alert.isHeld || this.#pastMs === undefined) continue;
       this.#renew(alert, timeMs - (alert.keepFiringSinceMs ?? this.#pastMs) < keepFiringForMs);
+    }
+  }
+
+  /** Makes the firing alerts with these keys due again, if they have been sent. */
+  repeat(keys: ReadonlySet<string>): void {
+    for (const [key, alert] of this.#alerts) {
+      if (keys.has(key) && endOf(alert) === undefined && this.#sent.has(alert))
+        this.#sent.set(alert, LONG_AGO);
     }
   }
 

@@ -48,7 +48,8 @@ export function encodeAlert(
   const { endsAtMs } = alert;
   const isFiring = !alert.isResolved && endsAtMs > now.wallMs;
   const expiresAtMs = now.monotonicMs + (isFiring ? endsAtMs - now.wallMs : RESOLVED_LIFE_MS);
-  return { key: JSON.stringify(identity), json, isFiring, endsAtMs, expiresAtMs };
+  const order = alert.followsEnd && { goesLast: alert.followsEnd };
+  return { key: JSON.stringify(identity), json, isFiring, endsAtMs, expiresAtMs, ...order };
 }
 
 /** Alertmanager rejects a start after the end. */

@@ -5,6 +5,8 @@ export interface QueuedAlert {
   readonly key: string;
   readonly json: string;
   readonly isFiring: boolean;
+  /** It must come after the queued end of an equal alert, even if it was queued before. */
+  readonly goesLast?: true;
   readonly endsAtMs: number;
   /** On the monotonic clock. */
   readonly expiresAtMs: number;
@@ -36,6 +38,7 @@ export class AlertQueue {
   add(alerts: readonly QueuedAlert[], isDraining = false): void {
     for (const alert of alerts) {
       this.#size += alert.json.length - (this.#alerts.get(alert.key)?.json.length ?? 0);
+      if (alert.goesLast) this.#alerts.delete(alert.key);
       this.#alerts.set(alert.key, alert);
     }
     this.trim(isDraining);
@@ -75,9 +78,10 @@ export class AlertQueue {
    * batch. A resolution stays before the next alert with its labels.
    */
   remove(alerts: readonly QueuedAlert[]): void {
-    for (const { key, json } of alerts) {
+    for (const sent of alerts) {
+      const { key, json } = sent;
       const latest = this.#alerts.get(key);
-      if (latest?.json === json) this.#delete(latest);
+      if (latest?.json === json && (latest === sent || !latest.goesLast)) this.#delete(latest);
       else if (latest?.isFiring) {
         this.#alerts.delete(key);
         this.#alerts.set(key, latest);

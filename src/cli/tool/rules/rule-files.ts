@@ -63,16 +63,17 @@ export async function readRuleFiles(
   return found;
 }
 
+/** Within one group, the ruler keeps such alerts from resolving each other. */
 function* equalAlerts(groups: readonly LocalGroup[]): Generator<string> {
-  const seen = new Map<string, string>();
+  const seen = new Map<string, { group: RuleGroup; place: string }>();
   for (const { file, group } of groups) {
     for (const [at, { kind, name, labels }] of group.rules.entries()) {
       if (kind !== "alert") continue;
       const key = JSON.stringify([name, labelsKey(overlaid(group.labels, labels))]);
       const [first, place] = [seen.get(key), `${file}: ${subjectText(group.name, at, name)}`];
-      if (first === undefined) seen.set(key, place);
-      else
-        yield `${place} has the name and labels of ${first}; if both return a series, the end of either alert resolves the other in Alertmanager`;
+      if (first === undefined) seen.set(key, { group, place });
+      else if (first.group !== group)
+        yield `${place} has the name and labels of ${first.place}; if both return a series, the end of either alert resolves the other in Alertmanager`;
     }
   }
 }
