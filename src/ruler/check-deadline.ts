@@ -99,8 +99,9 @@ function noteOutage(
   progress: Progress,
 ): void {
   const reached = progress.hasFailed === true ? undefined : progress.get(stored.id);
-  if (reached !== undefined && reached.timeMs <= clock.nowMs() && !signal.aborted)
-    state.setProgress(stored.id, { ...reached, isInOutage: true });
+  if (reached === undefined || reached.timeMs > clock.nowMs() || signal.aborted) return;
+  const ahead = reached.ahead?.map((one) => ({ ...one, isInOutage: true as const }));
+  state.setProgress(stored.id, { ...reached, isInOutage: true, ...(ahead && { ahead }) });
 }
 
 /** How long alerts may wait whose last known evaluation is `ageMs` old. An expiry is worse than the repeat of an ended alert. */

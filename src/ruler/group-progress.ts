@@ -2,20 +2,20 @@
 import type { Clock } from "../base/clock.ts";
 import type { GroupProgress } from "../rpc/ruler.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
-import { gapsByName, type RuleState } from "./eval/rule-state.ts";
-import { outageOf } from "./eval/stored-alerts.ts";
+import { gapsByName } from "./eval/rule-state.ts";
 import { evaluationTimeMs } from "./plan.ts";
+import { hasOutage, rulesAhead } from "./rule-progress.ts";
 import type { ProgressPlan, Reached } from "./store/state-format.ts";
 
 const OVERDUE_MS = 1_000;
 
 export function reachedOf(
-  rules: readonly RuleState[],
+  group: GroupEvaluator,
   { limit, offsetMs = 0, intervalMs, sampleMs }: ProgressPlan,
   times: Pick<Reached, "timeMs" | "alertsMs">,
 ): Reached {
-  const isInOutage =
-    outageOf(rules) !== undefined || rules.some(({ backlog }) => backlog.isInOutage);
+  const { rules } = group;
+  const [isInOutage, ahead] = [hasOutage(rules), rulesAhead(group, times.timeMs)];
   const hasAlerts = intervalMs !== undefined && rules.some(({ rule }) => rule.kind === "alert");
   return {
     ...times,
@@ -25,6 +25,7 @@ export function reachedOf(
     gaps: gapsByName(rules),
     ...(hasAlerts && { intervalMs }),
     ...(isInOutage && { isInOutage }),
+    ...(ahead.length > 0 && { ahead }),
   };
 }
 

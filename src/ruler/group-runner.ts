@@ -22,13 +22,18 @@ import { followLastOwner, type OwnerTimes } from "./last-owner.ts";
 import type { GroupCounts } from "./metrics.ts";
 import { Outbox } from "./outbox.ts";
 import { evaluationTimeMs, type GroupPlan, hasSameSchedule, tenantsReadBy } from "./plan.ts";
+import { noteStored, takeOverRules } from "./rule-progress.ts";
 import type { Publishing, RunnerDependencies, RunnerOptions } from "./runner-types.ts";
 import { SharedAlerts } from "./shared-alerts.ts";
 import type { Found } from "./state-reader.ts";
 import { CLOCK_BEHIND_MS_MAX } from "./store/progress-order.ts";
 import type { Progress, ProgressPlan } from "./store/state-format.ts";
-import { FLUSH_MS } from "./store/state-store.ts";
-import { allowForUnread, endProvisionalRun, mayHaveAlertState, takeOver } from "./takeover.ts";
+import {
+  allowForRepeats,
+  allowForUnread,
+  endProvisionalRun,
+  mayHaveAlertState,
+} from "./takeover.ts";
 
 /** How long after its time a failed rule is retried while the group's other rules wait. */
 const RETRY_BUDGET_MS = 15_000;
@@ -182,7 +187,7 @@ export class GroupRunner {
     signal.throwIfAborted();
     this.counts.restoreMs = clock.monotonicMs() - startMs;
     const hasRun = this.#restore(found, startMs);
-    await this.#follow(this.evaluator.rules, found, { doneMs: this.#doneMs, ownedMs });
+    await this.#follow(this.evaluator.rules, found, { doneMs: this.#foundMs, ownedMs });
     if (hasRun) this.#notify();
     else this.#createdMs = ownedMs;
     while (!signal.aborted) {
@@ -227,8 +232,8 @@ export class GroupRunner {
     const { evaluator } = this;
     const { plan } = evaluator;
     const times = this.#timesSince(startMs);
-    const knownMs = takeOver(evaluator, found, times, this.#options);
-    this.#doneMs = allowForUnread(evaluator, found, times, knownMs);
+    const { knownMs, furthestMs } = takeOverRules(evaluator, found, times, this.#options);
+    this.#doneMs = allowForUnread(evaluator, found, times, furthestMs);
     this.#foundMs = knownMs ?? this.#doneMs;
     this.#isRestored = true;
     this.#provisional = found.whole && {};
@@ -239,15 +244,8 @@ export class GroupRunner {
     });
     this.#continueFrom(found.progress);
     this.#takenOverMs = evaluationTimeMs(plan, times.nowMs);
-    // A last owner whose clock was ahead may have recorded times that have yet to come.
-    const aheadMs = evaluationTimeMs(plan, this.#doneMs + plan.intervalMs + FLUSH_MS);
-    const recordedMs = this.#doneMs > times.nowMs ? aheadMs : this.#takenOverMs;
-    // With a longer offset, later evaluations come to the same sample times.
-    const longerMs = Math.max(0, plan.offsetMs - (this.#progressPlan.offsetMs ?? 0));
-    for (const one of evaluator.rules) one.repeatsUntilMs = recordedMs + longerMs;
-    // It may have had any offset.
-    if (knownMs !== undefined || found.whole)
-      evaluator.writer.earlierUntilMs = Math.max(recordedMs, times.nowMs);
+    const mayHaveRun = knownMs !== undefined || found.whole !== undefined;
+    allowForRepeats(evaluator, { ...times, doneMs: this.#doneMs }, this.#progressPlan, mayHaveRun);
     if (knownMs === undefined) this.#setProgress(this.#doneMs);
     else this.#progressMs = knownMs;
     return knownMs !== undefined;
@@ -455,6 +453,7 @@ export class GroupRunner {
     const isStored = this.#hasReadAlerts && (await this.#shared.store(progressMs));
     if (isStored && progressMs !== this.#progressMs) this.#progressPlan = plan;
     if (isStored && progressPlan !== undefined) this.#progressPlan = progressPlan;
+    if (isStored) noteStored(this.evaluator, progressPlan ? -Infinity : timeMs);
     if (isStored) this.#setProgress(progressMs);
     this.#retryStoreAtMs = isStored ? Infinity : this.#deps.clock.monotonicMs() + STORE_RETRY_MS;
     if (!isStored) await this.#shared.markSent();
@@ -466,7 +465,7 @@ export class GroupRunner {
     if (this.#provisional !== undefined) return;
     this.#progressMs = timeMs;
     const times = { timeMs, alertsMs: this.#shared.writtenMs };
-    const reached = reachedOf(this.evaluator.rules, this.#progressPlan, times);
+    const reached = reachedOf(this.evaluator, this.#progressPlan, times);
     this.#deps.state.setProgress(this.#plan.stored.id, reached);
   }
 

@@ -82,9 +82,9 @@ export async function followLastOwner(
     storedMs,
   });
   // The rules would have met it themselves, had they not waited for the marks.
-  for (const { backlog } of isOutage ? rules : []) {
+  for (const { backlog, progressMs } of isOutage ? rules : []) {
     if (backlog.outage !== undefined) continue;
-    const owedMs = Math.min(ownedMs, doneMs + plan.intervalMs);
+    const owedMs = Math.min(ownedMs, Math.max(doneMs, progressMs) + plan.intervalMs);
     backlog.inherit("unreadable", owedMs, clock.nowMs() + options.forGracePeriodMs);
   }
   // After a plain hand-over, their evaluations tell as much as another try would.

@@ -9,10 +9,10 @@ import type { RunnerOptions } from "./runner-types.ts";
 import { REWRITE_MS } from "./shared-alerts.ts";
 import type { Found } from "./state-reader.ts";
 import { CLOCK_BEHIND_MS_MAX } from "./store/progress-order.ts";
-import type { Progress, Reached } from "./store/state-format.ts";
+import type { Progress, ProgressPlan, Reached } from "./store/state-format.ts";
 import { FLUSH_MS, OUTAGE_MS } from "./store/state-store.ts";
 
-interface Times {
+export interface Times {
   readonly nowMs: number;
   /** When this ruler got the group. */
   readonly ownedMs: number;
@@ -166,6 +166,23 @@ export function allowForUnread(
     one.alertsAtMs = lastMs - plan.intervalMs;
   }
   return doneMs;
+}
+
+/** Notes which times the last owner may have recorded without storing it. `offsetMs`: that of its progress. */
+export function allowForRepeats(
+  { plan, rules, writer }: GroupEvaluator,
+  { nowMs, doneMs }: { readonly nowMs: number; readonly doneMs: number },
+  { offsetMs = 0 }: ProgressPlan,
+  mayHaveRun: boolean,
+): void {
+  // A last owner whose clock was ahead may have recorded times that have yet to come.
+  const untilMs = doneMs > nowMs ? doneMs + plan.intervalMs + FLUSH_MS : nowMs;
+  const recordedMs = evaluationTimeMs(plan, untilMs);
+  // With a longer offset, later evaluations come to the same sample times.
+  const longerMs = Math.max(0, plan.offsetMs - offsetMs);
+  for (const one of rules) one.repeatsUntilMs = recordedMs + longerMs;
+  // It may have had any offset.
+  if (mayHaveRun) writer.earlierUntilMs = Math.max(recordedMs, nowMs);
 }
 
 /**

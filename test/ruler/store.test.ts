@@ -121,6 +121,9 @@ test("the stored formats are those of the fixtures", () => {
   const outage = decodeProgress(fixture("progress-v1-outage.txt"));
   assert.deepEqual([...outage], [[id, { timeMs, limit: 0, gaps: [], isInOutage: true }]]);
   assert.deepEqual(Buffer.from(encodeProgress(outage)), fixture("progress-v1-outage.txt"));
+  const ahead = decodeProgress(fixture("progress-v1-ahead.txt"));
+  assert.deepEqual(ahead.get(id)?.ahead, [{ hash: 7, timeMs: 1_700_000_810_000 }]);
+  assert.deepEqual(Buffer.from(encodeProgress(ahead)), fixture("progress-v1-ahead.txt"));
   const offset = decodeProgress(fixture("progress-v1-offset.txt"));
   assert.equal(offset.get(id)?.offsetMs, 60_000);
   assert.deepEqual(Buffer.from(encodeProgress(offset)), fixture("progress-v1-offset.txt"));

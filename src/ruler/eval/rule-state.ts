@@ -95,6 +95,8 @@ export class RuleState {
   hasInputs = false;
   /** Those rules, as of its last attempt on any ruler. */
   inputRules: readonly InputRules[] | undefined;
+  /** A next owner need not repeat the evaluations up to this time (rule-progress.ts). */
+  progressMs = -Infinity;
   /** The last evaluation of the last owner, until `series` has what it wrote. */
   inherited: Inherited | undefined;
   /** The last sample time of the series that an edit before the takeover has replaced. */

@@ -2,6 +2,7 @@
  * Which of the rulers' entries for a group is the latest. Their times alone do not tell once a clock has been ahead, so an
  * owner that goes back in time records what it replaces (docs/formats/ruler.md).
  */
+import { maxOf } from "../../base/arrays.ts";
 import type { Progress, Reached } from "./state-format.ts";
 
 /** A clock that is behind the last evaluation by up to this waits for it. Further back, times are repeated. */
@@ -71,10 +72,14 @@ export class ProgressOrder {
       }
     }
     for (const { entries } of all) {
-      for (const [id, { timeMs, isInOutage }] of entries) {
-        const best = isInOutage && latest.get(id);
-        if (best?.timeMs === timeMs && !best.isInOutage)
-          latest.set(id, { ...best, isHeldUp: true });
+      for (const [id, reached] of entries) {
+        const best = latest.get(id);
+        if (best?.timeMs !== reached.timeMs) continue;
+        // While one rule fails, the entries of successive owners differ only in the others.
+        const leadMs = aheadMs(reached, nowMs) - aheadMs(best, nowMs);
+        const [winner, other] = leadMs > 0 ? [reached, best] : [best, reached];
+        const isHeldUp = !winner.isInOutage && (other.isInOutage ?? other.isHeldUp);
+        latest.set(id, isHeldUp ? { ...winner, isHeldUp } : winner);
       }
     }
     if (isWhole) this.#replaced = replaced;
@@ -90,4 +95,10 @@ export class ProgressOrder {
       ? { ...reached, replaces: replaces.slice(0, REPLACED_MAX) }
       : reached;
   }
+}
+
+/** At the same time, an outage is the later news. */
+function aheadMs({ ahead = [] }: Reached, nowMs: number): number {
+  const timeMs = Math.max(0, maxOf(ahead.map((one) => one.timeMs + (one.isInOutage ? 1 : 0))));
+  return timeMs > nowMs + CLOCK_BEHIND_MS_MAX ? 0 : timeMs;
 }

@@ -62,6 +62,13 @@ interface StoredProvisional {
   readonly alerts: readonly StoredAlert[];
 }
 
+/** A rule that has come further than its group. */
+export interface RuleAhead {
+  readonly hash: number;
+  readonly timeMs: number;
+  readonly isInOutage?: true | undefined;
+}
+
 /** How far a group has come. */
 export interface Reached {
   /** The last completed evaluation time. */
@@ -82,6 +89,7 @@ export interface Reached {
   readonly gaps: readonly { readonly name?: string | undefined; readonly missedMs: number }[];
   /** Storage failed a rule on this ruler, or a rule waited for senders. */
   readonly isInOutage?: true;
+  readonly ahead?: readonly RuleAhead[];
   /** Not stored: another ruler's entry with this time is in an outage. */
   readonly isHeldUp?: true;
 }
@@ -145,6 +153,12 @@ const alertState = z.object({
   ),
 });
 
+const ruleAhead = z.object({
+  hash: z.int(),
+  timeMs: z.number(),
+  isInOutage: z.literal(true).optional(),
+});
+
 const progress = z.object({
   version: z.literal(1),
   groups: z.record(z.string(), time),
@@ -157,6 +171,7 @@ const progress = z.object({
   gaps: z
     .record(z.string(), z.array(z.object({ name: z.string().optional(), missedMs: z.number() })))
     .optional(),
+  ahead: z.record(z.string(), z.array(ruleAhead)).optional(),
   outages: z.array(z.string()).optional(),
   presence: z
     .object({
@@ -189,6 +204,7 @@ export function encodeProgress(all: Progress, presence?: Presence): Uint8Array {
       replaces,
       gaps,
       isInOutage,
+      ahead = [],
     } = reached;
     stored.groups[id] = timeMs;
     if (limit > 0) (stored.limits ??= {})[id] = limit;
@@ -199,14 +215,26 @@ export function encodeProgress(all: Progress, presence?: Presence): Uint8Array {
     if (replaces !== undefined) (stored.replaces ??= {})[id] = [...replaces];
     if (gaps.length > 0) (stored.gaps ??= {})[id] = [...gaps];
     if (isInOutage) (stored.outages ??= []).push(id);
+    if (ahead.length > 0) (stored.ahead ??= {})[id] = [...ahead];
   }
   return Buffer.from(JSON.stringify(stored));
 }
 
 export function decodeProgress(bytes: Uint8Array): Progress {
   const text = new TextDecoder().decode(bytes);
-  const { groups, limits, offsets, intervals, samples, alerts, replaces, gaps, outages, presence } =
-    progress.parse(JSON.parse(text));
+  const {
+    groups,
+    limits,
+    offsets,
+    intervals,
+    samples,
+    alerts,
+    replaces,
+    gaps,
+    outages,
+    ahead,
+    presence,
+  } = progress.parse(JSON.parse(text));
   const inOutage = new Set(outages);
   const all = new Map<string, Reached>(
     Object.entries(groups).map(([id, timeMs]) => [
@@ -221,6 +249,7 @@ export function decodeProgress(bytes: Uint8Array): Progress {
         ...(replaces?.[id] !== undefined && { replaces: replaces[id] }),
         gaps: gaps?.[id] ?? [],
         ...(inOutage.has(id) && { isInOutage: true }),
+        ...(ahead?.[id] !== undefined && { ahead: ahead[id] }),
       },
     ]),
   );

@@ -190,7 +190,7 @@ export class StateStore {
   setProgress(id: string, reached: Reached): void {
     this.#flushWithin(this.#progress.has(id) ? FLUSH_MS : FIRST_FLUSH_MS);
     // A next owner that finds storage back could not tell that senders are behind.
-    if (reached.isInOutage && !this.#progress.get(id)?.isInOutage) {
+    if (outagesOf(reached) > outagesOf(this.#progress.get(id))) {
       const hasJustFlushed = this.#deps.clock.monotonicMs() - this.#flushedMs < FIRST_FLUSH_MS;
       this.#flushWithin(hasJustFlushed ? FIRST_FLUSH_MS : 0);
     }
@@ -347,4 +347,10 @@ export class StateStore {
       signal?.removeEventListener("abort", end);
     }
   }
+}
+
+/** That of the group, and one for its rules that are ahead. */
+function outagesOf(reached: Reached | undefined): number {
+  if (reached?.isInOutage !== true) return 0;
+  return reached.ahead?.some(({ isInOutage }) => isInOutage) ? 2 : 1;
 }

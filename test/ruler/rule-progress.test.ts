@@ -1,0 +1,86 @@
+/** A group changes owner while storage fails one of its rules. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+
+const GROUP = { interval: "30s", query_offset: "1m" };
+
+async function withFailingRule(kind: string, recoversAt: number): Promise<World> {
+  const world = new World();
+  world.dropsOutOfOrder = true;
+  world.scripts.set("x", (at) => [sample({}, at)]);
+  world.scripts.set("short", (at) => (at >= 900 && at < 990 ? [sample({})] : []));
+  world.scripts.set("long", (at) => {
+    const now = secondOf(world.clock.nowMs());
+    if (now > 100 && now < recoversAt) throw UNAVAILABLE;
+    return [sample({}, at)];
+  });
+  await world.start("p0");
+  const rules = [
+    { [kind]: "l", expr: "long" },
+    { record: "r", expr: "x" },
+    { alert: "Short", expr: "short" },
+  ];
+  await world.put(rules, GROUP);
+  return world;
+}
+
+async function handOver(world: World, second: number, from: number, how: string): Promise<void> {
+  await world.until(second);
+  if (how === "kill") world.kill(`p${from}`);
+  await world.start(`p${from + 1}`);
+  if (how === "stop") return await world.stop(`p${from}`);
+  await world.until(second + 12);
+  world.live.delete(`p${from}`);
+}
+
+function assertWhole(world: World, series: string): void {
+  const times = world.samples(series).map(([at]) => at);
+  assert.deepEqual(
+    times,
+    times.map((_, at) => times[0]! + 30 * at),
+  );
+  assert.ok(
+    times.at(-1)! >= secondOf(world.clock.nowMs()) - 90,
+    `${series} ends at ${times.at(-1)}`,
+  );
+}
+
+for (const kind of ["record", "alert"]) {
+  for (const how of ["stop", "kill"]) {
+    test(`the rules beside a failing ${kind} go on after each ${how}`, async () => {
+      const world = await withFailingRule(kind, Infinity);
+      await world.until(900);
+      const before = world.queries.length;
+      for (const at of [0, 1, 2]) await handOver(world, 905 + 60 * at, at, how);
+      await world.until(1085);
+      assertWhole(world, "r");
+      const [first] = world.sent.filter(({ labels }) => labels[0]?.value === "Short");
+      assert.ok(first && !first.isResolved && first.second - secondOf(first.startsAtMs) < 20);
+      const repeated = world.queries
+        .slice(before)
+        .filter((one) => one.query === "x" && one.second < 780);
+      assert.deepEqual(repeated, []);
+    });
+  }
+}
+
+test("the next owner makes up what the failing rule owes", async () => {
+  const world = await withFailingRule("record", 330);
+  for (const at of [0, 1]) await handOver(world, 245 + 60 * at, at, "kill");
+  await world.until(600);
+  for (const series of ["l", "r"]) assertWhole(world, series);
+});
+
+test("after a downtime, a rule that was ahead waits for senders", async () => {
+  const world = await withFailingRule("record", Infinity);
+  await world.until(305);
+  await world.stop("p0");
+  const count = world.samples("r").length;
+  await world.until(605);
+  await world.start("p1");
+  await world.until(650);
+  assert.equal(world.samples("r").length, count);
+  await world.until(750);
+  assertWhole(world, "r");
+});
