@@ -26,7 +26,7 @@ export function mergeHistories(all: readonly ReplicaState[], hasMoved: boolean):
     uploadedUntilMs: uploadedMs.length > 0 ? minOf(uploadedMs) : undefined,
     quorumRepairs:
       Math.max(Number(wasRepaired), maxOf(all.map((one) => one.quorumRepairs ?? 0))) || undefined,
-    loneExemplarsMs: Math.max(0, maxOf(all.map((one) => one.loneExemplarsMs ?? 0))) || undefined,
+    exemplarGapMs: Math.max(0, maxOf(all.map((one) => one.exemplarGapMs ?? 0))) || undefined,
     dropped: mergeDropped(all.map((one) => one.dropped)),
     quorums: hasMoved ? quorums.map((one) => ({ ...one, zones: 1 })) : quorums,
   };

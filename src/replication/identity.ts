@@ -5,6 +5,7 @@ import { type Instance, isMember, lossAtMs, NO_TOKENS } from "../ring/instance.t
 import type { Entry } from "../ring/lifecycle.ts";
 import type { Loss } from "../ring/ring-view.ts";
 import { isUnadmitted } from "./admission.ts";
+import { knownExemplarGapMs } from "./exemplar-gap.ts";
 import { generationAtStart } from "./generation.ts";
 import { mergeHistories, withUnknownHistory } from "./history.ts";
 import {
@@ -136,6 +137,7 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
       arrival.seeds &&
       (known ? stateOf(known).historySinceMs : (persisted?.registeredAtMs ?? stamp)),
     goneBeforeMs: loss.goneBeforeMs,
+    exemplarGapMs: knownExemplarGapMs([known, predecessor], ring) || undefined,
     vacancy: loss.vacancy ?? keptVacancy(known, { ...arrival, ...identity }, stamp),
     lastLossMs: Math.max(loss.lostDataAtMs, maxOf(earlierLossesMs)) || undefined,
     displaced: isLost ? swapped : member && stateOf(member).displaced,

@@ -112,8 +112,8 @@ interface Fields {
   historySinceMs: number;
   /** Its name is taken to have had no disk in this time, which began with a repaired departure. `hasExemplars`: those were repaired too. */
   vacancy: { readonly sinceMs: number; readonly untilMs: number; readonly hasExemplars: boolean };
-  /** Until then it may have taken the only copies of exemplars and metadata (repair/lone-exemplars.ts). */
-  loneExemplarsMs: number;
+  /** Its name may have had the only copies of exemplars and metadata from before this (exemplar-gap.ts). */
+  exemplarGapMs: number;
   /** How often repair has ended weak `quorums` of this name. */
   quorumRepairs: number;
   /** Of the bucket that it uploads to (bucket-identity.ts). */
@@ -227,7 +227,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   flushedSinceMs: number("flushed_since_ms"),
   uploadedUntilMs: number("uploaded_until_ms"),
   historySinceMs: number("history_since_ms"),
-  loneExemplarsMs: number("lone_exemplars_ms"),
+  exemplarGapMs: number("exemplar_gap_ms"),
   vacancy: {
     key: "vacant_ms",
     parse: numberAndText((sinceMs, rest) => ({

@@ -82,6 +82,21 @@ test("a push fails while the disk is full, and its retry is durable", async () =
   assert.deepEqual(await fixture.metadata("t"), ["a: Help."]);
 });
 
+test("a copy that repair repeats after a full disk is durable", async () => {
+  const [peer, fixture] = [await ExtrasFixture.start(), await ExtrasFixture.start()];
+  await peer.push("t", [at("a", 1)]);
+  const owner = { ownsSeries: () => true, ownsMetric: () => true };
+  const copy = () =>
+    fixture.node.store.restore("t", peer.node.store.repairPage("t", { afterMs: 0 }), owner);
+  const restore = fixture.node.files.failWrites(() => ({ code: "ENOSPC" }));
+  await assert.rejects(copy());
+  restore();
+  await fixture.clock.advance(2000);
+  await copy();
+  await fixture.restart();
+  assert.deepEqual(await fixture.exemplars("t"), [shown("a", 1)]);
+});
+
 test("metadata lasts while it is pushed, also across a restart, and then expires", async () => {
   const fixture = await ExtrasFixture.start();
   await fixture.push("t", [at("a", 1)], [metadata("once")]);

@@ -63,6 +63,7 @@ test("it has lost exemplars if repair could not vouch for them", async () => {
   await scene.clock.advance(400);
   await scene.restart("a", new MemoryFileSystem());
   assert.deepEqual([scene.gone, lostExemplars(scene)], [[], ["a"]]);
+  assert.ok(stateOf(scene.node.self).exemplarGapMs, "so repair cannot vouch for them now either");
 });
 
 test("it has lost no samples if it is flushed and replaced", async () => {

@@ -9,6 +9,7 @@ import type { RepairPeer } from "../../rpc/repair.ts";
 import { flushedElsewhere } from "../bucket-identity.ts";
 import { hasCapability } from "../capabilities.ts";
 import { uncheckedIds } from "../completeness.ts";
+import { exemplarGapMs } from "../exemplar-gap.ts";
 import { lookBackStartMs } from "../look-back.ts";
 import { allLosses, isRepaired, lossMark } from "../losses.ts";
 import { restartSafety, type SafetyRing } from "../restart-safety.ts";
@@ -19,7 +20,6 @@ import { CopyStore, type CopyStoreDependencies } from "./copy-store.ts";
 import { ExemplarOwners } from "./exemplar-owners.ts";
 import { ownedKeyRanges } from "./key-ranges.ts";
 import type { ExemplarStore } from "./local-data.ts";
-import { loneExemplarsMs } from "./lone-exemplars.ts";
 import {
   hasCopied,
   hasEnoughOwners,
@@ -313,7 +313,7 @@ export class ReplicaRepair {
     const exemplars = added
       .filter((loss) =>
         isClosing(loss)
-          ? hasAllExemplars && stateOf(loss).loneExemplarsMs === undefined
+          ? hasAllExemplars && stateOf(loss).exemplarGapMs === undefined
           : isRepaired(loss, descriptor, "closedExemplars"),
       )
       .map(lossMark);
@@ -420,7 +420,7 @@ export class ReplicaRepair {
       closedExemplars,
       clockStepMs,
       reachedLimit: this.#reachedLimit,
-      loneExemplarsMs: own && loneExemplarsMs(own, ring, clock.nowMs(), this.#retainedFromMs),
+      exemplarGapMs: own && exemplarGapMs(own, ring, clock.nowMs(), this.#retainedFromMs),
       ...verified,
       ...current,
     });
