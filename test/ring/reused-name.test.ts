@@ -145,9 +145,9 @@ for (const how of ["registers again", "restarts"]) {
       store.update = (...args) => {
         const { admission } = stateOf(member.instance!);
         if (hasRequested && admission === undefined) {
-          queueMicrotask(async () => {
+          void Promise.resolve().then(async () => {
             await member.noteWrite();
-            progressAtAck.push(stateOf(member.instance!).progressMs);
+            return progressAtAck.push(stateOf(member.instance!).progressMs);
           });
         }
         hasRequested = admission !== undefined;
