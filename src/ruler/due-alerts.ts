@@ -23,7 +23,7 @@ export function validityMs(periodMs: number): number {
 
 /**
  * They count as sent. Alertmanager keeps one alert for a label set, in the state that it got last. So the end of one rule's alert is
- * followed by any equal one that another rule fires.
+ * replaced by any equal one that another rule fires.
  */
 export function takeNotifications(
   group: GroupEvaluator,
@@ -35,8 +35,11 @@ export function takeNotifications(
   if (shared.length === 0) return due;
   const keys = new Set(shared.map(({ labels }) => labelsKey(labels)));
   for (const { alerts } of group.rules.flatMap(({ outgoing }) => outgoing)) alerts.repeat(keys);
-  const repeats = takeDue(group, options, { ...occasion, which: "repeats", mayRepeat: false });
-  return due.concat(Array.from(repeats, (one) => ({ ...one, followsEnd: true })));
+  const repeats = [...takeDue(group, options, { ...occasion, which: "repeats", mayRepeat: false })];
+  const firing = new Set(repeats.flatMap((one) => (one.isResolved ? [] : labelsKey(one.labels))));
+  const isMasked = (one: Notification): boolean =>
+    one.isResolved === true && firing.has(labelsKey(one.labels));
+  return [...due, ...repeats].map((one) => (isMasked(one) ? { ...one, isMasked: true } : one));
 }
 
 /**

@@ -122,7 +122,7 @@ for (const order of [
   ["ends", "goes_on"],
   ["goes_on", "ends"],
 ]) {
-  test(`the end of an alert is always followed by an equal one that fires: ${order.join()}`, async () => {
+  test(`the end of an alert is not sent while an equal one fires: ${order.join()}`, async () => {
     const world = new World();
     world.scripts.set("ends", (at) => (at < 50 ? [sample({})] : []));
     world.scripts.set("goes_on", (at) => (at >= 30 && at < 300 ? [sample({})] : []));
@@ -137,8 +137,13 @@ for (const order of [
     for (const [second, alerts] of Map.groupBy(world.sent, (one) => one.second)) {
       const queue = new AlertQueue(100, () => {});
       queue.add(alerts.map((one) => encodeAlert(one, labelling, { wallMs: 0, monotonicMs: 0 })!));
-      assert.equal(queue.takeAll().at(-1)?.isFiring, second < 300, `at ${second}`);
+      const states = new Set(queue.takeAll().map(({ isFiring }) => isFiring));
+      assert.deepEqual([...states], [second < 300], `at ${second}`);
     }
-    assert.ok(world.sent.some(({ isResolved, second }) => isResolved && second === 50));
+    // An Alertmanager that was down until both had ended gets no start.
+    const queue = new AlertQueue(100, () => {});
+    const all = world.sent.filter(({ second }) => second <= 300);
+    queue.add(all.map((one) => encodeAlert(one, labelling, { wallMs: 0, monotonicMs: 0 })!));
+    assert.deepEqual([...new Set(queue.takeAll().map(({ isFiring }) => isFiring))], [false]);
   });
 }

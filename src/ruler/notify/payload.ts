@@ -48,8 +48,8 @@ export function encodeAlert(
   const { endsAtMs } = alert;
   const isFiring = !alert.isResolved && endsAtMs > now.wallMs;
   const expiresAtMs = now.monotonicMs + (isFiring ? endsAtMs - now.wallMs : RESOLVED_LIFE_MS);
-  const order = alert.followsEnd && { goesLast: alert.followsEnd };
-  return { key: JSON.stringify(identity), json, isFiring, endsAtMs, expiresAtMs, ...order };
+  const queued = { key: JSON.stringify(identity), json, isFiring, endsAtMs, expiresAtMs };
+  return alert.isMasked ? { ...queued, isMasked: true } : queued;
 }
 
 /** Alertmanager rejects a start after the end. */

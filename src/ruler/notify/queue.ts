@@ -5,8 +5,8 @@ export interface QueuedAlert {
   readonly key: string;
   readonly json: string;
   readonly isFiring: boolean;
-  /** It must come after the queued end of an equal alert, even if it was queued before. */
-  readonly goesLast?: true;
+  /** As in `Notification`. */
+  readonly isMasked?: true;
   readonly endsAtMs: number;
   /** On the monotonic clock. */
   readonly expiresAtMs: number;
@@ -38,8 +38,8 @@ export class AlertQueue {
   add(alerts: readonly QueuedAlert[], isDraining = false): void {
     for (const alert of alerts) {
       this.#size += alert.json.length - (this.#alerts.get(alert.key)?.json.length ?? 0);
-      if (alert.goesLast) this.#alerts.delete(alert.key);
       this.#alerts.set(alert.key, alert);
+      if (alert.isMasked) this.#delete(alert);
     }
     this.trim(isDraining);
   }
@@ -78,10 +78,9 @@ export class AlertQueue {
    * batch. A resolution stays before the next alert with its labels.
    */
   remove(alerts: readonly QueuedAlert[]): void {
-    for (const sent of alerts) {
-      const { key, json } = sent;
+    for (const { key, json } of alerts) {
       const latest = this.#alerts.get(key);
-      if (latest?.json === json && (latest === sent || !latest.goesLast)) this.#delete(latest);
+      if (latest?.json === json) this.#delete(latest);
       else if (latest?.isFiring) {
         this.#alerts.delete(key);
         this.#alerts.set(key, latest);

@@ -21,8 +21,8 @@ export interface Notification {
   readonly generatorUrl: string;
   /** In its group, if another rule there has the same name, and so may have an alert with the same labels. */
   readonly rulePosition?: number;
-  /** It is repeated because that rule's equal alert has ended. */
-  readonly followsEnd?: true;
+  /** That rule still fires it, so this end is not sent, and only takes its start out of the queues. */
+  readonly isMasked?: true;
 }
 
 /** One for all tenants of a process. It has no timers or connections until the first `send`. */
