@@ -31,17 +31,19 @@ export function noteStored({ plan, rules }: Group, timeMs: number): void {
   }
 }
 
-/** `groupMs`: the group's progress. */
+/** `groupMs`: the group's progress. If any rule is ahead, the others have the time 0, which tells them from new ones. */
 export function rulesAhead({ plan, rules }: Group, groupMs: number): RuleAhead[] {
   const leastMs = groupMs + OUTAGE_MS;
   if (rules.every(({ progressMs }) => progressMs <= leastMs)) return [];
   // Senders hold the samples of all rules, also of those that have nothing to write.
-  if (outageOf(rules)?.isUnwritable === true) return [];
-  return [...Map.groupBy(rules, (one) => hashOf(one, plan))].flatMap(([hash, same]) => {
-    const timeMs = minOf(same.map(({ progressMs }) => progressMs));
+  const sinceMs = minOf(rules.map(({ backlog }) => backlog.unwritableSinceMs ?? Infinity));
+  const writtenMs = sinceMs === Infinity ? Infinity : evaluationTimeMs(plan, sinceMs - 1);
+  return [...Map.groupBy(rules, (one) => hashOf(one, plan))].map(([hash, same]) => {
+    const timeMs = Math.min(writtenMs, minOf(same.map(({ progressMs }) => progressMs)));
+    const isInOutage = sinceMs < Infinity || hasOutage(same);
     return timeMs > leastMs
-      ? { hash, timeMs, ...(hasOutage(same) && { isInOutage: true as const }) }
-      : [];
+      ? { hash, timeMs, ...(isInOutage && { isInOutage }) }
+      : { hash, timeMs: 0 };
   });
 }
 
@@ -61,11 +63,8 @@ export function takeOverRules(
 ): { knownMs: number | undefined; furthestMs: number | undefined } {
   const { plan, rules, alertsLastMs } = group;
   const reached = found.whole === undefined ? found.progress.get(plan.stored.id) : undefined;
-  const isUsable = ({ timeMs }: RuleAhead): boolean =>
-    timeMs <= times.nowMs + CLOCK_BEHIND_MS_MAX && timeMs >= times.nowMs - options.maxCatchUpMs;
-  const ahead = new Map(reached?.ahead?.filter(isUsable).map((one) => [one.hash, one]));
-  const aheadOf = (one: RuleState): RuleAhead | undefined =>
-    ahead.size === 0 ? undefined : ahead.get(hashOf(one, plan));
+  const ahead = findAhead(group, reached?.ahead ?? [], times.nowMs, options);
+  const aheadOf = (one: RuleState): RuleAhead | undefined => ahead.get(one);
   const restore = (some: readonly RuleState[], from: Found): number | undefined => {
     // Stored alerts are matched against the whole list.
     const chosen = new Set(some);
@@ -91,6 +90,26 @@ export function takeOverRules(
     if (owedMs <= furthestMs) backlog.owedMs ??= owedMs;
   }
   return { knownMs, furthestMs };
+}
+
+function findAhead(
+  { plan, rules }: Group,
+  stored: readonly RuleAhead[],
+  nowMs: number,
+  { maxCatchUpMs }: RunnerOptions,
+): Map<RuleState, RuleAhead> {
+  const ahead = new Map<RuleState, RuleAhead>();
+  if (stored.length === 0) return ahead;
+  const byHash = new Map(stored.map((one) => [one.hash, one]));
+  const entries = rules.map((one) => byHash.get(hashOf(one, plan)));
+  const [furthest] = entries.filter((one) => one !== undefined).sort((a, b) => b.timeMs - a.timeMs);
+  for (const [at, one] of rules.entries()) {
+    // A recording rule with new labels may continue one that is behind. An alerting rule is new.
+    const own = entries[at] ?? (one.rule.kind === "alert" ? furthest : undefined);
+    if (own && own.timeMs >= nowMs - maxCatchUpMs && own.timeMs <= nowMs + CLOCK_BEHIND_MS_MAX)
+      ahead.set(one, own);
+  }
+  return ahead;
 }
 
 /** What the last owner would have stored of a group with only this rule. */

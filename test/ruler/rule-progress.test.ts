@@ -84,3 +84,86 @@ test("after a downtime, a rule that was ahead waits for senders", async () => {
   await world.until(750);
   assertWhole(world, "r");
 });
+
+test("a takeover in a write outage repeats a healthy rule only from the start of that outage", async () => {
+  const world = await withFailingRule("record", Infinity);
+  await world.until(845);
+  world.writeFault = UNAVAILABLE;
+  await handOver(world, 905, 0, "kill");
+  world.writeFault = undefined;
+  await world.until(1085);
+  assertWhole(world, "r");
+  const repeated = world.queries.filter((one) => one.by === "p1" && one.query === "x");
+  assert.ok(repeated.length > 0 && repeated.every(({ second }) => second >= 780));
+});
+
+for (const [what, start, recovery, outages] of [
+  ["in a write outage", 1252, 100, ["writes"]],
+  ["before two outages", 736, -20, ["reads", "reads"]],
+] as const) {
+  test(`a reader waits with its input for senders, if a rule beside that recovers ${what}`, async () => {
+    const world = new World();
+    world.dropsOutOfOrder = true;
+    const now = () => secondOf(world.clock.nowMs());
+    let isUnreadable = false;
+    const script = (query: string, isPresent: (at: number) => boolean) =>
+      world.scripts.set(query, async (at) => {
+        await new Promise<void>((done) => world.clock.after(5, done));
+        if (isUnreadable || (query === "long" && now() > 100 && now() < start + recovery))
+          throw UNAVAILABLE;
+        return isPresent(at) ? [sample({})] : [];
+      });
+    const isRecorded = (at: number) =>
+      world.samples("h").some(([one]) => one <= at && at - one < 300);
+    for (const query of ["x", "long"]) script(query, () => true);
+    script("h", isRecorded);
+    script("absent(h)", (at) => at > 150 && !isRecorded(at));
+    await world.start("p0");
+    const group = { ...GROUP, align_evaluation_time_on_interval: false };
+    await world.put(
+      [
+        { record: "l", expr: "long" },
+        { record: "h", expr: "x" },
+        { alert: "Always", expr: "h" },
+      ],
+      group,
+    );
+    await world.put(
+      [
+        { alert: "Absent", expr: "absent(h)" },
+        { record: "o", expr: "h" },
+      ],
+      { ...group, name: "o" },
+    );
+    await world.until(start);
+    for (const [at, kind] of outages.entries()) {
+      [isUnreadable, world.writeFault] = [kind === "reads", UNAVAILABLE];
+      world.clock.after(
+        200_000,
+        () => void ([isUnreadable, world.writeFault] = [false, undefined]),
+      );
+      await world.until(now() + 190);
+      if (at > 0) continue;
+      world.kill("p0");
+      await world.until(now() + 12);
+      world.live.delete("p0");
+      await world.start("p1");
+      await world.until(now() + 3);
+    }
+    await world.until(now() + 600);
+    assert.deepEqual([...new Set(world.sent.map(({ labels }) => labels[0]?.value))], ["Always"]);
+    assert.equal(world.samples("o").filter(([, value]) => value === "stale").length, 0);
+  });
+}
+
+test("an alert that is added between two owners does not start from the failing rule's progress", async () => {
+  const world = await withFailingRule("alert", Infinity);
+  await world.until(905);
+  await world.stop("p0");
+  const added = { alert: "New", expr: "x", for: "5m" };
+  await world.put([{ alert: "l", expr: "long" }, { record: "r", expr: "x" }, added], GROUP);
+  await world.start("p1");
+  await world.until(1300);
+  const first = world.sent.find(({ labels }) => labels[0]?.value === "New");
+  assert.equal(secondOf(first?.startsAtMs ?? 0), 1230);
+});

@@ -127,8 +127,10 @@ export class Backlog {
     const awaited = behind.filter(({ isStuck }) => mayRecover || !isStuck);
     if (awaited.length > 0) {
       this.#otherGroupSinceMs ??= nowMs;
+      // A further outage makes an input wait anew, but one that keeps failing must not stop its readers.
+      const lastStartMs = Math.min(nowMs, this.#otherGroupSinceMs + PAST_MS_MAX);
       for (const { pauseMs } of awaited) {
-        const untilMs = Math.min(nowMs + pauseMs, this.#otherGroupSinceMs + forGracePeriodMs);
+        const untilMs = Math.min(nowMs + pauseMs, lastStartMs + forGracePeriodMs);
         if (pauseMs > 0) this.sendersUntilMs = Math.max(this.sendersUntilMs, untilMs);
       }
       const endMs =

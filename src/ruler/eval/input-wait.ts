@@ -92,10 +92,10 @@ export function waitsForInput(
   );
   const inputs = own === undefined ? (inputsOf?.(state.rule, plan, { timeMs, isLate }) ?? []) : [];
   const behind = inputs.filter(({ owedMs }) => owedMs < timeMs);
-  // Or an input that stays behind would delay every evaluation.
+  // Or an input that stays behind would delay every evaluation. One that waits for senders is about to catch up.
   const hasGivenUp = !isLate && gaps.inputMs >= timeMs - plan.intervalMs;
-  const input =
-    own?.rule ?? backlog.awaitedOf(hasGivenUp ? [] : behind, clock, options.forGracePeriodMs);
+  const awaited = hasGivenUp ? behind.filter(({ pauseMs }) => pauseMs > 0) : behind;
+  const input = own?.rule ?? backlog.awaitedOf(awaited, clock, options.forGracePeriodMs);
   if (input === undefined) {
     if (behind.length > 0) gaps.lackInput(timeMs);
     for (const { missedMs } of inputs) gaps.lackInput(missedMs);
