@@ -71,7 +71,8 @@ export class SimCluster {
       ...Array.from({ length: plan.distributors }, () => "distributor" as const),
       "querier",
       ...Array.from(
-        { length: plan.operations === undefined ? 0 : plan.distributors },
+        // Planned changes and repair upload blocks.
+        { length: plan.operations !== undefined || plan.repairs ? plan.distributors : 0 },
         () => "store-gateway" as const,
       ),
     ];
