@@ -99,7 +99,7 @@ test("a takeover in a write outage repeats a healthy rule only from the start of
 
 for (const [what, start, recovery, outages] of [
   ["in a write outage", 1252, 100, ["writes"]],
-  ["before two outages", 736, -20, ["reads", "reads"]],
+  ["before two losses of quorum", 736, -20, ["reads", "reads"]],
 ] as const) {
   test(`a reader waits with its input for senders, if a rule beside that recovers ${what}`, async () => {
     const world = new World();
@@ -138,10 +138,10 @@ for (const [what, start, recovery, outages] of [
     await world.until(start);
     for (const [at, kind] of outages.entries()) {
       [isUnreadable, world.writeFault] = [kind === "reads", UNAVAILABLE];
-      world.clock.after(
-        200_000,
-        () => void ([isUnreadable, world.writeFault] = [false, undefined]),
-      );
+      world.hasQuorum = !isUnreadable;
+      world.clock.after(200_000, () => {
+        [isUnreadable, world.writeFault, world.hasQuorum] = [false, undefined, true];
+      });
       await world.until(now() + 190);
       if (at > 0) continue;
       world.kill("p0");
@@ -166,4 +166,23 @@ test("an alert that is added between two owners does not start from the failing 
   await world.until(1300);
   const first = world.sent.find(({ labels }) => labels[0]?.value === "New");
   assert.equal(secondOf(first?.startsAtMs ?? 0), 1230);
+});
+
+test("an input that keeps failing and waiting for senders delays its reader only once", async () => {
+  const world = new World();
+  world.scripts.set("long", () => {
+    const now = secondOf(world.clock.nowMs());
+    if (now > 200 && (now - 200) % 70 < 60) throw UNAVAILABLE;
+    return [sample({})];
+  });
+  world.scripts.set("l or x", (at) => [sample({ k: String(Math.floor(at / 300)) })]);
+  await world.start("p0");
+  const group = { ...GROUP, align_evaluation_time_on_interval: false };
+  await world.put([{ record: "l", expr: "long" }], group);
+  await world.put([{ alert: "R", expr: "l or x" }], { ...group, name: "o" });
+  await world.until(1800);
+  for (const k of [2, 3, 4, 5]) {
+    const first = world.sent.find(({ labels }) => labels[1]?.value === String(k));
+    assert.ok(first && !first.isResolved && first.second <= 300 * k + 90, `alert ${k}`);
+  }
 });

@@ -127,10 +127,8 @@ export class Backlog {
     const awaited = behind.filter(({ isStuck }) => mayRecover || !isStuck);
     if (awaited.length > 0) {
       this.#otherGroupSinceMs ??= nowMs;
-      // A further outage makes an input wait anew, but one that keeps failing must not stop its readers.
-      const lastStartMs = Math.min(nowMs, this.#otherGroupSinceMs + PAST_MS_MAX);
       for (const { pauseMs } of awaited) {
-        const untilMs = Math.min(nowMs + pauseMs, lastStartMs + forGracePeriodMs);
+        const untilMs = Math.min(nowMs + pauseMs, this.#otherGroupSinceMs + forGracePeriodMs);
         if (pauseMs > 0) this.sendersUntilMs = Math.max(this.sendersUntilMs, untilMs);
       }
       const endMs =
@@ -143,6 +141,11 @@ export class Backlog {
     }
     this.#pollingSinceMs = undefined;
     return undefined;
+  }
+
+  /** Its own outage has just ended, so its inputs may still be waiting for senders after the same one. */
+  hasJustRecovered(clock: Clock, forGracePeriodMs: number): boolean {
+    return clock.monotonicMs() < this.#recoveredAtMs + RECOVERY_SPREAD_MS + forGracePeriodMs;
   }
 
   /** With each result of an alerting rule: how far its time is before the latest. */

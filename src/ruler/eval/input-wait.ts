@@ -92,9 +92,10 @@ export function waitsForInput(
   );
   const inputs = own === undefined ? (inputsOf?.(state.rule, plan, { timeMs, isLate }) ?? []) : [];
   const behind = inputs.filter(({ owedMs }) => owedMs < timeMs);
-  // Or an input that stays behind would delay every evaluation. One that waits for senders is about to catch up.
+  // Or an input that stays behind would delay every evaluation.
   const hasGivenUp = !isLate && gaps.inputMs >= timeMs - plan.intervalMs;
-  const awaited = hasGivenUp ? behind.filter(({ pauseMs }) => pauseMs > 0) : behind;
+  const isAfterOutage = backlog.hasJustRecovered(clock, options.forGracePeriodMs);
+  const awaited = behind.filter(({ pauseMs }) => !hasGivenUp || (isAfterOutage && pauseMs > 0));
   const input = own?.rule ?? backlog.awaitedOf(awaited, clock, options.forGracePeriodMs);
   if (input === undefined) {
     if (behind.length > 0) gaps.lackInput(timeMs);
