@@ -12,6 +12,7 @@ import {
   flipByte,
   get,
   push,
+  pushValue,
   remoteRead,
   restartOf,
   SERIES,
@@ -92,6 +93,25 @@ test("corrupt WALs and lost disks", async (t) => {
       assert.match((await get(c.muninn, path)).warning, /may be missing/, path);
     }
   });
+});
+
+test("a value that only one replica took does not replace the acknowledged one", async () => {
+  await using cluster = await Cluster.start({ all: 3, flags: ["-ingester.repair.enabled=false"] });
+  const [a, b, c] = three(cluster);
+  const timestamp = Date.now();
+  await a.stop();
+  assert.equal(await pushValue(b.muninn, 5, timestamp), 200);
+  await a.start();
+  await pollUntil("the first member to store the second value", TIMEOUT_MS, async () => {
+    assert.notEqual(await pushValue(a.muninn, 9, timestamp), 200);
+    return (await a.metric("cortex_ingester_memory_series")) === 1 ? true : undefined;
+  });
+  for (const { muninn } of [a, b, c]) {
+    const { data } = await get<{ result: { value: [number, string] }[] }>(muninn, "query?query=m");
+    assert.equal(data.result[0]?.value[1], "5");
+  }
+  await c.stop();
+  assert.match((await samples(a.muninn)).warning, /different values for one timestamp/);
 });
 
 test("a full disk makes a restart wait, and is repaired", { skip: unlessRoot() }, async () => {

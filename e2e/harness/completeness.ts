@@ -54,6 +54,14 @@ export async function push(
   );
 }
 
+/** One sample of the series `m`. Returns the status. */
+export async function pushValue(muninn: Muninn, value: number, timestamp: number): Promise<number> {
+  const timeseries = [
+    { labels: [{ name: "__name__", value: "m" }], samples: [{ value, timestamp }] },
+  ];
+  return (await muninn.pushBody(TENANT, encode("WriteRequest", { timeseries }))).status;
+}
+
 export async function get<Data>(
   muninn: Muninn,
   path: string,

@@ -96,6 +96,22 @@ export async function readQuorum<Result>(
   return { ...read, stale: areCurrent.every(Boolean) ? undefined : RING_OUTDATED };
 }
 
+/** The results of a finished read, and those that the other members of its plan return within `waitMs`. */
+export async function readRemaining<Result>(
+  { plan, results }: ReadResult<Result>,
+  { call, signal }: ReadRequest<Result>,
+  clock: Clock,
+  waitMs: number,
+): Promise<Result[]> {
+  const request: ReadRequest<Result> = {
+    plan: () => plan,
+    call: async (member, ended) => results.get(member) ?? (await call(member, ended, false)),
+    signal,
+  };
+  const read = await new QuorumRead(request, { clock, stragglerWaitMs: waitMs }).run();
+  return [...read.results.values()];
+}
+
 /** `readQuorum` with retries, for data that is not in the bucket. */
 export async function readIngestersOnly<Result>(
   request: ReadRequest<Result>,

@@ -15,6 +15,7 @@ import { withEveryLabel } from "./merge-answers.ts";
 import type { LabelsRequest, MatchRequest, SelectRequest, SeriesRequest } from "./queryable.ts";
 import { onlyShard } from "./series-shard.ts";
 import { SymbolTexts } from "./symbol-texts.ts";
+import { MERGED_SERIES } from "./warnings.ts";
 
 /** A Queryable of one tenant. */
 export interface SeriesStore {
@@ -83,15 +84,8 @@ export function withExternalLabels(
   };
 }
 
-const MERGED = "series that differ only in a label that external labels replace";
-
-/** Unlike other warnings, it describes the stored data and will never go away. */
-export function isMergedWarning(warning: string): boolean {
-  return warning.includes(MERGED);
-}
-
 function mergedWarning(names: readonly string[]): string {
-  return `${MERGED} (${names.map(formatLabelName).join(", ")}) were merged, keeping one sample per timestamp; rename the label in Prometheus`;
+  return `${MERGED_SERIES} (${names.map(formatLabelName).join(", ")}) were merged, keeping one sample per timestamp; rename the label in Prometheus`;
 }
 
 /** A label with an empty value is no label. */

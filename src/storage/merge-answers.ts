@@ -8,6 +8,7 @@ import { inSteps, perform, type Work } from "../base/work.ts";
 import type { EncodedSeriesSet } from "./encoded-series.ts";
 import { mergeSetsInSteps } from "./merge.ts";
 import type { LabelsRequest, SelectLimits, SelectRequest, SeriesRequest } from "./queryable.ts";
+import type { Reconcile } from "./reconcile.ts";
 import { checkSelectLimits } from "./select-limits.ts";
 
 /** What to ask each of several holders: replicas of a series are found by their labels, so all labels are wanted. */
@@ -19,19 +20,21 @@ export function withEveryLabel(request: SelectRequest): SelectRequest {
 const STEP_CHUNKS = 262_144;
 const STEP_TEXTS = 4096;
 
-/** The sets must all carry every label or all carry ids, unless only one has series. They are given away. */
+/** The sets must all carry every label or all carry ids, unless only one has series. They are given away, unless it rejects. */
 export async function mergeSelected(
   sets: readonly EncodedSeriesSet[],
   { limits, share }: Pick<SelectRequest, "limits" | "share">,
+  reconcile?: Reconcile,
 ): Promise<EncodedSeriesSet> {
-  return await perform(mergeWithin(sets, limits), share);
+  return await perform(mergeWithin(sets, limits, reconcile), share);
 }
 
 function* mergeWithin(
   sets: readonly EncodedSeriesSet[],
   limits: SelectLimits,
+  reconcile: Reconcile | undefined,
 ): Work<EncodedSeriesSet> {
-  const merged = yield* mergeSetsInSteps(sets);
+  const merged = yield* mergeSetsInSteps(sets, reconcile);
   const lengths = merged.chunkByteLengths;
   let bytes = 0;
   yield* inSteps(lengths.length, STEP_CHUNKS, (from, to) => {

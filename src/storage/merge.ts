@@ -1,6 +1,6 @@
 /**
  * One EncodedSeriesSet out of several: the answers of replicas (ingesters), or of an ingester and a
- * store-gateway, to the same request. Nothing is decoded.
+ * store-gateway, to the same request. Nothing is decoded, except by `reconcile`.
  *
  * Invariants of the result:
  *   - series with equal labels (or ids) in any of the sets are one series, which stands where it was first met;
@@ -16,6 +16,7 @@ import { finish, inSteps, type Work } from "../base/work.ts";
 import { SERIES_ID_BYTES } from "../kernel/host/series-id.ts";
 import { type EncodedSeriesSet, emptySeriesSet, sizeBytesOf } from "./encoded-series.ts";
 import { mergeChunks, type SeriesMembers } from "./merge-chunks.ts";
+import { type Reconcile, reconciled } from "./reconcile.ts";
 import { PROBES_MAX, SymbolTable } from "./symbol-table.ts";
 
 const STEP_ITEMS = 4096;
@@ -36,11 +37,14 @@ export function mergeSeriesSets(sets: readonly EncodedSeriesSet[]): EncodedSerie
   return finish(mergeSetsInSteps(sets));
 }
 
-export function* mergeSetsInSteps(sets: readonly EncodedSeriesSet[]): Work<EncodedSeriesSet> {
+export function* mergeSetsInSteps(
+  sets: readonly EncodedSeriesSet[],
+  reconcile?: Reconcile,
+): Work<EncodedSeriesSet> {
   const filled = sets.filter((set) => set.seriesCount > 0);
   const [first] = filled;
   if (first === undefined) return emptySeriesSet();
-  return filled.length === 1 ? first : yield* mergeFilled(first, filled);
+  return filled.length === 1 ? first : yield* mergeFilled(first, filled, reconcile);
 }
 
 /** Merges the series of one set that have equal labels. */
@@ -51,11 +55,13 @@ export function* distinctSeries(set: EncodedSeriesSet): Work<EncodedSeriesSet> {
 function* mergeFilled(
   first: EncodedSeriesSet,
   filled: readonly EncodedSeriesSet[],
+  reconcile?: Reconcile,
 ): Work<EncodedSeriesSet> {
   yield sum(filled.map((set) => sizeBytesOf(set) + MEMBER_BYTES * set.seriesCount));
   const symbols = yield* mergeSymbols(filled);
   const series = yield* mergeSeries(filled, symbols.globalOf);
-  const chunks = yield* mergeChunks(filled, series);
+  const all = yield* mergeChunks(filled, series);
+  const chunks = reconcile ? yield* reconciled(all, filled, series, reconcile) : all;
   // Perfect replicas, the usual case: the first one is the answer.
   const isFirst = series.count === first.seriesCount && chunks.data === first.data;
   if (isFirst && chunks.chunkByteLengths.length === first.chunkByteLengths.length) return first;

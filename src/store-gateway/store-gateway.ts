@@ -36,6 +36,7 @@ import {
 } from "../storage/merge-answers.ts";
 import { projectLabels } from "../storage/project-labels.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../storage/queryable.ts";
+import { byMajority } from "../tsdb/block/majority.ts";
 import { SelectionCache } from "../tsdb/block/selection-cache.ts";
 import { BlockSources } from "./block-sources.ts";
 import { BlockSync, type BlockSyncDependencies } from "./block-sync.ts";
@@ -144,7 +145,7 @@ export class StoreGateway implements StoreGatewayClient {
     return await this.#answer<SelectRequest, EncodedSeriesSet>(tenant, request, request, {
       read: (block, own) => block.select(isMerged ? withEveryLabel(own) : own),
       merge: async (sets, own) => {
-        const set = await mergeSelected(sets, own);
+        const set = await mergeSelected(sets, own, byMajority(own));
         return isMerged ? await perform(projectLabels(set, own.labelsWanted), own.share) : set;
       },
     });

@@ -13,7 +13,7 @@ import { type BlockDescription, BlockWriter } from "../../tsdb/block/block-write
 import { ChunkMerger } from "../../tsdb/block/merge-chunks.ts";
 import type { SeriesSource } from "../../tsdb/block/series-source.ts";
 import { WindowCutter } from "../../tsdb/downsample/cut-windows.ts";
-import { areReplicas, type ChunkRef, sortedChunks } from "./merge-chunks.ts";
+import { areReplicas, type ChunkRef, mergedChunks } from "./merge-chunks.ts";
 import { eachSeries } from "./merge-series.ts";
 import { mergeSymbols } from "./merge-symbols.ts";
 import { SeriesBatch } from "./series-batch.ts";
@@ -174,7 +174,7 @@ function partsOf(
   cuts: readonly TimeSpan[],
   cutter: WindowCutter,
 ): ChunkPart[] {
-  const parts = sortedChunks(members).flatMap((ref) => {
+  const parts = mergedChunks(members).flatMap((ref) => {
     const minTimeMs = ref.set.chunkMinTimesMs[ref.chunk] as number;
     const maxTimeMs = ref.set.chunkMaxTimesMs[ref.chunk] as number;
     const left = spansLeft({ minTimeMs, maxTimeMs }, cutter.cutsIn(ref.set, ref.chunk, cuts));

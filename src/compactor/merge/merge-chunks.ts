@@ -1,6 +1,9 @@
 /** The chunks of one series out of several sources. */
 import { Buffer } from "node:buffer";
-import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import { finish } from "../../base/work.ts";
+import { type EncodedSeriesSet, emptySeriesSet } from "../../storage/encoded-series.ts";
+import { chunkAt, withChunks } from "../../storage/reconcile.ts";
+import { byMajority } from "../../tsdb/block/majority.ts";
 import type { SeriesCursor } from "./series-cursor.ts";
 
 export interface ChunkRef {
@@ -25,8 +28,24 @@ function hasSameChunks(left: SeriesCursor, right: SeriesCursor): boolean {
   return true;
 }
 
+const vote = byMajority({ minTimeMs: -Infinity, maxTimeMs: Infinity });
+
+/** By minimum time, with the majority's value wherever the members differ. */
+export function mergedChunks(members: readonly SeriesCursor[]): ChunkRef[] {
+  const refs = sortedChunks(members);
+  if (members.length < 3) return refs;
+  const decided = vote(
+    refs.map(({ set, chunk }) => chunkAt(set, chunk)),
+    members,
+  );
+  if (decided === undefined) return refs;
+  const empty = { ...emptySeriesSet(), chunkOffsets: new Uint32Array(2) };
+  const set = { ...empty, ...finish(withChunks(empty, new Map([[0, decided]]))) };
+  return decided.map((_, chunk) => ({ set, chunk }));
+}
+
 /** By minimum time, and those of the same time in the order of the members. What replicas have alike is there once. */
-export function sortedChunks(members: readonly SeriesCursor[]): ChunkRef[] {
+function sortedChunks(members: readonly SeriesCursor[]): ChunkRef[] {
   const all = members.flatMap(({ set, series }) => {
     const from = set.chunkOffsets[series] as number;
     const count = (set.chunkOffsets[series + 1] as number) - from;

@@ -115,7 +115,7 @@ export { setIntakeStep } from "./intake/steps";
 export { listTokens } from "./intake/ring-token";
 export { listActive, nextSeriesWalId, seriesEnd, seriesLive, skipSeriesWalIds } from "./head/series";
 export { addRow, newSumsArea } from "./query/row-sums";
-export { decodeSeries } from "./query/series-decode";
+export { compareSeries, decodeSeries } from "./query/series-decode";
 export { findLastSamples, findRefs, findTimesBefore, listIds, putLastHistograms } from "./head/series-ids";
 export { allowZerosFrom } from "./head/zero-samples";
 export { snappyDecode } from "./base/snappy";

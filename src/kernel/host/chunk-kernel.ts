@@ -31,12 +31,31 @@ export interface Columns {
 /** Decodes chunks of one series into columns, and encodes columns as XOR chunks: for what writes blocks. */
 export class ChunkKernel {
   readonly #exports = instantiateKernel<ChunkExports>();
+  readonly #conflicts = this.#exports.newBuffer();
 
   /**
    * Samples of chunks that are sorted by their first times; of two with the same time, that of the earlier chunk unless it is 0.
    * Staleness markers are kept. The columns are views that may be written to, good until the next `decode`. Throws OpError "corruption".
    */
   decode(chunks: readonly EncodedChunk[]): Columns {
+    return this.#columns(this.#decode(chunks, false));
+  }
+
+  /** As `decode`, with a hash in place of each histogram. Equal samples have equal bits. */
+  fingerprints(chunks: readonly EncodedChunk[]): Columns {
+    return this.#columns(this.#decode(chunks, true));
+  }
+
+  /** Where the chunks have different samples that are neither zeros nor stale markers. Times may repeat. */
+  conflictingTimes(chunks: readonly EncodedChunk[]): number[] {
+    this.#decode(chunks, true);
+    const count = this.#exports.bufferLength(this.#conflicts) / 8;
+    if (count === 0) return [];
+    const at = this.#exports.bufferAddress(this.#conflicts);
+    return Array.from(new Float64Array(this.#exports.memory.buffer, at, count));
+  }
+
+  #decode(chunks: readonly EncodedChunk[], compares: boolean): number {
     const inputBytes = chunks.reduce((sum, { length }) => sum + length, 0);
     const inputAt = this.#exports.inputArea(inputBytes);
     const tableAt = this.#exports.tableArea(chunks.length);
@@ -54,12 +73,14 @@ export class ChunkKernel {
       table.setFloat64(entry + Chunks.TABLE_MAX_TIME, maxTimeMs, true);
       at += length;
     });
-    const count = this.#exports.decodeSeries(inputAt, inputBytes, chunks.length, 1);
+    const count = compares
+      ? this.#exports.compareSeries(inputAt, inputBytes, chunks.length, this.#conflicts)
+      : this.#exports.decodeSeries(inputAt, inputBytes, chunks.length, 1);
     if (count < 0) {
       const why = DECODE_ERRORS[count] ?? `error ${count}`;
       throw new OpError("corruption", `malformed chunk: ${why}`);
     }
-    return this.#columns(count);
+    return count;
   }
 
   /**
@@ -124,6 +145,7 @@ interface ChunkExports {
   inputArea(size: number): number;
   tableArea(chunkCount: number): number;
   decodeSeries(inputAt: number, inputLength: number, chunkCount: number, keepStale: number): number;
+  compareSeries(inputAt: number, inputLength: number, chunkCount: number, buffer: number): number;
   allowRepeatedTimes(allowed: number): void;
   columnCount(): number;
   setColumnCount(count: number): void;
@@ -133,5 +155,7 @@ interface ChunkExports {
   encodeColumns(samplesMax: number): number;
   encodedTable(): number;
   encodedBuffer(): number;
+  newBuffer(): number;
+  bufferLength(buffer: number): number;
   bufferAddress(buffer: number): number;
 }

@@ -16,7 +16,7 @@ import {
   emptySeriesSet,
   transferList,
 } from "../../storage/encoded-series.ts";
-import { isMergedWarning } from "../../storage/external-labels.ts";
+import { isAboutStoredData } from "../../storage/warnings.ts";
 import { RESPONSE_TYPES, type ReadQuestion, type ReadRequest } from "../../wire/remote-read.ts";
 import type { QuerierDependencies } from "../querier.ts";
 import type { ReadJob, ReadJobResult, ReadPart } from "./read-job.ts";
@@ -81,7 +81,7 @@ export class RemoteReader {
         signal: deadline.signal,
         share,
       });
-      const warning = set.warnings?.find((text) => !isMergedWarning(text));
+      const warning = set.warnings?.find((text) => !isAboutStoredData(text));
       if (warning === undefined) return set;
       throw new OpError(
         "unavailable",

@@ -6,13 +6,13 @@ import type { Clock } from "../../base/clock.ts";
 import { isDeletionWarning } from "../../blocks/deletions/known-deletions.ts";
 import type { VectorResult } from "../../query/vector-service.ts";
 import type { RuleProgress } from "../../rpc/ruler.ts";
-import { isMergedWarning } from "../../storage/external-labels.ts";
+import { isAboutStoredData } from "../../storage/warnings.ts";
 
 const ENGINE_NOTE = /^PromQL |^\d+ more \w+ annotations omitted$/;
 
 /** The warning of storage by which the result may lack samples, if there is one. */
 export function doubtOf({ mayLackSamples, warnings }: VectorResult): string | undefined {
-  const isDoubt = (text: string): boolean => !ENGINE_NOTE.test(text) && !isMergedWarning(text);
+  const isDoubt = (text: string): boolean => !ENGINE_NOTE.test(text) && !isAboutStoredData(text);
   return mayLackSamples === true ? warnings.find(isDoubt) : undefined;
 }
 

@@ -19,6 +19,12 @@ export interface TypedChunk extends NewChunk {
   readonly encoding: number;
 }
 
+/** A sample of one of the chunks that are merged. `value` counts only for a float. */
+export interface Preferred {
+  readonly chunk: EncodedChunk;
+  readonly value: number;
+}
+
 /** A decoded chunk. */
 interface Source extends Samples {
   readonly isGauge?: boolean;
@@ -50,17 +56,30 @@ export class SampleCodec {
       const floats = this.#kernel.decode(chunks);
       return isWanted === undefined ? floats : filterInPlace(floats, isWanted);
     }
-    const rows = chunks.flatMap((chunk) => this.#rowsOf(chunk)).sort((a, b) => a.timeMs - b.timeMs);
-    const kept: Row[] = [];
-    for (const row of rows) {
-      const last = kept.at(-1);
-      if (last?.timeMs !== row.timeMs) kept.push(row);
-      else if (rankAt(last.source, last.index) < rankAt(row.source, row.index))
-        kept[kept.length - 1] = row;
-    }
+    const kept = distinctRows(chunks.flatMap((chunk) => this.#rowsOf(chunk)));
     return samplesOfRows(
       isWanted ? kept.filter(({ source, index }) => isWanted(source, index)) : kept,
     );
+  }
+
+  /** As `decode`, but with the `preferred` sample at some of the times, which must ascend. */
+  decodePreferring(
+    chunks: readonly EncodedChunk[],
+    preferred: ReadonlyMap<number, Preferred>,
+  ): Samples {
+    if (!chunks.some(({ encoding }) => isHistogramEncoding(encoding))) {
+      const { times, values } = this.#kernel.decode(chunks);
+      let at = 0;
+      for (const [timeMs, { value }] of preferred) {
+        at = times.indexOf(timeMs, at);
+        values[at] = value;
+      }
+      return { times, values };
+    }
+    const rows = chunks.flatMap((chunk) =>
+      this.#rowsOf(chunk).filter(({ timeMs }) => (preferred.get(timeMs)?.chunk ?? chunk) === chunk),
+    );
+    return samplesOfRows(distinctRows(rows));
   }
 
   /** The histogram encoder finds counter resets by comparing neighbours, and begins a chunk at each. */
@@ -137,6 +156,18 @@ export function rankAt(samples: Samples, index: number): number {
   if (!Number.isNaN(values[index])) return isZeroAt(samples, index) ? 1 : 2;
   const [bits] = new BigUint64Array(values.buffer, values.byteOffset + 8 * index, 1);
   return bits === STALE_BITS ? 0 : 2;
+}
+
+/** By time, one for each. Sorts `rows`. */
+function distinctRows(rows: Row[]): Row[] {
+  const kept: Row[] = [];
+  for (const row of rows.sort((a, b) => a.timeMs - b.timeMs)) {
+    const last = kept.at(-1);
+    if (last?.timeMs !== row.timeMs) kept.push(row);
+    else if (rankAt(last.source, last.index) < rankAt(row.source, row.index))
+      kept[kept.length - 1] = row;
+  }
+  return kept;
 }
 
 function samplesOfRows(rows: readonly Row[]): Samples {

@@ -199,3 +199,25 @@ test("series whose time is over: the first rule that selects one decides", async
   assert.deepEqual(await kept({ rules, othersExpired: false }), ["a", "c"]);
   assert.deepEqual(await kept({ rules, othersExpired: true }), ["a"]);
 });
+
+test("where replicas differ in a value, that of the majority is kept", async () => {
+  const replicas = [
+    [9, 2, 3, 4],
+    [1, 9, 3, 4],
+    [1, 2, 9, 4],
+  ].map((values, at) => [
+    {
+      labels: { __name__: "m" },
+      chunks: cutChunks(columnsOf(values.map((value, i) => [i, value])), 1 + 2 * (at % 2)),
+    },
+  ]);
+  const { contents } = await merge(replicas);
+  assert.deepEqual(Object.values(contents[0]!), [
+    [
+      [0, "1"],
+      [1, "2"],
+      [2, "3"],
+      [3, "4"],
+    ],
+  ]);
+});

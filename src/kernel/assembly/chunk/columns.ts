@@ -10,6 +10,7 @@
  *
  * Times in the columns grow strictly. Every area only grows; a grown area's old memory goes back to `base/memory.ts`.
  */
+import { putF64 } from "../base/buffer";
 import { allocArea, releaseArea } from "../base/memory";
 import { INPUT_SLACK_BYTES, TABLE_ENTRY_BYTES } from "../../layout/chunks";
 
@@ -148,11 +149,17 @@ export function floatRank(i: u32): u32 {
   return bits == STALE_BITS ? RANK_STALE : bits == 0 ? RANK_ZERO : RANK_OTHER;
 }
 
+function isConflict(a: u32, b: u32): bool {
+  if (load<u64>(valuesAt + ((<usize>a) << 3)) == load<u64>(valuesAt + ((<usize>b) << 3))) return false;
+  return floatRank(a) == RANK_OTHER && floatRank(b) == RANK_OTHER;
+}
+
 /**
  * Samples [from, count) were appended behind a series whose samples end at or after their first time: brings the
  * columns back in order. At equal times the sample that was there first stays, unless `byRank` and its rank is lower.
+ * `conflicts`: 0, or a buffer that gets the times with two different values of the highest rank.
  */
-export function mergeTail(from: u32, byRank: bool): void {
+export function mergeTail(from: u32, byRank: bool, conflicts: usize): void {
   const first = load<f64>(timesAt + ((<usize>from) << 3));
   // Only samples at or after the first new one move.
   let low: u32 = 0;
@@ -181,6 +188,7 @@ export function mergeTail(from: u32, byRank: bool): void {
       if (oldTime <= freshTime) {
         take = old++;
         if (oldTime == freshTime) {
+          if (conflicts != 0 && isConflict(take, fresh)) putF64(conflicts, oldTime);
           if (byRank && floatRank(take) < floatRank(fresh)) take = fresh;
           fresh++;
         }

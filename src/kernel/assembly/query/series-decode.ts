@@ -1,4 +1,5 @@
 /** All chunks of one series into the columns (chunk/columns.ts), whatever their encodings. */
+import { setBufferLength } from "../base/buffer";
 import { countRawSamples, decodeAggregates, dropCoveredWindows, levelCounters, resetAggregates, showsCounters } from "./aggregates";
 import { dropThinnerWindows, forgetRawWindows } from "./fuller-windows";
 import {
@@ -15,6 +16,7 @@ import {
   setColumnCount,
   tableBase,
 } from "../chunk/columns";
+import { decodeFingerprints } from "../chunk/histogram-fingerprints";
 import { decodeXor } from "../chunk/xor-decode";
 import { decodeXor2 } from "../chunk/xor2-decode";
 import {
@@ -41,6 +43,16 @@ const CACHE_LINE: u64 = 64;
  * `keepStale` 0 drops staleness markers. Gives the number of samples, or an error code.
  */
 export function decodeSeries(input: usize, inputLength: u32, chunkCount: u32, keepStale: u32): i32 {
+  return decode(input, inputLength, chunkCount, keepStale, 0);
+}
+
+/** As `decodeSeries`, with histograms as fingerprints. The buffer `conflicts` gets the times at which chunks differ. */
+export function compareSeries(input: usize, inputLength: u32, chunkCount: u32, conflicts: usize): i32 {
+  setBufferLength(conflicts, 0);
+  return decode(input, inputLength, chunkCount, 1, conflicts);
+}
+
+function decode(input: usize, inputLength: u32, chunkCount: u32, keepStale: u32, conflicts: usize): i32 {
   emptyColumns();
   resetAggregates();
   forgetRawWindows();
@@ -78,9 +90,10 @@ export function decodeSeries(input: usize, inputLength: u32, chunkCount: u32, ke
     else if (encoding == ENCODING_XOR2) result = decodeXor2(input + offset, length);
     else if (encoding == ENCODING_RAW) result = decodeRaw(input + offset, length);
     else if (encoding == ENCODING_WINDOWS) result = decodeAggregates(input + offset, length);
+    else if (encoding != ENCODING_HISTOGRAM && encoding != ENCODING_FLOAT_HISTOGRAM) return ERROR_ENCODING;
+    else if (conflicts != 0) result = decodeFingerprints(encoding, input + offset, length);
     // Left to float-histogram-decode.ts.
-    else if (encoding == ENCODING_HISTOGRAM || encoding == ENCODING_FLOAT_HISTOGRAM) continue;
-    else return ERROR_ENCODING;
+    else continue;
     if (result < 0) return result;
     if (result == 0) continue;
     setColumnCount(before + <u32>result);
@@ -95,7 +108,7 @@ export function decodeSeries(input: usize, inputLength: u32, chunkCount: u32, ke
       dropCoveredWindows(before, resolution);
     }
     // The zero of a window is an aggregate of real samples.
-    if (tailOverlaps(before)) mergeTail(before, minTime > windowsEnd);
+    if (tailOverlaps(before)) mergeTail(before, minTime > windowsEnd, conflicts);
   }
   if (keepStale == 0) dropStaleMarkers();
   levelCounters();

@@ -25,6 +25,7 @@ import {
   UNKNOWN_VIEW,
 } from "../../../storage/queryable.ts";
 import type { SeriesShard } from "../../../storage/series-shard.ts";
+import { byMajority } from "../../../tsdb/block/majority.ts";
 import { sourceRead } from "../source-read.ts";
 import {
   BlocksRead,
@@ -145,7 +146,7 @@ export class BlocksReader {
       return await this.select(scope, everyLabel);
     }
     if (done.hasOtherTombstones) scope.reportView?.(UNKNOWN_VIEW);
-    const merged = await mergeSelected(done.results, request);
+    const merged = await mergeSelected(done.results, request, byMajority(request));
     const resolutionsMs = [...done.blocks.values()].map(({ resolutionMs }) => resolutionMs);
     request.observe?.({
       ...(await perform(sourceRead("blocks", merged), request.share)),

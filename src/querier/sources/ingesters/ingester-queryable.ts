@@ -10,7 +10,9 @@ import {
   type CatchUp,
   type Hedging,
   type QuorumReadOptions,
+  type ReadRequest,
   readQuorum,
+  readRemaining,
 } from "../../../replication/read.ts";
 import { extraAheadMs } from "../../../replication/write-quorums.ts";
 import type { Member, RingView } from "../../../ring/ring-view.ts";
@@ -57,6 +59,9 @@ export interface IngesterQueryableDependencies {
   readonly metrics: IngesterReadMetrics;
 }
 
+/** For the remaining replicas, beyond twice the time that the quorum took. */
+const VOTE_WAIT_MS = 1_000;
+
 interface Read {
   readonly tenant: string;
   /** Mimir's method name, for the metric. */
@@ -71,6 +76,8 @@ interface Results<Result> {
   readonly isAlone: boolean;
   /** Why the result may be incomplete. */
   readonly warning: string | undefined;
+  /** Adds the results of the ingesters that the quorum did not need, if there are any. */
+  readonly readAll: (() => Promise<readonly Result[]>) | undefined;
 }
 
 /** `isAlone`: no other ingester gets the same request. */
@@ -97,12 +104,13 @@ export class IngesterQueryable implements IngesterReads {
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
     const forReplica = replicaRequest(request);
     const read = { tenant, method: "Distributor.QueryStream", ...boundsOf(request) };
-    const { results, isAlone, warning } = await this.#read(read, (source, signal, alone) =>
+    const { results, isAlone, warning, readAll } = await this.#read(read, (source, signal, alone) =>
       source.select(tenant, { ...(alone ? request : forReplica), signal }),
     );
     const [only] = results;
-    const set = isAlone && only !== undefined ? only : await mergeReplicas(results, request);
-    return warning === undefined ? set : { ...set, warnings: [warning] };
+    const set =
+      isAlone && only !== undefined ? only : await mergeReplicas(results, request, readAll);
+    return warning === undefined ? set : { ...set, warnings: [warning, ...(set.warnings ?? [])] };
   }
 
   async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {
@@ -153,15 +161,23 @@ export class IngesterQueryable implements IngesterReads {
     const startMs = clock.monotonicMs();
     let status = 200;
     try {
-      const { results, isAlone, stale, incomplete } = await readQuorum(
-        {
-          plan: () => this.#planOf(read),
-          call: (member, signal, alone) => call(clientFor(member), signal, alone),
-          signal: read.signal,
-        },
-        { clock, catchUpWith, hedging: this.#hedging(tenant) },
-      );
-      return { results: [...results.values()], isAlone, warning: stale ?? incomplete };
+      const request: ReadRequest<Result> = {
+        plan: () => this.#planOf(read),
+        call: (member, signal, alone) => call(clientFor(member), signal, alone),
+        signal: read.signal,
+      };
+      const found = await readQuorum(request, {
+        clock,
+        catchUpWith,
+        hedging: this.#hedging(tenant),
+      });
+      const { plan, results, isAlone, stale, incomplete } = found;
+      const waitMs = VOTE_WAIT_MS + 2 * (clock.monotonicMs() - startMs);
+      const readAll =
+        results.size < plan.ask.length
+          ? () => readRemaining(found, request, clock, waitMs)
+          : undefined;
+      return { results: [...results.values()], isAlone, warning: stale ?? incomplete, readAll };
     } catch (error) {
       ({ status } = answerFor(error));
       throw error;

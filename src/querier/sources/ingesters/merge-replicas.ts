@@ -5,26 +5,54 @@ import type { EncodedSeriesSet } from "../../../storage/encoded-series.ts";
 import { mergeSelected, withEveryLabel } from "../../../storage/merge-answers.ts";
 import { projectLabels } from "../../../storage/project-labels.ts";
 import type { SelectRequest } from "../../../storage/queryable.ts";
+import { TIED_VALUES } from "../../../storage/warnings.ts";
 import { seriesIdOf } from "../../../tsdb/block/block-digest.ts";
+import { byMajority, type OnConflict } from "../../../tsdb/block/majority.ts";
 
 const STEP_SERIES = 256;
+const NEEDS_ALL = new Error("replicas differ in a value");
 
 /** What to ask each ingester. */
 export function replicaRequest(request: SelectRequest): SelectRequest {
   return { ...withEveryLabel(request), labelsWithIds: request.labelsWanted };
 }
 
-/** `sets` are results of `replicaRequest(request)`, and are given away. */
+/**
+ * `sets` are results of `replicaRequest(request)`, and are given away. `readAll` returns them with those of the other replicas, which
+ * have to vote if these differ in a value.
+ */
 export async function mergeReplicas(
   sets: readonly EncodedSeriesSet[],
   request: SelectRequest,
+  readAll?: () => Promise<readonly EncodedSeriesSet[]>,
 ): Promise<EncodedSeriesSet> {
+  const warnings = new Set<string>();
+  try {
+    const merged = await merge(sets, request, (isTied) => {
+      if (readAll !== undefined) throw NEEDS_ALL;
+      if (isTied) warnings.add(TIED_VALUES);
+    });
+    return warnings.size === 0
+      ? merged
+      : { ...merged, warnings: [...(merged.warnings ?? []), ...warnings] };
+  } catch (error) {
+    if (error !== NEEDS_ALL || readAll === undefined) throw error;
+    return await mergeReplicas(await readAll(), request);
+  }
+}
+
+async function merge(
+  sets: readonly EncodedSeriesSet[],
+  request: SelectRequest,
+  onConflict: OnConflict,
+): Promise<EncodedSeriesSet> {
+  const vote = byMajority(request, onConflict);
   if (sets.every(({ seriesIds }) => seriesIds === undefined)) {
-    return await mergeSelected(sets, request);
+    return await mergeSelected(sets, request, vote);
   }
   const identified = await perform(allWithIds(sets, request), request.share);
   // Later stages filter and join series without regard to ids.
-  const { seriesIds: _, ...merged } = await mergeSelected(identified, request);
+  const { seriesIds: _, ...merged } = await mergeSelected(identified, request, vote);
   return merged;
 }
 

@@ -1,0 +1,151 @@
+/**
+ * A push that a quorum rejects as a duplicate is still stored by a replica that lacked the first value. The acknowledged value is on
+ * more replicas, so where copies of a series differ at a timestamp, the value that most of them have is kept.
+ *
+ * Zeros and stale markers do not vote: they yield to any other value (kernel/assembly/chunk/columns.ts).
+ */
+import { maxOf } from "../../base/arrays.ts";
+import { OpError } from "../../base/errors.ts";
+import { ChunkKernel, type EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
+import { CHUNK_ENCODING, isSampleEncoding } from "../../storage/encoded-series.ts";
+import type { Copy, Reconcile } from "../../storage/reconcile.ts";
+import { type Preferred, rankAt, SampleCodec } from "./sample-codec.ts";
+import { chunksOf } from "./series-chunks.ts";
+import type { TimeRange } from "./tombstones.ts";
+
+/** Called for each run of chunks in which copies differ. `isTied`: no value has the most copies at some time. */
+export type OnConflict = (isTied: boolean) => void;
+
+interface Run {
+  readonly chunks: EncodedChunk[];
+  readonly minTimeMs: number;
+  maxTimeMs: number;
+}
+
+interface Votes {
+  votes: number;
+  lastVoter: number;
+}
+
+interface Candidate extends Votes, Preferred {}
+
+/** The values at one timestamp. */
+interface Ballot extends Votes {
+  readonly timeMs: number;
+  readonly candidates: Candidate[];
+}
+
+const RANK_OTHER = 2;
+
+/** One for each thread, made at the first overlap. */
+let kernel: ChunkKernel | undefined;
+let codec: SampleCodec | undefined;
+
+/** Samples outside of `range` do not vote, and may be dropped. */
+export function byMajority(range: TimeRange, onConflict?: OnConflict): Reconcile {
+  return (chunks, copies) => {
+    const runs = overlappingRuns(chunks);
+    const decided = runs.map((run) => decide(run, range, copies, onConflict));
+    if (decided.every((one) => one === undefined)) return undefined;
+    return runs.flatMap((run, at) => decided[at] ?? run.chunks);
+  };
+}
+
+function overlappingRuns(chunks: readonly EncodedChunk[]): Run[] {
+  const runs: Run[] = [];
+  for (const chunk of chunks) {
+    const [last, { minTimeMs, maxTimeMs }] = [runs.at(-1), chunk];
+    if (last !== undefined && minTimeMs <= last.maxTimeMs) {
+      last.chunks.push(chunk);
+      last.maxTimeMs = Math.max(last.maxTimeMs, maxTimeMs);
+    } else runs.push({ chunks: [chunk], minTimeMs, maxTimeMs });
+  }
+  return runs;
+}
+
+/** The chunks that replace the run, if any. */
+function decide(
+  run: Run,
+  range: TimeRange,
+  copies: readonly Copy[],
+  onConflict: OnConflict | undefined,
+): EncodedChunk[] | undefined {
+  const times = conflictingTimes(run.chunks);
+  if (times.length === 0) return undefined;
+  const span = {
+    minTimeMs: Math.max(run.minTimeMs, range.minTimeMs),
+    maxTimeMs: Math.min(run.maxTimeMs, range.maxTimeMs),
+  };
+  const voters = copies.map(({ set, series }) => chunksOf(set, series, span));
+  const winners = new Map<number, Preferred>();
+  let isTied = false;
+  for (const { timeMs, candidates, votes: turnout } of tally(voters, times)) {
+    // With an out-of-order window, all copies may have acknowledged several values.
+    if (candidates.every(({ votes }) => votes === turnout)) continue;
+    const most = maxOf(candidates.map(({ votes }) => votes));
+    const [winner, rival] = candidates.filter(({ votes }) => votes === most);
+    if (winner !== undefined && rival === undefined) winners.set(timeMs, winner);
+    else isTied = true;
+  }
+  if (isTied || winners.size > 0) onConflict?.(isTied);
+  if (winners.size === 0) return undefined;
+  codec ??= new SampleCodec();
+  const sorted = voters.flat().sort((left, right) => left.minTimeMs - right.minTimeMs);
+  return codec.encode(codec.decodePreferring(sorted, winners)).map(({ bytes, ...chunk }) => ({
+    ...chunk,
+    data: bytes.slice(),
+    offset: 0,
+    length: bytes.length,
+  }));
+}
+
+function hasSamples({ encoding }: EncodedChunk): boolean {
+  return isSampleEncoding(encoding) || encoding === CHUNK_ENCODING.raw;
+}
+
+function conflictingTimes(chunks: readonly EncodedChunk[]): readonly number[] {
+  if (chunks.length < 2 || !chunks.every(hasSamples)) return [];
+  try {
+    return (kernel ??= new ChunkKernel()).conflictingTimes(chunks);
+  } catch (error) {
+    // The reader of the samples reports it, and can name the series.
+    if (error instanceof OpError && error.code === "corruption") return [];
+    throw error;
+  }
+}
+
+/** A copy votes once for each value that it has. */
+function tally(voters: readonly EncodedChunk[][], times: readonly number[]): Ballot[] {
+  const ballots = Array.from(
+    Float64Array.from(times)
+      .sort()
+      .filter((timeMs, at, all) => timeMs !== all[at - 1]),
+    (timeMs): Ballot => ({ timeMs, candidates: [], votes: 0, lastVoter: -1 }),
+  );
+  for (const [voter, chunks] of voters.entries()) {
+    let first = 0;
+    for (const chunk of chunks) {
+      const samples = (kernel ??= new ChunkKernel()).fingerprints([chunk]);
+      while ((ballots[first]?.timeMs ?? Infinity) < chunk.minTimeMs) first++;
+      for (let next = first, at = 0; next < ballots.length && at < samples.times.length; next++) {
+        const ballot = ballots[next] as Ballot;
+        while ((samples.times[at] ?? Infinity) < ballot.timeMs) at++;
+        if (samples.times[at] !== ballot.timeMs || rankAt(samples, at) < RANK_OTHER) continue;
+        const value = samples.values[at] as number;
+        let candidate = ballot.candidates.find((one) => Object.is(one.value, value));
+        if (candidate === undefined) {
+          candidate = { value, chunk, votes: 0, lastVoter: -1 };
+          ballot.candidates.push(candidate);
+        }
+        count(ballot, voter);
+        count(candidate, voter);
+      }
+    }
+  }
+  return ballots;
+}
+
+function count(tallied: Votes, voter: number): void {
+  if (tallied.lastVoter !== voter) tallied.votes++;
+  tallied.lastVoter = voter;
+}
