@@ -112,7 +112,9 @@ export class GroupRunner {
       onBehind: (timeMs, how) => this.#report.onBehind(timeMs, how, this.#plan.intervalMs),
     });
     this.#shared = new SharedAlerts(this.evaluator, deps, this.#stopped.signal);
-    this.#outbox = new Outbox(plan.stored.tenant, deps, this.#handedOver.signal);
+    this.#outbox = new Outbox(plan.stored.tenant, deps, this.#handedOver.signal, () =>
+      this.#repeat(true),
+    );
     this.ended = this.#run(progress).catch((error: unknown) => {
       if (!this.#stopped.signal.aborted) throw error;
     });
@@ -411,15 +413,13 @@ export class GroupRunner {
   /** Slow queries and waits must not let alerts expire. Changes wait until they are stored. */
   #keepingAlertsAlive(work: Promise<void>): Promise<void> {
     const periodMs = Math.max(this.#plan.intervalMs, this.#options.resendDelayMs);
-    const timer = every(this.#deps.clock, periodMs / 2, async () => {
-      await this.#deps.pauses.check();
-      if (await this.#refresh()) this.#notify("repeats");
-    });
+    const timer = every(this.#deps.clock, periodMs / 2, () => this.#repeat());
     return work.finally(() => timer.cancel());
   }
 
-  #refresh(): Promise<boolean> | boolean {
-    return !this.#hasReadAlerts || this.#shared.refresh();
+  async #repeat(rereads = false): Promise<void> {
+    await this.#deps.pauses.check();
+    if (!this.#hasReadAlerts || (await this.#shared.refresh(rereads))) this.#notify("repeats");
   }
 
   #attempt(timeMs: number): Attempt {
@@ -438,7 +438,7 @@ export class GroupRunner {
   /** Progress stays before every backlog, so that a next owner makes it up too. */
   async #publish(timeMs: number, { isLate, progressPlan }: Publishing = {}): Promise<void> {
     await this.#deps.pauses.check();
-    const mayRepeat = await this.#refresh();
+    const mayRepeat = !this.#hasReadAlerts || (await this.#shared.refresh());
     const { plan, rules } = this.evaluator;
     for (const one of rules) one.replayTo(one.alertsAtMs);
     if (this.#shared.isFollowing) {

@@ -17,12 +17,20 @@ export class Outbox {
   readonly #tenant: string;
   readonly #deps: Dependencies;
   readonly #withdrawn: AbortSignal;
+  readonly #update: () => Promise<void>;
   #held: Notification[] = [];
   #timer: Timer | undefined;
   /** When it began to hold alerts, on the monotonic clock. */
   #sinceMs = 0;
 
-  constructor(tenant: string, deps: Dependencies, withdrawn: AbortSignal) {
+  /** `update` is called at the end of a hold, and adds what a second owner has changed meanwhile. */
+  constructor(
+    tenant: string,
+    deps: Dependencies,
+    withdrawn: AbortSignal,
+    update: () => Promise<void>,
+  ) {
+    this.#update = update;
     this.#tenant = tenant;
     this.#deps = deps;
     this.#withdrawn = withdrawn;
@@ -48,8 +56,10 @@ export class Outbox {
   }
 
   async #endHold(): Promise<void> {
+    const timer = this.#timer;
+    await this.#update();
     await this.#deps.pauses.check();
-    this.#flush();
+    if (this.#timer === timer) this.#flush();
   }
 
   /** Alerts that are overdue were held through a pause, in which another ruler may have ended them. */

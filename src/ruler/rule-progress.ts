@@ -36,7 +36,11 @@ export function rulesAhead({ plan, rules }: Group, groupMs: number): RuleAhead[]
   const leastMs = groupMs + OUTAGE_MS;
   if (rules.every(({ progressMs }) => progressMs <= leastMs)) return [];
   // Senders hold the samples of all rules, also of those that have nothing to write.
-  const sinceMs = minOf(rules.map(({ backlog }) => backlog.unwritableSinceMs ?? Infinity));
+  const unwritable = rules.filter(({ backlog }) => backlog.unwritableSinceMs !== undefined);
+  // A rule that is behind dates the outage from its own backlog.
+  const current = unwritable.filter(({ progressMs }) => progressMs > leastMs);
+  const witnesses = current.length > 0 ? current : unwritable;
+  const sinceMs = minOf(witnesses.map(({ backlog }) => backlog.unwritableSinceMs ?? Infinity));
   const writtenMs = sinceMs === Infinity ? Infinity : evaluationTimeMs(plan, sinceMs - 1);
   return [...Map.groupBy(rules, (one) => hashOf(one, plan))].map(([hash, same]) => {
     const timeMs = Math.min(writtenMs, minOf(same.map(({ progressMs }) => progressMs)));
@@ -122,9 +126,13 @@ function stateOf(
   const reached = { timeMs, limit, offsetMs, gaps, alertsMs, ...(isInOutage && { isInOutage }) };
   const { alerts } = found;
   const isAffected = isInOutage ?? alerts?.outage?.isUnwritable;
+  let outage = isAffected ? alerts?.outage : undefined;
+  // A write outage has not begun before `timeMs` (`rulesAhead`).
+  if (isInOutage && outage?.isUnwritable)
+    outage = { ...outage, sinceMs: Math.max(outage.sinceMs, timeMs + 1) };
   return {
     ...found,
     progress: new Map([[stored.id, reached]]),
-    alerts: isAffected ? alerts : alerts && { ...alerts, outage: undefined },
+    alerts: alerts && { ...alerts, outage },
   };
 }

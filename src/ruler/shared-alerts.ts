@@ -84,9 +84,9 @@ export class SharedAlerts {
   /**
    * To be awaited before alerts are sent or stored. If the bucket fails, outdated alerts are better
    * than none. False: the read is put off, and repeats must wait for it. No alert expires in that
-   * time, which is at most the backoff and an interval.
+   * time, which is at most the backoff and an interval. `isOutdated`: the last read no longer counts.
    */
-  async refresh(): Promise<boolean> {
+  async refresh(isOutdated = false): Promise<boolean> {
     const { clock, state } = this.#deps;
     const evaluator = this.#evaluator;
     const timeMs = evaluationTimeMs(evaluator.plan, clock.nowMs());
@@ -95,7 +95,7 @@ export class SharedAlerts {
       rule.kind === "alert" && isNotifying && completeAtMs < timeMs;
     if (!evaluator.rules.some(isBehind)) return true;
     const version = evaluator.alertsVersion;
-    const isUnchanged = version === this.#refreshed.version;
+    const isUnchanged = !isOutdated && version === this.#refreshed.version;
     if (isUnchanged && timeMs === this.#refreshed.timeMs) return true;
     if (clock.monotonicMs() < this.#refreshAtMs) return false;
     // A change of its own is not delayed, unless another ruler is known to send it.

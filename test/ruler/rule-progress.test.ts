@@ -85,21 +85,26 @@ test("after a downtime, a rule that was ahead waits for senders", async () => {
   assertWhole(world, "r");
 });
 
-test("a takeover in a write outage repeats a healthy rule only from the start of that outage", async () => {
-  const world = await withFailingRule("record", Infinity);
-  await world.until(845);
-  world.writeFault = UNAVAILABLE;
-  await handOver(world, 905, 0, "kill");
-  world.writeFault = undefined;
-  await world.until(1085);
-  assertWhole(world, "r");
-  const repeated = world.queries.filter((one) => one.by === "p1" && one.query === "x");
-  assert.ok(repeated.length > 0 && repeated.every(({ second }) => second >= 780));
-});
+for (const [how, recoversAt] of [
+  ["still fails", Infinity],
+  ["can read again", 860],
+] as const)
+  test(`a takeover in a write outage repeats a healthy rule only from its start, if the other ${how}`, async () => {
+    const world = await withFailingRule("record", recoversAt);
+    await world.until(845);
+    world.writeFault = UNAVAILABLE;
+    await handOver(world, 905, 0, "kill");
+    world.writeFault = undefined;
+    await world.until(1085);
+    assertWhole(world, "r");
+    const repeated = world.queries.filter((one) => one.by === "p1" && one.query === "x");
+    assert.ok(repeated.length > 0 && repeated.every(({ second }) => second >= 780));
+  });
 
 for (const [what, start, recovery, outages] of [
   ["in a write outage", 1252, 100, ["writes"]],
-  ["before two losses of quorum", 736, -20, ["reads", "reads"]],
+  ["before two losses of quorum", 736, -20, ["quorum", "quorum"]],
+  ["before two outages that the ring does not show", 736, -20, ["reads", "reads"]],
 ] as const) {
   test(`a reader waits with its input for senders, if a rule beside that recovers ${what}`, async () => {
     const world = new World();
@@ -137,8 +142,8 @@ for (const [what, start, recovery, outages] of [
     );
     await world.until(start);
     for (const [at, kind] of outages.entries()) {
-      [isUnreadable, world.writeFault] = [kind === "reads", UNAVAILABLE];
-      world.hasQuorum = !isUnreadable;
+      [isUnreadable, world.writeFault] = [kind !== "writes", UNAVAILABLE];
+      world.hasQuorum = kind !== "quorum";
       world.clock.after(200_000, () => {
         [isUnreadable, world.writeFault, world.hasQuorum] = [false, undefined, true];
       });

@@ -35,6 +35,7 @@ export function unseenMs(silentMs: number): number {
 const OTHER_GROUP_WAIT_MS_MAX = 2 * 60_000;
 export const OTHER_GROUP_POLL_MS = 250;
 const OTHER_GROUP_POLL_MS_MAX = 4_000;
+const PROBE_MS = 30_000;
 /** Further than a takeover or a slow group gets behind. */
 const FAR_BEHIND_MS = 2 * 60_000;
 /** Storage that fails now and then can keep a rule from ever catching up. */
@@ -97,6 +98,8 @@ export class Backlog {
   #otherGroupSinceMs: number | undefined;
   /** The same for the present evaluation time alone. */
   #pollingSinceMs: number | undefined;
+  /** When it last tested storage in such a wait, on the monotonic clock. */
+  #probedAtMs = -Infinity;
   /** It is in a long catch-up, whose end will show which of its alerts still fire. */
   isInPast = false;
   /** The time spent in that catch-up, and its last result on the monotonic clock. */
@@ -141,6 +144,14 @@ export class Backlog {
     }
     this.#pollingSinceMs = undefined;
     return undefined;
+  }
+
+  /** Whether a rule that waits for another group should test storage now. */
+  isProbeDue(clock: Clock): boolean {
+    const sinceMs = Math.max(this.#pollingSinceMs ?? Infinity, this.#probedAtMs);
+    if (this.outage !== undefined || clock.monotonicMs() - sinceMs < PROBE_MS) return false;
+    this.#probedAtMs = clock.monotonicMs();
+    return true;
   }
 
   /** Its own outage has just ended, so its inputs may still be waiting for senders after the same one. */

@@ -14,13 +14,8 @@ import { labelsKey } from "./label-sets.ts";
 import { matchResult } from "./match-result.ts";
 import { Orphans, type Removed, remainsOf } from "./orphans.ts";
 import { pacer } from "./pace.ts";
-import {
-  findReplaced,
-  findUnended,
-  keepRecorded,
-  noteRefusedGap,
-  recordedAt,
-} from "./recorded-series.ts";
+import { isReadable, type Probe, probeOutage } from "./probe.ts";
+import { findReplaced, findUnended, keepRecorded, noteRefusedGap } from "./recorded-series.ts";
 import { isTransient, type RuleResult, reasonOf } from "./rule-io.ts";
 import { hiddenSamples } from "./rule-order.ts";
 import { carryOver, overLimit, type RuleState } from "./rule-state.ts";
@@ -118,59 +113,15 @@ export class GroupEvaluator {
     state.heldSinceMs = undefined;
   }
 
-  /** Whether the rule can be read at present. */
-  async #isReadable(state: RuleState, { timeMs, latestMs, signal }: Attempt): Promise<boolean> {
-    try {
-      const query = () => this.#query(state, latestMs, signal);
-      await this.#deps.io.inTurn(this.#plan.stored.tenant, signal, query, state.isQuick);
-      return true;
-    } catch (error) {
-      signal.throwIfAborted();
-      if (!isTransient(error)) return true;
-      state.failUnevaluated(timeMs, errorMessage(error));
-      return false;
-    }
-  }
-
-  /**
-   * Whether an outage is over. Senders can only begin to deliver once writes succeed, so a rule tests
-   * those too. It writes its last samples again: a new result could lack what senders hold.
-   */
-  async #probe(state: RuleState, attempt: Attempt): Promise<Outcome> {
-    const { io, onRule } = this.#deps;
-    const { stored, offsetMs } = this.#plan;
-    const { signal } = attempt;
-    const wasUnreadable = state.backlog.outage?.kind === "unreadable";
-    if (wasUnreadable && !(await this.#isReadable(state, attempt))) return "unreadable";
-    const isAlert = state.rule.kind === "alert";
-    const recordedMs = state.inherited ? state.inherited.timeMs - offsetMs : state.writtenMs;
-    const sampleMs = isAlert ? state.alertsAtMs - offsetMs : (recordedMs ?? -Infinity);
-    const unknown = wasUnreadable ? "done" : "untried";
-    // An alerting rule goes on in a write outage, so its evaluations test the writes.
-    const isGoingOn = isAlert && state.backlog.outage?.kind === "unwritable";
-    if (isGoingOn || sampleMs === -Infinity) return unknown;
-    const recorded = async (): Promise<Sample[]> => {
-      const last = { sampleMs, rule: state.writtenBy };
-      const { samples } = await recordedAt(io, stored, state, last, signal);
-      if (samples.length > 0) await this.#recall(state, signal);
-      return samples.filter(({ labels }) => state.series.has(labelsKey(labels)));
+  #probe(state: RuleState, attempt: Attempt): Probe {
+    return {
+      deps: this.#deps,
+      group: this,
+      state,
+      attempt,
+      query: () => this.#query(state, attempt.latestMs, attempt.signal),
+      recall: () => this.#recall(state, attempt.signal),
     };
-    const rewrite = async (): Promise<Outcome> => {
-      const own = isAlert ? state.alerts.stateSamples() : await recorded();
-      if (own.length === 0) return unknown;
-      await this.writer.append(own, sampleMs);
-      return "done";
-    };
-    try {
-      return await io.inTurn(stored.tenant, signal, rewrite, state.isQuick);
-    } catch (error) {
-      signal.throwIfAborted();
-      // Only ingesters that work refuse a sample.
-      if (!isTransient(error)) return "done";
-      state.failUnevaluated(attempt.timeMs, errorMessage(error));
-      onRule(state, "operator");
-      return "unwritable";
-    }
   }
 
   /** Learns which series the last owner wrote, to mark them stale. If it fails, the lookback ends them. */
@@ -291,7 +242,7 @@ export class GroupEvaluator {
     if (isPaused()) return false;
     // Before it waits for its inputs, so that they all wait for senders at the same time.
     const isOut = backlog.outage !== undefined || writeOutages?.isOut(tenant) === true;
-    const probe = isOut && (await this.#probe(state, attempt));
+    const probe = isOut && (await probeOutage(this.#probe(state, attempt)));
     if (probe === "done") endOutage();
     if (probe === "unwritable") {
       backlog.fail(probe, timeMs, latestMs);
@@ -301,6 +252,9 @@ export class GroupEvaluator {
     if (this.#waitsForSenders(state, timeMs) || isPaused()) return false;
     await checkInputs(this.#deps, this.#plan, state, attempt);
     if (waitsForInput(this.#deps, this, state, attempt, held)) {
+      // An outage must not use up the wait unnoticed.
+      if (backlog.isProbeDue(clock) && !(await isReadable(this.#probe(state, attempt))))
+        backlog.fail("unreadable", timeMs, latestMs);
       if (backlog.outage?.kind === "unreadable") backlog.resumeAtMs = retryAtMs();
       return false;
     }
@@ -308,7 +262,9 @@ export class GroupEvaluator {
     if (probe === "unreadable") this.#deps.onRule(state, "operator");
     let outcome = probe === "unreadable" ? probe : await this.#evaluateRule(state, attempt);
     const failsOnlyThen = async (): Promise<boolean> =>
-      outcome === "unreadable" && timeMs < latestMs && (await this.#isReadable(state, attempt));
+      outcome === "unreadable" &&
+      timeMs < latestMs &&
+      (await isReadable(this.#probe(state, attempt)));
     // If the present can be read and this time repeatedly cannot, waiting for it would only delay alerts.
     // It has been retried after a pause first, because a change of the ring fails reads at random.
     const isRetry = backlog.outage === undefined && backlog.undeliveredSinceMs !== undefined;
