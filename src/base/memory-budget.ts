@@ -8,6 +8,8 @@ import { OpError } from "./errors.ts";
 /** Requests below this size never wait and are not counted. The limits on connections and concurrent queries bound their number. */
 export const UNCOUNTED_BYTES = 256 * 1024;
 const WAITING_PER_TENANT_MAX = 1000;
+/** Of the limit: what urgent requests may hold together beyond it. One may take half of that. */
+const OVERDRAFT = 1 / 4;
 const FLAG = "-server.request-memory-budget-bytes";
 
 /** Of this process. A peer's error with the same code is a plain OpError. */
@@ -35,7 +37,9 @@ export interface MemoryAccount {
 interface Holder {
   readonly tenant: string;
   readonly signal: AbortSignal | undefined;
+  readonly isUrgent: boolean;
   uncountedBytes: number;
+  overdraftBytes: number;
   bytes: number;
   readonly waits: Wait[];
   /** Set when it is closed or evicted. */
@@ -53,6 +57,7 @@ export class MemoryBudget {
   readonly #aloneBytesMax: number;
   readonly #admitsOversized: boolean;
   #usedBytes = 0;
+  #overdraftBytes = 0;
   readonly #bytesByTenant = new Map<string, number>();
   #leader: Holder | undefined;
   /** In the order of turns; without the leader. */
@@ -69,19 +74,21 @@ export class MemoryBudget {
   }
 
   get usedBytes(): number {
-    return this.#usedBytes;
+    return this.#usedBytes + this.#overdraftBytes;
   }
 
   get waitingCount(): number {
     return this.#waiters().length + (this.#leader?.waits.length ? 1 : 0);
   }
 
-  /** `signal` ends the waiting, not the account. */
-  open(tenant: string, signal?: AbortSignal): MemoryAccount {
+  /** `signal` ends the waiting, not the account. `isUrgent`: it uses the overdraft instead of waiting, until it is closed. */
+  open(tenant: string, signal?: AbortSignal, isUrgent = false): MemoryAccount {
     const holder: Holder = {
       tenant,
       signal,
+      isUrgent,
       uncountedBytes: 0,
+      overdraftBytes: 0,
       bytes: 0,
       waits: [],
       failure: undefined,
@@ -115,6 +122,7 @@ export class MemoryBudget {
       this.#add(holder, bytes);
       return undefined;
     }
+    if (holder.isUrgent && this.#overdraws(holder, bytes)) return undefined;
     const { signal } = holder;
     if (signal?.aborted === true) return Promise.reject(signal.reason as Error);
     if (holder !== this.#leader) {
@@ -131,6 +139,15 @@ export class MemoryBudget {
     const abort = (): void => this.#fail(holder, () => signal?.reason as Error);
     signal?.addEventListener("abort", abort, { once: true });
     return promise.finally(() => signal?.removeEventListener("abort", abort));
+  }
+
+  #overdraws(holder: Holder, bytes: number): boolean {
+    const bytesMax = OVERDRAFT * this.limitBytes;
+    if (this.#overdraftBytes + bytes > bytesMax || holder.overdraftBytes + bytes > bytesMax / 2)
+      return false;
+    this.#overdraftBytes += bytes;
+    holder.overdraftBytes += bytes;
+    return true;
   }
 
   #fits(holder: Holder, bytes: number): boolean {
@@ -222,6 +239,8 @@ export class MemoryBudget {
 
   #close(holder: Holder): void {
     this.#fail(holder, ended);
+    this.#overdraftBytes -= holder.overdraftBytes;
+    holder.overdraftBytes = 0;
     if (holder.bytes === 0 && holder !== this.#leader) return;
     this.#add(holder, -holder.bytes);
     if (holder === this.#leader) this.#leader = undefined;

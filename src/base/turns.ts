@@ -78,13 +78,14 @@ export class Turns {
     return this.#using("peers", tenant, request.signal, (share) => read({ ...request, share }));
   }
 
-  /** The share's memory is returned when `read` ends. */
+  /** The share's memory is returned when `read` ends. `isUrgent`: see `MemoryBudget.open`. */
   withShare<Result>(
     tenant: string,
     signal: AbortSignal | undefined,
     read: (share: Share) => Promise<Result>,
+    isUrgent = false,
   ): Promise<Result> {
-    return this.#using("queries", tenant, signal, read);
+    return this.#using("queries", tenant, signal, read, isUrgent);
   }
 
   async #using<Result>(
@@ -92,8 +93,9 @@ export class Turns {
     tenant: string,
     signal: AbortSignal | undefined,
     read: (share: Share) => Promise<Result>,
+    isUrgent = false,
   ): Promise<Result> {
-    const memory = this.open(part, tenant, signal);
+    const memory = this.#budgets[part]?.open(tenant, signal, isUrgent);
     try {
       return await read(this.shareOf(tenant, signal, memory));
     } finally {

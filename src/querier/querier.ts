@@ -55,6 +55,7 @@ import { jobFor, queryJobBuffers, unwrapResult, withReplicas } from "./evaluatio
 import { hideSamples, withAllSamples } from "./hide-samples.ts";
 import type { QuerierMetrics } from "./metrics.ts";
 import type { QueryThreads } from "./query-threads.ts";
+import { RuleLanes } from "./rule-lanes.ts";
 import { type SeriesJob, seriesJobBytes } from "./series-job.ts";
 
 export interface QuerierDependencies {
@@ -88,10 +89,12 @@ type Evaluated = QueryResult & {
 export class Querier implements QueryService, VectorService {
   readonly #options: QuerierOptions;
   readonly #deps: QuerierDependencies;
+  readonly #lanes: RuleLanes;
 
   constructor(options: QuerierOptions, deps: QuerierDependencies) {
     this.#options = options;
     this.#deps = deps;
+    this.#lanes = new RuleLanes(deps.clock);
   }
 
   async query(
@@ -117,7 +120,7 @@ export class Querier implements QueryService, VectorService {
 
   async vector(
     tenant: string,
-    { query, timeMs, lookbackMs, replicaLabels, hidden, nowMs }: VectorRequest,
+    { query, timeMs, lookbackMs, replicaLabels, hidden, nowMs, owner = tenant }: VectorRequest,
     signal: AbortSignal,
     stats: QueryStats = newQueryStats(),
   ): Promise<VectorResult> {
@@ -133,7 +136,7 @@ export class Querier implements QueryService, VectorService {
     const deadline = new QueryDeadline(this.#options.timeoutMs, signal, clock);
     deadline.stage = "query execution";
     // No tenant's name has a space.
-    const caller = { tenant, turn: `${tenant} rules`, isTyped: true, hidden, nowMs };
+    const caller = { tenant, turn: `${owner} rules`, isTyped: true, hidden, nowMs };
     try {
       const {
         vector,
@@ -167,7 +170,7 @@ export class Querier implements QueryService, VectorService {
       return await this.#execute(caller, withFinerResolution(planned, 1), deadline, stats);
     }
     const { stage } = deadline;
-    const result = await this.#deps.turns.withShare(turn, deadline.signal, async (share) => {
+    const read = async (share: Share): Promise<Evaluated | undefined> => {
       const { sets, lacksRaw } = await this.#fetch(caller, planned, { deadline, share }, stats);
       deadline.stage = stats.stage = "expression evaluation";
       const options = { ...planned.options, lacksRaw };
@@ -178,7 +181,8 @@ export class Querier implements QueryService, VectorService {
         { deadline, share },
         stats,
       );
-    });
+    };
+    const result = await this.#deps.turns.withShare(turn, deadline.signal, read, caller.isTyped);
     if (result !== undefined) return result;
     assert(bounded.length > 0, "only checked reads ask for finer data");
     deadline.stage = stats.stage = stage;
@@ -287,7 +291,7 @@ export class Querier implements QueryService, VectorService {
   }
 
   async #evaluate(
-    { turn, isTyped }: Caller,
+    { tenant, turn, isTyped }: Caller,
     { request, window, limits, options }: PlannedQuery,
     sets: readonly EncodedSeriesSet[],
     { deadline, share }: { readonly deadline: QueryDeadline; readonly share: Share },
@@ -296,7 +300,8 @@ export class Querier implements QueryService, VectorService {
     const { clock, threads } = this.#deps;
     const startMs = clock.monotonicMs();
     const job = { ...jobFor(request, window, sets, limits, options), isTyped };
-    const within = { share, signal: deadline.signal, stop: job.limits.stop };
+    const rule = isTyped ? this.#lanes.placeOf(tenant, request.query) : undefined;
+    const within = { share, signal: deadline.signal, stop: job.limits.stop, rule };
     try {
       const run = threads.runWithin(turn, job, { ...within, transferOf: queryJobBuffers });
       const result = unwrapResult((await run) as WorkerResult);

@@ -1,6 +1,7 @@
 /**
  * Worker threads, scheduled round-robin across tenants. If one tenant occupies them all, another
- * tenant's first query gets a reserve thread.
+ * tenant's first query gets a reserve thread. Two more are kept for rules, so that one quick and one
+ * slow rule can always run. Reserve threads start on demand.
  */
 import { QueryGate } from "../base/query-gate.ts";
 import { retryForMemory } from "../base/retry-for-memory.ts";
@@ -15,6 +16,14 @@ import {
 } from "./thread-memory.ts";
 
 const GUEST_THREADS = 1;
+const RULE_THREADS = 2;
+const HAS_PLACE = new Error("the job has another place");
+
+export interface RulePlace {
+  readonly lane: "quick" | "slow";
+  /** Called when the job gets a thread. Its result is called when the job ends. */
+  readonly onStart: () => () => void;
+}
 
 export interface QueryThreadsOptions {
   readonly file: URL;
@@ -28,11 +37,13 @@ interface Within<Job> {
   readonly share: Share;
   readonly signal: AbortSignal;
   readonly stop?: StopFlag | undefined;
+  readonly rule?: RulePlace | undefined;
   readonly transferOf: (job: Job) => readonly ArrayBuffer[];
 }
 
 export class QueryThreads {
   readonly #gate: QueryGate;
+  readonly #lanes = { quick: newLane(), slow: newLane() };
   readonly #pool: WorkerPool;
 
   constructor(options: QueryThreadsOptions, openPool: typeof openWorkerPool = openWorkerPool) {
@@ -43,7 +54,7 @@ export class QueryThreads {
       waitingPerTenantMax: queueMax,
       waitingMax: queueMax,
     });
-    this.#pool = openPool({ ...options, spareThreads: GUEST_THREADS });
+    this.#pool = openPool({ ...options, spareThreads: GUEST_THREADS + RULE_THREADS });
   }
 
   get threadCount(): number {
@@ -64,28 +75,52 @@ export class QueryThreads {
     job: unknown,
     transfer: readonly ArrayBuffer[],
     signal: AbortSignal,
-    stop?: StopFlag,
+    { stop, rule }: Pick<Within<unknown>, "stop" | "rule"> = {},
   ): Promise<unknown> {
-    const leave = await this.#gate.enter(tenant, signal);
+    const leave = await (rule
+      ? this.#enterRule(tenant, this.#lanes[rule.lane], signal)
+      : this.#gate.enter(tenant, signal));
+    const onEnd = rule?.onStart();
     try {
       return await this.#pool.run(job, transfer, signal, stop);
     } finally {
+      onEnd?.();
       leave();
     }
+  }
+
+  /** Takes the first free thread: that of its lane, or a shared one. */
+  async #enterRule(tenant: string, lane: QueryGate, signal: AbortSignal): Promise<() => void> {
+    // It takes both if it can, so that rules alone start no further thread.
+    const places = [lane.tryEnter(tenant), this.#gate.tryEnter(tenant)];
+    if (!places.some(Boolean)) {
+      const waiting = new AbortController();
+      const either = AbortSignal.any([signal, waiting.signal]);
+      const enter = async (gate: QueryGate): Promise<void> => {
+        // The ruler limits its own concurrency.
+        places.push(await gate.enter(tenant, either, true));
+        waiting.abort(HAS_PLACE);
+      };
+      await Promise.allSettled([lane, this.#gate].map(enter));
+      if (!waiting.signal.aborted) signal.throwIfAborted();
+    }
+    return () => {
+      for (const leave of places) leave?.();
+    };
   }
 
   /** For a job that reserves memory as it goes. If it has to wait, it gives up its thread and begins again. */
   runWithin<Job extends object>(
     tenant: string,
     first: Job,
-    { share, signal, stop, transferOf }: Within<Job>,
+    { share, signal, transferOf, ...how }: Within<Job>,
   ): Promise<unknown> {
     let job = first;
     return retryForMemory(share, async (admit) => {
       const memory = newMemoryLine();
       void serveMemoryLine(memory, admit);
       try {
-        const result = await this.run(tenant, { ...job, memory }, transferOf(job), signal, stop);
+        const result = await this.run(tenant, { ...job, memory }, transferOf(job), signal, how);
         job = ((result as Partial<ReturnedJob>).returned as Job | undefined) ?? job;
         return result;
       } finally {
@@ -97,4 +132,8 @@ export class QueryThreads {
   close(): Promise<void> {
     return this.#pool.close();
   }
+}
+
+function newLane(): QueryGate {
+  return new QueryGate({ concurrentMax: 1, waitingPerTenantMax: 0, waitingMax: 0 });
 }

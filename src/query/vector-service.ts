@@ -13,6 +13,8 @@ export interface VectorRequest {
   readonly lookbackMs?: number;
   /** Overrides the tenant's labels by which series are deduplicated. */
   readonly replicaLabels?: readonly string[];
+  /** Whose share of threads and memory it uses, if not that of the tenant that it reads. */
+  readonly owner?: string;
   readonly hidden?: HiddenSamples | undefined;
 }
 

@@ -77,3 +77,21 @@ test("a cancelled request stops waiting", async () => {
   await assert.rejects(async () => await waiting, /gone/);
   assert.equal(budget.waitingCount, 0);
 });
+
+test("urgent requests do not wait for others, within a bounded overdraft", async () => {
+  const eighth = 2 ** 23;
+  const budget = new MemoryBudget({ limitBytes: 8 * eighth });
+  const dashboard = budget.open("a");
+  await dashboard.reserve(8 * eighth);
+  const rules = [1, 2, 3].map(() => budget.open("rules", undefined, true));
+  const waits = rules.map((one) => one.reserve(eighth));
+  assert.deepEqual(
+    waits.map((one) => one !== undefined),
+    [false, false, true],
+  );
+  assert.equal(budget.usedBytes, 10 * eighth);
+  dashboard.close();
+  await waits[2];
+  for (const one of rules) one.close();
+  assert.equal(budget.usedBytes, 0);
+});

@@ -110,7 +110,7 @@ export class LiveIo implements RuleIo {
     const startMs = clock.monotonicMs();
     metrics.queries.inc(user);
     try {
-      const dated = { ...request, nowMs: clock.nowMs() };
+      const dated = { ...request, nowMs: clock.nowMs(), owner: group.tenant };
       const result = await queries.vector(this.#sourceOf(group), dated, signal, stats);
       if (stats.fetchedSeries === 0 && !signal.aborted) metrics.emptyQueries.inc(user);
       return { ...result, fetchedSeries: stats.fetchedSeries };
