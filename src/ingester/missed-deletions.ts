@@ -30,7 +30,8 @@ const SEEN_AFTER_MS = 2 * DELAY_MIN_MS;
 const REQUESTS_MAX = 16;
 /** For a tenant without a pending deletion. With one, each poll reads. */
 const READ_PERIOD_MS = 15 * 60_000;
-const STOP_WAIT_MS = 2_000;
+/** How long a start or a stop waits for the bucket. */
+const WAIT_MS = 2_000;
 
 interface Dependencies {
   readonly files: FileSystem;
@@ -96,7 +97,9 @@ export class MissedDeletions {
     this.#cutHead = cutHead;
     await this.#seen.load();
     await this.#loadPending();
-    await this.applyAfterPause();
+    // However short the downtime was, a deletion of what local blocks hold may have finished or be about to.
+    const withBlocks = this.#deps.tenants.allLive().filter((one) => one.blocks.metas.length > 0);
+    await (this.applyAfterPause() ?? this.#checkBriefly(withBlocks));
   }
 
   /** Call about every minute. A process that was suspended has missed deletions as one that was down has. */
@@ -262,17 +265,20 @@ export class MissedDeletions {
 
   /** Call after the last push. */
   async stop(): Promise<void> {
-    const { clock, tenants } = this.#deps;
-    const written = tenants.allLive().filter((tenant) => {
+    const written = this.#deps.tenants.allLive().filter((tenant) => {
       return tenant.lastPushMs >= (this.#seen.of(tenant).triedAtMs ?? Infinity);
     });
-    const waited = Promise.withResolvers<void>();
-    const timer = clock.after(STOP_WAIT_MS, waited.resolve);
-    await Promise.race([this.#checkAll(written), waited.promise]);
-    timer.cancel();
+    await this.#checkBriefly(written);
     this.#isStopped = true;
     await this.#catchingUp;
     await this.#seen.save();
+  }
+
+  async #checkBriefly(tenants: readonly Tenant[]): Promise<void> {
+    const waited = Promise.withResolvers<void>();
+    const timer = this.#deps.clock.after(WAIT_MS, waited.resolve);
+    await Promise.race([this.#checkAll(tenants), waited.promise]);
+    timer.cancel();
   }
 
   /** Uploads report an unreachable bucket. */

@@ -33,8 +33,11 @@ const LABEL_COLUMNS = [
 const NO_IDS = new Uint8Array(0);
 
 /** May return one of the sets as it is; the caller gives all of them away. */
-export function mergeSeriesSets(sets: readonly EncodedSeriesSet[]): EncodedSeriesSet {
-  return finish(mergeSetsInSteps(sets));
+export function mergeSeriesSets(
+  sets: readonly EncodedSeriesSet[],
+  reconcile?: Reconcile,
+): EncodedSeriesSet {
+  return finish(mergeSetsInSteps(sets, reconcile));
 }
 
 export function* mergeSetsInSteps(

@@ -321,3 +321,12 @@ for (const code of BUCKET_FAULTS) {
     assert.deepEqual(await world.fixture.read("a"), {});
   });
 }
+
+test("a deletion that finishes during a short restart is applied before the first query", async () => {
+  const world = await new World().start();
+  await world.push("deleted");
+  await world.fixture.flush();
+  await world.finishDeletion(START + 60_000);
+  await world.start({ nowMs: START + 120_000 });
+  assert.deepEqual(await world.fixture.read("a"), {});
+});

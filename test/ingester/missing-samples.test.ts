@@ -42,3 +42,13 @@ test("repair stores exactly the floats and histograms that two peers have and th
     { numRuns: 60 },
   );
 });
+
+test("repair copies the value that most peers have", async () => {
+  const sets = [9, 5, 5].map((value) =>
+    seriesSet([{ labels: { a: "b" }, chunks: mixedChunks([[10, value]]) }]),
+  );
+  const disk = new MemoryFileSystem();
+  await writeCopies({ sets, isClipped: false, ulid: ULID, directory: "block" }, disk);
+  const [set] = await Array.fromAsync((await openLocalBlock(disk, "block")).block.batches());
+  assert.deepEqual(storedSamples(set), [[10, 5]]);
+});

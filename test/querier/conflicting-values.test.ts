@@ -130,3 +130,25 @@ test("property: two of three copies win, among floats and histograms with equal 
     }),
   );
 });
+
+test("a replica votes for the value that it would keep, not for a later one that is out of order", async () => {
+  const [first, late] = [
+    mixedChunks([
+      [0, 5],
+      [10, 5],
+    ]),
+    mixedChunks([[10, 9]]),
+  ];
+  const missed = mixedChunks([
+    [0, 5],
+    [10, 9],
+  ]);
+  const sets = [missed, [...first, ...late], [...first, ...late]].map((chunks) =>
+    seriesSet([{ labels: { __name__: "m" }, chunks }]),
+  );
+  const set = await mergeSelected(sets, SELECT_ALL, byMajority(SELECT_ALL));
+  assert.deepEqual(storedSamples(set), [
+    [0, 5],
+    [10, 5],
+  ]);
+});

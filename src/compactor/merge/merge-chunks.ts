@@ -28,7 +28,7 @@ function hasSameChunks(left: SeriesCursor, right: SeriesCursor): boolean {
   return true;
 }
 
-const vote = byMajority({ minTimeMs: -Infinity, maxTimeMs: Infinity });
+const vote = byMajority();
 
 /** By minimum time, with the majority's value wherever the members differ. */
 export function mergedChunks(members: readonly SeriesCursor[]): ChunkRef[] {

@@ -9,6 +9,7 @@ import { withSeries } from "../../storage/series-shard.ts";
 import { BlockDigest, seriesIdOf, verifyWrittenBlock } from "../../tsdb/block/block-digest.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { writeBlock } from "../../tsdb/block/block-writer.ts";
+import { byMajority } from "../../tsdb/block/majority.ts";
 import { ChunkMerger } from "../../tsdb/block/merge-chunks.ts";
 import { representedSamples } from "../../tsdb/block/sample-counts.ts";
 import { sortTexts } from "../../tsdb/cut/sort-texts.ts";
@@ -29,7 +30,7 @@ export type WriteCopies = (job: CopiesJob) => Promise<BlockMeta>;
 /** The block is on disk and verified when this resolves. */
 export async function writeCopies(job: CopiesJob, files: FileSystem): Promise<BlockMeta> {
   const { ulid, directory } = job;
-  const merged = mergeSeriesSets(job.sets);
+  const merged = mergeSeriesSets(job.sets, byMajority());
   const { texts, rankOf } = rankSymbols(merged);
   const sorted = finish(withSeries(merged, labelOrder(merged, rankOf)));
   const clipped = new Uint8Array(sorted.chunkEncodings.length).fill(job.isClipped ? 1 : 0);

@@ -22,27 +22,26 @@ interface Run {
   maxTimeMs: number;
 }
 
-interface Votes {
+interface Candidate extends Preferred {
   votes: number;
+}
+
+/** The values at one timestamp. */
+interface Ballot {
+  readonly timeMs: number;
+  readonly candidates: Candidate[];
   lastVoter: number;
 }
 
-interface Candidate extends Votes, Preferred {}
-
-/** The values at one timestamp. */
-interface Ballot extends Votes {
-  readonly timeMs: number;
-  readonly candidates: Candidate[];
-}
-
 const RANK_OTHER = 2;
+const ALL_TIME = { minTimeMs: -Infinity, maxTimeMs: Infinity };
 
 /** One for each thread, made at the first overlap. */
 let kernel: ChunkKernel | undefined;
 let codec: SampleCodec | undefined;
 
 /** Samples outside of `range` do not vote, and may be dropped. */
-export function byMajority(range: TimeRange, onConflict?: OnConflict): Reconcile {
+export function byMajority(range: TimeRange = ALL_TIME, onConflict?: OnConflict): Reconcile {
   return (chunks, copies) => {
     const runs = overlappingRuns(chunks);
     const decided = runs.map((run) => decide(run, range, copies, onConflict));
@@ -79,9 +78,8 @@ function decide(
   const voters = copies.map(({ set, series }) => chunksOf(set, series, span));
   const winners = new Map<number, Preferred>();
   let isTied = false;
-  for (const { timeMs, candidates, votes: turnout } of tally(voters, times)) {
-    // With an out-of-order window, all copies may have acknowledged several values.
-    if (candidates.every(({ votes }) => votes === turnout)) continue;
+  for (const { timeMs, candidates } of tally(voters, times)) {
+    if (candidates.length < 2) continue;
     const most = maxOf(candidates.map(({ votes }) => votes));
     const [winner, rival] = candidates.filter(({ votes }) => votes === most);
     if (winner !== undefined && rival === undefined) winners.set(timeMs, winner);
@@ -114,13 +112,13 @@ function conflictingTimes(chunks: readonly EncodedChunk[]): readonly number[] {
   }
 }
 
-/** A copy votes once for each value that it has. */
+/** A copy with out-of-order chunks may have several values. It votes for the first, which it would keep. */
 function tally(voters: readonly EncodedChunk[][], times: readonly number[]): Ballot[] {
   const ballots = Array.from(
     Float64Array.from(times)
       .sort()
       .filter((timeMs, at, all) => timeMs !== all[at - 1]),
-    (timeMs): Ballot => ({ timeMs, candidates: [], votes: 0, lastVoter: -1 }),
+    (timeMs): Ballot => ({ timeMs, candidates: [], lastVoter: -1 }),
   );
   for (const [voter, chunks] of voters.entries()) {
     let first = 0;
@@ -131,21 +129,14 @@ function tally(voters: readonly EncodedChunk[][], times: readonly number[]): Bal
         const ballot = ballots[next] as Ballot;
         while ((samples.times[at] ?? Infinity) < ballot.timeMs) at++;
         if (samples.times[at] !== ballot.timeMs || rankAt(samples, at) < RANK_OTHER) continue;
+        if (ballot.lastVoter === voter) continue;
+        ballot.lastVoter = voter;
         const value = samples.values[at] as number;
-        let candidate = ballot.candidates.find((one) => Object.is(one.value, value));
-        if (candidate === undefined) {
-          candidate = { value, chunk, votes: 0, lastVoter: -1 };
-          ballot.candidates.push(candidate);
-        }
-        count(ballot, voter);
-        count(candidate, voter);
+        const known = ballot.candidates.find((one) => Object.is(one.value, value));
+        if (known === undefined) ballot.candidates.push({ value, chunk, votes: 1 });
+        else known.votes++;
       }
     }
   }
   return ballots;
-}
-
-function count(tallied: Votes, voter: number): void {
-  if (tallied.lastVoter !== voter) tallied.votes++;
-  tallied.lastVoter = voter;
 }
