@@ -89,12 +89,11 @@ type Evaluated = QueryResult & {
 export class Querier implements QueryService, VectorService {
   readonly #options: QuerierOptions;
   readonly #deps: QuerierDependencies;
-  readonly #lanes: RuleLanes;
+  readonly #lanes = new RuleLanes();
 
   constructor(options: QuerierOptions, deps: QuerierDependencies) {
     this.#options = options;
     this.#deps = deps;
-    this.#lanes = new RuleLanes(deps.clock);
   }
 
   async query(
@@ -300,15 +299,16 @@ export class Querier implements QueryService, VectorService {
     const { clock, threads } = this.#deps;
     const startMs = clock.monotonicMs();
     const job = { ...jobFor(request, window, sets, limits, options), isTyped };
-    const rule = isTyped ? this.#lanes.placeOf(tenant, request.query) : undefined;
-    const within = { share, signal: deadline.signal, stop: job.limits.stop, rule };
+    const lane = isTyped ? this.#lanes.laneOf(tenant, request.query) : undefined;
+    const within = { share, signal: deadline.signal, stop: job.limits.stop, lane };
+    let cpuMs = Infinity;
     try {
       const run = threads.runWithin(turn, job, { ...within, transferOf: queryJobBuffers });
       const result = unwrapResult((await run) as WorkerResult);
       if (result === undefined) return undefined;
       stats.peakSamples = result.stats.peakSamples;
       stats.decodedSamples = result.stats.decodedSamples;
-      stats.cpuMs = result.stats.cpuMs ?? 0;
+      stats.cpuMs = cpuMs = result.stats.cpuMs ?? 0;
       const ofSources = new Set(sets.flatMap(({ warnings = [] }) => warnings));
       const warnings = [...ofSources, ...result.warnings];
       // A split or shard returns all annotations; the frontend deduplicates and caps them.
@@ -321,6 +321,7 @@ export class Querier implements QueryService, VectorService {
         ...(vector && { vector, mayLackSamples: ofSources.size > 0 }),
       };
     } finally {
+      if (isTyped) this.#lanes.note(tenant, request.query, cpuMs);
       stats.evaluationMs += clock.monotonicMs() - startMs;
     }
   }

@@ -19,11 +19,7 @@ const GUEST_THREADS = 1;
 const RULE_THREADS = 2;
 const HAS_PLACE = new Error("the job has another place");
 
-export interface RulePlace {
-  readonly lane: "quick" | "slow";
-  /** Called when the job gets a thread. Its result is called when the job ends. */
-  readonly onStart: () => () => void;
-}
+export type RuleLane = "quick" | "slow";
 
 export interface QueryThreadsOptions {
   readonly file: URL;
@@ -37,7 +33,8 @@ interface Within<Job> {
   readonly share: Share;
   readonly signal: AbortSignal;
   readonly stop?: StopFlag | undefined;
-  readonly rule?: RulePlace | undefined;
+  /** Only for the query of a rule. */
+  readonly lane?: RuleLane | undefined;
   readonly transferOf: (job: Job) => readonly ArrayBuffer[];
 }
 
@@ -75,16 +72,14 @@ export class QueryThreads {
     job: unknown,
     transfer: readonly ArrayBuffer[],
     signal: AbortSignal,
-    { stop, rule }: Pick<Within<unknown>, "stop" | "rule"> = {},
+    { stop, lane }: Pick<Within<unknown>, "stop" | "lane"> = {},
   ): Promise<unknown> {
-    const leave = await (rule
-      ? this.#enterRule(tenant, this.#lanes[rule.lane], signal)
+    const leave = await (lane
+      ? this.#enterRule(tenant, this.#lanes[lane], signal)
       : this.#gate.enter(tenant, signal));
-    const onEnd = rule?.onStart();
     try {
       return await this.#pool.run(job, transfer, signal, stop);
     } finally {
-      onEnd?.();
       leave();
     }
   }

@@ -1,35 +1,30 @@
-/** Tells quick rules from slow ones by their last time on a thread. Waits do not count, or a rule that had queued once would stay slow. */
+/** Tells quick rules from others by the CPU time of their last evaluation, which leaves out waits and the start of a thread. */
 import { LRUCache } from "lru-cache";
-import type { Clock } from "../base/clock.ts";
 import { hashText } from "../ring/hash-text.ts";
-import type { RulePlace } from "./query-threads.ts";
+import type { RuleLane } from "./query-threads.ts";
 
 const QUICK_MS = 250;
-const SLOW_RULES_MAX = 10_000;
+const QUICK_RULES_MAX = 200_000;
 
 export class RuleLanes {
-  readonly #clock: Clock;
-  readonly #slow = new LRUCache<number, true>({
-    maxSize: SLOW_RULES_MAX,
+  // `max` would allocate all entries at once, even without rules.
+  readonly #quick = new LRUCache<number, true>({
+    maxSize: QUICK_RULES_MAX,
     sizeCalculation: () => 1,
   });
 
-  constructor(clock: Clock) {
-    this.#clock = clock;
+  /** A rule is slow until it has proven quick. */
+  laneOf(tenant: string, query: string): RuleLane {
+    return this.#quick.has(keyOf(tenant, query)) ? "quick" : "slow";
   }
 
-  /** A new rule counts as quick. */
-  placeOf(tenant: string, query: string): RulePlace {
-    const key = hashText(`${tenant} ${query}`);
-    return {
-      lane: this.#slow.get(key) ? "slow" : "quick",
-      onStart: () => {
-        const slowAtMs = this.#clock.monotonicMs() + QUICK_MS;
-        return () => {
-          if (this.#clock.monotonicMs() > slowAtMs) this.#slow.set(key, true);
-          else this.#slow.delete(key);
-        };
-      },
-    };
+  /** `cpuMs`: Infinity if the evaluation has failed or timed out. */
+  note(tenant: string, query: string, cpuMs: number): void {
+    if (cpuMs < QUICK_MS) this.#quick.set(keyOf(tenant, query), true);
+    else this.#quick.delete(keyOf(tenant, query));
   }
+}
+
+function keyOf(tenant: string, query: string): number {
+  return hashText(query, hashText(tenant));
 }

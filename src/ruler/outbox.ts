@@ -6,6 +6,7 @@ import type { Timer } from "../base/clock.ts";
 import type { RuleState } from "./eval/rule-state.ts";
 import type { Notification } from "./notify/types.ts";
 import type { RunnerDependencies } from "./runner-types.ts";
+import { REFRESH_MS_MAX } from "./shared-alerts.ts";
 
 /** A slow group may never reach the present. */
 const HOLD_MS_MAX = 5_000;
@@ -20,8 +21,8 @@ export class Outbox {
   readonly #update: () => Promise<void>;
   #held: Notification[] = [];
   #timer: Timer | undefined;
-  /** When it began to hold alerts, on the monotonic clock. */
-  #sinceMs = 0;
+  /** By when the held alerts leave unless the process is paused, on the monotonic clock. */
+  #dueMs = 0;
 
   /** `update` is called at the end of a hold, and adds what a second owner has changed meanwhile. */
   constructor(
@@ -51,12 +52,14 @@ export class Outbox {
     for (const alert of alerts) this.#held.push(alert);
     if (!isLate || this.#held.length > HELD_MAX) return this.#flush();
     if (this.#held.length === 0 || this.#timer !== undefined) return;
-    this.#sinceMs = this.#deps.clock.monotonicMs();
+    this.#dueMs = this.#deps.clock.monotonicMs() + HOLD_MS_MAX;
     this.#timer = this.#deps.clock.after(HOLD_MS_MAX, () => void this.#endHold());
   }
 
   async #endHold(): Promise<void> {
     const timer = this.#timer;
+    await this.#deps.pauses.check();
+    this.#dueMs = this.#deps.clock.monotonicMs() + REFRESH_MS_MAX;
     await this.#update();
     await this.#deps.pauses.check();
     if (this.#timer === timer) this.#flush();
@@ -64,7 +67,7 @@ export class Outbox {
 
   /** Alerts that are overdue were held through a pause, in which another ruler may have ended them. */
   close(): void {
-    if (this.#deps.clock.monotonicMs() - this.#sinceMs > HOLD_MS_MAX) this.#held = [];
+    if (this.#deps.clock.monotonicMs() > this.#dueMs) this.#held = [];
     this.#flush();
   }
 

@@ -22,6 +22,7 @@ export const REWRITE_MS: number = 5 * 60_000;
 const REFRESH_TIMEOUT_MS = 5_000;
 /** Another ruler evaluates at the same times. Reading as it stores, this one could send the older alert last. */
 const REPEAT_DELAY_MS = 2_000;
+export const REFRESH_MS_MAX: number = REPEAT_DELAY_MS + REFRESH_TIMEOUT_MS;
 /**
  * After a refresh or a failed write, the next waits this many times as long as that one took. Or a
  * bucket that hangs would make a group with a short interval miss evaluations.

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { QueryThreads } from "../../src/querier/query-threads.ts";
 import { RuleLanes } from "../../src/querier/rule-lanes.ts";
-import { TestClock } from "../testkit/test-clock.ts";
 
 const file = new URL("../testkit/test-worker.ts", import.meta.url);
 
@@ -25,12 +24,11 @@ test("a tenant whose queries never end does not keep another one's from being an
 test("rules get a thread beside any number of tenants' dashboards, and quick ones beside slow ones", async () => {
   const threads = new QueryThreads({ file, threads: 1, queueMax: 3 });
   const [never, endless] = [new AbortController().signal, new AbortController()];
-  const as = (lane?: "quick" | "slow") => ({ rule: lane && { lane, onStart: () => () => {} } });
   const spin = (tenant: string, lane?: "slow") =>
-    assert.rejects(threads.run(tenant, { do: "spin" }, [], endless.signal, as(lane)), {
+    assert.rejects(threads.run(tenant, { do: "spin" }, [], endless.signal, { lane }), {
       message: "enough",
     });
-  const run = (lane: "quick" | "slow") => threads.run("r", { do: "thread" }, [], never, as(lane));
+  const run = (lane: "quick" | "slow") => threads.run("r", { do: "thread" }, [], never, { lane });
   const spins = ["a", "b", "c", "d", "e"].map((tenant) => spin(tenant));
   assert.equal(await run("slow"), "here");
   spins.push(spin("x", "slow"), spin("y", "slow"));
@@ -42,17 +40,13 @@ test("rules get a thread beside any number of tenants' dashboards, and quick one
   await threads.close();
 });
 
-test("a rule's lane follows its last time on a thread, not its wait for one", async () => {
-  const clock = new TestClock();
-  const lanes = new RuleLanes(clock);
-  const seen = [];
-  for (const runMs of [1, 1000, 1, 1]) {
-    const { lane, onStart } = lanes.placeOf("t", "up");
-    seen.push(lane);
-    await clock.advance(5000);
-    const onEnd = onStart();
-    await clock.advance(runMs);
-    onEnd();
-  }
-  assert.deepEqual(seen, ["quick", "quick", "slow", "quick"]);
+test("only a rule whose last evaluation has finished quickly gets the quick lane", () => {
+  const lanes = new RuleLanes();
+  const seen = [1, 1000, 1, Infinity, 1].map((cpuMs) => {
+    const lane = lanes.laneOf("t", "up");
+    lanes.note("t", "up", cpuMs);
+    return lane;
+  });
+  assert.deepEqual(seen, ["slow", "quick", "slow", "quick", "slow"]);
+  assert.equal(lanes.laneOf("other", "up"), "slow");
 });

@@ -1,6 +1,8 @@
 /** A second owner gets a group at the end of an outage. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Outbox } from "../../src/ruler/outbox.ts";
+import { TestClock } from "../testkit/test-clock.ts";
 import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
 const GROUP = { interval: "1m", query_offset: "1m" };
@@ -62,4 +64,21 @@ test("a repeat that waits for the group's catch-up does not revive what another 
     ];
     assert.match(states.join(""), /^F+R+$/, `from ${joinsAt}`);
   }
+});
+
+test("a stop sends the held alerts while the stored ones are being read", async () => {
+  const [clock, sent] = [new TestClock(), [] as unknown[]];
+  const notifier = { send: (_tenant: string, alerts: unknown) => sent.push(alerts) };
+  const deps = { clock, notifier, pauses: { check: () => undefined } };
+  const outbox = new Outbox(
+    "t",
+    deps as never,
+    new AbortController().signal,
+    () => new Promise(() => {}),
+  );
+  outbox.add(["alert" as never], true);
+  await clock.advance(11_000);
+  assert.equal(sent.length, 0);
+  outbox.close();
+  assert.deepEqual(sent, [["alert"]]);
 });
