@@ -12,6 +12,7 @@ import type { FileSystem } from "../base/file-system.ts";
 import type { LogFields, Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
+import { untilAborted } from "../base/until-aborted.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { type PastDeletion, readDeletionHistory } from "../blocks/deletions/deletions-store.ts";
 import type { Bucket } from "../objstore/bucket.ts";
@@ -32,6 +33,12 @@ const REQUESTS_MAX = 16;
 const READ_PERIOD_MS = 15 * 60_000;
 /** How long a start or a stop waits for the bucket. */
 const WAIT_MS = 2_000;
+/** A read that hangs has to count as failed. */
+const READ_TIMEOUT_MS = 30_000;
+const NO_RESPONSE = new OpError(
+  "object-storage-unavailable",
+  "the list of series deletions was not read in time",
+);
 
 interface Dependencies {
   readonly files: FileSystem;
@@ -53,6 +60,7 @@ export class MissedDeletions {
   readonly #seen: SeenDeletions;
   #catchingUp: Promise<void> | undefined;
   #isStopped = false;
+  readonly #reads = new Set<AbortController>();
   #lastWriteMs: number | undefined;
   #lastAwakeMs = Number.POSITIVE_INFINITY;
   #cutHead: ((tenant: string) => Promise<void>) | undefined;
@@ -263,22 +271,31 @@ export class MissedDeletions {
     return tenant === undefined ? [] : [...this.#seen.of(tenant).finished];
   }
 
-  /** Call after the last push. */
-  async stop(): Promise<void> {
+  /** Call after the last push. `uploads` may be waiting for a read. */
+  async stop(uploads?: Promise<unknown>): Promise<void> {
     const written = this.#deps.tenants.allLive().filter((tenant) => {
       return tenant.lastPushMs >= (this.#seen.of(tenant).triedAtMs ?? Infinity);
     });
     await this.#checkBriefly(written);
     this.#isStopped = true;
+    for (const read of this.#reads) read.abort(NO_RESPONSE);
+    await uploads;
     await this.#catchingUp;
     await this.#seen.save();
   }
 
+  /** A list that is not read in time counts as unreadable at once. */
   async #checkBriefly(tenants: readonly Tenant[]): Promise<void> {
+    const startMs = this.#deps.clock.monotonicMs();
     const waited = Promise.withResolvers<void>();
     const timer = this.#deps.clock.after(WAIT_MS, waited.resolve);
     await Promise.race([this.#checkAll(tenants), waited.promise]);
     timer.cancel();
+    for (const tenant of tenants) {
+      const { readAtMs = -Infinity } = this.#seen.of(tenant);
+      if (readAtMs < startMs) this.#seen.noteFailedRead(tenant, -Infinity);
+    }
+    await this.#seen.save();
   }
 
   /** Uploads report an unreachable bucket. */
@@ -326,10 +343,19 @@ export class MissedDeletions {
     let outage: OpError | undefined;
     return async (tenant) => {
       if (outage !== undefined) throw outage;
-      return await readDeletionHistory(this.#deps.bucket, tenant).catch((err: unknown) => {
+      const read = new AbortController();
+      const timer = this.#deps.clock.after(READ_TIMEOUT_MS, () => read.abort(NO_RESPONSE));
+      this.#reads.add(read);
+      try {
+        const history = readDeletionHistory(this.#deps.bucket, tenant, read.signal);
+        return await untilAborted(history, read.signal);
+      } catch (err) {
         if (isBucketDown(err)) outage = err;
         throw err;
-      });
+      } finally {
+        timer.cancel();
+        this.#reads.delete(read);
+      }
     };
   }
 

@@ -92,8 +92,7 @@ export class Shipping {
     this.#timer?.cancel();
     for (const timer of this.#deletionTimers) timer.cancel();
     this.#stopped.abort(new OpError("stopping", "the ingester is shutting down"));
-    await this.#running;
-    await this.missedDeletions.stop();
+    await this.missedDeletions.stop(this.#running);
   }
 
   /** Resolves when the uploads under way have ended. */

@@ -330,3 +330,34 @@ test("a deletion that finishes during a short restart is applied before the firs
   await world.start({ nowMs: START + 120_000 });
   assert.deepEqual(await world.fixture.read("a"), {});
 });
+
+function hangDeletions({ bucket }: World): void {
+  bucket.before = ({ key }) =>
+    key.includes("series-deletions") ? new Promise(() => {}) : undefined;
+}
+
+test("a stop that cannot wait for the list of deletions keeps a backfill", async () => {
+  const world = await new World().start();
+  await world.finishDeletion(START + HOUR);
+  hangDeletions(world);
+  await world.push("backfill");
+  const stopped = world.fixture.ingester.stop();
+  await world.clock.advance(3000);
+  await stopped;
+  world.setBucketDown(false);
+  await world.start({ nowMs: START + 72 * HOUR });
+  assert.deepEqual(await world.names(), ["backfill"]);
+});
+
+test("a list of deletions that hangs is reported, as is one that fails at a short restart", async () => {
+  const world = await new World().start();
+  const unread = () => world.fixture.ingester.localData.shipping?.missedDeletions.unreadTenants();
+  await world.push("deleted");
+  await world.fixture.flush();
+  hangDeletions(world);
+  await world.clock.advance(18 * 60_000);
+  assert.deepEqual(unread(), ["a"]);
+  world.setBucketDown(true);
+  await world.start();
+  assert.deepEqual(unread(), ["a"]);
+});

@@ -52,8 +52,9 @@ export async function changeDeletions(
 export async function readFinishedDeletions(
   bucket: Bucket,
   tenant: string,
+  signal?: AbortSignal,
 ): Promise<readonly SeriesDeletion[]> {
-  return (await readList(bucket, finishedFile(tenant))).deletions;
+  return (await readList(bucket, finishedFile(tenant), signal)).deletions;
 }
 
 export interface PastDeletion extends SeriesDeletion {
@@ -62,10 +63,14 @@ export interface PastDeletion extends SeriesDeletion {
 }
 
 /** Pending and finished deletions. */
-export async function readDeletionHistory(bucket: Bucket, tenant: string): Promise<PastDeletion[]> {
+export async function readDeletionHistory(
+  bucket: Bucket,
+  tenant: string,
+  signal?: AbortSignal,
+): Promise<PastDeletion[]> {
   // In this order, so that one that finishes in between is seen.
-  const pending = await readList(bucket, seriesDeletionsFile(tenant));
-  const finished = await readFinishedDeletions(bucket, tenant);
+  const pending = await readList(bucket, seriesDeletionsFile(tenant), signal);
+  const finished = await readFinishedDeletions(bucket, tenant, signal);
   return [
     ...pending.deletions.map((one) => ({ ...one, inForceUntilMs: Infinity })),
     ...finished.map((one) => ({ ...one, inForceUntilMs: one.requestedAtMs })),
