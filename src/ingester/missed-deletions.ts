@@ -33,11 +33,13 @@ const REQUESTS_MAX = 16;
 const READ_PERIOD_MS = 15 * 60_000;
 /** How long a start or a stop waits for the bucket. */
 const WAIT_MS = 2_000;
-/** A read that hangs has to count as failed. */
-const READ_TIMEOUT_MS = 30_000;
-const NO_RESPONSE = new OpError(
+/** At a stop, for a tenant with a pending deletion: without that read, a later start could not apply it to the head. */
+const PENDING_WAIT_MS = 15_000;
+/** A read that takes longer counts as failed until it succeeds. */
+const READ_SLOW_MS = 30_000;
+const STOPPED = new OpError(
   "object-storage-unavailable",
-  "the list of series deletions was not read in time",
+  "the ingester has stopped reading the series deletions",
 );
 
 interface Dependencies {
@@ -60,7 +62,7 @@ export class MissedDeletions {
   readonly #seen: SeenDeletions;
   #catchingUp: Promise<void> | undefined;
   #isStopped = false;
-  readonly #reads = new Set<AbortController>();
+  readonly #reads = new AbortController();
   #lastWriteMs: number | undefined;
   #lastAwakeMs = Number.POSITIVE_INFINITY;
   #cutHead: ((tenant: string) => Promise<void>) | undefined;
@@ -106,8 +108,10 @@ export class MissedDeletions {
     await this.#seen.load();
     await this.#loadPending();
     // However short the downtime was, a deletion of what local blocks hold may have finished or be about to.
-    const withBlocks = this.#deps.tenants.allLive().filter((one) => one.blocks.metas.length > 0);
-    await (this.applyAfterPause() ?? this.#checkBriefly(withBlocks));
+    const due = this.#deps.tenants
+      .allLive()
+      .filter((one) => one.blocks.metas.length > 0 || this.#seen.of(one).isStale);
+    await (this.applyAfterPause() ?? this.#checkBriefly(due));
   }
 
   /** Call about every minute. A process that was suspended has missed deletions as one that was down has. */
@@ -276,19 +280,23 @@ export class MissedDeletions {
     const written = this.#deps.tenants.allLive().filter((tenant) => {
       return tenant.lastPushMs >= (this.#seen.of(tenant).triedAtMs ?? Infinity);
     });
-    await this.#checkBriefly(written);
+    const urgent = written.filter(
+      (one) => this.#seen.of(one).hasPending && !this.#seen.of(one).isStale,
+    );
+    const others = [...new Set(written).difference(new Set(urgent))];
+    await Promise.all([this.#checkBriefly(urgent, PENDING_WAIT_MS), this.#checkBriefly(others)]);
     this.#isStopped = true;
-    for (const read of this.#reads) read.abort(NO_RESPONSE);
+    this.#reads.abort(STOPPED);
     await uploads;
     await this.#catchingUp;
     await this.#seen.save();
   }
 
   /** A list that is not read in time counts as unreadable at once. */
-  async #checkBriefly(tenants: readonly Tenant[]): Promise<void> {
+  async #checkBriefly(tenants: readonly Tenant[], waitMs = WAIT_MS): Promise<void> {
     const startMs = this.#deps.clock.monotonicMs();
     const waited = Promise.withResolvers<void>();
-    const timer = this.#deps.clock.after(WAIT_MS, waited.resolve);
+    const timer = this.#deps.clock.after(waitMs, waited.resolve);
     await Promise.race([this.#checkAll(tenants), waited.promise]);
     timer.cancel();
     for (const tenant of tenants) {
@@ -318,8 +326,10 @@ export class MissedDeletions {
       await this.applyAfterPause();
       seen.triedAtMs = this.#deps.clock.monotonicMs();
       const blocks = blocksOf(tenant);
+      const startMs = seen.triedAtMs;
+      const slow = this.#deps.clock.after(READ_SLOW_MS, () => void this.#noteSlow(tenant, startMs));
       try {
-        const history = await read(tenant.name);
+        const history = await read(tenant.name).finally(() => slow.cancel());
         // The process may have been suspended during the read.
         await this.applyAfterPause();
         if (!this.#isStopped) await this.#apply(tenant, history, { blocks, late });
@@ -338,24 +348,25 @@ export class MissedDeletions {
     });
   }
 
+  async #noteSlow(tenant: Tenant, sinceMs: number): Promise<void> {
+    // If the process was suspended, the catch-up reads the list.
+    if (this.applyAfterPause() !== undefined) return;
+    this.#seen.noteFailedRead(tenant, sinceMs);
+    await this.#seen.save();
+  }
+
   /** Asks no more once the bucket is down. */
   #reader(): (tenant: string) => Promise<readonly PastDeletion[]> {
     let outage: OpError | undefined;
     return async (tenant) => {
       if (outage !== undefined) throw outage;
-      const read = new AbortController();
-      const timer = this.#deps.clock.after(READ_TIMEOUT_MS, () => read.abort(NO_RESPONSE));
-      this.#reads.add(read);
-      try {
-        const history = readDeletionHistory(this.#deps.bucket, tenant, read.signal);
-        return await untilAborted(history, read.signal);
-      } catch (err) {
+      // One for each read, which adds its own listeners.
+      const signal = AbortSignal.any([this.#reads.signal]);
+      const history = readDeletionHistory(this.#deps.bucket, tenant, signal);
+      return await untilAborted(history, signal).catch((err: unknown) => {
         if (isBucketDown(err)) outage = err;
         throw err;
-      } finally {
-        timer.cancel();
-        this.#reads.delete(read);
-      }
+      });
     };
   }
 

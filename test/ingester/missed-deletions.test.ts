@@ -361,3 +361,41 @@ test("a list of deletions that hangs is reported, as is one that fails at a shor
   await world.start();
   assert.deepEqual(unread(), ["a"]);
 });
+
+function delayDeletions({ bucket, clock }: World, delayMs: number): void {
+  bucket.before = ({ key }) =>
+    key.includes("series-deletions")
+      ? new Promise((done) => void clock.after(delayMs, done))
+      : undefined;
+}
+
+test("a flush waits for a list of deletions that the client has to ask for again", async () => {
+  const world = await new World().start();
+  await world.push("kept");
+  delayDeletions(world, 35_000);
+  await Promise.all([world.fixture.flush(), world.clock.advance(300_000)]);
+  assert.ok((await Array.fromAsync(world.bucket.list("a/"))).length > 0);
+});
+
+test("a stop waits for a slow bucket if a deletion is pending, so that a later start can apply it", async () => {
+  const world = await new World().start();
+  await changeDeletions(world.bucket, "a", () => [DELETION]);
+  await world.push("deleted");
+  await world.push("also_deleted");
+  delayDeletions(world, 3000);
+  await Promise.all([world.fixture.ingester.stop(), world.clock.advance(20_000)]);
+  world.setBucketDown(false);
+  await world.finishDeletion(START + 30 * HOUR);
+  await world.start({ nowMs: START + 72 * HOUR });
+  assert.deepEqual(await world.names(), []);
+});
+
+test("a list that the last run could not read is read at the start", async () => {
+  const world = await new World().start();
+  world.setBucketDown(true);
+  await world.push("kept");
+  await world.fixture.ingester.stop();
+  world.setBucketDown(false);
+  await world.start();
+  assert.deepEqual(world.fixture.ingester.localData.shipping?.missedDeletions.unreadTenants(), []);
+});
