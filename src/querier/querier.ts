@@ -304,11 +304,13 @@ export class Querier implements QueryService, VectorService {
     let cpuMs = Infinity;
     try {
       const run = threads.runWithin(turn, job, { ...within, transferOf: queryJobBuffers });
-      const result = unwrapResult((await run) as WorkerResult);
+      const outcome = (await run) as WorkerResult;
+      cpuMs = (outcome.ok ? outcome.stats : outcome).cpuMs ?? 0;
+      const result = unwrapResult(outcome);
       if (result === undefined) return undefined;
       stats.peakSamples = result.stats.peakSamples;
       stats.decodedSamples = result.stats.decodedSamples;
-      stats.cpuMs = cpuMs = result.stats.cpuMs ?? 0;
+      stats.cpuMs = cpuMs;
       const ofSources = new Set(sets.flatMap(({ warnings = [] }) => warnings));
       const warnings = [...ofSources, ...result.warnings];
       // A split or shard returns all annotations; the frontend deduplicates and caps them.

@@ -1,7 +1,7 @@
 /**
  * Worker threads, scheduled round-robin across tenants. If one tenant occupies them all, another
- * tenant's first query gets a reserve thread. Two more are kept for rules, so that one quick and one
- * slow rule can always run. Reserve threads start on demand.
+ * tenant's first query gets a reserve thread. One more is kept for each lane of rules (rule-lanes.ts).
+ * Reserve threads start on demand.
  */
 import { QueryGate } from "../base/query-gate.ts";
 import { retryForMemory } from "../base/retry-for-memory.ts";
@@ -16,10 +16,10 @@ import {
 } from "./thread-memory.ts";
 
 const GUEST_THREADS = 1;
-const RULE_THREADS = 2;
+const RULE_THREADS = 3;
 const HAS_PLACE = new Error("the job has another place");
 
-export type RuleLane = "quick" | "slow";
+export type RuleLane = "quick" | "new" | "slow";
 
 export interface QueryThreadsOptions {
   readonly file: URL;
@@ -40,7 +40,7 @@ interface Within<Job> {
 
 export class QueryThreads {
   readonly #gate: QueryGate;
-  readonly #lanes = { quick: newLane(), slow: newLane() };
+  readonly #lanes = { quick: newLane(), new: newLane(), slow: newLane() };
   readonly #pool: WorkerPool;
 
   constructor(options: QueryThreadsOptions, openPool: typeof openWorkerPool = openWorkerPool) {

@@ -51,8 +51,9 @@ function resultOf(
   }
   const startedMs = threadCpuMs();
   const result = runQuery({ ...job, limits: { ...job.limits, checkHeap, reserve } });
-  if (!result.ok) return { result };
-  const stats = { ...result.stats, cpuMs: threadCpuMs() - startedMs };
+  const cpuMs = threadCpuMs() - startedMs;
+  if (!result.ok) return { result: { ...result, cpuMs } };
+  const stats = { ...result.stats, cpuMs };
   return { result: { ...result, stats }, bytes: result.json };
 }
 

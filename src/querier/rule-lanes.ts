@@ -1,27 +1,33 @@
-/** Tells quick rules from others by the CPU time of their last evaluation, which leaves out waits and the start of a thread. */
+/** Tells quick rules from slow ones by the CPU time of their last evaluation, which leaves out waits and the start of a thread. */
 import { LRUCache } from "lru-cache";
 import { hashText } from "../ring/hash-text.ts";
 import type { RuleLane } from "./query-threads.ts";
 
 const QUICK_MS = 250;
-const QUICK_RULES_MAX = 200_000;
+const QUERIES_MAX = 200_000;
+const TENANTS_MAX = 1_000;
 
 export class RuleLanes {
   // `max` would allocate all entries at once, even without rules.
-  readonly #quick = new LRUCache<number, true>({
-    maxSize: QUICK_RULES_MAX,
+  readonly #known = new LRUCache<number, RuleLane>({
+    maxSize: QUERIES_MAX,
     sizeCalculation: () => 1,
   });
+  /** Tenants whose last new query was slow. Their next must not hold up the new queries of others, as after a restart. */
+  readonly #suspects = new LRUCache<string, true>({ max: TENANTS_MAX });
 
-  /** A rule is slow until it has proven quick. */
   laneOf(tenant: string, query: string): RuleLane {
-    return this.#quick.has(keyOf(tenant, query)) ? "quick" : "slow";
+    return this.#known.get(keyOf(tenant, query)) ?? (this.#suspects.has(tenant) ? "slow" : "new");
   }
 
-  /** `cpuMs`: Infinity if the evaluation has failed or timed out. */
+  /** `cpuMs`: Infinity if the evaluation was cut short. */
   note(tenant: string, query: string, cpuMs: number): void {
-    if (cpuMs < QUICK_MS) this.#quick.set(keyOf(tenant, query), true);
-    else this.#quick.delete(keyOf(tenant, query));
+    const [key, isQuick] = [keyOf(tenant, query), cpuMs < QUICK_MS];
+    if (!this.#known.has(key)) {
+      if (isQuick) this.#suspects.delete(tenant);
+      else this.#suspects.set(tenant, true);
+    }
+    this.#known.set(key, isQuick ? "quick" : "slow");
   }
 }
 

@@ -47,6 +47,15 @@ test("only a rule whose last evaluation has finished quickly gets the quick lane
     lanes.note("t", "up", cpuMs);
     return lane;
   });
-  assert.deepEqual(seen, ["slow", "quick", "slow", "quick", "slow"]);
-  assert.equal(lanes.laneOf("other", "up"), "slow");
+  assert.deepEqual(seen, ["new", "quick", "slow", "quick", "slow"]);
+  assert.equal(lanes.laneOf("other", "up"), "new");
+});
+
+test("a tenant's new queries wait with the slow ones while its last new one was slow", () => {
+  const lanes = new RuleLanes();
+  lanes.note("t", "a", 1000);
+  assert.deepEqual([lanes.laneOf("t", "b"), lanes.laneOf("other", "b")], ["slow", "new"]);
+  lanes.note("t", "b", 1);
+  lanes.note("t", "a", 1000);
+  assert.equal(lanes.laneOf("t", "c"), "new");
 });

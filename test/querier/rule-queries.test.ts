@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { RuleLanes } from "../../src/querier/rule-lanes.ts";
 import { emptySeriesSet } from "../../src/storage/encoded-series.ts";
 import type { Queryable } from "../../src/storage/queryable.ts";
 import { queryFixture } from "./query-fixture.ts";
@@ -53,3 +54,16 @@ for (const tenant of ["t", "t|t"]) {
     assert.deepEqual([...new Set(rangesMs)], [3_600_000]);
   });
 }
+
+test("a rule that fails by itself is judged by its CPU time, like any other", async (t) => {
+  const noted = t.mock.method(RuleLanes.prototype, "note");
+  await using fixture = queryFixture([]);
+  const request = {
+    query: 'label_replace(vector(1), "a", "", "", "(")',
+    timeMs: fixture.clock.nowMs(),
+  };
+  await assert.rejects(
+    fixture.component.querier.vector("t", request, new AbortController().signal),
+  );
+  assert.ok(Number.isFinite(noted.mock.calls[0]?.arguments[2]));
+});

@@ -48,6 +48,8 @@ export interface QuerySuccess {
 
 export interface QueryFailure {
   readonly ok: false;
+  /** As in `stats`. */
+  readonly cpuMs?: number;
   readonly kind: FailureKind;
   readonly message: string;
 }
