@@ -278,7 +278,9 @@ export class MissedDeletions {
   /** Call after the last push. `uploads` may be waiting for a read. */
   async stop(uploads?: Promise<unknown>): Promise<void> {
     const written = this.#deps.tenants.allLive().filter((tenant) => {
-      return tenant.lastPushMs >= (this.#seen.of(tenant).triedAtMs ?? Infinity);
+      const { triedAtMs, readAtMs = -Infinity } = this.#seen.of(tenant);
+      // Only a read that began after the last push, and has succeeded, covers it.
+      return triedAtMs !== undefined && (tenant.lastPushMs >= triedAtMs || readAtMs < triedAtMs);
     });
     const urgent = written.filter(
       (one) => this.#seen.of(one).hasPending && !this.#seen.of(one).isStale,
@@ -334,6 +336,8 @@ export class MissedDeletions {
         await this.applyAfterPause();
         if (!this.#isStopped) await this.#apply(tenant, history, { blocks, late });
       } catch (err) {
+        // The stop has noted the reads that it needed.
+        if (this.#isStopped) throw err;
         await this.applyAfterPause();
         this.#seen.noteFailedRead(tenant, seen.triedAtMs);
         // A corrupt list must not keep all other samples out of the bucket.

@@ -6,6 +6,7 @@ import { readTombstones } from "../../src/blocks/bucket-tombstones.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { isUlid } from "../../src/blocks/layout.ts";
+import type { MissedDeletions } from "../../src/ingester/missed-deletions.ts";
 import { deletionState, missingDeletions } from "../../src/replication/deletion-state.ts";
 import { withState } from "../../src/replication/state.ts";
 import { alive, instance, viewOf } from "../ring/fixture.ts";
@@ -377,18 +378,25 @@ test("a flush waits for a list of deletions that the client has to ask for again
   assert.ok((await Array.fromAsync(world.bucket.list("a/"))).length > 0);
 });
 
-test("a stop waits for a slow bucket if a deletion is pending, so that a later start can apply it", async () => {
-  const world = await new World().start();
-  await changeDeletions(world.bucket, "a", () => [DELETION]);
-  await world.push("deleted");
-  await world.push("also_deleted");
-  delayDeletions(world, 3000);
-  await Promise.all([world.fixture.ingester.stop(), world.clock.advance(20_000)]);
-  world.setBucketDown(false);
-  await world.finishDeletion(START + 30 * HOUR);
-  await world.start({ nowMs: START + 72 * HOUR });
-  assert.deepEqual(await world.names(), []);
-});
+for (const afterMs of [0, 61_000])
+  test(`a stop after ${afterMs} ms waits for a slow read of a pending deletion, so that a later start can apply it`, async () => {
+    const world = await new World().start();
+    await changeDeletions(world.bucket, "a", () => [DELETION]);
+    await world.push("deleted");
+    await world.push("also_deleted");
+    delayDeletions(world, 3000);
+    await world.clock.advance(afterMs);
+    const uploads = new Promise<void>((done) => world.clock.after(1000, done));
+    const { missedDeletions } = world.fixture.ingester.localData.shipping!;
+    await Promise.all([
+      (missedDeletions as MissedDeletions).stop(uploads),
+      world.clock.advance(20_000),
+    ]);
+    world.setBucketDown(false);
+    await world.finishDeletion(START + 30 * HOUR);
+    await world.start({ nowMs: START + 72 * HOUR });
+    assert.deepEqual(await world.names(), []);
+  });
 
 test("a list that the last run could not read is read at the start", async () => {
   const world = await new World().start();
