@@ -387,8 +387,9 @@ export class GroupRunner {
     const startMs = clock.monotonicMs();
     await this.#keepingAlertsAlive(this.evaluator.evaluate(attempt));
     const durationMs = clock.monotonicMs() - startMs;
-    this.#doneMs = timeMs;
-    this.#isResuming = false;
+    // A first evaluation waits longer for its turns, so the catch-up is timed from its end.
+    if (this.#isResuming) this.#behindSinceMs = undefined;
+    [this.#doneMs, this.#isResuming] = [timeMs, false];
     this.counts.iterations++;
     this.counts.last = { timeMs, durationMs };
     this.#progress.noteEvaluation(durationMs);

@@ -74,7 +74,7 @@ export async function followLastOwner(
     state.isStateReplaced = isReplaced;
   }
   const inTurn = (work: () => Promise<void>): Promise<void> =>
-    io.inTurn(plan.stored.tenant, signal, work, false).catch(() => undefined);
+    io.inTurn(plan.stored.tenant, signal, work, undefined).catch(() => undefined);
   const bounded = rules.filter(needsMark);
   const storedMs = progress.get(plan.stored.id)?.timeMs ?? doneMs;
   const { marks, deadline, isOutage } = await beginCheck(context, plan, bounded, {

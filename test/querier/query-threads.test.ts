@@ -51,11 +51,14 @@ test("only a rule whose last evaluation has finished quickly gets the quick lane
   assert.equal(lanes.laneOf("other", "up"), "new");
 });
 
-test("a tenant's new queries wait with the slow ones while its last new one was slow", () => {
+test("a tenant's new queries wait with the slow ones until enough quick ones have followed a slow one", () => {
   const lanes = new RuleLanes();
   lanes.note("t", "a", 1000);
   assert.deepEqual([lanes.laneOf("t", "b"), lanes.laneOf("other", "b")], ["slow", "new"]);
-  lanes.note("t", "b", 1);
+  for (let at = 0; at < 8; at++) {
+    assert.equal(lanes.laneOf("t", `b${at}`), "slow");
+    lanes.note("t", `b${at}`, 1);
+  }
   lanes.note("t", "a", 1000);
   assert.equal(lanes.laneOf("t", "c"), "new");
 });

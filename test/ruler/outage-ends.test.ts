@@ -82,3 +82,26 @@ test("a stop sends the held alerts while the stored ones are being read", async 
   outbox.close();
   assert.deepEqual(sent, [["alert"]]);
 });
+
+test("a new owner whose first evaluation takes over a minute misses none", async () => {
+  const world = new World();
+  let isCold = false;
+  world.scripts.set("x", async () => {
+    if (isCold) await new Promise<void>((done) => world.clock.after(90_000, done));
+    isCold = false;
+    return [sample({})];
+  });
+  await world.start("p0");
+  await world.put([{ record: "r", expr: "x" }], { ...GROUP, interval: "10s" });
+  await world.until(105);
+  await world.stop("p0");
+  await world.until(135);
+  isCold = true;
+  await world.start("p1");
+  await world.until(400);
+  const times = world.samples("r").map(([at]) => at);
+  assert.deepEqual(
+    times,
+    Array.from({ length: 40 }, (_, at) => 10 * at - 50),
+  );
+});

@@ -1,6 +1,8 @@
 /** The queries and writes of rules, with the limits that apply to them. */
+
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
+import { FirstRuns } from "../../base/first-runs.ts";
 import { QueryGate } from "../../base/query-gate.ts";
 import { answerFor } from "../../http/errors.ts";
 import { parseTenant } from "../../http/tenancy.ts";
@@ -15,6 +17,7 @@ import type { TenantMetrics } from "../metrics.ts";
 import type { StoredGroup } from "../store/source.ts";
 import { liveDoubtOf } from "./backlog.ts";
 import { reducedTo } from "./reduce-histogram.ts";
+import { QUICK_MS } from "./rule-state.ts";
 
 export interface Point {
   readonly labels: Labels;
@@ -33,12 +36,12 @@ export interface RuleIo {
    * another reason; the others may be stored.
    */
   write(tenant: string, points: readonly Point[], timeMs: number): Promise<string[]>;
-  /** Runs one rule when it is the tenant's turn. `isQuick`: it is expected to end soon. */
+  /** Runs one rule when it is the tenant's turn. `isQuick`: it is expected to end soon. Undefined: it has not run here. */
   inTurn<Result>(
     tenant: string,
     signal: AbortSignal,
     run: () => Promise<Result>,
-    isQuick: boolean,
+    isQuick: boolean | undefined,
   ): Promise<Result>;
 }
 
@@ -73,6 +76,7 @@ export class LiveIo implements RuleIo {
   readonly #gate: QueryGate;
   /** Rules that may be slow pass this first. It has one place less, which is thus left to quick ones. */
   readonly #slowGate: QueryGate;
+  readonly #firstRuns = new FirstRuns(QUICK_MS);
 
   constructor(options: LiveIoOptions, deps: LiveIoDependencies) {
     this.#options = options;
@@ -88,12 +92,18 @@ export class LiveIo implements RuleIo {
     tenant: string,
     signal: AbortSignal,
     run: () => Promise<Result>,
-    isQuick: boolean,
+    isQuick: boolean | undefined,
   ): Promise<Result> {
-    const leaveSlow = isQuick ? undefined : await this.#slowGate.enter(tenant, signal);
+    const { clock } = this.#deps;
+    const maySkip = isQuick ?? this.#firstRuns.areQuick(tenant);
+    const leaveSlow = maySkip ? undefined : await this.#slowGate.enter(tenant, signal);
     try {
       const leave = await this.#gate.enter(tenant, signal);
-      return await run().finally(leave);
+      const startMs = clock.monotonicMs();
+      return await run().finally(() => {
+        if (isQuick === undefined) this.#firstRuns.note(tenant, clock.monotonicMs() - startMs);
+        leave();
+      });
     } finally {
       leaveSlow?.();
     }

@@ -77,7 +77,7 @@ interface AlertsAt {
   readonly series: ReadonlyMap<string, Labels>;
 }
 
-const QUICK_MS = 1_000;
+export const QUICK_MS = 1_000;
 const HASHES = new WeakMap<RuleState["series"], readonly number[]>();
 
 export class RuleState {
@@ -157,9 +157,9 @@ export class RuleState {
   }
 
   /** By its last evaluation. A failure says nothing of how long a success takes. */
-  get isQuick(): boolean {
+  get isQuick(): boolean | undefined {
     const { last } = this;
-    return last !== undefined && last.error === undefined && last.durationMs < QUICK_MS;
+    return last && last.error === undefined && last.durationMs < QUICK_MS;
   }
 
   /** Of `series`. Other rulers may ask for them every second. */
