@@ -33,7 +33,7 @@ const REQUESTS_MAX = 16;
 const READ_PERIOD_MS = 15 * 60_000;
 /** How long a start or a stop waits for the bucket. */
 const WAIT_MS = 2_000;
-/** At a stop, for a tenant with a pending deletion: without that read, a later start could not apply it to the head. */
+/** At a stop, for a tenant that may have a pending deletion: without that read, a later start could not apply it to the head. */
 const PENDING_WAIT_MS = 15_000;
 /** A read that takes longer counts as failed until it succeeds. */
 const READ_SLOW_MS = 30_000;
@@ -280,10 +280,10 @@ export class MissedDeletions {
     const written = this.#deps.tenants.allLive().filter((tenant) => {
       const { triedAtMs, readAtMs = -Infinity } = this.#seen.of(tenant);
       // Only a read that began after the last push, and has succeeded, covers it.
-      return triedAtMs !== undefined && (tenant.lastPushMs >= triedAtMs || readAtMs < triedAtMs);
+      return triedAtMs !== undefined && tenant.lastPushMs >= readAtMs;
     });
     const urgent = written.filter(
-      (one) => this.#seen.of(one).hasPending && !this.#seen.of(one).isStale,
+      (one) => !this.#seen.isCurrent(one) && !this.#seen.of(one).isStale,
     );
     const others = [...new Set(written).difference(new Set(urgent))];
     await Promise.all([this.#checkBriefly(urgent, PENDING_WAIT_MS), this.#checkBriefly(others)]);
@@ -334,7 +334,7 @@ export class MissedDeletions {
         const history = await read(tenant.name).finally(() => slow.cancel());
         // The process may have been suspended during the read.
         await this.applyAfterPause();
-        if (!this.#isStopped) await this.#apply(tenant, history, { blocks, late });
+        if (!this.#isStopped) await this.#apply(tenant, history, { blocks, late, startMs });
       } catch (err) {
         // The stop has noted the reads that it needed.
         if (this.#isStopped) throw err;
@@ -390,7 +390,13 @@ export class MissedDeletions {
       blocks,
       late,
       lastWriteMs = Infinity,
-    }: { blocks: readonly string[]; late: readonly string[]; lastWriteMs?: number },
+      startMs = this.#deps.clock.monotonicMs(),
+    }: {
+      blocks: readonly string[];
+      late: readonly string[];
+      lastWriteMs?: number;
+      startMs?: number;
+    },
   ): Promise<void> {
     const { olderBlocks, isStale, escapedBlocks } = this.#seen.of(tenant);
     const unseen = this.#unseen(tenant, history);
@@ -424,6 +430,7 @@ export class MissedDeletions {
       ),
     );
     this.#seen.noteRead(tenant, {
+      startMs,
       blocks,
       finished: finished.map(({ id }) => id).reverse(),
       hasPending: pending.length > 0,

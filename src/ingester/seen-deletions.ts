@@ -42,7 +42,7 @@ export interface Seen {
   holdsEnding?: boolean;
   /** Blocks that a compactor may not have seen when it finished a deletion. All their tombstones are of finished deletions. */
   escapedBlocks: Set<string>;
-  /** By the monotonic clock; undefined until this process has done it. */
+  /** When the last successful read, and the last of any, began, by the monotonic clock; undefined until this process has done it. */
   readAtMs?: number;
   triedAtMs?: number;
   /** By the monotonic clock; -Infinity after a downtime; undefined once a read has succeeded. */
@@ -118,7 +118,12 @@ export class SeenDeletions {
   /** `blocks` were complete before the read began. */
   noteRead(
     tenant: Tenant,
-    read: { blocks: readonly string[]; finished: readonly string[]; hasPending: boolean },
+    read: {
+      startMs: number;
+      blocks: readonly string[];
+      finished: readonly string[];
+      hasPending: boolean;
+    },
   ): void {
     const seen = this.of(tenant);
     this.#isChanged ||= seen.isStale || read.finished.length > 0;
@@ -130,7 +135,7 @@ export class SeenDeletions {
     seen.isStale = false;
     seen.failingSinceMs = undefined;
     seen.hasPending = read.hasPending;
-    seen.readAtMs = this.#deps.clock.monotonicMs();
+    seen.readAtMs = read.startMs;
   }
 
   noteCopies(tenant: Tenant, ulid: string): void {

@@ -343,7 +343,7 @@ test("a stop that cannot wait for the list of deletions keeps a backfill", async
   hangDeletions(world);
   await world.push("backfill");
   const stopped = world.fixture.ingester.stop();
-  await world.clock.advance(3000);
+  await world.clock.advance(16_000);
   await stopped;
   world.setBucketDown(false);
   await world.start({ nowMs: START + 72 * HOUR });
@@ -406,4 +406,39 @@ test("a list that the last run could not read is read at the start", async () =>
   world.setBucketDown(false);
   await world.start();
   assert.deepEqual(world.fixture.ingester.localData.shipping?.missedDeletions.unreadTenants(), []);
+});
+
+test("a stop does not rely on a read that began before the last push", async () => {
+  const world = await new World().start();
+  const get = world.bucket.get.bind(world.bucket);
+  let reads = 0;
+  world.bucket.get = async (key, ...rest) => {
+    const bytes = await get(key, ...rest);
+    if (key.includes("finished") && ++reads === 1)
+      await new Promise<void>((done) => world.clock.after(1500, done));
+    return bytes;
+  };
+  await world.push("earlier");
+  await world.clock.advance(500);
+  await world.finishDeletion(START + HOUR);
+  await world.push("backfill");
+  delayDeletions(world, 3000);
+  await Promise.all([world.fixture.ingester.stop(), world.clock.advance(20_000)]);
+  world.setBucketDown(false);
+  await world.start({ nowMs: START + 72 * HOUR });
+  assert.ok((await world.names()).includes("backfill"));
+});
+
+test("a read that hangs at a stop does not cancel one that has covered the last push", async () => {
+  const world = await new World().start();
+  await changeDeletions(world.bucket, "a", () => [DELETION]);
+  await world.push("deleted");
+  await world.clock.advance(61_000);
+  hangDeletions(world);
+  await world.clock.advance(61_000);
+  await Promise.all([world.fixture.ingester.stop(), world.clock.advance(20_000)]);
+  world.setBucketDown(false);
+  await world.finishDeletion(START + 30 * HOUR);
+  await world.start({ nowMs: START + 72 * HOUR });
+  assert.deepEqual(await world.names(), []);
 });
