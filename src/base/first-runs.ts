@@ -2,17 +2,18 @@
 import { LRUCache } from "lru-cache";
 
 const TENANTS_MAX = 10_000;
-const DEBT_MAX = 16;
 
 export class FirstRuns {
   readonly #quickMs: number;
+  readonly #debtMax: number;
   /** How many quick runs make up for the tenant's slow ones. */
   readonly #debts = new LRUCache<string, number>({
     maxSize: TENANTS_MAX,
     sizeCalculation: () => 1,
   });
 
-  constructor(quickMs: number) {
+  constructor(quickMs: number, debtMax: number) {
+    this.#debtMax = debtMax;
     this.#quickMs = quickMs;
   }
 
@@ -25,6 +26,6 @@ export class FirstRuns {
   note(tenant: string, durationMs: number): void {
     const change = durationMs < this.#quickMs ? -1 : Math.floor((2 * durationMs) / this.#quickMs);
     const debt = (this.#debts.get(tenant) ?? 0) + change;
-    this.#debts.set(tenant, Math.max(0, Math.min(DEBT_MAX, debt)));
+    this.#debts.set(tenant, Math.max(0, Math.min(this.#debtMax, debt)));
   }
 }

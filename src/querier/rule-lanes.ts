@@ -13,7 +13,7 @@ export class RuleLanes {
     maxSize: QUERIES_MAX,
     sizeCalculation: () => 1,
   });
-  readonly #firstRuns = new FirstRuns(QUICK_MS);
+  readonly #firstRuns = new FirstRuns(QUICK_MS, 16);
 
   laneOf(tenant: string, query: string): RuleLane {
     return (

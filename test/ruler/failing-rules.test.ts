@@ -149,8 +149,12 @@ test("a tenant's slow rule does not hold up its others while another tenant has 
   );
 });
 
-for (const tenants of [3, 20]) {
-  test(`quick rules are on time beside ${tenants} tenants with slow rules and one with all places`, async () => {
+for (const [tenants, first] of [
+  [3, "slow"],
+  [20, "slow"],
+  [20, "cheap, then slow"],
+] as const) {
+  test(`quick rules are on time beside ${tenants} tenants with ${first} rules and one with all places`, async () => {
     const world = new World();
     world.scripts.set(
       "slow",
@@ -159,6 +163,9 @@ for (const tenants of [3, 20]) {
     world.scripts.set("up", () => [sample({})]);
     await world.start("a", { maxConcurrent: 8 });
     await world.put([{ alert: "A", expr: "up" }]);
+    world.scripts.set("cheap", () => []);
+    for (let at = 0; first !== "slow" && at < tenants; at++)
+      await world.put([{ record: "c", expr: "cheap" }], {}, `slow-${at}`);
     await world.until(15);
     const slow = [{ record: "s", expr: "slow" }];
     for (const name of "abcdefgh") await world.put(slow, { name }, "busy");
@@ -328,4 +335,42 @@ test("the idle time of a long interval does not count as an outage once it is sh
   await world.start("a");
   await world.until(editedAt + 400);
   assert.equal(startsOf(world), 1);
+});
+
+test("a restart after an outage misses no evaluation beside 20 tenants with slow rules", async () => {
+  const world = new World();
+  const after = (delayMs: number) =>
+    new Promise<never[]>((done) => world.clock.after(delayMs, () => done([])));
+  let coldMs = 0;
+  world.scripts.set("slow", () => after(5000));
+  world.scripts.set("up", async () => {
+    await after(10 + coldMs);
+    coldMs = 0;
+    return [sample({})];
+  });
+  const rules = (length: number, expr: string) =>
+    Array.from({ length }, (_, at) => ({ record: `${expr}${at}`, expr }));
+  await world.start("a", { maxConcurrent: 8 });
+  await world.put(rules(40, "up"), { query_offset: "1m" });
+  await world.until(25);
+  for (let at = 0; at < 60; at++) {
+    const group = {
+      name: `g${at}`,
+      interval: "1m",
+      query_offset: "1m",
+      align_evaluation_time_on_interval: false,
+    };
+    await world.put(rules(3, "slow"), group, `t${at % 20}`);
+  }
+  await world.until(205);
+  world.kill("a");
+  await world.until(275);
+  world.live.delete("a");
+  coldMs = 8000;
+  await world.start("b", { maxConcurrent: 8 });
+  await world.until(605);
+  assert.deepEqual(
+    world.samples("up39").map(([at]) => at),
+    everyTen(-50, 540),
+  );
 });

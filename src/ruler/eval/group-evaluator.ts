@@ -199,6 +199,7 @@ export class GroupEvaluator {
       let hasNews = false;
       for (const state of open.filter((one) => isLast || owed(one) === timeMs)) {
         const { version } = state.alerts;
+        const isFirst = state.last === undefined;
         const startMs = clock.monotonicMs();
         noteLeftInputs(this.#deps, this.#plan, state, { ...attempt, timeMs });
         const { inputMs } = state.gaps;
@@ -214,7 +215,8 @@ export class GroupEvaluator {
         }
         hasNews ||= state.alerts.version !== version && !state.backlog.isInPast;
         if (clock.nowMs() < timeMs + intervalMs) state.backlog.isDelayed = false;
-        spentMs += clock.monotonicMs() - startMs;
+        // A first evaluation waits longer for its turn than the next will.
+        spentMs += isFirst ? (state.last?.durationMs ?? 0) : clock.monotonicMs() - startMs;
         state.backlog.owedMs = isLast
           ? undefined
           : evaluationTimeMs(this.#plan, timeMs) + intervalMs;

@@ -73,10 +73,13 @@ const GUEST_PLACES = 4;
 export class LiveIo implements RuleIo {
   readonly #options: LiveIoOptions;
   readonly #deps: LiveIoDependencies;
-  readonly #gate: QueryGate;
-  /** Rules that may be slow pass this first. It has one place less, which is thus left to quick ones. */
-  readonly #slowGate: QueryGate;
-  readonly #firstRuns = new FirstRuns(QUICK_MS);
+  /**
+   * Each has one place more than the one before. A rule that may be slow passes all three, one that is guessed to be quick the last
+   * two, and one that has proven quick the last.
+   */
+  readonly #gates: readonly QueryGate[];
+  /** These durations include waits for threads, so a slow one is soon forgiven. */
+  readonly #firstRuns = new FirstRuns(QUICK_MS, 2);
 
   constructor(options: LiveIoOptions, deps: LiveIoDependencies) {
     this.#options = options;
@@ -84,8 +87,9 @@ export class LiveIo implements RuleIo {
     // A group waits with one rule at a time, so the number of groups bounds the queue.
     const unbounded = { waitingPerTenantMax: Infinity, waitingMax: Infinity };
     const places = { concurrentMax: options.maxConcurrent, ...unbounded };
-    this.#slowGate = new QueryGate({ ...places, guestPlaces: GUEST_PLACES });
-    this.#gate = new QueryGate({ ...places, guestPlaces: GUEST_PLACES + 1 });
+    this.#gates = [0, 1, 2].map(
+      (more) => new QueryGate({ ...places, guestPlaces: GUEST_PLACES + more }),
+    );
   }
 
   async inTurn<Result>(
@@ -95,17 +99,17 @@ export class LiveIo implements RuleIo {
     isQuick: boolean | undefined,
   ): Promise<Result> {
     const { clock } = this.#deps;
-    const maySkip = isQuick ?? this.#firstRuns.areQuick(tenant);
-    const leaveSlow = maySkip ? undefined : await this.#slowGate.enter(tenant, signal);
+    const isGuessed = isQuick === undefined && this.#firstRuns.areQuick(tenant) === true;
+    const places: (() => void)[] = [];
     try {
-      const leave = await this.#gate.enter(tenant, signal);
+      for (const gate of this.#gates.slice(isQuick ? 2 : Number(isGuessed)))
+        places.unshift(await gate.enter(tenant, signal));
       const startMs = clock.monotonicMs();
       return await run().finally(() => {
         if (isQuick === undefined) this.#firstRuns.note(tenant, clock.monotonicMs() - startMs);
-        leave();
       });
     } finally {
-      leaveSlow?.();
+      for (const leave of places) leave();
     }
   }
 
