@@ -225,6 +225,7 @@ export class MissedDeletions {
   /** Call after a push. What has finished by a tenant's first one must be known before a crash. */
   noteWrite(tenant: Tenant): void {
     const seen = this.#seen.of(tenant);
+    seen.isWritten = true;
     if (seen.triedAtMs !== undefined) return;
     seen.triedAtMs = this.#deps.clock.monotonicMs();
     void this.#checkAll([tenant]);
@@ -278,9 +279,9 @@ export class MissedDeletions {
   /** Call after the last push. `uploads` may be waiting for a read. */
   async stop(uploads?: Promise<unknown>): Promise<void> {
     const written = this.#deps.tenants.allLive().filter((tenant) => {
-      const { triedAtMs, readAtMs = -Infinity } = this.#seen.of(tenant);
+      const { isWritten, readAtMs = -Infinity } = this.#seen.of(tenant);
       // Only a read that began after the last push, and has succeeded, covers it.
-      return triedAtMs !== undefined && tenant.lastPushMs >= readAtMs;
+      return isWritten === true && tenant.lastPushMs >= readAtMs;
     });
     const urgent = written.filter(
       (one) => !this.#seen.isCurrent(one) && !this.#seen.of(one).isStale,

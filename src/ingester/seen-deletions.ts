@@ -38,6 +38,8 @@ export interface Seen {
   /** The bucket could not be read, so samples outside `olderBlocks` may be newer than a finished deletion. */
   isStale: boolean;
   hasPending: boolean;
+  /** This process has taken a push of the tenant. */
+  isWritten?: true;
   /** A block is in the range of a pending deletion. */
   holdsEnding?: boolean;
   /** Blocks that a compactor may not have seen when it finished a deletion. All their tombstones are of finished deletions. */

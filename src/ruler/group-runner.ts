@@ -388,7 +388,7 @@ export class GroupRunner {
     await this.#keepingAlertsAlive(this.evaluator.evaluate(attempt));
     const durationMs = clock.monotonicMs() - startMs;
     // A first evaluation waits longer for its turns, so the catch-up is timed from its end.
-    if (this.#isResuming) this.#behindSinceMs = undefined;
+    if (this.#isResuming && this.evaluator.isMostlyQuick) this.#behindSinceMs = undefined;
     [this.#doneMs, this.#isResuming] = [timeMs, false];
     this.counts.iterations++;
     this.counts.last = { timeMs, durationMs };

@@ -442,3 +442,16 @@ test("a read that hangs at a stop does not cancel one that has covered the last 
   await world.start({ nowMs: START + 72 * HOUR });
   assert.deepEqual(await world.names(), []);
 });
+
+test("a stop needs no read for a tenant that has had no push since the start", async () => {
+  const world = await new World().start();
+  await world.push("deleted");
+  await world.start();
+  hangDeletions(world);
+  await world.clock.advance(61_000);
+  await Promise.all([world.fixture.ingester.stop(), world.clock.advance(20_000)]);
+  world.setBucketDown(false);
+  await world.finishDeletion(START + 30 * HOUR);
+  await world.start({ nowMs: START + 72 * HOUR });
+  assert.deepEqual(await world.names(), []);
+});

@@ -337,40 +337,44 @@ test("the idle time of a long interval does not count as an outage once it is sh
   assert.equal(startsOf(world), 1);
 });
 
-test("a restart after an outage misses no evaluation beside 20 tenants with slow rules", async () => {
-  const world = new World();
-  const after = (delayMs: number) =>
-    new Promise<never[]>((done) => world.clock.after(delayMs, () => done([])));
-  let coldMs = 0;
-  world.scripts.set("slow", () => after(5000));
-  world.scripts.set("up", async () => {
-    await after(10 + coldMs);
-    coldMs = 0;
-    return [sample({})];
+for (const [queryMs, interval, backAt, firstMs] of [
+  [10, 10, 275, 8000],
+  [600, 60, 217, 0],
+] as const)
+  test(`rules of ${queryMs} ms miss no evaluation at a restart beside 20 tenants with slow rules`, async () => {
+    const world = new World();
+    const after = (delayMs: number) =>
+      new Promise<never[]>((done) => world.clock.after(delayMs, () => done([])));
+    let coldMs = 0;
+    world.scripts.set("slow", () => after(5000));
+    world.scripts.set("up", async () => {
+      await after(queryMs + coldMs);
+      coldMs = 0;
+      return [sample({})];
+    });
+    const rules = (length: number, expr: string) =>
+      Array.from({ length }, (_, at) => ({ record: `${expr}${at}`, expr }));
+    await world.start("a", { maxConcurrent: 8 });
+    await world.put(rules(40, "up"), { interval: `${interval}s`, query_offset: "1m" });
+    await world.until(2.5 * interval);
+    for (let at = 0; at < 60; at++) {
+      const group = {
+        name: `g${at}`,
+        interval: "1m",
+        query_offset: "1m",
+        align_evaluation_time_on_interval: false,
+      };
+      await world.put(rules(3, "slow"), group, `t${at % 20}`);
+    }
+    await world.until(205);
+    world.kill("a");
+    await world.until(backAt);
+    world.live.delete("a");
+    coldMs = firstMs;
+    await world.start("b", { maxConcurrent: 8 });
+    await world.until(605);
+    assert.deepEqual(
+      world.samples("up39").map(([at]) => at),
+      everyTen(-50, interval === 10 ? 540 : 480).filter((at) => at % interval === 0),
+    );
   });
-  const rules = (length: number, expr: string) =>
-    Array.from({ length }, (_, at) => ({ record: `${expr}${at}`, expr }));
-  await world.start("a", { maxConcurrent: 8 });
-  await world.put(rules(40, "up"), { query_offset: "1m" });
-  await world.until(25);
-  for (let at = 0; at < 60; at++) {
-    const group = {
-      name: `g${at}`,
-      interval: "1m",
-      query_offset: "1m",
-      align_evaluation_time_on_interval: false,
-    };
-    await world.put(rules(3, "slow"), group, `t${at % 20}`);
-  }
-  await world.until(205);
-  world.kill("a");
-  await world.until(275);
-  world.live.delete("a");
-  coldMs = 8000;
-  await world.start("b", { maxConcurrent: 8 });
-  await world.until(605);
-  assert.deepEqual(
-    world.samples("up39").map(([at]) => at),
-    everyTen(-50, 540),
-  );
-});

@@ -83,7 +83,7 @@ test("a stop sends the held alerts while the stored ones are being read", async 
   assert.deepEqual(sent, [["alert"]]);
 });
 
-test("a new owner whose first evaluation takes over a minute misses none", async () => {
+test("a new owner of quick rules whose first evaluation takes over a minute misses none", async () => {
   const world = new World();
   let isCold = false;
   world.scripts.set("x", async () => {
@@ -92,7 +92,10 @@ test("a new owner whose first evaluation takes over a minute misses none", async
     return [sample({})];
   });
   await world.start("p0");
-  await world.put([{ record: "r", expr: "x" }], { ...GROUP, interval: "10s" });
+  await world.put(
+    ["r", "s", "t"].map((record) => ({ record, expr: "x" })),
+    { ...GROUP, interval: "10s" },
+  );
   await world.until(105);
   await world.stop("p0");
   await world.until(135);

@@ -59,6 +59,11 @@ export class GroupEvaluator {
     return this.#rules.filter(({ backlog }) => backlog.owedMs !== undefined);
   }
 
+  /** The first rules of a new owner may have waited for a thread. */
+  get isMostlyQuick(): boolean {
+    return 2 * this.#rules.filter(({ isQuick }) => isQuick === false).length < this.#rules.length;
+  }
+
   /** Differs whenever the alerts have changed in a way that must be stored. */
   get alertsVersion(): string {
     const rules = this.#rules.map(
@@ -215,8 +220,9 @@ export class GroupEvaluator {
         }
         hasNews ||= state.alerts.version !== version && !state.backlog.isInPast;
         if (clock.nowMs() < timeMs + intervalMs) state.backlog.isDelayed = false;
-        // A first evaluation waits longer for its turn than the next will.
-        spentMs += isFirst ? (state.last?.durationMs ?? 0) : clock.monotonicMs() - startMs;
+        // The first evaluation of a quick rule waits longer for its turn than the next will.
+        spentMs +=
+          isFirst && state.isQuick ? (state.last?.durationMs ?? 0) : clock.monotonicMs() - startMs;
         state.backlog.owedMs = isLast
           ? undefined
           : evaluationTimeMs(this.#plan, timeMs) + intervalMs;

@@ -17,7 +17,7 @@ import type { TenantMetrics } from "../metrics.ts";
 import type { StoredGroup } from "../store/source.ts";
 import { liveDoubtOf } from "./backlog.ts";
 import { reducedTo } from "./reduce-histogram.ts";
-import { QUICK_MS } from "./rule-state.ts";
+import { FIRST_QUICK_MS } from "./rule-state.ts";
 
 export interface Point {
   readonly labels: Labels;
@@ -79,7 +79,7 @@ export class LiveIo implements RuleIo {
    */
   readonly #gates: readonly QueryGate[];
   /** These durations include waits for threads, so a slow one is soon forgiven. */
-  readonly #firstRuns = new FirstRuns(QUICK_MS, 2);
+  readonly #firstRuns = new FirstRuns(FIRST_QUICK_MS, 2);
 
   constructor(options: LiveIoOptions, deps: LiveIoDependencies) {
     this.#options = options;

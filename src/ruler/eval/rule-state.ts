@@ -77,7 +77,9 @@ interface AlertsAt {
   readonly series: ReadonlyMap<string, Labels>;
 }
 
-export const QUICK_MS = 1_000;
+const QUICK_MS = 1_000;
+/** A first evaluation after a takeover also repeats the last owner's query. */
+export const FIRST_QUICK_MS: number = 2 * QUICK_MS;
 const HASHES = new WeakMap<RuleState["series"], readonly number[]>();
 
 export class RuleState {
@@ -121,6 +123,7 @@ export class RuleState {
   furthestMs = -Infinity;
   /** Undefined before the first evaluation. */
   last: Outcome | undefined;
+  #evaluations = 0;
   /** The alerts reflect all evaluations up to this time. */
   alertsAtMs = -Infinity;
   /** While its alerts may still continue from ALERTS_FOR_STATE. */
@@ -159,7 +162,11 @@ export class RuleState {
   /** By its last evaluation. A failure says nothing of how long a success takes. */
   get isQuick(): boolean | undefined {
     const { last } = this;
-    return last && last.error === undefined && last.durationMs < QUICK_MS;
+    return (
+      last &&
+      last.error === undefined &&
+      last.durationMs < (this.#evaluations > 1 ? QUICK_MS : FIRST_QUICK_MS)
+    );
   }
 
   /** Of `series`. Other rulers may ask for them every second. */
@@ -222,6 +229,7 @@ export class RuleState {
 
   /** A doubt is shown while the lookback finds what it may have left. */
   report(outcome: Outcome): void {
+    this.#evaluations++;
     this.last = outcome;
     for (const doubt of this.#doubts?.values() ?? []) {
       doubt.timeMs ??= Math.max(outcome.timeMs, this.repeatsUntilMs);
