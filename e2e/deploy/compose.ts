@@ -185,7 +185,7 @@ export async function checkCompose(folder: string, s3: S3Server): Promise<void> 
     providers: { options: { path: string } }[];
   };
   const dashboard = mounted(grafana, `${providers[0]?.options.path}/muninn.json`);
-  await assertMonitoringWorks(dashboard, `http://${address}`, urls[0] ?? "");
+  await assertMonitoringWorks(dashboard, `http://${address}`, urls);
   assert.match(
     await shell(
       folder,

@@ -45,8 +45,9 @@ interface Rule {
 export async function assertMonitoringWorks(
   dashboardFile: string,
   prometheusUrl: string,
-  muninnUrl: string,
+  nodeUrls: readonly string[],
 ): Promise<void> {
+  const [muninnUrl = ""] = nodeUrls;
   const prometheus = new Api(prometheusUrl);
   const dashboard = JSON.parse(await readFile(dashboardFile, "utf8")) as Dashboard;
   const variables = new Map([["__rate_interval", "1m"]]);
@@ -65,8 +66,11 @@ export async function assertMonitoringWorks(
   }
 
   await push(muninnUrl, [Date.now() - 30 * HOUR_MS]);
-  const flushed = await fetch(`${muninnUrl}/ingester/flush?tenant=team-a`, { method: "POST" });
-  assert.equal(flushed.status, 204);
+  // A push returns at its quorum, so any one node may still lack the sample.
+  for (const url of nodeUrls) {
+    const flushed = await fetch(`${url}/ingester/flush?tenant=team-a`, { method: "POST" });
+    assert.equal(flushed.status, 204);
+  }
 
   let empty = dashboard.panels.flatMap(({ title, targets = [] }) =>
     targets.map((target) => ({ title, ...target })),
