@@ -27,6 +27,15 @@ async function flush({ muninn }: ClusterNode): Promise<void> {
   assert.ok((await muninn.request("/ingester/flush", { method: "POST" })).status < 300);
 }
 
+/** A push returns at its quorum, which may not include this member. */
+function untilIngested(node: ClusterNode, count: number): Promise<unknown> {
+  return pollUntil(
+    `${count} samples`,
+    TIMEOUT_MS,
+    async () => (await node.metric("cortex_ingester_ingested_samples_total")) >= count || undefined,
+  );
+}
+
 function untilWarning({ muninn }: ClusterNode, text: RegExp): Promise<unknown> {
   return pollUntil(
     `the warning ${text}`,
@@ -46,6 +55,7 @@ test("a member on another bucket warns, and uploads its blocks again to the righ
   });
   const [a, b, c] = three(cluster);
   await push(a);
+  await untilIngested(a, SERIES);
   await flush(a);
   await untilWarning(c, /not that of all-1, all-2;/);
   assert.equal((await remoteRead(c.muninn)).status, 503);
@@ -56,6 +66,7 @@ test("a member on another bucket warns, and uploads its blocks again to the righ
   await untilWarning(b, /not that of all-3;/);
 
   await push(c);
+  await untilIngested(c, 2 * SERIES);
   await flush(c);
   await untilWarning(a, /not that of all-3;/);
   for (const [method, path] of [
