@@ -42,6 +42,8 @@ export interface RuleProgress {
   readonly isStuck: boolean;
   /** A failure, wait, pause or takeover has held it up, and it has not caught up since. Being slow does not count. */
   readonly isDelayed: boolean;
+  /** It is delayed, but no failure keeps it from making that up. */
+  readonly isCatchingUp: boolean;
 }
 
 /** The configuration API without HTTP. Refusals are OpErrors. */

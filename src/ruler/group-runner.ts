@@ -14,7 +14,8 @@ import { every } from "../base/clock.ts";
 import type { GroupProgress } from "../rpc/ruler.ts";
 import { takeNotifications } from "./due-alerts.ts";
 import type { Attempt } from "./eval/attempt.ts";
-import { CATCH_UP_BUDGET_MS, GroupEvaluator } from "./eval/group-evaluator.ts";
+import { mustSkip } from "./eval/catch-up.ts";
+import { GroupEvaluator } from "./eval/group-evaluator.ts";
 import type { RuleState } from "./eval/rule-state.ts";
 import { ProgressReport, reachedOf } from "./group-progress.ts";
 import { GroupReport } from "./group-report.ts";
@@ -361,8 +362,8 @@ export class GroupRunner {
     if (nextMs >= latestMs || isHeld) this.#behindSinceMs = undefined;
     if (nextMs >= latestMs) return nextMs;
     const monotonicMs = this.#deps.clock.monotonicMs();
-    this.#behindSinceMs ??= monotonicMs;
-    const isHopeless = isTooSlow || monotonicMs - this.#behindSinceMs > CATCH_UP_BUDGET_MS;
+    const spentMs = monotonicMs - (this.#behindSinceMs ??= monotonicMs);
+    const isHopeless = isTooSlow || mustSkip(this.evaluator, spentMs, latestMs - nextMs);
     const reachMs = isHopeless
       ? 0
       : Math.floor(this.#options.maxCatchUpMs / intervalMs) * intervalMs;

@@ -33,6 +33,8 @@ export function unseenMs(silentMs: number): number {
 
 /** Twice the time that a group may take to catch up. A rule that is stuck must not stop other groups. */
 const OTHER_GROUP_WAIT_MS_MAX = 2 * 60_000;
+/** How much longer a rule waits for an input that is catching up. */
+const CATCHING_UP_WAIT_MS_MAX = 8 * 60_000;
 export const OTHER_GROUP_POLL_MS = 250;
 const OTHER_GROUP_POLL_MS_MAX = 4_000;
 const PROBE_MS = 30_000;
@@ -73,10 +75,17 @@ export class Backlog {
   isDelayed = true;
   /** How many of its last queries in a row took longer than the interval. One alone may be a stall. */
   slowQueries = 0;
+  /** How long its next evaluation is expected to take, with the wait for its turn. */
+  costMs: number | undefined;
+  #queryMs = 0;
   /** It has given up an unreadable time since its last success. */
   isSkipping = false;
   /** On this ruler. */
   #hasSucceeded = false;
+  /** How many outages it has met since it was last on time. */
+  #outages = 0;
+  /** It waits for a rule that is not catching up. */
+  #isBlocked = false;
   outage: Outage | undefined;
   /** The same for writes alone. Reads may fail and recover meanwhile. */
   unwritableSinceMs: number | undefined;
@@ -96,7 +105,9 @@ export class Backlog {
   sendersUntilMs = -Infinity;
   /** Since when it has waited for other groups to catch up, on the monotonic clock. */
   #otherGroupSinceMs: number | undefined;
-  /** The same for the present evaluation time alone. */
+  /** When one of them was last seen catching up. */
+  #catchingUpAtMs = -Infinity;
+  /** Since when it has waited at the present evaluation time. */
   #pollingSinceMs: number | undefined;
   /** When it last tested storage in such a wait, on the monotonic clock. */
   #probedAtMs = -Infinity;
@@ -109,6 +120,30 @@ export class Backlog {
     return this.outage !== undefined || this.unseenMs > 0;
   }
 
+  get #isFailing(): boolean {
+    return this.outage !== undefined && this.outage.isInherited !== true;
+  }
+
+  /** Storage that fails now and then can keep a rule behind for good. */
+  get #isCatchingUp(): boolean {
+    return this.isDelayed && !this.#isBlocked && !this.#isFailing && this.#outages <= 1;
+  }
+
+  noteOnTime(): void {
+    this.isDelayed = false;
+    this.#outages = 0;
+  }
+
+  noteQuery(durationMs: number, intervalMs: number): void {
+    this.#queryMs = durationMs;
+    this.slowQueries = durationMs > intervalMs ? this.slowQueries + 1 : 0;
+  }
+
+  /** A first evaluation includes the work of the takeover, so only one query of it counts. */
+  noteCost(durationMs: number): void {
+    this.costMs = this.costMs === undefined ? this.#queryMs : durationMs;
+  }
+
   /** `nextMs`: the next evaluation time of its group. */
   progress(nextMs: number, clock: Clock): Omit<RuleProgress, "name" | "missedMs"> {
     return {
@@ -116,6 +151,7 @@ export class Backlog {
       pauseMs: Math.max(0, this.sendersUntilMs - clock.monotonicMs()),
       isStuck: clock.nowMs() > (this.outage?.stuckAtMs ?? Infinity),
       isDelayed: this.isDelayed,
+      isCatchingUp: this.#isCatchingUp,
     };
   }
 
@@ -134,8 +170,11 @@ export class Backlog {
         const untilMs = Math.min(nowMs + pauseMs, this.#otherGroupSinceMs + forGracePeriodMs);
         if (pauseMs > 0) this.sendersUntilMs = Math.max(this.sendersUntilMs, untilMs);
       }
-      const endMs =
-        Math.max(this.#otherGroupSinceMs, this.sendersUntilMs) + OTHER_GROUP_WAIT_MS_MAX;
+      const sinceMs = Math.max(this.#otherGroupSinceMs, this.sendersUntilMs);
+      this.#isBlocked = !awaited.some(({ isCatchingUp }) => isCatchingUp);
+      if (!this.#isBlocked)
+        this.#catchingUpAtMs = Math.min(nowMs, this.#otherGroupSinceMs + CATCHING_UP_WAIT_MS_MAX);
+      const endMs = Math.max(sinceMs, this.#catchingUpAtMs) + OTHER_GROUP_WAIT_MS_MAX;
       if (nowMs < endMs) {
         this.#pollingSinceMs ??= nowMs;
         this.resumeAtMs = Math.min(nowMs + pollDelayMs(nowMs - this.#pollingSinceMs), endMs);
@@ -143,6 +182,7 @@ export class Backlog {
       }
     }
     this.#pollingSinceMs = undefined;
+    this.#isBlocked = false;
     return undefined;
   }
 
@@ -177,6 +217,7 @@ export class Backlog {
 
   /** The wait counts towards the grace period, or each rule of a chain would add its own. */
   waitFor(input: Backlog): void {
+    this.#isBlocked = !input.#isCatchingUp;
     this.resumeAtMs = input.resumeAtMs;
     this.sendersUntilMs = input.sendersUntilMs;
     this.#inputDoubtSinceMs = input.#doubtSinceMs ?? input.#inputDoubtSinceMs;
@@ -193,6 +234,7 @@ export class Backlog {
 
   /** Storage has failed the evaluation at `timeMs`. */
   fail(kind: Outage["kind"], timeMs: number, latestMs: number): void {
+    if (!this.#isFailing) this.#outages++;
     // A new owner cannot tell since when: storage may have gone with the last one.
     const startMs = this.#hasSucceeded ? latestMs : timeMs;
     const sinceMs = (this.outage ?? this.#recovering)?.sinceMs ?? startMs;

@@ -6,6 +6,7 @@ import type { HiddenSamples } from "../../query/vector-service.ts";
 import { evaluationTimeMs, type GroupPlan, sourcesOf } from "../plan.ts";
 import type { Attempt, Outcome, Step } from "./attempt.ts";
 import { liveDoubtOf } from "./backlog.ts";
+import { CATCH_UP_BUDGET_MS, mustSkip } from "./catch-up.ts";
 import type { EvaluatorDependencies } from "./evaluator-dependencies.ts";
 import { BRIDGED_MS } from "./gaps.ts";
 import { GroupWriter, type MayEnd } from "./group-writer.ts";
@@ -22,8 +23,6 @@ import { carryOver, overLimit, type RuleState } from "./rule-state.ts";
 import { outageOf } from "./stored-alerts.ts";
 import { recallBeforeResult } from "./written-alerts.ts";
 
-/** A group that is still behind after this time cannot catch up, and skips to the present. */
-export const CATCH_UP_BUDGET_MS = 60_000;
 const HELD_RETRY_MS = 5_000;
 /** So that reads which fail at random cost no evaluation. */
 const TRIES_MAX = 8;
@@ -125,18 +124,18 @@ export class GroupEvaluator {
       state,
       attempt,
       query: () => this.#query(state, attempt.latestMs, attempt.signal),
-      recall: () => this.#recall(state, attempt.signal),
+      recall: (mustRead) => this.#recall(state, attempt.signal, mustRead),
     };
   }
 
   /** Learns which series the last owner wrote, to mark them stale. If it fails, the lookback ends them. */
-  async #recall(state: RuleState, signal: AbortSignal): Promise<void> {
+  async #recall(state: RuleState, signal: AbortSignal, mustRead = false): Promise<void> {
     if (state.inherited === undefined) return;
     const { timeMs, sampleTimes } = state.inherited;
     state.writtenMs = timeMs - this.#plan.offsetMs;
     const was = { rule: state.writtenBy, backlog: state.backlog };
     const result = await this.#query(was, timeMs, signal).catch((error: unknown) =>
-      state.noteUnread(errorMessage(error)),
+      mustRead ? Promise.reject(error) : state.noteUnread(errorMessage(error)),
     );
     await state.recall(result?.samples ?? [], pacer(this.#deps.clock, signal));
     if (sampleTimes) await findReplaced(this.#deps, this.#plan, state, sampleTimes, signal);
@@ -158,9 +157,9 @@ export class GroupEvaluator {
     const { io, clock, options } = this.#deps;
     const hidden = this.#deps.hiddenFrom?.(rule, timeMs) ?? this.#hidden(backlog, timeMs);
     const request = { query: rule.expr, timeMs: timeMs - this.#plan.offsetMs, hidden };
-    const slowAtMs = clock.monotonicMs() + this.#plan.intervalMs;
+    const startMs = clock.monotonicMs();
     const result = await io.query(this.#plan.stored, request, signal);
-    backlog.slowQueries = clock.monotonicMs() > slowAtMs ? backlog.slowQueries + 1 : 0;
+    backlog.noteQuery(clock.monotonicMs() - startMs, this.#plan.intervalMs);
     const doubt = liveDoubtOf(result);
     if (backlog.accepts(doubt !== undefined, clock, options.forGracePeriodMs)) return result;
     throw new OpError("unavailable", `the result may lack samples: ${doubt}`);
@@ -187,7 +186,7 @@ export class GroupEvaluator {
     const reachMs = Math.floor(options.maxCatchUpMs / intervalMs) * intervalMs;
     this.#orphans.addEdited(this.#plan, this.#deps);
     const held = new Set<RuleState>();
-    let [spentMs, rounds] = [0, 0];
+    let [spentMs, rounds, isSkipping] = [0, 0, false];
     for (let open = this.behind; open.length > 0; ) {
       const owed = ({ backlog }: RuleState): number => backlog.owedMs ?? Infinity;
       const timeMs = open.reduce((least, one) => Math.min(least, owed(one)), attempt.timeMs);
@@ -196,7 +195,8 @@ export class GroupEvaluator {
       const isQuick = spentMs < (rounds * intervalMs) / 4;
       const presentMs = isQuick ? evaluationTimeMs(this.#plan, clock.nowMs()) : attempt.latestMs;
       const isOld = timeMs < attempt.latestMs - reachMs;
-      const isTooOld = isOld || spentMs > CATCH_UP_BUDGET_MS;
+      isSkipping ||= mustSkip(this, spentMs, evaluationTimeMs(this.#plan, clock.nowMs()) - timeMs);
+      const isTooOld = isOld || isSkipping;
       // The time of the attempt has then passed too, and its result would come too late for the lookback.
       this.isTooSlow =
         spentMs > Math.max(CATCH_UP_BUDGET_MS, intervalMs) &&
@@ -217,9 +217,9 @@ export class GroupEvaluator {
           state.isNotifying = state.backlog.isDelayed = true;
           held.add(state);
           continue;
-        }
+        } else state.backlog.noteCost(clock.monotonicMs() - startMs);
         hasNews ||= state.alerts.version !== version && !state.backlog.isInPast;
-        if (clock.nowMs() < timeMs + intervalMs) state.backlog.isDelayed = false;
+        if (clock.nowMs() < timeMs + intervalMs) state.backlog.noteOnTime();
         // The first evaluation of a quick rule waits longer for its turn than the next will.
         spentMs +=
           isFirst && state.isQuick ? (state.last?.durationMs ?? 0) : clock.monotonicMs() - startMs;

@@ -17,8 +17,8 @@ export interface Probe {
   readonly attempt: Attempt;
   /** The rule's query at the latest evaluation time. */
   readonly query: () => Promise<unknown>;
-  /** Learns which series the last owner wrote. */
-  readonly recall: () => Promise<void>;
+  /** Learns which series the last owner wrote. `mustRead`: rejects if the query fails. */
+  readonly recall: (mustRead?: boolean) => Promise<void>;
 }
 
 /** Whether the rule can be read at present. */
@@ -34,6 +34,18 @@ export async function isReadable({ deps, group, state, attempt, query }: Probe):
   }
 }
 
+/** A new owner repeats the last query of a recording rule anyway. If that succeeds, a slow rule is spared another. */
+async function hasRecalled({ deps, group, state, attempt, recall }: Probe): Promise<boolean> {
+  const isFirst = state.backlog.outage?.isInherited === true && state.inherited !== undefined;
+  if (!isFirst || state.rule.kind !== "record") return false;
+  return await deps.io
+    .inTurn(group.plan.stored.tenant, attempt.signal, () => recall(true), state.isQuick)
+    .then(
+      () => true,
+      () => false,
+    );
+}
+
 /**
  * Whether an outage is over. Senders can only begin to deliver once writes succeed, so a rule tests
  * those too. It writes its last samples again: a new result could lack what senders hold.
@@ -45,7 +57,8 @@ export async function probeOutage(probe: Probe): Promise<Outcome> {
   const { signal } = attempt;
   const { outage } = state.backlog;
   const wasUnreadable = outage?.kind === "unreadable";
-  if (wasUnreadable && !(await isReadable(probe))) return "unreadable";
+  if (wasUnreadable && !(await hasRecalled(probe)) && !(await isReadable(probe)))
+    return "unreadable";
   const isAlert = state.rule.kind === "alert";
   const recordedMs = state.inherited ? state.inherited.timeMs - offsetMs : state.writtenMs;
   const sampleMs = isAlert ? state.alertsAtMs - offsetMs : (recordedMs ?? -Infinity);

@@ -1,0 +1,22 @@
+/** When a group that is behind gives up evaluations, so that its alerts are not delayed further. */
+import type { GroupPlan } from "../plan.ts";
+import type { RuleState } from "./rule-state.ts";
+
+export const CATCH_UP_BUDGET_MS = 60_000;
+/** Gossip's verdict, and the progress that the last owner had not stored. */
+const TAKEOVER_MS = 30_000;
+
+interface Group {
+  readonly plan: GroupPlan;
+  readonly rules: readonly RuleState[];
+}
+
+/**
+ * After `spentMs` of catching up, with the next evaluation `lateMs` before the latest. A group that fits its interval always
+ * makes up a takeover, which costs it the evaluation in flight and a repeat of the one before.
+ */
+export function mustSkip({ plan, rules }: Group, spentMs: number, lateMs: number): boolean {
+  if (spentMs <= CATCH_UP_BUDGET_MS) return false;
+  if (lateMs > 2 * plan.intervalMs + TAKEOVER_MS) return true;
+  return rules.reduce((sum, { backlog }) => sum + (backlog.costMs ?? 0), 0) >= plan.intervalMs;
+}
