@@ -134,9 +134,10 @@ export class GroupEvaluator {
     const { timeMs, sampleTimes } = state.inherited;
     state.writtenMs = timeMs - this.#plan.offsetMs;
     const was = { rule: state.writtenBy, backlog: state.backlog };
-    const result = await this.#query(was, timeMs, signal).catch((error: unknown) =>
-      mustRead ? Promise.reject(error) : state.noteUnread(errorMessage(error)),
-    );
+    const result = await this.#query(was, timeMs, signal).catch((error: unknown) => {
+      if (mustRead) throw error;
+      return state.noteUnread(errorMessage(error));
+    });
     await state.recall(result?.samples ?? [], pacer(this.#deps.clock, signal));
     if (sampleTimes) await findReplaced(this.#deps, this.#plan, state, sampleTimes, signal);
   }
