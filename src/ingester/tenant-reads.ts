@@ -24,7 +24,6 @@ export async function selectFrom(
   const listed = new Set(ulids);
   const isInBucket = ({ meta }: Block): boolean =>
     listed.has(meta.ulid) && Math.min(meta.maxTimeMs - 1, request.maxTimeMs) <= maxTimeMs;
-  // Blocks first: where a late sample contradicts one that came in time, the latter counts, as it did in the head.
   const [ofBlocks, ofHead] = await Promise.all([
     blocks.read(request, async (block) =>
       isInBucket(block) ? emptySeriesSet() : await block.select(wide),

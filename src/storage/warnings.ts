@@ -3,7 +3,7 @@
 export const MERGED_SERIES = "series that differ only in a label that external labels replace";
 
 export const TIED_VALUES =
-  "ingesters have different values for one timestamp of a series, and none has a majority, so the result may have a rejected one; check that no two senders write the same series";
+  "replicas have different values for one timestamp of a series, and none is known to have a majority, so the result may have a rejected one; check that no two senders write the same series";
 
 export function isAboutStoredData(warning: string): boolean {
   return warning.includes(MERGED_SERIES) || warning.includes(TIED_VALUES);

@@ -7,7 +7,7 @@ import { isAboutStoredData } from "../../src/storage/warnings.ts";
 import { byMajority } from "../../src/tsdb/block/majority.ts";
 import { ChunkMerger } from "../../src/tsdb/block/merge-chunks.ts";
 import { histogram, type MixedSample } from "../testkit/histograms.ts";
-import { testSeries } from "../testkit/memory-queryable.ts";
+import { MemoryQueryable, testSeries } from "../testkit/memory-queryable.ts";
 import {
   meanings,
   mixedChunks,
@@ -18,6 +18,7 @@ import {
 } from "../testkit/mixed-series.ts";
 import { seriesSet } from "../testkit/series-set.ts";
 import { settle } from "../testkit/test-clock.ts";
+import { indexed, TieredFixture } from "./blocks/fixture.ts";
 import { type Behaviour, ringFixture, SELECT_ALL } from "./ring-fixture.ts";
 
 async function read(replicas: number[][], last?: Behaviour, request = SELECT_ALL) {
@@ -75,6 +76,23 @@ test("without a majority, the result has a warning that stops neither rules nor 
     assert.equal(values.length, 2);
     assert.match(warnings.join(), /different values for one timestamp/);
     assert.ok(warnings.every(isAboutStoredData));
+  }
+});
+
+test("store-gateways that differ in a value warn, and those that only lack samples do not", async () => {
+  for (const [values, warnings] of [
+    [[9, 2], 1],
+    [[1], 0],
+  ] as const) {
+    const store = new TieredFixture([new MemoryQueryable({})]);
+    store.completeSinceMs = 10_000;
+    store.add(indexed("A", 0, 2000), [testSeries({ __name__: "m" }, 1000, 10, [...values])]);
+    for (const ulid of ["B", "C"]) {
+      store.add(indexed(ulid, 0, 2000), [testSeries({ __name__: "m" }, 1000, 10, [1, 2])]);
+      store.gateways[0].blocks.delete(ulid);
+    }
+    const set = await store.queryable.select("t", SELECT_ALL);
+    assert.equal((set.warnings ?? []).filter(isAboutStoredData).length, warnings);
   }
 });
 

@@ -21,6 +21,7 @@ import { Backfiller, type BackfillerOptions } from "../../src/ruler/backfill/bac
 import { registerBackfillRoute } from "../../src/ruler/backfill/routes.ts";
 import { RuleParser } from "../../src/ruler/rules/parse-thread.ts";
 import { BucketRules } from "../../src/ruler/store/bucket-rules.ts";
+import { TIED_VALUES } from "../../src/storage/warnings.ts";
 import type { HttpRequest } from "../../src/sys/http-client.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
@@ -319,6 +320,7 @@ test("an incomplete or failed query is retried and never stored, even where gaps
   await rig.store([RULE]);
   const faults = [
     () => ({ ...pods("b"), warnings: ["samples may be missing"], mayLackSamples: true }),
+    () => ({ ...pods("b"), warnings: [TIED_VALUES], mayLackSamples: true }),
     () => Promise.reject(UNAVAILABLE),
     () => Promise.reject(new OpError("timeout", "query timed out")),
   ];

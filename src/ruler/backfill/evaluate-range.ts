@@ -4,6 +4,7 @@ import { OpError } from "../../base/errors.ts";
 import { isApproximateNote } from "../../promql/engine/approximate.ts";
 import type { HiddenSamples } from "../../query/vector-service.ts";
 import type { RejectedSamples } from "../../rpc/ingester.ts";
+import { TIED_VALUES } from "../../storage/warnings.ts";
 import type { TypedSeries } from "../../write/series.ts";
 import { doubtOf } from "../eval/backlog.ts";
 import { GroupEvaluator } from "../eval/group-evaluator.ts";
@@ -185,7 +186,8 @@ function bufferedIo(
     write: (tenant, points, timeMs) => live.write(tenant, points, timeMs),
     query: async (group, request, signal) => {
       const result = await live.query(group, request, signal);
-      const doubt = doubtOf(result);
+      // Unlike a live rule, a backfill can wait until the value is decided.
+      const doubt = doubtOf(result) ?? result.warnings.find((one) => one.includes(TIED_VALUES));
       if (doubt !== undefined) {
         throw new OpError("backfill-incomplete", `its result may be incomplete: ${doubt}`);
       }

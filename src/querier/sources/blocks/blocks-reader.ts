@@ -25,6 +25,7 @@ import {
   UNKNOWN_VIEW,
 } from "../../../storage/queryable.ts";
 import type { SeriesShard } from "../../../storage/series-shard.ts";
+import { TIED_VALUES } from "../../../storage/warnings.ts";
 import { byMajority } from "../../../tsdb/block/majority.ts";
 import { sourceRead } from "../source-read.ts";
 import {
@@ -146,7 +147,10 @@ export class BlocksReader {
       return await this.select(scope, everyLabel);
     }
     if (done.hasOtherTombstones) scope.reportView?.(UNKNOWN_VIEW);
-    const merged = await mergeSelected(done.results, request, byMajority(request));
+    const notes = new Set(warnings);
+    // A store-gateway's result may stand for any number of replicas, so this vote proves nothing.
+    const vote = byMajority(request, () => notes.add(TIED_VALUES));
+    const merged = await mergeSelected(done.results, request, vote);
     const resolutionsMs = [...done.blocks.values()].map(({ resolutionMs }) => resolutionMs);
     request.observe?.({
       ...(await perform(sourceRead("blocks", merged), request.share)),
@@ -156,8 +160,8 @@ export class BlocksReader {
       bucketRequests: done.bucketRequests,
       bucketBytes: done.bucketBytes,
     });
-    if (warnings.length === 0) return merged;
-    return { ...merged, warnings: [...(merged.warnings ?? []), ...warnings] };
+    if (notes.size === 0) return merged;
+    return { ...merged, warnings: [...(merged.warnings ?? []), ...notes] };
   }
 
   async labelNames(scope: BlocksScope, request: LabelsRequest): Promise<string[]> {
