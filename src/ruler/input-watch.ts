@@ -131,7 +131,8 @@ export class InputWatch {
         const lagMs = plan.offsetMs - source.offsetMs;
         const report = peer === undefined ? undefined : this.#reportOf(peer, tenant);
         const isCurrent = report === undefined || isCurrentAt(report, timeMs);
-        const spareMs = LOOKBACK_MS - source.intervalMs + Math.min(0, lagMs);
+        // The lookback excludes its start.
+        const spareMs = LOOKBACK_MS - 1 - source.intervalMs + Math.min(0, lagMs);
         const bridgedMs = Math.max(0, Math.min(BRIDGED_MS, spareMs));
         const isResponding = clock.nowMs() - (report?.askedMs ?? Infinity) < STUCK_FRESH_MS;
         const slackOf = ({ owedMs, missedMs, isDelayed }: RuleProgress): number => {
@@ -146,7 +147,7 @@ export class InputWatch {
         const isOutdated = isLate && clock.monotonicMs() - answeredAtMs > STUCK_FRESH_MS;
         const inputs = (
           this.#progressOf(source, peer, names) ??
-          Array.from(names, (name) => ({ name, ...unknown, isCatchingUp: false }))
+          Array.from(names, (name) => ({ name, ...unknown, isCatchingUp: false, retryingMs: 0 }))
         ).map((input) => ({
           ...input,
           // Nearer to the present, the lookback finds its samples.

@@ -1,74 +1,97 @@
-/** Takeovers of a group that needs most of its interval. */
+/** Takeovers and outages of a group that needs most of its interval. Times are in seconds. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { sample, World } from "./fixture.ts";
+import { labelValue } from "../../src/model/labels.ts";
+import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
 const ONE = [sample({})];
 
-/** All times are in seconds. Another group copies the slow one's series, and a third alerts if the copy is absent. */
-async function takeOver({
-  interval,
-  duration,
-  killedAt,
-  down,
-}: Record<"interval" | "duration" | "killedAt" | "down", number>) {
+/** Another group copies the slow one's series. A third alerts if the copy is absent, and on a condition that begins with the fault. */
+async function run(interval: number, duration: number, { at = 1200, down = 0, outage = 0 }) {
   const world = new World();
   world.dropsOutOfOrder = world.readsForState = true;
-  const times = (name: string) => world.samples(name).map(([second]) => second);
-  const has = (name: string, at: number) => {
-    const last = world.samples(name).findLast(([second]) => second <= at);
-    return last !== undefined && last[1] !== "stale" && at - last[0] < 300;
+  const has = (name: string, time: number) => {
+    const last = world.samples(name).findLast(([second]) => second <= time);
+    return last !== undefined && last[1] !== "stale" && time - last[0] < 300;
   };
-  world.scripts.set("slow", async () => {
-    await new Promise<void>((done) => void world.clock.after(duration * 500, done));
-    return ONE;
-  });
-  world.scripts.set("second", (at) => (has("second", at) ? ONE : []));
-  world.scripts.set("absent(copy)", (at) => (at < 600 || has("copy", at) ? [] : ONE));
-  const group = { interval: `${interval}s`, query_offset: "1m" };
-  await world.start("a");
-  await world.put(
-    ["first", "second"].map((record) => ({ record, expr: "slow" })),
-    group,
+  const script = (query: string, matches: (time: number) => boolean | Promise<boolean>) =>
+    world.scripts.set(query, async (time) => {
+      const now = secondOf(world.clock.nowMs());
+      if (now > at && now < at + outage) throw UNAVAILABLE;
+      return (await matches(time)) ? ONE : [];
+    });
+  script(
+    "slow",
+    () => new Promise((done) => void world.clock.after(duration * 500, () => done(true))),
   );
+  script("second", (time) => has("second", time));
+  script("absent(copy)", (time) => time > 900 && !has("copy", time));
+  script("second > 5", (time) => time >= at);
+  const group = { interval: "30s", query_offset: "1m" };
+  const slow = ["first", "second"].map((record) => ({ record, expr: "slow" }));
+  const alerts = [
+    { alert: "Absent", expr: "absent(copy)" },
+    { alert: "High", expr: "second > 5" },
+  ];
+  await world.start("a");
+  await world.put(slow, { ...group, interval: `${interval}s` });
   await world.put([{ record: "copy", expr: "second" }], { ...group, name: "copy" });
-  await world.put([{ alert: "Absent", expr: "absent(copy)" }], { ...group, name: "alert" });
-  await world.until(killedAt);
-  world.kill("a");
-  await world.until(killedAt + down);
-  world.live.delete("a");
-  await world.start("b");
-  await world.until(2100);
-  for (const name of ["second", "copy"]) assert.ok((times(name).at(-1) ?? 0) > 1600, name);
-  const steps = times("second").flatMap((second, at, all) => second - (all[at - 1] ?? second));
-  return { longestStep: Math.max(...steps), sent: world.sent };
+  await world.put(alerts, { ...group, name: "alerts" });
+  await world.until(at);
+  if (down > 0) {
+    world.kill("a");
+    await world.until(at + down);
+    world.live.delete("a");
+    await world.start("b");
+  }
+  await world.until(3000);
+  const missed = (name: string, step: number) =>
+    1440 / step -
+    world.samples(name).filter(([time, value]) => value === 1 && time >= 960 && time < 2400).length;
+  const firedAt = (name: string) =>
+    world.sent.find(
+      ({ labels, isResolved }) => !isResolved && labelValue(labels, "alertname") === name,
+    )?.second;
+  assert.equal(firedAt("Absent"), undefined);
+  return {
+    missed: missed("second", interval),
+    notCopied: missed("copy", 30),
+    delay: (firedAt("High") ?? Infinity) - at,
+  };
 }
 
 for (const [interval, duration] of [
   [15, 12],
   [30, 24],
   [60, 54],
-  [120, 100],
+  [120, 110],
+  [180, 100],
   [240, 150],
 ] as const) {
   test(`a failover costs a group that takes ${duration} of ${interval} s no evaluation`, async () => {
-    for (const part of [0.4, 0.7]) {
-      const killedAt = 960 + Math.round(part * interval);
-      assert.deepEqual(await takeOver({ interval, duration, killedAt, down: 12 }), {
-        longestStep: interval,
-        sent: [],
-      });
+    for (const part of [0.5, 0.9]) {
+      const at = 1200 + Math.round(part * interval);
+      const { missed, notCopied, delay } = await run(interval, duration, { at, down: 12 });
+      assert.deepEqual([missed, notCopied], [0, 0]);
+      assert.ok(delay <= 120 + 3 * interval, `the alert took ${delay} s`);
     }
   });
 }
 
 for (const [interval, duration] of [
   [60, 54],
-  [120, 70],
+  [120, 100],
   [240, 150],
 ] as const) {
   test(`after a downtime, readers wait for a group that takes ${duration} of ${interval} s`, async () => {
-    const { sent } = await takeOver({ interval, duration, killedAt: 1000, down: 150 });
-    assert.deepEqual(sent, []);
+    assert.equal((await run(interval, duration, { at: 1240, down: 150 })).notCopied, 0);
   });
 }
+
+test("readers wait for a group that is slow to notice the end of an outage", async () => {
+  assert.equal((await run(60, 45, { at: 1206, down: 12, outage: 200 })).notCopied, 0);
+});
+
+test("the gap of a catch-up that has used up its budget is not sent as a firing alert", async () => {
+  assert.ok((await run(60, 6, { at: 930, outage: 1500 })).missed > 5);
+});

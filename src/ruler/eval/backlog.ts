@@ -7,6 +7,8 @@ import { isDeletionWarning } from "../../blocks/deletions/known-deletions.ts";
 import type { VectorResult } from "../../query/vector-service.ts";
 import type { RuleProgress } from "../../rpc/ruler.ts";
 import { isAboutStoredData } from "../../storage/warnings.ts";
+import type { Attempt } from "./attempt.ts";
+import { CATCH_UP_BUDGET_MS } from "./catch-up.ts";
 
 const ENGINE_NOTE = /^PromQL |^\d+ more \w+ annotations omitted$/;
 
@@ -33,10 +35,11 @@ export function unseenMs(silentMs: number): number {
 
 /** Twice the time that a group may take to catch up. A rule that is stuck must not stop other groups. */
 const OTHER_GROUP_WAIT_MS_MAX = 2 * 60_000;
-/** How much longer a rule waits for an input that is catching up. */
+/** A rule follows an input that is catching up for this long, and then while it is at most this late. */
 const CATCHING_UP_WAIT_MS_MAX = 8 * 60_000;
 export const OTHER_GROUP_POLL_MS = 250;
 const OTHER_GROUP_POLL_MS_MAX = 4_000;
+export const HELD_RETRY_MS = 5_000;
 const PROBE_MS = 30_000;
 /** Further than a takeover or a slow group gets behind. */
 const FAR_BEHIND_MS = 2 * 60_000;
@@ -84,6 +87,8 @@ export class Backlog {
   #hasSucceeded = false;
   /** How many outages it has met since it was last on time. */
   #outages = 0;
+  /** When the retry after its last failure is due, on the monotonic clock. */
+  #retryAtMs = Infinity;
   /** It waits for a rule that is not catching up. */
   #isBlocked = false;
   outage: Outage | undefined;
@@ -113,8 +118,10 @@ export class Backlog {
   #probedAtMs = -Infinity;
   /** It is in a long catch-up, whose end will show which of its alerts still fire. */
   isInPast = false;
-  /** The time spent in that catch-up, and its last result on the monotonic clock. */
-  #catchUp: { readonly spentMs: number; readonly atMs: number } | undefined;
+  /** The time spent in that catch-up, how late it has been at most, and its last result on the monotonic clock. */
+  #catchUp:
+    | { readonly spentMs: number; readonly peakMs: number; readonly atMs: number }
+    | undefined;
 
   get isInOutage(): boolean {
     return this.outage !== undefined || this.unseenMs > 0;
@@ -150,6 +157,7 @@ export class Backlog {
       owedMs: this.owedMs ?? nextMs,
       pauseMs: Math.max(0, this.sendersUntilMs - clock.monotonicMs()),
       isStuck: clock.nowMs() > (this.outage?.stuckAtMs ?? Infinity),
+      retryingMs: this.#isFailing ? Math.max(0, clock.monotonicMs() - this.#retryAtMs) : 0,
       isDelayed: this.isDelayed,
       isCatchingUp: this.#isCatchingUp,
     };
@@ -162,8 +170,10 @@ export class Backlog {
     forGracePeriodMs: number,
   ): RuleProgress | undefined {
     const nowMs = clock.monotonicMs();
-    const mayRecover = nowMs < this.#recoveredAtMs + RECOVERY_SPREAD_MS;
-    const awaited = behind.filter(({ isStuck }) => mayRecover || !isStuck);
+    // A slow group needs a whole evaluation to notice the end of an outage.
+    const mayRecover = ({ retryingMs }: RuleProgress): boolean =>
+      nowMs - retryingMs < this.#recoveredAtMs + RECOVERY_SPREAD_MS;
+    const awaited = behind.filter((input) => !input.isStuck || mayRecover(input));
     if (awaited.length > 0) {
       this.#otherGroupSinceMs ??= nowMs;
       for (const { pauseMs } of awaited) {
@@ -172,8 +182,8 @@ export class Backlog {
       }
       const sinceMs = Math.max(this.#otherGroupSinceMs, this.sendersUntilMs);
       this.#isBlocked = !awaited.some(({ isCatchingUp }) => isCatchingUp);
-      if (!this.#isBlocked)
-        this.#catchingUpAtMs = Math.min(nowMs, this.#otherGroupSinceMs + CATCHING_UP_WAIT_MS_MAX);
+      const delayMs = Math.min(nowMs - this.#otherGroupSinceMs, clock.nowMs() - (this.owedMs ?? 0));
+      if (!this.#isBlocked && delayMs <= CATCHING_UP_WAIT_MS_MAX) this.#catchingUpAtMs = nowMs;
       const endMs = Math.max(sinceMs, this.#catchingUpAtMs) + OTHER_GROUP_WAIT_MS_MAX;
       if (nowMs < endMs) {
         this.#pollingSinceMs ??= nowMs;
@@ -200,14 +210,17 @@ export class Backlog {
   }
 
   /** With each result of an alerting rule: how far its time is before the latest. */
-  noteLateness(lateMs: number, clock: Clock): void {
+  noteLateness(lateMs: number, isInGap: boolean, clock: Clock): void {
     const nowMs = clock.monotonicMs();
     const before = this.#catchUp;
     // One further outage does not use up the limit.
     const spentMs = before ? before.spentMs + Math.min(nowMs - before.atMs, FAR_BEHIND_MS) : 0;
     const isBehind = lateMs > (before ? 0 : FAR_BEHIND_MS);
-    this.#catchUp = isBehind ? { spentMs, atMs: nowMs } : undefined;
-    this.isInPast = isBehind && spentMs < PAST_MS_MAX;
+    const peakMs = Math.max(lateMs, before?.peakMs ?? 0);
+    this.#catchUp = isBehind ? { spentMs, peakMs, atMs: nowMs } : undefined;
+    // A small backlog that outlasts the budget and is not skipped may take many more minutes (catch-up.ts).
+    const isSlow = spentMs > CATCH_UP_BUDGET_MS && peakMs <= CATCHING_UP_WAIT_MS_MAX && !isInGap;
+    this.isInPast = isBehind && spentMs < PAST_MS_MAX && !isSlow;
   }
 
   /** The rule has reached the latest evaluation time. */
@@ -233,7 +246,8 @@ export class Backlog {
   }
 
   /** Storage has failed the evaluation at `timeMs`. */
-  fail(kind: Outage["kind"], timeMs: number, latestMs: number): void {
+  fail(kind: Outage["kind"], { timeMs, latestMs }: Attempt, clock: Clock): void {
+    this.#retryAtMs = clock.monotonicMs() + HELD_RETRY_MS;
     if (!this.#isFailing) this.#outages++;
     // A new owner cannot tell since when: storage may have gone with the last one.
     const startMs = this.#hasSucceeded ? latestMs : timeMs;

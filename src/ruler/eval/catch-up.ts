@@ -1,6 +1,5 @@
 /** When a group that is behind gives up evaluations, so that its alerts are not delayed further. */
 import type { GroupPlan } from "../plan.ts";
-import type { RuleState } from "./rule-state.ts";
 
 export const CATCH_UP_BUDGET_MS = 60_000;
 /** Gossip's verdict, and the progress that the last owner had not stored. */
@@ -8,7 +7,7 @@ const TAKEOVER_MS = 30_000;
 
 interface Group {
   readonly plan: GroupPlan;
-  readonly rules: readonly RuleState[];
+  readonly rules: readonly { readonly backlog: { readonly costMs: number | undefined } }[];
 }
 
 /**

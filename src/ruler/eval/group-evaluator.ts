@@ -5,7 +5,7 @@ import type { Sample } from "../../promql/engine/result-vector.ts";
 import type { HiddenSamples } from "../../query/vector-service.ts";
 import { evaluationTimeMs, type GroupPlan, sourcesOf } from "../plan.ts";
 import type { Attempt, Outcome, Step } from "./attempt.ts";
-import { liveDoubtOf } from "./backlog.ts";
+import { HELD_RETRY_MS, liveDoubtOf } from "./backlog.ts";
 import { CATCH_UP_BUDGET_MS, mustSkip } from "./catch-up.ts";
 import type { EvaluatorDependencies } from "./evaluator-dependencies.ts";
 import { BRIDGED_MS } from "./gaps.ts";
@@ -23,7 +23,6 @@ import { carryOver, overLimit, type RuleState } from "./rule-state.ts";
 import { outageOf } from "./stored-alerts.ts";
 import { recallBeforeResult } from "./written-alerts.ts";
 
-const HELD_RETRY_MS = 5_000;
 /** So that reads which fail at random cost no evaluation. */
 const TRIES_MAX = 8;
 
@@ -135,7 +134,7 @@ export class GroupEvaluator {
     state.writtenMs = timeMs - this.#plan.offsetMs;
     const was = { rule: state.writtenBy, backlog: state.backlog };
     const result = await this.#query(was, timeMs, signal).catch((error: unknown) => {
-      if (mustRead) throw error;
+      if (mustRead && isTransient(error)) throw error;
       return state.noteUnread(errorMessage(error));
     });
     await state.recall(result?.samples ?? [], pacer(this.#deps.clock, signal));
@@ -254,7 +253,7 @@ export class GroupEvaluator {
     const probe = isOut && (await probeOutage(this.#probe(state, attempt)));
     if (probe === "done") endOutage();
     if (probe === "unwritable") {
-      backlog.fail(probe, timeMs, latestMs);
+      backlog.fail(probe, attempt, clock);
       writeOutages?.backdate(tenant, backlog.outage?.sinceMs ?? timeMs);
       if (rule.kind === "record") backlog.resumeAtMs = retryAtMs();
     }
@@ -263,7 +262,7 @@ export class GroupEvaluator {
     if (waitsForInput(this.#deps, this, state, attempt, held)) {
       // An outage must not use up the wait unnoticed.
       if (backlog.isProbeDue(clock) && !(await isReadable(this.#probe(state, attempt))))
-        backlog.fail("unreadable", timeMs, latestMs);
+        backlog.fail("unreadable", attempt, clock);
       if (backlog.outage?.kind === "unreadable") backlog.resumeAtMs = retryAtMs();
       return false;
     }
@@ -288,7 +287,7 @@ export class GroupEvaluator {
     }
     if (outcome === "held") return false;
     if (outcome === "untried") state.gaps.leaveOut(timeMs, timeMs, this.#plan.intervalMs);
-    else if (outcome !== "done") backlog.fail(outcome, timeMs, latestMs);
+    else if (outcome !== "done") backlog.fail(outcome, attempt, clock);
     else {
       backlog.succeed();
       if (backlog.outage?.kind === "unwritable" || timeMs === latestMs) endOutage();
@@ -308,17 +307,17 @@ export class GroupEvaluator {
     return wait !== undefined && backlog.waitForSenders(wait, this.#deps.clock);
   }
 
-  #allowForUnseen(state: RuleState, { timeMs, latestMs }: Attempt): void {
+  #allowForUnseen(state: RuleState, attempt: Attempt): void {
     const { clock, writeOutages } = this.#deps;
     const unseenMs = writeOutages?.unseenMs(this.#plan.stored.tenant, this.#plan.intervalMs) ?? 0;
     state.backlog.unseenMs ||= unseenMs;
     if (unseenMs === 0) return;
     // Storage may be back by the turn of the other rules. Those that have waited do not wait again.
-    const dueAtMs = clock.monotonicMs() - (clock.nowMs() - timeMs);
+    const dueAtMs = clock.monotonicMs() - (clock.nowMs() - attempt.timeMs);
     for (const { backlog } of this.behind.filter((one) => one.backlog.sendersUntilMs < dueAtMs)) {
       backlog.unseenMs = unseenMs;
       if (backlog.outage === undefined && backlog !== state.backlog)
-        backlog.fail("unreadable", timeMs, latestMs);
+        backlog.fail("unreadable", attempt, clock);
     }
   }
 
@@ -410,7 +409,8 @@ export class GroupEvaluator {
     // Another ruler's later alerts may have replaced these meanwhile.
     step.isRead = timeMs <= state.alertsAtMs;
     if (step.isRead) return;
-    state.backlog.noteLateness((attempt.presentMs ?? attempt.latestMs) - timeMs, clock);
+    const lateMs = (attempt.presentMs ?? attempt.latestMs) - timeMs;
+    state.backlog.noteLateness(lateMs, state.gaps.affect(timeMs), clock);
     if (matches === undefined) alerts.ignoreResult();
     else alerts.advance(rule, matches, attempt, state.backlog.isInPast);
     state.heldAfterMs = isOver && mayEnd ? undefined : state.completeAtMs;

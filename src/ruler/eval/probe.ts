@@ -10,6 +10,8 @@ import { recordedAt } from "./recorded-series.ts";
 import { isTransient } from "./rule-io.ts";
 import type { RuleState } from "./rule-state.ts";
 
+const RECENT_MS = 15 * 60_000;
+
 export interface Probe {
   readonly deps: EvaluatorDependencies;
   readonly group: { readonly plan: GroupPlan; readonly writer: GroupWriter };
@@ -17,7 +19,7 @@ export interface Probe {
   readonly attempt: Attempt;
   /** The rule's query at the latest evaluation time. */
   readonly query: () => Promise<unknown>;
-  /** Learns which series the last owner wrote. `mustRead`: rejects if the query fails. */
+  /** Learns which series the last owner wrote. `mustRead`: rejects if storage fails the query. */
   readonly recall: (mustRead?: boolean) => Promise<void>;
 }
 
@@ -36,8 +38,10 @@ export async function isReadable({ deps, group, state, attempt, query }: Probe):
 
 /** A new owner repeats the last query of a recording rule anyway. If that succeeds, a slow rule is spared another. */
 async function hasRecalled({ deps, group, state, attempt, recall }: Probe): Promise<boolean> {
-  const isFirst = state.backlog.outage?.isInherited === true && state.inherited !== undefined;
-  if (!isFirst || state.rule.kind !== "record") return false;
+  const { backlog, inherited, rule } = state;
+  if (rule.kind !== "record" || backlog.outage?.isInherited !== true) return false;
+  // An older time may be read from blocks alone, which says nothing about the ingesters.
+  if (attempt.latestMs - (inherited?.timeMs ?? -Infinity) > RECENT_MS) return false;
   return await deps.io
     .inTurn(group.plan.stored.tenant, attempt.signal, () => recall(true), state.isQuick)
     .then(
