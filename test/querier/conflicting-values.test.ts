@@ -79,16 +79,21 @@ test("without a majority, the result has a warning that stops neither rules nor 
   }
 });
 
-test("store-gateways that differ in a value warn, and those that only lack samples do not", async () => {
-  for (const [values, warnings] of [
-    [[9, 2], 1],
-    [[1], 0],
+test("store-gateways that differ in a value warn, unless an import may explain it", async () => {
+  for (const [values, source, warnings] of [
+    [[9, 2], "receive", 1],
+    [[9, 2], "upload", 0],
+    [[1], "receive", 0],
   ] as const) {
     const store = new TieredFixture([new MemoryQueryable({})]);
     store.completeSinceMs = 10_000;
-    store.add(indexed("A", 0, 2000), [testSeries({ __name__: "m" }, 1000, 10, [...values])]);
+    store.add(indexed("A", 0, 2000, { source }), [
+      testSeries({ __name__: "m" }, 1000, 10, [...values]),
+    ]);
     for (const ulid of ["B", "C"]) {
-      store.add(indexed(ulid, 0, 2000), [testSeries({ __name__: "m" }, 1000, 10, [1, 2])]);
+      store.add(indexed(ulid, 0, 2000, { source: "receive" }), [
+        testSeries({ __name__: "m" }, 1000, 10, [1, 2]),
+      ]);
       store.gateways[0].blocks.delete(ulid);
     }
     const set = await store.queryable.select("t", SELECT_ALL);

@@ -14,7 +14,7 @@ import { chunksOf } from "./series-chunks.ts";
 import type { TimeRange } from "./tombstones.ts";
 
 /** Called for each run of chunks in which copies differ. `isTied`: no value has the most copies at some time. */
-export type OnConflict = (isTied: boolean) => void;
+export type OnConflict = (isTied: boolean, span: TimeRange) => void;
 
 interface Run {
   readonly chunks: EncodedChunk[];
@@ -85,7 +85,7 @@ function decide(
     if (winner !== undefined && rival === undefined) winners.set(timeMs, winner);
     else isTied = true;
   }
-  if (isTied || winners.size > 0) onConflict?.(isTied);
+  if (isTied || winners.size > 0) onConflict?.(isTied, span);
   if (winners.size === 0) return undefined;
   codec ??= new SampleCodec();
   const sorted = voters.flat().sort((left, right) => left.minTimeMs - right.minTimeMs);

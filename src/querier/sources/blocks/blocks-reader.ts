@@ -4,6 +4,7 @@
  */
 import { OpError } from "../../../base/errors.ts";
 import { perform } from "../../../base/work.ts";
+import { INGESTER } from "../../../blocks/block-source.ts";
 import type { BucketIndex, IndexedBlock } from "../../../blocks/bucket-index.ts";
 import type { ChosenRange } from "../../../blocks/choose-blocks.ts";
 import { blocksView } from "../../../blocks/views.ts";
@@ -149,7 +150,9 @@ export class BlocksReader {
     if (done.hasOtherTombstones) scope.reportView?.(UNKNOWN_VIEW);
     const notes = new Set(warnings);
     // A store-gateway's result may stand for any number of replicas, so this vote proves nothing.
-    const vote = byMajority(request, () => notes.add(TIED_VALUES));
+    const vote = byMajority(request, (_, span) => {
+      if (hasOnlyReplicas(done.blocks.values(), span)) notes.add(TIED_VALUES);
+    });
     const merged = await mergeSelected(done.results, request, vote);
     const resolutionsMs = [...done.blocks.values()].map(({ resolutionMs }) => resolutionMs);
     request.observe?.({
@@ -276,4 +279,11 @@ async function readSuccessors(
   await done.run(plan.blocks.filter(({ block }) => isNew(block.ulid)));
   const current = new Set(plan.blocks.map(({ block }) => block.ulid));
   return done.missing.filter(({ ulid }) => current.has(ulid));
+}
+
+/** Imports and backfills may overlap other blocks with other values, of which none was rejected. */
+function hasOnlyReplicas(blocks: IteratorObject<IndexedBlock>, span: ChosenRange): boolean {
+  return blocks
+    .filter(({ minTimeMs, maxTimeMs }) => minTimeMs <= span.maxTimeMs && maxTimeMs > span.minTimeMs)
+    .every(({ source }) => source === INGESTER);
 }
