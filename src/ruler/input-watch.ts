@@ -150,9 +150,11 @@ export class InputWatch {
           Array.from(names, (name) => ({ name, ...unknown, isCatchingUp: false, retryingMs: 0 }))
         ).map((input) => ({
           ...input,
-          // Nearer to the present, the lookback finds its samples.
+          // Nearer to the present, the lookback of an instant selector finds its samples.
           isCatchingUp:
-            input.isCatchingUp && isResponding && input.owedMs + bridgedMs < clock.nowMs(),
+            input.isCatchingUp &&
+            isResponding &&
+            (isRange || input.owedMs + bridgedMs < clock.nowMs()),
           isStuck: input.isStuck && !isOutdated,
           // With a lag, a reader on time also finds the sample of exactly its own sample time.
           owedMs: input.owedMs + Math.max(0, lagMs - 1) + slackOf(input),

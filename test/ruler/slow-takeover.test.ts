@@ -27,6 +27,12 @@ async function run(interval: number, duration: number, { at = 1200, down = 0, ou
   script("second", (time) => has("second", time));
   script("absent(copy)", (time) => time > 900 && !has("copy", time));
   script("second > 5", (time) => time >= at);
+  let shortRanges = 0;
+  script("rate(second[10m])", (time) => {
+    const last = world.samples("second").at(-1)?.[0] ?? 0;
+    if (time > at && last + interval + duration < time) shortRanges++;
+    return true;
+  });
   const group = { interval: "30s", query_offset: "1m" };
   const slow = ["first", "second"].map((record) => ({ record, expr: "slow" }));
   const alerts = [
@@ -37,6 +43,7 @@ async function run(interval: number, duration: number, { at = 1200, down = 0, ou
   await world.put(slow, { ...group, interval: `${interval}s` });
   await world.put([{ record: "copy", expr: "second" }], { ...group, name: "copy" });
   await world.put(alerts, { ...group, name: "alerts" });
+  await world.put([{ record: "rate", expr: "rate(second[10m])" }], { ...group, name: "range" });
   await world.until(at);
   if (down > 0) {
     world.kill("a");
@@ -55,6 +62,7 @@ async function run(interval: number, duration: number, { at = 1200, down = 0, ou
   assert.equal(firedAt("Absent"), undefined);
   return {
     missed: missed("second", interval),
+    shortRanges,
     notCopied: missed("copy", 30),
     delay: (firedAt("High") ?? Infinity) - at,
   };
@@ -94,4 +102,24 @@ test("readers wait for a group that is slow to notice the end of an outage", asy
 
 test("the gap of a catch-up that has used up its budget is not sent as a firing alert", async () => {
   assert.ok((await run(60, 6, { at: 930, outage: 1500 })).missed > 5);
+});
+
+test("a range reader follows its input for the whole catch-up", async () => {
+  assert.equal((await run(30, 28.5, { at: 1227, down: 12 })).shortRanges, 0);
+});
+
+test("a second outage does not make a quick catch-up send an alert that is over", async () => {
+  const world = new World();
+  const now = () => secondOf(world.clock.nowMs());
+  let again: number | undefined;
+  world.scripts.set("past", async (time) => {
+    if (now() > 900 && time === 660) again ??= now();
+    if ((now() > 600 && now() < 900) || now() < (again ?? -Infinity) + 45) throw UNAVAILABLE;
+    await new Promise<void>((done) => void world.clock.after(1000, done));
+    return time >= 690 && time < 870 ? ONE : [];
+  });
+  await world.start("a");
+  await world.put([{ alert: "Past", expr: "past" }], { interval: "15s" });
+  await world.until(1500);
+  assert.deepEqual([...new Set(world.sent.map(({ isResolved }) => isResolved))], [true]);
 });

@@ -219,7 +219,8 @@ export class Backlog {
     const peakMs = Math.max(lateMs, before?.peakMs ?? 0);
     this.#catchUp = isBehind ? { spentMs, peakMs, atMs: nowMs } : undefined;
     // A small backlog that outlasts the budget and is not skipped may take many more minutes (catch-up.ts).
-    const isSlow = spentMs > CATCH_UP_BUDGET_MS && peakMs <= CATCHING_UP_WAIT_MS_MAX && !isInGap;
+    const workedMs = Math.min(spentMs, nowMs - Math.max(this.#recoveredAtMs, this.sendersUntilMs));
+    const isSlow = workedMs > CATCH_UP_BUDGET_MS && peakMs <= CATCHING_UP_WAIT_MS_MAX && !isInGap;
     this.isInPast = isBehind && spentMs < PAST_MS_MAX && !isSlow;
   }
 

@@ -7,7 +7,9 @@ const TAKEOVER_MS = 30_000;
 
 interface Group {
   readonly plan: GroupPlan;
-  readonly rules: readonly { readonly backlog: { readonly costMs: number | undefined } }[];
+  readonly rules: readonly {
+    readonly backlog: { readonly costMs: number | undefined; readonly isDelayed: boolean };
+  }[];
 }
 
 /**
@@ -16,6 +18,8 @@ interface Group {
  */
 export function mustSkip({ plan, rules }: Group, spentMs: number, lateMs: number): boolean {
   if (spentMs <= CATCH_UP_BUDGET_MS) return false;
+  // Readers follow only a rule that is delayed, which one that has skipped is not.
+  if (!rules.some(({ backlog }) => backlog.isDelayed)) return true;
   if (lateMs > 2 * plan.intervalMs + TAKEOVER_MS) return true;
   return rules.reduce((sum, { backlog }) => sum + (backlog.costMs ?? 0), 0) >= plan.intervalMs;
 }
