@@ -14,11 +14,15 @@ async function run(interval: number, duration: number, { at = 1200, down = 0, ou
     const last = world.samples(name).findLast(([second]) => second <= time);
     return last !== undefined && last[1] !== "stale" && time - last[0] < 300;
   };
-  const script = (query: string, matches: (time: number) => boolean | Promise<boolean>) =>
+  const script = (
+    query: string,
+    matches: (time: number) => boolean | Promise<boolean>,
+    value = (_time: number) => 1,
+  ) =>
     world.scripts.set(query, async (time) => {
       const now = secondOf(world.clock.nowMs());
       if (now > at && now < at + outage) throw UNAVAILABLE;
-      return (await matches(time)) ? ONE : [];
+      return (await matches(time)) ? [sample({}, value(time))] : [];
     });
   script(
     "slow",
@@ -27,12 +31,10 @@ async function run(interval: number, duration: number, { at = 1200, down = 0, ou
   script("second", (time) => has("second", time));
   script("absent(copy)", (time) => time > 900 && !has("copy", time));
   script("second > 5", (time) => time >= at);
-  let shortRanges = 0;
-  script("rate(second[10m])", (time) => {
-    const last = world.samples("second").at(-1)?.[0] ?? 0;
-    if (time > at && last + interval + duration < time) shortRanges++;
-    return true;
-  });
+  // A slow input's newest sample is missing even without a fault.
+  const countAt = (time: number) =>
+    world.samples("second").filter(([second]) => second < time - duration).length;
+  script("count_over_time(second[1h])", () => true, countAt);
   const group = { interval: "30s", query_offset: "1m" };
   const slow = ["first", "second"].map((record) => ({ record, expr: "slow" }));
   const alerts = [
@@ -43,7 +45,10 @@ async function run(interval: number, duration: number, { at = 1200, down = 0, ou
   await world.put(slow, { ...group, interval: `${interval}s` });
   await world.put([{ record: "copy", expr: "second" }], { ...group, name: "copy" });
   await world.put(alerts, { ...group, name: "alerts" });
-  await world.put([{ record: "rate", expr: "rate(second[10m])" }], { ...group, name: "range" });
+  await world.put([{ record: "count", expr: "count_over_time(second[1h])" }], {
+    ...group,
+    name: "range",
+  });
   await world.until(at);
   if (down > 0) {
     world.kill("a");
@@ -59,10 +64,11 @@ async function run(interval: number, duration: number, { at = 1200, down = 0, ou
     world.sent.find(
       ({ labels, isResolved }) => !isResolved && labelValue(labels, "alertname") === name,
     )?.second;
+  assert.ok(world.samples("count").length > 50);
   assert.equal(firedAt("Absent"), undefined);
   return {
     missed: missed("second", interval),
-    shortRanges,
+    shortRanges: world.samples("count").filter(([time, count]) => count !== countAt(time)).length,
     notCopied: missed("copy", 30),
     delay: (firedAt("High") ?? Infinity) - at,
   };
@@ -122,4 +128,10 @@ test("a second outage does not make a quick catch-up send an alert that is over"
   await world.put([{ alert: "Past", expr: "past" }], { interval: "15s" });
   await world.until(1500);
   assert.deepEqual([...new Set(world.sent.map(({ isResolved }) => isResolved))], [true]);
+});
+
+test("readers still follow an input that has skipped and is not yet on time", async () => {
+  const { missed, notCopied, shortRanges } = await run(60, 54, { at: 1206, outage: 150 });
+  assert.ok(missed > 0);
+  assert.deepEqual([notCopied, shortRanges], [0, 0]);
 });

@@ -18,8 +18,11 @@ interface Group {
  */
 export function mustSkip({ plan, rules }: Group, spentMs: number, lateMs: number): boolean {
   if (spentMs <= CATCH_UP_BUDGET_MS) return false;
-  // Readers follow only a rule that is delayed, which one that has skipped is not.
+  // Readers follow only a rule that is delayed.
   if (!rules.some(({ backlog }) => backlog.isDelayed)) return true;
-  if (lateMs > 2 * plan.intervalMs + TAKEOVER_MS) return true;
-  return rules.reduce((sum, { backlog }) => sum + (backlog.costMs ?? 0), 0) >= plan.intervalMs;
+  return lateMs > 2 * plan.intervalMs + TAKEOVER_MS || !fitsInterval({ plan, rules });
+}
+
+export function fitsInterval({ plan, rules }: Group): boolean {
+  return rules.reduce((sum, { backlog }) => sum + (backlog.costMs ?? 0), 0) < plan.intervalMs;
 }

@@ -6,7 +6,7 @@ import type { HiddenSamples } from "../../query/vector-service.ts";
 import { evaluationTimeMs, type GroupPlan, sourcesOf } from "../plan.ts";
 import type { Attempt, Outcome, Step } from "./attempt.ts";
 import { HELD_RETRY_MS, liveDoubtOf } from "./backlog.ts";
-import { CATCH_UP_BUDGET_MS, mustSkip } from "./catch-up.ts";
+import { CATCH_UP_BUDGET_MS, fitsInterval, mustSkip } from "./catch-up.ts";
 import type { EvaluatorDependencies } from "./evaluator-dependencies.ts";
 import { BRIDGED_MS } from "./gaps.ts";
 import { GroupWriter, type MayEnd } from "./group-writer.ts";
@@ -109,7 +109,7 @@ export class GroupEvaluator {
   /** Gives up the times from `firstMs` to `lastMs`: the group is too slow, or they are too old. */
   giveUp(state: RuleState, firstMs: number, lastMs: number, why: "slow" | "old"): void {
     state.gaps.leaveOut(firstMs, lastMs, this.#plan.intervalMs);
-    if (why === "slow") state.backlog.isDelayed = false;
+    if (why === "slow" && !fitsInterval(this)) state.backlog.isDelayed = false;
     if (why === "slow" || this.#deps.options.maxCatchUpMs <= BRIDGED_MS) return;
     // After so long an outage, what the rule reads has the same gap, which starts a new hold.
     state.gaps.lackInput(lastMs);
