@@ -40,12 +40,8 @@ export interface RuleProgress {
   readonly pauseMs: number;
   /** Storage has been failing it for longer than a reader would wait. */
   readonly isStuck: boolean;
-  /** How long the retry after its last failure has been running or waiting for its turn. */
-  readonly retryingMs: number;
   /** A failure, wait, pause or takeover has held it up, and it has not caught up since. Being slow does not count. */
   readonly isDelayed: boolean;
-  /** It is delayed, but no failure keeps it from making that up. */
-  readonly isCatchingUp: boolean;
 }
 
 /** The configuration API without HTTP. Refusals are OpErrors. */

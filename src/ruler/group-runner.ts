@@ -14,8 +14,7 @@ import { every } from "../base/clock.ts";
 import type { GroupProgress } from "../rpc/ruler.ts";
 import { takeNotifications } from "./due-alerts.ts";
 import type { Attempt } from "./eval/attempt.ts";
-import { mustSkip } from "./eval/catch-up.ts";
-import { GroupEvaluator } from "./eval/group-evaluator.ts";
+import { CATCH_UP_BUDGET_MS, GroupEvaluator } from "./eval/group-evaluator.ts";
 import type { RuleState } from "./eval/rule-state.ts";
 import { ProgressReport, reachedOf } from "./group-progress.ts";
 import { GroupReport } from "./group-report.ts";
@@ -362,8 +361,8 @@ export class GroupRunner {
     if (nextMs >= latestMs || isHeld) this.#behindSinceMs = undefined;
     if (nextMs >= latestMs) return nextMs;
     const monotonicMs = this.#deps.clock.monotonicMs();
-    const spentMs = monotonicMs - (this.#behindSinceMs ??= monotonicMs);
-    const isHopeless = isTooSlow || mustSkip(this.evaluator, spentMs, latestMs - nextMs);
+    this.#behindSinceMs ??= monotonicMs;
+    const isHopeless = isTooSlow || monotonicMs - this.#behindSinceMs > CATCH_UP_BUDGET_MS;
     const reachMs = isHopeless
       ? 0
       : Math.floor(this.#options.maxCatchUpMs / intervalMs) * intervalMs;

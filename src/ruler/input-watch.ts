@@ -131,30 +131,23 @@ export class InputWatch {
         const lagMs = plan.offsetMs - source.offsetMs;
         const report = peer === undefined ? undefined : this.#reportOf(peer, tenant);
         const isCurrent = report === undefined || isCurrentAt(report, timeMs);
-        // The lookback excludes its start.
-        const spareMs = LOOKBACK_MS - 1 - source.intervalMs + Math.min(0, lagMs);
-        const bridgedMs = Math.max(0, Math.min(BRIDGED_MS, spareMs));
-        const isResponding = clock.nowMs() - (report?.askedMs ?? Infinity) < STUCK_FRESH_MS;
         const slackOf = ({ owedMs, missedMs, isDelayed }: RuleProgress): number => {
           // It finds no sample of an input that has had no result since a gap.
           if (isLate || (missedMs > 0 && missedMs + source.intervalMs >= owedMs)) return 0;
           // Every sample counts in a range. An input that is merely slow would delay every evaluation.
           if (isRange && (isDelayed || !isCurrent)) return 0;
-          return bridgedMs;
+          // The lookback excludes its start.
+          const spareMs = LOOKBACK_MS - 1 - source.intervalMs + Math.min(0, lagMs);
+          return Math.max(0, Math.min(BRIDGED_MS, spareMs));
         };
         const unknown = { owedMs: 0, missedMs: 0, pauseMs: 0, isStuck: false, isDelayed: true };
         const answeredAtMs = report?.answeredAtMs ?? Infinity;
         const isOutdated = isLate && clock.monotonicMs() - answeredAtMs > STUCK_FRESH_MS;
         const inputs = (
           this.#progressOf(source, peer, names) ??
-          Array.from(names, (name) => ({ name, ...unknown, isCatchingUp: false, retryingMs: 0 }))
+          Array.from(names, (name) => ({ name, ...unknown }))
         ).map((input) => ({
           ...input,
-          // Nearer to the present, the lookback of an instant selector finds its samples.
-          isCatchingUp:
-            input.isCatchingUp &&
-            isResponding &&
-            (isRange || input.owedMs + bridgedMs < clock.nowMs()),
           isStuck: input.isStuck && !isOutdated,
           // With a lag, a reader on time also finds the sample of exactly its own sample time.
           owedMs: input.owedMs + Math.max(0, lagMs - 1) + slackOf(input),

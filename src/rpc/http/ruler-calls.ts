@@ -73,8 +73,6 @@ const ruleProgress = z.object({
   missedMs: z.number(),
   pauseMs: z.number(),
   isStuck: z.boolean(),
-  retryingMs: z.number().default(0),
-  isCatchingUp: z.boolean().default(false),
   isDelayed: z.boolean(),
 });
 

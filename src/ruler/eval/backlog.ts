@@ -7,8 +7,6 @@ import { isDeletionWarning } from "../../blocks/deletions/known-deletions.ts";
 import type { VectorResult } from "../../query/vector-service.ts";
 import type { RuleProgress } from "../../rpc/ruler.ts";
 import { isAboutStoredData } from "../../storage/warnings.ts";
-import type { Attempt } from "./attempt.ts";
-import { CATCH_UP_BUDGET_MS } from "./catch-up.ts";
 
 const ENGINE_NOTE = /^PromQL |^\d+ more \w+ annotations omitted$/;
 
@@ -35,11 +33,8 @@ export function unseenMs(silentMs: number): number {
 
 /** Twice the time that a group may take to catch up. A rule that is stuck must not stop other groups. */
 const OTHER_GROUP_WAIT_MS_MAX = 2 * 60_000;
-/** A rule follows an input that is catching up for this long, and then while it is at most this late. */
-const CATCHING_UP_WAIT_MS_MAX = 8 * 60_000;
 export const OTHER_GROUP_POLL_MS = 250;
 const OTHER_GROUP_POLL_MS_MAX = 4_000;
-export const HELD_RETRY_MS = 5_000;
 const PROBE_MS = 30_000;
 /** Further than a takeover or a slow group gets behind. */
 const FAR_BEHIND_MS = 2 * 60_000;
@@ -78,19 +73,10 @@ export class Backlog {
   isDelayed = true;
   /** How many of its last queries in a row took longer than the interval. One alone may be a stall. */
   slowQueries = 0;
-  /** How long its next evaluation is expected to take, with the wait for its turn. */
-  costMs: number | undefined;
-  #queryMs = 0;
   /** It has given up an unreadable time since its last success. */
   isSkipping = false;
   /** On this ruler. */
   #hasSucceeded = false;
-  /** How many outages it has met since it was last on time. */
-  #outages = 0;
-  /** When the retry after its last failure is due, on the monotonic clock. */
-  #retryAtMs = Infinity;
-  /** It waits for a rule that is not catching up. */
-  #isBlocked = false;
   outage: Outage | undefined;
   /** The same for writes alone. Reads may fail and recover meanwhile. */
   unwritableSinceMs: number | undefined;
@@ -110,45 +96,17 @@ export class Backlog {
   sendersUntilMs = -Infinity;
   /** Since when it has waited for other groups to catch up, on the monotonic clock. */
   #otherGroupSinceMs: number | undefined;
-  /** When one of them was last seen catching up. */
-  #catchingUpAtMs = -Infinity;
-  /** Since when it has waited at the present evaluation time. */
+  /** The same for the present evaluation time alone. */
   #pollingSinceMs: number | undefined;
   /** When it last tested storage in such a wait, on the monotonic clock. */
   #probedAtMs = -Infinity;
   /** It is in a long catch-up, whose end will show which of its alerts still fire. */
   isInPast = false;
-  /** The time spent in that catch-up, how late it has been at most, and its last result on the monotonic clock. */
-  #catchUp:
-    | { readonly spentMs: number; readonly peakMs: number; readonly atMs: number }
-    | undefined;
+  /** The time spent in that catch-up, and its last result on the monotonic clock. */
+  #catchUp: { readonly spentMs: number; readonly atMs: number } | undefined;
 
   get isInOutage(): boolean {
     return this.outage !== undefined || this.unseenMs > 0;
-  }
-
-  get #isFailing(): boolean {
-    return this.outage !== undefined && this.outage.isInherited !== true;
-  }
-
-  /** Storage that fails now and then can keep a rule behind for good. */
-  get #isCatchingUp(): boolean {
-    return this.isDelayed && !this.#isBlocked && !this.#isFailing && this.#outages <= 1;
-  }
-
-  noteOnTime(): void {
-    this.isDelayed = false;
-    this.#outages = 0;
-  }
-
-  noteQuery(durationMs: number, intervalMs: number): void {
-    this.#queryMs = durationMs;
-    this.slowQueries = durationMs > intervalMs ? this.slowQueries + 1 : 0;
-  }
-
-  /** A first evaluation includes the work of the takeover, so only one query of it counts. */
-  noteCost(durationMs: number): void {
-    this.costMs = this.costMs === undefined ? this.#queryMs : durationMs;
   }
 
   /** `nextMs`: the next evaluation time of its group. */
@@ -157,9 +115,7 @@ export class Backlog {
       owedMs: this.owedMs ?? nextMs,
       pauseMs: Math.max(0, this.sendersUntilMs - clock.monotonicMs()),
       isStuck: clock.nowMs() > (this.outage?.stuckAtMs ?? Infinity),
-      retryingMs: this.#isFailing ? Math.max(0, clock.monotonicMs() - this.#retryAtMs) : 0,
       isDelayed: this.isDelayed,
-      isCatchingUp: this.#isCatchingUp,
     };
   }
 
@@ -170,21 +126,16 @@ export class Backlog {
     forGracePeriodMs: number,
   ): RuleProgress | undefined {
     const nowMs = clock.monotonicMs();
-    // A slow group needs a whole evaluation to notice the end of an outage.
-    const mayRecover = ({ retryingMs }: RuleProgress): boolean =>
-      nowMs - retryingMs < this.#recoveredAtMs + RECOVERY_SPREAD_MS;
-    const awaited = behind.filter((input) => !input.isStuck || mayRecover(input));
+    const mayRecover = nowMs < this.#recoveredAtMs + RECOVERY_SPREAD_MS;
+    const awaited = behind.filter(({ isStuck }) => mayRecover || !isStuck);
     if (awaited.length > 0) {
       this.#otherGroupSinceMs ??= nowMs;
       for (const { pauseMs } of awaited) {
         const untilMs = Math.min(nowMs + pauseMs, this.#otherGroupSinceMs + forGracePeriodMs);
         if (pauseMs > 0) this.sendersUntilMs = Math.max(this.sendersUntilMs, untilMs);
       }
-      const sinceMs = Math.max(this.#otherGroupSinceMs, this.sendersUntilMs);
-      this.#isBlocked = !awaited.some(({ isCatchingUp }) => isCatchingUp);
-      const delayMs = Math.min(nowMs - this.#otherGroupSinceMs, clock.nowMs() - (this.owedMs ?? 0));
-      if (!this.#isBlocked && delayMs <= CATCHING_UP_WAIT_MS_MAX) this.#catchingUpAtMs = nowMs;
-      const endMs = Math.max(sinceMs, this.#catchingUpAtMs) + OTHER_GROUP_WAIT_MS_MAX;
+      const endMs =
+        Math.max(this.#otherGroupSinceMs, this.sendersUntilMs) + OTHER_GROUP_WAIT_MS_MAX;
       if (nowMs < endMs) {
         this.#pollingSinceMs ??= nowMs;
         this.resumeAtMs = Math.min(nowMs + pollDelayMs(nowMs - this.#pollingSinceMs), endMs);
@@ -192,7 +143,6 @@ export class Backlog {
       }
     }
     this.#pollingSinceMs = undefined;
-    this.#isBlocked = false;
     return undefined;
   }
 
@@ -210,18 +160,14 @@ export class Backlog {
   }
 
   /** With each result of an alerting rule: how far its time is before the latest. */
-  noteLateness(lateMs: number, isInGap: boolean, clock: Clock): void {
+  noteLateness(lateMs: number, clock: Clock): void {
     const nowMs = clock.monotonicMs();
     const before = this.#catchUp;
     // One further outage does not use up the limit.
     const spentMs = before ? before.spentMs + Math.min(nowMs - before.atMs, FAR_BEHIND_MS) : 0;
     const isBehind = lateMs > (before ? 0 : FAR_BEHIND_MS);
-    const peakMs = Math.max(lateMs, before?.peakMs ?? 0);
-    this.#catchUp = isBehind ? { spentMs, peakMs, atMs: nowMs } : undefined;
-    // A small backlog that outlasts the budget and is not skipped may take many more minutes (catch-up.ts).
-    const workedMs = Math.min(spentMs, nowMs - Math.max(this.#recoveredAtMs, this.sendersUntilMs));
-    const isSlow = workedMs > CATCH_UP_BUDGET_MS && peakMs <= CATCHING_UP_WAIT_MS_MAX && !isInGap;
-    this.isInPast = isBehind && spentMs < PAST_MS_MAX && !isSlow;
+    this.#catchUp = isBehind ? { spentMs, atMs: nowMs } : undefined;
+    this.isInPast = isBehind && spentMs < PAST_MS_MAX;
   }
 
   /** The rule has reached the latest evaluation time. */
@@ -231,7 +177,6 @@ export class Backlog {
 
   /** The wait counts towards the grace period, or each rule of a chain would add its own. */
   waitFor(input: Backlog): void {
-    this.#isBlocked = !input.#isCatchingUp;
     this.resumeAtMs = input.resumeAtMs;
     this.sendersUntilMs = input.sendersUntilMs;
     this.#inputDoubtSinceMs = input.#doubtSinceMs ?? input.#inputDoubtSinceMs;
@@ -247,9 +192,7 @@ export class Backlog {
   }
 
   /** Storage has failed the evaluation at `timeMs`. */
-  fail(kind: Outage["kind"], { timeMs, latestMs }: Attempt, clock: Clock): void {
-    this.#retryAtMs = clock.monotonicMs() + HELD_RETRY_MS;
-    if (!this.#isFailing) this.#outages++;
+  fail(kind: Outage["kind"], timeMs: number, latestMs: number): void {
     // A new owner cannot tell since when: storage may have gone with the last one.
     const startMs = this.#hasSucceeded ? latestMs : timeMs;
     const sinceMs = (this.outage ?? this.#recovering)?.sinceMs ?? startMs;

@@ -5,8 +5,7 @@ import type { Sample } from "../../promql/engine/result-vector.ts";
 import type { HiddenSamples } from "../../query/vector-service.ts";
 import { evaluationTimeMs, type GroupPlan, sourcesOf } from "../plan.ts";
 import type { Attempt, Outcome, Step } from "./attempt.ts";
-import { HELD_RETRY_MS, liveDoubtOf } from "./backlog.ts";
-import { CATCH_UP_BUDGET_MS, fitsInterval, mustSkip } from "./catch-up.ts";
+import { liveDoubtOf } from "./backlog.ts";
 import type { EvaluatorDependencies } from "./evaluator-dependencies.ts";
 import { BRIDGED_MS } from "./gaps.ts";
 import { GroupWriter, type MayEnd } from "./group-writer.ts";
@@ -23,6 +22,9 @@ import { carryOver, overLimit, type RuleState } from "./rule-state.ts";
 import { outageOf } from "./stored-alerts.ts";
 import { recallBeforeResult } from "./written-alerts.ts";
 
+/** A group that is still behind after this time cannot catch up, and skips to the present. */
+export const CATCH_UP_BUDGET_MS = 60_000;
+const HELD_RETRY_MS = 5_000;
 /** So that reads which fail at random cost no evaluation. */
 const TRIES_MAX = 8;
 
@@ -109,7 +111,7 @@ export class GroupEvaluator {
   /** Gives up the times from `firstMs` to `lastMs`: the group is too slow, or they are too old. */
   giveUp(state: RuleState, firstMs: number, lastMs: number, why: "slow" | "old"): void {
     state.gaps.leaveOut(firstMs, lastMs, this.#plan.intervalMs);
-    if (why === "slow" && !fitsInterval(this)) state.backlog.isDelayed = false;
+    if (why === "slow") state.backlog.isDelayed = false;
     if (why === "slow" || this.#deps.options.maxCatchUpMs <= BRIDGED_MS) return;
     // After so long an outage, what the rule reads has the same gap, which starts a new hold.
     state.gaps.lackInput(lastMs);
@@ -157,9 +159,9 @@ export class GroupEvaluator {
     const { io, clock, options } = this.#deps;
     const hidden = this.#deps.hiddenFrom?.(rule, timeMs) ?? this.#hidden(backlog, timeMs);
     const request = { query: rule.expr, timeMs: timeMs - this.#plan.offsetMs, hidden };
-    const startMs = clock.monotonicMs();
+    const slowAtMs = clock.monotonicMs() + this.#plan.intervalMs;
     const result = await io.query(this.#plan.stored, request, signal);
-    backlog.noteQuery(clock.monotonicMs() - startMs, this.#plan.intervalMs);
+    backlog.slowQueries = clock.monotonicMs() > slowAtMs ? backlog.slowQueries + 1 : 0;
     const doubt = liveDoubtOf(result);
     if (backlog.accepts(doubt !== undefined, clock, options.forGracePeriodMs)) return result;
     throw new OpError("unavailable", `the result may lack samples: ${doubt}`);
@@ -186,7 +188,7 @@ export class GroupEvaluator {
     const reachMs = Math.floor(options.maxCatchUpMs / intervalMs) * intervalMs;
     this.#orphans.addEdited(this.#plan, this.#deps);
     const held = new Set<RuleState>();
-    let [spentMs, rounds, isSkipping] = [0, 0, false];
+    let [spentMs, rounds] = [0, 0];
     for (let open = this.behind; open.length > 0; ) {
       const owed = ({ backlog }: RuleState): number => backlog.owedMs ?? Infinity;
       const timeMs = open.reduce((least, one) => Math.min(least, owed(one)), attempt.timeMs);
@@ -195,8 +197,7 @@ export class GroupEvaluator {
       const isQuick = spentMs < (rounds * intervalMs) / 4;
       const presentMs = isQuick ? evaluationTimeMs(this.#plan, clock.nowMs()) : attempt.latestMs;
       const isOld = timeMs < attempt.latestMs - reachMs;
-      isSkipping ||= mustSkip(this, spentMs, evaluationTimeMs(this.#plan, clock.nowMs()) - timeMs);
-      const isTooOld = isOld || isSkipping;
+      const isTooOld = isOld || spentMs > CATCH_UP_BUDGET_MS;
       // The time of the attempt has then passed too, and its result would come too late for the lookback.
       this.isTooSlow =
         spentMs > Math.max(CATCH_UP_BUDGET_MS, intervalMs) &&
@@ -217,9 +218,9 @@ export class GroupEvaluator {
           state.isNotifying = state.backlog.isDelayed = true;
           held.add(state);
           continue;
-        } else state.backlog.noteCost(clock.monotonicMs() - startMs);
+        }
         hasNews ||= state.alerts.version !== version && !state.backlog.isInPast;
-        if (clock.nowMs() < timeMs + intervalMs) state.backlog.noteOnTime();
+        if (clock.nowMs() < timeMs + intervalMs) state.backlog.isDelayed = false;
         // The first evaluation of a quick rule waits longer for its turn than the next will.
         spentMs +=
           isFirst && state.isQuick ? (state.last?.durationMs ?? 0) : clock.monotonicMs() - startMs;
@@ -253,7 +254,7 @@ export class GroupEvaluator {
     const probe = isOut && (await probeOutage(this.#probe(state, attempt)));
     if (probe === "done") endOutage();
     if (probe === "unwritable") {
-      backlog.fail(probe, attempt, clock);
+      backlog.fail(probe, timeMs, latestMs);
       writeOutages?.backdate(tenant, backlog.outage?.sinceMs ?? timeMs);
       if (rule.kind === "record") backlog.resumeAtMs = retryAtMs();
     }
@@ -262,7 +263,7 @@ export class GroupEvaluator {
     if (waitsForInput(this.#deps, this, state, attempt, held)) {
       // An outage must not use up the wait unnoticed.
       if (backlog.isProbeDue(clock) && !(await isReadable(this.#probe(state, attempt))))
-        backlog.fail("unreadable", attempt, clock);
+        backlog.fail("unreadable", timeMs, latestMs);
       if (backlog.outage?.kind === "unreadable") backlog.resumeAtMs = retryAtMs();
       return false;
     }
@@ -287,7 +288,7 @@ export class GroupEvaluator {
     }
     if (outcome === "held") return false;
     if (outcome === "untried") state.gaps.leaveOut(timeMs, timeMs, this.#plan.intervalMs);
-    else if (outcome !== "done") backlog.fail(outcome, attempt, clock);
+    else if (outcome !== "done") backlog.fail(outcome, timeMs, latestMs);
     else {
       backlog.succeed();
       if (backlog.outage?.kind === "unwritable" || timeMs === latestMs) endOutage();
@@ -307,17 +308,17 @@ export class GroupEvaluator {
     return wait !== undefined && backlog.waitForSenders(wait, this.#deps.clock);
   }
 
-  #allowForUnseen(state: RuleState, attempt: Attempt): void {
+  #allowForUnseen(state: RuleState, { timeMs, latestMs }: Attempt): void {
     const { clock, writeOutages } = this.#deps;
     const unseenMs = writeOutages?.unseenMs(this.#plan.stored.tenant, this.#plan.intervalMs) ?? 0;
     state.backlog.unseenMs ||= unseenMs;
     if (unseenMs === 0) return;
     // Storage may be back by the turn of the other rules. Those that have waited do not wait again.
-    const dueAtMs = clock.monotonicMs() - (clock.nowMs() - attempt.timeMs);
+    const dueAtMs = clock.monotonicMs() - (clock.nowMs() - timeMs);
     for (const { backlog } of this.behind.filter((one) => one.backlog.sendersUntilMs < dueAtMs)) {
       backlog.unseenMs = unseenMs;
       if (backlog.outage === undefined && backlog !== state.backlog)
-        backlog.fail("unreadable", attempt, clock);
+        backlog.fail("unreadable", timeMs, latestMs);
     }
   }
 
@@ -409,8 +410,7 @@ export class GroupEvaluator {
     // Another ruler's later alerts may have replaced these meanwhile.
     step.isRead = timeMs <= state.alertsAtMs;
     if (step.isRead) return;
-    const lateMs = (attempt.presentMs ?? attempt.latestMs) - timeMs;
-    state.backlog.noteLateness(lateMs, state.gaps.affect(timeMs), clock);
+    state.backlog.noteLateness((attempt.presentMs ?? attempt.latestMs) - timeMs, clock);
     if (matches === undefined) alerts.ignoreResult();
     else alerts.advance(rule, matches, attempt, state.backlog.isInPast);
     state.heldAfterMs = isOver && mayEnd ? undefined : state.completeAtMs;
