@@ -82,6 +82,7 @@ test("without a majority, the result has a warning that stops neither rules nor 
 test("store-gateways that differ in a value warn, unless an import may explain it", async () => {
   for (const [values, source, warnings] of [
     [[9, 2], "receive", 1],
+    [[9, 2], "compactor", 1],
     [[9, 2], "upload", 0],
     [[1], "receive", 0],
   ] as const) {

@@ -4,7 +4,7 @@
  */
 import { OpError } from "../../../base/errors.ts";
 import { perform } from "../../../base/work.ts";
-import { INGESTER } from "../../../blocks/block-source.ts";
+import { INGESTER, isUpload } from "../../../blocks/block-source.ts";
 import type { BucketIndex, IndexedBlock } from "../../../blocks/bucket-index.ts";
 import type { ChosenRange } from "../../../blocks/choose-blocks.ts";
 import { blocksView } from "../../../blocks/views.ts";
@@ -283,7 +283,9 @@ async function readSuccessors(
 
 /** Imports and backfills may overlap other blocks with other values, of which none was rejected. */
 function hasOnlyReplicas(blocks: IteratorObject<IndexedBlock>, span: ChosenRange): boolean {
-  return blocks
+  const sources = blocks
     .filter(({ minTimeMs, maxTimeMs }) => minTimeMs <= span.maxTimeMs && maxTimeMs > span.minTimeMs)
-    .every(({ source }) => source === INGESTER);
+    .map(({ source }) => source)
+    .toArray();
+  return sources.includes(INGESTER) && !sources.some(isUpload);
 }
