@@ -7,7 +7,7 @@ import type { IngesterClient, SeriesBatch } from "../rpc/ingester.ts";
 import { decodeLastSamples } from "../rpc/last-samples.ts";
 import { encodePushFrame } from "../wire/push-frame.ts";
 import { hasCapability } from "./capabilities.ts";
-import { planReads, ReadQuorum } from "./completeness.ts";
+import { planReads, type ReadPlan, ReadQuorum } from "./completeness.ts";
 
 /**
  * Each row has one sample with a start. Gives the time of the series' last sample before that one, if it is after the start;
@@ -33,21 +33,27 @@ export interface PeerSamplesDependencies {
 /** More than the age of any start timestamp that gets a zero. */
 const LOOK_BACK_MS = 2 * 3_600_000;
 
+/** For a write that depends on a tenant's latest samples. */
+export function planRecentReads(
+  { ring, clock }: Pick<PeerSamplesDependencies, "ring" | "clock">,
+  shard: ShardRequest,
+  minTimeMs: number,
+): ReadPlan {
+  // With a look-back the shard has every ingester that holds the tenant, whatever size it had before.
+  const lookBack = { nowMs: clock.nowMs(), lookBackMs: LOOK_BACK_MS };
+  const plan = planReads(ring.shard({ ...shard, lookBack }), 0, minTimeMs);
+  // The bucket is not read, so it cannot vouch for an ingester that has flushed and left.
+  const gaps = plan.gaps.map((gap) =>
+    gap.cause === "flushed" ? { ...gap, cause: "lost" as const } : gap,
+  );
+  return { ...plan, gaps };
+}
+
 export function peerSamples(deps: PeerSamplesDependencies): PeerSamples {
-  const { ownId, ring, clientFor, isUnreachable, clock } = deps;
+  const { ownId, clientFor, isUnreachable, clock } = deps;
   return async (tenant, batch, minTimeMs) => {
-    // With a look-back the shard has every ingester that holds the tenant, whatever size it had before.
-    const lookBack = { nowMs: clock.nowMs(), lookBackMs: LOOK_BACK_MS };
-    const plan = planReads(
-      ring.shard({ tenant, size: deps.shardSize(tenant), lookBack }),
-      0,
-      minTimeMs,
-    );
-    // The bucket is not read, so it cannot vouch for an ingester that has flushed and left.
-    const gaps = plan.gaps.map((gap) =>
-      gap.cause === "flushed" ? { ...gap, cause: "lost" as const } : gap,
-    );
-    const quorum = new ReadQuorum({ ...plan, gaps });
+    const plan = planRecentReads(deps, { tenant, size: deps.shardSize(tenant) }, minTimeMs);
+    const quorum = new ReadQuorum(plan);
     if (quorum.verdict === "failed") return undefined;
     const frame = encodePushFrame(batch);
     const newestMs = new Float64Array(batch.seriesCount).fill(-Infinity);

@@ -19,12 +19,11 @@ export interface WriteBatch extends SeriesBatch {
 
 export interface SampleOrigin {
   /**
-   * An ingester's last samples for `rows` of the batch (undefined: all), without any that a later batch of the request has. In
+   * An ingester's last samples for the rows of the batch, without any that a later batch of the request has. In
    * place of such a one is the last that is not of the request, if `lookUp` can tell.
    */
   withoutLater(
     batch: SeriesBatch,
-    rows: Uint32Array | undefined,
     answers: readonly (LastSample | undefined)[],
     lookUp: (rows: SeriesBatch) => Promise<readonly (LastSample | undefined)[]>,
   ): Promise<(LastSample | undefined)[]>;

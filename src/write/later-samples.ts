@@ -72,13 +72,11 @@ class RequestSamples implements SampleOrigin {
 
   async withoutLater(
     batch: SeriesBatch,
-    rows: Uint32Array | undefined,
     answers: readonly (LastSample | undefined)[],
     lookUp: (rows: SeriesBatch) => Promise<readonly (LastSample | undefined)[]>,
   ): Promise<(LastSample | undefined)[]> {
     const ids = bufferOf(batch.ids);
-    const affected = answers.map((sample, at) => {
-      const row = rows?.[at] ?? at;
+    const affected = answers.map((sample, row) => {
       const firstMs = batch.timestampsMs[batch.sampleOffsets[row] ?? 0] ?? 0n;
       // An earlier batch is on a quorum already.
       if (sample === undefined || sample.time < firstMs) return undefined;

@@ -67,10 +67,13 @@ export class FailoverReads {
     const bits = bitsOf(batch.values);
     const mayBeFlushed = overlapsBlocks(tenant, batch, this.#rule);
     const refs = tenant.head.scan.reader.refsOfIds(idWords(batch));
+    const blocksLastMs = tenant.blocks.endMs - 1;
     const series = seriesAmong(batch, (row) => {
       const one = last[row];
       // If the head has the series, its last sample is on disk.
       if (one === undefined) return mayBeFlushed || refs[row] !== -1;
+      // Repair copies samples into blocks, not into the head.
+      if (mayBeFlushed && one.time < blocksLastMs) return true;
       return samplesOf(batch, row).some(
         (at) => batch.timestampsMs[at] === one.time && bits[at] === one.bits,
       );
@@ -122,7 +125,7 @@ export class FailoverReads {
   }
 
   /**
-   * A flush takes series out of the head. This gives their last two samples as a batch to append first, so that the head knows
+   * After a flush or a repair, only a block may have a series' last two samples. This gives them as a batch to append first, so that the head knows
    * where each series stopped and its interval. Undefined, and nothing is awaited, if there can be none. `rows` is called at once.
    */
   flushedSamples(tenant: Tenant, rows: () => SeriesBatch): Promise<SeriesBatch> | undefined {
@@ -133,20 +136,30 @@ export class FailoverReads {
     // The others are sent again, with their labels.
     const hasLabels = (row: number): boolean =>
       batch.labels?.offsets[row] !== batch.labels?.offsets[row + 1];
-    const series = seriesAmong(batch, (row) => refs[row] === -1 && hasLabels(row));
-    return series.length === 0 ? undefined : this.#lastTwo(tenant, batch, series);
+    const headMs = tenant.head.scan.reader.timesBefore(
+      batch.ids,
+      new Float64Array(batch.seriesCount).fill(Infinity),
+    );
+    const blocksLastMs = tenant.blocks.endMs - 1;
+    const series = seriesAmong(batch, (row) =>
+      refs[row] === -1 ? hasLabels(row) : (headMs[row] ?? 0) < blocksLastMs,
+    );
+    return series.length === 0 ? undefined : this.#lastTwo(tenant, batch, series, headMs);
   }
 
   async #lastTwo(
     tenant: Tenant,
     batch: SeriesBatch,
     series: readonly PushedSeries[],
+    headMs: Float64Array,
   ): Promise<SeriesBatch> {
     const byRow = Array.from({ length: batch.seriesCount }, (): LastSample[] => []);
     await this.#samples.read(tenant, series, ({ rows, pushed }, samples) => {
       const { times } = samples;
       if ((times.at(-1) ?? -Infinity) + this.#rule.skewMaxMs < minOf([...pushed.keys()])) return;
-      const indices = [times.length - 2, times.length - 1].filter((at) => at >= 0);
+      const indices = [times.length - 2, times.length - 1].filter(
+        (at) => (times[at] ?? -Infinity) > (headMs[rows[0] ?? 0] ?? 0),
+      );
       // In every row, since only some may have the labels.
       for (const row of rows) byRow[row] = indices.map((at) => sampleAt(samples, at));
     });

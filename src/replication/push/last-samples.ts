@@ -5,12 +5,13 @@
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
 import type { Member } from "../../ring/ring-view.ts";
-import type { IngesterClient } from "../../rpc/ingester.ts";
+import type { IngesterClient, SeriesBatch } from "../../rpc/ingester.ts";
 import { decodeLastSamples, type LastSample, sampleColumns } from "../../rpc/last-samples.ts";
-import { asFailoverFrame, encodePushFrame, withoutStarts } from "../../wire/push-frame.ts";
+import { asFailoverFrame, encodePushFrame } from "../../wire/push-frame.ts";
 import { FINAL_REFUSALS, type RemoteTimeout } from "../../write/appender.ts";
 import { type WriteBatch, withLabels } from "../../write/batch.ts";
 import { hasCapability } from "../capabilities.ts";
+import { type ReadPlan, ReadQuorum } from "../completeness.ts";
 import { awaitQuorum } from "../write.ts";
 import type { ReplicaPlan, Target } from "./plan.ts";
 
@@ -20,61 +21,77 @@ export interface LastSamplesDependencies extends RemoteTimeout {
 
 /** Added to the remote timeout of a push after a failover. */
 export const SHARING_MS_MAX = 1000;
+/** Any closer, the second of two forwarded samples could itself count as overlap. */
+const INTERVAL_MS_MIN = 1000n;
+/** A lookup needs only ids, times and values. */
+const BARE = { labels: undefined, histograms: undefined, startAgesMs: undefined };
 
-interface ForwardedSample extends LastSample {
-  readonly row: number;
+interface Newest extends LastSample {
+  readonly holder: Member;
 }
 
+/** By row of the push. */
+type RowSamples = ReadonlyMap<number, readonly LastSample[]>;
+type LastSamples = readonly (LastSample | undefined)[];
+type LookUp = (member: Member, frame: Uint8Array, rowCount: number) => Promise<LastSamples>;
+
 /**
- * Resolves for each target when it may get the push, and rejects if it would keep the overlap. A target waits for a quorum and
- * for itself, so a dead one delays no other.
+ * Resolves for each target when it may get the push, and rejects if it would keep the overlap. The samples are looked up wherever a
+ * query would, since the targets may have lost them or have only just come to own the series.
  */
 export function shareLastSamples(
   batch: WriteBatch,
-  frameOf: (rows: Target["rows"]) => Uint8Array,
   plan: ReplicaPlan,
+  reads: ReadPlan,
   deps: LastSamplesDependencies,
 ): Map<Target, Promise<void>> {
   const { clientFor } = deps;
-  const rowCount = batch.seriesCount;
-  const targets = plan.targets.filter(({ member }) => hasCapability(member.instance, "last-other"));
-  if (targets.length < 2) return new Map();
-  // By row of the push.
-  const newest = new Map<number, LastSample>();
-  // By the target's own rows.
-  const lastOf = new Map<Target, readonly (LastSample | undefined)[]>();
-
-  const lookUp = async (target: Target): Promise<void> => {
-    const ask = async (frame: Uint8Array, count: number): Promise<(LastSample | undefined)[]> => {
-      const response = await step(deps, (signal) =>
-        clientFor(target.member).lastSamples(batch.tenant, frame, signal),
-      );
-      return decodeLastSamples(response, count) ?? [];
-    };
-    const last = await ask(withoutStarts(frameOf(target.rows)), target.rows?.length ?? rowCount);
-    lastOf.set(target, last);
-    const forwardable = await batch.origin?.withoutLater(batch, target.rows, last, (rows) =>
-      ask(encodePushFrame(rows), rows.seriesCount),
+  const isAble = ({ instance }: Member): boolean => hasCapability(instance, "last-other");
+  const targets = plan.targets.filter(({ member }) => isAble(member));
+  const members = [...reads.ask.filter(isAble), ...targets.map(({ member }) => member)];
+  const byId = new Map(members.map((member) => [member.instance.id, member]));
+  if (byId.size < 2 || targets.length === 0) return new Map();
+  const newest = new Map<number, Newest>();
+  const lookUp: LookUp = async (member, frame, rowCount) => {
+    const response = await step(deps, (signal) =>
+      clientFor(member).lastSamples(batch.tenant, frame, signal),
     );
-    (forwardable ?? last).forEach((sample, at) => {
-      const row = target.rows?.[at] ?? at;
-      if (sample !== undefined && isNewer(sample, newest.get(row))) newest.set(row, sample);
-    });
+    return decodeLastSamples(response, rowCount) ?? [];
   };
-  const lookups = new Map(targets.map((target) => [target, lookUp(target)]));
-  const looked = quorumOf(plan, lookups, deps);
+  const all = encodePushFrame({ ...batch, ...BARE });
+  const readFrom = async (holder: Member): Promise<LastSamples> => {
+    const last = await lookUp(holder, all, batch.seriesCount);
+    const forwardable = await batch.origin?.withoutLater(batch, last, (rows) =>
+      lookUp(holder, encodePushFrame(rows), rows.seriesCount),
+    );
+    (forwardable ?? last).forEach((sample, row) => {
+      if (sample && isNewer(sample, newest.get(row))) newest.set(row, { ...sample, holder });
+    });
+    return last;
+  };
+  const lookups = new Map(Array.from(byId, ([id, member]) => [id, readFrom(member)]));
+  const own = new Map(
+    targets.map((one) => [one, lookups.get(one.member.instance.id) as Promise<LastSamples>]),
+  );
+  const looked = Promise.all([quorumOf(plan, own, deps), untilRead(reads, lookups, deps)]);
 
   const forward = async (target: Target): Promise<void> => {
-    await Promise.all([lookups.get(target)?.catch(() => undefined), looked]);
-    const ahead: ForwardedSample[] = [];
-    for (let at = 0; at < (target.rows?.length ?? rowCount); at++) {
-      const row = target.rows?.[at] ?? at;
+    const [last] = await Promise.all([own.get(target)?.catch(() => undefined), looked]);
+    const ahead = new Map<number, Newest>();
+    for (const row of target.rows ?? batch.tokens.keys()) {
       const sample = newest.get(row);
       // One that did not respond may be behind in any row.
-      if (sample && isNewer(sample, lastOf.get(target)?.[at])) ahead.push({ row, ...sample });
+      if (sample && isNewer(sample, last?.[row])) ahead.set(row, sample);
     }
-    if (ahead.length === 0) return;
-    const frame = forwardedFrame(batch, ahead);
+    if (ahead.size === 0) return;
+    const unknown = [...ahead].filter(([row]) => last !== undefined && last[row] === undefined);
+    const previous = await samplesBefore(batch, unknown, lookUp);
+    const samples = Array.from(
+      ahead,
+      ([row, one]) => [row, [previous.get(row) ?? [], one].flat()] as const,
+    );
+    // With labels, since the ingester may have missed the whole series.
+    const frame = asFailoverFrame(encodePushFrame(withSamples(batch, new Map(samples))));
     await step(deps, () => clientFor(target.member).pushFrame(batch.tenant, frame));
   };
   const forwards = new Map(targets.map((target) => [target, forward(target)]));
@@ -88,10 +105,63 @@ export function shareLastSamples(
   );
 }
 
+/** Resolves when a query would have enough responses. Never rejects: a write must not need more ingesters than its quorum. */
+async function untilRead(
+  reads: ReadPlan,
+  lookups: ReadonlyMap<string, Promise<unknown>>,
+  { clock }: RemoteTimeout,
+): Promise<void> {
+  const quorum = new ReadQuorum(reads);
+  const enough = Promise.withResolvers<void>();
+  const timer = clock.after(SHARING_MS_MAX, enough.resolve);
+  const ended = reads.ask.map(async (member) => {
+    if (await lookups.get(member.instance.id)?.catch(() => undefined)) quorum.answered(member);
+    else quorum.failed(member);
+    if (quorum.verdict === "enough") enough.resolve();
+  });
+  await Promise.race([enough.promise, Promise.all(ended)]);
+  timer.cancel();
+}
+
+/** The sample before each of these. An ingester that lacks a series needs two to know its interval. */
+async function samplesBefore(
+  batch: WriteBatch,
+  newest: readonly (readonly [row: number, Newest])[],
+  lookUp: LookUp,
+): Promise<Map<number, LastSample>> {
+  const previous = new Map<number, LastSample>();
+  const byHolder = Map.groupBy(newest, ([, { holder }]) => holder);
+  const lookups = Array.from(byHolder, async ([holder, rows]) => {
+    // A lookup skips the samples of its frame.
+    const skipped = new Map(rows.map(([row, last]) => [row, [last, ...samplesOf(batch, row)]]));
+    const frame = encodePushFrame({ ...withSamples(batch, skipped), ...BARE });
+    const found = await lookUp(holder, frame, rows.length);
+    for (const [at, [row, last]] of rows.entries()) {
+      const sample = found[at];
+      if (sample && last.time - sample.time >= INTERVAL_MS_MIN) previous.set(row, sample);
+    }
+  });
+  await Promise.all(lookups);
+  return previous;
+}
+
+function samplesOf(
+  { sampleOffsets, timestampsMs, values }: SeriesBatch,
+  row: number,
+): LastSample[] {
+  const [from = 0, to = 0] = sampleOffsets.subarray(row, row + 2);
+  const bits = new BigInt64Array(values.buffer, values.byteOffset, values.length);
+  return Array.from(timestampsMs.subarray(from, to), (time, at) => ({
+    time,
+    bits: bits[from + at] ?? 0n,
+    message: undefined,
+  }));
+}
+
 /** Resolves when the steps of a quorum have succeeded. Ingesters that have no step count only after all steps have ended. */
 function quorumOf(
   plan: ReplicaPlan,
-  steps: ReadonlyMap<Target, Promise<void>>,
+  steps: ReadonlyMap<Target, Promise<unknown>>,
   { clock }: RemoteTimeout,
 ): Promise<unknown> {
   const ended = Promise.allSettled(steps.values());
@@ -122,16 +192,15 @@ async function step<Result>(
   }
 }
 
-function forwardedFrame(batch: WriteBatch, chosen: readonly ForwardedSample[]): Uint8Array {
-  // With labels, since the ingester may have missed the whole series.
-  const frame = encodePushFrame({
-    ...withLabels(
-      batch,
-      Uint32Array.from(chosen, ({ row }) => row),
-    ),
-    sampleOffsets: new Uint32Array(chosen.length + 1).map((_, at) => at),
-    ...sampleColumns(chosen),
+function withSamples(batch: WriteBatch, samples: RowSamples): SeriesBatch {
+  let count = 0;
+  return {
+    ...withLabels(batch, Uint32Array.from(samples.keys())),
+    sampleOffsets: Uint32Array.from([
+      0,
+      ...samples.values().map(({ length }) => (count += length)),
+    ]),
+    ...sampleColumns([...samples.values()].flat()),
     startAgesMs: undefined,
-  });
-  return asFailoverFrame(frame);
+  };
 }

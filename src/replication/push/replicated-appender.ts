@@ -14,6 +14,7 @@ import type { Appender } from "../../write/appender.ts";
 import { renumbered, resendUnknown, type WriteBatch } from "../../write/batch.ts";
 import type { AppenderMetrics } from "../../write/metrics.ts";
 import { hasCapability } from "../capabilities.ts";
+import { planRecentReads } from "../peer-samples.ts";
 import { type Calls, type QuorumWriterDependencies, writeToQuorum } from "../write.ts";
 import { type FrameKind, PushJoiner } from "./joiner.ts";
 import { type LastSamplesDependencies, SHARING_MS_MAX, shareLastSamples } from "./last-samples.ts";
@@ -77,9 +78,7 @@ export class ReplicatedAppender implements Appender {
   ): Calls<Rejections> {
     const { metrics } = this.#deps;
     const frameOf = memoizeByRows((rows) => encodePushFrame(batch, rows));
-    // The ingesters' last samples must include those of the old HA replica that are still queued.
-    if (batch.isFailover) this.flush();
-    const ready = batch.isFailover ? shareLastSamples(batch, frameOf, plan, this.#deps) : undefined;
+    const ready = batch.isFailover ? this.#shareLastSamples(batch, limits, plan) : undefined;
     const mayWait = mayBeOvertaken(batch, limits, this.#deps.clock.nowMs());
     const spare = mayWait && !isRetry ? this.#spareOf(plan) : undefined;
     const kindOf = (target: Target): FrameKind =>
@@ -112,6 +111,21 @@ export class ReplicatedAppender implements Appender {
       isRefusal: (rejected) => rejected.some((one) => !(batch.isFailover && isGap(one))),
       refusalWaitMs: REFUSAL_WAIT_MS,
     };
+  }
+
+  #shareLastSamples(
+    batch: WriteBatch,
+    limits: Limits,
+    plan: ReplicaPlan,
+  ): Map<Target, Promise<void>> {
+    // They must include those of the old HA replica that are still queued.
+    this.flush();
+    const shard = { tenant: batch.tenant, size: limits.ingestionTenantShardSize };
+    const fromMs = batch.timestampsMs.reduce(
+      (least, one) => Math.min(least, Number(one)),
+      Infinity,
+    );
+    return shareLastSamples(batch, plan, planRecentReads(this.#deps, shard, fromMs), this.#deps);
   }
 
   /** A replica whose frame may be delayed: all get the same rows, and the others are a quorum that keeps up. */
