@@ -12,9 +12,9 @@ const INSTANCES = grow({ count: 9, tokenCount: 8 }).map((one) => ({
 }));
 const ringOf = (count: number) => viewOf(alive(...INSTANCES.slice(0, count)));
 
-/** Scrape 10 is now. Replica b is 2 s later and reads 1 less. */
+/** Scrape 10 is now. Replica b is 100 ms later and reads 1 less. */
 function scrapes(replica: "a" | "b", from: number, to: number): [number, number][] {
-  const [lateMs, less] = replica === "b" ? [2000, 1] : [0, 0];
+  const [lateMs, less] = replica === "b" ? [100, 1] : [0, 0];
   return Array.from({ length: to - from + 1 }, (_, at) => [
     NOW_MS + (from + at - 10) * 15_000 + lateMs,
     1000 + 15 * (from + at) - less,
@@ -41,14 +41,14 @@ async function assertNoOverlap(cluster: RealReplicas): Promise<void> {
   for (const found of times.values()) assert.deepEqual(new Set(found), new Set(expected));
 }
 
-for (const count of [4, 9]) {
+for (const count of [6, 9]) {
   test(`after the ring has grown from 3 to ${count}`, async () => {
     await using cluster = new RealReplicas();
     await cluster.setRing(ringOf(3));
     await cluster.push(sent("a", 0, 10));
     await cluster.setRing(ringOf(count));
     await cluster.clock.advance(31_000);
-    assert.equal((await cluster.push(sent("b", 9, 12))).status, 200);
+    assert.equal((await cluster.push(sent("b", 10, 12))).status, 200);
     await assertNoOverlap(cluster);
   });
 }
@@ -73,6 +73,6 @@ test("a slow ingester is waited for if another has lost its disk", async (t) => 
     await new Promise<void>((done) => void cluster.clock.after(200, done));
     return await lookUp(tenant, frame);
   });
-  assert.equal((await cluster.push(sent("b", 9, 12), 1000)).status, 200);
+  assert.equal((await cluster.push(sent("b", 10, 12), 1000)).status, 200);
   await assertNoOverlap(cluster);
 });

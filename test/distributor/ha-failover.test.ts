@@ -199,14 +199,12 @@ async function afterMissedPush(oldIngesters = 0): Promise<RealReplicas> {
 
 const LAGGING = ["ahead", "behind", "unseen"].map((name) => sent("b", name, scrapes("b", 6, 12)));
 const CONTINUED = [...scrapes("a", 10, 10), ...scrapes("b", 11, 12)];
-/** An ingester that lacks the series is sent two samples, for the interval. */
-const FROM_NOTHING = [...scrapes("a", 9, 9), ...CONTINUED];
 
 test("an ingester that missed the old replica's last samples drops the overlap too", async () => {
   await using cluster = await afterMissedPush();
   assert.equal((await cluster.push(LAGGING)).status, 200);
   assert.deepEqual(await stored(cluster, "behind"), [...scrapes("a", 0, 6), ...CONTINUED]);
-  assert.deepEqual(await stored(cluster, "unseen"), FROM_NOTHING);
+  assert.deepEqual(await stored(cluster, "unseen"), CONTINUED);
   assert.deepEqual(await stored(cluster, "ahead"), [...scrapes("a", 0, 9), ...CONTINUED]);
 });
 
@@ -296,7 +294,7 @@ test("a retry of many series finds the old replica's last samples in closed chun
     names.map((name) => sent(replica, name, scrapes(replica, from, to)));
   await retryWithoutPeer(cluster, all("a", -50, -46), all("b", -49, -40));
   for (const name of ["m0", "m255", "m256", "m599"]) {
-    const expected = [...scrapes("a", -47, -46), ...scrapes("b", -45, -40)];
+    const expected = [...scrapes("a", -46, -46), ...scrapes("b", -45, -40)];
     assert.deepEqual(await stored(cluster, name), expected);
   }
 });
@@ -388,7 +386,7 @@ function histogramSeries(replica: "a" | "b", from: number, to: number): TimeSeri
 async function assertHistogramsContinued(cluster: RealReplicas): Promise<void> {
   assert.deepEqual(
     (await readMixed(cluster.ingester("i-002")))["h"],
-    meanings({ h: asHistograms(FROM_NOTHING) })["h"],
+    meanings({ h: asHistograms(CONTINUED) })["h"],
   );
 }
 
@@ -451,7 +449,7 @@ test("last samples that the peers have flushed reach an ingester that missed the
   await flushAll(cluster);
   assert.equal((await cluster.push(LAGGING)).status, 200);
   assert.deepEqual(await distinct(cluster, "behind"), [...scrapes("a", 0, 6), ...CONTINUED]);
-  assert.deepEqual(await distinct(cluster, "unseen"), FROM_NOTHING);
+  assert.deepEqual(await distinct(cluster, "unseen"), CONTINUED);
 });
 
 for (const last of [9, 12]) {

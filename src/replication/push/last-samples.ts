@@ -5,7 +5,7 @@
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
 import type { Member } from "../../ring/ring-view.ts";
-import type { IngesterClient, SeriesBatch } from "../../rpc/ingester.ts";
+import type { IngesterClient } from "../../rpc/ingester.ts";
 import { decodeLastSamples, type LastSample, sampleColumns } from "../../rpc/last-samples.ts";
 import { asFailoverFrame, encodePushFrame } from "../../wire/push-frame.ts";
 import { FINAL_REFUSALS, type RemoteTimeout } from "../../write/appender.ts";
@@ -21,19 +21,14 @@ export interface LastSamplesDependencies extends RemoteTimeout {
 
 /** Added to the remote timeout of a push after a failover. */
 export const SHARING_MS_MAX = 1000;
-/** Any closer, the second of two forwarded samples could itself count as overlap. */
-const INTERVAL_MS_MIN = 1000n;
 /** A lookup needs only ids, times and values. */
 const BARE = { labels: undefined, histograms: undefined, startAgesMs: undefined };
 
-interface Newest extends LastSample {
-  readonly holder: Member;
+interface ForwardedSample extends LastSample {
+  readonly row: number;
 }
 
-/** By row of the push. */
-type RowSamples = ReadonlyMap<number, readonly LastSample[]>;
 type LastSamples = readonly (LastSample | undefined)[];
-type LookUp = (member: Member, frame: Uint8Array, rowCount: number) => Promise<LastSamples>;
 
 /**
  * Resolves for each target when it may get the push, and rejects if it would keep the overlap. The samples are looked up wherever a
@@ -51,21 +46,25 @@ export function shareLastSamples(
   const members = [...reads.ask.filter(isAble), ...targets.map(({ member }) => member)];
   const byId = new Map(members.map((member) => [member.instance.id, member]));
   if (byId.size < 2 || targets.length === 0) return new Map();
-  const newest = new Map<number, Newest>();
-  const lookUp: LookUp = async (member, frame, rowCount) => {
+  const newest = new Map<number, LastSample>();
+  const lookUp = async (
+    member: Member,
+    frame: Uint8Array,
+    rowCount: number,
+  ): Promise<LastSamples> => {
     const response = await step(deps, (signal) =>
       clientFor(member).lastSamples(batch.tenant, frame, signal),
     );
     return decodeLastSamples(response, rowCount) ?? [];
   };
   const all = encodePushFrame({ ...batch, ...BARE });
-  const readFrom = async (holder: Member): Promise<LastSamples> => {
-    const last = await lookUp(holder, all, batch.seriesCount);
+  const readFrom = async (member: Member): Promise<LastSamples> => {
+    const last = await lookUp(member, all, batch.seriesCount);
     const forwardable = await batch.origin?.withoutLater(batch, last, (rows) =>
-      lookUp(holder, encodePushFrame(rows), rows.seriesCount),
+      lookUp(member, encodePushFrame(rows), rows.seriesCount),
     );
     (forwardable ?? last).forEach((sample, row) => {
-      if (sample && isNewer(sample, newest.get(row))) newest.set(row, { ...sample, holder });
+      if (sample && isNewer(sample, newest.get(row))) newest.set(row, sample);
     });
     return last;
   };
@@ -77,21 +76,14 @@ export function shareLastSamples(
 
   const forward = async (target: Target): Promise<void> => {
     const [last] = await Promise.all([own.get(target)?.catch(() => undefined), looked]);
-    const ahead = new Map<number, Newest>();
+    const ahead: ForwardedSample[] = [];
     for (const row of target.rows ?? batch.tokens.keys()) {
       const sample = newest.get(row);
       // One that did not respond may be behind in any row.
-      if (sample && isNewer(sample, last?.[row])) ahead.set(row, sample);
+      if (sample && isNewer(sample, last?.[row])) ahead.push({ row, ...sample });
     }
-    if (ahead.size === 0) return;
-    const unknown = [...ahead].filter(([row]) => last !== undefined && last[row] === undefined);
-    const previous = await samplesBefore(batch, unknown, lookUp);
-    const samples = Array.from(
-      ahead,
-      ([row, one]) => [row, [previous.get(row) ?? [], one].flat()] as const,
-    );
-    // With labels, since the ingester may have missed the whole series.
-    const frame = asFailoverFrame(encodePushFrame(withSamples(batch, new Map(samples))));
+    if (ahead.length === 0) return;
+    const frame = forwardedFrame(batch, ahead);
     await step(deps, () => clientFor(target.member).pushFrame(batch.tenant, frame));
   };
   const forwards = new Map(targets.map((target) => [target, forward(target)]));
@@ -121,41 +113,6 @@ async function untilRead(
   });
   await Promise.race([enough.promise, Promise.all(ended)]);
   timer.cancel();
-}
-
-/** The sample before each of these. An ingester that lacks a series needs two to know its interval. */
-async function samplesBefore(
-  batch: WriteBatch,
-  newest: readonly (readonly [row: number, Newest])[],
-  lookUp: LookUp,
-): Promise<Map<number, LastSample>> {
-  const previous = new Map<number, LastSample>();
-  const byHolder = Map.groupBy(newest, ([, { holder }]) => holder);
-  const lookups = Array.from(byHolder, async ([holder, rows]) => {
-    // A lookup skips the samples of its frame.
-    const skipped = new Map(rows.map(([row, last]) => [row, [last, ...samplesOf(batch, row)]]));
-    const frame = encodePushFrame({ ...withSamples(batch, skipped), ...BARE });
-    const found = await lookUp(holder, frame, rows.length);
-    for (const [at, [row, last]] of rows.entries()) {
-      const sample = found[at];
-      if (sample && last.time - sample.time >= INTERVAL_MS_MIN) previous.set(row, sample);
-    }
-  });
-  await Promise.all(lookups);
-  return previous;
-}
-
-function samplesOf(
-  { sampleOffsets, timestampsMs, values }: SeriesBatch,
-  row: number,
-): LastSample[] {
-  const [from = 0, to = 0] = sampleOffsets.subarray(row, row + 2);
-  const bits = new BigInt64Array(values.buffer, values.byteOffset, values.length);
-  return Array.from(timestampsMs.subarray(from, to), (time, at) => ({
-    time,
-    bits: bits[from + at] ?? 0n,
-    message: undefined,
-  }));
 }
 
 /** Resolves when the steps of a quorum have succeeded. Ingesters that have no step count only after all steps have ended. */
@@ -192,15 +149,16 @@ async function step<Result>(
   }
 }
 
-function withSamples(batch: WriteBatch, samples: RowSamples): SeriesBatch {
-  let count = 0;
-  return {
-    ...withLabels(batch, Uint32Array.from(samples.keys())),
-    sampleOffsets: Uint32Array.from([
-      0,
-      ...samples.values().map(({ length }) => (count += length)),
-    ]),
-    ...sampleColumns([...samples.values()].flat()),
+function forwardedFrame(batch: WriteBatch, chosen: readonly ForwardedSample[]): Uint8Array {
+  // With labels, since the ingester may have missed the whole series.
+  const frame = encodePushFrame({
+    ...withLabels(
+      batch,
+      Uint32Array.from(chosen, ({ row }) => row),
+    ),
+    sampleOffsets: new Uint32Array(chosen.length + 1).map((_, at) => at),
+    ...sampleColumns(chosen),
     startAgesMs: undefined,
-  };
+  });
+  return asFailoverFrame(frame);
 }
