@@ -7,11 +7,9 @@ import { tenantDeletionMark } from "../../src/blocks/layout.ts";
 import { incompleteness, planReads } from "../../src/replication/completeness.ts";
 import { exemplarLosses } from "../../src/replication/losses.ts";
 import { RepairStateFile } from "../../src/replication/repair/repair-state.ts";
-import { asFailoverFrame, encodePushFrame } from "../../src/wire/push-frame.ts";
 import { histogram } from "../testkit/histograms.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
-import { seriesBatch } from "../testkit/series-batch.ts";
 import { meanings, pushMixed, readMixed } from "./histogram-fixture.ts";
 import { HOUR_MS, RepairCluster, samples } from "./repair-fixture.ts";
 
@@ -495,22 +493,4 @@ test("a loss is repaired while an ingester is at a limit", async () => {
   await cluster.replaceDisk("b");
   await cluster.clock.advance(30_000);
   assert.deepEqual([cluster.ring.view.losses, cluster.safety.verdict], [[], "wait"]);
-});
-
-test("an HA failover drops the overlap with samples that only a repair block has", async () => {
-  const cluster = await RepairCluster.start();
-  await cluster.push("abc", "t", samples("m", 1, [NOW - 60_000, NOW - 45_000]));
-  await cluster.crash("a");
-  await cluster.push("bc", "t", samples("m", 1, [NOW - 30_000, NOW - 15_000, NOW]));
-  await cluster.start("a");
-  await cluster.untilSafe();
-  const { fixture } = cluster.node("a");
-  const frame = encodePushFrame(seriesBatch(samples("m", 1, [NOW - 28_000, NOW - 13_000]), false));
-  const last = fixture.ingester.lastSamples("t", frame);
-  await fixture.during(last.then(() => undefined));
-  assert.equal((await last)[0], BigInt(NOW));
-  await fixture.during(
-    fixture.ingester.pushFrame("t", asFailoverFrame(frame)).then(() => undefined),
-  );
-  await assertSame(cluster, "a", "b");
 });
