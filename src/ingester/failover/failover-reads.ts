@@ -125,7 +125,7 @@ export class FailoverReads {
   }
 
   /**
-   * After a flush or a repair, only a block may have a series' last two samples. This gives them as a batch to append first, so that the head knows
+   * After a flush or a repair, only a block may have a series' last three samples. This gives them as a batch to append first, so that the head knows
    * where each series stopped and its interval. Undefined, and nothing is awaited, if there can be none. `rows` is called at once.
    */
   flushedSamples(tenant: Tenant, rows: () => SeriesBatch): Promise<SeriesBatch> | undefined {
@@ -144,10 +144,10 @@ export class FailoverReads {
     const series = seriesAmong(batch, (row) =>
       refs[row] === -1 ? hasLabels(row) : (headMs[row] ?? 0) < blocksLastMs,
     );
-    return series.length === 0 ? undefined : this.#lastTwo(tenant, batch, series, headMs);
+    return series.length === 0 ? undefined : this.#lastThree(tenant, batch, series, headMs);
   }
 
-  async #lastTwo(
+  async #lastThree(
     tenant: Tenant,
     batch: SeriesBatch,
     series: readonly PushedSeries[],
@@ -157,7 +157,7 @@ export class FailoverReads {
     await this.#samples.read(tenant, series, ({ rows, pushed }, samples) => {
       const { times } = samples;
       if ((times.at(-1) ?? -Infinity) + this.#rule.skewMaxMs < minOf([...pushed.keys()])) return;
-      const indices = [times.length - 2, times.length - 1].filter(
+      const indices = [times.length - 3, times.length - 2, times.length - 1].filter(
         (at) => (times[at] ?? -Infinity) > (headMs[rows[0] ?? 0] ?? 0),
       );
       // In every row, since only some may have the labels.

@@ -57,8 +57,19 @@ export function isBehind(record: usize, time: i64, value: u64, histogram: usize)
       : !endsInHistogram(record) && reinterpret<f64>(value) < load<f64>(record, S.LAST_VALUE);
   const distance = <f64>(<u64>(time - last));
   if (!isLower || distance >= SKEW_MAX_MS) return false;
-  const count = listOpenTimes(record);
-  return distance < skewMs(intervalNear(OPEN_TIMES, count, count));
+  return distance < skewMs(openInterval(record));
+}
+
+/** 0 if it is not known. One distance alone may be a gap, so a chunk of two samples also counts the one before. */
+function openInterval(record: usize): f64 {
+  let count = listOpenTimes(record);
+  const before = maxClosedTime(record, i64.MIN_VALUE);
+  if (count == 2 && before != i64.MIN_VALUE && before < load<i64>(record, S.OPEN_MIN_TIME)) {
+    memory.copy(OPEN_TIMES + 8, OPEN_TIMES, 16);
+    store<f64>(OPEN_TIMES, <f64>before);
+    count = 3;
+  }
+  return intervalNear(OPEN_TIMES, count, count);
 }
 
 function isBehindLate(record: usize, late: usize, time: i64, value: u64, histogram: usize): bool {

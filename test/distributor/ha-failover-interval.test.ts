@@ -1,0 +1,60 @@
+/** An HA failover while a series' open chunk has few samples. Times are in seconds from the old replica's last sample. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
+import { alive, grow, NOW_MS, viewOf } from "../ring/fixture.ts";
+import { namedSeries } from "../testkit/remote-write.ts";
+import { RealReplicas } from "./real-replicas.ts";
+
+/** Some of these series have just begun a chunk. */
+const LENGTHS = Array.from({ length: 250 }, (_, at) => at + 3);
+const upTo = (last: number, step: number, length: number) =>
+  Array.from({ length }, (_, at) => last - step * (length - 1 - at));
+
+/** The lengths of the series that do not store `expected` of the new replica's times. All values fall. */
+async function differing(
+  old: (length: number) => number[],
+  times: number[],
+  expected: number[],
+  isFlushed: boolean,
+) {
+  await using cluster = new RealReplicas();
+  const instances = grow({ count: 3, tokenCount: 8 });
+  await cluster.setRing(
+    viewOf(alive(...instances.map((one) => ({ ...one, metadata: OWN_CAPABILITIES })))),
+  );
+  const push = async (replica: string, timesOf: typeof old) => {
+    const series = LENGTHS.map((length) =>
+      namedSeries(
+        "m",
+        { cluster: "c", __replica__: replica, length: `${length}` },
+        timesOf(length).map((time) => [NOW_MS + time * 1000, 100 - time]),
+      ),
+    );
+    assert.equal((await cluster.push(series)).status, 200);
+  };
+  await push("a", old);
+  await cluster.clock.advance(31_000);
+  if (isFlushed) for (const one of cluster.ingesters.values()) await one.flush();
+  await push("b", () => times);
+  const read = await cluster.ingester("i-000").read("t", { name: "__name__", value: "m" });
+  assert.equal(Object.keys(read).length, LENGTHS.length);
+  return Object.entries(read).flatMap(([key, samples]) => {
+    const kept = samples.map(([timeMs]) => (timeMs - NOW_MS) / 1000).filter((time) => time > 0);
+    return kept.join() === expected.join() ? [] : key;
+  });
+}
+
+for (const isFlushed of [false, true]) {
+  const where = isFlushed ? "in a block" : "in the head";
+  test(`a gap before the last sample ${where} is not taken for the interval`, async () => {
+    const times = upTo(12, 2, 6);
+    const old = (length: number) => [...upTo(-30, 2, length - 1), 0];
+    assert.deepEqual(await differing(old, times, times, isFlushed), []);
+  });
+
+  test(`the same scrape, 2 s after the last sample ${where}, is overlap`, async () => {
+    const old = (length: number) => upTo(0, 10, length);
+    assert.deepEqual(await differing(old, [2, 12, 22], [12, 22], isFlushed), []);
+  });
+}
