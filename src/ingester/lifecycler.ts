@@ -150,6 +150,12 @@ export class Lifecycler {
     return this.#options.flushOnShutdown === true && !this.#hasFailedFlush;
   }
 
+  /** After the ingester has stopped. Whoever sees a clean exit after a flush may delete the disk. */
+  checkFlush(): void {
+    if (!this.#hasFailedFlush) return;
+    throw new OpError("unavailable", "the flush on shutdown failed: keep the data directory");
+  }
+
   /** What `ready` is waiting for. */
   get progress(): string {
     const { instance } = this.#deps.member;

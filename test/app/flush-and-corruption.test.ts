@@ -45,7 +45,8 @@ async function pushAndStop(storage: Storage, isBucketDown: boolean): Promise<num
     uploads++;
     if (isBucketDown) throw new OpError("object-storage-unavailable", "the bucket is down");
   };
-  await during(clock, app.stop());
+  const stopped = app.stop();
+  await during(clock, isBucketDown ? assert.rejects(stopped, /keep the data directory/) : stopped);
   return uploads;
 }
 
@@ -55,7 +56,7 @@ async function query(server: AppFixture["server"]): Promise<{ body: string }> {
   return { body: await response.text() };
 }
 
-test("a flush on shutdown that fails is not repeated", async () => {
+test("a flush on shutdown that fails is not repeated, and fails the stop", async () => {
   assert.equal(await pushAndStop(newStorage(), true), 1);
 });
 
