@@ -36,6 +36,10 @@ export interface RuleProgress {
   readonly owedMs: number;
   /** The last time that it gave up, or evaluated without an input. 0: none. */
   readonly missedMs: number;
+  /** The length of the times just before `owedMs` that it gave up. */
+  readonly skippedMs?: number | undefined;
+  /** Up to this time its series may lack samples only because it or an input was too far behind. 0: never. Undefined: it is failing. */
+  readonly slowMs?: number | undefined;
   /** How much longer it waits for senders' backlogs. */
   readonly pauseMs: number;
   /** Storage has been failing it for longer than a reader would wait. */

@@ -4,12 +4,13 @@ import type { GroupProgress, RuleProgress } from "../rpc/ruler.ts";
 import { OTHER_GROUP_POLL_MS } from "./eval/backlog.ts";
 import { BRIDGED_MS, LOOKBACK_MS } from "./eval/gaps.ts";
 import {
+  type Input,
   type InputRules,
   type InputsOf,
   namesReadBy,
   namesWrittenBy,
   readsFrom,
-  readsRangeOf,
+  readWith,
 } from "./eval/rule-inputs.ts";
 import { exactKey } from "./eval/rule-state.ts";
 import { type GroupPlan, sourcesOf, tenantsReadBy } from "./plan.ts";
@@ -45,6 +46,8 @@ interface Source {
   readonly ruleNames: readonly string[];
   /** The reader has a range selector over them. */
   readonly isRange: boolean;
+  /** The names of those whose absence may add to the reader's result. */
+  readonly negated: readonly string[];
 }
 
 interface Index {
@@ -121,23 +124,23 @@ export class InputWatch {
     reader: Rule,
     plan: GroupPlan,
     { timeMs, isLate }: { readonly timeMs: number; readonly isLate: boolean },
-  ): RuleProgress[] {
+  ): Input[] {
     const { clock } = this.#deps;
     return tenantsReadBy(plan).flatMap((tenant) =>
       this.#sourcesAt(reader, plan, tenant, timeMs).flatMap((one) => {
-        const { plan: source, owner, names, isRange } = one;
+        const { plan: source, owner, names, isRange, negated } = one;
         const peer = owner === this.#id ? undefined : owner;
         // The reader meets a sample this much later than it is written.
         const lagMs = plan.offsetMs - source.offsetMs;
         const report = peer === undefined ? undefined : this.#reportOf(peer, tenant);
         const isCurrent = report === undefined || isCurrentAt(report, timeMs);
-        const slackOf = ({ owedMs, missedMs, isDelayed }: RuleProgress): number => {
+        const slackOf = ({ owedMs, missedMs, skippedMs = 0, isDelayed }: RuleProgress): number => {
           // It finds no sample of an input that has had no result since a gap.
           if (isLate || (missedMs > 0 && missedMs + source.intervalMs >= owedMs)) return 0;
           // Every sample counts in a range. An input that is merely slow would delay every evaluation.
           if (isRange && (isDelayed || !isCurrent)) return 0;
           // The lookback excludes its start.
-          const spareMs = LOOKBACK_MS - 1 - source.intervalMs + Math.min(0, lagMs);
+          const spareMs = LOOKBACK_MS - 1 - source.intervalMs - skippedMs + Math.min(0, lagMs);
           return Math.max(0, Math.min(BRIDGED_MS, spareMs));
         };
         const unknown = { owedMs: 0, missedMs: 0, pauseMs: 0, isStuck: false, isDelayed: true };
@@ -145,9 +148,11 @@ export class InputWatch {
         const isOutdated = isLate && clock.monotonicMs() - answeredAtMs > STUCK_FRESH_MS;
         const inputs = (
           this.#progressOf(source, peer, names) ??
-          Array.from(names, (name) => ({ name, ...unknown }))
+          Array.from(names, (name): RuleProgress => ({ name, ...unknown }))
         ).map((input) => ({
           ...input,
+          isNegated: negated.includes(input.name),
+          slowMs: input.slowMs && Math.min(input.slowMs, clock.nowMs()) + lagMs,
           isStuck: input.isStuck && !isOutdated,
           // With a lag, a reader on time also finds the sample of exactly its own sample time.
           owedMs: input.owedMs + Math.max(0, lagMs - 1) + slackOf(input),
@@ -246,8 +251,9 @@ export class InputWatch {
       if (read.length === 0) return [];
       const owner = assignment.ownerOf(plan.stored.id);
       const ruleNames = read.map(({ name }) => name);
-      const isRange = readsRangeOf(reader, read, limits);
-      return { plan, owner, names: new Set(ruleNames), ruleNames, isRange };
+      const isRange = readWith("isRange", reader, read, limits).length > 0;
+      const negated = readWith("isNegated", reader, read, limits).map(({ name }) => name);
+      return { plan, owner, names: new Set(ruleNames), ruleNames, isRange, negated };
     });
     byReader.set(reader, sources);
     return sources;

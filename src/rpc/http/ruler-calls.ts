@@ -71,6 +71,8 @@ const ruleProgress = z.object({
   name: z.string(),
   owedMs: z.number(),
   missedMs: z.number(),
+  skippedMs: z.number().optional(),
+  slowMs: z.number().optional(),
   pauseMs: z.number(),
   isStuck: z.boolean(),
   isDelayed: z.boolean(),

@@ -19,6 +19,10 @@ export class Gaps {
   #leftOutMs = -Infinity;
   /** The last time of a gap that may exist, because the rule does not know what was recorded before it. */
   assumedMs = -Infinity;
+  /** As in `RuleProgress`. */
+  slowMs = 0;
+  /** An input whose absence would start an alert, and which lacks samples because it is slow. `sinceMs`: on the monotonic clock. */
+  slowInput: { readonly name: string; readonly sinceMs: number } | undefined;
 
   /** The last time for which the rule's own series may lack samples. */
   get outputMs(): number {
@@ -43,6 +47,19 @@ export class Gaps {
     this.#leftOut = { fromMs, toMs: lastMs + intervalMs };
     if (lastMs + intervalMs - fromMs > BRIDGED_MS)
       this.#leftOutMs = Math.max(this.#leftOutMs, lastMs);
+  }
+
+  /** The same for times that are too far behind. Readers of a longer interval than the lookback expect no recent sample. */
+  skip(firstMs: number, lastMs: number, intervalMs: number): void {
+    this.leaveOut(firstMs, lastMs, intervalMs);
+    if (this.outputMs < lastMs) return;
+    this.slowMs = Math.max(this.slowMs, lastMs + Math.min(intervalMs, LOOKBACK_MS));
+  }
+
+  /** The length of the run of such times that ends just before `timeMs`, if the lookback bridges it. */
+  leftOutBefore(timeMs: number): number {
+    const { fromMs, toMs } = this.#leftOut;
+    return toMs === timeMs && toMs - fromMs <= BRIDGED_MS ? toMs - fromMs : 0;
   }
 
   /**

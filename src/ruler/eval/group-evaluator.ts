@@ -110,7 +110,7 @@ export class GroupEvaluator {
 
   /** Gives up the times from `firstMs` to `lastMs`: the group is too slow, or they are too old. */
   giveUp(state: RuleState, firstMs: number, lastMs: number, why: "slow" | "old"): void {
-    state.gaps.leaveOut(firstMs, lastMs, this.#plan.intervalMs);
+    state.gaps.skip(firstMs, lastMs, this.#plan.intervalMs);
     if (why === "slow") state.backlog.isDelayed = false;
     if (why === "slow" || this.#deps.options.maxCatchUpMs <= BRIDGED_MS) return;
     // After so long an outage, what the rule reads has the same gap, which starts a new hold.

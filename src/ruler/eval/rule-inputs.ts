@@ -3,7 +3,7 @@ import { compileMatcher } from "../../model/compiled-matcher.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
 import type { Limits } from "../../model/limits.ts";
 import type { Matcher } from "../../model/matchers.ts";
-import { inputsOf } from "../../promql/syntax/ast.ts";
+import { type Expr, inputsOf } from "../../promql/syntax/ast.ts";
 import { selectorText } from "../../promql/syntax/printer.ts";
 import { parsedQuery } from "../../query/planning.ts";
 import type { RuleProgress } from "../../rpc/ruler.ts";
@@ -14,16 +14,23 @@ interface Selector {
   readonly matchers: readonly Matcher[];
   /** A range selector, or one in a subquery. */
   readonly isRange: boolean;
+  /** The query may return more if this matches nothing. */
+  readonly isNegated?: boolean;
 }
 
 export type Selectors = readonly Selector[];
+
+export interface Input extends RuleProgress {
+  /** As in `Selector`. */
+  readonly isNegated: boolean;
+}
 
 /** The rules whose series a rule may read, in any group, with their times as the reader's. */
 export type InputsOf = (
   reader: Rule,
   plan: GroupPlan,
   evaluation: { readonly timeMs: number; readonly isLate: boolean },
-) => readonly RuleProgress[];
+) => readonly Input[];
 
 /** The rules of one group that a rule may read. `lagMs`: it meets their samples this much later. */
 export interface InputRules {
@@ -44,21 +51,37 @@ export function matcherText(name: string, value: string): string {
 /** Throws an OpError if the expression does not parse. */
 export function selectorsOf({ expr }: Rule, limits: Limits): Selectors {
   const selectors: Selector[] = [];
-  const nodes = [{ node: parsedQuery(expr, limits), isInSubquery: false }];
-  for (const { node, isInSubquery } of nodes) {
+  const root = parsedQuery(expr, limits);
+  const nodes = [{ node: root, isInSubquery: false, isNegated: false, isTop: true }];
+  for (const { node, isInSubquery, isNegated, isTop } of nodes) {
     const selector = node.kind === "matrix-selector" ? node.selector : node;
     const isRange = isInSubquery || node.kind === "matrix-selector" || node.kind === "subquery";
     if (selector.kind === "vector-selector")
-      selectors.push({ matchers: selector.matchers, isRange });
+      selectors.push({ matchers: selector.matchers, isRange, isNegated });
     if (node.kind === "call" && node.name === "info" && node.args.length === 1) {
       selectors.push({
         matchers: [{ type: "=", name: METRIC_NAME, value: "target_info" }],
         isRange,
       });
     }
-    for (const input of inputsOf(node)) nodes.push({ node: input, isInSubquery: isRange });
+    const isUnion = node.kind === "paren" || (node.kind === "binary" && node.op === "or");
+    for (const input of inputsOf(node)) {
+      nodes.push({
+        node: input,
+        isInSubquery: isRange,
+        isNegated: isNegated || negates(node, input, isTop),
+        isTop: isTop && isUnion,
+      });
+    }
   }
   return selectors;
+}
+
+/** At the top of a query, `or` joins conditions. Further down it supplies a default, as in `(a or vector(0)) < 1`. */
+function negates(node: Expr, input: Expr, isTop: boolean): boolean {
+  if (node.kind === "call") return node.name === "absent" || node.name === "absent_over_time";
+  if (node.kind !== "binary") return false;
+  return input === node.right ? node.op === "unless" : node.op === "or" && !isTop;
 }
 
 /** Of a rule's series, only the name and the rule's own labels are known in advance. */
@@ -110,9 +133,15 @@ export function fixedValueOf(matchers: readonly Matcher[], label: string): strin
   return matchers.find(({ name, type }) => name === label && type === "=")?.value;
 }
 
-export function readsRangeOf(reader: Rule, rules: readonly Rule[], limits: Limits): boolean {
-  const ranges = cachedSelectorsOf(reader, limits).filter(({ isRange }) => isRange);
-  return rules.some((rule) => mayRead(ranges, rule));
+/** Those of the rules that it reads with such a selector. */
+export function readWith(
+  kind: "isRange" | "isNegated",
+  reader: Rule,
+  rules: readonly Rule[],
+  limits: Limits,
+): Rule[] {
+  const selectors = cachedSelectorsOf(reader, limits).filter((one) => one[kind]);
+  return rules.filter((rule) => mayRead(selectors, rule));
 }
 
 export function mayRead(selectors: Selectors, rule: Rule): boolean {

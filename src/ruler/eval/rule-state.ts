@@ -123,6 +123,8 @@ export class RuleState {
   furthestMs = -Infinity;
   /** Undefined before the first evaluation. */
   last: Outcome | undefined;
+  /** Of the last evaluation that ran. `last` also shows waits as errors. */
+  hasFailed = false;
   #evaluations = 0;
   /** The alerts reflect all evaluations up to this time. */
   alertsAtMs = -Infinity;
@@ -231,6 +233,7 @@ export class RuleState {
   report(outcome: Outcome): void {
     this.#evaluations++;
     this.last = outcome;
+    this.hasFailed = outcome.error !== undefined;
     for (const doubt of this.#doubts?.values() ?? []) {
       doubt.timeMs ??= Math.max(outcome.timeMs, this.repeatsUntilMs);
       if (outcome.timeMs > doubt.timeMs + LOOKBACK_MS) continue;
