@@ -54,7 +54,7 @@ for (const isFlushed of [false, true]) {
   });
 
   test(`the same scrape, 2 s after the last sample ${where}, is overlap`, async () => {
-    const old = (length: number) => upTo(0, 10, length);
-    assert.deepEqual(await differing(old, [2, 12, 22], [12, 22], isFlushed), []);
+    const old = (length: number) => upTo(0, 5, length);
+    assert.deepEqual(await differing(old, [2, 7, 12], [7, 12], isFlushed), []);
   });
 }

@@ -3,8 +3,7 @@ import type { Clock } from "../../base/clock.ts";
 import { quoteGo } from "../../promql/syntax/go-text.ts";
 import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
-import { type Gaps, LOOKBACK_MS } from "./gaps.ts";
-import { type Input, type InputRulesOf, type InputsOf, readsFrom } from "./rule-inputs.ts";
+import { type InputRulesOf, type InputsOf, readsFrom } from "./rule-inputs.ts";
 import type { RuleState } from "./rule-state.ts";
 
 interface Dependencies {
@@ -101,7 +100,6 @@ export function waitsForInput(
   if (input === undefined) {
     if (behind.length > 0) gaps.lackInput(timeMs);
     for (const { missedMs } of inputs) gaps.lackInput(missedMs);
-    noteSlowInputs(gaps, inputs, timeMs, clock);
     state.hasInputs = inputs.length > 0;
     if (timeMs >= latestMs) backlog.endCatchUp();
     return false;
@@ -110,18 +108,4 @@ export function waitsForInput(
   const error = `waits for ${quoteGo(input.name)}, which has evaluations to make up`;
   state.failUnevaluated(timeMs, error);
   return true;
-}
-
-function noteSlowInputs(gaps: Gaps, inputs: readonly Input[], timeMs: number, clock: Clock): void {
-  const sinceMs = gaps.slowInput?.sinceMs ?? clock.monotonicMs();
-  gaps.slowInput = undefined;
-  for (const { name, owedMs, slowMs, isNegated } of inputs) {
-    if (slowMs === undefined) continue;
-    const untilMs = Math.max(slowMs, owedMs < timeMs ? timeMs : 0);
-    gaps.slowMs = Math.max(gaps.slowMs, untilMs);
-    // The gap lasts until the input's next result.
-    if (slowMs > 0) gaps.lackInput(slowMs - 1);
-    // Each rule of a chain may need an interval to have samples again.
-    if (isNegated && timeMs <= untilMs + LOOKBACK_MS) gaps.slowInput = { name, sinceMs };
-  }
 }

@@ -1,6 +1,5 @@
 /** The alerts that the result of a rule starts or continues. */
 import type { Sample } from "../../promql/engine/result-vector.ts";
-import { quoteGo } from "../../promql/syntax/go-text.ts";
 import type { HiddenSamples } from "../../query/vector-service.ts";
 import type { GroupPlan } from "../plan.ts";
 import { adoptAlerts } from "./adopted-alerts.ts";
@@ -9,9 +8,6 @@ import type { Match } from "./alerts.ts";
 import type { Attempt, Step } from "./attempt.ts";
 import type { EvaluatorDependencies } from "./evaluator-dependencies.ts";
 import type { RuleState } from "./rule-state.ts";
-
-/** An input that stays too slow for its readers is worth an alert. */
-const SLOW_INPUT_MS_MAX = 10 * 60_000;
 
 interface Result {
   readonly samples: readonly Sample[];
@@ -45,12 +41,5 @@ export async function matchResult(
   // `absent` would fire on recorded series that are only beginning again.
   const { gaps, hasInputs, alerts } = state;
   const isResuming = hasInputs && gaps.isResuming(timeMs, attempt.latestMs);
-  if (isResuming) return alerts.continued(matches);
-  const slow = gaps.slowInput;
-  if (slow === undefined || deps.clock.monotonicMs() - slow.sinceMs >= SLOW_INPUT_MS_MAX)
-    return state.startable(matches, timeMs);
-  const continued = alerts.continued(matches);
-  if (continued.length < matches.length)
-    step.warnings.push(`new alerts wait for ${quoteGo(slow.name)}, whose evaluations are behind`);
-  return continued;
+  return isResuming ? alerts.continued(matches) : state.startable(matches, timeMs);
 }

@@ -12,7 +12,7 @@
  */
 import { bufferAddress, bufferLength, newBuffer, reserve, resetBuffer, setBufferLength } from "../base/buffer";
 import { crc32c } from "../base/crc32c";
-import { lastRecord, lastTime } from "../chunk/histogram-state";
+import { lastRecord, lastTime, TIME_DELTA } from "../chunk/histogram-state";
 import { chunkAddress, chunkLength } from "../chunk/histogram-write";
 import { encodingOf } from "../histogram/record";
 import { allocArea, releaseArea } from "../base/memory";
@@ -89,6 +89,8 @@ export function hasClosedHistograms(record: usize): bool {
 export function closeChunk(record: usize, holder: usize, flags: u8): void {
   const minTime = load<i64>(holder, S.OPEN_MIN_TIME);
   const state = openHistograms(holder);
+  const delta = state != 0 ? load<u64>(state, TIME_DELTA) : load<u64>(holder, S.LAST_DELTA);
+  if (delta != 0) store<u16>(holder, <u16>min<u64>(delta, 0xffff), S.CLOSED_DELTA);
   if (state != 0) {
     putClosedHistograms(record, state, minTime, flags);
     store<u64>(holder, lastFingerprint(holder), S.LAST_DELTA);

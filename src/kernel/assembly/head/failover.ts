@@ -60,16 +60,22 @@ export function isBehind(record: usize, time: i64, value: u64, histogram: usize)
   return distance < skewMs(openInterval(record));
 }
 
-/** 0 if it is not known. One distance alone may be a gap, so a chunk of two samples also counts the one before. */
+/** 0 if it is not known. One distance alone may be a gap, so a chunk that has only just begun counts the samples before it. */
 function openInterval(record: usize): f64 {
   let count = listOpenTimes(record);
   const before = maxClosedTime(record, i64.MIN_VALUE);
-  if (count == 2 && before != i64.MIN_VALUE && before < load<i64>(record, S.OPEN_MIN_TIME)) {
-    memory.copy(OPEN_TIMES + 8, OPEN_TIMES, 16);
-    store<f64>(OPEN_TIMES, <f64>before);
-    count = 3;
+  const delta = <i64>load<u16>(record, S.CLOSED_DELTA);
+  const follows = before != i64.MIN_VALUE && before < load<i64>(record, S.OPEN_MIN_TIME);
+  if (follows && (count == 2 || (count == 1 && delta != 0))) {
+    prependTime(before, count++);
+    if (count == 2) prependTime(before - delta, count++);
   }
   return intervalNear(OPEN_TIMES, count, count);
+}
+
+function prependTime(time: i64, count: u32): void {
+  memory.copy(OPEN_TIMES + 8, OPEN_TIMES, <usize>count * 8);
+  store<f64>(OPEN_TIMES, <f64>time);
 }
 
 function isBehindLate(record: usize, late: usize, time: i64, value: u64, histogram: usize): bool {
