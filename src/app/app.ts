@@ -80,6 +80,7 @@ export class App implements Overview {
       }
     }
     if (failures.length > 0) throw failures[0];
+    await this.parts.ingester?.lifecycler.checkFlush();
   }
 
   readonly services = (): readonly ServiceView[] =>

@@ -207,7 +207,6 @@ export const modules: readonly Module<Parts>[] = [
         stop: async () => {
           await part.stop({ flush: lifecycler.needsFlush });
           await cuts.close();
-          lifecycler.checkFlush();
         },
         discard: () => cuts.close(),
         progress: () => replayText(part.status.replay),

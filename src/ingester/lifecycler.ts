@@ -50,6 +50,7 @@ export class Lifecycler {
   /** The departure that a shutdown request has begun. */
   #shuttingDown: Promise<void> | undefined;
   #isDraining = false;
+  #hasFlushed = false;
   #hasFailedFlush = false;
 
   constructor(options: LifecyclerOptions, deps: LifecyclerDependencies) {
@@ -129,6 +130,7 @@ export class Lifecycler {
   async #flushBeforeLeaving(): Promise<boolean> {
     try {
       await this.#deps.ingester.flush();
+      this.#hasFlushed = true;
       return true;
     } catch (err) {
       this.#hasFailedFlush = true;
@@ -150,10 +152,16 @@ export class Lifecycler {
     return this.#options.flushOnShutdown === true && !this.#hasFailedFlush;
   }
 
-  /** After the ingester has stopped. Whoever sees a clean exit after a flush may delete the disk. */
-  checkFlush(): void {
-    if (!this.#hasFailedFlush) return;
-    throw new OpError("unavailable", "the flush on shutdown failed: keep the data directory");
+  /** After any stop, even during the start. Whoever has asked for a flush and sees a clean exit may delete the disk. */
+  async checkFlush(): Promise<void> {
+    if (this.#hasFlushed && !this.#hasFailedFlush) return;
+    const { flushOnShutdown = false, preparedFile } = this.#options;
+    const isWanted =
+      this.#hasFailedFlush || flushOnShutdown || (await exists(this.#deps.files, preparedFile));
+    if (!isWanted) return;
+    const message = "the flush on shutdown is not complete: keep the data directory";
+    this.#deps.logger.error({}, message);
+    throw new OpError("unavailable", message);
   }
 
   /** What `ready` is waiting for. */

@@ -60,6 +60,11 @@ test("a flush on shutdown that fails is not repeated, and fails the stop", async
   assert.equal(await pushAndStop(newStorage(), true), 1);
 });
 
+test("a stop before the start has ended does not pass for a flush", async () => {
+  const { app } = newApp({ config: { tsdb: { ...DEFAULTS.tsdb, flushBlocksOnShutdown: true } } });
+  await assert.rejects(app.stop(), /keep the data directory/);
+});
+
 for (const [damage, isUploaded] of [
   ["corrupt", true],
   ["corrupt", false],
