@@ -9,8 +9,9 @@ import {
   type InputsOf,
   namesReadBy,
   namesWrittenBy,
+  negatedReads,
   readsFrom,
-  readWith,
+  readsRangeOf,
 } from "./eval/rule-inputs.ts";
 import { exactKey } from "./eval/rule-state.ts";
 import { type GroupPlan, sourcesOf, tenantsReadBy } from "./plan.ts";
@@ -46,8 +47,8 @@ interface Source {
   readonly ruleNames: readonly string[];
   /** The reader has a range selector over them. */
   readonly isRange: boolean;
-  /** The names of those whose absence may add to the reader's result. */
-  readonly negated: readonly string[];
+  /** As in `Input`, by rule name. */
+  readonly negated: ReadonlyMap<string, readonly string[]>;
 }
 
 interface Index {
@@ -151,11 +152,13 @@ export class InputWatch {
           Array.from(names, (name): RuleProgress => ({ name, ...unknown }))
         ).map((input) => ({
           ...input,
-          isNegated: negated.includes(input.name),
+          negated: negated.get(input.name) ?? [],
           slowMs: input.slowMs && Math.min(input.slowMs, clock.nowMs()) + lagMs,
           isStuck: input.isStuck && !isOutdated,
           // With a lag, a reader on time also finds the sample of exactly its own sample time.
           owedMs: input.owedMs + Math.max(0, lagMs - 1) + slackOf(input),
+          // A gap must not cause another, or groups that read each other would renew it for ever.
+          dueMs: input.owedMs + Math.max(0, lagMs - 1) + slackOf({ ...input, missedMs: 0 }),
           // A gap lies in the past, whatever the clock of the input's owner says.
           missedMs:
             input.missedMs > 0 ? Math.min(input.missedMs, clock.nowMs() - 1) + lagMs : -Infinity,
@@ -251,8 +254,12 @@ export class InputWatch {
       if (read.length === 0) return [];
       const owner = assignment.ownerOf(plan.stored.id);
       const ruleNames = read.map(({ name }) => name);
-      const isRange = readWith("isRange", reader, read, limits).length > 0;
-      const negated = readWith("isNegated", reader, read, limits).map(({ name }) => name);
+      const isRange = readsRangeOf(reader, read, limits);
+      const negated = new Map<string, string[]>();
+      for (const one of read) {
+        for (const query of negatedReads(reader, one, limits))
+          negated.set(one.name, [...(negated.get(one.name) ?? []), query]);
+      }
       return { plan, owner, names: new Set(ruleNames), ruleNames, isRange, negated };
     });
     byReader.set(reader, sources);

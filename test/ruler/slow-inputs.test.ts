@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { defaultConfig } from "../../src/config/defaults.ts";
-import { readWith } from "../../src/ruler/eval/rule-inputs.ts";
-import { groupOf, sample, secondOf, World } from "./fixture.ts";
+import { negatedReads } from "../../src/ruler/eval/rule-inputs.ts";
+import { groupOf, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
 const ONE = [sample({})];
 /** Each has its own group, and copies the one before. */
@@ -75,34 +75,92 @@ test("a series that ends in the downtime is absent 5 minutes after its gap", asy
   assert.deepEqual(startsOf(world), { second: 1710, copy: 1980, copy2: 1980, copy3: 1980 });
 });
 
+test("a default is not recorded in the gap, and delays no alert once the input is back", async () => {
+  const world = await slowWorld(60, () => 6);
+  const read = (time: number) =>
+    world.samples("second").some(([second]) => second <= time && time - second < 300);
+  const [filled, high] = ["second or vector(0)", "(second or vector(0)) > 5"];
+  world.scripts.set(filled, (time) => [sample({}, time < 600 || read(time) ? 1 : 0)]);
+  world.scripts.set(high, (time) => (time >= 2400 && time < 2500 ? ONE : []));
+  const rules = [
+    { record: "filled", expr: filled },
+    { alert: "High", expr: high },
+  ];
+  await world.put(rules, { name: "defaults", interval: "30s", query_offset: "1m" });
+  await takeOver(world, 1002, 1200);
+  await world.until(2800);
+  assert.deepEqual(new Set(world.samples("filled").map(([, value]) => value)), new Set([1]));
+  assert.deepEqual(startsOf(world), { High: 2460 });
+});
+
+test("a second owner knows of the gap too", async () => {
+  const world = await slowWorld(60, () => 6);
+  await takeOver(world, 1002, 1200);
+  await world.until(2420);
+  const slowOf = async (id: string) =>
+    (await world.processes.get(id)?.ruler.progress("t"))
+      ?.flatMap(({ rules }) => rules)
+      .every(({ slowMs = 0 }) => secondOf(slowMs) > 2200);
+  await world.stop("b");
+  await world.start("c");
+  await world.until(2421);
+  assert.equal(await slowOf("c"), true);
+});
+
+test("groups that read each other do not renew a gap", async () => {
+  const world = new World();
+  const script = (isDown: () => boolean) => async () => {
+    if (isDown()) throw UNAVAILABLE;
+    await new Promise<void>((done) => void world.clock.after(700, done));
+    return ONE;
+  };
+  const isDown = () => Math.abs(secondOf(world.clock.nowMs()) - 450) < 150;
+  world.scripts.set("up or b", script(isDown));
+  world.scripts.set(
+    "a",
+    script(() => false),
+  );
+  world.scripts.set("b > 0", (time) => (time < 700 ? ONE : []));
+  await world.start("a");
+  const hashed = { interval: "1s", align_evaluation_time_on_interval: false };
+  await world.put([{ record: "a", expr: "up or b" }], { ...hashed, name: "a" });
+  await world.put([{ record: "b", expr: "a" }], { ...hashed, name: "b" });
+  await world.put([{ alert: "A", expr: "b > 0" }]);
+  await world.until(600 + 11 * 60);
+  assert.equal(world.sent.at(-1)?.isResolved, true);
+});
+
 test("an input that never has a result delays the alert for ten minutes, with a warning", async () => {
   const world = await slowWorld(60, (time) => (time < 900 ? 1 : 10_000));
   await world.until(1700);
   assert.deepEqual(startsOf(world), {});
   const rules = world.processes.get("a")?.ruler.groups.flatMap(({ evaluator }) => evaluator.rules);
   assert.deepEqual(rules?.find(({ rule }) => rule.expr === "absent(second)")?.last?.warnings, [
-    'new alerts wait for "second", whose evaluations are behind',
+    'new results are left out: "second" is empty, and its rule was behind',
   ]);
   await world.until(1900);
   assert.deepEqual(Object.keys(startsOf(world)).sort(), CHAIN.toSorted());
 });
 
-for (const [expr, isNegated] of Object.entries({
-  "absent(sum(a))": true,
-  "absent_over_time(a[5m])": true,
-  "b unless a > 1": true,
-  "(a or vector(0)) < 1": true,
-  "a > 1": false,
-  "a unless b": false,
-  "(a > 1 or b > 1) or absent(c)": false,
+for (const [expr, negated] of Object.entries({
+  'absent(sum(a{b="c"}))': ['a{b="c"}'],
+  "absent_over_time(a[5m])": ["last_over_time(a[300000ms])"],
+  "b unless a > 1": ["a"],
+  "(a or vector(0)) < 1": ["a"],
+  "a or vector(0)": ["a"],
+  "a > 1": [],
+  "a unless b": [],
+  "(a > 1 or b > 1) or absent(c)": [],
 })) {
-  test(`${expr} ${isNegated ? "may fire" : "does not fire"} because a is missing`, () => {
+  test(`${expr} ${negated.length > 0 ? "may fire" : "does not fire"} because a is missing`, () => {
     const rules = [
       { alert: "A", expr },
       { record: "a", expr: "up" },
     ];
-    const [reader, ...inputs] = groupOf({ name: "g", rules }).rules;
-    const read = reader && readWith("isNegated", reader, inputs, defaultConfig().limits);
-    assert.deepEqual(read, isNegated ? inputs : []);
+    const [reader, input] = groupOf({ name: "g", rules }).rules;
+    assert.deepEqual(
+      reader && input && negatedReads(reader, input, defaultConfig().limits),
+      negated,
+    );
   });
 }

@@ -22,6 +22,8 @@ export type Outcome = "done" | "untried" | "unreadable" | "unwritable";
 export interface Step {
   isHeld?: boolean;
   isRead: boolean;
+  /** The result may be due to the absence of a slow input. */
+  lacksInput?: true;
   samples: number;
   fetchedSeries?: number;
   readonly warnings: string[];

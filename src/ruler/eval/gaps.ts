@@ -21,8 +21,8 @@ export class Gaps {
   assumedMs = -Infinity;
   /** As in `RuleProgress`. */
   slowMs = 0;
-  /** An input whose absence would start an alert, and which lacks samples because it is slow. `sinceMs`: on the monotonic clock. */
-  slowInput: { readonly name: string; readonly sinceMs: number } | undefined;
+  /** The `negated` queries of inputs that may lack samples because they were behind. `sinceMs`: on the monotonic clock. */
+  slowInputs: { readonly queries: ReadonlySet<string>; readonly sinceMs: number } | undefined;
 
   /** The last time for which the rule's own series may lack samples. */
   get outputMs(): number {
@@ -68,6 +68,8 @@ export class Gaps {
    */
   takeOver(firstMs: number, outputMs: number): void {
     this.#leftOutMs = Math.max(this.#leftOutMs, outputMs);
+    // Its cause is not stored.
+    this.slowMs = Math.max(this.slowMs, outputMs);
     this.#leftOut = { fromMs: -Infinity, toMs: firstMs };
   }
 

@@ -19,6 +19,7 @@ import { findReplaced, findUnended, keepRecorded, noteRefusedGap } from "./recor
 import { isTransient, type RuleResult, reasonOf } from "./rule-io.ts";
 import { hiddenSamples } from "./rule-order.ts";
 import { carryOver, overLimit, type RuleState } from "./rule-state.ts";
+import { missingInput } from "./slow-inputs.ts";
 import { outageOf } from "./stored-alerts.ts";
 import { recallBeforeResult } from "./written-alerts.ts";
 
@@ -379,10 +380,18 @@ export class GroupEvaluator {
     const { limit } = this.#plan;
     const { timeMs, signal } = attempt;
     const { rule, alerts } = state;
+    // First, since the input may be written between the two queries.
+    const missing =
+      state.gaps.slowInputs && (await missingInput(this.#deps, this.#plan, state, attempt));
     const result = await this.#query(state, timeMs, signal);
     step.fetchedSeries = result.fetchedSeries;
     for (const warning of result.warnings) step.warnings.push(warning);
+    if (missing !== undefined && result.samples.length > 0) {
+      step.warnings.push(missing);
+      step.lacksInput = true;
+    }
     if (rule.kind === "record") {
+      if (step.lacksInput) return;
       await this.#recall(state, signal);
       const output = await state.record(result.samples, pacer(this.#deps.clock, signal));
       if (limit > 0 && output.size > limit) throw overLimit(limit, output.size, "series");

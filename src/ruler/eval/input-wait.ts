@@ -5,6 +5,7 @@ import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import { type InputRulesOf, type InputsOf, readsFrom } from "./rule-inputs.ts";
 import type { RuleState } from "./rule-state.ts";
+import { noteSlowInputs } from "./slow-inputs.ts";
 
 interface Dependencies {
   readonly clock: Clock;
@@ -98,13 +99,17 @@ export function waitsForInput(
   const awaited = behind.filter(({ pauseMs }) => !hasGivenUp || (isAfterOutage && pauseMs > 0));
   const input = own?.rule ?? backlog.awaitedOf(awaited, clock, options.forGracePeriodMs);
   if (input === undefined) {
-    if (behind.length > 0) gaps.lackInput(timeMs);
+    if (behind.some(({ dueMs }) => dueMs < timeMs)) gaps.lackInput(timeMs);
     for (const { missedMs } of inputs) gaps.lackInput(missedMs);
+    noteSlowInputs(state, inputs, { timeMs, isAfterOutage }, clock);
     state.hasInputs = inputs.length > 0;
-    if (timeMs >= latestMs) backlog.endCatchUp();
+    // Groups that read each other are slower while they wait, so a new wait would keep them behind.
+    const isStillLate = gaps.affect(timeMs) && clock.nowMs() >= timeMs + plan.intervalMs;
+    if (timeMs >= latestMs && !isStillLate) backlog.endCatchUp();
     return false;
   }
   if (own !== undefined) backlog.waitFor(own.backlog);
+  if (own !== undefined) state.hasFailed = own.hasFailed;
   const error = `waits for ${quoteGo(input.name)}, which has evaluations to make up`;
   state.failUnevaluated(timeMs, error);
   return true;

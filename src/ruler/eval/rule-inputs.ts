@@ -3,7 +3,7 @@ import { compileMatcher } from "../../model/compiled-matcher.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
 import type { Limits } from "../../model/limits.ts";
 import type { Matcher } from "../../model/matchers.ts";
-import { type Expr, inputsOf } from "../../promql/syntax/ast.ts";
+import { type Expr, inputsOf, type VectorSelector } from "../../promql/syntax/ast.ts";
 import { selectorText } from "../../promql/syntax/printer.ts";
 import { parsedQuery } from "../../query/planning.ts";
 import type { RuleProgress } from "../../rpc/ruler.ts";
@@ -14,15 +14,17 @@ interface Selector {
   readonly matchers: readonly Matcher[];
   /** A range selector, or one in a subquery. */
   readonly isRange: boolean;
-  /** The query may return more if this matches nothing. */
-  readonly isNegated?: boolean;
+  /** As a query of its own, if the rule may return more when that is empty. */
+  readonly negated?: string | undefined;
 }
 
 export type Selectors = readonly Selector[];
 
 export interface Input extends RuleProgress {
-  /** As in `Selector`. */
-  readonly isNegated: boolean;
+  /** After this time a reader that does not wait for it gets a new gap. At least `owedMs`. */
+  readonly dueMs: number;
+  /** Of the selectors that read it. */
+  readonly negated: readonly string[];
 }
 
 /** The rules whose series a rule may read, in any group, with their times as the reader's. */
@@ -57,7 +59,11 @@ export function selectorsOf({ expr }: Rule, limits: Limits): Selectors {
     const selector = node.kind === "matrix-selector" ? node.selector : node;
     const isRange = isInSubquery || node.kind === "matrix-selector" || node.kind === "subquery";
     if (selector.kind === "vector-selector")
-      selectors.push({ matchers: selector.matchers, isRange, isNegated });
+      selectors.push({
+        matchers: selector.matchers,
+        isRange,
+        negated: isNegated ? queryOf(selector, node) : undefined,
+      });
     if (node.kind === "call" && node.name === "info" && node.args.length === 1) {
       selectors.push({
         matchers: [{ type: "=", name: METRIC_NAME, value: "target_info" }],
@@ -77,11 +83,19 @@ export function selectorsOf({ expr }: Rule, limits: Limits): Selectors {
   return selectors;
 }
 
-/** At the top of a query, `or` joins conditions. Further down it supplies a default, as in `(a or vector(0)) < 1`. */
+function queryOf(selector: VectorSelector, node: Expr): string {
+  const rangeMs = node.kind === "matrix-selector" ? Math.ceil(node.rangeMs) : 0;
+  const text = selectorText(selector);
+  return rangeMs > 0 ? `last_over_time(${text}[${rangeMs}ms])` : text;
+}
+
+/** At the top of a query, `or` joins results. Further down, or before a constant, it supplies a default. */
 function negates(node: Expr, input: Expr, isTop: boolean): boolean {
   if (node.kind === "call") return node.name === "absent" || node.name === "absent_over_time";
   if (node.kind !== "binary") return false;
-  return input === node.right ? node.op === "unless" : node.op === "or" && !isTop;
+  const { op, right } = node;
+  if (input === right) return op === "unless";
+  return op === "or" && (!isTop || (right.kind === "call" && right.name === "vector"));
 }
 
 /** Of a rule's series, only the name and the rule's own labels are known in advance. */
@@ -133,15 +147,15 @@ export function fixedValueOf(matchers: readonly Matcher[], label: string): strin
   return matchers.find(({ name, type }) => name === label && type === "=")?.value;
 }
 
-/** Those of the rules that it reads with such a selector. */
-export function readWith(
-  kind: "isRange" | "isNegated",
-  reader: Rule,
-  rules: readonly Rule[],
-  limits: Limits,
-): Rule[] {
-  const selectors = cachedSelectorsOf(reader, limits).filter((one) => one[kind]);
-  return rules.filter((rule) => mayRead(selectors, rule));
+export function readsRangeOf(reader: Rule, rules: readonly Rule[], limits: Limits): boolean {
+  const ranges = cachedSelectorsOf(reader, limits).filter(({ isRange }) => isRange);
+  return rules.some((rule) => mayRead(ranges, rule));
+}
+
+export function negatedReads(reader: Rule, rule: Rule, limits: Limits): string[] {
+  return cachedSelectorsOf(reader, limits).flatMap((one) =>
+    one.negated !== undefined && mayRead([one], rule) ? one.negated : [],
+  );
 }
 
 export function mayRead(selectors: Selectors, rule: Rule): boolean {

@@ -123,7 +123,7 @@ export class RuleState {
   furthestMs = -Infinity;
   /** Undefined before the first evaluation. */
   last: Outcome | undefined;
-  /** Of the last evaluation that ran. `last` also shows waits as errors. */
+  /** Of its last evaluation, or that of the earlier rule that it waits for. `last` also shows waits as errors. */
   hasFailed = false;
   #evaluations = 0;
   /** The alerts reflect all evaluations up to this time. */
