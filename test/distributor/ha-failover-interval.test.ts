@@ -2,7 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
+import { encodeHistogram } from "../../src/wire/histogram.ts";
+import { readMixed } from "../ingester/histogram-fixture.ts";
 import { alive, grow, NOW_MS, viewOf } from "../ring/fixture.ts";
+import { histogram } from "../testkit/histograms.ts";
 import { namedSeries } from "../testkit/remote-write.ts";
 import { RealReplicas } from "./real-replicas.ts";
 
@@ -11,18 +14,23 @@ const LENGTHS = Array.from({ length: 250 }, (_, at) => at + 3);
 const upTo = (last: number, step: number, length: number) =>
   Array.from({ length }, (_, at) => last - step * (length - 1 - at));
 
-/** The lengths of the series that do not store `expected` of the new replica's times. All values fall. */
+async function newCluster() {
+  const cluster = new RealReplicas();
+  const instances = grow({ count: 3, tokenCount: 8 });
+  await cluster.setRing(
+    viewOf(alive(...instances.map((one) => ({ ...one, metadata: OWN_CAPABILITIES })))),
+  );
+  return cluster;
+}
+
+/** The series that do not store `expected` of the new replica's times. All values fall. */
 async function differing(
   old: (length: number) => number[],
   times: number[],
   expected: number[],
   isFlushed: boolean,
 ) {
-  await using cluster = new RealReplicas();
-  const instances = grow({ count: 3, tokenCount: 8 });
-  await cluster.setRing(
-    viewOf(alive(...instances.map((one) => ({ ...one, metadata: OWN_CAPABILITIES })))),
-  );
+  await using cluster = await newCluster();
   const push = async (replica: string, timesOf: typeof old) => {
     const series = LENGTHS.map((length) =>
       namedSeries(
@@ -58,3 +66,22 @@ for (const isFlushed of [false, true]) {
     assert.deepEqual(await differing(old, [2, 7, 12], [7, 12], isFlushed), []);
   });
 }
+
+test("the same scrape is overlap after a reset of a histogram, which begins a chunk", async () => {
+  await using cluster = await newCluster();
+  const push = async (replica: string, ...counts: [number, number][]) => {
+    const histograms = counts.map(([time, count]) =>
+      encodeHistogram(histogram({ positiveBuckets: [count] }), NOW_MS + time * 1000),
+    );
+    const series = namedSeries("m", { cluster: "c", __replica__: replica }, []);
+    assert.equal((await cluster.push([{ ...series, histograms }])).status, 200);
+  };
+  await push("a", [-30, 100], [-15, 110], [0, 10]);
+  await cluster.clock.advance(31_000);
+  await push("b", [2, 9], [17, 19]);
+  const stored = Object.values(await readMixed(cluster.ingester("i-000"))).flat();
+  assert.deepEqual(
+    stored.map((text) => (Number.parseInt(text, 10) - NOW_MS) / 1000),
+    [-30, -15, 0, 17],
+  );
+});

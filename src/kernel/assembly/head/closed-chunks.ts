@@ -89,12 +89,11 @@ export function hasClosedHistograms(record: usize): bool {
 export function closeChunk(record: usize, holder: usize, flags: u8): void {
   const minTime = load<i64>(holder, S.OPEN_MIN_TIME);
   const state = openHistograms(holder);
-  const delta = state != 0 ? load<u64>(state, TIME_DELTA) : load<u64>(holder, S.LAST_DELTA);
-  if (delta != 0) store<u16>(holder, <u16>min<u64>(delta, 0xffff), S.CLOSED_DELTA);
   if (state != 0) {
     putClosedHistograms(record, state, minTime, flags);
     store<u64>(holder, lastFingerprint(holder), S.LAST_DELTA);
   } else {
+    keepDelta(record, load<u64>(holder, S.LAST_DELTA), flags);
     putClosed(record, minTime, load<i64>(holder, S.LAST_TIME), <u8>ENCODING_XOR, flags, sealOpenChunk(holder), openChunkBytes(holder));
   }
   releaseOpen(holder);
@@ -102,7 +101,12 @@ export function closeChunk(record: usize, holder: usize, flags: u8): void {
 
 /** A frame and a closed record for the chunk of a histogram state, which stays as it is. */
 export function putClosedHistograms(record: usize, state: usize, minTime: i64, flags: u8): void {
+  keepDelta(record, load<u64>(state, TIME_DELTA), flags);
   putClosed(record, minTime, lastTime(state), <u8>encodingOf(lastRecord(state)), flags, chunkAddress(state), chunkLength(state));
+}
+
+function keepDelta(record: usize, delta: u64, flags: u8): void {
+  if (flags == 0 && delta != 0) store<u16>(record, <u16>min<u64>(delta, 0xffff), S.CLOSED_DELTA);
 }
 
 function putClosed(record: usize, minTime: i64, maxTime: i64, encoding: u8, flags: u8, data: usize, length: usize): void {
