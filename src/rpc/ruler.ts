@@ -40,6 +40,8 @@ export interface RuleProgress {
   readonly skippedMs?: number | undefined;
   /** Up to this time its series may lack samples only because it or an input was too far behind. 0: never. Undefined: it is failing. */
   readonly slowMs?: number | undefined;
+  /** Whether it reads the series of any rule. */
+  readonly hasInputs?: boolean | undefined;
   /** How much longer it waits for senders' backlogs. */
   readonly pauseMs: number;
   /** Storage has been failing it for longer than a reader would wait. */

@@ -56,13 +56,13 @@ export class ProgressReport {
       id: plan.stored.id,
       rules: rules
         .filter(({ rule }) => names?.has(rule.name) ?? true)
-        .map(({ rule, backlog, gaps, hasFailed }) => {
+        .map(({ rule, backlog, gaps, hasFailed, hasInputs }) => {
           const own = backlog.progress(nextMs, this.#clock);
           const isDelayed = own.isDelayed || this.#clock.nowMs() > own.owedMs + overdueMs;
           const missedMs = Math.max(0, gaps.outputMs);
           const slowMs = hasFailed || own.isStuck ? undefined : gaps.slowMs;
           const skippedMs = gaps.leftOutBefore(own.owedMs);
-          return { name: rule.name, missedMs, skippedMs, slowMs, ...own, isDelayed };
+          return { name: rule.name, missedMs, skippedMs, slowMs, hasInputs, ...own, isDelayed };
         }),
     };
   }

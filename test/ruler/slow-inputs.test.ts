@@ -21,7 +21,8 @@ async function slowWorld(interval: number, duration: (time: number) => number, e
     return time < endsAt ? ONE : [];
   });
   const alerts = CHAIN.map((name) => {
-    world.scripts.set(name, (time) => (has(name, time) ? ONE : []));
+    for (const query of [name, `count({__name__="${name}"})`])
+      world.scripts.set(query, (time) => (has(name, time) ? ONE : []));
     world.scripts.set(`absent(${name})`, (time) => (time > 600 && !has(name, time) ? ONE : []));
     return { alert: name, expr: `absent(${name})` };
   });
@@ -93,6 +94,15 @@ test("a default is not recorded in the gap, and delays no alert once the input i
   assert.deepEqual(startsOf(world), { High: 2460 });
 });
 
+test("a default is recorded for an input that is always slow and empty", async () => {
+  const world = await slowWorld(60, () => 140, 0);
+  world.scripts.set("second or vector(0)", () => ONE);
+  const group = { name: "defaults", interval: "1m", query_offset: "1m" };
+  await world.put([{ record: "filled", expr: "second or vector(0)" }], group);
+  await world.until(3000);
+  assert.equal(world.samples("filled").filter(([time]) => time < 2400).length, 40);
+});
+
 test("a second owner knows of the gap too", async () => {
   const world = await slowWorld(60, () => 6);
   await takeOver(world, 1002, 1200);
@@ -136,23 +146,26 @@ test("an input that never has a result delays the alert for ten minutes, with a 
   assert.deepEqual(startsOf(world), {});
   const rules = world.processes.get("a")?.ruler.groups.flatMap(({ evaluator }) => evaluator.rules);
   assert.deepEqual(rules?.find(({ rule }) => rule.expr === "absent(second)")?.last?.warnings, [
-    'new results are left out: "second" is empty, and its rule was behind',
+    'new results are left out: count({__name__="second"}) is empty, and its rule was behind',
   ]);
   await world.until(1900);
   assert.deepEqual(Object.keys(startsOf(world)).sort(), CHAIN.toSorted());
 });
 
+const ANY = 'count({__name__="a"})';
 for (const [expr, negated] of Object.entries({
-  'absent(sum(a{b="c"}))': ['a{b="c"}'],
-  "absent_over_time(a[5m])": ["last_over_time(a[300000ms])"],
-  "b unless a > 1": ["a"],
-  "(a or vector(0)) < 1": ["a"],
-  "a or vector(0)": ["a"],
+  'absent(sum(a{b="c"}))': [ANY],
+  "absent_over_time(a[5m])": ['count(last_over_time({__name__="a"}[300000ms]))'],
+  "b unless a > 1": [ANY],
+  "(a or vector(0)) < 1": [ANY],
+  "a or vector(0)": [ANY],
   "a > 1": [],
+  "absent(a offset 1h)": [],
+  "absent_over_time(a[1h:1m])": [],
   "a unless b": [],
   "(a > 1 or b > 1) or absent(c)": [],
 })) {
-  test(`${expr} ${negated.length > 0 ? "may fire" : "does not fire"} because a is missing`, () => {
+  test(`${expr} ${negated.length > 0 ? "checks" : "does not check"} whether a is missing`, () => {
     const rules = [
       { alert: "A", expr },
       { record: "a", expr: "up" },

@@ -73,6 +73,7 @@ const ruleProgress = z.object({
   missedMs: z.number(),
   skippedMs: z.number().optional(),
   slowMs: z.number().optional(),
+  hasInputs: z.boolean().optional(),
   pauseMs: z.number(),
   isStuck: z.boolean(),
   isDelayed: z.boolean(),

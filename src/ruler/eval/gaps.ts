@@ -21,8 +21,8 @@ export class Gaps {
   assumedMs = -Infinity;
   /** As in `RuleProgress`. */
   slowMs = 0;
-  /** The `negated` queries of inputs that may lack samples because they were behind. `sinceMs`: on the monotonic clock. */
-  slowInputs: { readonly queries: ReadonlySet<string>; readonly sinceMs: number } | undefined;
+  /** The `negated` queries of inputs that may lack samples because they were behind. `sinceMs`: since when one is empty, on the monotonic clock. */
+  slowInputs: { readonly queries: ReadonlySet<string>; sinceMs: number } | undefined;
 
   /** The last time for which the rule's own series may lack samples. */
   get outputMs(): number {

@@ -101,10 +101,11 @@ export function waitsForInput(
   if (input === undefined) {
     if (behind.some(({ dueMs }) => dueMs < timeMs)) gaps.lackInput(timeMs);
     for (const { missedMs } of inputs) gaps.lackInput(missedMs);
-    noteSlowInputs(state, inputs, { timeMs, isAfterOutage }, clock);
+    noteSlowInputs(state, inputs, evaluation, isAfterOutage, clock);
     state.hasInputs = inputs.length > 0;
     // Groups that read each other are slower while they wait, so a new wait would keep them behind.
-    const isStillLate = gaps.affect(timeMs) && clock.nowMs() >= timeMs + plan.intervalMs;
+    const mayBeCycle = gaps.affect(timeMs) && inputs.some(({ hasInputs }) => hasInputs === true);
+    const isStillLate = mayBeCycle && clock.nowMs() >= timeMs + plan.intervalMs;
     if (timeMs >= latestMs && !isStillLate) backlog.endCatchUp();
     return false;
   }

@@ -14,8 +14,8 @@ interface Selector {
   readonly matchers: readonly Matcher[];
   /** A range selector, or one in a subquery. */
   readonly isRange: boolean;
-  /** As a query of its own, if the rule may return more when that is empty. */
-  readonly negated?: string | undefined;
+  /** Its range, or 0, if it reads the present and the rule may return more when it matches nothing. */
+  readonly negatedMs?: number | undefined;
 }
 
 export type Selectors = readonly Selector[];
@@ -23,7 +23,7 @@ export type Selectors = readonly Selector[];
 export interface Input extends RuleProgress {
   /** After this time a reader that does not wait for it gets a new gap. At least `owedMs`. */
   readonly dueMs: number;
-  /** Of the selectors that read it. */
+  /** From `negatedReads`. */
   readonly negated: readonly string[];
 }
 
@@ -62,7 +62,7 @@ export function selectorsOf({ expr }: Rule, limits: Limits): Selectors {
       selectors.push({
         matchers: selector.matchers,
         isRange,
-        negated: isNegated ? queryOf(selector, node) : undefined,
+        negatedMs: isNegated && !isInSubquery ? presentRangeMs(selector, node) : undefined,
       });
     if (node.kind === "call" && node.name === "info" && node.args.length === 1) {
       selectors.push({
@@ -83,10 +83,10 @@ export function selectorsOf({ expr }: Rule, limits: Limits): Selectors {
   return selectors;
 }
 
-function queryOf(selector: VectorSelector, node: Expr): string {
-  const rangeMs = node.kind === "matrix-selector" ? Math.ceil(node.rangeMs) : 0;
-  const text = selectorText(selector);
-  return rangeMs > 0 ? `last_over_time(${text}[${rangeMs}ms])` : text;
+function presentRangeMs(selector: VectorSelector, node: Expr): number | undefined {
+  const { offsetMs, offsetExpr, at } = selector;
+  if (offsetMs !== 0 || offsetExpr !== undefined || at !== undefined) return undefined;
+  return node.kind === "matrix-selector" ? Math.ceil(node.rangeMs) : 0;
 }
 
 /** At the top of a query, `or` joins results. Further down, or before a constant, it supplies a default. */
@@ -152,10 +152,14 @@ export function readsRangeOf(reader: Rule, rules: readonly Rule[], limits: Limit
   return rules.some((rule) => mayRead(ranges, rule));
 }
 
+/** Queries that are empty if a negated selector finds no series of the rule at all. For an alerting rule that is normal. */
 export function negatedReads(reader: Rule, rule: Rule, limits: Limits): string[] {
-  return cachedSelectorsOf(reader, limits).flatMap((one) =>
-    one.negated !== undefined && mayRead([one], rule) ? one.negated : [],
-  );
+  return cachedSelectorsOf(reader, limits).flatMap((one) => {
+    if (one.negatedMs === undefined || !maySelect([one], rule)) return [];
+    const labels = [{ name: METRIC_NAME, value: rule.name }, ...rule.labels];
+    const text = `{${labels.map(({ name, value }) => matcherText(name, value)).join()}}`;
+    return `count(${one.negatedMs > 0 ? `last_over_time(${text}[${one.negatedMs}ms])` : text})`;
+  });
 }
 
 export function mayRead(selectors: Selectors, rule: Rule): boolean {
