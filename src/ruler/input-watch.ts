@@ -7,6 +7,7 @@ import {
   type Input,
   type InputRules,
   type InputsOf,
+  type NegatedRead,
   namesReadBy,
   namesWrittenBy,
   negatedReads,
@@ -48,7 +49,7 @@ interface Source {
   /** The reader has a range selector over them. */
   readonly isRange: boolean;
   /** As in `Input`, by rule name. */
-  readonly negated: ReadonlyMap<string, readonly string[]>;
+  readonly negated: ReadonlyMap<string, readonly NegatedRead[]>;
 }
 
 interface Index {
@@ -255,7 +256,7 @@ export class InputWatch {
       const owner = assignment.ownerOf(plan.stored.id);
       const ruleNames = read.map(({ name }) => name);
       const isRange = readsRangeOf(reader, read, limits);
-      const negated = new Map<string, string[]>();
+      const negated = new Map<string, NegatedRead[]>();
       for (const one of read) {
         for (const query of negatedReads(reader, one, limits))
           negated.set(one.name, [...(negated.get(one.name) ?? []), query]);

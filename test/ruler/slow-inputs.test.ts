@@ -103,6 +103,22 @@ test("a default is recorded for an input that is always slow and empty", async (
   assert.equal(world.samples("filled").filter(([time]) => time < 2400).length, 40);
 });
 
+for (const [why, script] of Object.entries({
+  "has long been empty": () => ONE,
+  "cannot be checked": () => Promise.reject(UNAVAILABLE),
+})) {
+  test(`a default is made up for an input that ${why}`, async () => {
+    const world = await slowWorld(60, () => 6, 0);
+    world.scripts.set('absent_over_time({__name__="second"}[7200000ms])', script);
+    world.scripts.set("second or vector(0)", () => ONE);
+    const group = { name: "defaults", interval: "1m", query_offset: "1m" };
+    await world.put([{ record: "filled", expr: "second or vector(0)" }], group);
+    await takeOver(world, 1002, 1200);
+    await world.until(2800);
+    assert.equal(world.samples("filled").filter(([time]) => time < 2400).length, 40);
+  });
+}
+
 test("a second owner knows of the gap too", async () => {
   const world = await slowWorld(60, () => 6);
   await takeOver(world, 1002, 1200);
@@ -152,10 +168,10 @@ test("an input that never has a result delays the alert for ten minutes, with a 
   assert.deepEqual(Object.keys(startsOf(world)).sort(), CHAIN.toSorted());
 });
 
-const ANY = 'count({__name__="a"})';
+const ANY = { selector: '{__name__="a"}', rangeMs: 0 };
 for (const [expr, negated] of Object.entries({
   'absent(sum(a{b="c"}))': [ANY],
-  "absent_over_time(a[5m])": ['count(last_over_time({__name__="a"}[300000ms]))'],
+  "absent_over_time(a[5m])": [{ ...ANY, rangeMs: 300_000 }],
   "b unless a > 1": [ANY],
   "(a or vector(0)) < 1": [ANY],
   "a or vector(0)": [ANY],

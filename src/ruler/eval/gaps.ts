@@ -2,6 +2,7 @@
  * Where the series that a rule reads and writes lack samples because rules were not evaluated.
  * Times are evaluation times of the rule.
  */
+import type { NegatedRead } from "./rule-inputs.ts";
 
 export const LOOKBACK_MS: number = 5 * 60_000;
 
@@ -21,8 +22,8 @@ export class Gaps {
   assumedMs = -Infinity;
   /** As in `RuleProgress`. */
   slowMs = 0;
-  /** The `negated` queries of inputs that may lack samples because they were behind. `sinceMs`: since when one is empty, on the monotonic clock. */
-  slowInputs: { readonly queries: ReadonlySet<string>; sinceMs: number } | undefined;
+  /** Of inputs that may lack samples because they were behind. `sinceMs`: since when one is empty, on the monotonic clock. */
+  slowInputs: { readonly reads: ReadonlySet<NegatedRead>; sinceMs: number } | undefined;
 
   /** The last time for which the rule's own series may lack samples. */
   get outputMs(): number {

@@ -382,7 +382,7 @@ export class GroupEvaluator {
     const { rule, alerts } = state;
     // First, since the input may be written between the two queries.
     const missing =
-      state.gaps.slowInputs && (await missingInput(this.#deps, this.#plan, state, attempt));
+      state.gaps.slowInputs && (await missingInput(this.#deps, this.#plan, state, attempt, step));
     const result = await this.#query(state, timeMs, signal);
     step.fetchedSeries = result.fetchedSeries;
     for (const warning of result.warnings) step.warnings.push(warning);

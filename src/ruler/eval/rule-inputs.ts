@@ -20,11 +20,17 @@ interface Selector {
 
 export type Selectors = readonly Selector[];
 
+/** All series of an input, over the range of the reader's selector (0: the lookback). */
+export interface NegatedRead {
+  readonly selector: string;
+  readonly rangeMs: number;
+}
+
 export interface Input extends RuleProgress {
   /** After this time a reader that does not wait for it gets a new gap. At least `owedMs`. */
   readonly dueMs: number;
   /** From `negatedReads`. */
-  readonly negated: readonly string[];
+  readonly negated: readonly NegatedRead[];
 }
 
 /** The rules whose series a rule may read, in any group, with their times as the reader's. */
@@ -110,6 +116,7 @@ export function maySelect(selectors: Selectors, rule: Rule): boolean {
   return rule.kind === "record" && selectors.some(({ matchers }) => matchers.every(mayMatch));
 }
 
+export const TENANT_LABEL = "__tenant_id__";
 const ALERT_SERIES = ["ALERTS", "ALERTS_FOR_STATE"];
 const SELECTORS = new WeakMap<Rule, Selectors>();
 
@@ -152,13 +159,15 @@ export function readsRangeOf(reader: Rule, rules: readonly Rule[], limits: Limit
   return rules.some((rule) => mayRead(ranges, rule));
 }
 
-/** Queries that are empty if a negated selector finds no series of the rule at all. For an alerting rule that is normal. */
-export function negatedReads(reader: Rule, rule: Rule, limits: Limits): string[] {
+/** None for an alerting rule, which normally has no series. */
+export function negatedReads(reader: Rule, rule: Rule, limits: Limits): NegatedRead[] {
   return cachedSelectorsOf(reader, limits).flatMap((one) => {
     if (one.negatedMs === undefined || !maySelect([one], rule)) return [];
-    const labels = [{ name: METRIC_NAME, value: rule.name }, ...rule.labels];
-    const text = `{${labels.map(({ name, value }) => matcherText(name, value)).join()}}`;
-    return `count(${one.negatedMs > 0 ? `last_over_time(${text}[${one.negatedMs}ms])` : text})`;
+    // Federation replaces that label.
+    const own = rule.labels.filter(({ name }) => name !== TENANT_LABEL);
+    const labels = [{ name: METRIC_NAME, value: rule.name }, ...own];
+    const selector = `{${labels.map(({ name, value }) => matcherText(name, value)).join()}}`;
+    return { selector, rangeMs: one.negatedMs };
   });
 }
 

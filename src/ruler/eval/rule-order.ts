@@ -12,7 +12,7 @@ import type { Rule } from "../rules/types.ts";
 import type { EvaluatorDependencies } from "./evaluator-dependencies.ts";
 import { labelsKey } from "./label-sets.ts";
 import { mayWrite } from "./recorded-series.ts";
-import { fixedValueOf, mayRead, namesWrittenBy } from "./rule-inputs.ts";
+import { fixedValueOf, mayRead, namesWrittenBy, TENANT_LABEL } from "./rule-inputs.ts";
 import type { RuleState } from "./rule-state.ts";
 
 type Dependencies = Pick<EvaluatorDependencies, "namesakesOf">;
@@ -37,7 +37,6 @@ interface Writer {
   readonly isReader: boolean;
 }
 
-const TENANT_LABEL = "__tenant_id__";
 const FEDERATED_LABEL = /^(?:original_)*__tenant_id__$/;
 
 /** For the repetition of an evaluation that an earlier owner has made at `timeMs`. */

@@ -1,14 +1,17 @@
 /** A series that is missing only because its rule is behind must not start an alert, or be replaced by a default. */
 import type { Clock } from "../../base/clock.ts";
+import { errorMessage } from "../../base/errors.ts";
 import type { GroupPlan } from "../plan.ts";
-import type { Attempt } from "./attempt.ts";
+import type { Attempt, Step } from "./attempt.ts";
 import type { EvaluatorDependencies } from "./evaluator-dependencies.ts";
 import { LOOKBACK_MS } from "./gaps.ts";
-import type { Input } from "./rule-inputs.ts";
+import type { Input, NegatedRead } from "./rule-inputs.ts";
 import type { RuleState } from "./rule-state.ts";
 
 /** An input that stays too slow for its readers is worth an alert. */
 const SLOW_MS_MAX = 10 * 60_000;
+/** An input without a sample in this time is taken to be empty anyway, as one of errors may be. */
+const EMPTY_MS = 2 * 3_600_000;
 
 /** Before an evaluation. `isAfterOutage`: a slow input may not have noticed the recovery yet. */
 export function noteSlowInputs(
@@ -24,17 +27,17 @@ export function noteSlowInputs(
   const isCatchUp = latestMs - timeMs > (gaps.slowInputs ? 0 : LOOKBACK_MS);
   const applies =
     rule.kind === "alert" || (isCatchUp && !inputs.some(({ name }) => name === rule.name));
-  const queries: string[] = [];
+  const reads = new Set<NegatedRead>();
   for (const { dueMs, slowMs = isAfterOutage ? 0 : undefined, negated } of inputs) {
     if (slowMs === undefined) continue;
     const untilMs = Math.max(slowMs, dueMs < timeMs ? timeMs : 0);
     gaps.slowMs = Math.max(gaps.slowMs, untilMs);
     // The gap lasts until the input's next result.
     if (slowMs > 0) gaps.lackInput(slowMs - 1);
-    if (applies && timeMs <= untilMs + afterMs) for (const query of negated) queries.push(query);
+    if (applies && timeMs <= untilMs + afterMs) for (const read of negated) reads.add(read);
   }
   const sinceMs = gaps.slowInputs?.sinceMs ?? clock.monotonicMs();
-  gaps.slowInputs = queries.length === 0 ? undefined : { queries: new Set(queries), sinceMs };
+  gaps.slowInputs = reads.size === 0 ? undefined : { reads, sinceMs };
 }
 
 /** A warning, if the rule's result may be due to such a missing series. */
@@ -43,13 +46,24 @@ export async function missingInput(
   { stored, offsetMs }: GroupPlan,
   { gaps: { slowInputs } }: RuleState,
   { timeMs, signal }: Attempt,
+  { warnings }: Step,
 ): Promise<string | undefined> {
   if (slowInputs === undefined || clock.monotonicMs() - slowInputs.sinceMs >= SLOW_MS_MAX)
     return undefined;
-  for (const query of slowInputs.queries) {
-    const { samples } = await io.query(stored, { query, timeMs: timeMs - offsetMs }, signal);
-    if (samples.length > 0) continue;
-    return `new results are left out: ${query} is empty, and its rule was behind`;
+  const isEmpty = async (query: string): Promise<boolean> =>
+    (await io.query(stored, { query, timeMs: timeMs - offsetMs }, signal)).samples.length === 0;
+  try {
+    for (const { selector, rangeMs } of slowInputs.reads) {
+      const now = `count(${rangeMs > 0 ? `last_over_time(${selector}[${rangeMs}ms])` : selector})`;
+      const never = `absent_over_time(${selector}[${rangeMs + EMPTY_MS}ms])`;
+      if ((await isEmpty(now)) && (await isEmpty(never)))
+        return `new results are left out: ${now} is empty, and its rule was behind`;
+    }
+  } catch (error) {
+    // These queries may exceed a limit, or need the bucket, where the rule's own does not.
+    signal.throwIfAborted();
+    warnings.push(`an input that was behind may lack samples: ${errorMessage(error)}`);
+    return undefined;
   }
   slowInputs.sinceMs = clock.monotonicMs();
   return undefined;
