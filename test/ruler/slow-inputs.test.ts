@@ -76,21 +76,17 @@ test("a series that ends in the downtime is absent 5 minutes after its gap", asy
   assert.deepEqual(startsOf(world), { second: 1710, copy: 1980, copy2: 1980, copy3: 1980 });
 });
 
-test("a default is not recorded in the gap, and delays no alert once the input is back", async () => {
+test("a default delays no alert once the input is back", async () => {
   const world = await slowWorld(60, () => 6);
-  const read = (time: number) =>
-    world.samples("second").some(([second]) => second <= time && time - second < 300);
-  const [filled, high] = ["second or vector(0)", "(second or vector(0)) > 5"];
-  world.scripts.set(filled, (time) => [sample({}, time < 600 || read(time) ? 1 : 0)]);
+  const high = "(second or vector(0)) > 5";
   world.scripts.set(high, (time) => (time >= 2400 && time < 2500 ? ONE : []));
-  const rules = [
-    { record: "filled", expr: filled },
-    { alert: "High", expr: high },
-  ];
-  await world.put(rules, { name: "defaults", interval: "30s", query_offset: "1m" });
+  await world.put([{ alert: "High", expr: high }], {
+    name: "high",
+    interval: "30s",
+    query_offset: "1m",
+  });
   await takeOver(world, 1002, 1200);
   await world.until(2800);
-  assert.deepEqual(new Set(world.samples("filled").map(([, value]) => value)), new Set([1]));
   assert.deepEqual(startsOf(world), { High: 2460 });
 });
 
@@ -107,15 +103,11 @@ for (const [why, script] of Object.entries({
   "has long been empty": () => ONE,
   "cannot be checked": () => Promise.reject(UNAVAILABLE),
 })) {
-  test(`a default is made up for an input that ${why}`, async () => {
-    const world = await slowWorld(60, () => 6, 0);
+  test(`an alert does not wait for an input that ${why}`, async () => {
+    const world = await slowWorld(60, (time) => (time < 900 ? 1 : 10_000));
     world.scripts.set('absent_over_time({__name__="second"}[7200000ms])', script);
-    world.scripts.set("second or vector(0)", () => ONE);
-    const group = { name: "defaults", interval: "1m", query_offset: "1m" };
-    await world.put([{ record: "filled", expr: "second or vector(0)" }], group);
-    await takeOver(world, 1002, 1200);
-    await world.until(2800);
-    assert.equal(world.samples("filled").filter(([time]) => time < 2400).length, 40);
+    await world.until(1300);
+    assert.deepEqual(startsOf(world), { second: 1200 });
   });
 }
 
@@ -162,7 +154,7 @@ test("an input that never has a result delays the alert for ten minutes, with a 
   assert.deepEqual(startsOf(world), {});
   const rules = world.processes.get("a")?.ruler.groups.flatMap(({ evaluator }) => evaluator.rules);
   assert.deepEqual(rules?.find(({ rule }) => rule.expr === "absent(second)")?.last?.warnings, [
-    'new results are left out: count({__name__="second"}) is empty, and its rule was behind',
+    'no new alert starts: count({__name__="second"}) is empty, and its rule was behind',
   ]);
   await world.until(1900);
   assert.deepEqual(Object.keys(startsOf(world)).sort(), CHAIN.toSorted());

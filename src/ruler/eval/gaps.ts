@@ -23,7 +23,13 @@ export class Gaps {
   /** As in `RuleProgress`. */
   slowMs = 0;
   /** Of inputs that may lack samples because they were behind. `sinceMs`: since when one is empty, on the monotonic clock. */
-  slowInputs: { readonly reads: ReadonlySet<NegatedRead>; sinceMs: number } | undefined;
+  slowInputs:
+    | {
+        readonly reads: ReadonlySet<NegatedRead>;
+        readonly hadSeries: Map<string, boolean>;
+        sinceMs: number;
+      }
+    | undefined;
 
   /** The last time for which the rule's own series may lack samples. */
   get outputMs(): number {

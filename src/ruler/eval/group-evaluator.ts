@@ -391,7 +391,6 @@ export class GroupEvaluator {
       step.lacksInput = true;
     }
     if (rule.kind === "record") {
-      if (step.lacksInput) return;
       await this.#recall(state, signal);
       const output = await state.record(result.samples, pacer(this.#deps.clock, signal));
       if (limit > 0 && output.size > limit) throw overLimit(limit, output.size, "series");

@@ -1,4 +1,4 @@
-/** A series that is missing only because its rule is behind must not start an alert, or be replaced by a default. */
+/** A series that is missing only because its rule is behind must not start an alert. */
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { GroupPlan } from "../plan.ts";
@@ -17,16 +17,10 @@ const EMPTY_MS = 2 * 3_600_000;
 export function noteSlowInputs(
   { gaps, rule }: RuleState,
   inputs: readonly Input[],
-  { timeMs, latestMs }: Pick<Attempt, "timeMs" | "latestMs">,
+  timeMs: number,
   isAfterOutage: boolean,
   clock: Clock,
 ): void {
-  // Each rule of a chain may need an interval to have samples again. An alert can wait for that.
-  const afterMs = rule.kind === "alert" ? LOOKBACK_MS : 0;
-  // Outside a long catch-up, a rule records what it reads, as in Prometheus. One that reads itself must not lose its series.
-  const isCatchUp = latestMs - timeMs > (gaps.slowInputs ? 0 : LOOKBACK_MS);
-  const applies =
-    rule.kind === "alert" || (isCatchUp && !inputs.some(({ name }) => name === rule.name));
   const reads = new Set<NegatedRead>();
   for (const { dueMs, slowMs = isAfterOutage ? 0 : undefined, negated } of inputs) {
     if (slowMs === undefined) continue;
@@ -34,30 +28,38 @@ export function noteSlowInputs(
     gaps.slowMs = Math.max(gaps.slowMs, untilMs);
     // The gap lasts until the input's next result.
     if (slowMs > 0) gaps.lackInput(slowMs - 1);
-    if (applies && timeMs <= untilMs + afterMs) for (const read of negated) reads.add(read);
+    // Each rule of a chain may need an interval to have samples again.
+    if (rule.kind === "alert" && timeMs <= untilMs + LOOKBACK_MS)
+      for (const read of negated) reads.add(read);
   }
-  const sinceMs = gaps.slowInputs?.sinceMs ?? clock.monotonicMs();
-  gaps.slowInputs = reads.size === 0 ? undefined : { reads, sinceMs };
+  gaps.slowInputs =
+    reads.size === 0
+      ? undefined
+      : { sinceMs: clock.monotonicMs(), hadSeries: new Map(), ...gaps.slowInputs, reads };
 }
 
 /** A warning, if the rule's result may be due to such a missing series. */
 export async function missingInput(
   { io, clock }: EvaluatorDependencies,
-  { stored, offsetMs }: GroupPlan,
+  { stored, offsetMs, intervalMs }: GroupPlan,
   { gaps: { slowInputs } }: RuleState,
   { timeMs, signal }: Attempt,
   { warnings }: Step,
 ): Promise<string | undefined> {
-  if (slowInputs === undefined || clock.monotonicMs() - slowInputs.sinceMs >= SLOW_MS_MAX)
-    return undefined;
+  if (slowInputs === undefined || intervalMs > SLOW_MS_MAX) return undefined;
   const isEmpty = async (query: string): Promise<boolean> =>
     (await io.query(stored, { query, timeMs: timeMs - offsetMs }, signal)).samples.length === 0;
   try {
     for (const { selector, rangeMs } of slowInputs.reads) {
       const now = `count(${rangeMs > 0 ? `last_over_time(${selector}[${rangeMs}ms])` : selector})`;
       const never = `absent_over_time(${selector}[${rangeMs + EMPTY_MS}ms])`;
-      if ((await isEmpty(now)) && (await isEmpty(never)))
-        return `new results are left out: ${now} is empty, and its rule was behind`;
+      if (!(await isEmpty(now))) continue;
+      // Once per gap, or it would use up the time of a catch-up.
+      const hadSeries = slowInputs.hadSeries.get(never) ?? (await isEmpty(never));
+      slowInputs.hadSeries.set(never, hadSeries);
+      if (!hadSeries) continue;
+      if (clock.monotonicMs() - slowInputs.sinceMs >= SLOW_MS_MAX) return undefined;
+      return `no new alert starts: ${now} is empty, and its rule was behind`;
     }
   } catch (error) {
     // These queries may exceed a limit, or need the bucket, where the rule's own does not.
