@@ -31,7 +31,7 @@ import type { IngesterGauges, IngesterMetrics } from "./metrics.ts";
 import type { IngesterOptions } from "./options.ts";
 import { logBytes, PushAdmission } from "./push-admission.ts";
 import { logReport, rejectedOf, withGaps } from "./push-report.ts";
-import { batchRows, decodeRows, frameRows, type PushRows } from "./push-rows.ts";
+import { batchRows, frameRows, type PushRows } from "./push-rows.ts";
 import { recoverTenants } from "./recover.ts";
 import { SeriesLimit, type SeriesLimitDependencies } from "./series-limit.ts";
 import { Shipping, type ShippingDependencies } from "./shipping.ts";
@@ -288,14 +288,13 @@ export class Ingester implements LocalIngester {
     try {
       let open = this.#tenants.getLive(tenant);
       const counting = open && this.#seriesLimit.countFor(open, rows.size);
-      const flushed =
-        open && rows.isFailover ? this.#failover.flushedSamples(open, rows.batch) : undefined;
+      const failover = open && rows.isFailover ? this.#failover.prepare(open, rows) : undefined;
       const catchingUp = this.#shipping?.missedDeletions.applyAfterPause();
       const checked = this.#starts.check(tenant, open, rows);
-      if (counting || flushed || catchingUp || checked) {
-        const [next, earlier] = await Promise.all([checked, flushed, counting, catchingUp]);
-        rows = next ?? rows;
-        if (earlier?.timestampsMs.length) await this.#pushEarlier(tenant, batchRows(earlier));
+      if (counting || failover || catchingUp || checked) {
+        const [next, found] = await Promise.all([checked, failover, counting, catchingUp]);
+        rows = { ...(next ?? rows), intervalsMs: found?.intervalsMs ?? rows.intervalsMs };
+        if (found?.earlier) await this.#pushEarlier(tenant, batchRows(found.earlier));
         this.#askLog(rows.size);
         open = this.#tenants.getLive(tenant);
       }
@@ -368,6 +367,7 @@ export class Ingester implements LocalIngester {
       perMetric: this.#deps.perMetric?.(tenant.name),
       outOfOrderWindowMs: limits.outOfOrderTimeWindowMs,
       oldBeforeMs: oldBeforeMs(limits, this.#lateLog.nowMs()),
+      intervalsMs: rows.intervalsMs,
       zerosFromMs: rows.size.hasStarts ? tenant.blocks.endMs : -Infinity,
     });
     if (report.old !== undefined) this.#lateLog.note(tenant.name, report.old);
@@ -463,7 +463,8 @@ export class Ingester implements LocalIngester {
 
   async lastSamples(tenant: string, frame: Uint8Array): Promise<BigInt64Array> {
     this.#mustRead();
-    return await this.#failover.lastSamples(this.#tenants.getLive(tenant), decodeRows(frame));
+    const batch = frameRows(frame).batch();
+    return await this.#failover.lastSamples(this.#tenants.getLive(tenant), batch);
   }
 
   async lateSamples(tenant: string): Promise<LateSamples> {

@@ -7,6 +7,7 @@ import {
   decodePushFrame,
   hasHistograms,
   hasStarts,
+  intervalsOf,
   isFailoverFrame,
   isInOrderFrame,
   type PushFrameHeader,
@@ -29,6 +30,7 @@ export interface PushRows {
   /** False rules out a zero at a start timestamp, without decoding the rows here. */
   readonly mayGetZero: (head: Head) => boolean;
   readonly isFailover: boolean;
+  readonly intervalsMs: Uint16Array | undefined;
   readonly batch: () => SeriesBatch;
 }
 
@@ -46,6 +48,7 @@ export function batchRows(batch: SeriesBatch): PushRows {
     append: (head, limits) => head.append(batch, { ...limits, isFailover: batch.isFailover }),
     mayGetZero: () => true,
     isFailover: batch.isFailover === true,
+    intervalsMs: batch.intervalsMs,
     batch: () => batch,
   };
 }
@@ -71,13 +74,14 @@ export function frameRows(frame: Uint8Array): PushRows {
     },
     mayGetZero: (head) => head.mayFrameGetZero(frame),
     isFailover: isFailoverFrame(frame),
+    intervalsMs: intervalsOf(frame, size),
     batch: () => ({ ...decodeRows(frame), isFailover: rows.isFailover }),
   };
   return isInOrderFrame(frame) ? inOrderOnly(rows) : rows;
 }
 
 /** Throws "push-frame-malformed". */
-export function decodeRows(frame: Uint8Array): SeriesBatch {
+function decodeRows(frame: Uint8Array): SeriesBatch {
   const decoded = decodePushFrame(frame);
   if ("malformed" in decoded) throw malformedError(decoded);
   return decoded;

@@ -20,6 +20,8 @@ export const CAPABILITIES = [
   "ha-failover",
   // Stores, repairs, compacts and queries native histograms.
   "histograms",
+  // Tells and accepts the scrape intervals of series after an HA failover.
+  "intervals",
   // Accepts push frames with the joined flag.
   "joined",
   // Tells distributors the last samples of a push's series. The name "last-samples" is retired.

@@ -31,8 +31,8 @@ export interface IngesterClient extends IngesterReads {
   ): Promise<PushResponse>;
   /**
    * For each row of a push frame: the series' last sample that is not one of the frame's, which an earlier attempt
-   * may have stored. If the frame has starts: the time of the last sample before the row's. Stores nothing. See
-   * last-samples.ts.
+   * may have stored. If the frame has starts: the time of the last sample before the row's. With the failover flag, also
+   * the series' intervals. Stores nothing. See last-samples.ts.
    */
   lastSamples(tenant: string, frame: Uint8Array, signal?: AbortSignal): Promise<BigInt64Array>;
   /** Statistics of the tenant's head. */
@@ -68,6 +68,8 @@ export interface SeriesBatch {
   readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array } | undefined;
   /** From an HA replica that has just taken over: samples that the other replica has covered are duplicates, other late ones out of order. */
   readonly isFailover?: boolean | undefined;
+  /** With `isFailover`: the scrape interval of each row's series, or 0 if it is not known. Absent: the ingester finds it. */
+  readonly intervalsMs?: Uint16Array | undefined;
 }
 
 /**

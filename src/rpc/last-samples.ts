@@ -1,5 +1,5 @@
 /**
- * The response of `IngesterClient.lastSamples`: two words per row, then the histograms
+ * The response of `IngesterClient.lastSamples`: two words per row, then the histograms and the intervals
  * (docs/rpc.md).
  */
 import type { SeriesBatch } from "./ingester.ts";
@@ -9,9 +9,13 @@ export interface LastSample {
   readonly bits: bigint;
   /** Of a histogram, a `Histogram` message of remote write; `bits` are then those of its sum. */
   readonly message: Uint8Array | undefined;
+  /** Of its series, if the request asked for it; 0: not known. */
+  readonly intervalMs?: number;
 }
 
 const NO_SAMPLE = -(2n ** 63n);
+/** In place of a histogram's row: a word for each row follows. */
+const INTERVALS = -1n;
 
 /** One entry per row; undefined if the response is malformed. */
 export function decodeLastSamples(
@@ -29,6 +33,8 @@ export function decodeLastSamples(
   }
   let at = 2 * rowCount;
   while (at < result.length) {
+    if (result[at] === INTERVALS && result.length === at + 1 + rowCount)
+      return found.map((one, row) => one && { ...one, intervalMs: Number(result[at + 1 + row]) });
     const [row = -1n, time = 0n, bits = 0n, length = 0n] = result.subarray(at, at + 4);
     at += 4;
     if (row < 0 || row >= rowCount || length <= 0 || length > 8 * (result.length - at))
@@ -40,11 +46,17 @@ export function decodeLastSamples(
   return at === result.length ? found : undefined;
 }
 
-export function encodeLastSamples(samples: readonly (LastSample | undefined)[]): BigInt64Array {
+export function encodeLastSamples(
+  samples: readonly (LastSample | undefined)[],
+  intervalsMs?: Uint16Array,
+): BigInt64Array {
   const wordsOf = (one: LastSample | undefined): number =>
     one?.message === undefined ? 0 : 4 + Math.ceil(one.message.length / 8);
   let at = 2 * samples.length;
-  const result = new BigInt64Array(samples.reduce((sum, one) => sum + wordsOf(one), at));
+  const end = samples.reduce((sum, one) => sum + wordsOf(one), at);
+  const intervals = intervalsMs ? [INTERVALS, ...Array.from(intervalsMs, BigInt)] : [];
+  const result = new BigInt64Array(end + intervals.length);
+  result.set(intervals, end);
   for (const [row, one] of samples.entries()) {
     const isFloat = one !== undefined && one.message === undefined;
     result.set(isFloat ? [one.time, one.bits] : [NO_SAMPLE, 0n], 2 * row);

@@ -3,6 +3,7 @@ import {
   CRC_BYTES,
   FLAG_FAILOVER,
   FLAG_IN_ORDER,
+  FLAG_INTERVALS,
   FLAG_JOINED,
   FLAG_ONE_SAMPLE,
   FLAG_STARTS,
@@ -28,6 +29,7 @@ export interface PushFrameBatch {
   readonly timestampsMs: BigInt64Array;
   readonly values: Float64Array;
   readonly startAgesMs?: Uint32Array | undefined;
+  readonly intervalsMs?: Uint16Array | undefined;
   readonly histograms?: HistogramColumn | undefined;
   readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array } | undefined;
 }
@@ -52,12 +54,12 @@ const LABELS_MAX = 65_535;
 
 /** The frame of these rows, in this order; of all if `rows` is absent. On the hot path, so it uses no BigInt. */
 export function encodePushFrame(batch: PushFrameBatch, rows?: Uint32Array): Uint8Array {
-  const { sampleOffsets, labels, histograms, startAgesMs } = batch;
+  const { sampleOffsets, labels, histograms, startAgesMs, intervalsMs } = batch;
   const seriesCount = rows?.length ?? batch.seriesCount;
   let sampleCount = 0;
   let labelBytes = 0;
   let messageBytes = 0;
-  let flags = FLAG_ONE_SAMPLE;
+  let flags = FLAG_ONE_SAMPLE | (intervalsMs ? FLAG_INTERVALS : 0);
   for (let index = 0; index < seriesCount; index++) {
     const row = rows === undefined ? index : rows[index]!;
     const from = sampleOffsets[row]!;
@@ -74,7 +76,8 @@ export function encodePushFrame(batch: PushFrameBatch, rows?: Uint32Array): Uint
     (hasCounts ? seriesCount : 0) + (labelBytes && seriesCount) + (messageBytes && sampleCount);
   let valuesAt = HEADER_BYTES + 16 * seriesCount;
   let agesAt = valuesAt + 8 * sampleCount;
-  let end = agesAt + (ages ? 4 * sampleCount : 0);
+  const intervalsAt = agesAt + (ages ? 4 * sampleCount : 0);
+  let end = intervalsAt + (intervalsMs ? 2 * seriesCount : 0);
   const { buffer, byteOffset, length } = Buffer.allocUnsafe(
     end + 5 * lengths + 10 * sampleCount + labelBytes + messageBytes + CRC_BYTES,
   );
@@ -85,6 +88,9 @@ export function encodePushFrame(batch: PushFrameBatch, rows?: Uint32Array): Uint
   frame.setUint32(8, seriesCount, true);
   frame.setUint32(12, sampleCount, true);
   frame.setUint32(16, labelBytes, true);
+  for (let index = 0; intervalsMs && index < seriesCount; index++) {
+    frame.setUint16(intervalsAt + 2 * index, intervalsMs[rows?.[index] ?? index]!, true);
+  }
   for (let index = 0; hasCounts && index < seriesCount; index++) {
     const row = rows?.[index] ?? index;
     end = putVarint(frame, end, sampleOffsets[row + 1]! - sampleOffsets[row]!, 0);
@@ -165,6 +171,13 @@ export function hasStarts(frame: Uint8Array): boolean {
   return ((frame[6] ?? 0) & FLAG_STARTS) !== 0;
 }
 
+export function intervalsOf(frame: Uint8Array, header: PushFrameHeader): Uint16Array | undefined {
+  if (((frame[6] ?? 0) & FLAG_INTERVALS) === 0) return undefined;
+  const { seriesCount, sampleCount } = header;
+  const at = HEADER_BYTES + 16 * seriesCount + (hasStarts(frame) ? 12 : 8) * sampleCount;
+  return new Uint16Array(new Uint8Array(frame.subarray(at, at + 2 * seriesCount)).buffer);
+}
+
 export function hasHistograms(frame: Uint8Array): boolean {
   return frame[4] === VERSION_HISTOGRAMS;
 }
@@ -240,7 +253,8 @@ export function readPushFrameHeader(bytes: Uint8Array): PushFrameHeader | PushFr
   if ((flags & FLAG_JOINED) !== 0 && !mayBeJoined) {
     return fault(`a joined frame has up to ${JOINED_SERIES_MAX} series of one float each`, 6);
   }
-  const perSeries = 16 + (oneSampleEach ? 0 : 1) + (labelBytes > 0 ? 1 : 0);
+  const perSeries =
+    (flags & FLAG_INTERVALS ? 18 : 16) + (oneSampleEach ? 0 : 1) + (labelBytes > 0 ? 1 : 0);
   const perSample = (version === VERSION ? 9 : 10) + (hasStarts(bytes) ? 4 : 0);
   const least =
     HEADER_BYTES + perSeries * seriesCount + perSample * sampleCount + labelBytes + CRC_BYTES;
@@ -273,7 +287,9 @@ export function decodePushFrame(bytes: Uint8Array): PushFrameBatch | PushFrameMa
     ? Uint32Array.from({ length: sampleCount }, (_, i) => view.getUint32(agesAt + 4 * i, true))
     : undefined;
 
-  const cursor: Cursor = { bytes, at: agesAt + (startAgesMs?.byteLength ?? 0), end };
+  const intervalsMs = intervalsOf(bytes, header);
+  const countsAt = agesAt + (startAgesMs?.byteLength ?? 0) + (intervalsMs?.byteLength ?? 0);
+  const cursor: Cursor = { bytes, at: countsAt, end };
   const oneSampleEach = (view.getUint16(6, true) & FLAG_ONE_SAMPLE) !== 0;
   const sampleOffsets = oneSampleEach
     ? Uint32Array.from({ length: seriesCount + 1 }, (_, i) => i)
@@ -293,6 +309,7 @@ export function decodePushFrame(bytes: Uint8Array): PushFrameBatch | PushFrameMa
     timestampsMs,
     values,
     ...(startAgesMs && { startAgesMs }),
+    ...(intervalsMs && { intervalsMs }),
   };
   return { ...batch, ...(labels && { labels }), ...(histograms && { histograms }) };
 }

@@ -20,6 +20,7 @@ export function subset(batch: SeriesBatch, rows: Uint32Array): SeriesBatch {
   const labels = batch.labels === undefined ? {} : { labels: selectBytes(batch.labels, rows) };
   const histograms = batch.histograms && histogramsOf(batch.histograms, samplesOf(batch, rows));
   const startAgesMs = batch.startAgesMs && startAgesOf(batch.startAgesMs, samplesOf(batch, rows));
+  const { intervalsMs: all } = batch;
   return {
     ...kept,
     timestampsMs,
@@ -27,6 +28,7 @@ export function subset(batch: SeriesBatch, rows: Uint32Array): SeriesBatch {
     ...labels,
     ...(histograms && { histograms }),
     ...(startAgesMs && { startAgesMs }),
+    ...(all && { intervalsMs: Uint16Array.from(rows, (row) => all[row] ?? 0) }),
   };
 }
 

@@ -85,3 +85,8 @@ test("the same scrape is overlap after a reset of a histogram, which begins a ch
     [-30, -15, 0, 17],
   );
 });
+
+test("the push shows the interval of a series with too few samples", async () => {
+  assert.deepEqual(await differing(() => [0], [2, 17, 32], [17, 32], false), []);
+  assert.deepEqual(await differing(() => [-60, -30, 0], [2, 4, 6], [2, 4, 6], false), []);
+});

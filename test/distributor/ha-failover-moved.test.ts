@@ -1,7 +1,9 @@
 /** An HA failover while the owners of a series lack the old replica's last samples in their heads. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
+import { CAPABILITIES, OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
+import { withState } from "../../src/replication/state.ts";
+import { decodePushFrame } from "../../src/wire/push-frame.ts";
 import { alive, grow, NOW_MS, viewOf } from "../ring/fixture.ts";
 import { namedSeries } from "../testkit/remote-write.ts";
 import { RealReplicas } from "./real-replicas.ts";
@@ -12,9 +14,9 @@ const INSTANCES = grow({ count: 9, tokenCount: 8 }).map((one) => ({
 }));
 const ringOf = (count: number) => viewOf(alive(...INSTANCES.slice(0, count)));
 
-/** Scrape 10 is now. Replica b is 100 ms later and reads 1 less. */
+/** Scrape 10 is now. Replica b reads 1 less, and so much later that only the interval shows the overlap. */
 function scrapes(replica: "a" | "b", from: number, to: number): [number, number][] {
-  const [lateMs, less] = replica === "b" ? [100, 1] : [0, 0];
+  const [lateMs, less] = replica === "b" ? [2000, 1] : [0, 0];
   return Array.from({ length: to - from + 1 }, (_, at) => [
     NOW_MS + (from + at - 10) * 15_000 + lateMs,
     1000 + 15 * (from + at) - less,
@@ -53,6 +55,20 @@ for (const count of [6, 9]) {
   });
 }
 
+for (const isFlushed of [false, true]) {
+  test(`the new owners have only the last sample, and the others are ${isFlushed ? "in blocks" : "in heads"}`, async () => {
+    await using cluster = new RealReplicas();
+    await cluster.setRing(ringOf(3));
+    await cluster.push(sent("a", 0, 9));
+    if (isFlushed) for (const one of cluster.ingesters.values()) await one.flush();
+    await cluster.setRing(ringOf(isFlushed ? 4 : 9));
+    await cluster.push(sent("a", 10, 10));
+    await cluster.clock.advance(31_000);
+    assert.equal((await cluster.push(sent("b", 10, 12))).status, 200);
+    await assertNoOverlap(cluster);
+  });
+}
+
 test("a slow ingester is waited for if another has lost its disk", async (t) => {
   await using cluster = new RealReplicas();
   await cluster.setRing(ringOf(3));
@@ -74,5 +90,27 @@ test("a slow ingester is waited for if another has lost its disk", async (t) => 
     return await lookUp(tenant, frame);
   });
   assert.equal((await cluster.push(sent("b", 10, 12), 1000)).status, 200);
+  await assertNoOverlap(cluster);
+});
+
+test("only ingesters with the capability get intervals", async (t) => {
+  await using cluster = new RealReplicas();
+  const metadata = withState(
+    {},
+    { capabilities: CAPABILITIES.filter((one) => one !== "intervals") },
+  );
+  await cluster.setRing(viewOf(alive({ ...INSTANCES[0]!, metadata }, ...INSTANCES.slice(1, 3))));
+  await cluster.push(sent("a", 0, 10));
+  await cluster.clock.advance(31_000);
+  const pushes = Array.from(cluster.ingesters.values(), (one) =>
+    t.mock.method(one.ingester, "pushFrame"),
+  );
+  await cluster.push(sent("b", 10, 12));
+  const frames = pushes.map(({ mock }) => decodePushFrame(mock.calls[0]!.arguments[1]));
+  const all = new Uint16Array(30).fill(15_000);
+  assert.deepEqual(
+    frames.map((one) => "intervalsMs" in one && one.intervalsMs),
+    [false, all, all],
+  );
   await assertNoOverlap(cluster);
 });

@@ -95,7 +95,12 @@ function byReason(report: AppendReport): AppendReport {
 function frameOf(generator: BodyGenerator): Uint8Array {
   const kind = generator.below(8);
   if (kind === 0) return generator.noise(80);
-  const frame = encodePushFrame(frameBatch(rowsOf(generator)));
+  const rows = rowsOf(generator);
+  const intervalsMs = generator.pick([
+    undefined,
+    Uint16Array.from(rows, () => generator.below(2 ** 16)),
+  ]);
+  const frame = encodePushFrame({ ...frameBatch(rows), intervalsMs });
   if (kind <= 3) return frame;
   if (kind === 4) return generator.mutate(frame);
   // With a checksum that is right, so that what lies behind its check is reached.

@@ -70,6 +70,22 @@ test("the bytes of the example of version 2", () => {
   });
 });
 
+test("the bytes of the example with intervals", () => {
+  const batch = { ...EXAMPLE, intervalsMs: Uint16Array.of(15_000, 0) };
+  const frame = encodePushFrame(batch);
+  const columns = `${EXAMPLE_HEX.slice(16, 152)}983a0000${EXAMPLE_HEX.slice(152, -8)}`;
+  assert.equal(Buffer.from(frame.subarray(0, -4)).toString("hex"), `4d4e504601002000${columns}`);
+  const withStarts = encodePushFrame({ ...batch, startAgesMs: Uint32Array.of(500, 501, 0) });
+  for (const one of [frame, withStarts, withoutStarts(withStarts)]) {
+    assert.deepEqual(mustDecode(one).intervalsMs, batch.intervalsMs);
+    assert.deepEqual(mustDecode(one).timestampsMs, batch.timestampsMs);
+  }
+  assert.deepEqual(
+    mustDecode(encodePushFrame(batch, Uint32Array.of(1))).intervalsMs,
+    Uint16Array.of(0),
+  );
+});
+
 test("the bytes of the example with start timestamps, and of its copy for older ingesters", () => {
   const batch = { ...EXAMPLE, startAgesMs: Uint32Array.of(500, 501, 0) };
   const columns = `${EXAMPLE_HEX.slice(16, 152)}f4010000f501000000000000${EXAMPLE_HEX.slice(152, -8)}`;
@@ -137,7 +153,7 @@ test("what is wrong with a frame is said, with its place", () => {
     [good.subarray(0, 23), /^23 bytes are too few/, 0],
     [changed(0, 0), /does not begin with "MNPF"/, 0],
     [changed(4, 3), /^version 3 is unknown, only 1 and 2 are/, 4],
-    [changed(6, 32), /^unknown flags 32/, 6],
+    [changed(6, 64), /^unknown flags 64/, 6],
     [changed(6, 16), /do not fit/, 8],
     [changed(6, 8), /^a joined frame has up to 8192 series of one float each/, 6],
     [changed(6, 1), /^one sample each, but 2 series and 3 samples/, 8],

@@ -14,11 +14,21 @@ import {
   sampleColumns,
 } from "../../rpc/last-samples.ts";
 import { histogramAt, type Samples } from "../../tsdb/block/sample-codec.ts";
+import type { PushRows } from "../push-rows.ts";
 import type { Tenant } from "../tenants.ts";
 import { type Lookup, SamplesById } from "./samples-by-id.ts";
 
 /** Read around the samples in question: enough to tell a series' interval. */
 const CONTEXT_MS = 10 * 60_000;
+
+/** Longer intervals make no difference to the overlap. */
+const INTERVAL_MS_MAX = 0xffff;
+
+interface Prepared {
+  /** To append first. */
+  readonly earlier: SeriesBatch | undefined;
+  readonly intervalsMs: Uint16Array;
+}
 
 export class FailoverReads {
   readonly #samples: SamplesById;
@@ -88,7 +98,63 @@ export class FailoverReads {
       const at = isPushed.findLastIndex((is, i) => !is && !isItsZero(i));
       for (const row of rows) last[row] = at < 0 ? undefined : sampleAt(samples, at);
     });
-    return encodeLastSamples(last);
+    return encodeLastSamples(
+      last,
+      batch.isFailover ? await this.#intervals(tenant, batch) : undefined,
+    );
+  }
+
+  /** What the head lacks to find the overlap of these rows. Undefined: append them at once. */
+  prepare(tenant: Tenant, rows: PushRows): Promise<Prepared> | undefined {
+    if (rows.intervalsMs && tenant.blocks.isEmpty) return undefined;
+    const batch = rows.batch();
+    const flushed = this.#flushedSamples(tenant, batch);
+    if (rows.intervalsMs && !flushed) return undefined;
+    return Promise.all([flushed, rows.intervalsMs ?? this.#intervals(tenant, batch)]).then(
+      ([earlier, intervalsMs]) => ({ earlier, intervalsMs }),
+    );
+  }
+
+  /** By row. Closed chunks and blocks are read only where the open chunk cannot tell, and a sample may depend on it. */
+  async #intervals(tenant: Tenant, batch: SeriesBatch): Promise<Uint16Array> {
+    const { reader } = tenant.head.scan;
+    const openMs = reader.openIntervals(batch.ids);
+    const intervalsMs = Uint16Array.from(openMs, (one) => Math.min(Math.abs(one), INTERVAL_MS_MAX));
+    const newestMs = reader.timesBefore(
+      batch.ids,
+      openMs.map(() => Infinity),
+    );
+    const lastFloats = reader.lastSamples(batch.ids);
+    const lastValues = new Float64Array(lastFloats.buffer);
+    const flushedMs = overlapsBlocks(tenant, batch, this.#rule)
+      ? tenant.blocks.endMs - 1
+      : -Infinity;
+    const mayOverlap = ({ rows: [row = 0], pushed }: PushedSeries): boolean => {
+      let lastMs = newestMs[row] ?? -Infinity;
+      if (lastMs < flushedMs) return true;
+      // The sum of a histogram does not say whether its count is lower.
+      const isFloat = lastMs === -Infinity || Number(lastFloats[2 * row]) === lastMs;
+      let lastValue = lastValues[2 * row + 1] ?? 0;
+      for (const [timeMs, [at = 0]] of pushed) {
+        const value = batch.values[at] ?? 0;
+        const isNear = timeMs - lastMs < this.#rule.skewMaxMs;
+        if (timeMs <= lastMs || (isNear && (!isFloat || value < lastValue))) return true;
+        [lastMs, lastValue] = [timeMs, value];
+      }
+      return false;
+    };
+    const isUnsure = (row: number): boolean =>
+      (openMs[row] ?? 0) <= 0 && (newestMs[row] !== -Infinity || !tenant.blocks.isEmpty);
+    const series = seriesAmong(batch, isUnsure).filter(mayOverlap);
+    await this.#samples.read(tenant, series, ({ rows, pushed }, { times }) => {
+      // The push may show that a few stored samples have only gaps between them.
+      const known = [times, Float64Array.from(pushed.keys()).sort()]
+        .filter(({ length }) => length > 1)
+        .map((timesMs) => this.#rule.intervalMs(timesMs));
+      for (const row of known.length > 0 ? rows : [])
+        intervalsMs[row] = Math.min(minOf(known), INTERVAL_MS_MAX);
+    });
+    return intervalsMs;
   }
 
   /** For each row, the time of the last sample before the row's own. It is exact only if it is after the row's start. */
@@ -125,12 +191,13 @@ export class FailoverReads {
   }
 
   /**
-   * After a flush or a repair, only a block may have a series' last three samples. This gives them as a batch to append first, so that the head knows
-   * where each series stopped and its interval. Undefined, and nothing is awaited, if there can be none. `rows` is called at once.
+   * After a flush or a repair, only a block may have a series' last sample. This gives them as a batch to append first, so that the head knows
+   * where each series stopped. Undefined, and nothing is awaited, if there can be none.
    */
-  flushedSamples(tenant: Tenant, rows: () => SeriesBatch): Promise<SeriesBatch> | undefined {
-    if (tenant.blocks.isEmpty) return undefined;
-    const batch = rows();
+  #flushedSamples(
+    tenant: Tenant,
+    batch: SeriesBatch,
+  ): Promise<SeriesBatch | undefined> | undefined {
     if (!overlapsBlocks(tenant, batch, this.#rule)) return undefined;
     const refs = tenant.head.scan.reader.refsOfIds(idWords(batch));
     // The others are sent again, with their labels.
@@ -144,27 +211,26 @@ export class FailoverReads {
     const series = seriesAmong(batch, (row) =>
       refs[row] === -1 ? hasLabels(row) : (headMs[row] ?? 0) < blocksLastMs,
     );
-    return series.length === 0 ? undefined : this.#lastThree(tenant, batch, series, headMs);
+    return series.length === 0 ? undefined : this.#lastInBlocks(tenant, batch, series, headMs);
   }
 
-  async #lastThree(
+  async #lastInBlocks(
     tenant: Tenant,
     batch: SeriesBatch,
     series: readonly PushedSeries[],
     headMs: Float64Array,
-  ): Promise<SeriesBatch> {
+  ): Promise<SeriesBatch | undefined> {
     const byRow = Array.from({ length: batch.seriesCount }, (): LastSample[] => []);
     await this.#samples.read(tenant, series, ({ rows, pushed }, samples) => {
-      const { times } = samples;
-      if ((times.at(-1) ?? -Infinity) + this.#rule.skewMaxMs < minOf([...pushed.keys()])) return;
-      const indices = [times.length - 3, times.length - 2, times.length - 1].filter(
-        (at) => (times[at] ?? -Infinity) > (headMs[rows[0] ?? 0] ?? 0),
-      );
+      const lastMs = samples.times.at(-1) ?? -Infinity;
+      if (lastMs + this.#rule.skewMaxMs < minOf([...pushed.keys()])) return;
+      if (lastMs <= (headMs[rows[0] ?? 0] ?? 0)) return;
       // In every row, since only some may have the labels.
-      for (const row of rows) byRow[row] = indices.map((at) => sampleAt(samples, at));
+      for (const row of rows) byRow[row] = [sampleAt(samples, samples.times.length - 1)];
     });
     let count = 0;
     const sampleOffsets = Uint32Array.from([0, ...byRow.map(({ length }) => (count += length))]);
+    if (count === 0) return undefined;
     return {
       ...batch,
       ...sampleColumns(byRow.flat()),
@@ -197,10 +263,12 @@ interface PushedSeries extends Lookup {
 /** The series that have a wanted row, each with all its rows. */
 function seriesAmong(batch: SeriesBatch, isWanted: (row: number) => boolean): PushedSeries[] {
   const allRows = Array.from({ length: batch.seriesCount }, (_, row) => row);
-  if (!allRows.some(isWanted)) return [];
   const ids = idWords(batch);
+  // Grouping is slow, and mostly few rows are wanted.
+  const firstWords = new Set(allRows.filter(isWanted).map((row) => ids[4 * row]));
+  const likely = allRows.filter((row) => firstWords.has(ids[4 * row]));
   const idOf = (row: number): Uint32Array => ids.subarray(4 * row, 4 * row + 4);
-  return [...Map.groupBy(allRows, (row) => idOf(row).join()).values()].flatMap((rows) => {
+  return [...Map.groupBy(likely, (row) => idOf(row).join()).values()].flatMap((rows) => {
     const samples = rows.some(isWanted) ? rows.flatMap((row) => samplesOf(batch, row)) : [];
     if (samples.length === 0) return [];
     const pushed = Map.groupBy(samples, (at) => Number(batch.timestampsMs[at]));

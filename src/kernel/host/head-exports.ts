@@ -26,6 +26,7 @@ export interface HeadExports {
   tellBefore(time: bigint): void;
   allowZerosFrom(time: bigint): void;
   limitSeriesPerMetric(seriesMax: number, exemptBytes: number): number;
+  setRowIntervals(count: number): number;
   setFailover(on: number): void;
   resetOutput(): void;
   rowsAddress(): number;

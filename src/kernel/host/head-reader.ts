@@ -60,6 +60,7 @@ export interface ReaderExports {
   listIds(fromRef: number, toRef: number, out: number): number;
   findRefs(ids: number, count: number): void;
   findLastSamples(ids: number, count: number): void;
+  findOpenIntervals(ids: number, count: number): void;
   findTimesBefore(ids: number, times: number, count: number): void;
   seriesLive(): number;
   seriesEnd(): number;
@@ -206,6 +207,18 @@ export class HeadReader {
       times.set(this.#memory.slice(at + 16 * count, times.length));
     }
     return found;
+  }
+
+  /** For SeriesIds of 16 bytes each: the median interval in the open chunk. Negative or 0 if other samples may show another. */
+  openIntervals(ids: Uint8Array): Float64Array {
+    const found = new Uint8Array(ids.length / 2);
+    for (let from = 0; from < ids.length; from += 16 * SLICE_IDS) {
+      const slice = ids.subarray(from, from + 16 * SLICE_IDS);
+      const at = this.#memory.put(slice);
+      this.#kernel.findOpenIntervals(at, slice.length / 16);
+      found.set(this.#memory.slice(at, slice.length / 2), from / 2);
+    }
+    return new Float64Array(found.buffer);
   }
 
   /** A name stays when its last series has gone. */

@@ -3,6 +3,7 @@ import { instantiateKernel } from "./module.ts";
 interface OverlapExports {
   inputArea(sizeBytes: number): number;
   overlapSkewMaxMs(): number;
+  intervalNear(timesAt: number, count: number, index: number): number;
   isCoveredAmong(timesAt: number, count: number, timeMs: number): number;
 }
 
@@ -17,9 +18,18 @@ export class OverlapRule {
     storedMs: Float64Array,
     samples: readonly Sample[],
   ): Sample[] {
-    const kernel = this.#kernel;
-    const at = kernel.inputArea(storedMs.byteLength) >>> 0;
-    new Float64Array(kernel.memory.buffer, at, storedMs.length).set(storedMs);
-    return samples.filter((one) => !kernel.isCoveredAmong(at, storedMs.length, one.timestampMs));
+    const [at, count] = [this.#put(storedMs), storedMs.length];
+    return samples.filter((one) => !this.#kernel.isCoveredAmong(at, count, one.timestampMs));
+  }
+
+  /** Of the last samples; 0 if there are too few. */
+  intervalMs(storedMs: Float64Array): number {
+    return this.#kernel.intervalNear(this.#put(storedMs), storedMs.length, storedMs.length);
+  }
+
+  #put(timesMs: Float64Array): number {
+    const at = this.#kernel.inputArea(timesMs.byteLength) >>> 0;
+    new Float64Array(this.#kernel.memory.buffer, at, timesMs.length).set(timesMs);
+    return at;
   }
 }

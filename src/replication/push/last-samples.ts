@@ -1,6 +1,7 @@
 /**
  * After an HA failover, an ingester drops the overlap by each series' last sample. One that missed the old replica's last
- * samples would keep it, so it is sent the newest sample that its peers have before it gets the push.
+ * samples would keep it, so it is sent the newest sample that its peers have before it gets the push. The push carries each
+ * series' interval, which a new owner cannot tell from that one sample.
  */
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
@@ -31,7 +32,7 @@ interface ForwardedSample extends LastSample {
 type LastSamples = readonly (LastSample | undefined)[];
 
 /**
- * Resolves for each target when it may get the push, and rejects if it would keep the overlap. The samples are looked up wherever a
+ * Resolves for each target to its form of the batch when it may get it, and rejects if it would keep the overlap. The samples are looked up wherever a
  * query would, since the targets may have lost them or have only just come to own the series.
  */
 export function shareLastSamples(
@@ -39,7 +40,7 @@ export function shareLastSamples(
   plan: ReplicaPlan,
   reads: ReadPlan,
   deps: LastSamplesDependencies,
-): Map<Target, Promise<void>> {
+): Map<Target, Promise<WriteBatch>> {
   const { clientFor } = deps;
   const isAble = ({ instance }: Member): boolean => hasCapability(instance, "last-other");
   const targets = plan.targets.filter(({ member }) => isAble(member));
@@ -47,6 +48,7 @@ export function shareLastSamples(
   const byId = new Map(members.map((member) => [member.instance.id, member]));
   if (byId.size < 2 || targets.length === 0) return new Map();
   const newest = new Map<number, LastSample>();
+  const intervalsMs = new Uint16Array(batch.seriesCount);
   const lookUp = async (
     member: Member,
     frame: Uint8Array,
@@ -57,9 +59,14 @@ export function shareLastSamples(
     );
     return decodeLastSamples(response, rowCount) ?? [];
   };
-  const all = encodePushFrame({ ...batch, ...BARE });
+  const all = asFailoverFrame(encodePushFrame({ ...batch, ...BARE }));
   const readFrom = async (member: Member): Promise<LastSamples> => {
     const last = await lookUp(member, all, batch.seriesCount);
+    last.forEach((sample, row) => {
+      // Missed samples make an interval look longer.
+      if (sample?.intervalMs)
+        intervalsMs[row] = Math.min(sample.intervalMs, intervalsMs[row] || Infinity);
+    });
     const forwardable = await batch.origin?.withoutLater(batch, last, (rows) =>
       lookUp(member, encodePushFrame(rows), rows.seriesCount),
     );
@@ -72,19 +79,26 @@ export function shareLastSamples(
   const own = new Map(
     targets.map((one) => [one, lookups.get(one.member.instance.id) as Promise<LastSamples>]),
   );
-  const looked = Promise.all([quorumOf(plan, own, deps), untilRead(reads, lookups, deps)]);
+  const looked = Promise.all([quorumOf(plan, own, deps), untilRead(reads, lookups, deps)]).then(
+    () => ({ ...batch, intervalsMs: intervalsMs.slice() }),
+  );
 
-  const forward = async (target: Target): Promise<void> => {
-    const [last] = await Promise.all([own.get(target)?.catch(() => undefined), looked]);
+  const forward = async (target: Target): Promise<WriteBatch> => {
+    const [last, withIntervals] = await Promise.all([
+      own.get(target)?.catch(() => undefined),
+      looked,
+    ]);
+    const sent = hasCapability(target.member.instance, "intervals") ? withIntervals : batch;
     const ahead: ForwardedSample[] = [];
     for (const row of target.rows ?? batch.tokens.keys()) {
       const sample = newest.get(row);
       // One that did not respond may be behind in any row.
       if (sample && isNewer(sample, last?.[row])) ahead.push({ row, ...sample });
     }
-    if (ahead.length === 0) return;
-    const frame = forwardedFrame(batch, ahead);
+    if (ahead.length === 0) return sent;
+    const frame = forwardedFrame(sent, ahead);
     await step(deps, () => clientFor(target.member).pushFrame(batch.tenant, frame));
+    return sent;
   };
   const forwards = new Map(targets.map((target) => [target, forward(target)]));
   // A sample that only one ingester had must be on a quorum before the push's samples are dropped in its favour.
@@ -92,7 +106,7 @@ export function shareLastSamples(
   return new Map(
     Array.from(forwards, ([target, done]) => [
       target,
-      Promise.all([done, forwarded]).then(() => undefined),
+      Promise.all([done, forwarded]).then(([sent]) => sent),
     ]),
   );
 }

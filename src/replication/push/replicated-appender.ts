@@ -85,7 +85,8 @@ export class ReplicatedAppender implements Appender {
       isRetry ? "retry" : target === spare ? "spare" : mayWait && target.rows ? "part" : "whole";
     const send = async (target: Target, isAwaited: () => boolean): Promise<Rejections> => {
       const { member, rows } = target;
-      if (ready?.has(target)) await ready.get(target);
+      const shared = ready?.get(target);
+      const sent = shared ? await shared : batch;
       const push = (frame: Uint8Array): Promise<PushResponse> => {
         metrics.sentBytes.inc(frame.length);
         return this.#joiner.push(member, batch.tenant, adapt(frame, batch, member), kindOf(target));
@@ -93,7 +94,7 @@ export class ReplicatedAppender implements Appender {
       metrics.appends.inc({ ingester: member.instance.id });
       let response: PushResponse | undefined;
       try {
-        response = await push(frameOf(rows));
+        response = await push(sent === batch ? frameOf(rows) : encodePushFrame(sent, rows));
       } finally {
         // The quorum needs the spare after all.
         if (spare && response?.rejected.length !== 0) this.#joiner.flush(spare.member);
@@ -102,7 +103,7 @@ export class ReplicatedAppender implements Appender {
       if (unknown === 0 || !isAwaited()) return renumbered(response.rejected, rows);
       metrics.seriesResent.inc(unknown);
       const first = { ingester: member.instance.id, response };
-      return await resendUnknown(batch, rows, first, (one) => push(encodePushFrame(one)));
+      return await resendUnknown(sent, rows, first, (one) => push(encodePushFrame(one)));
     };
     return {
       plan,
@@ -117,7 +118,7 @@ export class ReplicatedAppender implements Appender {
     batch: WriteBatch,
     limits: Limits,
     plan: ReplicaPlan,
-  ): Map<Target, Promise<void>> {
+  ): Map<Target, Promise<WriteBatch>> {
     // They must include those of the old HA replica that are still queued.
     this.flush();
     const shard = { tenant: batch.tenant, size: limits.ingestionTenantShardSize };

@@ -12,7 +12,7 @@
  */
 import { bufferAddress, bufferLength, newBuffer, reserve, resetBuffer, setBufferLength } from "../base/buffer";
 import { crc32c } from "../base/crc32c";
-import { lastRecord, lastTime, TIME_DELTA } from "../chunk/histogram-state";
+import { lastRecord, lastTime } from "../chunk/histogram-state";
 import { chunkAddress, chunkLength } from "../chunk/histogram-write";
 import { encodingOf } from "../histogram/record";
 import { allocArea, releaseArea } from "../base/memory";
@@ -93,7 +93,6 @@ export function closeChunk(record: usize, holder: usize, flags: u8): void {
     putClosedHistograms(record, state, minTime, flags);
     store<u64>(holder, lastFingerprint(holder), S.LAST_DELTA);
   } else {
-    keepDelta(record, load<u64>(holder, S.LAST_DELTA), flags);
     putClosed(record, minTime, load<i64>(holder, S.LAST_TIME), <u8>ENCODING_XOR, flags, sealOpenChunk(holder), openChunkBytes(holder));
   }
   releaseOpen(holder);
@@ -101,12 +100,7 @@ export function closeChunk(record: usize, holder: usize, flags: u8): void {
 
 /** A frame and a closed record for the chunk of a histogram state, which stays as it is. */
 export function putClosedHistograms(record: usize, state: usize, minTime: i64, flags: u8): void {
-  keepDelta(record, load<u64>(state, TIME_DELTA), flags);
   putClosed(record, minTime, lastTime(state), <u8>encodingOf(lastRecord(state)), flags, chunkAddress(state), chunkLength(state));
-}
-
-function keepDelta(record: usize, delta: u64, flags: u8): void {
-  if (flags == 0 && delta != 0) store<u16>(record, <u16>min<u64>(delta, 0xffff), S.CLOSED_DELTA);
 }
 
 function putClosed(record: usize, minTime: i64, maxTime: i64, encoding: u8, flags: u8, data: usize, length: usize): void {

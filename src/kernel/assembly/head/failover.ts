@@ -3,19 +3,32 @@
  * moments, so their samples interleaved look like counter resets. Each series is judged by its own samples, because the old
  * replica may have sent some series further than others.
  */
-import { bufferAddress, bufferLength, newBuffer, putBytes, putF64, putU32, resetBuffer } from "../base/buffer";
+import { bufferAddress, bufferLength, newBuffer, putBytes, putF64, putU32, reserve, resetBuffer } from "../base/buffer";
 import { maxClosedTime } from "./closed-chunks";
 import { lastRecord, sampleCount } from "../chunk/histogram-state";
 import * as H from "../histogram/record";
 import { lateHistogram } from "./out-of-order-histograms";
 import { endsInHistogram, findOpenHistogram, openHistograms } from "./open-histograms";
 import { hasLateHistograms, lateCount, lateSamples, newestLate, newestTime, OOO_SAMPLE } from "./out-of-order";
-import { intervalNear, isCoveredAmong, SKEW_DEFAULT_MS, SKEW_MAX_MS, skewMs } from "./overlap";
+import { intervalNear, isCoveredAmong, SKEW_MAX_MS, skewMs } from "./overlap";
 import * as S from "./series";
 import { findInOpenChunk, OPEN_TIMES, OPEN_TIMES_MAX } from "../chunk/xor-append";
 
 /** With fewer in the open chunk, a gap could pass for the interval. */
 const INTERVAL_SAMPLES_MIN: u32 = 8;
+
+/** u16 milliseconds for each row of the next append, from samples outside the open chunk; 0: not known. */
+let rowIntervals: usize = 0;
+let rowIntervalCount: u32 = 0;
+
+/** Returns where the host writes them. */
+export function setRowIntervals(count: u32): usize {
+  rowIntervalCount = count;
+  if (count == 0) return 0;
+  if (rowIntervals == 0) rowIntervals = newBuffer();
+  resetBuffer(rowIntervals, 1 << 12);
+  return reserve(rowIntervals, <usize>count * 2);
+}
 
 /** SeriesId · f64 time · u32 series index · u32 1 for a histogram */
 let unchecked: usize = 0;
@@ -41,46 +54,43 @@ function listUnchecked(record: usize, seriesIndex: u32, time: i64, histograms: u
 }
 
 /** Whether the sample cannot continue the series: it is not after the last one, or just after it with a lower value or count. */
-export function isBehind(record: usize, time: i64, value: u64, histogram: usize): bool {
+export function isBehind(record: usize, row: u32, time: i64, value: u64, histogram: usize): bool {
   const last = load<i64>(record, S.LAST_TIME);
   const late = newestLate(record);
-  if (late != 0) return isBehindLate(record, late, time, value, histogram);
+  if (late != 0) return isBehindLate(record, row, late, time, value, histogram);
   const newest = maxClosedTime(record, last);
   if (time <= newest) return true;
   const state = openHistograms(record);
   // The newest value is in a closed chunk and cannot be compared. So close to it, the sample is the same scrape.
-  if (newest > last || (state == 0 && endsInHistogram(record))) return <u64>(time - newest) < <u64>SKEW_DEFAULT_MS;
+  if (newest > last || (state == 0 && endsInHistogram(record))) return isSameScrape(record, row, time - newest);
   if (last == i64.MIN_VALUE) return false;
   const isLower =
     histogram != 0
       ? state != 0 && hasLowerCount(histogram, lastRecord(state))
       : !endsInHistogram(record) && reinterpret<f64>(value) < load<f64>(record, S.LAST_VALUE);
-  const distance = <f64>(<u64>(time - last));
-  if (!isLower || distance >= SKEW_MAX_MS) return false;
-  return distance < skewMs(openInterval(record));
+  return isLower && isSameScrape(record, row, time - last);
 }
 
-/** 0 if it is not known. One distance alone may be a gap, so a chunk that has only just begun counts the samples before it. */
-function openInterval(record: usize): f64 {
-  let count = listOpenTimes(record);
-  const before = maxClosedTime(record, i64.MIN_VALUE);
-  const delta = <i64>load<u16>(record, S.CLOSED_DELTA);
-  const follows = before != i64.MIN_VALUE && before < load<i64>(record, S.OPEN_MIN_TIME);
-  if (follows && (count == 2 || (count == 1 && delta != 0))) {
-    prependTime(before, count++);
-    if (count == 2) prependTime(before - delta, count++);
-  }
-  return intervalNear(OPEN_TIMES, count, count);
+/** Missed samples make an interval look longer, so the shorter estimate counts. */
+function isSameScrape(record: usize, row: u32, distance: u64): bool {
+  if (<f64>distance >= SKEW_MAX_MS) return false;
+  const count = listOpenTimes(record);
+  // The first distance after a cut may be a gap.
+  const own = count < 3 && load<u32>(record, S.CLOSED_COUNT) != 0 ? 0 : intervalNear(OPEN_TIMES, count, count);
+  const given: f64 = row < rowIntervalCount ? load<u16>(bufferAddress(rowIntervals) + <usize>row * 2) : 0;
+  return <f64>distance < skewMs(own == 0 || given == 0 ? own + given : min<f64>(own, given));
 }
 
-function prependTime(time: i64, count: u32): void {
-  memory.copy(OPEN_TIMES + 8, OPEN_TIMES, <usize>count * 8);
-  store<f64>(OPEN_TIMES, <f64>time);
+/** That of the open chunk. Negative or 0 if the series' other samples may show another. */
+export function openInterval(record: usize): f64 {
+  const count = listOpenTimes(record);
+  const interval = intervalNear(OPEN_TIMES, count, count);
+  return count >= INTERVAL_SAMPLES_MIN && newestTime(record) == load<i64>(record, S.LAST_TIME) ? interval : -interval;
 }
 
-function isBehindLate(record: usize, late: usize, time: i64, value: u64, histogram: usize): bool {
+function isBehindLate(record: usize, row: u32, late: usize, time: i64, value: u64, histogram: usize): bool {
   if (time <= load<i64>(late)) return true;
-  if (<u64>(time - load<i64>(late)) >= <u64>SKEW_DEFAULT_MS || hasLateHistograms(record) != (histogram != 0)) return false;
+  if (!isSameScrape(record, row, time - load<i64>(late)) || hasLateHistograms(record) != (histogram != 0)) return false;
   if (histogram == 0) return reinterpret<f64>(value) < load<f64>(late, 8);
   return hasLowerCount(histogram, lateHistogram(lateSamples(record), lateCount(record) - 1));
 }

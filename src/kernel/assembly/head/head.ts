@@ -287,7 +287,7 @@ function refuse(reason: u32, seriesIndex: u32, time: i64, samples: u32, histogra
 // @ts-ignore: decorator
 @inline
 function appendOne(record: usize, seriesIndex: u32, time: i64, value: u64, startAge: u32): bool {
-  if (isFailover && isBehind(record, time, value, 0)) return leaveOut(record, seriesIndex, time, 0);
+  if (isFailover && isBehind(record, seriesIndex, time, value, 0)) return leaveOut(record, seriesIndex, time, 0);
   if (time > load<i64>(record, S.LAST_TIME) && time >= inOrderFloor) {
     if (startAge != 0) appendZero(record, time - startAge, time, value, 0);
     appendInOrder(record, time, value);
@@ -314,7 +314,7 @@ function takeMessage(messages: usize, offset: usize): bool {
 }
 
 function appendMessage(record: usize, seriesIndex: u32, time: i64, histogram: usize, startAge: u32): bool {
-  if (isFailover && isBehind(record, time, 0, histogram)) return leaveOut(record, seriesIndex, time, 1);
+  if (isFailover && isBehind(record, seriesIndex, time, 0, histogram)) return leaveOut(record, seriesIndex, time, 1);
   if (time <= load<i64>(record, S.LAST_TIME) || time < inOrderFloor) {
     return appendLate(record, seriesIndex, time, load<u64>(histogram, SUM), histogram);
   }

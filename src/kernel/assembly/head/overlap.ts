@@ -8,7 +8,7 @@
 /** Replicas can read a counter in the opposite order of their timestamps only within the duration of a scrape. */
 export const SKEW_MAX_MS: f64 = 10_000;
 /** For a series whose interval is not known. */
-export const SKEW_DEFAULT_MS: f64 = 1000;
+const SKEW_DEFAULT_MS: f64 = 1000;
 /** Samples that are further apart have a gap between them, whatever the series' interval seems to be. */
 const SPACING_MAX_MS: f64 = 150_000;
 /** The interval is taken from this many of the nearest samples. */

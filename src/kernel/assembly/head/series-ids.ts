@@ -3,7 +3,7 @@ import { bufferAddress, bufferLength, reserve, setBufferLength } from "../base/b
 import { HEADER, HEADER_GAUGE, lastRecord } from "../chunk/histogram-state";
 import { OPEN_TIMES } from "../chunk/xor-append";
 import { maxClosedTime } from "./closed-chunks";
-import { listOpenTimes } from "./failover";
+import { listOpenTimes, openInterval } from "./failover";
 import { writeHistogram } from "../histogram/message";
 import * as H from "../histogram/record";
 import { lateHistogram } from "./out-of-order-histograms";
@@ -33,6 +33,14 @@ export function findRefs(ids: usize, count: u32): void {
   for (let i: usize = 0; i < <usize>count; i++) {
     const id = ids + (i << 4);
     store<i32>(ids + (i << 2), findSeries(load<u64>(id), load<u64>(id, 8)));
+  }
+}
+
+/** Replaces `count` ids by as many f64: see `HeadReader.openIntervals`. */
+export function findOpenIntervals(ids: usize, count: u32): void {
+  for (let i: usize = 0; i < <usize>count; i++) {
+    const ref = findSeries(load<u64>(ids + (i << 4)), load<u64>(ids + (i << 4), 8));
+    store<f64>(ids + (i << 3), ref < 0 ? 0 : openInterval(recordOf(ref)));
   }
 }
 
