@@ -111,6 +111,24 @@ for (const [why, script] of Object.entries({
   });
 }
 
+test("an input that gets its first series while it is slow is waited for from then on", async () => {
+  const world = await slowWorld(60, (time) => (time < 2400 ? 250 : 10_000));
+  const slow = world.scripts.get("slow")!;
+  world.scripts.set("slow", async (time) => (await slow(time)).filter(() => time >= 1500));
+  world.scripts.set('absent_over_time({__name__="second"}[7200000ms])', (time) =>
+    world.samples("second").some(([second]) => second <= time) ? [] : ONE,
+  );
+  const expr = "absent(second) > 0";
+  world.scripts.set(expr, (time) =>
+    time > 2200 ? world.scripts.get("absent(second)")!(time) : [],
+  );
+  await world.put([{ alert: "Late", expr }], { name: "late", interval: "30s", query_offset: "1m" });
+  await world.until(2800);
+  assert.equal(startsOf(world).Late, undefined);
+  await world.until(3600);
+  assert.ok(startsOf(world).Late);
+});
+
 test("a second owner knows of the gap too", async () => {
   const world = await slowWorld(60, () => 6);
   await takeOver(world, 1002, 1200);

@@ -26,7 +26,7 @@ export class Gaps {
   slowInputs:
     | {
         readonly reads: ReadonlySet<NegatedRead>;
-        readonly hadSeries: Map<string, boolean>;
+        readonly hadSeries: Map<string, { readonly had: boolean; readonly atMs: number }>;
         sinceMs: number;
       }
     | undefined;

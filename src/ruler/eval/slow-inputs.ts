@@ -12,16 +12,18 @@ import type { RuleState } from "./rule-state.ts";
 const SLOW_MS_MAX = 10 * 60_000;
 /** An input without a sample in this time is taken to be empty anyway, as one of errors may be. */
 const EMPTY_MS = 2 * 3_600_000;
+/** Checking that for every evaluation would use up the time of a catch-up. */
+const RECHECK_MS = 20_000;
 
 /** Before an evaluation. `isAfterOutage`: a slow input may not have noticed the recovery yet. */
 export function noteSlowInputs(
-  { gaps, rule }: RuleState,
+  { gaps }: RuleState,
   inputs: readonly Input[],
   timeMs: number,
   isAfterOutage: boolean,
   clock: Clock,
 ): void {
-  const reads = new Set<NegatedRead>();
+  let reads: Set<NegatedRead> | undefined;
   for (const { dueMs, slowMs = isAfterOutage ? 0 : undefined, negated } of inputs) {
     if (slowMs === undefined) continue;
     const untilMs = Math.max(slowMs, dueMs < timeMs ? timeMs : 0);
@@ -29,13 +31,15 @@ export function noteSlowInputs(
     // The gap lasts until the input's next result.
     if (slowMs > 0) gaps.lackInput(slowMs - 1);
     // Each rule of a chain may need an interval to have samples again.
-    if (rule.kind === "alert" && timeMs <= untilMs + LOOKBACK_MS)
-      for (const read of negated) reads.add(read);
+    if (timeMs <= untilMs + LOOKBACK_MS)
+      for (const read of negated) (reads ??= new Set()).add(read);
   }
-  gaps.slowInputs =
-    reads.size === 0
-      ? undefined
-      : { sinceMs: clock.monotonicMs(), hadSeries: new Map(), ...gaps.slowInputs, reads };
+  gaps.slowInputs = reads && {
+    sinceMs: clock.monotonicMs(),
+    hadSeries: new Map(),
+    ...gaps.slowInputs,
+    reads,
+  };
 }
 
 /** A warning, if the rule's result may be due to such a missing series. */
@@ -54,10 +58,12 @@ export async function missingInput(
       const now = `count(${rangeMs > 0 ? `last_over_time(${selector}[${rangeMs}ms])` : selector})`;
       const never = `absent_over_time(${selector}[${rangeMs + EMPTY_MS}ms])`;
       if (!(await isEmpty(now))) continue;
-      // Once per gap, or it would use up the time of a catch-up.
-      const hadSeries = slowInputs.hadSeries.get(never) ?? (await isEmpty(never));
-      slowInputs.hadSeries.set(never, hadSeries);
-      if (!hadSeries) continue;
+      let past = slowInputs.hadSeries.get(never);
+      if (past === undefined || (!past.had && clock.monotonicMs() > past.atMs + RECHECK_MS)) {
+        past = { had: await isEmpty(never), atMs: clock.monotonicMs() };
+        slowInputs.hadSeries.set(never, past);
+      }
+      if (!past.had) continue;
       if (clock.monotonicMs() - slowInputs.sinceMs >= SLOW_MS_MAX) return undefined;
       return `no new alert starts: ${now} is empty, and its rule was behind`;
     }
