@@ -13,6 +13,7 @@ import {
   type PushFrameHeader,
   type PushFrameMalformed,
   readPushFrameHeader,
+  replicaHashOf,
 } from "../wire/push-frame.ts";
 
 export interface PushSize extends PushFrameHeader {
@@ -45,7 +46,12 @@ export function batchRows(batch: SeriesBatch): PushRows {
       labelBytes: batch.labels?.bytes.length ?? 0,
       hasStarts: batch.startAgesMs !== undefined,
     },
-    append: (head, limits) => head.append(batch, { ...limits, isFailover: batch.isFailover }),
+    append: (head, limits) =>
+      head.append(batch, {
+        ...limits,
+        isFailover: batch.isFailover,
+        replicaHash: batch.replicaHash,
+      }),
     mayGetZero: () => true,
     isFailover: batch.isFailover === true,
     intervalsMs: batch.intervalsMs,
@@ -58,6 +64,7 @@ export function frameRows(frame: Uint8Array): PushRows {
   const size = readPushFrameHeader(frame);
   if ("malformed" in size) throw malformedError(size);
   const otherBytes = 16 * size.seriesCount + 9 * size.sampleCount + size.labelBytes;
+  const [isFailover, replicaHash] = [isFailoverFrame(frame), replicaHashOf(frame)];
   const rows: PushRows = {
     size: {
       ...size,
@@ -65,7 +72,7 @@ export function frameRows(frame: Uint8Array): PushRows {
       hasStarts: hasStarts(frame),
     },
     append(head, limits) {
-      const report = head.appendFrame(frame, { ...limits, isFailover: isFailoverFrame(frame) });
+      const report = head.appendFrame(frame, { ...limits, isFailover, replicaHash });
       if (report) return report;
       // The kernel says no more than that; its twin says why.
       decodeRows(frame);
@@ -73,9 +80,9 @@ export function frameRows(frame: Uint8Array): PushRows {
       throw malformedError({ malformed: "a histogram is invalid", offsetBytes: otherBytes });
     },
     mayGetZero: (head) => head.mayFrameGetZero(frame),
-    isFailover: isFailoverFrame(frame),
+    isFailover,
     intervalsMs: intervalsOf(frame, size),
-    batch: () => ({ ...decodeRows(frame), isFailover: rows.isFailover }),
+    batch: () => ({ ...decodeRows(frame), isFailover, replicaHash }),
   };
   return isInOrderFrame(frame) ? inOrderOnly(rows) : rows;
 }

@@ -20,7 +20,7 @@ export const CAPABILITIES = [
   "ha-failover",
   // Stores, repairs, compacts and queries native histograms.
   "histograms",
-  // Tells and accepts the scrape intervals of series after an HA failover.
+  // After an HA failover, reports scrape intervals, and accepts frames with them and with a replica hash.
   "intervals",
   // Accepts push frames with the joined flag.
   "joined",

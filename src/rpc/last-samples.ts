@@ -9,7 +9,7 @@ export interface LastSample {
   readonly bits: bigint;
   /** Of a histogram, a `Histogram` message of remote write; `bits` are then those of its sum. */
   readonly message: Uint8Array | undefined;
-  /** Of its series, if the request asked for it; 0: not known. */
+  /** Of its series, if the request asked for it. 0: not known; negative: known from few samples. */
   readonly intervalMs?: number;
 }
 
@@ -48,7 +48,7 @@ export function decodeLastSamples(
 
 export function encodeLastSamples(
   samples: readonly (LastSample | undefined)[],
-  intervalsMs?: Uint16Array,
+  intervalsMs?: Int32Array,
 ): BigInt64Array {
   const wordsOf = (one: LastSample | undefined): number =>
     one?.message === undefined ? 0 : 4 + Math.ceil(one.message.length / 8);

@@ -6,6 +6,7 @@ import {
   FLAG_INTERVALS,
   FLAG_JOINED,
   FLAG_ONE_SAMPLE,
+  FLAG_REPLICA,
   FLAG_STARTS,
   FLAGS_KNOWN,
   HEADER_BYTES,
@@ -134,9 +135,21 @@ export function encodePushFrame(batch: PushFrameBatch, rows?: Uint32Array): Uint
   return new Uint8Array(buffer, byteOffset, end + CRC_BYTES);
 }
 
-/** A copy with the failover flag, which only ingesters with the capability "ha-failover" accept. */
-export function asFailoverFrame(frame: Uint8Array): Uint8Array {
-  return sealed(new Uint8Array(frame), (frame[6] ?? 0) | FLAG_FAILOVER);
+/** A copy with the failover flag, which needs the capability "ha-failover". A replica hash needs "intervals". */
+export function asFailoverFrame(frame: Uint8Array, replicaHash = 0): Uint8Array {
+  const copy = new Uint8Array(frame.length + (replicaHash && 2));
+  copy.set(frame);
+  if (replicaHash) viewOf(copy).setUint16(frame.length - CRC_BYTES, replicaHash, true);
+  return sealed(copy, (frame[6] ?? 0) | FLAG_FAILOVER | (replicaHash && FLAG_REPLICA));
+}
+
+export function replicaHashOf(frame: Uint8Array): number | undefined {
+  const at = frame.length - trailerBytes(frame);
+  return (frame[6] ?? 0) & FLAG_REPLICA ? viewOf(frame).getUint16(at, true) : undefined;
+}
+
+function trailerBytes(frame: Uint8Array): number {
+  return CRC_BYTES + ((frame[6] ?? 0) & FLAG_REPLICA ? 2 : 0);
 }
 
 /** Of a well-formed frame. Only ingesters with the capability "starts" accept start timestamps. */
@@ -257,7 +270,11 @@ export function readPushFrameHeader(bytes: Uint8Array): PushFrameHeader | PushFr
     (flags & FLAG_INTERVALS ? 18 : 16) + (oneSampleEach ? 0 : 1) + (labelBytes > 0 ? 1 : 0);
   const perSample = (version === VERSION ? 9 : 10) + (hasStarts(bytes) ? 4 : 0);
   const least =
-    HEADER_BYTES + perSeries * seriesCount + perSample * sampleCount + labelBytes + CRC_BYTES;
+    HEADER_BYTES +
+    perSeries * seriesCount +
+    perSample * sampleCount +
+    labelBytes +
+    trailerBytes(bytes);
   if (least > bytes.length) {
     const claim = `${seriesCount} series, ${sampleCount} samples and ${labelBytes} label bytes`;
     return fault(`${claim} do not fit into ${bytes.length} bytes`, 8);
@@ -289,7 +306,7 @@ export function decodePushFrame(bytes: Uint8Array): PushFrameBatch | PushFrameMa
 
   const intervalsMs = intervalsOf(bytes, header);
   const countsAt = agesAt + (startAgesMs?.byteLength ?? 0) + (intervalsMs?.byteLength ?? 0);
-  const cursor: Cursor = { bytes, at: countsAt, end };
+  const cursor: Cursor = { bytes, at: countsAt, end: bytes.length - trailerBytes(bytes) };
   const oneSampleEach = (view.getUint16(6, true) & FLAG_ONE_SAMPLE) !== 0;
   const sampleOffsets = oneSampleEach
     ? Uint32Array.from({ length: seriesCount + 1 }, (_, i) => i)
@@ -301,7 +318,7 @@ export function decodePushFrame(bytes: Uint8Array): PushFrameBatch | PushFrameMa
   if (labels && "malformed" in labels) return labels;
   const histograms = hasHistograms(bytes) ? readHistograms(cursor, sampleCount) : undefined;
   if (histograms && "malformed" in histograms) return histograms;
-  if (cursor.at !== end) return fault("bytes are left over", cursor.at);
+  if (cursor.at !== cursor.end) return fault("bytes are left over", cursor.at);
   const batch = {
     seriesCount,
     ids,

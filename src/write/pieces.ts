@@ -16,7 +16,7 @@ import type { WriteBatch } from "./batch.ts";
 import { type ByteColumn, histogramsOf, idsOf, selectBytes, startAgesOf } from "./rows.ts";
 
 /** Upper bounds in a push frame, without labels. */
-const FRAME_BYTES = 24;
+const FRAME_BYTES = 26;
 const SERIES_BYTES = 26;
 const SAMPLE_BYTES = 18;
 /** Of a message's length, which each sample has in a push with histograms. */
@@ -225,6 +225,7 @@ class Splitter {
     const batch: WriteBatch = {
       tenant: whole.tenant,
       isFailover: whole.isFailover,
+      replicaHash: whole.replicaHash,
       seriesCount: numbers.length,
       ids: idsOf(whole.ids, numbers),
       tokens: numbers.map((row) => whole.tokens[row] ?? 0),

@@ -90,3 +90,34 @@ test("the push shows the interval of a series with too few samples", async () =>
   assert.deepEqual(await differing(() => [0], [2, 17, 32], [17, 32], false), []);
   assert.deepEqual(await differing(() => [-60, -30, 0], [2, 4, 6], [2, 4, 6], false), []);
 });
+
+test("a replica's samples never overlap its own, whatever the interval was", async (t) => {
+  await using cluster = await newCluster();
+  const push = async (replica: string, times: number[]) => {
+    const labels = { cluster: "c", __replica__: replica };
+    const series = namedSeries(
+      "m",
+      labels,
+      times.map((time) => [NOW_MS + time * 1000, 100 - time]),
+    );
+    assert.equal((await cluster.push([series])).status, 200);
+  };
+  await push("a", upTo(0, 60, 20));
+  await cluster.clock.advance(31_000);
+  await push("b", [12, 14]);
+  // This one is forwarded the sample.
+  const { ingester } = cluster.ingester("i-002");
+  t.mock.method(ingester, "pushFrame", () => Promise.reject(new Error("down")), { times: 1 });
+  for (const time of [16, 18, 18.5]) await push("b", [time]);
+  await cluster.clock.advance(31_000);
+  await push("a", [20, 60]);
+  for (const one of cluster.ingesters.values()) {
+    const samples = Object.values(await one.read("t"))
+      .flat()
+      .slice(20);
+    assert.deepEqual(
+      samples.map(([timeMs]) => (timeMs - NOW_MS) / 1000),
+      [12, 14, 16, 18, 18.5, 60],
+    );
+  }
+});

@@ -30,7 +30,7 @@ function sent(replica: "a" | "b", from: number, to: number) {
 }
 
 /** Over all ingesters, each series has a's scrapes up to 10 and b's after that. */
-async function assertNoOverlap(cluster: RealReplicas): Promise<void> {
+async function assertNoOverlap(cluster: RealReplicas, earlierMs: number[] = []): Promise<void> {
   const times = new Map<string, number[]>();
   for (const one of cluster.ingesters.values()) {
     for (const [key, samples] of Object.entries(
@@ -40,7 +40,8 @@ async function assertNoOverlap(cluster: RealReplicas): Promise<void> {
   }
   const expected = [...scrapes("a", 0, 10), ...scrapes("b", 11, 12)].map(([timeMs]) => timeMs);
   assert.equal(times.size, 30);
-  for (const found of times.values()) assert.deepEqual(new Set(found), new Set(expected));
+  for (const found of times.values())
+    assert.deepEqual(new Set(found), new Set([...earlierMs, ...expected]));
 }
 
 for (const count of [6, 9]) {
@@ -66,6 +67,24 @@ for (const isFlushed of [false, true]) {
     await cluster.clock.advance(31_000);
     assert.equal((await cluster.push(sent("b", 10, 12))).status, 200);
     await assertNoOverlap(cluster);
+  });
+}
+
+for (const count of [4, 6]) {
+  test(`a few old samples of a stand-in do not decide the interval in a ring of ${count}`, async () => {
+    await using cluster = new RealReplicas();
+    await cluster.setRing(ringOf(4));
+    const early = [-402_000, -400_000].map((ms) => ({ timestamp: BigInt(NOW_MS + ms), value: 1 }));
+    await cluster.push(sent("a", 0, 0).map((one) => ({ ...one, samples: early })));
+    await cluster.setRing(ringOf(3));
+    await cluster.push(sent("a", 0, 10));
+    await cluster.setRing(ringOf(count));
+    await cluster.clock.advance(31_000);
+    assert.equal((await cluster.push(sent("b", 10, 12))).status, 200);
+    await assertNoOverlap(
+      cluster,
+      early.map(({ timestamp }) => Number(timestamp)),
+    );
   });
 }
 

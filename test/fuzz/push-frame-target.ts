@@ -10,6 +10,7 @@ import { SeededRandom } from "../../src/base/random.ts";
 import { type AppendReport, HeadKernel } from "../../src/kernel/host/head-kernel.ts";
 import { FLAG_JOINED } from "../../src/kernel/layout/push-frame.ts";
 import {
+  asFailoverFrame,
   decodePushFrame,
   encodePushFrame,
   readPushFrameHeader,
@@ -100,7 +101,8 @@ function frameOf(generator: BodyGenerator): Uint8Array {
     undefined,
     Uint16Array.from(rows, () => generator.below(2 ** 16)),
   ]);
-  const frame = encodePushFrame({ ...frameBatch(rows), intervalsMs });
+  const bare = encodePushFrame({ ...frameBatch(rows), intervalsMs });
+  const frame = generator.pick([bare, asFailoverFrame(bare, generator.below(2 ** 16))]);
   if (kind <= 3) return frame;
   if (kind === 4) return generator.mutate(frame);
   // With a checksum that is right, so that what lies behind its check is reached.

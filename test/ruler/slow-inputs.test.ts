@@ -114,13 +114,15 @@ for (const [why, script] of Object.entries({
 test("an input that gets its first series while it is slow is waited for from then on", async () => {
   const world = await slowWorld(60, (time) => (time < 2400 ? 250 : 10_000));
   const slow = world.scripts.get("slow")!;
-  world.scripts.set("slow", async (time) => (await slow(time)).filter(() => time >= 1500));
+  world.scripts.set("slow", async (time, tenant) =>
+    (await slow(time, tenant)).filter(() => time >= 1500),
+  );
   world.scripts.set('absent_over_time({__name__="second"}[7200000ms])', (time) =>
     world.samples("second").some(([second]) => second <= time) ? [] : ONE,
   );
   const expr = "absent(second) > 0";
-  world.scripts.set(expr, (time) =>
-    time > 2200 ? world.scripts.get("absent(second)")!(time) : [],
+  world.scripts.set(expr, (time, tenant) =>
+    time > 2200 ? world.scripts.get("absent(second)")!(time, tenant) : [],
   );
   await world.put([{ alert: "Late", expr }], { name: "late", interval: "30s", query_offset: "1m" });
   await world.until(2800);

@@ -2,10 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import {
+  asFailoverFrame,
   decodePushFrame,
   encodePushFrame,
   type PushFrameBatch,
   readPushFrameHeader,
+  replicaHashOf,
   withoutStarts,
 } from "../../src/wire/push-frame.ts";
 import { frameBatch, frameRows, plainBatch, resealed } from "../testkit/push-frame.ts";
@@ -86,6 +88,16 @@ test("the bytes of the example with intervals", () => {
   );
 });
 
+test("the bytes of the example with a replica hash", () => {
+  const frame = asFailoverFrame(encodePushFrame(EXAMPLE), 0x1234);
+  assert.equal(
+    Buffer.from(frame.subarray(0, -4)).toString("hex"),
+    `4d4e504601004200${EXAMPLE_HEX.slice(16, -8)}3412`,
+  );
+  assert.equal(replicaHashOf(frame), 0x1234);
+  assert.deepEqual(plainBatch(mustDecode(frame)), plainBatch(EXAMPLE));
+});
+
 test("the bytes of the example with start timestamps, and of its copy for older ingesters", () => {
   const batch = { ...EXAMPLE, startAgesMs: Uint32Array.of(500, 501, 0) };
   const columns = `${EXAMPLE_HEX.slice(16, 152)}f4010000f501000000000000${EXAMPLE_HEX.slice(152, -8)}`;
@@ -153,7 +165,7 @@ test("what is wrong with a frame is said, with its place", () => {
     [good.subarray(0, 23), /^23 bytes are too few/, 0],
     [changed(0, 0), /does not begin with "MNPF"/, 0],
     [changed(4, 3), /^version 3 is unknown, only 1 and 2 are/, 4],
-    [changed(6, 64), /^unknown flags 64/, 6],
+    [changed(6, 128), /^unknown flags 128/, 6],
     [changed(6, 16), /do not fit/, 8],
     [changed(6, 8), /^a joined frame has up to 8192 series of one float each/, 6],
     [changed(6, 1), /^one sample each, but 2 series and 3 samples/, 8],

@@ -7,6 +7,7 @@ export interface RowGroup {
   /** Ascending; undefined: all rows. */
   readonly kept: Uint32Array | undefined;
   readonly isFailover: boolean;
+  readonly replicaHash?: number;
 }
 
 /** Splits `kept` in two if need be. Rows that overlap come first, because a series' later samples may be in another row. */
@@ -31,10 +32,18 @@ export function rowGroups(
   const keptCount = kept?.length ?? seriesCount;
   let count = 0;
   for (let at = 0; at < keptCount; at++) if (overlaps(kept?.[at] ?? at)) count++;
-  if (count === 0 || count === keptCount) return [{ kept, isFailover: count > 0 }];
+  if (count === 0) return [{ kept, isFailover: false }];
+  const replicaHash = replicaHashOf(overlapEndsMs.keys());
+  if (count === keptCount) return [{ kept, isFailover: true, replicaHash }];
   const rows = kept ?? new Uint32Array(seriesCount).map((_, row) => row);
   return [
-    { kept: rows.filter(overlaps), isFailover: true },
+    { kept: rows.filter(overlaps), isFailover: true, replicaHash },
     { kept: rows.filter((row) => !overlaps(row)), isFailover: false },
   ];
+}
+
+/** A polynomial modulo a prime, so that names which differ in one byte never collide. */
+function replicaHashOf(pairs: Iterable<HaPair>): number {
+  const names = Array.from(pairs, ({ cluster, replica }) => `${cluster}/${replica}`).sort();
+  return 1 + Buffer.from(names.join()).reduce((hash, byte) => (hash * 257 + byte) % 65_521, 0);
 }

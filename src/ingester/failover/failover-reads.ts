@@ -5,6 +5,7 @@ import type { Turns } from "../../base/turns.ts";
 import type { Refusal } from "../../kernel/host/head-kernel.ts";
 import { OverlapRule } from "../../kernel/host/overlap.ts";
 import type { UncheckedSample } from "../../kernel/host/unchecked-samples.ts";
+import { INTERVAL_SAMPLES_MIN } from "../../kernel/layout/head-reads.ts";
 import type { SeriesBatch } from "../../rpc/ingester.ts";
 import {
   decodeLastSamples,
@@ -23,6 +24,8 @@ const CONTEXT_MS = 10 * 60_000;
 
 /** Longer intervals make no difference to the overlap. */
 const INTERVAL_MS_MAX = 0xffff;
+/** So short that no later sample overlaps. */
+const SAME_REPLICA_MS = 1;
 
 interface Prepared {
   /** To append first. */
@@ -111,48 +114,38 @@ export class FailoverReads {
     const flushed = this.#flushedSamples(tenant, batch);
     if (rows.intervalsMs && !flushed) return undefined;
     return Promise.all([flushed, rows.intervalsMs ?? this.#intervals(tenant, batch)]).then(
-      ([earlier, intervalsMs]) => ({ earlier, intervalsMs }),
+      ([earlier, signedMs]) => ({ earlier, intervalsMs: Uint16Array.from(signedMs, Math.abs) }),
     );
   }
 
-  /** By row. Closed chunks and blocks are read only where the open chunk cannot tell, and a sample may depend on it. */
-  async #intervals(tenant: Tenant, batch: SeriesBatch): Promise<Uint16Array> {
+  /** By row, as in `LastSample`. Closed chunks and blocks are read only where the open chunk cannot tell, and a sample may overlap. */
+  async #intervals(tenant: Tenant, batch: SeriesBatch): Promise<Int32Array> {
+    const { ids, seriesCount, sampleOffsets, timestampsMs, replicaHash } = batch;
     const { reader } = tenant.head.scan;
-    const openMs = reader.openIntervals(batch.ids);
-    const intervalsMs = Uint16Array.from(openMs, (one) => Math.min(Math.abs(one), INTERVAL_MS_MAX));
-    const newestMs = reader.timesBefore(
-      batch.ids,
-      openMs.map(() => Infinity),
-    );
-    const lastFloats = reader.lastSamples(batch.ids);
-    const lastValues = new Float64Array(lastFloats.buffer);
+    const open = reader.openIntervals(ids);
+    const newestMs = reader.timesBefore(ids, new Float64Array(seriesCount).fill(Infinity));
     const flushedMs = overlapsBlocks(tenant, batch, this.#rule)
       ? tenant.blocks.endMs - 1
       : -Infinity;
-    const mayOverlap = ({ rows: [row = 0], pushed }: PushedSeries): boolean => {
-      let lastMs = newestMs[row] ?? -Infinity;
-      if (lastMs < flushedMs) return true;
-      // The sum of a histogram does not say whether its count is lower.
-      const isFloat = lastMs === -Infinity || Number(lastFloats[2 * row]) === lastMs;
-      let lastValue = lastValues[2 * row + 1] ?? 0;
-      for (const [timeMs, [at = 0]] of pushed) {
-        const value = batch.values[at] ?? 0;
-        const isNear = timeMs - lastMs < this.#rule.skewMaxMs;
-        if (timeMs <= lastMs || (isNear && (!isFloat || value < lastValue))) return true;
-        [lastMs, lastValue] = [timeMs, value];
-      }
-      return false;
-    };
-    const isUnsure = (row: number): boolean =>
-      (openMs[row] ?? 0) <= 0 && (newestMs[row] !== -Infinity || !tenant.blocks.isEmpty);
-    const series = seriesAmong(batch, isUnsure).filter(mayOverlap);
+    const distanceOf = (row: number): number =>
+      Number(timestampsMs[sampleOffsets[row] ?? 0]) - Math.max(newestMs[row] ?? 0, flushedMs);
+    const intervalsMs = new Int32Array(seriesCount).map((_, row) =>
+      open[2 * row + 1] === replicaHash && distanceOf(row) > 0 && (newestMs[row] ?? 0) >= flushedMs
+        ? SAME_REPLICA_MS
+        : Math.max(-INTERVAL_MS_MAX, Math.min(open[2 * row] ?? 0, INTERVAL_MS_MAX)),
+    );
+    const series = seriesAmong(
+      batch,
+      (row) => (intervalsMs[row] ?? 0) <= 0 && distanceOf(row) < this.#rule.skewMaxMs,
+    );
     await this.#samples.read(tenant, series, ({ rows, pushed }, { times }) => {
+      const isSure = times.length >= INTERVAL_SAMPLES_MIN;
       // The push may show that a few stored samples have only gaps between them.
-      const known = [times, Float64Array.from(pushed.keys()).sort()]
+      const known = (isSure ? [times] : [times, Float64Array.from(pushed.keys()).sort()])
         .filter(({ length }) => length > 1)
-        .map((timesMs) => this.#rule.intervalMs(timesMs));
-      for (const row of known.length > 0 ? rows : [])
-        intervalsMs[row] = Math.min(minOf(known), INTERVAL_MS_MAX);
+        .map((timesMs) => Math.min(this.#rule.intervalMs(timesMs), INTERVAL_MS_MAX));
+      if (known.length > 0)
+        for (const row of rows) intervalsMs[row] = minOf(known) * (isSure ? 1 : -1);
     });
     return intervalsMs;
   }
@@ -237,6 +230,7 @@ export class FailoverReads {
       sampleOffsets,
       startAgesMs: undefined,
       isFailover: true,
+      replicaHash: undefined,
     };
   }
 }

@@ -61,7 +61,6 @@ export {
   resetOutput,
   rowsAddress,
   rowsLength,
-  setFailover,
   takeSkippedRows,
   tellBefore,
   unknownAddress,
@@ -98,7 +97,7 @@ export { powersOfTen } from "./query/number-text";
 export { census } from "./head/census";
 export { headsArea, pointsArea, writePoints } from "./query/points-json";
 export { appendFrame, appendFrameGuardsIntact, mayFrameGetZero } from "./head/push-frame-decode";
-export { setRowIntervals, uncheckedAddress, uncheckedLength } from "./head/failover";
+export { setFailover, uncheckedAddress, uncheckedLength } from "./head/failover";
 export { intervalNear, isCoveredAmong, overlapSkewMaxMs } from "./head/overlap";
 export { refusalListAddress, refusalListLength } from "./head/refusal-list";
 export { relabelOutput, setRelabels } from "./intake/relabel";

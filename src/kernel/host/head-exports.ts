@@ -26,8 +26,7 @@ export interface HeadExports {
   tellBefore(time: bigint): void;
   allowZerosFrom(time: bigint): void;
   limitSeriesPerMetric(seriesMax: number, exemptBytes: number): number;
-  setRowIntervals(count: number): number;
-  setFailover(on: number): void;
+  setFailover(on: number, replicaHash: number, intervalCount: number): number;
   resetOutput(): void;
   rowsAddress(): number;
   rowsLength(): number;

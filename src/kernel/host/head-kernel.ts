@@ -49,6 +49,7 @@ export interface AppendOptions extends FramePlace {
   readonly zerosFromMs?: number;
   /** See SeriesBatch. */
   readonly isFailover?: boolean | undefined;
+  readonly replicaHash?: number | undefined;
   readonly intervalsMs?: Uint16Array | undefined;
 }
 
@@ -281,8 +282,8 @@ export class HeadKernel {
 
   #beginAppend(options: AppendOptions): void {
     const { oldBeforeMs, zerosFromMs = -Infinity, perMetric, isFailover, intervalsMs } = options;
-    this.#kernel.setFailover(isFailover ? 1 : 0);
-    const column = this.#kernel.setRowIntervals(intervalsMs?.length ?? 0) >>> 0;
+    const [hash, count] = [options.replicaHash ?? 0, intervalsMs?.length ?? 0];
+    const column = this.#kernel.setFailover(isFailover ? 1 : 0, hash, count) >>> 0;
     if (intervalsMs) this.#memory.bytes.set(asBytes(intervalsMs, intervalsMs.byteLength), column);
     const exempt = perMetric?.exempt.length ? Buffer.from(`${perMetric.exempt.join()},`) : EMPTY;
     const at = this.#kernel.limitSeriesPerMetric(

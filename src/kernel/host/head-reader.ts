@@ -181,14 +181,23 @@ export class HeadReader {
 
   /** For SeriesIds of 16 bytes each: the time of the last sample, or INT64_MIN, then the bits of its value. */
   lastSamples(ids: Uint8Array): BigInt64Array {
-    const samples = new Uint8Array(ids.length);
+    return new BigInt64Array(this.#replaceIds(ids, "findLastSamples"));
+  }
+
+  /** Likewise: the open chunk's median interval (negative or 0 if other samples may show another), then the last append's replica hash. */
+  openIntervals(ids: Uint8Array): Float64Array {
+    return new Float64Array(this.#replaceIds(ids, "findOpenIntervals"));
+  }
+
+  #replaceIds(ids: Uint8Array, find: "findLastSamples" | "findOpenIntervals"): ArrayBuffer {
+    const found = new Uint8Array(ids.length);
     for (let from = 0; from < ids.length; from += 16 * SLICE_IDS) {
       const slice = ids.subarray(from, from + 16 * SLICE_IDS);
       const at = this.#memory.put(slice);
-      this.#kernel.findLastSamples(at, slice.length / 16);
-      samples.set(this.#memory.slice(at, slice.length), from);
+      this.#kernel[find](at, slice.length / 16);
+      found.set(this.#memory.slice(at, slice.length), from);
     }
-    return new BigInt64Array(samples.buffer);
+    return found.buffer;
   }
 
   /**
@@ -207,18 +216,6 @@ export class HeadReader {
       times.set(this.#memory.slice(at + 16 * count, times.length));
     }
     return found;
-  }
-
-  /** For SeriesIds of 16 bytes each: the median interval in the open chunk. Negative or 0 if other samples may show another. */
-  openIntervals(ids: Uint8Array): Float64Array {
-    const found = new Uint8Array(ids.length / 2);
-    for (let from = 0; from < ids.length; from += 16 * SLICE_IDS) {
-      const slice = ids.subarray(from, from + 16 * SLICE_IDS);
-      const at = this.#memory.put(slice);
-      this.#kernel.findOpenIntervals(at, slice.length / 16);
-      found.set(this.#memory.slice(at, slice.length / 2), from / 2);
-    }
-    return new Float64Array(found.buffer);
   }
 
   /** A name stays when its last series has gone. */

@@ -52,3 +52,6 @@ export const ID_AND_REF_BYTES: usize = 20;
 export const POSTINGS: usize = 12;
 export const POSTINGS_COUNT: usize = 16;
 export const NAME_LENGTH: usize = 4;
+
+/** With fewer samples, a gap could pass for a series' interval. */
+export const INTERVAL_SAMPLES_MIN: u32 = 8;

@@ -5,7 +5,8 @@
  *      0 magic u32 · 4 version u16 · 6 flags u16 · 8 series u32 · 12 samples u32 · 16 label bytes u32
  *     20 ids 16 B/series | values f64/sample | start ages u32/sample, with FLAG_STARTS | intervals u16/series, with FLAG_INTERVALS
  *        | sample counts varint/series, unless FLAG_ONE_SAMPLE
- *        | times zigzag varint/sample | label lengths varint/series, if there are label bytes | label bytes | CRC-32C u32
+ *        | times zigzag varint/sample | label lengths varint/series, if there are label bytes | label bytes
+ *        | replica hash u16, with FLAG_REPLICA | CRC-32C u32
  */
 
 /** "MNPF", read as a little-endian number. */
@@ -18,9 +19,16 @@ export const FLAG_IN_ORDER: u32 = 4;
 export const FLAG_JOINED: u32 = 8;
 export const FLAG_STARTS: u32 = 16;
 export const FLAG_INTERVALS: u32 = 32;
+export const FLAG_REPLICA: u32 = 64;
 export const JOINED_SERIES_MAX: u32 = 8192;
 export const FLAGS_KNOWN: u32 =
-  FLAG_ONE_SAMPLE | FLAG_FAILOVER | FLAG_IN_ORDER | FLAG_JOINED | FLAG_STARTS | FLAG_INTERVALS;
+  FLAG_ONE_SAMPLE |
+  FLAG_FAILOVER |
+  FLAG_IN_ORDER |
+  FLAG_JOINED |
+  FLAG_STARTS |
+  FLAG_INTERVALS |
+  FLAG_REPLICA;
 
 export const HEADER_BYTES: u32 = 20;
 export const CRC_BYTES: u32 = 4;

@@ -48,7 +48,7 @@ export function shareLastSamples(
   const byId = new Map(members.map((member) => [member.instance.id, member]));
   if (byId.size < 2 || targets.length === 0) return new Map();
   const newest = new Map<number, LastSample>();
-  const intervalsMs = new Uint16Array(batch.seriesCount);
+  const estimates = new Map<number, LastSample>();
   const lookUp = async (
     member: Member,
     frame: Uint8Array,
@@ -59,13 +59,14 @@ export function shareLastSamples(
     );
     return decodeLastSamples(response, rowCount) ?? [];
   };
-  const all = asFailoverFrame(encodePushFrame({ ...batch, ...BARE }));
+  const all = encodePushFrame({ ...batch, ...BARE });
+  const flagged = asFailoverFrame(all, batch.replicaHash);
   const readFrom = async (member: Member): Promise<LastSamples> => {
-    const last = await lookUp(member, all, batch.seriesCount);
+    const frame = hasCapability(member.instance, "intervals") ? flagged : all;
+    const last = await lookUp(member, frame, batch.seriesCount);
     last.forEach((sample, row) => {
-      // Missed samples make an interval look longer.
-      if (sample?.intervalMs)
-        intervalsMs[row] = Math.min(sample.intervalMs, intervalsMs[row] || Infinity);
+      if (sample?.intervalMs && isBetterEstimate(sample, estimates.get(row)))
+        estimates.set(row, sample);
     });
     const forwardable = await batch.origin?.withoutLater(batch, last, (rows) =>
       lookUp(member, encodePushFrame(rows), rows.seriesCount),
@@ -80,7 +81,12 @@ export function shareLastSamples(
     targets.map((one) => [one, lookups.get(one.member.instance.id) as Promise<LastSamples>]),
   );
   const looked = Promise.all([quorumOf(plan, own, deps), untilRead(reads, lookups, deps)]).then(
-    () => ({ ...batch, intervalsMs: intervalsMs.slice() }),
+    () => ({
+      ...batch,
+      intervalsMs: Uint16Array.from(batch.tokens, (_, row) =>
+        Math.abs(estimates.get(row)?.intervalMs ?? 0),
+      ),
+    }),
   );
 
   const forward = async (target: Target): Promise<WriteBatch> => {
@@ -141,6 +147,13 @@ function quorumOf(
 
 function isNewer(sample: LastSample, other: LastSample | undefined): boolean {
   return other === undefined || sample.time > other.time;
+}
+
+/** A former owner's interval is outdated, and missed samples make one look longer. */
+function isBetterEstimate(sample: LastSample, other: LastSample | undefined): boolean {
+  if (other?.time !== sample.time) return isNewer(sample, other);
+  const [ownMs = 0, otherMs = 0] = [sample.intervalMs, other.intervalMs];
+  return ownMs * otherMs < 0 ? ownMs > 0 : Math.abs(ownMs) < Math.abs(otherMs);
 }
 
 /** Fails with an error that makes the sender retry, unless the push itself would be refused for good. */

@@ -151,7 +151,11 @@ function mayBeOvertaken(batch: WriteBatch, limits: Limits, nowMs: number): boole
 }
 
 /** The frame in the form that the member's release can read. */
-function adapt(frame: Uint8Array, { isFailover }: WriteBatch, { instance }: Member): Uint8Array {
+function adapt(
+  frame: Uint8Array,
+  { isFailover, replicaHash }: WriteBatch,
+  { instance }: Member,
+): Uint8Array {
   // It joined after the push was decoded. If the others are no quorum, the sender's retry gets the reason.
   if (hasHistograms(frame) && !hasCapability(instance, "histograms")) {
     throw new OpError("unavailable", "it must be upgraded to store native histograms");
@@ -159,7 +163,7 @@ function adapt(frame: Uint8Array, { isFailover }: WriteBatch, { instance }: Memb
   const isTooNew = hasStarts(frame) && !hasCapability(instance, "starts");
   const readable = isTooNew ? withoutStarts(frame) : frame;
   return isFailover && hasCapability(instance, "ha-failover")
-    ? asFailoverFrame(readable)
+    ? asFailoverFrame(readable, hasCapability(instance, "intervals") ? replicaHash : 0)
     : readable;
 }
 

@@ -11,18 +11,21 @@ import { lateHistogram } from "./out-of-order-histograms";
 import { endsInHistogram, findOpenHistogram, openHistograms } from "./open-histograms";
 import { hasLateHistograms, lateCount, lateSamples, newestLate, newestTime, OOO_SAMPLE } from "./out-of-order";
 import { intervalNear, isCoveredAmong, SKEW_MAX_MS, skewMs } from "./overlap";
+import { INTERVAL_SAMPLES_MIN } from "../../layout/head-reads";
 import * as S from "./series";
 import { findInOpenChunk, OPEN_TIMES, OPEN_TIMES_MAX } from "../chunk/xor-append";
 
-/** With fewer in the open chunk, a gap could pass for the interval. */
-const INTERVAL_SAMPLES_MIN: u32 = 8;
-
-/** u16 milliseconds for each row of the next append, from samples outside the open chunk; 0: not known. */
+/** Of the next append: see SeriesBatch. */
+export let isFailover: bool = false;
+export let replicaHash: u16 = 0;
+/** u16 milliseconds for each of its rows; 0: not known. */
 let rowIntervals: usize = 0;
 let rowIntervalCount: u32 = 0;
 
-/** Returns where the host writes them. */
-export function setRowIntervals(count: u32): usize {
+/** Returns where the host writes `count` intervals. */
+export function setFailover(on: bool, hash: u16, count: u32): usize {
+  isFailover = on;
+  replicaHash = hash;
   rowIntervalCount = count;
   if (count == 0) return 0;
   if (rowIntervals == 0) rowIntervals = newBuffer();
@@ -71,14 +74,11 @@ export function isBehind(record: usize, row: u32, time: i64, value: u64, histogr
   return isLower && isSameScrape(record, row, time - last);
 }
 
-/** Missed samples make an interval look longer, so the shorter estimate counts. */
+/** Only another replica can have made the same scrape. */
 function isSameScrape(record: usize, row: u32, distance: u64): bool {
-  if (<f64>distance >= SKEW_MAX_MS) return false;
-  const count = listOpenTimes(record);
-  // The first distance after a cut may be a gap.
-  const own = count < 3 && load<u32>(record, S.CLOSED_COUNT) != 0 ? 0 : intervalNear(OPEN_TIMES, count, count);
+  if (<f64>distance >= SKEW_MAX_MS || (replicaHash != 0 && load<u16>(record, S.REPLICA_HASH) == replicaHash)) return false;
   const given: f64 = row < rowIntervalCount ? load<u16>(bufferAddress(rowIntervals) + <usize>row * 2) : 0;
-  return <f64>distance < skewMs(own == 0 || given == 0 ? own + given : min<f64>(own, given));
+  return <f64>distance < skewMs(given != 0 ? given : abs<f64>(openInterval(record)));
 }
 
 /** That of the open chunk. Negative or 0 if the series' other samples may show another. */

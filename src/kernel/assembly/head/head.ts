@@ -23,7 +23,7 @@
 import { bufferAddress, bufferLength, newBuffer, putU32, resetBuffer } from "../base/buffer";
 import { chunkRangeMs, earlier, leavesRange, setChunkRange } from "./chunk-range";
 import { closeChunk, framesLength } from "./closed-chunks";
-import { checkCovered, isBehind, resetUnchecked } from "./failover";
+import { checkCovered, isBehind, isFailover, replicaHash, resetUnchecked } from "./failover";
 import { appendHistogram, countMessages, messagesAreValid, parseMessage, recordOfSample, staleMarkerFor, warmHistograms } from "./histograms";
 import { createFromLabels, labelsAreWhole } from "./series-lifecycle";
 import { STALE_SUM, SUM } from "../histogram/record";
@@ -66,7 +66,6 @@ let lateFloor: i64 = NO_TIME;
 let lateWindow: i64 = 0;
 /** Accepted samples before this are told in the report. */
 let toldBefore: i64 = NO_TIME;
-let isFailover = false;
 /** Of the histogram that is being appended. */
 let message: usize = 0;
 let messageLength: usize = 0;
@@ -111,11 +110,6 @@ export function maxTime(): i64 {
 /** Lower bound of what is stored; i64.MAX while the head is empty. */
 export function minTime(): i64 {
   return headMinTime;
-}
-
-/** The next batch comes from an HA replica that has just taken over: samples that are covered count as duplicates. */
-export function setFailover(on: bool): void {
-  isFailover = on;
 }
 
 export function tellBefore(time: i64): void {
@@ -203,6 +197,7 @@ export function appendBatch(
           }
           if (!appendMessage(record, i, time, recordOfSample(s, message, messageLength), startAge)) continue;
         } else if (!appendOne(record, i, time, load<u64>(values + (<usize>s << 3)), startAge)) continue;
+        store<u16>(record, replicaHash, S.REPLICA_HASH);
         newest = max<i64>(newest, time);
         if (time < toldBefore) tell(time);
       }

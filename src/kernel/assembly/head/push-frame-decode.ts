@@ -9,7 +9,7 @@
 import { crc32c } from "../base/crc32c";
 import { addressOf, guardIntact, newBuffer, releaseLarge, reserve } from "../base/guarded-buffer";
 import { appendBatch } from "./head";
-import { CRC_BYTES, FLAG_INTERVALS, FLAG_JOINED, FLAG_ONE_SAMPLE, FLAG_STARTS, FLAGS_KNOWN, HEADER_BYTES, JOINED_SERIES_MAX, MAGIC, VERSION, VERSION_HISTOGRAMS } from "../../layout/push-frame";
+import { CRC_BYTES, FLAG_INTERVALS, FLAG_JOINED, FLAG_ONE_SAMPLE, FLAG_REPLICA, FLAG_STARTS, FLAGS_KNOWN, HEADER_BYTES, JOINED_SERIES_MAX, MAGIC, VERSION, VERSION_HISTOGRAMS } from "../../layout/push-frame";
 import { listRefusals } from "./refusal-list";
 import { findSeries, LAST_TIME, recordOf } from "./series";
 
@@ -102,11 +102,12 @@ function decode(at: usize, length: u32): bool {
   const oneSampleEach = (flags & FLAG_ONE_SAMPLE) != 0;
   if (oneSampleEach && series != samples) return false;
   if ((flags & FLAG_JOINED) != 0 && (!oneSampleEach || version != VERSION || series > JOINED_SERIES_MAX)) return false;
-  // The host reads this column.
+  // The host reads these.
+  const hashBytes: u32 = (flags & FLAG_REPLICA) != 0 ? 2 : 0;
   const intervalBytes: u64 = (flags & FLAG_INTERVALS) != 0 ? 2 * <u64>series : 0;
-  if (bytesMin(oneSampleEach) + intervalBytes > <u64>length) return false;
-  const end = at + <usize>(length - CRC_BYTES);
-  if (load<u32>(end) != crc32c(at, length - CRC_BYTES, 0)) return false;
+  if (bytesMin(oneSampleEach) + intervalBytes + hashBytes > <u64>length) return false;
+  const end = at + <usize>(length - CRC_BYTES - hashBytes);
+  if (load<u32>(end + hashBytes) != crc32c(at, length - CRC_BYTES, 0)) return false;
 
   let p = at + HEADER_BYTES + ((<usize>series) << 4) + <usize>samples * (hasStarts ? 12 : 8) + <usize>intervalBytes;
   const offsetsAt = reserve(sampleOffsets, 0, (series + 1) << 2);

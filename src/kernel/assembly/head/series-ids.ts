@@ -10,7 +10,7 @@ import { lateHistogram } from "./out-of-order-histograms";
 import { hasRoom } from "../base/memory";
 import { endsInHistogram, openHistograms } from "./open-histograms";
 import { hasLateHistograms, lateCount, lateSamples, newestLate, newestTime } from "./out-of-order";
-import { findSeries, ID_HIGH, LAST_TIME, LAST_VALUE, recordOf, tryRecord } from "./series";
+import { findSeries, ID_HIGH, LAST_TIME, LAST_VALUE, REPLICA_HASH, recordOf, tryRecord } from "./series";
 import { ID_AND_REF_BYTES } from "../../layout/head-reads";
 
 /** Writes 20 bytes for each live series in [fromRef, toRef): its id, then its ref. Returns how many. */
@@ -36,11 +36,12 @@ export function findRefs(ids: usize, count: u32): void {
   }
 }
 
-/** Replaces `count` ids by as many f64: see `HeadReader.openIntervals`. */
+/** Replaces each of `count` ids by two f64: see `HeadReader.openIntervals`. */
 export function findOpenIntervals(ids: usize, count: u32): void {
   for (let i: usize = 0; i < <usize>count; i++) {
     const ref = findSeries(load<u64>(ids + (i << 4)), load<u64>(ids + (i << 4), 8));
-    store<f64>(ids + (i << 3), ref < 0 ? 0 : openInterval(recordOf(ref)));
+    store<f64>(ids + (i << 4), ref < 0 ? 0 : openInterval(recordOf(ref)));
+    store<f64>(ids + (i << 4), ref < 0 ? 0 : <f64>load<u16>(recordOf(ref), REPLICA_HASH), 8);
   }
 }
 

@@ -16,7 +16,7 @@
  *                                    51  u8  low byte of the hash by which series are sharded
  *                                    52  u32 label pair ids address
  *     56  i64 open chunk min time    64  u16 label count
- *                                    66  u16 -
+ *                                    66  u16 replica hash of the last append (0 = not of a failover)
  *                                    68  u32 closed chunk records address
  *                                    72  u32 out-of-order buffer address (0 = none)
  *     80  u64 WAL id (wal-ids.ts)    76  u32 closed chunk count
@@ -46,6 +46,7 @@ export const SHARD_HASH: usize = 51;
 export const PAIRS: usize = 52;
 export const OPEN_MIN_TIME: usize = 56;
 export const PAIR_COUNT: usize = 64;
+export const REPLICA_HASH: usize = 66;
 export const CLOSED: usize = 68;
 export const OUT_OF_ORDER: usize = 72;
 export const CLOSED_COUNT: usize = 76;
