@@ -37,7 +37,7 @@ export class GroupReport {
       const fields = { ...this.#names, from: new Date(timeMs).toISOString() };
       this.#deps.logger.warn(
         fields,
-        "a rule misses evaluations: storage fails it, or it cannot catch up",
+        "a rule misses evaluations: storage fails it, or it or its input cannot catch up",
       );
     }
   }

@@ -257,7 +257,7 @@ export class InputWatch {
       const ruleNames = read.map(({ name }) => name);
       const isRange = readsRangeOf(reader, read, limits);
       const negated = new Map<string, NegatedRead[]>();
-      for (const one of reader.kind === "alert" ? read : []) {
+      for (const one of read) {
         for (const query of negatedReads(reader, one, limits))
           negated.set(one.name, [...(negated.get(one.name) ?? []), query]);
       }

@@ -90,6 +90,59 @@ test("a default delays no alert once the input is back", async () => {
   assert.deepEqual(startsOf(world), { High: 2460 });
 });
 
+for (const [input, other, duration, down] of [
+  ["second", "vector(0)", 6, 1500],
+  ["second", "up * 0", 54, 600],
+  ["copy3", "vector(0)", 6, 1500],
+  ["copy", "vector(0)", 0, 2400],
+] as const) {
+  const expr = `${input} or ${other}`;
+  test(`${expr} misses the times that its input gave up after ${down} s`, async () => {
+    const world = await slowWorld(60, () => duration);
+    world.scripts.set(expr, async (time, tenant) => {
+      const found = await world.scripts.get(input)!(time, tenant);
+      return [sample({}, time < 600 ? 1 : found.length)];
+    });
+    await world.put([{ record: "filled", expr }], {
+      name: "f",
+      interval: "30s",
+      query_offset: "1m",
+    });
+    await takeOver(world, 1002, down);
+    await world.until(1002 + down + 900);
+    const samples = new Map(world.samples("filled"));
+    assert.deepEqual(
+      [...samples].filter(([, value]) => value !== 1),
+      [],
+    );
+    const last = Math.max(...samples.keys());
+    // The reader stops waiting for the first results of a very slow input.
+    const from = duration > 15 ? 1002 + down + 240 : 0;
+    for (const [time, value] of world.samples(input))
+      if (value === 1 && time > from && time < last)
+        assert.ok(samples.has(Math.floor(time / 30) * 30 + 30), `${time}`);
+    const group = world.processes
+      .get("b")
+      ?.ruler.groups.find(({ plan }) => plan.stored.name === "f");
+    assert.equal(
+      group?.counts.missed,
+      (last - Math.min(...samples.keys())) / 30 + 1 - samples.size,
+    );
+  });
+}
+
+test("a group with a long interval starts no alert at a time that its input gave up", async () => {
+  const world = await slowWorld(60, () => 6);
+  await world.put([{ alert: "Long", expr: "absent(second)" }], {
+    name: "long",
+    interval: "20m",
+    query_offset: "1m",
+  });
+  await takeOver(world, 1002, 1600);
+  await world.until(3700);
+  assert.deepEqual(startsOf(world), {});
+});
+
 test("a default is recorded for an input that is always slow and empty", async () => {
   const world = await slowWorld(60, () => 140, 0);
   world.scripts.set("second or vector(0)", () => ONE);

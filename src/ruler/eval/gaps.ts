@@ -22,10 +22,13 @@ export class Gaps {
   assumedMs = -Infinity;
   /** As in `RuleProgress`. */
   slowMs = 0;
+  /** When the rule was last as far behind as after an outage. */
+  farBehindAtMs = -Infinity;
   /** Of inputs that may lack samples because they were behind. `sinceMs`: since when one is empty, on the monotonic clock. */
   slowInputs:
     | {
-        readonly reads: ReadonlySet<NegatedRead>;
+        /** True: whatever the input had before, its result at this time is not known. */
+        readonly reads: ReadonlyMap<NegatedRead, boolean>;
         readonly hadSeries: Map<string, { readonly had: boolean; readonly atMs: number }>;
         sinceMs: number;
       }

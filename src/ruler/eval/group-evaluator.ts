@@ -391,6 +391,8 @@ export class GroupEvaluator {
       step.lacksInput = true;
     }
     if (rule.kind === "record") {
+      // A backfill can fill a missing sample, but not correct a wrong one.
+      if (step.lacksInput) return this.#deps.onBehind(timeMs, "missed");
       await this.#recall(state, signal);
       const output = await state.record(result.samples, pacer(this.#deps.clock, signal));
       if (limit > 0 && output.size > limit) throw overLimit(limit, output.size, "series");

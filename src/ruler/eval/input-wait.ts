@@ -101,7 +101,7 @@ export function waitsForInput(
   if (input === undefined) {
     if (behind.some(({ dueMs }) => dueMs < timeMs)) gaps.lackInput(timeMs);
     for (const { missedMs } of inputs) gaps.lackInput(missedMs);
-    noteSlowInputs(state, inputs, timeMs, isAfterOutage, clock);
+    noteSlowInputs(state, inputs, { timeMs, isAfterOutage }, plan, clock);
     state.hasInputs = inputs.length > 0;
     // Groups that read each other are slower while they wait, so a new wait would keep them behind.
     const mayBeCycle = gaps.affect(timeMs) && inputs.some(({ hasInputs }) => hasInputs === true);

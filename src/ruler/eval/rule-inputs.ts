@@ -57,10 +57,10 @@ export function matcherText(name: string, value: string): string {
 }
 
 /** Throws an OpError if the expression does not parse. */
-export function selectorsOf({ expr }: Rule, limits: Limits): Selectors {
+export function selectorsOf({ expr, kind }: Rule, limits: Limits): Selectors {
   const selectors: Selector[] = [];
   const root = parsedQuery(expr, limits);
-  const nodes = [{ node: root, isInSubquery: false, isNegated: false, isTop: true }];
+  const nodes = [{ node: root, isInSubquery: false, isNegated: false, isTop: kind === "alert" }];
   for (const { node, isInSubquery, isNegated, isTop } of nodes) {
     const selector = node.kind === "matrix-selector" ? node.selector : node;
     const isRange = isInSubquery || node.kind === "matrix-selector" || node.kind === "subquery";
@@ -95,7 +95,7 @@ function presentRangeMs(selector: VectorSelector, node: Expr): number | undefine
   return node.kind === "matrix-selector" ? Math.ceil(node.rangeMs) : 0;
 }
 
-/** At the top of a query, `or` joins results. Further down, or before a constant, it supplies a default. */
+/** At the top of an alert's query, `or` joins alerts. Elsewhere, or before a constant, it supplies a default. */
 function negates(node: Expr, input: Expr, isTop: boolean): boolean {
   if (node.kind === "call") return node.name === "absent" || node.name === "absent_over_time";
   if (node.kind !== "binary") return false;
