@@ -149,13 +149,13 @@ export class Distributor {
 
   #appendGroup(
     intake: Intake,
-    { kept, isFailover, replicaHash }: RowGroup,
+    { kept, isFailover, replicaHashes }: RowGroup,
   ): Promise<readonly RejectedSamples[]> {
     const { batch: whole, report, limits, share } = intake;
     const appender = isFailover
       ? withLaterSamples(this.#deps.appender, intake, this.#options.frameBytesMax)
       : this.#deps.appender;
-    const batch = isFailover ? { ...whole, isFailover, replicaHash } : whole;
+    const batch = isFailover ? { ...whole, isFailover, replicaHashes } : whole;
     if (share === undefined && !isLarge(batch, report.counts, this.#options)) {
       if (kept === undefined) return appender.append(batch, limits);
       return appender.append(selectRows(batch, kept), limits).then((all) => renumbered(all, kept));

@@ -13,7 +13,7 @@ import {
   type PushFrameHeader,
   type PushFrameMalformed,
   readPushFrameHeader,
-  replicaHashOf,
+  replicaHashesOf,
 } from "../wire/push-frame.ts";
 
 export interface PushSize extends PushFrameHeader {
@@ -50,7 +50,7 @@ export function batchRows(batch: SeriesBatch): PushRows {
       head.append(batch, {
         ...limits,
         isFailover: batch.isFailover,
-        replicaHash: batch.replicaHash,
+        replicaHashes: batch.replicaHashes,
       }),
     mayGetZero: () => true,
     isFailover: batch.isFailover === true,
@@ -64,7 +64,7 @@ export function frameRows(frame: Uint8Array): PushRows {
   const size = readPushFrameHeader(frame);
   if ("malformed" in size) throw malformedError(size);
   const otherBytes = 16 * size.seriesCount + 9 * size.sampleCount + size.labelBytes;
-  const [isFailover, replicaHash] = [isFailoverFrame(frame), replicaHashOf(frame)];
+  const [isFailover, replicaHashes] = [isFailoverFrame(frame), replicaHashesOf(frame)];
   const rows: PushRows = {
     size: {
       ...size,
@@ -72,7 +72,7 @@ export function frameRows(frame: Uint8Array): PushRows {
       hasStarts: hasStarts(frame),
     },
     append(head, limits) {
-      const report = head.appendFrame(frame, { ...limits, isFailover, replicaHash });
+      const report = head.appendFrame(frame, { ...limits, isFailover, replicaHashes });
       if (report) return report;
       // The kernel says no more than that; its twin says why.
       decodeRows(frame);
@@ -82,7 +82,7 @@ export function frameRows(frame: Uint8Array): PushRows {
     mayGetZero: (head) => head.mayFrameGetZero(frame),
     isFailover,
     intervalsMs: intervalsOf(frame, size),
-    batch: () => ({ ...decodeRows(frame), isFailover, replicaHash }),
+    batch: () => ({ ...decodeRows(frame), isFailover, replicaHashes }),
   };
   return isInOrderFrame(frame) ? inOrderOnly(rows) : rows;
 }

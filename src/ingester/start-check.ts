@@ -81,7 +81,7 @@ export class StartCheck {
     const startAgesMs = new Uint32Array(batch.values.length);
     for (const { at, ageMs } of allowed) startAgesMs[at] = ageMs;
     const frame = encodePushFrame({ ...batch, startAgesMs });
-    return frameRows(batch.isFailover ? asFailoverFrame(frame, batch.replicaHash) : frame);
+    return frameRows(batch.isFailover ? asFailoverFrame(frame, batch.replicaHashes) : frame);
   }
 
   #nextRead(name: string): Read {

@@ -68,8 +68,8 @@ export interface SeriesBatch {
   readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array } | undefined;
   /** From an HA replica that has just taken over: samples that the other replica has covered are duplicates, other late ones out of order. */
   readonly isFailover?: boolean | undefined;
-  /** With `isFailover`: 1 to 65,535 for that replica, whose samples cannot overlap its own. */
-  readonly replicaHash?: number | undefined;
+  /** With `isFailover`: 1 to 65,535 for each row's replica, whose samples cannot overlap its own. */
+  readonly replicaHashes?: Uint16Array | undefined;
   /** With `isFailover`: the scrape interval of each row's series, or 0 if it is not known. Absent: the ingester finds it. */
   readonly intervalsMs?: Uint16Array | undefined;
 }

@@ -135,21 +135,24 @@ export function encodePushFrame(batch: PushFrameBatch, rows?: Uint32Array): Uint
   return new Uint8Array(buffer, byteOffset, end + CRC_BYTES);
 }
 
-/** A copy with the failover flag, which needs the capability "ha-failover". A replica hash needs "intervals". */
-export function asFailoverFrame(frame: Uint8Array, replicaHash = 0): Uint8Array {
-  const copy = new Uint8Array(frame.length + (replicaHash && 2));
+/** A copy with the failover flag, which needs the capability "ha-failover". Replica hashes need "intervals". */
+export function asFailoverFrame(frame: Uint8Array, replicaHashes?: Uint16Array): Uint8Array {
+  const copy = new Uint8Array(frame.length + (replicaHashes?.byteLength ?? 0));
   copy.set(frame);
-  if (replicaHash) viewOf(copy).setUint16(frame.length - CRC_BYTES, replicaHash, true);
-  return sealed(copy, (frame[6] ?? 0) | FLAG_FAILOVER | (replicaHash && FLAG_REPLICA));
+  const view = viewOf(copy);
+  replicaHashes?.forEach((hash, row) =>
+    view.setUint16(frame.length - CRC_BYTES + 2 * row, hash, true),
+  );
+  return sealed(copy, (frame[6] ?? 0) | FLAG_FAILOVER | (replicaHashes ? FLAG_REPLICA : 0));
 }
 
-export function replicaHashOf(frame: Uint8Array): number | undefined {
-  const at = frame.length - trailerBytes(frame);
-  return (frame[6] ?? 0) & FLAG_REPLICA ? viewOf(frame).getUint16(at, true) : undefined;
+export function replicaHashesOf(frame: Uint8Array): Uint16Array | undefined {
+  if (((frame[6] ?? 0) & FLAG_REPLICA) === 0) return undefined;
+  return new Uint16Array(new Uint8Array(frame.subarray(-trailerBytes(frame), -CRC_BYTES)).buffer);
 }
 
 function trailerBytes(frame: Uint8Array): number {
-  return CRC_BYTES + ((frame[6] ?? 0) & FLAG_REPLICA ? 2 : 0);
+  return CRC_BYTES + ((frame[6] ?? 0) & FLAG_REPLICA ? 2 * viewOf(frame).getUint32(8, true) : 0);
 }
 
 /** Of a well-formed frame. Only ingesters with the capability "starts" accept start timestamps. */

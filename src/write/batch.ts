@@ -35,19 +35,13 @@ export function selectRows(batch: WriteBatch, rows: Uint32Array): WriteBatch {
     ...subset(batch, rows),
     tenant: batch.tenant,
     isFailover: batch.isFailover,
-    replicaHash: batch.replicaHash,
     tokens: rows.map((row) => batch.tokens[row] ?? 0),
     labelsOf: (wanted) => batch.labelsOf(wanted.map((row) => rows[row] ?? 0)),
   };
 }
 
 export function withLabels(batch: WriteBatch, rows: Uint32Array): SeriesBatch {
-  return {
-    ...subset(batch, rows),
-    isFailover: batch.isFailover,
-    replicaHash: batch.replicaHash,
-    labels: batch.labelsOf(rows),
-  };
+  return { ...subset(batch, rows), isFailover: batch.isFailover, labels: batch.labelsOf(rows) };
 }
 
 /** Maps rejections from positions in `rows` (undefined: all rows) to the rows themselves. */

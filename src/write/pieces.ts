@@ -13,15 +13,17 @@ import type { Limits } from "../model/limits.ts";
 import type { RejectedSamples, RejectReason } from "../rpc/ingester.ts";
 import type { Appender } from "./appender.ts";
 import type { WriteBatch } from "./batch.ts";
-import { type ByteColumn, histogramsOf, idsOf, selectBytes, startAgesOf } from "./rows.ts";
+import { type ByteColumn, histogramsOf, idsOf, ofRows, selectBytes, startAgesOf } from "./rows.ts";
 
 /** Upper bounds in a push frame, without labels. */
-const FRAME_BYTES = 26;
+const FRAME_BYTES = 24;
 const SERIES_BYTES = 26;
 const SAMPLE_BYTES = 18;
 /** Of a message's length, which each sample has in a push with histograms. */
 const LENGTH_BYTES = 5;
 const START_BYTES = 4;
+/** Of a row's interval and replica hash. A row may have only one sample. */
+const FAILOVER_BYTES = 4;
 
 /** Splitting costs copies, so ordinary pushes stay whole. A piece is stored without a pause. */
 const WHOLE_BYTES_MAX = 8 * 2 ** 20;
@@ -79,8 +81,8 @@ export function frameBytesOf(rows: number, samples: number): number {
   return FRAME_BYTES + SERIES_BYTES * rows + SAMPLE_BYTES * samples;
 }
 
-function sampleBytesOf({ startAgesMs }: WriteBatch): number {
-  return SAMPLE_BYTES + (startAgesMs === undefined ? 0 : START_BYTES);
+function sampleBytesOf({ startAgesMs, isFailover }: WriteBatch): number {
+  return SAMPLE_BYTES + (startAgesMs ? START_BYTES : 0) + (isFailover ? FAILOVER_BYTES : 0);
 }
 
 /** As `Appender.append`. */
@@ -225,7 +227,7 @@ class Splitter {
     const batch: WriteBatch = {
       tenant: whole.tenant,
       isFailover: whole.isFailover,
-      replicaHash: whole.replicaHash,
+      replicaHashes: ofRows(whole.replicaHashes, numbers),
       seriesCount: numbers.length,
       ids: idsOf(whole.ids, numbers),
       tokens: numbers.map((row) => whole.tokens[row] ?? 0),

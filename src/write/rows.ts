@@ -20,7 +20,6 @@ export function subset(batch: SeriesBatch, rows: Uint32Array): SeriesBatch {
   const labels = batch.labels === undefined ? {} : { labels: selectBytes(batch.labels, rows) };
   const histograms = batch.histograms && histogramsOf(batch.histograms, samplesOf(batch, rows));
   const startAgesMs = batch.startAgesMs && startAgesOf(batch.startAgesMs, samplesOf(batch, rows));
-  const { intervalsMs: all } = batch;
   return {
     ...kept,
     timestampsMs,
@@ -28,8 +27,17 @@ export function subset(batch: SeriesBatch, rows: Uint32Array): SeriesBatch {
     ...labels,
     ...(histograms && { histograms }),
     ...(startAgesMs && { startAgesMs }),
-    ...(all && { intervalsMs: Uint16Array.from(rows, (row) => all[row] ?? 0) }),
+    ...(batch.intervalsMs && { intervalsMs: ofRows(batch.intervalsMs, rows) }),
+    ...(batch.replicaHashes && { replicaHashes: ofRows(batch.replicaHashes, rows) }),
   };
+}
+
+/** Undefined `rows`: all. */
+export function ofRows(
+  column: Uint16Array | undefined,
+  rows: Uint32Array | undefined,
+): Uint16Array | undefined {
+  return column && rows ? Uint16Array.from(rows, (row) => column[row] ?? 0) : column;
 }
 
 function samplesOf({ sampleOffsets }: SeriesBatch, rows: Uint32Array): Uint32Array {

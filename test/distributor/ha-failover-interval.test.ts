@@ -121,3 +121,27 @@ test("a replica's samples never overlap its own, whatever the interval was", asy
     );
   }
 });
+
+test("a row's replica does not depend on the other pairs of its request", async () => {
+  await using cluster = await newCluster();
+  const push = async (replica: string, pairs: string[], times: number[]) => {
+    const series = pairs.map((pair) =>
+      namedSeries(
+        "m",
+        { cluster: pair, __replica__: pair + replica },
+        times.map((time) => [NOW_MS + time * 1000, 100 - time]),
+      ),
+    );
+    assert.equal((await cluster.push(series)).status, 200);
+  };
+  await push("a", ["x", "y"], upTo(0, 60, 20));
+  await cluster.clock.advance(31_000);
+  await push("b", ["x", "y"], [12]);
+  await push("b", ["y"], [14]);
+  await push("b", ["y", "x"], [16]);
+  const stored = Object.values(await cluster.ingester("i-000").read("t"));
+  assert.deepEqual(
+    stored.map(({ length }) => length),
+    [22, 23],
+  );
+});

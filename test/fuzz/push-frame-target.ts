@@ -102,7 +102,13 @@ function frameOf(generator: BodyGenerator): Uint8Array {
     Uint16Array.from(rows, () => generator.below(2 ** 16)),
   ]);
   const bare = encodePushFrame({ ...frameBatch(rows), intervalsMs });
-  const frame = generator.pick([bare, asFailoverFrame(bare, generator.below(2 ** 16))]);
+  const frame = generator.pick([
+    bare,
+    asFailoverFrame(
+      bare,
+      Uint16Array.from(rows, () => generator.below(2 ** 16)),
+    ),
+  ]);
   if (kind <= 3) return frame;
   if (kind === 4) return generator.mutate(frame);
   // With a checksum that is right, so that what lies behind its check is reached.

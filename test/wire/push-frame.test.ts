@@ -7,7 +7,7 @@ import {
   encodePushFrame,
   type PushFrameBatch,
   readPushFrameHeader,
-  replicaHashOf,
+  replicaHashesOf,
   withoutStarts,
 } from "../../src/wire/push-frame.ts";
 import { frameBatch, frameRows, plainBatch, resealed } from "../testkit/push-frame.ts";
@@ -88,13 +88,13 @@ test("the bytes of the example with intervals", () => {
   );
 });
 
-test("the bytes of the example with a replica hash", () => {
-  const frame = asFailoverFrame(encodePushFrame(EXAMPLE), 0x1234);
+test("the bytes of the example with replica hashes", () => {
+  const frame = asFailoverFrame(encodePushFrame(EXAMPLE), Uint16Array.of(0x1234, 1));
   assert.equal(
     Buffer.from(frame.subarray(0, -4)).toString("hex"),
-    `4d4e504601004200${EXAMPLE_HEX.slice(16, -8)}3412`,
+    `4d4e504601004200${EXAMPLE_HEX.slice(16, -8)}34120100`,
   );
-  assert.equal(replicaHashOf(frame), 0x1234);
+  assert.deepEqual(replicaHashesOf(frame), Uint16Array.of(0x1234, 1));
   assert.deepEqual(plainBatch(mustDecode(frame)), plainBatch(EXAMPLE));
 });
 

@@ -7,7 +7,8 @@ export interface RowGroup {
   /** Ascending; undefined: all rows. */
   readonly kept: Uint32Array | undefined;
   readonly isFailover: boolean;
-  readonly replicaHash?: number;
+  /** For all rows of the request. */
+  readonly replicaHashes?: Uint16Array;
 }
 
 /** Splits `kept` in two if need be. Rows that overlap come first, because a series' later samples may be in another row. */
@@ -33,17 +34,17 @@ export function rowGroups(
   let count = 0;
   for (let at = 0; at < keptCount; at++) if (overlaps(kept?.[at] ?? at)) count++;
   if (count === 0) return [{ kept, isFailover: false }];
-  const replicaHash = replicaHashOf(overlapEndsMs.keys());
-  if (count === keptCount) return [{ kept, isFailover: true, replicaHash }];
+  const hashes = pairs.map((pair) => (overlapEndsMs.has(pair) ? hashOf(pair.replica) : 0));
+  const replicaHashes = Uint16Array.from(numbers, (number) => hashes[number - 1] ?? 0);
+  if (count === keptCount) return [{ kept, isFailover: true, replicaHashes }];
   const rows = kept ?? new Uint32Array(seriesCount).map((_, row) => row);
   return [
-    { kept: rows.filter(overlaps), isFailover: true, replicaHash },
+    { kept: rows.filter(overlaps), isFailover: true, replicaHashes },
     { kept: rows.filter((row) => !overlaps(row)), isFailover: false },
   ];
 }
 
 /** A polynomial modulo a prime, so that names which differ in one byte never collide. */
-function replicaHashOf(pairs: Iterable<HaPair>): number {
-  const names = Array.from(pairs, ({ cluster, replica }) => `${cluster}/${replica}`).sort();
-  return 1 + Buffer.from(names.join()).reduce((hash, byte) => (hash * 257 + byte) % 65_521, 0);
+function hashOf(name: string): number {
+  return 1 + Buffer.from(name).reduce((hash, byte) => (hash * 257 + byte) % 65_521, 0);
 }

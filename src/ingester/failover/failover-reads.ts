@@ -120,7 +120,7 @@ export class FailoverReads {
 
   /** By row, as in `LastSample`. Closed chunks and blocks are read only where the open chunk cannot tell, and a sample may overlap. */
   async #intervals(tenant: Tenant, batch: SeriesBatch): Promise<Int32Array> {
-    const { ids, seriesCount, sampleOffsets, timestampsMs, replicaHash } = batch;
+    const { ids, seriesCount, sampleOffsets, timestampsMs, replicaHashes } = batch;
     const { reader } = tenant.head.scan;
     const open = reader.openIntervals(ids);
     const newestMs = reader.timesBefore(ids, new Float64Array(seriesCount).fill(Infinity));
@@ -130,7 +130,9 @@ export class FailoverReads {
     const distanceOf = (row: number): number =>
       Number(timestampsMs[sampleOffsets[row] ?? 0]) - Math.max(newestMs[row] ?? 0, flushedMs);
     const intervalsMs = new Int32Array(seriesCount).map((_, row) =>
-      open[2 * row + 1] === replicaHash && distanceOf(row) > 0 && (newestMs[row] ?? 0) >= flushedMs
+      open[2 * row + 1] === replicaHashes?.[row] &&
+      distanceOf(row) > 0 &&
+      (newestMs[row] ?? 0) >= flushedMs
         ? SAME_REPLICA_MS
         : Math.max(-INTERVAL_MS_MAX, Math.min(open[2 * row] ?? 0, INTERVAL_MS_MAX)),
     );
@@ -230,7 +232,7 @@ export class FailoverReads {
       sampleOffsets,
       startAgesMs: undefined,
       isFailover: true,
-      replicaHash: undefined,
+      replicaHashes: undefined,
     };
   }
 }

@@ -26,7 +26,7 @@ export interface HeadExports {
   tellBefore(time: bigint): void;
   allowZerosFrom(time: bigint): void;
   limitSeriesPerMetric(seriesMax: number, exemptBytes: number): number;
-  setFailover(on: number, replicaHash: number, intervalCount: number): number;
+  setFailover(on: number, hashCount: number, intervalCount: number): number;
   resetOutput(): void;
   rowsAddress(): number;
   rowsLength(): number;

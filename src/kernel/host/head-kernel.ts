@@ -1,6 +1,7 @@
 import * as Report from "../layout/head-report.ts";
 import { type CutSeries, copyCutSeries } from "./cut-columns.ts";
 import type { HeadExports, HeadKernelOptions, WalIds } from "./head-exports.ts";
+import { type FailoverOptions, setFailover } from "./head-failover.ts";
 import {
   type AreaExports,
   asBytes,
@@ -34,7 +35,7 @@ export interface FramePlace {
   readonly frameOffsetBytes: number;
 }
 
-export interface AppendOptions extends FramePlace {
+export interface AppendOptions extends FramePlace, FailoverOptions {
   /** 0 = unlimited. */
   readonly seriesMax: number;
   /** Series of one metric name, and the names that this does not apply to. Absent: unlimited. */
@@ -47,10 +48,6 @@ export interface AppendOptions extends FramePlace {
   readonly oldBeforeMs?: number;
   /** Start timestamps before this get no zero. */
   readonly zerosFromMs?: number;
-  /** See SeriesBatch. */
-  readonly isFailover?: boolean | undefined;
-  readonly replicaHash?: number | undefined;
-  readonly intervalsMs?: Uint16Array | undefined;
 }
 
 /** Both ends are times of samples. */
@@ -281,10 +278,8 @@ export class HeadKernel {
   }
 
   #beginAppend(options: AppendOptions): void {
-    const { oldBeforeMs, zerosFromMs = -Infinity, perMetric, isFailover, intervalsMs } = options;
-    const [hash, count] = [options.replicaHash ?? 0, intervalsMs?.length ?? 0];
-    const column = this.#kernel.setFailover(isFailover ? 1 : 0, hash, count) >>> 0;
-    if (intervalsMs) this.#memory.bytes.set(asBytes(intervalsMs, intervalsMs.byteLength), column);
+    const { oldBeforeMs, zerosFromMs = -Infinity, perMetric } = options;
+    setFailover(this.#kernel, this.#memory, options);
     const exempt = perMetric?.exempt.length ? Buffer.from(`${perMetric.exempt.join()},`) : EMPTY;
     const at = this.#kernel.limitSeriesPerMetric(
       toUint32(perMetric?.seriesMax ?? 0),

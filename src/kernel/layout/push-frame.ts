@@ -6,7 +6,7 @@
  *     20 ids 16 B/series | values f64/sample | start ages u32/sample, with FLAG_STARTS | intervals u16/series, with FLAG_INTERVALS
  *        | sample counts varint/series, unless FLAG_ONE_SAMPLE
  *        | times zigzag varint/sample | label lengths varint/series, if there are label bytes | label bytes
- *        | replica hash u16, with FLAG_REPLICA | CRC-32C u32
+ *        | replica hashes u16/series, with FLAG_REPLICA | CRC-32C u32
  */
 
 /** "MNPF", read as a little-endian number. */

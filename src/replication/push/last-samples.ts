@@ -60,7 +60,7 @@ export function shareLastSamples(
     return decodeLastSamples(response, rowCount) ?? [];
   };
   const all = encodePushFrame({ ...batch, ...BARE });
-  const flagged = asFailoverFrame(all, batch.replicaHash);
+  const flagged = asFailoverFrame(all, batch.replicaHashes);
   const readFrom = async (member: Member): Promise<LastSamples> => {
     const frame = hasCapability(member.instance, "intervals") ? flagged : all;
     const last = await lookUp(member, frame, batch.seriesCount);

@@ -13,6 +13,7 @@ import {
 import type { Appender } from "../../write/appender.ts";
 import { renumbered, resendUnknown, type WriteBatch } from "../../write/batch.ts";
 import type { AppenderMetrics } from "../../write/metrics.ts";
+import { ofRows } from "../../write/rows.ts";
 import { hasCapability } from "../capabilities.ts";
 import { planRecentReads } from "../peer-samples.ts";
 import { type Calls, type QuorumWriterDependencies, writeToQuorum } from "../write.ts";
@@ -87,14 +88,16 @@ export class ReplicatedAppender implements Appender {
       const { member, rows } = target;
       const shared = ready?.get(target);
       const sent = shared ? await shared : batch;
-      const push = (frame: Uint8Array): Promise<PushResponse> => {
+      const push = (frame: Uint8Array, hashes: Uint16Array | undefined): Promise<PushResponse> => {
         metrics.sentBytes.inc(frame.length);
-        return this.#joiner.push(member, batch.tenant, adapt(frame, batch, member), kindOf(target));
+        const adapted = adapt(frame, batch, member, hashes);
+        return this.#joiner.push(member, batch.tenant, adapted, kindOf(target));
       };
       metrics.appends.inc({ ingester: member.instance.id });
       let response: PushResponse | undefined;
       try {
-        response = await push(sent === batch ? frameOf(rows) : encodePushFrame(sent, rows));
+        const frame = sent === batch ? frameOf(rows) : encodePushFrame(sent, rows);
+        response = await push(frame, ofRows(batch.replicaHashes, rows));
       } finally {
         // The quorum needs the spare after all.
         if (spare && response?.rejected.length !== 0) this.#joiner.flush(spare.member);
@@ -103,7 +106,9 @@ export class ReplicatedAppender implements Appender {
       if (unknown === 0 || !isAwaited()) return renumbered(response.rejected, rows);
       metrics.seriesResent.inc(unknown);
       const first = { ingester: member.instance.id, response };
-      return await resendUnknown(sent, rows, first, (one) => push(encodePushFrame(one)));
+      return await resendUnknown(sent, rows, first, (one) =>
+        push(encodePushFrame(one), one.replicaHashes),
+      );
     };
     return {
       plan,
@@ -153,8 +158,9 @@ function mayBeOvertaken(batch: WriteBatch, limits: Limits, nowMs: number): boole
 /** The frame in the form that the member's release can read. */
 function adapt(
   frame: Uint8Array,
-  { isFailover, replicaHash }: WriteBatch,
+  { isFailover }: WriteBatch,
   { instance }: Member,
+  replicaHashes: Uint16Array | undefined,
 ): Uint8Array {
   // It joined after the push was decoded. If the others are no quorum, the sender's retry gets the reason.
   if (hasHistograms(frame) && !hasCapability(instance, "histograms")) {
@@ -163,7 +169,7 @@ function adapt(
   const isTooNew = hasStarts(frame) && !hasCapability(instance, "starts");
   const readable = isTooNew ? withoutStarts(frame) : frame;
   return isFailover && hasCapability(instance, "ha-failover")
-    ? asFailoverFrame(readable, hasCapability(instance, "intervals") ? replicaHash : 0)
+    ? asFailoverFrame(readable, hasCapability(instance, "intervals") ? replicaHashes : undefined)
     : readable;
 }
 

@@ -17,20 +17,26 @@ import { findInOpenChunk, OPEN_TIMES, OPEN_TIMES_MAX } from "../chunk/xor-append
 
 /** Of the next append: see SeriesBatch. */
 export let isFailover: bool = false;
-export let replicaHash: u16 = 0;
-/** u16 milliseconds for each of its rows; 0: not known. */
-let rowIntervals: usize = 0;
-let rowIntervalCount: u32 = 0;
+/** u16 replica hashes, then u16 intervals. Each column has all rows or none. */
+let columns: usize = 0;
+let hashCount: u32 = 0;
+let intervalCount: u32 = 0;
 
-/** Returns where the host writes `count` intervals. */
-export function setFailover(on: bool, hash: u16, count: u32): usize {
+/** Returns where the host writes the columns. */
+export function setFailover(on: bool, hashes: u32, intervals: u32): usize {
   isFailover = on;
-  replicaHash = hash;
-  rowIntervalCount = count;
-  if (count == 0) return 0;
-  if (rowIntervals == 0) rowIntervals = newBuffer();
-  resetBuffer(rowIntervals, 1 << 12);
-  return reserve(rowIntervals, <usize>count * 2);
+  hashCount = hashes;
+  intervalCount = intervals;
+  if (hashes + intervals == 0) return 0;
+  if (columns == 0) columns = newBuffer();
+  resetBuffer(columns, 1 << 12);
+  return reserve(columns, <usize>(hashes + intervals) * 2);
+}
+
+// @ts-ignore: decorator
+@inline
+export function replicaHashOf(row: u32): u16 {
+  return row < hashCount ? load<u16>(bufferAddress(columns) + <usize>row * 2) : 0;
 }
 
 /** SeriesId · f64 time · u32 series index · u32 1 for a histogram */
@@ -76,8 +82,9 @@ export function isBehind(record: usize, row: u32, time: i64, value: u64, histogr
 
 /** Only another replica can have made the same scrape. */
 function isSameScrape(record: usize, row: u32, distance: u64): bool {
+  const replicaHash = replicaHashOf(row);
   if (<f64>distance >= SKEW_MAX_MS || (replicaHash != 0 && load<u16>(record, S.REPLICA_HASH) == replicaHash)) return false;
-  const given: f64 = row < rowIntervalCount ? load<u16>(bufferAddress(rowIntervals) + <usize>row * 2) : 0;
+  const given: f64 = row < intervalCount ? load<u16>(bufferAddress(columns) + <usize>(hashCount + row) * 2) : 0;
   return <f64>distance < skewMs(given != 0 ? given : abs<f64>(openInterval(record)));
 }
 

@@ -23,7 +23,7 @@
 import { bufferAddress, bufferLength, newBuffer, putU32, resetBuffer } from "../base/buffer";
 import { chunkRangeMs, earlier, leavesRange, setChunkRange } from "./chunk-range";
 import { closeChunk, framesLength } from "./closed-chunks";
-import { checkCovered, isBehind, isFailover, replicaHash, resetUnchecked } from "./failover";
+import { checkCovered, isBehind, isFailover, replicaHashOf, resetUnchecked } from "./failover";
 import { appendHistogram, countMessages, messagesAreValid, parseMessage, recordOfSample, staleMarkerFor, warmHistograms } from "./histograms";
 import { createFromLabels, labelsAreWhole } from "./series-lifecycle";
 import { STALE_SUM, SUM } from "../histogram/record";
@@ -197,7 +197,7 @@ export function appendBatch(
           }
           if (!appendMessage(record, i, time, recordOfSample(s, message, messageLength), startAge)) continue;
         } else if (!appendOne(record, i, time, load<u64>(values + (<usize>s << 3)), startAge)) continue;
-        store<u16>(record, replicaHash, S.REPLICA_HASH);
+        store<u16>(record, replicaHashOf(i), S.REPLICA_HASH);
         newest = max<i64>(newest, time);
         if (time < toldBefore) tell(time);
       }

@@ -103,11 +103,11 @@ function decode(at: usize, length: u32): bool {
   if (oneSampleEach && series != samples) return false;
   if ((flags & FLAG_JOINED) != 0 && (!oneSampleEach || version != VERSION || series > JOINED_SERIES_MAX)) return false;
   // The host reads these.
-  const hashBytes: u32 = (flags & FLAG_REPLICA) != 0 ? 2 : 0;
+  const hashBytes: u64 = (flags & FLAG_REPLICA) != 0 ? 2 * <u64>series : 0;
   const intervalBytes: u64 = (flags & FLAG_INTERVALS) != 0 ? 2 * <u64>series : 0;
   if (bytesMin(oneSampleEach) + intervalBytes + hashBytes > <u64>length) return false;
-  const end = at + <usize>(length - CRC_BYTES - hashBytes);
-  if (load<u32>(end + hashBytes) != crc32c(at, length - CRC_BYTES, 0)) return false;
+  const end = at + <usize>(length - CRC_BYTES - <u32>hashBytes);
+  if (load<u32>(end + <usize>hashBytes) != crc32c(at, length - CRC_BYTES, 0)) return false;
 
   let p = at + HEADER_BYTES + ((<usize>series) << 4) + <usize>samples * (hasStarts ? 12 : 8) + <usize>intervalBytes;
   const offsetsAt = reserve(sampleOffsets, 0, (series + 1) << 2);
