@@ -36,6 +36,8 @@ export interface RuleProgress {
   readonly owedMs: number;
   /** The last time that it gave up, or evaluated without an input. 0: none. */
   readonly missedMs: number;
+  /** The last runs of times that it has missed, except short ones that the lookback bridges. */
+  readonly missed?: readonly MissedSpan[] | undefined;
   /** The length of the times just before `owedMs` that it gave up. */
   readonly skippedMs?: number | undefined;
   /** Up to this time its series may lack samples only because it or an input was too far behind. 0: never. Undefined: it is failing. */
@@ -91,4 +93,12 @@ export interface StatusResponse {
   readonly ids: readonly string[];
   /** Files and groups that cannot be loaded, and stored alerts that cannot be read. */
   readonly problems: readonly string[];
+}
+
+/** Evaluation times from `fromMs` to before `toMs`. */
+export interface MissedSpan {
+  readonly fromMs: number;
+  readonly toMs: number;
+  /** How many rules away the one is that gave the last of them up. 0: this one. */
+  readonly depth: number;
 }

@@ -62,7 +62,16 @@ export class ProgressReport {
           const missedMs = Math.max(0, gaps.outputMs);
           const slowMs = hasFailed || own.isStuck ? undefined : gaps.slowMs;
           const skippedMs = gaps.leftOutBefore(own.owedMs);
-          return { name: rule.name, missedMs, skippedMs, slowMs, hasInputs, ...own, isDelayed };
+          return {
+            name: rule.name,
+            missedMs,
+            missed: gaps.missed,
+            skippedMs,
+            slowMs,
+            hasInputs,
+            ...own,
+            isDelayed,
+          };
         }),
     };
   }

@@ -6,13 +6,18 @@ import type { RunnerDependencies } from "./runner-types.ts";
 
 type Dependencies = Pick<RunnerDependencies, "logger" | "metrics">;
 
+/** Half an hour at an interval of a second. */
+const MISSED_KEPT = 2048;
+
 export class GroupReport {
   readonly counts: GroupCounts = newGroupCounts();
   readonly #deps: Dependencies;
   readonly #names: Readonly<Record<"tenant" | "namespace" | "group", string>>;
   readonly #loggedErrors = new WeakSet<RuleState>();
   /** The last time that was counted, so that the rules of a group count it once. */
-  readonly #countedMs = { late: -Infinity, missed: -Infinity };
+  #lateMs = -Infinity;
+  /** Likewise. A rule that has waited may miss earlier times than the others. */
+  #missed: Set<number> | undefined;
 
   constructor({ stored: { tenant, namespace, name } }: GroupPlan, deps: Dependencies) {
     this.#deps = deps;
@@ -20,7 +25,8 @@ export class GroupReport {
   }
 
   onClockSetBack(): void {
-    this.#countedMs.late = this.#countedMs.missed = -Infinity;
+    this.#lateMs = -Infinity;
+    this.#missed = undefined;
   }
 
   onMissed(missed: number, message: string): void {
@@ -29,11 +35,17 @@ export class GroupReport {
   }
 
   onBehind(timeMs: number, how: "late" | "missed", intervalMs: number): void {
-    const beforeMs = this.#countedMs[how];
-    if (timeMs <= beforeMs) return;
-    this.#countedMs[how] = timeMs;
-    this.counts[how]++;
-    if (how === "missed" && timeMs > beforeMs + intervalMs) {
+    if (how === "late") {
+      if (timeMs > this.#lateMs) this.counts.late++;
+      this.#lateMs = Math.max(this.#lateMs, timeMs);
+      return;
+    }
+    const missed = (this.#missed ??= new Set());
+    if (missed.has(timeMs)) return;
+    if (missed.size >= MISSED_KEPT) missed.delete(missed.values().next().value as number);
+    missed.add(timeMs);
+    this.counts.missed++;
+    if (!missed.has(timeMs - intervalMs)) {
       const fields = { ...this.#names, from: new Date(timeMs).toISOString() };
       this.#deps.logger.warn(
         fields,

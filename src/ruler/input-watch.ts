@@ -13,6 +13,8 @@ import {
   negatedReads,
   readsFrom,
   readsRangeOf,
+  type Window,
+  windowsOf,
 } from "./eval/rule-inputs.ts";
 import { exactKey } from "./eval/rule-state.ts";
 import { type GroupPlan, sourcesOf, tenantsReadBy } from "./plan.ts";
@@ -50,6 +52,7 @@ interface Source {
   readonly isRange: boolean;
   /** As in `Input`, by rule name. */
   readonly negated: ReadonlyMap<string, readonly NegatedRead[]>;
+  readonly windows: ReadonlyMap<string, readonly Window[]>;
 }
 
 interface Index {
@@ -130,7 +133,7 @@ export class InputWatch {
     const { clock } = this.#deps;
     return tenantsReadBy(plan).flatMap((tenant) =>
       this.#sourcesAt(reader, plan, tenant, timeMs).flatMap((one) => {
-        const { plan: source, owner, names, isRange, negated } = one;
+        const { plan: source, owner, names, isRange, negated, windows } = one;
         const peer = owner === this.#id ? undefined : owner;
         // The reader meets a sample this much later than it is written.
         const lagMs = plan.offsetMs - source.offsetMs;
@@ -154,6 +157,13 @@ export class InputWatch {
         ).map((input) => ({
           ...input,
           negated: negated.get(input.name) ?? [],
+          windows: windows.get(input.name) ?? [],
+          nextMs: input.owedMs + lagMs,
+          missed: input.missed?.map(({ fromMs, toMs, depth }) => ({
+            fromMs: fromMs + lagMs,
+            toMs: toMs + lagMs,
+            depth,
+          })),
           slowMs: input.slowMs && Math.min(input.slowMs, clock.nowMs()) + lagMs,
           isStuck: input.isStuck && !isOutdated,
           // With a lag, a reader on time also finds the sample of exactly its own sample time.
@@ -257,11 +267,15 @@ export class InputWatch {
       const ruleNames = read.map(({ name }) => name);
       const isRange = readsRangeOf(reader, read, limits);
       const negated = new Map<string, NegatedRead[]>();
-      for (const one of read) {
+      for (const one of reader.kind === "alert" ? read : []) {
         for (const query of negatedReads(reader, one, limits))
           negated.set(one.name, [...(negated.get(one.name) ?? []), query]);
       }
-      return { plan, owner, names: new Set(ruleNames), ruleNames, isRange, negated };
+      const byName = Map.groupBy(read, ({ name }) => name);
+      const windows = new Map(
+        Array.from(byName, ([name, rules]) => [name, windowsOf(reader, rules, limits)]),
+      );
+      return { plan, owner, names: new Set(ruleNames), ruleNames, isRange, negated, windows };
     });
     byReader.set(reader, sources);
     return sources;

@@ -115,7 +115,7 @@ export function takeOver(
       one.keepOwedSamples(plan, shorterMs);
     }
     const missedMs = gapOf.get(one.rule.name) ?? gapOf.get(undefined) ?? -Infinity;
-    one.gaps.takeOver(evaluationTimeMs(plan, doneMs) + plan.intervalMs, missedMs);
+    one.gaps.takeOver(evaluationTimeMs(plan, doneMs) + plan.intervalMs, missedMs, plan.intervalMs);
     // If writes have recovered, only the wait for senders is left.
     const isUnwritable = outage?.isUnwritable === true || one.backlog.outage?.kind === "unwritable";
     const kind = isUnwritable ? "unwritable" : "unreadable";

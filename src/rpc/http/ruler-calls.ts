@@ -71,6 +71,7 @@ const ruleProgress = z.object({
   name: z.string(),
   owedMs: z.number(),
   missedMs: z.number(),
+  missed: z.array(z.object({ fromMs: z.number(), toMs: z.number(), depth: z.number() })).optional(),
   skippedMs: z.number().optional(),
   slowMs: z.number().optional(),
   hasInputs: z.boolean().optional(),

@@ -2,12 +2,17 @@
  * Where the series that a rule reads and writes lack samples because rules were not evaluated.
  * Times are evaluation times of the rule.
  */
+import type { MissedSpan } from "../../rpc/ruler.ts";
 import type { NegatedRead } from "./rule-inputs.ts";
 
 export const LOOKBACK_MS: number = 5 * 60_000;
 
 /** The lookback bridges a gap of up to this. Groups that are always slow have such gaps all the time. */
 export const BRIDGED_MS: number = 2 * 60_000;
+
+const SPANS_MAX = 8;
+/** The default of `ruler.max_catch_up`. */
+const ASSUMED_SPAN_MS = 30 * 60_000;
 
 export class Gaps {
   /** The last time for which the rule's inputs lack samples. */
@@ -22,13 +27,13 @@ export class Gaps {
   assumedMs = -Infinity;
   /** As in `RuleProgress`. */
   slowMs = 0;
-  /** When the rule was last as far behind as after an outage. */
+  #missed: readonly MissedSpan[] = [];
+  /** When the rule was last far behind after an outage. */
   farBehindAtMs = -Infinity;
   /** Of inputs that may lack samples because they were behind. `sinceMs`: since when one is empty, on the monotonic clock. */
   slowInputs:
     | {
-        /** True: whatever the input had before, its result at this time is not known. */
-        readonly reads: ReadonlyMap<NegatedRead, boolean>;
+        readonly reads: ReadonlySet<NegatedRead>;
         readonly hadSeries: Map<string, { readonly had: boolean; readonly atMs: number }>;
         sinceMs: number;
       }
@@ -37,6 +42,25 @@ export class Gaps {
   /** The last time for which the rule's own series may lack samples. */
   get outputMs(): number {
     return Math.max(this.inputMs, this.#leftOutMs, this.assumedMs);
+  }
+
+  /** As in `RuleProgress`. */
+  get missed(): MissedSpan[] | undefined {
+    if (this.#missed.length === 0) return undefined;
+    return this.#missed.filter(
+      ({ fromMs, toMs, depth }) => depth > 0 || toMs - fromMs > BRIDGED_MS,
+    );
+  }
+
+  /** A group may skip ahead before one of its rules gives up earlier times. */
+  #addMissed(added: MissedSpan): void {
+    let span = added;
+    const apart = this.#missed.filter((one) => {
+      if (one.toMs < added.fromMs || added.toMs < one.fromMs) return true;
+      span = { ...(one.toMs > span.toMs ? one : span), fromMs: Math.min(one.fromMs, span.fromMs) };
+      return false;
+    });
+    this.#missed = [...apart, span].slice(-SPANS_MAX);
   }
 
   /** The latest evaluation time when a result first met the gap at `inputMs`, if one has. */
@@ -60,7 +84,8 @@ export class Gaps {
   }
 
   /** The same for times that are too far behind. Readers of a longer interval than the lookback expect no recent sample. */
-  skip(firstMs: number, lastMs: number, intervalMs: number): void {
+  skip(firstMs: number, lastMs: number, intervalMs: number, depth = 0): void {
+    this.#addMissed({ fromMs: firstMs, toMs: lastMs + intervalMs, depth });
     this.leaveOut(firstMs, lastMs, intervalMs);
     if (this.outputMs < lastMs) return;
     this.slowMs = Math.max(this.slowMs, lastMs + Math.min(intervalMs, LOOKBACK_MS));
@@ -76,9 +101,15 @@ export class Gaps {
    * A run that begins with the first time of a new owner may have begun long before.
    * `outputMs`: that of the last owner.
    */
-  takeOver(firstMs: number, outputMs: number): void {
+  takeOver(firstMs: number, outputMs: number, intervalMs: number): void {
     this.#leftOutMs = Math.max(this.#leftOutMs, outputMs);
-    // Its cause is not stored.
+    // Its cause and start are not stored.
+    if (outputMs > 0)
+      this.#addMissed({
+        fromMs: outputMs - ASSUMED_SPAN_MS,
+        toMs: outputMs + intervalMs,
+        depth: 0,
+      });
     this.slowMs = Math.max(this.slowMs, outputMs);
     this.#leftOut = { fromMs: -Infinity, toMs: firstMs };
   }

@@ -9,7 +9,7 @@ import { liveDoubtOf } from "./backlog.ts";
 import type { EvaluatorDependencies } from "./evaluator-dependencies.ts";
 import { BRIDGED_MS } from "./gaps.ts";
 import { GroupWriter, type MayEnd } from "./group-writer.ts";
-import { checkInputs, noteLeftInputs, waitsForInput } from "./input-wait.ts";
+import { checkInputs, inputVerdict, noteLeftInputs } from "./input-wait.ts";
 import { labelsKey } from "./label-sets.ts";
 import { matchResult } from "./match-result.ts";
 import { Orphans, type Removed, remainsOf } from "./orphans.ts";
@@ -261,7 +261,12 @@ export class GroupEvaluator {
     }
     if (this.#waitsForSenders(state, timeMs) || isPaused()) return false;
     await checkInputs(this.#deps, this.#plan, state, attempt);
-    if (waitsForInput(this.#deps, this, state, attempt, held)) {
+    const verdict = inputVerdict(this.#deps, this, state, attempt, held);
+    if (verdict === "missed") {
+      onBehind(timeMs, "missed");
+      return true;
+    }
+    if (verdict === "waits") {
       // An outage must not use up the wait unnoticed.
       if (backlog.isProbeDue(clock) && !(await isReadable(this.#probe(state, attempt))))
         backlog.fail("unreadable", timeMs, latestMs);
@@ -391,8 +396,6 @@ export class GroupEvaluator {
       step.lacksInput = true;
     }
     if (rule.kind === "record") {
-      // A backfill can fill a missing sample, but not correct a wrong one.
-      if (step.lacksInput) return this.#deps.onBehind(timeMs, "missed");
       await this.#recall(state, signal);
       const output = await state.record(result.samples, pacer(this.#deps.clock, signal));
       if (limit > 0 && output.size > limit) throw overLimit(limit, output.size, "series");

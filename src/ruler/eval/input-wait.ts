@@ -3,6 +3,7 @@ import type { Clock } from "../../base/clock.ts";
 import { quoteGo } from "../../promql/syntax/go-text.ts";
 import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
+import { missedDepth, noteCatchUp } from "./missed-inputs.ts";
 import { type InputRulesOf, type InputsOf, readsFrom } from "./rule-inputs.ts";
 import type { RuleState } from "./rule-state.ts";
 import { noteSlowInputs } from "./slow-inputs.ts";
@@ -61,7 +62,7 @@ function isLateAt({ timeMs, latestMs, isOverdue }: Evaluation): boolean {
   return timeMs < latestMs || isOverdue === true;
 }
 
-/** Before `waitsForInput`. */
+/** Before `inputVerdict`. */
 export async function checkInputs(
   deps: Dependencies,
   plan: GroupPlan,
@@ -74,15 +75,15 @@ export async function checkInputs(
 /**
  * A rule would see old samples of an earlier rule that is held, or none. The same goes for any
  * other input that is behind. No rule waits for one that is as far on, so none wait for each
- * other. A rule that goes on inherits the gaps of its inputs.
+ * other. A rule that goes on inherits the gaps of its inputs, and may miss the time with them.
  */
-export function waitsForInput(
+export function inputVerdict(
   { clock, options, inputsOf }: Dependencies,
   { plan, rules }: Group,
   state: RuleState,
   evaluation: Evaluation,
   held: ReadonlySet<RuleState>,
-): boolean {
+): "waits" | "missed" | "ready" {
   const { backlog, gaps } = state;
   const { timeMs, latestMs } = evaluation;
   const isLate = isLateAt(evaluation);
@@ -101,17 +102,21 @@ export function waitsForInput(
   if (input === undefined) {
     if (behind.some(({ dueMs }) => dueMs < timeMs)) gaps.lackInput(timeMs);
     for (const { missedMs } of inputs) gaps.lackInput(missedMs);
-    noteSlowInputs(state, inputs, { timeMs, isAfterOutage }, plan, clock);
+    const isCatchUp = inputs.length > 0 && noteCatchUp(state, timeMs, clock);
+    noteSlowInputs(state, inputs, { timeMs, isAfterOutage, isCatchUp }, plan, clock);
     state.hasInputs = inputs.length > 0;
     // Groups that read each other are slower while they wait, so a new wait would keep them behind.
     const mayBeCycle = gaps.affect(timeMs) && inputs.some(({ hasInputs }) => hasInputs === true);
     const isStillLate = mayBeCycle && clock.nowMs() >= timeMs + plan.intervalMs;
     if (timeMs >= latestMs && !isStillLate) backlog.endCatchUp();
-    return false;
+    const depth = isCatchUp ? missedDepth(state, inputs, timeMs) : undefined;
+    if (depth === undefined) return "ready";
+    gaps.skip(timeMs, timeMs, plan.intervalMs, depth);
+    return "missed";
   }
   if (own !== undefined) backlog.waitFor(own.backlog);
   if (own !== undefined) state.hasFailed = own.hasFailed;
   const error = `waits for ${quoteGo(input.name)}, which has evaluations to make up`;
   state.failUnevaluated(timeMs, error);
-  return true;
+  return "waits";
 }

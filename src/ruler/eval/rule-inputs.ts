@@ -16,6 +16,14 @@ interface Selector {
   readonly isRange: boolean;
   /** Its range, or 0, if it reads the present and the rule may return more when it matches nothing. */
   readonly negatedMs?: number | undefined;
+  /** Absent with `@`. */
+  readonly window?: Window | undefined;
+}
+
+/** What a selector reads, with those of its subqueries added. The range of an instant selector is 0. */
+export interface Window {
+  readonly offsetMs: number;
+  readonly rangeMs: number;
 }
 
 export type Selectors = readonly Selector[];
@@ -29,6 +37,10 @@ export interface NegatedRead {
 export interface Input extends RuleProgress {
   /** After this time a reader that does not wait for it gets a new gap. At least `owedMs`. */
   readonly dueMs: number;
+  /** The first time whose sample it has yet to write or miss. */
+  readonly nextMs: number;
+  /** From `windowsOf`. */
+  readonly windows: readonly Window[];
   /** From `negatedReads`. */
   readonly negated: readonly NegatedRead[];
 }
@@ -57,23 +69,29 @@ export function matcherText(name: string, value: string): string {
 }
 
 /** Throws an OpError if the expression does not parse. */
-export function selectorsOf({ expr, kind }: Rule, limits: Limits): Selectors {
+export function selectorsOf({ expr }: Rule, limits: Limits): Selectors {
   const selectors: Selector[] = [];
   const root = parsedQuery(expr, limits);
-  const nodes = [{ node: root, isInSubquery: false, isNegated: false, isTop: kind === "alert" }];
-  for (const { node, isInSubquery, isNegated, isTop } of nodes) {
+  const present = { offsetMs: 0, rangeMs: 0 } as Window | undefined;
+  const nodes = [
+    { node: root, isInSubquery: false, isNegated: false, isTop: true, outer: present },
+  ];
+  for (const { node, isInSubquery, isNegated, isTop, outer } of nodes) {
+    const window = outer && windowAt(node, outer);
     const selector = node.kind === "matrix-selector" ? node.selector : node;
     const isRange = isInSubquery || node.kind === "matrix-selector" || node.kind === "subquery";
     if (selector.kind === "vector-selector")
       selectors.push({
         matchers: selector.matchers,
         isRange,
+        window,
         negatedMs: isNegated && !isInSubquery ? presentRangeMs(selector, node) : undefined,
       });
     if (node.kind === "call" && node.name === "info" && node.args.length === 1) {
       selectors.push({
         matchers: [{ type: "=", name: METRIC_NAME, value: "target_info" }],
         isRange,
+        window,
       });
     }
     const isUnion = node.kind === "paren" || (node.kind === "binary" && node.op === "or");
@@ -83,10 +101,19 @@ export function selectorsOf({ expr, kind }: Rule, limits: Limits): Selectors {
         isInSubquery: isRange,
         isNegated: isNegated || negates(node, input, isTop),
         isTop: isTop && isUnion,
+        outer: window,
       });
     }
   }
   return selectors;
+}
+
+function windowAt(node: Expr, outer: Window): Window | undefined {
+  const timed = node.kind === "matrix-selector" ? node.selector : node;
+  if (timed.kind !== "vector-selector" && timed.kind !== "subquery") return outer;
+  if (timed.at !== undefined) return undefined;
+  const rangeMs = outer.rangeMs + ("rangeMs" in node ? node.rangeMs : 0);
+  return { offsetMs: outer.offsetMs + timed.offsetMs, rangeMs };
 }
 
 function presentRangeMs(selector: VectorSelector, node: Expr): number | undefined {
@@ -95,7 +122,7 @@ function presentRangeMs(selector: VectorSelector, node: Expr): number | undefine
   return node.kind === "matrix-selector" ? Math.ceil(node.rangeMs) : 0;
 }
 
-/** At the top of an alert's query, `or` joins alerts. Elsewhere, or before a constant, it supplies a default. */
+/** At the top of a query, `or` joins results. Further down, or before a constant, it supplies a default. */
 function negates(node: Expr, input: Expr, isTop: boolean): boolean {
   if (node.kind === "call") return node.name === "absent" || node.name === "absent_over_time";
   if (node.kind !== "binary") return false;
@@ -169,6 +196,13 @@ export function negatedReads(reader: Rule, rule: Rule, limits: Limits): NegatedR
     const selector = `{${labels.map(({ name, value }) => matcherText(name, value)).join()}}`;
     return { selector, rangeMs: one.negatedMs };
   });
+}
+
+/** Of the selectors that may read these rules. */
+export function windowsOf(reader: Rule, rules: readonly Rule[], limits: Limits): Window[] {
+  return cachedSelectorsOf(reader, limits).flatMap((one) =>
+    one.window && rules.some((rule) => mayRead([one], rule)) ? one.window : [],
+  );
 }
 
 export function mayRead(selectors: Selectors, rule: Rule): boolean {

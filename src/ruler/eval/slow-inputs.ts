@@ -1,4 +1,4 @@
-/** A series that is missing only because its rule is behind must not start an alert, or be replaced by a default in a catch-up. */
+/** A series that is missing only because its rule is behind must not start an alert. */
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { GroupPlan } from "../plan.ts";
@@ -14,43 +14,32 @@ const SLOW_MS_MAX = 10 * 60_000;
 const EMPTY_MS = 2 * 3_600_000;
 /** Checking that for every evaluation would use up the time of a catch-up. */
 const RECHECK_MS = 20_000;
-/** Further than waiting for a slow input leaves a rule behind. */
-const FAR_BEHIND_MS = 4 * 60_000;
 
 interface Evaluation {
   readonly timeMs: number;
   /** A slow input may not have noticed the recovery yet. */
   readonly isAfterOutage: boolean;
+  readonly isCatchUp: boolean;
 }
 
 /** Before an evaluation. */
 export function noteSlowInputs(
-  { gaps, rule }: RuleState,
+  { gaps }: RuleState,
   inputs: readonly Input[],
-  { timeMs, isAfterOutage }: Evaluation,
+  { timeMs, isAfterOutage, isCatchUp }: Evaluation,
   { intervalMs }: GroupPlan,
   clock: Clock,
 ): void {
-  const isRecord = rule.kind === "record";
-  if (clock.nowMs() - timeMs > FAR_BEHIND_MS) gaps.farBehindAtMs = clock.nowMs();
-  const isCatchUp = timeMs <= gaps.farBehindAtMs + LOOKBACK_MS;
-  // Otherwise a rule uses what it reads, as in Prometheus. One that reads itself must not lose its series.
-  const applies = isRecord
-    ? isCatchUp && !inputs.some(({ name }) => name === rule.name)
-    : isCatchUp || intervalMs <= SLOW_MS_MAX;
-  let reads: Map<NegatedRead, boolean> | undefined;
-  for (const input of inputs) {
-    const { owedMs, dueMs, slowMs = isAfterOutage ? 0 : undefined, negated, hasInputs } = input;
+  let reads: Set<NegatedRead> | undefined;
+  for (const { dueMs, slowMs = isAfterOutage ? 0 : undefined, negated } of inputs) {
     if (slowMs === undefined) continue;
     const untilMs = Math.max(slowMs, dueMs < timeMs ? timeMs : 0);
     gaps.slowMs = Math.max(gaps.slowMs, untilMs);
     // The gap lasts until the input's next result.
     if (slowMs > 0) gaps.lackInput(slowMs - 1);
-    const isUnknown = isRecord && (timeMs <= slowMs || owedMs < timeMs);
     // Each rule of a chain may need an interval to have samples again.
-    const mayLack = timeMs <= untilMs + LOOKBACK_MS && (!isRecord || hasInputs === true);
-    for (const read of applies && (isUnknown || mayLack) ? negated : [])
-      (reads ??= new Map()).set(read, isUnknown);
+    if (timeMs <= untilMs + LOOKBACK_MS && (isCatchUp || intervalMs <= SLOW_MS_MAX))
+      for (const read of negated) (reads ??= new Set()).add(read);
   }
   gaps.slowInputs = reads && {
     sinceMs: clock.monotonicMs(),
@@ -64,31 +53,26 @@ export function noteSlowInputs(
 export async function missingInput(
   { io, clock }: EvaluatorDependencies,
   { stored, offsetMs }: GroupPlan,
-  { gaps: { slowInputs }, rule }: RuleState,
+  { gaps: { slowInputs } }: RuleState,
   { timeMs, signal }: Attempt,
   { warnings }: Step,
 ): Promise<string | undefined> {
   if (slowInputs === undefined) return undefined;
   const isEmpty = async (query: string): Promise<boolean> =>
     (await io.query(stored, { query, timeMs: timeMs - offsetMs }, signal)).samples.length === 0;
-  const hadSeries = async ({ selector, rangeMs }: NegatedRead): Promise<boolean> => {
-    const never = `absent_over_time(${selector}[${rangeMs + EMPTY_MS}ms])`;
-    const known = slowInputs.hadSeries.get(never);
-    if (known && (known.had || clock.monotonicMs() <= known.atMs + RECHECK_MS)) return known.had;
-    const had = await isEmpty(never);
-    slowInputs.hadSeries.set(never, { had, atMs: clock.monotonicMs() });
-    return had;
-  };
   try {
-    for (const [read, isUnknown] of slowInputs.reads) {
-      const range = `${read.selector}[${read.rangeMs}ms]`;
-      // `rate` needs two samples.
-      const inRange = isUnknown ? `count_over_time(${range}) > 1` : `last_over_time(${range})`;
-      const now = `count(${read.rangeMs > 0 ? inRange : read.selector})`;
-      if (!(await isEmpty(now)) || !(isUnknown || (await hadSeries(read)))) continue;
+    for (const { selector, rangeMs } of slowInputs.reads) {
+      const now = `count(${rangeMs > 0 ? `last_over_time(${selector}[${rangeMs}ms])` : selector})`;
+      const never = `absent_over_time(${selector}[${rangeMs + EMPTY_MS}ms])`;
+      if (!(await isEmpty(now))) continue;
+      let past = slowInputs.hadSeries.get(never);
+      if (past === undefined || (!past.had && clock.monotonicMs() > past.atMs + RECHECK_MS)) {
+        past = { had: await isEmpty(never), atMs: clock.monotonicMs() };
+        slowInputs.hadSeries.set(never, past);
+      }
+      if (!past.had) continue;
       if (clock.monotonicMs() - slowInputs.sinceMs >= SLOW_MS_MAX) return undefined;
-      const effect = rule.kind === "alert" ? "no new alert starts" : "nothing is recorded";
-      return `${effect}: ${now} is empty, and its rule was behind`;
+      return `no new alert starts: ${now} is empty, and its rule was behind`;
     }
   } catch (error) {
     // These queries may exceed a limit, or need the bucket, where the rule's own does not.

@@ -1,0 +1,83 @@
+/** Recording rules that read an input which gives up part of a downtime. Times are in seconds. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { sample, World } from "./fixture.ts";
+
+const GROUP = { interval: "1m", query_offset: "1m" };
+
+/** Each query takes as many seconds as `durations` says. */
+async function afterDowntime(
+  groups: Record<string, Record<string, string>>,
+  durations: Record<string, number>,
+  down: number,
+) {
+  const world = new World();
+  await world.start("a");
+  for (const [name, rules] of Object.entries(groups)) {
+    for (const expr of Object.values(rules)) {
+      world.scripts.set(expr, async () => {
+        await new Promise<void>(
+          (done) => void world.clock.after(1000 * (durations[expr] ?? 0), done),
+        );
+        return [sample({})];
+      });
+    }
+    await world.put(
+      Object.entries(rules).map(([record, expr]) => ({ record, expr })),
+      { ...GROUP, name },
+    );
+  }
+  await world.until(630);
+  world.kill("a");
+  await world.until(630 + down);
+  world.live.delete("a");
+  await world.start("b");
+  await world.until(1800 + down);
+  const times = Array.from({ length: (1500 + down) / 60 }, (_, at) => 60 * at + 60);
+  const holes = (name: string) => times.filter((time) => !new Map(world.samples(name)).has(time));
+  const missed = (name: string) =>
+    world.processes.get("b")?.ruler.groups.find(({ plan }) => plan.stored.name === name)?.counts
+      .missed;
+  return { holes, missed };
+}
+
+test("a reader misses the times at which its window ends in the gap", async () => {
+  const readers = {
+    total: "sum(x)",
+    before: "x offset 2m",
+    inner: "max_over_time(x[1s:1s] offset 2m)",
+    day: "avg_over_time(x[1d])",
+    yesterday: "x offset 1d",
+    other: "up",
+  };
+  const { holes } = await afterDowntime({ input: { x: "slow" }, readers }, { slow: 5 }, 1500);
+  const gap = holes("x");
+  assert.ok(gap.length > 10);
+  // No rule waits for another group's evaluation of the same time.
+  assert.deepEqual(
+    holes("total"),
+    gap.map((time) => time + 60),
+  );
+  assert.deepEqual(
+    holes("before"),
+    gap.map((time) => time + 120),
+  );
+  assert.deepEqual(holes("inner"), holes("before").slice(1));
+  assert.deepEqual(["day", "yesterday", "other"].flatMap(holes), []);
+});
+
+test("a reader that comes to the gap late records the times before it, and counts the others", async () => {
+  const groups = { input: { x: "slow" }, reader: { total: "sum(x)", other: "up" } };
+  const { holes, missed } = await afterDowntime(groups, { slow: 5, up: 3 }, 1500);
+  assert.equal(holes("total")[0], holes("x")[0]! + 60);
+  assert.equal(missed("reader"), new Set([...holes("total"), ...holes("other")]).size);
+});
+
+test("rules that read each other resume after a gap", async () => {
+  const { holes } = await afterDowntime(
+    { a: { a: "up or b" }, b: { b: "a" }, c: { c: "up" } },
+    {},
+    2400,
+  );
+  for (const name of ["a", "b"]) assert.ok(holes(name).length <= holes("c").length + 8, name);
+});
