@@ -93,6 +93,8 @@ export interface RejectedSamples {
   /** The first rejected sample, for the error message. */
   readonly seriesIndex: number;
   readonly timestampMs: number;
+  /** Of samples in gaps after an HA failover: all their rows. Absent: any row. */
+  readonly rows?: readonly number[] | undefined;
   /** The exceeded limit, if the reason has one (series per user; out-of-order window in ms). */
   readonly limit?: number;
   /** Set by the distributor: they were sent with the failover flag. */

@@ -50,7 +50,11 @@ export function renumbered(
   rows: Uint32Array | undefined,
 ): readonly RejectedSamples[] {
   if (rows === undefined || rejected.length === 0) return rejected;
-  return rejected.map((one) => ({ ...one, seriesIndex: rows[one.seriesIndex] ?? 0 }));
+  return rejected.map((one) => ({
+    ...one,
+    seriesIndex: rows[one.seriesIndex] ?? 0,
+    ...(one.rows && { rows: one.rows.map((at) => rows[at] ?? 0) }),
+  }));
 }
 
 /**

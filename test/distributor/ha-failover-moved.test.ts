@@ -133,3 +133,16 @@ test("only ingesters with the capability get intervals", async (t) => {
   );
   await assertNoOverlap(cluster);
 });
+
+for (const hasGap of [false, true]) {
+  test(`stand-ins for different series ${hasGap ? "hide no real gap" : "are no quorum for a gap"}`, async () => {
+    await using cluster = new RealReplicas();
+    await cluster.setRing(ringOf(5));
+    await cluster.push(sent("a", 0, 4));
+    await cluster.push(sent("a", 5, 7).slice(0, hasGap ? -1 : undefined));
+    await cluster.push(sent("a", 8, 10));
+    await cluster.setRing(ringOf(4));
+    await cluster.clock.advance(31_000);
+    assert.equal((await cluster.push(sent("b", 5, 12))).status, hasGap ? 400 : 200);
+  });
+}

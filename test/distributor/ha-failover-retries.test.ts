@@ -107,3 +107,20 @@ test("after a failover, a retry keeps the samples before two values at one time"
   await failAndRetry(t, cluster, push, { frames: 0, staysDown: "i-002" });
   await assertHolds(cluster, "i-001", [...OLD, ...rising(2, 5)]);
 });
+
+test("a sample that the first attempt has left on one ingester is no overlap on another", async (t) => {
+  await using cluster = await StartCluster.of(3);
+  const old = Array.from({ length: 9 }, (_, at): Sample => [60 * (at - 8), 50]);
+  const stop = (id: string) => t.mock.method(cluster.ingester(id).ingester, "pushFrame", down);
+  await cluster.send(...from("a", old));
+  await cluster.clock.advance(31_000);
+  const missing = stop("i-001");
+  assert.equal(await cluster.send(...from("b", [[15, 60]])), 200);
+  stop("i-002");
+  assert.equal(await cluster.send(...from("b", [[20, 55]])), 503);
+  await cluster.clock.advance(100);
+  missing.mock.restore();
+  t.mock.method(cluster.ingester("i-002").ingester, "lastSamples", down);
+  assert.equal(await cluster.send(...from("b", [[20, 55]])), 200);
+  await assertHolds(cluster, "i-001", [...old, [15, 60], [20, 55]]);
+});

@@ -6,7 +6,7 @@ import type { Refusal } from "../../kernel/host/head-kernel.ts";
 import { OverlapRule } from "../../kernel/host/overlap.ts";
 import type { UncheckedSample } from "../../kernel/host/unchecked-samples.ts";
 import { INTERVAL_SAMPLES_MIN } from "../../kernel/layout/head-reads.ts";
-import type { SeriesBatch } from "../../rpc/ingester.ts";
+import type { RejectedSamples, SeriesBatch } from "../../rpc/ingester.ts";
 import {
   decodeLastSamples,
   encodeLastSamples,
@@ -54,7 +54,7 @@ export class FailoverReads {
   async gapsAmong(
     tenant: Tenant,
     samples: readonly UncheckedSample[],
-  ): Promise<Refusal | undefined> {
+  ): Promise<(Refusal & Pick<RejectedSamples, "rows">) | undefined> {
     const lookups = Array.from(Map.groupBy(samples, ({ id }) => id.join()).values(), (own) => {
       const timesMs = own.map(({ timestampMs }) => timestampMs);
       const [minTimeMs, maxTimeMs] = [minOf(timesMs) - CONTEXT_MS, maxOf(timesMs) + CONTEXT_MS];
@@ -67,7 +67,8 @@ export class FailoverReads {
     if (gaps[0] === undefined) return undefined;
     const { seriesIndex, timestampMs } = gaps[0];
     const histograms = gaps.filter(({ isHistogram }) => isHistogram).length;
-    const refusal = { count: gaps.length, seriesIndex, timestampMs };
+    const rows = [...new Set(gaps.map((one) => one.seriesIndex))];
+    const refusal = { count: gaps.length, seriesIndex, timestampMs, rows };
     return { reason: "sample-out-of-order", ...refusal, ...(histograms > 0 && { histograms }) };
   }
 
@@ -76,6 +77,7 @@ export class FailoverReads {
     const { seriesCount } = batch;
     if (tenant === undefined) return encodeTimes(new Float64Array(seriesCount).fill(-Infinity));
     if (batch.startAgesMs) return encodeTimes(await this.#previousTimes(tenant, batch));
+    const intervalsMs = batch.isFailover ? await this.#intervals(tenant, batch) : undefined;
     const last = decodeLastSamples(tenant.head.lastSamples(batch.ids), seriesCount) ?? [];
     const bits = bitsOf(batch.values);
     const mayBeFlushed = overlapsBlocks(tenant, batch, this.#rule);
@@ -100,11 +102,16 @@ export class FailoverReads {
       const isItsZero = (i: number) => isPushed[i + 1] && (isPushed[i - 1] || stored[i] === 0n);
       const at = isPushed.findLastIndex((is, i) => !is && !isItsZero(i));
       for (const row of rows) last[row] = at < 0 ? undefined : sampleAt(samples, at);
+      // What an earlier attempt has stored here must not be overlap elsewhere, or it would be acknowledged with one copy.
+      const mostMs =
+        2 *
+        ((samples.times[isPushed.indexOf(true, at + 1)] ?? Infinity) -
+          (samples.times[at] ?? -Infinity));
+      for (const row of rows)
+        if (intervalsMs && mostMs < 2 * this.#rule.skewMaxMs)
+          intervalsMs[row] = Math.min(mostMs, Math.abs(intervalsMs[row] || mostMs));
     });
-    return encodeLastSamples(
-      last,
-      batch.isFailover ? await this.#intervals(tenant, batch) : undefined,
-    );
+    return encodeLastSamples(last, intervalsMs);
   }
 
   /** What the head lacks to find the overlap of these rows. Undefined: append them at once. */

@@ -66,7 +66,7 @@ export class ReplicatedAppender implements Appender {
     );
     if (refusal === undefined && !batch.isFailover) return [];
     const all = responses.map(({ target, response }) => ({ ...target, rejected: response }));
-    if (refusal === undefined) return gapsOfQuorum(all, plan);
+    if (refusal === undefined) return gapsOfQuorum(all, plan, batch);
     const decisive = withoutRoom(all, plan) ?? refusal;
     return isUniform(plan) ? decisive : mergeRejections(decisive, all);
   }
@@ -192,9 +192,21 @@ function isGap({ reason }: RejectedSamples): boolean {
   return reason === "sample-out-of-order";
 }
 
-/** A gap is real only if a quorum reports it. */
-function gapsOfQuorum(all: readonly ReplicaRejections[], { minSuccess }: ReplicaPlan): Rejections {
+/** A gap is real only if a quorum reports it for the same row. */
+function gapsOfQuorum(
+  all: readonly (ReplicaRejections & Target)[],
+  { minSuccess }: ReplicaPlan,
+  { tokens }: WriteBatch,
+): Rejections {
   const gaps = all.map((one) => ({ ...one, rejected: one.rejected.filter(isGap) }));
-  const found = gaps.filter(({ rejected }) => rejected.length > 0);
-  return found.length < minSuccess ? [] : mergeRejections(found[0]?.rejected ?? [], gaps);
+  const votes = tokens.map(() => 0);
+  for (const { rows, rejected } of gaps) {
+    const reported = rejected.flatMap((one) => one.rows ?? [...(rows ?? tokens.keys())]);
+    for (const row of new Set(reported)) votes[row] = (votes[row] ?? 0) + 1;
+  }
+  const isReal = (row: number): boolean => (votes[row] ?? 0) >= minSuccess;
+  if (!tokens.keys().some(isReal)) return [];
+  for (const one of gaps)
+    one.rejected = one.rejected.filter(({ rows }) => rows?.some(isReal) ?? true);
+  return mergeRejections(gaps.find(({ rejected }) => rejected.length > 0)?.rejected ?? [], gaps);
 }

@@ -108,6 +108,7 @@ const pushResponse = z.object({
       seriesIndex: count,
       timestampMs: z.number(),
       limit: z.number().optional(),
+      rows: z.array(count).optional(),
       perMetric: z.boolean().optional(),
     }),
   ),
