@@ -23,10 +23,22 @@ export function reachedOf(
     offsetMs,
     sampleMs,
     gaps: gapsByName(rules),
+    ...(rules.some(({ gaps }) => gaps.missed) && { missed: missedSpans(group) }),
     ...(hasAlerts && { intervalMs }),
     ...(isInOutage && { isInOutage }),
     ...(ahead.length > 0 && { ahead }),
   };
+}
+
+function missedSpans({ rules }: GroupEvaluator): Reached["missed"] {
+  const all = rules.flatMap(
+    ({ rule: { name }, gaps }) => gaps.missed?.map((span) => ({ name, span })) ?? [],
+  );
+  const equal = Map.groupBy(all, ({ span }) => `${span.fromMs} ${span.toMs} ${span.depth}`);
+  return [...equal.values()].flatMap((same) => {
+    const names = same.length < rules.length && { names: same.map(({ name }) => name) };
+    return same[0] ? { ...same[0].span, ...names } : [];
+  });
 }
 
 export class ProgressReport {

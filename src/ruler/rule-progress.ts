@@ -120,10 +120,18 @@ function findAhead(
 function stateOf(
   { stored, limit, offsetMs }: GroupPlan,
   found: Found,
-  { gaps, alertsMs }: Reached,
+  { gaps, missed, alertsMs }: Reached,
   { timeMs, isInOutage }: RuleAhead,
 ): Found {
-  const reached = { timeMs, limit, offsetMs, gaps, alertsMs, ...(isInOutage && { isInOutage }) };
+  const reached = {
+    timeMs,
+    limit,
+    offsetMs,
+    gaps,
+    missed,
+    alertsMs,
+    ...(isInOutage && { isInOutage }),
+  };
   const { alerts } = found;
   const isAffected = isInOutage ?? alerts?.outage?.isUnwritable;
   let outage = isAffected ? alerts?.outage : undefined;

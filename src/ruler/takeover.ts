@@ -102,6 +102,9 @@ export function takeOver(
   };
   // A gap that a wrong clock has put into the future would hold alerts until then.
   const gaps = reached?.gaps.filter(({ missedMs }) => missedMs <= nowMs + CLOCK_BEHIND_MS_MAX);
+  const missed =
+    reached?.missed?.filter(({ toMs }) => toMs - plan.intervalMs <= nowMs + CLOCK_BEHIND_MS_MAX) ??
+    [];
   const gapOf = new Map(gaps?.map(({ name, missedMs }) => [name, missedMs]));
   const formerSchedule = reached && formerScheduleOf(plan, reached);
   const isOwing = isOutage || reached?.isInOutage === true;
@@ -115,7 +118,8 @@ export function takeOver(
       one.keepOwedSamples(plan, shorterMs);
     }
     const missedMs = gapOf.get(one.rule.name) ?? gapOf.get(undefined) ?? -Infinity;
-    one.gaps.takeOver(evaluationTimeMs(plan, doneMs) + plan.intervalMs, missedMs, plan.intervalMs);
+    const spans = missed.filter(({ names }) => names?.includes(one.rule.name) ?? true);
+    one.gaps.takeOver(evaluationTimeMs(plan, doneMs) + plan.intervalMs, missedMs, spans);
     // If writes have recovered, only the wait for senders is left.
     const isUnwritable = outage?.isUnwritable === true || one.backlog.outage?.kind === "unwritable";
     const kind = isUnwritable ? "unwritable" : "unreadable";

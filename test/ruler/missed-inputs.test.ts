@@ -10,6 +10,10 @@ async function afterDowntime(
   groups: Record<string, Record<string, string>>,
   durations: Record<string, number>,
   down: number,
+  more: {
+    before?: (world: World) => Promise<unknown>;
+    after?: (world: World) => Promise<unknown>;
+  } = {},
 ) {
   const world = new World();
   await world.start("a");
@@ -27,18 +31,20 @@ async function afterDowntime(
       { ...GROUP, name },
     );
   }
+  await more.before?.(world);
   await world.until(630);
   world.kill("a");
   await world.until(630 + down);
   world.live.delete("a");
   await world.start("b");
+  await more.after?.(world);
   await world.until(1800 + down);
   const times = Array.from({ length: (1500 + down) / 60 }, (_, at) => 60 * at + 60);
   const holes = (name: string) => times.filter((time) => !new Map(world.samples(name)).has(time));
   const missed = (name: string) =>
     world.processes.get("b")?.ruler.groups.find(({ plan }) => plan.stored.name === name)?.counts
       .missed;
-  return { holes, missed };
+  return { world, holes, missed };
 }
 
 test("a reader misses the times at which its window ends in the gap", async () => {
@@ -80,4 +86,40 @@ test("rules that read each other resume after a gap", async () => {
     2400,
   );
   for (const name of ["a", "b"]) assert.ok(holes(name).length <= holes("c").length + 8, name);
+});
+
+test("a next owner knows which rules have missed which times", async () => {
+  const groups = {
+    input: { x: "slow" },
+    days: { day: "avg_over_time(x[1d])" },
+    readers: { ofX: "x offset 20m", ofDay: "day offset 20m" },
+  };
+  const after = async (world: World) => {
+    await world.until(2430);
+    world.kill("b");
+    await world.until(2730);
+    world.live.delete("b");
+    await world.start("c");
+  };
+  const { holes } = await afterDowntime(groups, { slow: 5 }, 1500, { after });
+  assert.deepEqual(holes("ofDay"), []);
+  assert.equal(holes("ofX")[0], holes("x")[0]! + 1200);
+});
+
+test("no alert starts at a time that an input has missed, but at the present", async () => {
+  const rules = [
+    { alert: "Few", expr: "count(x) < 2" },
+    { alert: "Live", expr: "up unless x offset 15m" },
+  ];
+  const before = (world: World) => {
+    world.scripts.set("count(x) < 2", (time) => (time > 1700 && time < 2100 ? [sample({})] : []));
+    world.scripts.set("up unless x offset 15m", (time) =>
+      time > 2300 && time < 2400 ? [sample({})] : [],
+    );
+    return world.put(rules, { ...GROUP, name: "alerts" });
+  };
+  const groups = { input: { x: "slow" }, reader: { past: "x offset 15m" } };
+  const { world, holes } = await afterDowntime(groups, { slow: 5 }, 1500, { before });
+  assert.deepEqual(new Set(world.sent.map(({ labels }) => labels[0]?.value)), new Set(["Live"]));
+  assert.deepEqual(holes("past"), []);
 });

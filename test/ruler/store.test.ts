@@ -118,6 +118,11 @@ test("the stored formats are those of the fixtures", () => {
   const shared = decodeProgress(fixture("progress-v1-shared-gap.txt"));
   assert.deepEqual(shared.get(id)?.gaps, [{ missedMs: 1_700_000_400_000 }, ...gaps]);
   assert.deepEqual(Buffer.from(encodeProgress(shared)), fixture("progress-v1-shared-gap.txt"));
+  const missed = decodeProgress(fixture("progress-v1-missed.txt"));
+  assert.deepEqual(missed.get(id)?.missed, [
+    { fromMs: timeMs - 300_000, toMs: timeMs, depth: 1, names: ["r"] },
+  ]);
+  assert.deepEqual(Buffer.from(encodeProgress(missed)), fixture("progress-v1-missed.txt"));
   const outage = decodeProgress(fixture("progress-v1-outage.txt"));
   assert.deepEqual([...outage], [[id, { timeMs, limit: 0, gaps: [], isInOutage: true }]]);
   assert.deepEqual(Buffer.from(encodeProgress(outage)), fixture("progress-v1-outage.txt"));

@@ -11,8 +11,6 @@ export const LOOKBACK_MS: number = 5 * 60_000;
 export const BRIDGED_MS: number = 2 * 60_000;
 
 const SPANS_MAX = 8;
-/** The default of `ruler.max_catch_up`. */
-const ASSUMED_SPAN_MS = 30 * 60_000;
 
 export class Gaps {
   /** The last time for which the rule's inputs lack samples. */
@@ -28,6 +26,8 @@ export class Gaps {
   /** As in `RuleProgress`. */
   slowMs = 0;
   #missed: readonly MissedSpan[] = [];
+  /** The last time of a catch-up that the rule has evaluated although an input had missed it. */
+  unknownMs = -Infinity;
   /** When the rule was last far behind after an outage. */
   farBehindAtMs = -Infinity;
   /** Of inputs that may lack samples because they were behind. `sinceMs`: since when one is empty, on the monotonic clock. */
@@ -99,17 +99,12 @@ export class Gaps {
 
   /**
    * A run that begins with the first time of a new owner may have begun long before.
-   * `outputMs`: that of the last owner.
+   * `outputMs`, `missed`: those of the last owner.
    */
-  takeOver(firstMs: number, outputMs: number, intervalMs: number): void {
+  takeOver(firstMs: number, outputMs: number, missed: readonly MissedSpan[]): void {
     this.#leftOutMs = Math.max(this.#leftOutMs, outputMs);
-    // Its cause and start are not stored.
-    if (outputMs > 0)
-      this.#addMissed({
-        fromMs: outputMs - ASSUMED_SPAN_MS,
-        toMs: outputMs + intervalMs,
-        depth: 0,
-      });
+    for (const { fromMs, toMs, depth } of missed) this.#addMissed({ fromMs, toMs, depth });
+    // Its cause is not stored.
     this.slowMs = Math.max(this.slowMs, outputMs);
     this.#leftOut = { fromMs: -Infinity, toMs: firstMs };
   }

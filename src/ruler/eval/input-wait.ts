@@ -111,6 +111,11 @@ export function inputVerdict(
     if (timeMs >= latestMs && !isStillLate) backlog.endCatchUp();
     const depth = isCatchUp ? missedDepth(state, inputs, timeMs) : undefined;
     if (depth === undefined) return "ready";
+    if (state.rule.kind === "alert") {
+      // Alerts of the present must not wait for a slow input.
+      if (timeMs < latestMs) gaps.unknownMs = timeMs;
+      return "ready";
+    }
     gaps.skip(timeMs, timeMs, plan.intervalMs, depth);
     return "missed";
   }

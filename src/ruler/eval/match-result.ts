@@ -41,7 +41,7 @@ export async function matchResult(
   // `absent` would fire on recorded series that are only beginning again.
   const { gaps, hasInputs, alerts } = state;
   const isResuming = hasInputs && gaps.isResuming(timeMs, attempt.latestMs);
-  return isResuming || step.lacksInput
+  return isResuming || timeMs === gaps.unknownMs || step.lacksInput
     ? alerts.continued(matches)
     : state.startable(matches, timeMs);
 }

@@ -24,17 +24,19 @@ export function noteCatchUp(state: RuleState, timeMs: number, clock: Clock): boo
   return timeMs <= gaps.farBehindAtMs + LOOKBACK_MS;
 }
 
-/** As in `MissedSpan`, if the rule misses this time of a catch-up. */
+/** As in `MissedSpan`, if an input has missed what the rule reads at this time of a catch-up. */
 export function missedDepth(
-  { rule }: RuleState,
+  { rule, gaps }: RuleState,
   inputs: readonly Input[],
   timeMs: number,
 ): number | undefined {
   // One that reads itself must not lose its series.
-  if (rule.kind !== "record" || inputs.some(({ name }) => name === rule.name)) return undefined;
+  if (inputs.some(({ name }) => name === rule.name)) return undefined;
   let least = DEPTH_MAX;
   for (const { missed = [], windows, nextMs, dueMs, slowMs } of inputs) {
     for (const { offsetMs, rangeMs } of windows) {
+      // The minutes after a catch-up are only for inputs that have yet to resume.
+      if (offsetMs > 0 && timeMs > gaps.farBehindAtMs) continue;
       const endMs = timeMs - offsetMs;
       const neededMs = endMs - rangeMs * RANGE_PART;
       // The rule has stopped waiting for an input that works.

@@ -1,6 +1,7 @@
 /** What a ruler stores so that another can continue its work (docs/formats/ruler.md). */
 import { z } from "zod";
 import type { Labels } from "../../model/labels.ts";
+import type { MissedSpan } from "../../rpc/ruler.ts";
 
 /** Resolved if it has `resolvedAtMs`, else firing if it has `firedAtMs`, else pending. */
 export interface StoredAlert {
@@ -87,6 +88,8 @@ export interface Reached {
   readonly replaces?: readonly number[];
   /** By rule name, the last evaluation time for which its series may lack samples. No name: all other rules. */
   readonly gaps: readonly { readonly name?: string | undefined; readonly missedMs: number }[];
+  /** Without `names`: of all rules. */
+  readonly missed?: readonly (MissedSpan & { readonly names?: string[] | undefined })[] | undefined;
   /** Storage failed a rule on this ruler, or a rule waited for senders. */
   readonly isInOutage?: true;
   readonly ahead?: readonly RuleAhead[];
@@ -168,6 +171,19 @@ const progress = z.object({
   samples: z.record(z.string(), z.number()).optional(),
   alerts: z.record(z.string(), z.number()).optional(),
   replaces: z.record(z.string(), z.array(z.number())).optional(),
+  missed: z
+    .record(
+      z.string(),
+      z.array(
+        z.object({
+          fromMs: z.number(),
+          toMs: z.number(),
+          depth: z.number(),
+          names: z.array(z.string()).optional(),
+        }),
+      ),
+    )
+    .optional(),
   gaps: z
     .record(z.string(), z.array(z.object({ name: z.string().optional(), missedMs: z.number() })))
     .optional(),
@@ -203,6 +219,7 @@ export function encodeProgress(all: Progress, presence?: Presence): Uint8Array {
       alertsMs,
       replaces,
       gaps,
+      missed,
       isInOutage,
       ahead = [],
     } = reached;
@@ -214,6 +231,7 @@ export function encodeProgress(all: Progress, presence?: Presence): Uint8Array {
     if (alertsMs !== undefined) (stored.alerts ??= {})[id] = alertsMs;
     if (replaces !== undefined) (stored.replaces ??= {})[id] = [...replaces];
     if (gaps.length > 0) (stored.gaps ??= {})[id] = [...gaps];
+    if (missed?.length) (stored.missed ??= {})[id] = [...missed];
     if (isInOutage) (stored.outages ??= []).push(id);
     if (ahead.length > 0) (stored.ahead ??= {})[id] = [...ahead];
   }
@@ -231,6 +249,7 @@ export function decodeProgress(bytes: Uint8Array): Progress {
     alerts,
     replaces,
     gaps,
+    missed,
     outages,
     ahead,
     presence,
@@ -248,6 +267,7 @@ export function decodeProgress(bytes: Uint8Array): Progress {
         ...(alerts?.[id] !== undefined && { alertsMs: alerts[id] }),
         ...(replaces?.[id] !== undefined && { replaces: replaces[id] }),
         gaps: gaps?.[id] ?? [],
+        ...(missed?.[id] && { missed: missed[id] }),
         ...(inOutage.has(id) && { isInOutage: true }),
         ...(ahead?.[id] !== undefined && { ahead: ahead[id] }),
       },

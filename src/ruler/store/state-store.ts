@@ -195,7 +195,9 @@ export class StateStore {
       this.#flushWithin(hasJustFlushed ? FIRST_FLUSH_MS : 0);
     }
     const gaps = reached.gaps.filter(({ missedMs }) => missedMs >= reached.timeMs - this.#keptMs);
-    this.#progress.set(id, this.#order.next(id, { ...reached, gaps }, this.#progress.get(id)));
+    const missed = reached.missed?.filter(({ toMs }) => toMs >= reached.timeMs - this.#keptMs);
+    const kept = { ...reached, gaps, ...(missed && { missed }) };
+    this.#progress.set(id, this.#order.next(id, kept, this.#progress.get(id)));
   }
 
   /** Stored with the progress. */
