@@ -94,12 +94,14 @@ export interface RejectedSamples {
   readonly seriesIndex: number;
   readonly timestampMs: number;
   /** Of samples in gaps after an HA failover: all their rows. Absent: any row. */
-  readonly rows?: readonly number[] | undefined;
+  readonly rows?: readonly RowGap[] | undefined;
   /** The exceeded limit, if the reason has one (series per user; out-of-order window in ms). */
   readonly limit?: number;
   /** Set by the distributor: they were sent with the failover flag. */
   readonly isFailover?: boolean;
 }
+
+export type RowGap = readonly [row: number, count: number, histograms: number, firstMs: number];
 
 export type RejectReason =
   | "sample-out-of-order"

@@ -53,7 +53,7 @@ export function renumbered(
   return rejected.map((one) => ({
     ...one,
     seriesIndex: rows[one.seriesIndex] ?? 0,
-    ...(one.rows && { rows: one.rows.map((at) => rows[at] ?? 0) }),
+    ...(one.rows && { rows: one.rows.map(([at, ...rest]) => [rows[at] ?? 0, ...rest] as const) }),
   }));
 }
 

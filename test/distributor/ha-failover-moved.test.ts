@@ -143,6 +143,8 @@ for (const hasGap of [false, true]) {
     await cluster.push(sent("a", 8, 10));
     await cluster.setRing(ringOf(4));
     await cluster.clock.advance(31_000);
-    assert.equal((await cluster.push(sent("b", 5, 12))).status, hasGap ? 400 : 200);
+    const { status, message } = await cluster.push(sent("b", 5, 12));
+    assert.equal(status, hasGap ? 400 : 200);
+    if (hasGap) assert.match(message, /n="29"/);
   });
 }

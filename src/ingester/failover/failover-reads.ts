@@ -6,6 +6,7 @@ import type { Refusal } from "../../kernel/host/head-kernel.ts";
 import { OverlapRule } from "../../kernel/host/overlap.ts";
 import type { UncheckedSample } from "../../kernel/host/unchecked-samples.ts";
 import { INTERVAL_SAMPLES_MIN } from "../../kernel/layout/head-reads.ts";
+import { gapRejection } from "../../rpc/gap-rejection.ts";
 import type { RejectedSamples, SeriesBatch } from "../../rpc/ingester.ts";
 import {
   decodeLastSamples,
@@ -65,11 +66,17 @@ export class FailoverReads {
     );
     const gaps = found.flat();
     if (gaps[0] === undefined) return undefined;
-    const { seriesIndex, timestampMs } = gaps[0];
-    const histograms = gaps.filter(({ isHistogram }) => isHistogram).length;
-    const rows = [...new Set(gaps.map((one) => one.seriesIndex))];
-    const refusal = { count: gaps.length, seriesIndex, timestampMs, rows };
-    return { reason: "sample-out-of-order", ...refusal, ...(histograms > 0 && { histograms }) };
+    return gapRejection(
+      Array.from(
+        Map.groupBy(gaps, (one) => one.seriesIndex),
+        ([row, own]) => [
+          row,
+          own.length,
+          own.filter(({ isHistogram }) => isHistogram).length,
+          own[0]?.timestampMs ?? 0,
+        ],
+      ),
+    );
   }
 
   /** See IngesterClient. */

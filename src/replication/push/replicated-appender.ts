@@ -2,6 +2,7 @@
 import { OpError } from "../../base/errors.ts";
 import type { Limits } from "../../model/limits.ts";
 import type { Member } from "../../ring/ring-view.ts";
+import { gapRejection } from "../../rpc/gap-rejection.ts";
 import type { PushResponse, RejectedSamples } from "../../rpc/ingester.ts";
 import {
   asFailoverFrame,
@@ -201,12 +202,19 @@ function gapsOfQuorum(
   const gaps = all.map((one) => ({ ...one, rejected: one.rejected.filter(isGap) }));
   const votes = tokens.map(() => 0);
   for (const { rows, rejected } of gaps) {
-    const reported = rejected.flatMap((one) => one.rows ?? [...(rows ?? tokens.keys())]);
+    const reported = rejected.flatMap(
+      (one) => one.rows?.map(([row]) => row) ?? [...(rows ?? tokens.keys())],
+    );
     for (const row of new Set(reported)) votes[row] = (votes[row] ?? 0) + 1;
   }
   const isReal = (row: number): boolean => (votes[row] ?? 0) >= minSuccess;
   if (!tokens.keys().some(isReal)) return [];
-  for (const one of gaps)
-    one.rejected = one.rejected.filter(({ rows }) => rows?.some(isReal) ?? true);
+  const found = gaps.flatMap(({ rejected }) => rejected);
+  if (found.every(({ rows }) => rows !== undefined)) {
+    // For each row the least count stays, since a stand-in lacks more than the gap.
+    const real = found.flatMap(({ rows = [] }) => rows).filter(([row]) => isReal(row));
+    real.sort((a, b) => a[0] - b[0] || a[1] - b[1]);
+    return [gapRejection(real.filter(([row], at) => row !== real[at - 1]?.[0]))];
+  }
   return mergeRejections(gaps.find(({ rejected }) => rejected.length > 0)?.rejected ?? [], gaps);
 }

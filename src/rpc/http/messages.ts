@@ -108,7 +108,7 @@ const pushResponse = z.object({
       seriesIndex: count,
       timestampMs: z.number(),
       limit: z.number().optional(),
-      rows: z.array(count).optional(),
+      rows: z.array(z.tuple([count, count, count, z.number()])).optional(),
       perMetric: z.boolean().optional(),
     }),
   ),
