@@ -52,7 +52,8 @@ interface Source {
   readonly isRange: boolean;
   /** As in `Input`, by rule name. */
   readonly negated: ReadonlyMap<string, readonly NegatedRead[]>;
-  readonly windows: ReadonlyMap<string, readonly Window[]>;
+  /** For each of the group's rules with one of these names, in order. */
+  readonly windows: readonly (readonly Window[])[];
 }
 
 interface Index {
@@ -154,10 +155,11 @@ export class InputWatch {
         const inputs = (
           this.#progressOf(source, peer, names) ??
           Array.from(names, (name): RuleProgress => ({ name, ...unknown }))
-        ).map((input) => ({
+        ).map((input, at, { length }) => ({
           ...input,
           negated: negated.get(input.name) ?? [],
-          windows: windows.get(input.name) ?? [],
+          // The owner may have another version of the group.
+          windows: length === windows.length ? (windows[at] ?? []) : windows.flat(),
           nextMs: input.owedMs + lagMs,
           missed: input.missed?.map(({ fromMs, toMs, depth }) => ({
             fromMs: fromMs + lagMs,
@@ -271,11 +273,11 @@ export class InputWatch {
         for (const query of negatedReads(reader, one, limits))
           negated.set(one.name, [...(negated.get(one.name) ?? []), query]);
       }
-      const byName = Map.groupBy(read, ({ name }) => name);
-      const windows = new Map(
-        Array.from(byName, ([name, rules]) => [name, windowsOf(reader, rules, limits)]),
-      );
-      return { plan, owner, names: new Set(ruleNames), ruleNames, isRange, negated, windows };
+      const names = new Set(ruleNames);
+      const windows = plan.rules
+        .filter(({ name }) => names.has(name))
+        .map((one) => windowsOf(reader, one, limits));
+      return { plan, owner, names, ruleNames, isRange, negated, windows };
     });
     byReader.set(reader, sources);
     return sources;

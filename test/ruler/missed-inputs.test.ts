@@ -123,3 +123,35 @@ test("no alert starts at a time that an input has missed, but at the present", a
   assert.deepEqual(new Set(world.sent.map(({ labels }) => labels[0]?.value)), new Set(["Live"]));
   assert.deepEqual(holes("past"), []);
 });
+
+test("rules with one name and other labels do not share missed times", async () => {
+  const exprs = { a: "x", b: "up", c: 'y{s="a"}' };
+  const before = (world: World) => {
+    for (const expr of Object.values(exprs)) world.scripts.set(expr, () => [sample({})]);
+    const rules = Object.entries(exprs).map(([s, expr]) => ({ record: "y", expr, labels: { s } }));
+    return world.put(rules, { ...GROUP, name: "same" });
+  };
+  const groups = { input: { x: "slow" }, reader: { ofB: 'y{s="b"}' } };
+  const { holes } = await afterDowntime(groups, { slow: 5 }, 1500, { before });
+  assert.deepEqual(holes("ofB"), []);
+  assert.equal(holes('y{s="a"}').length, holes("x").length);
+  assert.deepEqual(holes('y{s="c"}'), holes('y{s="a"}'));
+});
+
+test("in a gap, a pending alert does not fire, a firing one goes on, and ALERTS is not recorded", async () => {
+  const rules = [
+    { alert: "Pending", expr: "up unless x", for: "20m" },
+    { alert: "Long", expr: "x", for: "30m" },
+    { alert: "Firing", expr: "x" },
+  ];
+  const before = (world: World) => {
+    world.scripts.set("up unless x", (time) => (time > 500 && time < 2100 ? [sample({})] : []));
+    world.scripts.set("x", () => [sample({})]);
+    return world.put(rules, { ...GROUP, name: "alerts" });
+  };
+  const groups = { input: { x: "slow" }, reader: { alerts: 'count(ALERTS{alertname="Pending"})' } };
+  const { world, holes } = await afterDowntime(groups, { slow: 5 }, 1500, { before });
+  const sent = world.sent.map(({ labels, isResolved }) => isResolved ?? labels[0]?.value);
+  assert.deepEqual(new Set(sent), new Set(["Firing", "Long"]));
+  assert.ok(holes("alerts").includes(1800));
+});

@@ -279,8 +279,9 @@ export class Alerts {
   }
 
   /** Those that would start no alert. */
-  continued(matches: readonly Match[]): Match[] {
-    const keys = new Set(this.active.map(({ labels }) => labelsKey(labels)));
+  continued(matches: readonly Match[], which: "active" | "firing" = "active"): Match[] {
+    const alerts = this.active.filter((one) => which === "active" || one.firedAtMs !== undefined);
+    const keys = new Set(alerts.map(({ labels }) => labelsKey(labels)));
     return matches.filter(({ labels }) => keys.has(labelsKey(labels)));
   }
 

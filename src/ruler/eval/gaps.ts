@@ -52,6 +52,13 @@ export class Gaps {
     );
   }
 
+  /** An alerting rule holds its alerts at such a time, so its series are no result either. */
+  noteUnknown(timeMs: number, intervalMs: number, depth: number): void {
+    this.unknownMs = timeMs;
+    if (!this.affect(timeMs)) this.lackInput(timeMs);
+    this.#addMissed({ fromMs: timeMs, toMs: timeMs + intervalMs, depth });
+  }
+
   /** A group may skip ahead before one of its rules gives up earlier times. */
   #addMissed(added: MissedSpan): void {
     let span = added;

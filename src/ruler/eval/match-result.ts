@@ -41,7 +41,8 @@ export async function matchResult(
   // `absent` would fire on recorded series that are only beginning again.
   const { gaps, hasInputs, alerts } = state;
   const isResuming = hasInputs && gaps.isResuming(timeMs, attempt.latestMs);
-  return isResuming || timeMs === gaps.unknownMs || step.lacksInput
+  if (timeMs === gaps.unknownMs) return alerts.continued(matches, "firing");
+  return isResuming || step.lacksInput
     ? alerts.continued(matches)
     : state.startable(matches, timeMs);
 }

@@ -26,12 +26,10 @@ export function noteCatchUp(state: RuleState, timeMs: number, clock: Clock): boo
 
 /** As in `MissedSpan`, if an input has missed what the rule reads at this time of a catch-up. */
 export function missedDepth(
-  { rule, gaps }: RuleState,
+  { gaps }: RuleState,
   inputs: readonly Input[],
   timeMs: number,
 ): number | undefined {
-  // One that reads itself must not lose its series.
-  if (inputs.some(({ name }) => name === rule.name)) return undefined;
   let least = DEPTH_MAX;
   for (const { missed = [], windows, nextMs, dueMs, slowMs } of inputs) {
     for (const { offsetMs, rangeMs } of windows) {

@@ -198,10 +198,10 @@ export function negatedReads(reader: Rule, rule: Rule, limits: Limits): NegatedR
   });
 }
 
-/** Of the selectors that may read these rules. */
-export function windowsOf(reader: Rule, rules: readonly Rule[], limits: Limits): Window[] {
+/** Of the selectors that may read this rule. */
+export function windowsOf(reader: Rule, rule: Rule, limits: Limits): Window[] {
   return cachedSelectorsOf(reader, limits).flatMap((one) =>
-    one.window && rules.some((rule) => mayRead([one], rule)) ? one.window : [],
+    one.window && mayRead([one], rule) ? one.window : [],
   );
 }
 
