@@ -155,3 +155,13 @@ test("in a gap, a pending alert does not fire, a firing one goes on, and ALERTS 
   assert.deepEqual(new Set(sent), new Set(["Firing", "Long"]));
   assert.ok(holes("alerts").includes(1800));
 });
+
+test("an alert that may read its own series does not start in a gap either", async () => {
+  const expr = "count(x) < 2 unless on() ALERTS";
+  const before = (world: World) => {
+    world.scripts.set(expr, (time) => (time > 1700 && time < 2100 ? [sample({})] : []));
+    return world.put([{ alert: "Few", expr }], { ...GROUP, name: "alerts" });
+  };
+  const { world } = await afterDowntime({ input: { x: "slow" } }, { slow: 5 }, 1500, { before });
+  assert.deepEqual(world.sent, []);
+});

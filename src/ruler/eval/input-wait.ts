@@ -111,13 +111,13 @@ export function inputVerdict(
     if (timeMs >= latestMs && !isStillLate) backlog.endCatchUp();
     const depth = isCatchUp ? missedDepth(state, inputs, timeMs) : undefined;
     if (depth === undefined) return "ready";
-    // One that reads itself must not lose its series.
-    if (isRead(state.rule) && inputs.some(({ name }) => name === state.rule.name)) return "ready";
     if (state.rule.kind === "alert") {
       // Alerts of the present must not wait for a slow input.
       if (timeMs < latestMs) gaps.noteUnknown(timeMs, plan.intervalMs, depth);
       return "ready";
     }
+    // One that reads itself must not lose its series.
+    if (isRead(state.rule) && inputs.some(({ name }) => name === state.rule.name)) return "ready";
     gaps.skip(timeMs, timeMs, plan.intervalMs, depth);
     return "missed";
   }
