@@ -68,7 +68,7 @@ export async function probeOutage(probe: Probe): Promise<Outcome> {
   const sampleMs = isAlert ? state.alertsAtMs - offsetMs : (recordedMs ?? -Infinity);
   const unknown = wasUnreadable ? "done" : "untried";
   // An alerting rule goes on in a write outage, so its evaluations test the writes. Any write ends the last owner's.
-  if (isAlert && outage?.kind === "unwritable")
+  if (isAlert && outage?.kind === "unwritable" && !state.alerts.isUndecided)
     return outage.isInherited && group.writer.isWritable ? "done" : unknown;
   if (sampleMs === -Infinity) return unknown;
   const recorded = async (): Promise<Sample[]> => {
@@ -78,9 +78,11 @@ export async function probeOutage(probe: Probe): Promise<Outcome> {
     return samples.filter(({ labels }) => state.series.has(labelsKey(labels)));
   };
   const rewrite = async (): Promise<Outcome> => {
-    const own = isAlert ? state.alerts.stateSamples() : await recorded();
+    const own = isAlert ? state.alerts.stateSamples(state.alertsAtMs) : await recorded();
     if (own.length === 0) return unknown;
     await group.writer.append(own, sampleMs);
+    // Its next result follows the wait for senders, and so is complete.
+    if (isAlert) state.backlog.unwritableSinceMs = undefined;
     return "done";
   };
   try {
