@@ -374,6 +374,8 @@ function gossipOptions(context: Context, label: string, startedAtMs: number): Go
       gossipNodes: memberlist.gossipNodes,
       pushPullIntervalMs: memberlist.pullPushIntervalMs,
       retransmitMultiplier: memberlist.retransmitFactor,
+      // A member with a fixed name that returns at a new address would count as dead for minutes, and stop rules.
+      deadReclaimMs: 1,
     },
   };
 }

@@ -280,3 +280,23 @@ test("a ring of sidecars that had not changed for days is known after a crash of
   assert.deepEqual([...after.store.get(key, RING_VALUE).keys()], [ONE.id]);
   await during(processes.clock, Promise.all([before.stop(), after.stop()]));
 });
+
+test("a member with a fixed name that returns at another address is alive once its old entry is dead", async () => {
+  const processes = new Processes();
+  const start = async (host: number, nodeName: string): Promise<Cluster> => {
+    const cluster = processes.at(host, {
+      joinMembers: ["10.0.0.1"],
+      nodeName,
+      pullPushIntervalMs: 3_000,
+    });
+    await processes.start(cluster);
+    return cluster;
+  };
+  const all = [await start(1, "a"), await start(2, "b"), await start(3, "c")];
+  await processes.clock.advance(5_000);
+  processes.network.partition(["10.0.0.3"], ["10.0.0.1", "10.0.0.2", "10.0.0.4"]);
+  all.push(await start(4, "c"));
+  for (let step = 0; step < 250; step++) await processes.clock.advance(100);
+  for (const { reachability } of all.slice(0, 2)) assert.ok(reachability?.responding().has("c"));
+  await during(processes.clock, Promise.allSettled(all.map((one) => one.stop())));
+});
