@@ -1,6 +1,7 @@
 /** Recording rules that read an input which gives up part of a downtime. Times are in seconds. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Gaps } from "../../src/ruler/eval/gaps.ts";
 import { sample, World } from "./fixture.ts";
 
 const GROUP = { interval: "1m", query_offset: "1m" };
@@ -164,4 +165,11 @@ test("an alert that may read its own series does not start in a gap either", asy
   };
   const { world } = await afterDowntime({ input: { x: "slow" } }, { slow: 5 }, 1500, { before });
   assert.deepEqual(world.sent, []);
+});
+
+test("short skips of a slow group do not displace a long one", () => {
+  const gaps = new Gaps();
+  gaps.skip(0, 590_000, 10_000);
+  for (let at = 700_000; at < 2_000_000; at += 70_000) gaps.skip(at, at, 10_000);
+  assert.deepEqual(gaps.missed, [{ fromMs: 0, toMs: 600_000, depth: 0 }]);
 });

@@ -12,6 +12,10 @@ export const BRIDGED_MS: number = 2 * 60_000;
 
 const SPANS_MAX = 8;
 
+function matters({ fromMs, toMs, depth }: MissedSpan): boolean {
+  return depth > 0 || toMs - fromMs > BRIDGED_MS;
+}
+
 export class Gaps {
   /** The last time for which the rule's inputs lack samples. */
   inputMs = -Infinity;
@@ -47,9 +51,7 @@ export class Gaps {
   /** As in `RuleProgress`. */
   get missed(): MissedSpan[] | undefined {
     if (this.#missed.length === 0) return undefined;
-    return this.#missed.filter(
-      ({ fromMs, toMs, depth }) => depth > 0 || toMs - fromMs > BRIDGED_MS,
-    );
+    return this.#missed.filter(matters);
   }
 
   /** An alerting rule holds its alerts at such a time, so its series are no result either. */
@@ -67,7 +69,13 @@ export class Gaps {
       span = { ...(one.toMs > span.toMs ? one : span), fromMs: Math.min(one.fromMs, span.fromMs) };
       return false;
     });
-    this.#missed = [...apart, span].slice(-SPANS_MAX);
+    // A slow group leaves short spans all the time.
+    const dropped = Math.max(
+      0,
+      apart.findIndex((one) => !matters(one)),
+    );
+    if (apart.length >= SPANS_MAX) apart.splice(dropped, 1);
+    this.#missed = [...apart, span];
   }
 
   /** The latest evaluation time when a result first met the gap at `inputMs`, if one has. */
