@@ -2,7 +2,8 @@
 import { quoteGo, quoteRune, unicodeName } from "../../promql/syntax/go-text.ts";
 import { checkLength } from "./budget.ts";
 import { floatText } from "./numbers.ts";
-import { basicOf, stringerText, typeName, type Value } from "./value.ts";
+import { timeGoString } from "./time.ts";
+import { BYTES, basicOf, stringerText, typeName, type Value } from "./value.ts";
 
 interface Spec {
   readonly verb: string;
@@ -126,6 +127,12 @@ function format(value: Value, spec: Spec): string {
   const isGoSyntax = verb === "v" && flags.includes("#");
   const text = "vsxXq".includes(verb) && !isGoSyntax ? stringerText(value) : undefined;
   if (text === undefined && typeof value === "object") {
+    if (value.kind === "time" && isGoSyntax) {
+      return format(timeGoString(value.ns), { ...spec, verb: "s" });
+    }
+    if (value.kind === "list" && value.type === BYTES && "sxXq".includes(verb)) {
+      return format(Buffer.from(value.items.map((byte) => Number(basicOf(byte)))).toString(), spec);
+    }
     const separator = isGoSyntax ? ", " : " ";
     if (value.kind === "map") {
       const entry = ([key, item]: [string, Value]): string =>

@@ -1,13 +1,29 @@
 /** The methods of the values that `toTime` and `toDuration` return. */
 import { TemplateError } from "./budget.ts";
 import { type Callable, ofText } from "./callable.ts";
-import { dateOf, floorMod, formatTime, SECOND_NS, yearDay } from "./time.ts";
-import { DURATION, integer, stringerText, TIME, type Value } from "./value.ts";
+import { dateOf, floorMod, formatTime, SECOND_NS, timeGoString, yearDay } from "./time.ts";
+import {
+  byteList,
+  DURATION,
+  integer,
+  type Struct,
+  stringerText,
+  TIME,
+  type Value,
+} from "./value.ts";
 
 /** Go rounds times from the year 1 on. */
 const YEAR_1_NS = -62_135_596_800n * SECOND_NS;
 const YEAR_10000_NS = 253_402_300_800n * SECOND_NS;
 const INT64_MAX = 2n ** 63n - 1n;
+const RFC_3339 = "2006-01-02T15:04:05.999999999Z07:00";
+/** The only location: no template function loads another. */
+const UTC: Struct = {
+  kind: "struct",
+  type: "*time.Location",
+  fields: new Map(),
+  text: () => "UTC",
+};
 
 export function methodOf(value: Value, name: string): Callable | undefined {
   if (typeof value !== "object") return undefined;
@@ -59,6 +75,18 @@ function timeMethod(ns: bigint, name: string): Callable | undefined {
   switch (name) {
     case "Format":
       return ofText((layout) => formatTime(ns, layout));
+    case "GoString":
+      return constant(timeGoString(ns));
+    case "MarshalText":
+      return constant(byteList(formatTime(ns, RFC_3339)));
+    case "MarshalJSON":
+      return constant(byteList(`"${formatTime(ns, RFC_3339)}"`));
+    case "Location":
+      return constant(UTC);
+    case "In":
+      return taking(UTC.type, () => time(ns));
+    case "IsDST":
+      return constant(false);
     case "UTC":
     case "Local":
       return constant(time(ns));
@@ -98,6 +126,8 @@ function timeMethod(ns: bigint, name: string): Callable | undefined {
       return taking(TIME, (other) => ns < other);
     case "After":
       return taking(TIME, (other) => ns > other);
+    case "Compare":
+      return taking(TIME, (other) => BigInt(Math.sign(Number(ns - other))));
     case "Equal":
       return taking(TIME, (other) => ns === other);
     case "Round":

@@ -28,6 +28,13 @@ export function timeString(ns: bigint): string {
   return formatTime(ns, "2006-01-02 15:04:05.999999999 -0700 MST");
 }
 
+export function timeGoString(ns: bigint): string {
+  const date = dateOf(ns);
+  const day = `${date.getUTCFullYear()}, time.${formatTime(ns, "January, 2")}`;
+  const clock = `${date.getUTCHours()}, ${formatTime(ns, "4, 5")}, ${floorMod(ns, SECOND_NS)}`;
+  return `time.Date(${day}, ${clock}, time.UTC)`;
+}
+
 /** The parts of Go's reference time. `_2006` is an underscore and a year. */
 const LAYOUT =
   /January|Jan(?![a-z])|Monday|Mon(?![a-z])|MST|0[1-6]|002|15|2006|_2(?!006)|__2|[1-5]|PM|pm|[-Z]07(?:0000|:00:00|00|:00)?|[.,](?:0+|9+)(?!\d)/g;

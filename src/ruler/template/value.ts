@@ -51,10 +51,16 @@ export const SAMPLE = "*template.sample";
 export const QUERY_RESULT = "template.queryResult";
 export const DURATION = "time.Duration";
 export const TIME = "time.Time";
+export const BYTES = "[]uint8";
 export const ANY = "interface {}";
 
 export function integer(type: string, value: bigint | number): Integer {
   return { kind: "integer", type, value: BigInt(value) };
+}
+
+export function byteList(text: string): List {
+  const items = Array.from(Buffer.from(text), (byte) => integer("uint8", byte));
+  return { kind: "list", type: BYTES, items };
 }
 
 export function labelMap(labels: Labels): GoMap {
