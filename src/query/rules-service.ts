@@ -38,6 +38,8 @@ export interface GroupStatus {
   readonly lastEvaluation: string;
   readonly evaluationTime: number;
   readonly sourceTenants: readonly string[];
+  /** As counted by its present owner. Absent: none, or no ruler runs the group. */
+  readonly missedEvaluations?: number;
 }
 
 export interface RuleStatus {

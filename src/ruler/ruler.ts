@@ -242,7 +242,7 @@ export class Ruler implements RulerClient {
       const runner = this.#runners.get(tenant)?.get(id);
       if (skipped.has(id)) return [];
       if (runner?.isRestored === true) {
-        return [{ id, status: groupStatus(runner.evaluator, runner.counts.last, filter) }];
+        return [{ id, status: groupStatus(runner.evaluator, runner.counts, filter) }];
       }
       if (known === undefined) return [];
       const { evaluator, isRead } = await this.#readStored(stored, deadlineMs, signal);

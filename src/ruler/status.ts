@@ -25,10 +25,11 @@ function admits(names: readonly string[], name: string): boolean {
 
 export function groupStatus(
   { plan, rules }: Pick<GroupEvaluator, "plan" | "rules">,
-  last: GroupCounts["last"],
+  counts: GroupCounts | undefined,
   filter: RuleFilter,
 ): GroupStatus {
   const { namespace, name, group } = plan.stored;
+  const { last, missed = 0 } = counts ?? {};
   return {
     name,
     file: namespace,
@@ -41,6 +42,7 @@ export function groupStatus(
     lastEvaluation: timeText(last?.timeMs),
     evaluationTime: (last?.durationMs ?? 0) / 1000,
     sourceTenants: group.sourceTenants,
+    ...(missed > 0 && { missedEvaluations: missed }),
   };
 }
 

@@ -48,6 +48,30 @@ test("the overview has alerts, every kind of problem, and duration against inter
   assert.match(body, /<a href="\.\.\/ruler\/rules">Rules<\/a>/);
 });
 
+test("missed evaluations show only where there are any, with backfill for recording rules", async () => {
+  const rules = [rule("Down", "up == 0", { type: "alerting" })];
+  const get = pageOf(
+    fakeRules([
+      group("a", { missedEvaluations: 1200 }),
+      group("b", { missedEvaluations: 1, rules }),
+      group("c"),
+    ]),
+  );
+  const expected = [
+    "ok shop / a 1,200 evaluations missed on its current ruler Fill the gaps with muninn tool rules backfill 1 250 ms of 1m 20s ago",
+    "ok shop / b 1 evaluation missed on its current ruler 1 250 ms of 1m 20s ago",
+  ];
+  const { body } = await get("tenant=team-a");
+  assert.deepEqual(rows(body, "missed"), expected);
+  assert.match(body, /show=missed/);
+  assert.deepEqual(rows((await get("tenant=team-a&group=a")).body, "groups"), [expected[0]]);
+  assert.doesNotMatch((await get("tenant=team-a&group=c")).body, /missed|backfill/);
+  assert.equal(
+    (await get("tenant=team-a", JSON_ACCEPTED)).json().groups[0].missedEvaluations,
+    1200,
+  );
+});
+
 test("queries link to Explore, with the tenants that they read", async () => {
   const { body } = await pageOf(fakeRules())("tenant=team-a");
   assert.ok(body.includes('href="../?query=up+%3D%3D+0&amp;tenant=team-a"'));

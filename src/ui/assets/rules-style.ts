@@ -8,7 +8,7 @@ export const RULES_STYLE = `
 .rules svg.bar { margin: 0 0 0 .3rem; }
 .rule, .rules .name { white-space: normal; overflow-wrap: anywhere; min-width: 7rem; }
 .rule > code:not(.query) { display: block; font: 13px/1.5 ui-monospace, SFMono-Regular, Menlo, Consolas, monospace; }
-.rule .note { font-size: .87rem; }
+.rules .note { font-size: .87rem; }
 @media (min-width: 60rem) {
   .rules td:first-child { width: 5.5rem; }
   .rules td:has(> .rule) { width: 55%; }

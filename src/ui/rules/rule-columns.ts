@@ -1,6 +1,13 @@
 /** The columns of alerts, rules and groups. */
 import type { AlertStatus, GroupStatus, RuleStatus } from "../../query/rules-service.ts";
-import { formatAgo, formatCount, formatDuration, formatElapsed, formatShare } from "../format.ts";
+import {
+  formatAgo,
+  formatCount,
+  formatDuration,
+  formatElapsed,
+  formatNumberOf,
+  formatShare,
+} from "../format.ts";
 import { type Html, html } from "../html.ts";
 import type { PageFrame } from "../layout.ts";
 import type { Column } from "../sorted-table.ts";
@@ -60,14 +67,18 @@ function exploreLink({ frame, tenant }: RulesView, { group, rule }: RuleRow, tex
   return html`<a href="${frame.pathPrefix}/?${query.toString()}" title="Open the query in Explore">${text}</a>`;
 }
 
-function groupColumn({ tenant }: RulesView): Column<GroupRow> {
+function groupColumn(
+  { tenant }: RulesView,
+  noteOf?: (group: GroupStatus) => Html | undefined,
+): Column<GroupRow> {
   return {
     key: "group",
     title: "Group",
     sortBy: ({ key }) => key,
-    cell: ({ group: { file, name } }) => {
+    cell: ({ group }) => {
+      const { file, name } = group;
       const query = new URLSearchParams({ tenant, namespace: file, group: name });
-      return html`<div class="name"><a href="?${query.toString()}">${clipped(file)} / ${clipped(name)}</a></div>`;
+      return html`<div class="name"><a href="?${query.toString()}">${clipped(file)} / ${clipped(name)}</a>${noteOf?.(group)}</div>`;
     },
   };
 }
@@ -172,7 +183,7 @@ export function groupColumns(view: RulesView): Column<GroupRow>[] {
         return healthCell(health, `${formatCount(failing)} failing`);
       },
     },
-    groupColumn(view),
+    groupColumn(view, missedNote),
     {
       key: "alerts",
       title: "Alerts",
@@ -204,6 +215,16 @@ export function groupColumns(view: RulesView): Column<GroupRow>[] {
       cell: (row) => (lastMs(row) > 0 ? formatAgo(view.nowMs - lastMs(row)) : "–"),
     },
   ];
+}
+
+function missedNote({ missedEvaluations, rules }: GroupStatus): Html | undefined {
+  if (missedEvaluations === undefined) return undefined;
+  const count = formatNumberOf(missedEvaluations, "evaluation", "evaluations");
+  // Backfill skips alerting rules.
+  const advice = rules.some(({ type }) => type === "recording")
+    ? html`<div class="note soft">Fill the gaps with <code>muninn tool rules backfill</code></div>`
+    : undefined;
+  return html`<div class="note warn">${count} missed on its current ruler</div>${advice}`;
 }
 
 function intervalText({ interval }: GroupStatus): string {

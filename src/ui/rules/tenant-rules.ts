@@ -47,7 +47,9 @@ export function tenantRules({ groups, warnings }: RuleGroups, view: RulesView): 
   const none = isFiltered ? "No rule matches." : "This tenant has no rules.";
   const tab = (name: string, text: Html): Html =>
     html`<a class="button" href="${linkTo(view, name)}"${name === (chosen?.name ?? "") ? html` aria-current="page"` : undefined}>${text}</a>`;
-  const tabs = lists.map(({ name, title, tone, count }) =>
+  // A new owner counts from 0, so a tab with 0 would wrongly promise that there are no gaps.
+  const offered = lists.filter(({ name, count }) => name !== "missed" || count > 0);
+  const tabs = offered.map(({ name, title, tone, count }) =>
     tab(name, html`${title} <b class="${count > 0 ? tone : undefined}">${formatCount(count)}</b>`),
   );
   return html`${notice(warnings)}${searchForm(view, isFiltered)}
@@ -112,6 +114,7 @@ function listsOf(all: readonly GroupStatus[], view: RulesView): List[] {
   const slow = groups
     .filter(({ group }) => busyShare(group) >= SLOW_SHARE)
     .sort((a, b) => busyShare(b.group) - busyShare(a.group));
+  const missed = groups.filter(({ group }) => group.missedEvaluations !== undefined);
   const failingFirst = groups.toSorted((a, b) => failingRules(b.group) - failingRules(a.group));
   return [
     list(["firing", "Firing alerts", "bad"], inState("firing"), alertColumns(view)),
@@ -120,6 +123,7 @@ function listsOf(all: readonly GroupStatus[], view: RulesView): List[] {
     list(["warnings", "Rules with warnings", "warn"], warned, ruleColumns(view)),
     list(["unmatched", "Rules matching no series", "warn"], unmatched, ruleColumns(view)),
     list(["slow", "Slow groups", "warn"], slow, groupColumns(view)),
+    list(["missed", "Groups with missed evaluations", "warn"], missed, groupColumns(view)),
     list(["groups", "Groups"], failingFirst, groupColumns(view)),
     list(["rules", "Rules"], rules, ruleColumns(view)),
   ];

@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { RPC_CLIENT_DEFAULTS } from "../../src/rpc/http/options.ts";
+import { RulerPool, rulerRoutes } from "../../src/rpc/http/ruler-calls.ts";
+import type { IngesterClient } from "../../src/rpc/ingester.ts";
+import { AllRulers } from "../../src/ruler/all-rulers.ts";
+import { RpcFixture } from "../rpc/http/rpc-fixture.ts";
+import { ALL, sample, World } from "./fixture.ts";
+
+test("another process sees how many evaluations a group's owner has counted as missed", async (t) => {
+  const world = new World();
+  world.scripts.set("up", () => [sample({})]);
+  await world.start("a");
+  await world.put([{ record: "r", expr: "up" }]);
+  await world.until(35);
+  assert.deepEqual(
+    (await world.status()).map((group) => "missedEvaluations" in group),
+    [false],
+  );
+  await world.stop("a");
+  await world.until(301);
+  const { ruler } = await world.start("b", { maxCatchUpMs: 60_000 });
+  await world.until(405);
+  // It waits a minute for senders and then makes up that minute, so 40 to 290 are missed.
+  const seconds = world.samples("r").map(([second]) => second);
+  assert.deepEqual(seconds.slice(0, 5), [10, 20, 30, 300, 310]);
+
+  await using rpc = await RpcFixture.open({} as IngesterClient);
+  rpc.server.register(rulerRoutes(ruler));
+  const pool = new RulerPool(() => ({ ...RPC_CLIENT_DEFAULTS, clusterLabel: "blue" }), rpc);
+  t.after(() => pool.close());
+  const client = pool.clientFor({ instanceId: "b", address: `127.0.0.1:${rpc.port}` });
+  const all = new AllRulers({ clients: () => new Map([["b", client]]), hasRulers: () => true });
+  const { groups } = await all.groups("t", ALL, t.signal);
+  assert.equal(groups[0]?.missedEvaluations, 26);
+});
