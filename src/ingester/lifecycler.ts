@@ -46,6 +46,8 @@ export class Lifecycler {
   readonly #deps: LifecyclerDependencies;
   #isPrepared = false;
   #unregister: boolean;
+  /** Also after a failure, which a preStop hook ignores. */
+  #wasShutdownRequested = false;
   #isShutDown = false;
   /** The departure that a shutdown request has begun. */
   #shuttingDown: Promise<void> | undefined;
@@ -157,7 +159,10 @@ export class Lifecycler {
     if (this.#hasFlushed && !this.#hasFailedFlush) return;
     const { flushOnShutdown = false, preparedFile } = this.#options;
     const isWanted =
-      this.#hasFailedFlush || flushOnShutdown || (await exists(this.#deps.files, preparedFile));
+      this.#wasShutdownRequested ||
+      this.#hasFailedFlush ||
+      flushOnShutdown ||
+      (await exists(this.#deps.files, preparedFile));
     if (!isWanted) return;
     const message = "the flush on shutdown is not complete: keep the data directory";
     this.#deps.logger.error({}, message);
@@ -242,6 +247,7 @@ export class Lifecycler {
   async shutdown(): Promise<void> {
     this.#mustRun();
     const { ingester, member } = this.#deps;
+    this.#wasShutdownRequested = true;
     await ingester.flush();
     // A concurrent request may have shut it down.
     this.#mustRun();

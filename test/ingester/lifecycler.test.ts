@@ -164,6 +164,20 @@ test("a stop after a failed shutdown request does not claim a flush", async () =
   assert.equal(stateOf(node.self).flushedGoneBeforeMs, undefined);
 });
 
+test("the exit after a failed shutdown request is clean only if a retry has succeeded", async () => {
+  for (const retries of [false, true]) {
+    const { lifecycler, node, steps } = await running({ sharesBucket: true });
+    steps.flushing = () => Promise.reject(new Error("no bucket"));
+    await assert.rejects(lifecycler.shutdown(), /no bucket/);
+    steps.flushing = async () => undefined;
+    if (retries) await lifecycler.shutdown();
+    await lifecycler.leave();
+    assert.equal(node.self.state, retries ? "LEFT" : "LEAVING");
+    if (retries) await lifecycler.checkFlush();
+    else await assert.rejects(lifecycler.checkFlush(), /keep the data directory/);
+  }
+});
+
 test("a shutdown request fails if its last upload does, and a stop waits for that upload", async () => {
   const { lifecycler, node, steps, clock } = await running({ sharesBucket: true });
   const upload = Promise.withResolvers<void>();
