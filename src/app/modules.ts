@@ -54,7 +54,13 @@ import { rulerApiModule, rulerRingModule } from "./ruler-modules.ts";
 import { isRuleFederationOn } from "./ruler-options.ts";
 import { registerRuntimeInfo } from "./runtime-info.ts";
 import { sidecarModules } from "./sidecar-module.ts";
-import { isFlushed, sharesBucket, statePublisher, writerRecords } from "./state-publisher.ts";
+import {
+  bucketHistory,
+  isFlushed,
+  sharesBucket,
+  statePublisher,
+  writerRecords,
+} from "./state-publisher.ts";
 import { blockModules, bucketIdentityModule, bucketModules } from "./storage-modules.ts";
 import { TrafficGate } from "./traffic-gate.ts";
 import { usageModule } from "./usage-module.ts";
@@ -146,6 +152,7 @@ export const modules: readonly Module<Parts>[] = [
       const isSingleProcess = parts.cluster.isSingleProcess;
       const isBucketRead = (): boolean =>
         isSingleProcess || (sharesBucket(context) && bucketIdentity.isTrusted);
+      const history = bucketHistory(context, bucketIdentity, isSingleProcess);
       const endMark = { file: volumeFiles(config).changingFile, bootId: machine.bootId };
       const part: Ingester = new Ingester(ingesterOptions(config, endMark), {
         ...machine,
@@ -165,7 +172,13 @@ export const modules: readonly Module<Parts>[] = [
         chunkMetrics: headChunkMetrics(registry),
         writeCut: cuts.writeCut,
         admitPush: (tenant) => lifecycler.admitPush(tenant),
-        onDataLoss: (isUploaded = false) => member.reportLoss(isUploaded && isBucketRead()),
+        onDataLoss: async (isUploaded = false) => {
+          await Promise.all([
+            member.reportLoss(isUploaded && isBucketRead()),
+            history.noteRemoval(),
+          ]);
+        },
+        beforeExpiry: () => history.noteRemoval(),
         publishDropped: (dropped) => publisher.publishDropped(dropped),
         hasReplicas: !isSingleProcess && rings.ingester.view.options.replicationFactor > 1,
         wasFlushed: () => member.earlierTokens?.isFlushed === true,
@@ -192,7 +205,7 @@ export const modules: readonly Module<Parts>[] = [
         bucketIdentity,
         writers: writerRecords(
           context,
-          own,
+          { ...own, history },
           bucket.bucketFor("ingester"),
           () => bucket.notice !== undefined,
         ),
@@ -200,12 +213,14 @@ export const modules: readonly Module<Parts>[] = [
       return {
         part: { ingester: part, lifecycler, member, publisher, writeCopies: cuts.writeCopies },
         start: async () => {
+          await history.load();
           await lifecycler.enter(instanceAddress(context, "ingester", rpc.address));
           await bucketIdentity.publishAs(member, isSingleProcess || !options.sharesBucket);
           await part.start();
         },
         stop: async () => {
           await part.stop({ flush: lifecycler.needsFlush });
+          await history.stop();
           await cuts.close();
         },
         discard: () => cuts.close(),

@@ -13,6 +13,7 @@ import type { LimitsSource } from "../model/limits.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { FileBucket } from "../objstore/file-bucket.ts";
 import { prefixed } from "../objstore/prefixed.ts";
+import { BucketHistory } from "../replication/bucket-history.ts";
 import type { BucketIdentity } from "../replication/bucket-identity.ts";
 import { deletionState } from "../replication/deletion-state.ts";
 import { UploadProgress } from "../replication/look-back.ts";
@@ -33,6 +34,7 @@ export interface PublisherParts {
   readonly ingester: Pick<Ingester, "status" | "localData" | "oldestUnshippedMs">;
   readonly isSingleProcess: boolean;
   readonly bucketIdentity?: Pick<BucketIdentity, "warning">;
+  readonly history?: BucketHistory;
   readonly deletedTenants?: DeletedTenants;
 }
 
@@ -69,7 +71,7 @@ export function statePublisher(
 
 export function writerRecords(
   context: Context,
-  { rings, member, ingester, isSingleProcess, bucketIdentity }: PublisherParts,
+  { rings, member, ingester, isSingleProcess, bucketIdentity, history }: PublisherParts,
   bucket: Bucket,
   isBucketDown = (): boolean => false,
 ): WriterRecords {
@@ -77,10 +79,26 @@ export function writerRecords(
   const deps = { isSingleProcess, bucket, member, ring: rings.ingester, clock, logger };
   return new WriterRecords({
     ...deps,
+    history,
     sharesBucket: sharesBucket(context),
     watchReplaced: rings.watchReplaced,
     isBucketDown,
     isFlushed: () => bucketIdentity?.warning === undefined && isFlushed(ingester),
+  });
+}
+
+export function bucketHistory(
+  context: Context,
+  identity: BucketIdentity,
+  isSingleProcess: boolean,
+): BucketHistory {
+  return new BucketHistory({
+    ...context.machine,
+    files: context.machine.fileSystem,
+    tsdbDirectory: context.config.tsdb.dir,
+    isDefaultDirectory: usesDefaultBucket(context),
+    isSingleProcess,
+    identity,
   });
 }
 
@@ -119,10 +137,12 @@ function defaultBucket({ config }: Context): string {
 
 /** Whether all queriers read the default folder of this process. */
 function readsDefaultBucket(context: Context, isSingleProcess: boolean): boolean {
+  return usesDefaultBucket(context) && (isSingleProcess || sharesBucket(context));
+}
+
+function usesDefaultBucket(context: Context): boolean {
   const { backend, filesystem } = context.config.storage;
-  const isInUse =
-    backend === "filesystem" && resolve(filesystem.dir) === resolve(defaultBucket(context));
-  return isInUse && (isSingleProcess || sharesBucket(context));
+  return backend === "filesystem" && resolve(filesystem.dir) === resolve(defaultBucket(context));
 }
 
 async function localBlocks(context: Context): Promise<ReplicaState["localBlocks"]> {

@@ -17,6 +17,8 @@ export interface DropRecordDependencies {
   readonly logger: Logger;
   /** Resolves when the others are notified, or that takes long. */
   readonly publishDropped?: ((dropped: Dropped) => Promise<void>) | undefined;
+  /** Awaited before expired blocks are removed. */
+  readonly beforeExpiry?: () => Promise<void>;
   readonly onDataLoss?: (isUploaded?: boolean) => Promise<void>;
 }
 
@@ -57,6 +59,7 @@ export class DropRecord {
   /** Call it before blocks that end by `untilMs` are removed: those of a deleted tenant, or else expired ones. */
   note(untilMs: number, deletedTenant?: string): Promise<void> {
     return this.#serial.run(async () => {
+      if (deletedTenant === undefined) await this.#deps.beforeExpiry?.();
       const isNew = untilMs > droppedUntilMs(this.#dropped, deletedTenant);
       if (isNew) this.#dropped = mergeDropped([this.#dropped, droppedBy(untilMs, deletedTenant)]);
       if (isNew || this.#isUnwritten) await this.#write();

@@ -4,7 +4,7 @@ import type { Instance } from "../ring/instance.ts";
 import { type Member, servesReads } from "../ring/ring-view.ts";
 import { hasCapability } from "./capabilities.ts";
 import { stateOf, type Writer } from "./state.ts";
-import { keyOf, PREFIX, type RecordName } from "./writer-record.ts";
+import { bucketKeyOf, keyOf, PREFIX, type RecordName } from "./writer-record.ts";
 
 export function absentWritersWarning(
   members: readonly Member[],
@@ -37,6 +37,19 @@ export function absentWritersWarning(
     return `samples may be missing: another cluster, or this one before it lost its disks, wrote to this bucket and has not uploaded all its samples; start its ingesters (one was ${writer.id}) on their data directories and flush each (POST /ingester/flush), or, if those are gone, ${giveUp}`;
   }
   return `samples may be missing: the single process ${writer.id} wrote to this bucket and has not uploaded all its samples; flush it (POST /ingester/flush) or start it as a member of a cluster on this bucket, or, if its data directory is gone, has lost samples or was restored from a snapshot, ${giveUp}`;
+}
+
+export function earlierBucketWarning(
+  members: readonly Member[],
+  minTimeMs: number,
+): string | undefined {
+  // The entry of a stopped member may be outdated, but a query of old blocks needs no running one.
+  const live = members.filter(servesReads);
+  const earlier = (live.length > 0 ? live : members)
+    .flatMap(({ instance }) => stateOf(instance).earlierBucket ?? [])
+    .find(({ untilMs }) => minTimeMs <= untilMs);
+  if (earlier === undefined) return undefined;
+  return `samples may be missing: the bucket was emptied or exchanged, and may lack blocks of the earlier one; correct blocks_storage if it is wrong, or, once those blocks are copied or given up, overwrite ${bucketKeyOf(earlier.id)} in the bucket with an empty object`;
 }
 
 export function absentWritersOf(members: readonly Member[]): Writer[] {

@@ -21,7 +21,7 @@ import { namesText, stateOf } from "./state.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
 
 /** No ingester has uploaded to the bucket. */
-const NO_ID = "none";
+export const NO_ID = "none";
 const POLL_MS = 60_000;
 /** After a failure or a mismatch. */
 const RETRY_MS = 10_000;
@@ -62,6 +62,7 @@ export class BucketIdentity {
   #watch: Watch | undefined;
   #publisher: Publisher | undefined;
   #isPrivate = false;
+  #onId: ((id: string) => void) | undefined;
   #id: string | undefined;
   /** Published before our last read began, and not what it found. An ID that is newer than that read proves nothing. */
   #foreignIds: ReadonlySet<string> = new Set();
@@ -110,6 +111,12 @@ export class BucketIdentity {
     return this.#id;
   }
 
+  /** The one listener gets the ID as soon as it is known, and every change. */
+  watchId(listener: (id: string) => void): void {
+    this.#onId = listener;
+    if (this.#id !== undefined) listener(this.#id);
+  }
+
   /** Rejects if the bucket fails. */
   async read(signal = this.#stopped.signal): Promise<string> {
     const published = this.#publishedIds();
@@ -117,6 +124,7 @@ export class BucketIdentity {
     const id = (await this.#deps.readId(signal)) ?? NO_ID;
     if (order < this.#readApplied) return id;
     published.delete(id);
+    if (id !== this.#id) this.#onId?.(id);
     [this.#id, this.#foreignIds, this.#readApplied] = [id, published, order];
     // At the first read, the ring may still have this ingester's entry from before a correction.
     const warning = order === 1 ? undefined : this.warning;

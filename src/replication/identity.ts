@@ -361,6 +361,7 @@ function joiningState(
   return {
     // So that it notices records that were deleted (writers.ts).
     absentWriters: earlier.absentWriters,
+    earlierBucket: earlier.earlierBucket,
     writerFlushedMs: earlier.writerFlushedMs,
     outdatedFlushes: earlier.outdatedFlushes,
     admission: member?.hasData === true ? stateOf(member).admission : admission,

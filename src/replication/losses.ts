@@ -160,7 +160,8 @@ export function bucketChangesOf(view: BucketChangesView, nowMs = 0): string {
   const newestEpochMs = maxOf(holders.map(({ registeredAtMs }) => registeredAtMs));
   if (newestEpochMs > nowMs - DAY_MS) parts.push(`epoch:${newestEpochMs}`);
   for (const { instance } of members) {
-    const { localBlocks, quorums, absentWriters, endedWriters } = stateOf(instance);
+    const { localBlocks, quorums, absentWriters, endedWriters, earlierBucket } = stateOf(instance);
+    if (earlierBucket !== undefined) parts.push(`bucket:${earlierBucket.id}`);
     if (endedWriters !== undefined) parts.push(`ended:${endedWriters}`);
     if (absentWriters !== undefined) parts.push(`writers:${instance.id}:${absentWriters.length}`);
     if (localBlocks !== undefined) parts.push(`local:${instance.id}`);

@@ -484,7 +484,10 @@ export class RingMember {
       damagedAtMs,
       uploadedDamageAtMs,
       hasPeers: hasPeers || undefined,
-      hasOtherWriters: (absentWriters ?? writersUnreadSinceMs) === undefined ? undefined : true,
+      hasOtherWriters:
+        (absentWriters ?? writersUnreadSinceMs ?? stateOf(instance).earlierBucket) === undefined
+          ? undefined
+          : true,
       ...this.#disk,
     });
   }

@@ -35,6 +35,12 @@ export interface Writer {
   readonly id: string;
 }
 
+/** A bucket that ingesters used until that time, and whose blocks the current one may lack (bucket-history.ts). */
+export interface EarlierBucket {
+  readonly id: string;
+  readonly untilMs: number;
+}
+
 interface Fields {
   capabilities: readonly string[];
   /** The commit of its build. */
@@ -120,6 +126,7 @@ interface Fields {
   bucketId: string;
   /** The ingesters that upload to another one, as text. */
   otherBucket: string;
+  earlierBucket: EarlierBucket;
 
   repair: RepairState;
   /** Marks of the losses and requests since which it has compared everything with every peer. */
@@ -241,6 +248,11 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   quorumRepairs: number("quorum_repairs"),
   bucketId: text("bucket_id"),
   otherBucket: text("other_bucket"),
+  earlierBucket: {
+    key: "earlier_bucket",
+    parse: numberAndText((untilMs, id) => ({ untilMs, id })),
+    format: ({ untilMs, id }) => `${untilMs} ${id}`,
+  },
   repair: { key: "repair_state", parse: parseRepair, format: repairText },
   copied: list("repair_copied"),
   repairOwners: text("repair_owners"),

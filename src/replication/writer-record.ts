@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { OpError } from "../base/errors.ts";
 import type { Bucket } from "../objstore/bucket.ts";
-import type { Writer } from "./state.ts";
+import type { EarlierBucket, Writer } from "./state.ts";
 import type { WalIdentity } from "./wal-end.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
 
@@ -64,6 +64,15 @@ export interface ListedRecord extends RecordName {
   readonly state: "open" | "flushed" | "handed over";
 }
 
+/** It is only listed: `untilMs` is its modification time. */
+export interface BucketRecord extends EarlierBucket {
+  readonly isOpen: boolean;
+}
+
+export function bucketKeyOf(id: string): string {
+  return `${PREFIX}bucket-${id}.json`;
+}
+
 export function keyOf({ epochMs, isCluster }: RecordName): string {
   return `${PREFIX}${isCluster ? "cluster-" : ""}${epochMs}.json`;
 }
@@ -117,6 +126,7 @@ export interface Records {
   readonly ended: ListedRecord[];
   /** Those of the reader's cluster, which are only listed. */
   readonly ofCluster: ListedRecord[];
+  readonly ofBuckets: BucketRecord[];
 }
 
 export async function readRecords(
@@ -127,12 +137,16 @@ export async function readRecords(
   const listed: OpenRecord[] = [];
   const ended: ListedRecord[] = [];
   const ofCluster: ListedRecord[] = [];
+  const ofBuckets: BucketRecord[] = [];
   for await (const { key, attributes } of bucket.list(PREFIX, { delimiter: "/", signal })) {
-    const [, cluster, epoch] = /^(cluster-)?(\d{1,15})\.json$/.exec(key.slice(PREFIX.length)) ?? [];
-    if (epoch === undefined || attributes === undefined) continue;
-    const name: RecordName = { epochMs: Number(epoch), ...(cluster && { isCluster: true }) };
+    if (attributes === undefined) continue;
     const modifiedMs = Math.ceil(attributes.modifiedMs);
     const state = STATE_BY_SIZE.get(attributes.sizeBytes) ?? "open";
+    const [, id] = /^bucket-([0-9a-f]{16})\.json$/.exec(key.slice(PREFIX.length)) ?? [];
+    if (id !== undefined) ofBuckets.push({ id, untilMs: modifiedMs, isOpen: state === "open" });
+    const [, cluster, epoch] = /^(cluster-)?(\d{1,15})\.json$/.exec(key.slice(PREFIX.length)) ?? [];
+    if (epoch === undefined) continue;
+    const name: RecordName = { epochMs: Number(epoch), ...(cluster && { isCluster: true }) };
     const isOwn = name.isCluster === true && isOwnCluster(name.epochMs);
     if (isOwn || state !== "open") {
       (isOwn ? ofCluster : ended).push({ ...name, modifiedMs, state });
@@ -152,7 +166,7 @@ export async function readRecords(
   };
   const read = await Promise.all(listed.slice(0, RECORDS_MAX).map(readOne));
   signal.throwIfAborted();
-  return { open: [...read, ...listed.slice(RECORDS_MAX)], ended, ofCluster };
+  return { open: [...read, ...listed.slice(RECORDS_MAX)], ended, ofCluster, ofBuckets };
 }
 
 /** Undefined if it is missing, has ended or is corrupt. Rejects if the bucket fails. */

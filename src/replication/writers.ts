@@ -11,6 +11,7 @@ import type { Bucket } from "../objstore/bucket.ts";
 import { hashText } from "../ring/hash-text.ts";
 import { type Member, type RingView, servesReads } from "../ring/ring-view.ts";
 import { isDiskOf } from "./absent-writers.ts";
+import type { BucketHistory } from "./bucket-history.ts";
 import { BucketTask } from "./bucket-task.ts";
 import { ClusterRecord } from "./cluster-record.ts";
 import { MemberRecord, type MemberRecordDependencies } from "./member-record.ts";
@@ -63,6 +64,7 @@ export interface WriterRecordsDependencies {
   /** False for a member whose bucket is on its own disk. */
   readonly sharesBucket?: boolean;
   readonly bucket: Bucket;
+  readonly history?: BucketHistory | undefined;
   /** Whether its check at the start has failed, so that waiting again is useless. */
   readonly isBucketDown?: () => boolean;
   readonly member: MemberRecordDependencies["member"] & {
@@ -140,7 +142,7 @@ export class WriterRecords {
 
   /** Before the ingester serves queries. */
   async start(): Promise<void> {
-    const { isSingleProcess, isBucketDown, member, ring, clock } = this.#deps;
+    const { isSingleProcess, isBucketDown, history, member, ring, clock } = this.#deps;
     this.#watch = ring.onChange(() => {
       if (this.#cluster?.ringCheck.catchUp()) {
         void member.publishState({ unknownMembers: undefined });
@@ -153,9 +155,19 @@ export class WriterRecords {
     // A restart during an outage of the bucket must not stop the alerts of a process that was its only writer.
     const { earlierTokens: earlier } = member;
     if (earlier === undefined) this.#hasEnded ??= true;
-    if (!isSingleProcess || earlier === undefined || earlier.hasOtherWriters === true) {
+    let isListing = false;
+    await history?.start(() => {
+      if (isListing) void this.#listing.run(0);
+    });
+    if (
+      !isSingleProcess ||
+      earlier === undefined ||
+      earlier.hasOtherWriters ||
+      history?.hasEarlier
+    ) {
       await member.publishState({ writersUnreadSinceMs: Math.max(1, Math.ceil(clock.nowMs())) });
     }
+    isListing = true;
     await this.#listing.run(isBucketDown?.() ? 0 : WAIT_MS);
   }
 
@@ -358,10 +370,11 @@ export class WriterRecords {
   }
 
   async #publishAbsent(): Promise<number> {
-    const { isSingleProcess, bucket, member, ring, clock } = this.#deps;
+    const { isSingleProcess, bucket, history, member, ring, clock } = this.#deps;
     await this.#checkOwn();
     const isOwn = (epochMs: number): boolean => this.#cluster?.isOwn(epochMs) === true;
-    const { open, ended, ofCluster } = await readRecords(bucket, this.#stopped.signal, isOwn);
+    const { signal } = this.#stopped;
+    const { open, ended, ofCluster, ofBuckets } = await readRecords(bucket, signal, isOwn);
     for (const one of open) await this.#giveUpIfAhead(one);
     const own = member.instance;
     if (own === undefined) return POLL_MS;
@@ -406,9 +419,11 @@ export class WriterRecords {
     const unknownMembers = await this.#cluster?.ringCheck.check(ofCluster);
     const goneMs = Math.max(this.#deletedMs, this.#cluster?.ringCheck.givenUpMs ?? -Infinity);
     const flushedMs = maxOf([goneMs, ...flushed.map(({ untilMs }) => untilMs)]);
+    const earlierBucket = await history?.check(ofBuckets);
     // Together, so that no querier sees a warning end before it knows to list the bucket.
     await member.publishState({
       absentWriters: absent,
+      earlierBucket,
       ...(unknownMembers && { unknownMembers }),
       endedWriters: digestOf(others),
       writerFlushedMs: flushedMs < 0 ? undefined : flushedMs,
@@ -418,7 +433,8 @@ export class WriterRecords {
       .filter(({ writer }) => writer.isCluster)
       .map(({ writer }) => writer.epochMs);
     await this.#cluster?.sync(ofCluster, foreign);
-    return isSingleProcess && absent.length === 0 ? QUIET_POLL_MS : POLL_MS;
+    await history?.record(bucket, ofBuckets, signal);
+    return isSingleProcess && absent.length === 0 && !earlierBucket ? QUIET_POLL_MS : POLL_MS;
   }
 
   #put(name: RecordName, text: string, key = keyOf(name)): Promise<void> {

@@ -107,6 +107,7 @@ test("a writer record", async () => {
   await records(false, 1).start();
   assert.deepEqual(published, {
     absentWriters: [WRITER],
+    earlierBucket: undefined,
     endedWriters: undefined,
     writerFlushedMs: undefined,
     writersUnreadSinceMs: undefined,
