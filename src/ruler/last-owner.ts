@@ -3,23 +3,21 @@
  * because that owner could not store it (docs/ruler-failures.md#when-the-state-cannot-be-stored).
  */
 
-import { maxOf } from "../base/arrays.ts";
 import { beginCheck, type CheckContext } from "./check-deadline.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { lastWritten } from "./eval/last-written.ts";
 import { pacer } from "./eval/pace.ts";
 import { hiddenFromEarlier } from "./eval/rule-order.ts";
 import type { RuleState } from "./eval/rule-state.ts";
-import { needsMark, type SentMark } from "./eval/sent-marks.ts";
+import { needsMark } from "./eval/sent-marks.ts";
 import { recallAlerts } from "./eval/written-alerts.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
 import type { RunnerDependencies } from "./runner-types.ts";
 import type { Found } from "./state-reader.ts";
-import { OUTAGE_MS } from "./store/state-store.ts";
 import { isDowntime } from "./takeover.ts";
 
-type Context = CheckContext & Pick<RunnerDependencies, "namesakesOf" | "senders">;
+type Context = CheckContext & Pick<RunnerDependencies, "namesakesOf">;
 
 export interface OwnerTimes {
   /** After which the group continues. */
@@ -83,7 +81,6 @@ export async function followLastOwner(
     progress,
     storedMs,
   });
-  if (marks !== undefined) dismissDowntime(context, plan, rules, [...marks.values()], ownedMs);
   // The rules would have met it themselves, had they not waited for the marks.
   for (const { backlog, progressMs } of isOutage ? rules : []) {
     if (backlog.outage !== undefined) continue;
@@ -101,24 +98,6 @@ export async function followLastOwner(
     if (state.rule.kind === "record" && isUnsure) await inTurn(() => followRecords(state));
   }
   deadline.cancel();
-}
-
-/** The progress is also old if only the bucket was down. A complete evaluation until the hand-over shows that senders are not behind. */
-function dismissDowntime(
-  { senders }: Context,
-  { offsetMs, intervalMs }: GroupPlan,
-  rules: readonly RuleState[],
-  marks: readonly (SentMark | undefined)[],
-  ownedMs: number,
-): void {
-  const timeMs = maxOf(marks.map((one) => (one?.isComplete ? one.sampleMs + offsetMs : -Infinity)));
-  senders.noteDelivered(Math.min(timeMs, ownedMs));
-  if (ownedMs - timeMs > intervalMs + OUTAGE_MS) return;
-  for (const { backlog } of rules) {
-    const { outage } = backlog;
-    if (outage?.isInherited && outage.kind === "unreadable" && outage.sinceMs < timeMs)
-      backlog.outage = undefined;
-  }
 }
 
 async function lastRecordedMs(

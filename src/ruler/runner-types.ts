@@ -31,7 +31,7 @@ export interface RunnerDependencies
     >
   > {
   readonly io: RuleIo;
-  readonly senders: Pick<SenderBacklog, "waitMs" | "noteDelivered">;
+  readonly senders: Pick<SenderBacklog, "waitMs">;
   readonly writeOutages: WriteOutages;
   readonly pauses: PauseWatch;
   readonly state: StateStore;

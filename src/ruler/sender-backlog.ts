@@ -70,13 +70,6 @@ export class SenderBacklog {
     }
   }
 
-  /** Another ruler had a complete evaluation of this time. Its stored presence is older if the bucket was down. */
-  noteDelivered(timeMs: number): void {
-    if (this.#held === undefined || timeMs <= this.#held.sinceMs) return;
-    const held = this.#after({ aliveMs: timeMs, held: undefined });
-    if (held !== undefined && held.untilMs < this.#held.untilMs) this.#held = held;
-  }
-
   notePause(lengthMs: number): void {
     this.#noteAbsence(lengthMs, true);
   }

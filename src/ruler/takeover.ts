@@ -165,11 +165,7 @@ export function allowForUnread(
     if (whole === undefined || one.rule.kind !== "alert") continue;
     one.gaps.lackInput(nowMs);
     if (alerts !== undefined) continue;
-    one.adoption = {
-      firstMs: Infinity,
-      isProvisional: true,
-      handOverMs: Math.max(doneMs, ownedMs - OUTAGE_MS),
-    };
+    one.adoption = { firstMs: Infinity, isProvisional: true };
     // Repeating a time before the last without its alerts would revive those that have ended since.
     one.alertsAtMs = lastMs - plan.intervalMs;
   }

@@ -8,7 +8,6 @@ import type { Match } from "./alerts.ts";
 import type { Attempt, Step } from "./attempt.ts";
 import type { EvaluatorDependencies } from "./evaluator-dependencies.ts";
 import type { RuleState } from "./rule-state.ts";
-import { startInHandOver } from "./written-alerts.ts";
 
 interface Result {
   readonly samples: readonly Sample[];
@@ -43,8 +42,7 @@ export async function matchResult(
   const { gaps, hasInputs, alerts } = state;
   const isResuming = hasInputs && gaps.isResuming(timeMs, attempt.latestMs);
   if (timeMs === gaps.unknownMs) return alerts.continued(matches, "firing");
-  if (isResuming || step.lacksInput) return alerts.continued(matches);
-  const startable = state.startable(matches, timeMs);
-  if (state.adoption) await startInHandOver({ ...deps, signal }, plan, state, startable, timeMs);
-  return startable;
+  return isResuming || step.lacksInput
+    ? alerts.continued(matches)
+    : state.startable(matches, timeMs);
 }

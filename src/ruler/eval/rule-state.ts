@@ -33,8 +33,6 @@ interface Adoption {
   failedAtMs?: number;
   /** There may be stored state, which could not be read. */
   readonly isProvisional?: true;
-  /** Until its first result: no ruler may have evaluated the times after this one. */
-  handOverMs?: number | undefined;
 }
 
 export interface Ended {

@@ -194,45 +194,6 @@ export async function recallBeforeResult(
   }
 }
 
-/**
- * A rule without its stored alerts begins with the last time of a hand-over. A new alert of that result may have begun at an earlier
- * one, which no series shows. One that is older than the hand-over would have a series unless its rule is new, and so starts now.
- */
-export async function startInHandOver(
-  context: Context,
-  plan: GroupPlan,
-  { adoption, alerts, rule, hasInputs }: RuleState,
-  matches: readonly Match[],
-  timeMs: number,
-): Promise<void> {
-  const sinceMs = adoption?.handOverMs;
-  // Inputs may have a gap there.
-  if (adoption === undefined || sinceMs === undefined || hasInputs) return;
-  adoption.handOverMs = undefined;
-  const { intervalMs } = plan;
-  if (timeMs - intervalMs <= sinceMs) return;
-  const known = new Set(alerts.all.map(({ labels }) => labelsKey(labels)));
-  const starts = new Map<Match, number>();
-  const endMs = context.clock.monotonicMs() + SEARCH_MS;
-  let open = matches.filter(({ labels }) => !known.has(labelsKey(labels)));
-  for (let atMs = timeMs; atMs > sinceMs && open.length > 0; atMs -= intervalMs) {
-    const doubts: string[] = [];
-    const before = await matchesAt(context, plan, rule, atMs - intervalMs, doubts).catch(
-      () => undefined,
-    );
-    if (before === undefined || doubts.length > 0 || context.clock.monotonicMs() > endMs) break;
-    const keys = new Set(before.map(({ labels }) => labelsKey(labels)));
-    for (const one of open) if (!keys.has(labelsKey(one.labels))) starts.set(one, atMs);
-    open = open.filter((one) => !starts.has(one));
-  }
-  context.signal.throwIfAborted();
-  const pendingMs = Math.ceil(rule.forMs / intervalMs) * intervalMs;
-  for (const [match, activeAtMs] of starts) {
-    const firedAtMs = activeAtMs + pendingMs < timeMs ? activeAtMs + pendingMs : undefined;
-    alerts.addEarlier({ ...match, activeAtMs, firedAtMs });
-  }
-}
-
 function addUnstored(
   plan: GroupPlan,
   state: RuleState,
