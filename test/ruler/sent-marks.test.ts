@@ -322,3 +322,26 @@ test("an end that was not stored holds if queries fail for some seconds at the t
   await world.until(300);
   assert.ok(world.sent.length > 0 && world.sent.every(({ isResolved }) => isResolved));
 });
+
+test("an alert whose last samples an outage has refused is not sent as firing after its end", async () => {
+  const world = new World();
+  world.readsForState = world.dropsOutOfOrder = true;
+  world.scripts.set("x", (at) => (at < 540 ? [sample({ i: "a" })] : []));
+  await world.put([{ alert: "A", expr: "x" }], { interval: "1m", query_offset: "1m" });
+  await world.start("a");
+  world.failState(() => now(world) > 400 && now(world) < 720);
+  await world.until(515);
+  world.writeFault = UNAVAILABLE;
+  await world.until(592);
+  world.writeFault = undefined;
+  await world.until(711);
+  world.kill("a");
+  assert.equal(world.sent.splice(0).at(-1)?.isResolved, true);
+  await world.until(723);
+  await world.start("a");
+  await world.until(900);
+  assert.deepEqual(
+    world.sent.filter(({ isResolved }) => !isResolved),
+    [],
+  );
+});

@@ -128,15 +128,18 @@ async function addEnded(
     const exact = proofOfEnd(plan, rule, alert, ended.get(key), again);
     const byMark = again ? undefined : proofByMark(plan, state, alert, context.mark);
     // All alerts share the two queries of the mark, and the replay finds the exact end.
-    const proof = results.size < 2 * TIMES_TRIED_MAX ? (exact ?? byMark) : (byMark ?? exact);
-    if (proof === undefined || proof.endMs <= state.alertsAtMs) continue;
-    const isOver =
-      (await isReturned(key, proof.endMs)) === false &&
-      (await isReturned(key, proof.absentMs)) === false &&
-      (await isReturned(key, proof.presentMs)) === true;
-    if (!isOver) continue;
-    found.push({ ...alert, resolvedAtMs: proof.endMs });
-    if (again !== undefined) found.push(again);
+    for (const proof of results.size < 2 * TIMES_TRIED_MAX ? [exact, byMark] : [byMark ?? exact]) {
+      // Failed writes may have left the series' last sample long before the end.
+      if (proof === undefined || proof.endMs <= state.alertsAtMs) continue;
+      const isOver =
+        (await isReturned(key, proof.endMs)) === false &&
+        (await isReturned(key, proof.absentMs)) === false &&
+        (await isReturned(key, proof.presentMs)) === true;
+      if (!isOver) continue;
+      found.push({ ...alert, resolvedAtMs: proof.endMs });
+      if (again !== undefined) found.push(again);
+      break;
+    }
   }
   const timesMs = found.map((one) => one.resolvedAtMs ?? one.firedAtMs ?? one.activeAtMs);
   if (found.length > 0 && doubts.length === 0) state.addProvisional(found, maxOf(timesMs));
