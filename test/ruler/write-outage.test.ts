@@ -179,3 +179,17 @@ test("in a longer write outage, the rule goes on after 45 s", async () => {
   assert.equal(world.queries.findLast(({ query }) => query === "up")?.second, 110);
   assert.deepEqual(endsOf(world), []);
 });
+
+test("senders get an interval after an outage whose end alone the rule has met", async () => {
+  const world = new World();
+  world.scripts.set("up", (at) =>
+    at < 180 || secondOf(world.clock.nowMs()) >= 235 ? [sample({})] : [],
+  );
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "up" }], { interval: "1m" });
+  await world.until(125);
+  world.writeFault = UNAVAILABLE;
+  await world.until(183);
+  world.writeFault = undefined;
+  await assertUninterrupted(world, 360);
+});

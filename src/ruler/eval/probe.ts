@@ -81,8 +81,8 @@ export async function probeOutage(probe: Probe): Promise<Outcome> {
     const own = isAlert ? state.alerts.stateSamples(state.alertsAtMs) : await recorded();
     if (own.length === 0) return unknown;
     await group.writer.append(own, sampleMs);
-    // Its next result follows the wait for senders, and so is complete.
-    if (isAlert) state.backlog.unwritableSinceMs = undefined;
+    const waitMs = Math.min(group.plan.intervalMs, deps.options.forGracePeriodMs);
+    if (state.alerts.isUndecided) state.backlog.noteWritable(deps.clock, waitMs);
     return "done";
   };
   try {

@@ -77,7 +77,7 @@ interface AlertsAt {
   readonly series: ReadonlyMap<string, Labels>;
 }
 
-/** How late an alerting rule may get by waiting for writes. Under the default interval, whose alerts it thus never delays. */
+/** How late an alerting rule may get by waiting for writes. Under the default interval, so that a long outage delays none of its alerts. */
 const WRITE_WAIT_MS_MAX = 45_000;
 const QUICK_MS = 1_000;
 /** A first evaluation after a takeover also repeats the last owner's query. */
@@ -192,12 +192,16 @@ export class RuleState {
   }
 
   /**
-   * Whether an evaluation that a write outage has left incomplete will be repeated. A hold would end its alerts late, or join
+   * Whether an evaluation that a short write outage has left incomplete will be repeated. A hold would end its alerts late, or join
    * them with the next ones.
    */
   waitsForWrites(timeMs: number, nowMs: number): boolean {
+    const isShort = timeMs - (this.backlog.unwritableSinceMs ?? timeMs) < WRITE_WAIT_MS_MAX;
     return (
-      this.alerts.isUndecided && nowMs < timeMs + WRITE_WAIT_MS_MAX && !this.gaps.affect(timeMs)
+      isShort &&
+      this.alerts.isUndecided &&
+      nowMs < timeMs + WRITE_WAIT_MS_MAX &&
+      !this.gaps.affect(timeMs)
     );
   }
 
