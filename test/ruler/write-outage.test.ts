@@ -193,3 +193,22 @@ test("senders get an interval after an outage whose end alone the rule has met",
   world.writeFault = undefined;
   await assertUninterrupted(world, 360);
 });
+
+test("a next owner ends the pending series of an alert that began to fire in a write outage", async () => {
+  const world = new World();
+  world.readsForState = world.dropsOutOfOrder = true;
+  world.scripts.set("up", (at) => (at >= 70 ? [sample({})] : []));
+  await world.put([{ alert: "A", expr: "up", for: "30s" }]);
+  await world.start("a");
+  await world.until(95);
+  world.writeFault = UNAVAILABLE;
+  await world.until(103);
+  await world.stop("a");
+  world.writeFault = undefined;
+  await world.start("a");
+  await world.until(150);
+  assert.deepEqual(world.samples('ALERTS{alertname="A", alertstate="pending"}').at(-1), [
+    110,
+    "stale",
+  ]);
+});

@@ -111,7 +111,7 @@ export class RuleState {
   series: ReadonlyMap<string, Labels> = new Map();
   /** Those that its last write marked stale. */
   ended: Set<string> | undefined;
-  /** Series of alerts that have ended at a repeated time, after which the last owner may have written them. */
+  /** Series of alerts that have ended, but that the last owner may have written later, or failed to mark stale. */
   readonly endedEarly = new Map<string, Labels>();
   /** The sample time of its last acknowledged write. */
   writtenMs: number | undefined;

@@ -1,6 +1,7 @@
 /** Converts between the rules of a running group and the state that a next owner reads. */
 import { minOf } from "../../base/arrays.ts";
 import type { AlertState } from "../store/state-format.ts";
+import { labelsKey } from "./label-sets.ts";
 import { predecessors, type RuleState, seriesOf } from "./rule-state.ts";
 
 type StoredRule = AlertState["rules"][number];
@@ -90,7 +91,17 @@ export function restoreAlerts(
     if (stored[at]?.evaluatedAtMs !== 0) one.adoption = undefined;
     one.alertsAtMs = Math.min(timeMs, evaluatedAtMs);
     one.series = seriesOf(one);
+    if (state?.outage !== undefined) notePendingSeries(one, state.outage.sinceMs);
   }
+}
+
+/** Those of alerts that began to fire in an outage may lack their stale marker. */
+function notePendingSeries({ alerts, endedEarly }: RuleState, sinceMs: number): void {
+  const fired = alerts.active.filter(
+    ({ activeAtMs, firedAtMs = 0 }) => firedAtMs >= sinceMs && firedAtMs > activeAtMs,
+  );
+  for (const { labels } of alerts.samples(fired.map((one) => ({ ...one, firedAtMs: undefined }))))
+    endedEarly.set(labelsKey(labels), labels);
 }
 
 /** Continues a replay that the last owner has not ended. No time is set beyond `latestMs`. */
