@@ -112,3 +112,21 @@ test("a cluster warns while all its members have another bucket", async () => {
   for (const { muninn } of nodes) await untilWarning(muninn, /^$/);
   await assertComplete(nodes, 2 * SERIES);
 });
+
+test("a restored backup, which has no ID, is remembered before the first upload", async () => {
+  await using folder = await temporaryFolder("exchanged");
+  const start = (disk: string, bucket: string): Promise<Muninn> =>
+    Muninn.start({
+      dataDirectory: join(folder.path, disk),
+      flags: [`-blocks-storage.filesystem.dir=${join(folder.path, bucket)}`, FLUSH_ON_SHUTDOWN],
+    });
+  await using first = await start("old", "right");
+  await push({ muninn: first });
+  await first.stop();
+  await rm(join(folder.path, "right", "__mimir_cluster"), { recursive: true });
+  await using restored = await start("new", "right");
+  await assertComplete([{ muninn: restored }], SERIES);
+  await restored.stop();
+  await using muninn = await start("new", "typo");
+  assert.match((await samples(muninn)).warning, EXCHANGED);
+});

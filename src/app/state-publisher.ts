@@ -97,6 +97,7 @@ export function bucketHistory(
     files: context.machine.fileSystem,
     tsdbDirectory: context.config.tsdb.dir,
     isDefaultDirectory: usesDefaultBucket(context),
+    hasDefaultBlocks: async () => (await localBlocks(context)) !== undefined,
     isSingleProcess,
     identity,
   });

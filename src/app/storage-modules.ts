@@ -1,10 +1,11 @@
 /** The modules around the bucket: what all read it with, and the components that serve and keep its blocks. */
 
 import type { onRequestHookHandler } from "fastify";
+import { newUlid } from "../base/ulid.ts";
 import { BlockOwners } from "../blocks/block-owners.ts";
 import { BucketIndexes } from "../blocks/bucket-indexes.ts";
 import { KNOWN_DELETIONS_DEFAULTS, KnownDeletions } from "../blocks/deletions/known-deletions.ts";
-import { readBucketId } from "../blocks/ingested.ts";
+import { adoptBucket, readBucketId } from "../blocks/ingested.ts";
 import { instanceId } from "../cluster/ring-names.ts";
 import { CompactorComponent } from "../compactor/component.ts";
 import { ringOwnership } from "../compactor/ownership.ts";
@@ -40,11 +41,15 @@ export const bucketModules: readonly Module<Parts>[] = [
 export const bucketIdentityModule: Module<Parts> = module(
   "bucketIdentity",
   ["bucket", "rings"],
-  ({ machine }, { bucket, rings }) => {
+  ({ config, machine }, { bucket, rings }) => {
     const counted = bucket.bucketFor("bucket-identity");
+    const isIngester = config.target.some((name) => name === "all" || name === "ingester");
+    const newId = (): string => newUlid(machine.clock.nowMs(), machine.random);
     const readId = (signal: AbortSignal): Promise<string | undefined> =>
-      readBucketId(counted, signal);
-    const part = new BucketIdentity({ ...machine, ring: rings.ingester, readId });
+      isIngester && part.lastId === undefined
+        ? adoptBucket(counted, newId, signal)
+        : readBucketId(counted, signal);
+    const part: BucketIdentity = new BucketIdentity({ ...machine, ring: rings.ingester, readId });
     const start = (): Promise<void> => part.start(bucket.notice === undefined);
     return { part, start, stop: async () => part.stop() };
   },

@@ -7,6 +7,8 @@ import { createHash } from "node:crypto";
 import { OpError } from "../base/errors.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
+import { blockFolders, isUlid } from "./layout.ts";
+import { listTenants } from "./tenants.ts";
 
 const HINT = "muninn:ingested:";
 const ID_KEY = "__mimir_cluster/muninn-bucket-id";
@@ -21,6 +23,31 @@ export async function readBucketId(
 ): Promise<string | undefined> {
   const id = await bucket.get(ID_KEY, ID_MAX_BYTES, signal);
   return id && createHash("sha256").update(id).digest("hex").slice(0, 16);
+}
+
+/** As `readBucketId`, but gives the unique text `newId` to a bucket that has only blocks, like a backup. One without an ID is thus empty. */
+export async function adoptBucket(
+  bucket: Bucket,
+  newId: () => string,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const known = await readBucketId(bucket, signal);
+  if (known !== undefined || !(await hasBlocks(bucket, signal).catch(unlessUnavailable)))
+    return known;
+  await createId(bucket, newId());
+  return await readBucketId(bucket, signal);
+}
+
+async function hasBlocks(bucket: Bucket, signal: AbortSignal): Promise<boolean> {
+  for (const folder of (await listTenants(bucket, signal)).flatMap(blockFolders)) {
+    for await (const { key } of bucket.list(`${folder}/`, { delimiter: "/", signal }))
+      if (isUlid(key.slice(folder.length + 1, -1))) return true;
+  }
+  return false;
+}
+
+async function createId(bucket: Bucket, id: string): Promise<void> {
+  await bucket.putIf(ID_KEY, new TextEncoder().encode(id), undefined).catch(unlessUnavailable);
 }
 
 /** Undefined if the bucket has no usable ID. Rejects if it is unavailable. */
@@ -50,7 +77,7 @@ export async function ensureStamp(
 ): Promise<string | undefined> {
   const known = await readStamp(bucket, tenant, signal);
   if (known !== undefined) return known;
-  await bucket.putIf(ID_KEY, new TextEncoder().encode(newId), undefined).catch(unlessUnavailable);
+  await createId(bucket, newId);
   return await readStamp(bucket, tenant, signal);
 }
 

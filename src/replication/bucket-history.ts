@@ -39,6 +39,7 @@ export interface BucketHistoryDependencies {
   readonly isSingleProcess: boolean;
   /** The bucket is the default one, inside the data directory. */
   readonly isDefaultDirectory: boolean;
+  readonly hasDefaultBlocks: () => Promise<boolean>;
   readonly identity: Pick<BucketIdentity, "watchId">;
   readonly files: FileSystem;
   readonly clock: Clock;
@@ -52,6 +53,8 @@ export class BucketHistory {
   #history: History = { version: 1, id: NO_ID, default_dir: false, all_local: false, earlier: [] };
   #written = JSON.stringify(this.#history);
   #isStopped = false;
+  /** The default directory, which it has just left, still has blocks. */
+  #hasLeftBlocks = false;
 
   constructor(deps: BucketHistoryDependencies) {
     this.#deps = deps;
@@ -73,6 +76,8 @@ export class BucketHistory {
 
   /** `onChange`: the records must be listed again. */
   async start(onChange: () => void): Promise<void> {
+    if (this.#history.default_dir && !this.#deps.isDefaultDirectory)
+      this.#hasLeftBlocks = await this.#deps.hasDefaultBlocks();
     this.#deps.identity.watchId((id) => {
       const hadEarlier = this.hasEarlier;
       void this.#update({ ...this.#changeTo(id), id, default_dir: this.#deps.isDefaultDirectory });
@@ -136,10 +141,14 @@ export class BucketHistory {
     const earlier = last.earlier
       .filter((one) => one.id !== id)
       .map((one) => ({ ...one, recorded: false }));
-    // A new member that had a wrong bucket brings all its blocks along.
-    const isCorrected = !isSingleProcess && last.all_local && id !== NO_ID;
-    // Queries warn for as long as that directory has blocks (`localBlocks`).
-    const isStillVisible = last.default_dir && !isDefaultDirectory;
+    // A new member, or a process that returns to its default directory, brings all its blocks along.
+    const isCorrected =
+      (!isSingleProcess || (isDefaultDirectory && !last.default_dir)) &&
+      last.all_local &&
+      id !== NO_ID;
+    // Queries warn for as long as that directory has blocks (`localBlocks`). An empty bucket has not got them.
+    const isStillVisible =
+      last.default_dir && !isDefaultDirectory && (this.#hasLeftBlocks || id !== NO_ID);
     if (last.id !== NO_ID && !isCorrected && !isStillVisible) {
       earlier.push({
         id: last.id,

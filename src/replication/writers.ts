@@ -20,6 +20,7 @@ import { lastLossMs } from "./token-file.ts";
 import type { WalIdentity } from "./wal-end.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
 import {
+  type BucketRecord,
   FLUSHED,
   flushKeyOf,
   HANDED_OVER,
@@ -54,8 +55,12 @@ const FIRST_PROGRESS_MS = 1_000;
 const MEMBER_PROGRESS_MS = 60_000;
 
 /** Differs after every end of a record, whatever the clocks say. */
-function digestOf(ended: readonly ListedRecord[]): string | undefined {
+function digestOf(
+  ended: readonly ListedRecord[],
+  ofBuckets: readonly BucketRecord[],
+): string | undefined {
   const parts = ended.map(({ epochMs, modifiedMs }) => `${epochMs}@${modifiedMs}`);
+  for (const { id, untilMs, isOpen } of ofBuckets) if (!isOpen) parts.push(`${id}@${untilMs}`);
   return parts.length === 0 ? undefined : hashText(parts.sort().join()).toString(36);
 }
 
@@ -425,7 +430,7 @@ export class WriterRecords {
       absentWriters: absent,
       earlierBucket,
       ...(unknownMembers && { unknownMembers }),
-      endedWriters: digestOf(others),
+      endedWriters: digestOf(others, ofBuckets),
       writerFlushedMs: flushedMs < 0 ? undefined : flushedMs,
       writersUnreadSinceMs: undefined,
     });

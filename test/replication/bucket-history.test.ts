@@ -24,6 +24,7 @@ async function run(
     expires = false,
     isSingleProcess = true,
     isDefaultDirectory = false,
+    hasDefaultBlocks = true,
   } = {},
 ): Promise<EarlierBucket | undefined> {
   const { signal } = new AbortController();
@@ -33,6 +34,7 @@ async function run(
     ...deps,
     isSingleProcess,
     isDefaultDirectory,
+    hasDefaultBlocks: async () => hasDefaultBlocks,
     identity: { watchId: (listener) => listener(id) },
   });
   await history.load();
@@ -100,4 +102,22 @@ test("golden bytes of the history, which replace a corrupt file", async () => {
   const golden = await readFile(new URL("testdata/bucket-history", import.meta.url));
   assert.deepEqual(Buffer.from(await files.readFile(FILE)), golden);
   assert.deepEqual(await run(files, B), { id: A, untilMs: NOW_MS });
+});
+
+test("blocks that have left the default directory must be in the next bucket", async () => {
+  for (const [id, expected] of [
+    [B, undefined],
+    [NO_ID, A],
+  ] as const) {
+    const files = new MemoryFileSystem();
+    await run(files, A, { isDefaultDirectory: true });
+    assert.equal((await run(files, id, { hasDefaultBlocks: false }))?.id, expected);
+  }
+});
+
+test("a return to the default directory with all blocks gives no warning", async () => {
+  const files = new MemoryFileSystem();
+  await run(files, A, { isDefaultDirectory: true });
+  for (const id of [NO_ID, B]) await run(files, id);
+  assert.equal(await run(files, A, { isDefaultDirectory: true }), undefined);
 });
