@@ -7,7 +7,12 @@ import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { entryOf } from "../../src/replication/identity.ts";
 import { type ReplicaState, stateOf, withState } from "../../src/replication/state.ts";
 import { AHEAD_MS } from "../../src/replication/write-quorums.ts";
-import { isCoveredBy, readRecords, recordText } from "../../src/replication/writer-record.ts";
+import {
+  bucketKeyOf,
+  isCoveredBy,
+  readRecords,
+  recordText,
+} from "../../src/replication/writer-record.ts";
 import { WriterRecords } from "../../src/replication/writers.ts";
 import type { Instance } from "../../src/ring/instance.ts";
 import { instance, viewOf } from "../ring/fixture.ts";
@@ -312,4 +317,11 @@ test("a disk gives up its record if a later life or a copy has written it", asyn
     const givenUp = [["a", "copy"], [{ ...WRITER, id: "copy" }]];
     assert.deepEqual(found, when === "never" ? [["a"], undefined] : givenUp, when);
   }
+});
+
+test("an ended record of an earlier bucket is published, so that queriers find the copied blocks", async () => {
+  const bucket = new MemoryBucket(WRITTEN);
+  assert.equal((await member(PEER, [], { bucket })).state.endedWriters, undefined);
+  await bucket.put(bucketKeyOf("a".repeat(16)), new Uint8Array());
+  assert.notEqual((await member(PEER, [], { bucket })).state.endedWriters, undefined);
 });
