@@ -117,69 +117,6 @@ test("a provisional run does not wait for senders again once it has read the sta
   );
 });
 
-/** Writes fail from second 55 to `until`. An alert is active unless `isOff`, and another from second 60 on. */
-async function briefOutage(until: number, isOff: (at: number, now: number) => boolean) {
-  const world = new World();
-  world.dropsOutOfOrder = true;
-  world.scripts.set("up", (at) => [
-    ...(isOff(at, secondOf(world.clock.nowMs())) ? [] : [sample({})]),
-    ...(at >= 60 ? [sample({ i: "new" })] : []),
-  ]);
-  await world.put([{ alert: "A", expr: "up" }]);
-  await world.start("a");
-  await world.until(55);
-  world.writeFault = UNAVAILABLE;
-  await world.until(until);
-  world.writeFault = undefined;
-  return world;
-}
-
-const endsOf = ({ sent }: World): number[] => [
-  ...new Set(sent.flatMap(({ isResolved, endsAtMs }) => (isResolved ? secondOf(endsAtMs) : []))),
-];
-
-for (const end of [60, 70]) {
-  for (const restarts of [false, true]) {
-    test(`a short write outage does not move an end at second ${end}${restarts ? ", across a restart" : ""}`, async () => {
-      const world = await briefOutage(82, (at) => at >= end);
-      const started = world.sent.find(({ startsAtMs }) => secondOf(startsAtMs) === 60);
-      assert.equal(started?.second, 60);
-      if (restarts) {
-        await world.stop("a");
-        await world.start("a");
-      }
-      await world.until(150);
-      assert.deepEqual(endsOf(world), [end]);
-      const series = (more: string) =>
-        world.samples(`ALERTS{alertname="A", alertstate="firing"${more}}`);
-      assert.deepEqual(
-        series("").findLast(([, value]) => value === 1),
-        [end - 10, 1],
-      );
-      assert.deepEqual(series(', i="new"')[0], [60, 1]);
-    });
-  }
-}
-
-test("a short write outage does not join two alerts", async () => {
-  const world = await briefOutage(92, (at) => at >= 60 && at < 80);
-  await world.until(150);
-  const [, activeSecond] = world.samples('ALERTS_FOR_STATE{alertname="A"}').at(-1) ?? [];
-  assert.equal(secondOf(Number(activeSecond) * 1000), 80);
-});
-
-test("a repeated evaluation waits for senders, and so ends no alert that they continue", async () => {
-  const world = await briefOutage(92, (at, now) => at >= 60 && now < 100);
-  await world.until(150);
-  assert.deepEqual(endsOf(world), []);
-});
-
-test("in a longer write outage, the rule goes on after 45 s", async () => {
-  const world = await briefOutage(111, (at) => at >= 60);
-  assert.equal(world.queries.findLast(({ query }) => query === "up")?.second, 110);
-  assert.deepEqual(endsOf(world), []);
-});
-
 test("senders get an interval after an outage whose end alone the rule has met", async () => {
   const world = new World();
   world.scripts.set("up", (at) =>

@@ -72,11 +72,6 @@ export class Alerts {
     return this.all.filter(({ resolvedAtMs }) => resolvedAtMs === undefined);
   }
 
-  /** The last result lacked alerts, which have been neither ended nor held, now or before. */
-  get isUndecided(): boolean {
-    return this.#absent.size > 0 && this.#absent.values().every(({ isHeld }) => !isHeld);
-  }
-
   /** For a next owner, which sends resolutions again: they may have been queued only. */
   get stored(): readonly StoredAlert[] {
     return [...this.#replaced.values(), ...this.#alerts.values()];
@@ -308,12 +303,9 @@ export class Alerts {
     });
   }
 
-  /** The samples of ALERTS alone, of the alerts that have had their state since `timeMs`. */
-  stateSamples(timeMs: number): Sample[] {
-    const alerts = this.active.filter((one) => (one.firedAtMs ?? one.activeAtMs) <= timeMs);
-    return this.samples(alerts).filter(
-      ({ labels }) => labelValue(labels, METRIC_NAME) === "ALERTS",
-    );
+  /** The samples of ALERTS alone. */
+  stateSamples(): Sample[] {
+    return this.samples().filter(({ labels }) => labelValue(labels, METRIC_NAME) === "ALERTS");
   }
 
   /** Those that have fired, resolved or not been sent for the resend delay. They count as sent. */

@@ -222,13 +222,6 @@ export class Backlog {
     return true;
   }
 
-  /** The next result may end alerts. Writes may have failed for an interval before the rule noticed, so senders get at least `waitMs`. */
-  noteWritable(clock: Clock, waitMs: number): void {
-    if (this.unwritableSinceMs === undefined) return;
-    this.unwritableSinceMs = undefined;
-    this.resumeAtMs = this.sendersUntilMs = clock.monotonicMs() + waitMs;
-  }
-
   /** An evaluation has been read and written. */
   succeed(): void {
     this.#hasSucceeded = true;
@@ -257,7 +250,7 @@ export class Backlog {
     this.outage = undefined;
     // Its inputs can only catch up from now on, however long it has waited for them.
     this.#otherGroupSinceMs = undefined;
-    this.resumeAtMs = Math.max(this.resumeAtMs, endMs + senderWaitMs(outageMs, forGracePeriodMs));
+    this.resumeAtMs = endMs + senderWaitMs(outageMs, forGracePeriodMs);
     this.sendersUntilMs = this.resumeAtMs;
   }
 }

@@ -243,8 +243,7 @@ export class GroupEvaluator {
     const { tenant } = this.#plan.stored;
     const { backlog, rule } = state;
     const { timeMs, latestMs } = attempt;
-    const isEvaluated = (): boolean => rule.kind === "alert" && timeMs <= state.alertsAtMs;
-    if (isEvaluated()) return true;
+    if (rule.kind === "alert" && timeMs <= state.alertsAtMs) return true;
     const endOutage = () =>
       backlog.endOutage(clock, this.writer.writableSinceMs, options.forGracePeriodMs);
     const retryAtMs = (): number =>
@@ -258,8 +257,7 @@ export class GroupEvaluator {
     if (probe === "unwritable") {
       backlog.fail(probe, timeMs, latestMs);
       writeOutages?.backdate(tenant, backlog.outage?.sinceMs ?? timeMs);
-      if (rule.kind === "record" || state.waitsForWrites(timeMs, clock.nowMs()))
-        backlog.resumeAtMs = retryAtMs();
+      if (rule.kind === "record") backlog.resumeAtMs = retryAtMs();
     }
     if (this.#waitsForSenders(state, timeMs) || isPaused()) return false;
     await checkInputs(this.#deps, this.#plan, state, attempt);
@@ -302,7 +300,7 @@ export class GroupEvaluator {
       if (backlog.outage?.kind === "unwritable" || timeMs === latestMs) endOutage();
     }
     // An alert that has been evaluated cannot be evaluated again for the sake of ALERTS.
-    if (outcome === "unreadable" || (outcome === "unwritable" && !isEvaluated())) {
+    if (outcome === "unreadable" || (outcome === "unwritable" && rule.kind === "record")) {
       backlog.resumeAtMs = retryAtMs();
       return false;
     }
@@ -428,11 +426,6 @@ export class GroupEvaluator {
     state.backlog.noteLateness((attempt.presentMs ?? attempt.latestMs) - timeMs, clock);
     if (matches === undefined) alerts.ignoreResult();
     else alerts.advance(rule, matches, attempt, state.backlog.isInPast);
-    const waits = (): boolean =>
-      !isOver && !isHeldTooLong && !signal.aborted && state.waitsForWrites(timeMs, clock.nowMs());
-    step.isRead = !mayEnd && waits();
-    if (step.isRead) throw new OpError("unavailable", "alerts end once a write has succeeded");
-    const before = { alertsAtMs: state.alertsAtMs, heldAfterMs: state.heldAfterMs };
     state.heldAfterMs = isOver && mayEnd ? undefined : state.completeAtMs;
     state.alertsAtMs = timeMs;
     if (isOver && mayEnd) state.dropAlerts(limit, result.samples.length);
@@ -450,8 +443,13 @@ export class GroupEvaluator {
       hasFailed = isTransient(error) || signal.aborted;
       throw error;
     } finally {
-      if (hasFailed && waits()) Object.assign(state, before);
-      else state.conclude(timeMs, clock.nowMs(), { hasFailed, isHeldTooLong });
+      const isComplete = state.isComplete(timeMs, hasFailed);
+      // A start that a wrong clock has put into the future must not prolong the hold.
+      const sinceMs = Math.min(state.heldSinceMs ?? Infinity, clock.nowMs());
+      state.heldSinceMs = isComplete ? undefined : sinceMs;
+      if (isComplete) state.heldAfterMs = undefined;
+      if (isComplete || isHeldTooLong) alerts.end(rule, timeMs);
+      else alerts.hold(timeMs);
     }
     if (isOver) throw overLimit(limit, result.samples.length, "alerts");
   }

@@ -68,7 +68,7 @@ export async function probeOutage(probe: Probe): Promise<Outcome> {
   const sampleMs = isAlert ? state.alertsAtMs - offsetMs : (recordedMs ?? -Infinity);
   const unknown = wasUnreadable ? "done" : "untried";
   // An alerting rule goes on in a write outage, so its evaluations test the writes. Any write ends the last owner's.
-  if (isAlert && outage?.kind === "unwritable" && !state.alerts.isUndecided)
+  if (isAlert && outage?.kind === "unwritable")
     return outage.isInherited && group.writer.isWritable ? "done" : unknown;
   if (sampleMs === -Infinity) return unknown;
   const recorded = async (): Promise<Sample[]> => {
@@ -78,11 +78,9 @@ export async function probeOutage(probe: Probe): Promise<Outcome> {
     return samples.filter(({ labels }) => state.series.has(labelsKey(labels)));
   };
   const rewrite = async (): Promise<Outcome> => {
-    const own = isAlert ? state.alerts.stateSamples(state.alertsAtMs) : await recorded();
+    const own = isAlert ? state.alerts.stateSamples() : await recorded();
     if (own.length === 0) return unknown;
     await group.writer.append(own, sampleMs);
-    const waitMs = Math.min(group.plan.intervalMs, deps.options.forGracePeriodMs);
-    if (state.alerts.isUndecided) state.backlog.noteWritable(deps.clock, waitMs);
     return "done";
   };
   try {

@@ -77,8 +77,6 @@ interface AlertsAt {
   readonly series: ReadonlyMap<string, Labels>;
 }
 
-/** How late an alerting rule may get by waiting for writes. Under the default interval, so that a long outage delays none of its alerts. */
-const WRITE_WAIT_MS_MAX = 45_000;
 const QUICK_MS = 1_000;
 /** A first evaluation after a takeover also repeats the last owner's query. */
 export const FIRST_QUICK_MS: number = 2 * QUICK_MS;
@@ -189,34 +187,6 @@ export class RuleState {
   isComplete(timeMs: number, hasWriteFailed: boolean): boolean {
     const isDelivered = timeMs < (this.backlog.unwritableSinceMs ?? Infinity);
     return isDelivered && !hasWriteFailed && !this.gaps.affect(timeMs);
-  }
-
-  /**
-   * Whether an evaluation that a short write outage has left incomplete will be repeated. A hold would end its alerts late, or join
-   * them with the next ones.
-   */
-  waitsForWrites(timeMs: number, nowMs: number): boolean {
-    const isShort = timeMs - (this.backlog.unwritableSinceMs ?? timeMs) < WRITE_WAIT_MS_MAX;
-    return (
-      isShort &&
-      this.alerts.isUndecided &&
-      nowMs < timeMs + WRITE_WAIT_MS_MAX &&
-      !this.gaps.affect(timeMs)
-    );
-  }
-
-  /** After the write of an evaluation: ends or holds the alerts that its result lacked. */
-  conclude(
-    timeMs: number,
-    nowMs: number,
-    how: Record<"hasFailed" | "isHeldTooLong", boolean>,
-  ): void {
-    const isComplete = this.isComplete(timeMs, how.hasFailed);
-    // A start that a wrong clock has put into the future must not prolong the hold.
-    this.heldSinceMs = isComplete ? undefined : Math.min(this.heldSinceMs ?? Infinity, nowMs);
-    if (isComplete) this.heldAfterMs = undefined;
-    if (isComplete || how.isHeldTooLong) this.alerts.end(this.rule, timeMs);
-    else this.alerts.hold(timeMs);
   }
 
   /** The alerts to send. */
