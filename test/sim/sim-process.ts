@@ -213,7 +213,7 @@ export class SimProcess {
   /** Takes the ingester out of service for good, and stops. */
   async retire(how: Retirement): Promise<void> {
     const lifecycler = must(this.#lifecycler, "only ingesters are retired");
-    if (this.options.disk.capacityBytes < Infinity) {
+    if (this.options.disk.capacityBytes < Infinity || this.#ingester?.localData.wal().blocked) {
       // A flush is refused until the WAL has retried its write, which it does every second.
       this.options.disk.capacityBytes = Infinity;
       await new Promise<void>((resolve) => void this.clock.after(1_100, resolve));
