@@ -56,8 +56,17 @@ test("a single process whose bucket is exchanged", async (t) => {
       assert.equal(count, pushes * SERIES);
       assert.match(warning, EXCHANGED);
       assert.equal((await remoteRead(muninn)).status, 503);
-      const later = await get(muninn, `query?query=m[1s]&time=${Date.now() / 1000 + 120}`);
-      assert.equal(later.warning, "");
+      const warningIn = async (minutes: number): Promise<string> =>
+        (await get(muninn, `query?query=m[1s]&time=${Date.now() / 1000 + 60 * minutes}`)).warning;
+      // The earlier bucket may have samples from the future.
+      assert.match(await warningIn(8), EXCHANGED);
+      assert.equal(await warningIn(17), "");
+      const deletion = await muninn.request("/compactor/delete_tenant", {
+        method: "POST",
+        tenant: TENANT,
+      });
+      assert.equal(deletion.status, 503);
+      assert.match(deletion.body, EXCHANGED);
       await muninn.stop();
     }
   });

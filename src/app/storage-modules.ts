@@ -11,7 +11,7 @@ import { CompactorComponent } from "../compactor/component.ts";
 import { ringOwnership } from "../compactor/ownership.ts";
 import { bucketMetrics } from "../objstore/metrics.ts";
 import { watchBucketChanges } from "../replication/bucket-changes.ts";
-import { BucketIdentity } from "../replication/bucket-identity.ts";
+import { BucketIdentity, NO_ID } from "../replication/bucket-identity.ts";
 import { membersLacking } from "../replication/capabilities.ts";
 import { deletedByMs, missingDeletions } from "../replication/deletion-state.ts";
 import { StoreGatewayComponent } from "../store-gateway/component.ts";
@@ -46,7 +46,7 @@ export const bucketIdentityModule: Module<Parts> = module(
     const isIngester = config.target.some((name) => name === "all" || name === "ingester");
     const newId = (): string => newUlid(machine.clock.nowMs(), machine.random);
     const readId = (signal: AbortSignal): Promise<string | undefined> =>
-      isIngester && part.lastId === undefined
+      isIngester && (part.lastId ?? NO_ID) === NO_ID
         ? adoptBucket(counted, newId, signal)
         : readBucketId(counted, signal);
     const part: BucketIdentity = new BucketIdentity({ ...machine, ring: rings.ingester, readId });

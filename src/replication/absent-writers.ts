@@ -4,6 +4,7 @@ import type { Instance } from "../ring/instance.ts";
 import { type Member, servesReads } from "../ring/ring-view.ts";
 import { hasCapability } from "./capabilities.ts";
 import { stateOf, type Writer } from "./state.ts";
+import { AHEAD_MS } from "./write-quorums.ts";
 import { bucketKeyOf, keyOf, PREFIX, type RecordName } from "./writer-record.ts";
 
 export function absentWritersWarning(
@@ -47,7 +48,7 @@ export function earlierBucketWarning(
   const live = members.filter(servesReads);
   const earlier = (live.length > 0 ? live : members)
     .flatMap(({ instance }) => stateOf(instance).earlierBucket ?? [])
-    .find(({ untilMs }) => minTimeMs <= untilMs);
+    .find(({ untilMs }) => minTimeMs <= untilMs + AHEAD_MS);
   if (earlier === undefined) return undefined;
   return `samples may be missing: the bucket was emptied or exchanged, and may lack blocks of the earlier one; correct blocks_storage if it is wrong, or, once those blocks are copied or given up, overwrite ${bucketKeyOf(earlier.id)} in the bucket with an empty object`;
 }

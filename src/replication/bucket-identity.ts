@@ -14,6 +14,7 @@ import {
   type RingView,
   servesReads,
 } from "../ring/ring-view.ts";
+import { earlierBucketWarning } from "./absent-writers.ts";
 import { BucketTask } from "./bucket-task.ts";
 import { flushedLosses, goneBeforeMs } from "./losses.ts";
 import type { RingMember } from "./ring-member.ts";
@@ -144,7 +145,7 @@ export class BucketIdentity {
 
   /** Before a change that only the bucket keeps is accepted. */
   mustBeShared(): void {
-    const { warning } = this;
+    const warning = this.warning ?? earlierBucketWarning(this.#deps.ring.view.members, -Infinity);
     if (warning !== undefined)
       throw new OpError("unavailable", `changes are refused while ${warning}`);
   }

@@ -258,7 +258,7 @@ export function outsideWarnings(members: readonly Member[], query: QueryRange): 
   return [
     ...nonMemberWarnings(members, query.minTimeMs - (query.extraAheadMs ?? 0)),
     localBlocksWarning(members, query),
-    earlierBucketWarning(members, query.minTimeMs),
+    earlierBucketWarning(members, query.minTimeMs - (query.extraAheadMs ?? 0)),
   ].filter((warning) => warning !== undefined);
 }
 
