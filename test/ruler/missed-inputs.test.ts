@@ -173,3 +173,10 @@ test("short skips of a slow group do not displace a long one", () => {
   for (let at = 700_000; at < 2_000_000; at += 70_000) gaps.skip(at, at, 10_000);
   assert.deepEqual(gaps.missed, [{ fromMs: 0, toMs: 600_000, depth: 0 }]);
 });
+
+test("old long skips leave room for short ones to merge", () => {
+  const gaps = new Gaps();
+  for (let at = 0; at < 7_000_000; at += 1_000_000) gaps.skip(at, at + 590_000, 10_000);
+  for (const at of [8_140_000, 8_000_000, 8_070_000]) gaps.skip(at, at + 60_000, 10_000);
+  assert.deepEqual(gaps.missed?.at(-1), { fromMs: 8_000_000, toMs: 8_210_000, depth: 0 });
+});

@@ -149,3 +149,22 @@ test("a next owner ends the pending series of an alert that began to fire in a w
     "stale",
   ]);
 });
+
+test("a next owner does not end a pending series that another rule still writes", async () => {
+  const world = new World();
+  world.readsForState = world.dropsOutOfOrder = true;
+  world.scripts.set("up", (at) => (at >= 70 ? [sample({})] : []));
+  await world.put(["30s", "1h"].map((pending) => ({ alert: "A", expr: "up", for: pending })));
+  await world.start("a");
+  await world.until(95);
+  world.writeFault = UNAVAILABLE;
+  await world.until(103);
+  await world.stop("a");
+  world.writeFault = undefined;
+  await world.start("a");
+  await world.until(150);
+  assert.deepEqual(
+    world.samples('ALERTS{alertname="A", alertstate="pending"}').slice(-5),
+    everyTen(110, 150).map((second) => [second, 1]),
+  );
+});

@@ -69,12 +69,10 @@ export class Gaps {
       span = { ...(one.toMs > span.toMs ? one : span), fromMs: Math.min(one.fromMs, span.fromMs) };
       return false;
     });
-    // A slow group leaves short spans all the time.
-    const dropped = Math.max(
-      0,
-      apart.findIndex((one) => !matters(one)),
-    );
-    if (apart.length >= SPANS_MAX) apart.splice(dropped, 1);
+    // A slow group leaves short spans all the time, and the latest may still merge into a long one.
+    const isShort = apart.map((one) => !matters(one));
+    const hasManyShort = 2 * isShort.filter(Boolean).length > SPANS_MAX;
+    if (apart.length >= SPANS_MAX) apart.splice(hasManyShort ? isShort.indexOf(true) : 0, 1);
     this.#missed = [...apart, span];
   }
 

@@ -407,7 +407,7 @@ export class GroupEvaluator {
       return;
     }
     await recallBeforeResult({ ...this.#deps, signal }, this.#plan, state, step.warnings);
-    await findUnended(io, this.#plan, state, attempt);
+    await findUnended(this.#deps, this.#plan, state, attempt);
     state.replayTo(timeMs);
     // The invariant: only a complete evaluation ends alerts, unless none was for the whole tolerance.
     const isHeldTooLong =

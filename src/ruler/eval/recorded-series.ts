@@ -229,7 +229,7 @@ async function formerAt(
 
 /** After the repeated times, an alerting rule ends again the series that the last owner wrote beyond their marker. */
 export async function findUnended(
-  io: RuleIo,
+  { io, namesakesOf }: Dependencies,
   plan: GroupPlan,
   state: RuleState,
   { timeMs, signal }: Evaluation,
@@ -240,9 +240,15 @@ export async function findUnended(
   const request = { query, timeMs: timeMs - plan.offsetMs, lookbackMs: LOOKBACK_MS };
   const found = await queryOwn(io, plan.stored, request, signal).catch(() => undefined);
   const live = new Set(found?.samples.map(({ labels }) => labelsKey(labels)));
-  // They are the rule's own, so in doubt a second marker does no harm.
+  const others = namesakesOf?.(rule, plan) ?? [];
+  // A rule with a longer `for` may still write it.
+  const isShared = (labels: Labels): boolean =>
+    labelValue(labels, "alertstate") === "pending" && others.some((one) => mayWrite(one, labels));
+  // The rest are the rule's own, so in doubt a second marker does no harm.
   const isKnown = found !== undefined && found.doubt === undefined;
-  const unended = [...endedEarly].filter(([key]) => !isKnown || live.has(key));
+  const unended = [...endedEarly].filter(
+    ([key, labels]) => (!isKnown || live.has(key)) && !isShared(labels),
+  );
   state.series = new Map([...unended, ...state.series]);
   endedEarly.clear();
 }
