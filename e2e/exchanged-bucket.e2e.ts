@@ -67,6 +67,7 @@ test("a single process whose bucket is exchanged", async (t) => {
       });
       assert.equal(deletion.status, 503);
       assert.match(deletion.body, EXCHANGED);
+      assert.match((await muninn.request("/status")).body, EXCHANGED);
       await muninn.stop();
     }
   });

@@ -109,7 +109,7 @@ export class App implements Overview {
       ...(this.parts.ruler?.notices ?? []),
       ...(this.parts.rulerRing?.clock.notices ?? []),
       ...(http?.files.failures ?? []),
-      ...[bucket?.notice, bucketIdentity?.warning].filter((text) => text !== undefined),
+      ...[bucket?.notice, bucketIdentity?.problem].filter((text) => text !== undefined),
       ...(blocked === undefined ? [] : [`pushes are rejected: ${blocked}`]),
     ];
   };

@@ -79,9 +79,9 @@ export class BucketHistory {
     if (this.#history.default_dir && !this.#deps.isDefaultDirectory)
       this.#hasLeftBlocks = await this.#deps.hasDefaultBlocks();
     this.#deps.identity.watchId((id) => {
-      const hadEarlier = this.hasEarlier;
+      const before = this.earlier;
       void this.#update({ ...this.#changeTo(id), id, default_dir: this.#deps.isDefaultDirectory });
-      if (hadEarlier || this.hasEarlier) onChange();
+      if (before ?? this.earlier) onChange();
     });
     await this.#serial.idle;
   }
@@ -91,8 +91,10 @@ export class BucketHistory {
     await this.#serial.idle;
   }
 
-  get hasEarlier(): boolean {
-    return this.#history.earlier.length > 0;
+  /** The last bucket that this disk has left. */
+  get earlier(): EarlierBucket | undefined {
+    const last = this.#history.earlier.at(-1);
+    return last && { id: last.id, untilMs: last.until_ms };
   }
 
   /** Before a local block expires, or when one is lost: no other bucket can get it from this disk any more. */
@@ -108,7 +110,7 @@ export class BucketHistory {
     await this.#update(hasEnded ? { earlier: [] } : {});
     return [
       ...listed.filter(({ id, isOpen }) => isOpen && id !== this.#history.id),
-      ...this.#history.earlier.slice(-1).map(({ id, until_ms: untilMs }) => ({ id, untilMs })),
+      ...(this.earlier ? [this.earlier] : []),
     ].sort((left, right) => right.untilMs - left.untilMs)[0];
   }
 

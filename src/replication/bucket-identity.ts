@@ -143,11 +143,16 @@ export class BucketIdentity {
     timer.cancel();
   }
 
+  /** Why this may be the wrong bucket. */
+  get problem(): string | undefined {
+    return this.warning ?? earlierBucketWarning(this.#deps.ring.view.members, -Infinity);
+  }
+
   /** Before a change that only the bucket keeps is accepted. */
   mustBeShared(): void {
-    const warning = this.warning ?? earlierBucketWarning(this.#deps.ring.view.members, -Infinity);
-    if (warning !== undefined)
-      throw new OpError("unavailable", `changes are refused while ${warning}`);
+    const { problem } = this;
+    if (problem !== undefined)
+      throw new OpError("unavailable", `changes are refused while ${problem}`);
   }
 
   /** For every query: after a flush or a backfill, even recent samples may be only in the other bucket. */

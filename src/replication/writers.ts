@@ -162,14 +162,11 @@ export class WriterRecords {
     if (earlier === undefined) this.#hasEnded ??= true;
     let isListing = false;
     await history?.start(() => {
+      // The listing may be slow or fail.
+      if (history.earlier) void member.publishState({ earlierBucket: history.earlier });
       if (isListing) void this.#listing.run(0);
     });
-    if (
-      !isSingleProcess ||
-      earlier === undefined ||
-      earlier.hasOtherWriters ||
-      history?.hasEarlier
-    ) {
+    if (!isSingleProcess || earlier === undefined || earlier.hasOtherWriters || history?.earlier) {
       await member.publishState({ writersUnreadSinceMs: Math.max(1, Math.ceil(clock.nowMs())) });
     }
     isListing = true;

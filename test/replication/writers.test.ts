@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { absentWritersWarning } from "../../src/replication/absent-writers.ts";
 import { watchBucketChanges } from "../../src/replication/bucket-changes.ts";
+import { BucketHistory } from "../../src/replication/bucket-history.ts";
 import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { entryOf } from "../../src/replication/identity.ts";
 import { type ReplicaState, stateOf, withState } from "../../src/replication/state.ts";
@@ -18,6 +19,7 @@ import type { Instance } from "../../src/ring/instance.ts";
 import { instance, viewOf } from "../ring/fixture.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { settle, TestClock } from "../testkit/test-clock.ts";
 
 const WRITER = { epochMs: 7, untilMs: 1000, id: "single" };
@@ -33,7 +35,12 @@ const EMPTIED = { ...ORIGINAL, registeredAtMs: 9, lostDataAtMs: 9 };
 async function member(
   own: Instance,
   peers: Instance[],
-  { isFlushed = false, bucket = new MemoryBucket(WRITTEN), damagedAtMs = 0 } = {},
+  {
+    isFlushed = false,
+    bucket = new MemoryBucket(WRITTEN),
+    damagedAtMs = 0,
+    history = undefined as BucketHistory | undefined,
+  } = {},
 ) {
   const clock = new TestClock(0);
   const state: ReplicaState = {};
@@ -43,6 +50,7 @@ async function member(
   const records = new WriterRecords({
     isSingleProcess: false,
     bucket,
+    history,
     member: {
       instance: own,
       damagedAtMs,
@@ -324,4 +332,28 @@ test("an ended record of an earlier bucket is published, so that queriers find t
   assert.equal((await member(PEER, [], { bucket })).state.endedWriters, undefined);
   await bucket.put(bucketKeyOf("a".repeat(16)), new Uint8Array());
   assert.notEqual((await member(PEER, [], { bucket })).state.endedWriters, undefined);
+});
+
+test("an exchanged bucket is published although its listing fails", async (t) => {
+  const [files, bucket] = [new MemoryFileSystem(), new MemoryBucket(WRITTEN)];
+  await files.makeDirectory("/tsdb");
+  t.mock.method(bucket, "list", () => {
+    throw new Error("unavailable");
+  });
+  const history = new BucketHistory({
+    files,
+    clock: new TestClock(5),
+    logger: new MemoryLogger(),
+    tsdbDirectory: "/tsdb",
+    isSingleProcess: true,
+    isDefaultDirectory: false,
+    hasDefaultBlocks: async () => false,
+    identity: {
+      watchId: (listener) => {
+        for (const digit of "ab") listener(digit.repeat(16));
+      },
+    },
+  });
+  const { state } = await member(PEER, [], { bucket, history });
+  assert.deepEqual(state.earlierBucket, { id: "a".repeat(16), untilMs: 5 });
 });

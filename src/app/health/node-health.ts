@@ -29,7 +29,7 @@ export interface HealthParts {
   readonly rpc: Rpc;
   readonly distributor?: Distributor;
   readonly bucket?: ObjectStorage;
-  readonly bucketIdentity?: { readonly warning: string | undefined };
+  readonly bucketIdentity?: { readonly problem: string | undefined };
   readonly ingester?: { readonly ingester: Ingester };
 }
 
@@ -122,7 +122,7 @@ export class NodeHealth implements HealthSource {
       disks: disk?.disks,
       bucket: bucket && {
         backend: config.storage.backend,
-        problem: bucket.notice ?? this.#parts.bucketIdentity?.warning,
+        problem: bucket.notice ?? this.#parts.bucketIdentity?.problem,
         oldestUnshippedMs: ingester?.oldestUnshippedMs,
       },
       reloadFailures: [...http.files.failures, ...runtimeFileFailures(limits)],
