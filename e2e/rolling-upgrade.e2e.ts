@@ -71,6 +71,11 @@ class Load {
     assert.equal((await node.stop()).code, 0);
     node.checkout = checkout;
     await node.start();
+    // As docs/upgrading.md says: after a step of the clock, earlier releases are ready before they see the others as healthy.
+    if (checkout !== undefined) {
+      const isHealthy = async () => (await node.unhealthyMembers()).length === 0 || undefined;
+      await pollUntil(`healthy rings at ${node.name}`, WAIT_MS, isHealthy);
+    }
     this.#drained = undefined;
     await this.#progress(2);
     await this.check(`${node.name} is ${checkout === undefined ? "new" : "old"}`);
@@ -82,7 +87,8 @@ class Load {
     for (const querier of this.#serving("querier")) {
       // Only downsampled blocks have this day.
       await checkWindows(querier.api("team-b"), "team-b", DOWNSAMPLED_ONLY).catch((cause) => {
-        throw new Error(`${stage}, asked ${querier.name}`, { cause });
+        const log = querier.muninn.program.output.slice(-4000);
+        throw new Error(`${stage}, asked ${querier.name}:\n${log}`, { cause });
       });
     }
   }

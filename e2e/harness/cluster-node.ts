@@ -137,6 +137,14 @@ export class ClusterNode implements AsyncDisposable {
     return lines.reduce((sum, line) => sum + Number(line.slice(line.lastIndexOf(" "))), 0);
   }
 
+  /** The rings in which it sees members without a recent heartbeat, as lines of its metrics. */
+  async unhealthyMembers(): Promise<string[]> {
+    const { body } = await this.muninn.request("/metrics");
+    const lines = body.match(/^cortex_ring_members\{.*state="Unhealthy".*$/gm);
+    assert.ok(lines !== null, `${this.name} has no ring metrics`);
+    return lines.filter((line) => !line.endsWith(" 0"));
+  }
+
   /** Waits until samples arrive at this ingester. */
   async takesSamples(): Promise<void> {
     const before = await this.metric("cortex_ingester_ingested_samples_total");

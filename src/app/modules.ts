@@ -129,7 +129,12 @@ export const modules: readonly Module<Parts>[] = [
 
   module("rings", ["cluster"], (context, { cluster }) => {
     const part = new Rings(context, cluster);
-    return { part, start: async () => part.start(), stop: async () => part.stop() };
+    return {
+      part,
+      start: () => part.start(),
+      stop: async () => part.stop(),
+      progress: () => "waiting for the heartbeats of running members; this clock may be ahead",
+    };
   }),
 
   // Listens before the ingester has replayed its log: callers are told so, and do not wait for a connection.

@@ -34,7 +34,7 @@ import type { Context } from "./context.ts";
 import { interfaceChoice } from "./interfaces.ts";
 import { addressesOf, isLiveAt, others, parseMeta } from "./members.ts";
 import { Reachability } from "./reachability.ts";
-import { instanceId, RING_KEYS, tokensFile } from "./ring-names.ts";
+import { hasIngester, instanceId, RING_KEYS, tokensFile } from "./ring-names.ts";
 
 /** How long to wait for an urgent change to reach the other members. */
 const NOTIFY_TIMEOUT_MS = 3_000;
@@ -391,7 +391,8 @@ function metaOf(context: Context, startedAtMs: number, isSynced: boolean): Uint8
     // Others expect a ruler to record which metrics it reads.
     role: target.filter((name) => name !== "ruler" || context.config.ruler.enabled).join(","),
     ...(zone === "" ? {} : { zone }),
-    ...(ingester === undefined ? {} : { ingester, started_ms: String(startedAtMs) }),
+    ...(ingester === undefined ? {} : { ingester }),
+    started_ms: String(startedAtMs),
     ...(isRuler && ruler !== ingester ? { ruler } : {}),
     ...(isSynced ? { settled: "yes" } : {}),
   };
@@ -400,8 +401,7 @@ function metaOf(context: Context, startedAtMs: number, isSynced: boolean): Uint8
 
 /** Undefined if this process has no ingester. */
 function ingesterId({ config, machine }: Context): string | undefined {
-  const isIngester = config.target.some((name) => name === "all" || name === "ingester");
-  return isIngester ? instanceId("ingester", config, machine.hostName) : undefined;
+  return hasIngester(config) ? instanceId("ingester", config, machine.hostName) : undefined;
 }
 
 /**

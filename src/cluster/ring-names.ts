@@ -15,6 +15,10 @@ export const RING_KEYS = {
 
 export type RingName = keyof typeof RING_KEYS;
 
+export function hasIngester({ target }: Config): boolean {
+  return target.some((name) => name === "all" || name === "ingester");
+}
+
 export function tokensFile({ ring, tsdb }: Config): string {
   return ring.tokensFilePath === "" ? `${tsdb.dir}/tokens` : ring.tokensFilePath;
 }

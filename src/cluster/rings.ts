@@ -1,6 +1,6 @@
 /** The rings that a process follows, and those of which it is a member. */
 
-import { minOf } from "../base/arrays.ts";
+import { maxOf, minOf } from "../base/arrays.ts";
 import type { Logger } from "../base/logger.ts";
 import { addressText, type NetworkAddress } from "../base/network.ts";
 import type { Config } from "../config/config.ts";
@@ -22,7 +22,9 @@ import { RingWatch } from "../ring/ring-watch.ts";
 import { BUILD } from "../sys/build.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Context } from "./context.ts";
+import { firstHeartbeats } from "./first-heartbeats.ts";
 import { interfaceChoice, interfaceHost } from "./interfaces.ts";
+import { others } from "./members.ts";
 import { instanceId, RING_KEYS, type RingName, tokensFile, volumeFiles } from "./ring-names.ts";
 import { SeedWatch } from "./seed-watch.ts";
 
@@ -166,8 +168,16 @@ export class Rings {
     return replacedEntryWatcher(this.#cluster.store, RING_KEYS.ingester);
   }
 
-  start(): void {
+  async start(): Promise<void> {
     for (const ring of this.all) ring.start();
+    const { config, machine } = this.#context;
+    const { gossip } = this.#cluster;
+    if (gossip === undefined) return;
+    const periodsMs = (Object.keys(RING_KEYS) as RingName[]).map(
+      (name) => (name === "ingester" ? config.ring : config[`${name}Ring`]).heartbeatPeriodMs,
+    );
+    const deps = { rings: this.all, processes: () => others(gossip), clock: machine.clock };
+    await firstHeartbeats(2 * maxOf(periodsMs), deps);
   }
 
   stop(): void {

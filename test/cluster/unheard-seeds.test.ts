@@ -20,7 +20,7 @@ async function gossiping(all: Processes, host: number, joinMembers: string[]): P
   const rings = new Rings(context, cluster);
   const member = rings.ingesterMember();
   await all.start(cluster);
-  rings.start();
+  await rings.start();
   return {
     warning: () =>
       outsideWarnings(rings.ingester.view.members, {

@@ -24,7 +24,7 @@ function newFixture() {
   const { clock } = processes;
   const context = processes.contextAt(1, {}, []);
   const rings = new Rings(context, processes.at(1, {}, []));
-  rings.start();
+  void rings.start();
   const newEntry = (address: string): RingEntry =>
     new RingEntry({
       ring: rings.sidecar,
