@@ -4,6 +4,7 @@ import { cp, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Cluster } from "./harness/cluster.ts";
+import { ClusterNode, type NodePlace } from "./harness/cluster-node.ts";
 import {
   assertComplete,
   FLUSH_ON_SHUTDOWN,
@@ -18,7 +19,7 @@ import {
   wipe,
 } from "./harness/completeness.ts";
 import { temporaryFolder } from "./harness/folder.ts";
-import { Muninn } from "./harness/muninn.ts";
+import { type Answer, Muninn } from "./harness/muninn.ts";
 import { pollUntil } from "./harness/poll.ts";
 
 const EXCHANGED = /the bucket was emptied or exchanged.* overwrite (\S+) in the bucket/;
@@ -29,6 +30,10 @@ function untilWarning(muninn: Muninn, text: RegExp): Promise<RegExpExecArray> {
     TIMEOUT_MS,
     async () => text.exec((await samples(muninn)).warning) ?? undefined,
   );
+}
+
+function deleteTenant(muninn: Muninn): Promise<Answer> {
+  return muninn.request("/compactor/delete_tenant", { method: "POST", tenant: TENANT });
 }
 
 test("a single process whose bucket is exchanged", async (t) => {
@@ -61,13 +66,12 @@ test("a single process whose bucket is exchanged", async (t) => {
       // The earlier bucket may have samples from the future.
       assert.match(await warningIn(8), EXCHANGED);
       assert.equal(await warningIn(17), "");
-      const deletion = await muninn.request("/compactor/delete_tenant", {
-        method: "POST",
-        tenant: TENANT,
-      });
+      const deletion = await deleteTenant(muninn);
       assert.equal(deletion.status, 503);
       assert.match(deletion.body, EXCHANGED);
-      assert.match((await muninn.request("/status")).body, EXCHANGED);
+      const { body: page } = await muninn.request("/status");
+      assert.match(page, EXCHANGED);
+      assert.match(page, /This may be the wrong bucket/);
       await muninn.stop();
     }
   });
@@ -139,4 +143,49 @@ test("a restored backup, which has no ID, is remembered before the first upload"
   await restored.stop();
   await using muninn = await start("new", "typo");
   assert.match((await samples(muninn)).warning, EXCHANGED);
+});
+
+test("a deletion right after the bucket is exchanged under a process is refused", async () => {
+  await using folder = await temporaryFolder("exchanged");
+  const at = (...path: string[]): string => join(folder.path, ...path);
+  await using muninn = await Muninn.start({
+    dataDirectory: at("data"),
+    flags: [`-blocks-storage.filesystem.dir=${at("bucket")}`],
+  });
+  await push({ muninn });
+  await muninn.flush();
+  for (const name of [TENANT, "__mimir_cluster"]) await rename(at("bucket", name), at(name));
+  const { status, body } = await deleteTenant(muninn);
+  assert.equal(status, 503);
+  assert.match(body, EXCHANGED);
+});
+
+test("a compactor accepts a deletion only once it has heard from the cluster", async () => {
+  await using folder = await temporaryFolder("exchanged");
+  const [own, seed] = [await ClusterNode.freePlace(), await ClusterNode.freePlace()];
+  const member = (target: string, place: NodePlace): ClusterNode =>
+    new ClusterNode({
+      name: target,
+      target,
+      place,
+      dataDirectory: join(folder.path, target),
+      flags: [
+        `-blocks-storage.filesystem.dir=${join(folder.path, "bucket")}`,
+        `-memberlist.join=${seed.host}:${seed.gossipPort}`,
+      ],
+    });
+  await using compactor = member("compactor", own);
+  await compactor.launch();
+  const early = await pollUntil("a response", TIMEOUT_MS, () => deleteTenant(compactor.muninn));
+  assert.equal(early.status, 503);
+  await compactor.muninn.ready();
+  const { status, body } = await deleteTenant(compactor.muninn);
+  assert.equal(status, 503);
+  assert.match(body, /memberlist\.join/);
+
+  await using ingester = member("ingester", seed);
+  await ingester.launch();
+  await pollUntil("the deletion", TIMEOUT_MS, async () =>
+    (await deleteTenant(compactor.muninn)).status === 200 ? true : undefined,
+  );
 });

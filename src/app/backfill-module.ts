@@ -55,7 +55,7 @@ export const backfillModule: Module<Parts> = moduleOf<Parts>()(
       updateIndex: async (tenant) => await parts.compactor?.compactor.cleanNow(tenant),
     });
     parts.http.routes((app) => {
-      app.addHook("preHandler", changesHook(parts.bucketIdentity));
+      app.addHook("preHandler", changesHook(parts));
       registerBackfillRoute(app, options, {
         backfiller,
         source,

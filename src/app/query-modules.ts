@@ -282,7 +282,7 @@ export const queryModules: readonly Module<Parts>[] = [
           app,
           {
             prometheusPrefix,
-            onRequest: [gate.hook, app.requireTenant, changesHook(parts.bucketIdentity)],
+            onRequest: [gate.hook, app.requireTenant, changesHook(parts)],
           },
           { ...machine, limits, deletions, bucket: bucket.bucketFor("querier") },
         );

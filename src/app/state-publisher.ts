@@ -4,8 +4,7 @@ import { resolve } from "node:path";
 import { minOf } from "../base/arrays.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
-import { blockFolders, isUlid } from "../blocks/layout.ts";
-import { listTenants } from "../blocks/tenants.ts";
+import { listBlockIds, listTenants } from "../blocks/tenants.ts";
 import type { Rings } from "../cluster/rings.ts";
 import { inside } from "../config/defaults.ts";
 import type { Ingester } from "../ingester/ingester.ts";
@@ -177,11 +176,7 @@ async function localBlocks(context: Context): Promise<ReplicaState["localBlocks"
 /** When it was made; 0: the tenant has none. */
 async function newestBlockMs(bucket: Bucket, tenant: string): Promise<number> {
   let newestMs = 0;
-  for (const folder of blockFolders(tenant)) {
-    for await (const { key } of bucket.list(`${folder}/`, { delimiter: "/" })) {
-      const name = key.slice(folder.length + 1, -1);
-      if (isUlid(name)) newestMs = Math.max(newestMs, ulidTimeMs(name));
-    }
-  }
+  for await (const ulid of listBlockIds(bucket, tenant))
+    newestMs = Math.max(newestMs, ulidTimeMs(ulid));
   return newestMs;
 }

@@ -6,7 +6,7 @@ import { BlockOwners } from "../blocks/block-owners.ts";
 import { BucketIndexes } from "../blocks/bucket-indexes.ts";
 import { KNOWN_DELETIONS_DEFAULTS, KnownDeletions } from "../blocks/deletions/known-deletions.ts";
 import { adoptBucket, readBucketId } from "../blocks/ingested.ts";
-import { instanceId } from "../cluster/ring-names.ts";
+import { hasIngester, instanceId } from "../cluster/ring-names.ts";
 import { CompactorComponent } from "../compactor/component.ts";
 import { ringOwnership } from "../compactor/ownership.ts";
 import { bucketMetrics } from "../objstore/metrics.ts";
@@ -40,26 +40,33 @@ export const bucketModules: readonly Module<Parts>[] = [
 
 export const bucketIdentityModule: Module<Parts> = module(
   "bucketIdentity",
-  ["bucket", "rings"],
-  ({ config, machine }, { bucket, rings }) => {
+  ["bucket", "cluster", "rings"],
+  ({ config, machine }, { bucket, cluster, rings }) => {
     const counted = bucket.bucketFor("bucket-identity");
-    const isIngester = config.target.some((name) => name === "all" || name === "ingester");
     const newId = (): string => newUlid(machine.clock.nowMs(), machine.random);
     const readId = (signal: AbortSignal): Promise<string | undefined> =>
-      isIngester && (part.lastId ?? NO_ID) === NO_ID
+      hasIngester(config) && (part.lastId ?? NO_ID) === NO_ID
         ? adoptBucket(counted, newId, signal)
         : readBucketId(counted, signal);
-    const part: BucketIdentity = new BucketIdentity({ ...machine, ring: rings.ingester, readId });
+    const part: BucketIdentity = new BucketIdentity({
+      ...machine,
+      cluster,
+      ring: rings.ingester,
+      readId,
+    });
     const start = (): Promise<void> => part.start(bucket.notice === undefined);
     return { part, start, stop: async () => part.stop() };
   },
 );
 
-/** For routes whose changes only the bucket keeps. */
-export function changesHook(identity: BucketIdentity): onRequestHookHandler {
-  return ({ method }, _reply, done) => {
-    if (method !== "GET") identity.mustBeShared();
-    done();
+/** For routes whose changes only the bucket keeps. A starting process does not know yet whether it has the right one. */
+export function changesHook(parts: Pick<Parts, "gate" | "bucketIdentity">): onRequestHookHandler {
+  return (request, reply, done) => {
+    if (request.method === "GET" || request.method === "HEAD") return done();
+    parts.gate.hook(request, reply, (closed) => {
+      if (closed !== undefined) return done(closed);
+      parts.bucketIdentity.mustBeShared().then(() => done(), done);
+    });
   };
 }
 
@@ -145,6 +152,7 @@ export const blockModules: readonly Module<Parts>[] = [
       "bucket",
       "bucketIdentity",
       "http",
+      "gate",
       "cluster",
       "rings",
       "compactorRing",
@@ -171,7 +179,7 @@ export const blockModules: readonly Module<Parts>[] = [
           : { ownership: ringOwnership(rings.compactor, id, shardSizeOf) }),
       });
       http.routes((app) => {
-        app.addHook("preHandler", changesHook(parts.bucketIdentity));
+        app.addHook("preHandler", changesHook(parts));
         part.registerRoutes(app);
       });
       return {

@@ -7,8 +7,7 @@ import { createHash } from "node:crypto";
 import { OpError } from "../base/errors.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
-import { blockFolders, isUlid } from "./layout.ts";
-import { listTenants } from "./tenants.ts";
+import { listBlockIds, listTenants } from "./tenants.ts";
 
 const HINT = "muninn:ingested:";
 const ID_KEY = "__mimir_cluster/muninn-bucket-id";
@@ -39,10 +38,8 @@ export async function adoptBucket(
 }
 
 async function hasBlocks(bucket: Bucket, signal: AbortSignal): Promise<boolean> {
-  for (const folder of (await listTenants(bucket, signal)).flatMap(blockFolders)) {
-    for await (const { key } of bucket.list(`${folder}/`, { delimiter: "/", signal }))
-      if (isUlid(key.slice(folder.length + 1, -1))) return true;
-  }
+  for (const tenant of await listTenants(bucket, signal))
+    for await (const _ of listBlockIds(bucket, tenant, signal)) return true;
   return false;
 }
 

@@ -36,6 +36,7 @@ type Publisher = Pick<RingMember, "instance" | "publishState" | "reportLoss">;
 export interface BucketIdentityDependencies {
   /** Undefined if the bucket has none. */
   readonly readId: (signal: AbortSignal) => Promise<string | undefined>;
+  readonly cluster: { readonly isSynced: boolean };
   readonly ring: {
     readonly view: RingView;
     readonly retainedSinceMs: number;
@@ -149,8 +150,12 @@ export class BucketIdentity {
   }
 
   /** Before a change that only the bucket keeps is accepted. */
-  mustBeShared(): void {
-    const { problem } = this;
+  async mustBeShared(): Promise<void> {
+    await this.refresh();
+    // A member with a wrong bucket has another default cluster label, so it never hears of the right one.
+    const problem = this.#deps.cluster.isSynced
+      ? this.problem
+      : "this process has not joined its cluster, which may have another bucket; check memberlist.join and blocks_storage";
     if (problem !== undefined)
       throw new OpError("unavailable", `changes are refused while ${problem}`);
   }

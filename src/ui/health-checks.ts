@@ -171,6 +171,7 @@ function disk({ path, freeBytes, totalBytes }: DiskView): HealthCheck {
 function bucket(view: HealthView): HealthCheck | undefined {
   if (view.bucket === undefined) return undefined;
   const { backend, problem, oldestUnshippedMs = view.nowMs } = view.bucket;
+  const isWrong = problem === undefined && view.bucket.mayBeWrong === true;
   const waitedMs = view.nowMs - oldestUnshippedMs;
   let judgement = judged(
     view,
@@ -178,6 +179,7 @@ function bucket(view: HealthView): HealthCheck | undefined {
     "operations on the bucket failed",
   );
   if (problem !== undefined) judgement = { tone: "bad", problem: "The bucket cannot be used" };
+  else if (isWrong) judgement = { tone: "bad", problem: "This may be the wrong bucket" };
   else if (judgement === GOOD && waitedMs > UNSHIPPED_MAX_MS) {
     const waiting = `A block has been waiting to be uploaded for ${formatDuration(waitedMs)}`;
     judgement = { tone: "warn", problem: waiting };
@@ -185,7 +187,9 @@ function bucket(view: HealthView): HealthCheck | undefined {
   const { bucketOperations, bucketFailures } = view.lastFiveMinutes;
   return {
     title: `Bucket (${backend})`,
-    figure: { good: "working", warn: "unreliable", bad: "failing" }[judgement.tone],
+    figure: { good: "working", warn: "unreliable", bad: isWrong ? "mismatch" : "failing" }[
+      judgement.tone
+    ],
     note: `${formatCount(bucketFailures)} of ${formatCount(bucketOperations)} operations failed in 5 minutes`,
     ...judgement,
   };

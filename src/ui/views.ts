@@ -88,6 +88,8 @@ export interface HealthView {
     | {
         readonly backend: string;
         readonly problem: string | undefined;
+        /** It works, but is not the one that other members have, or that was used before. */
+        readonly mayBeWrong?: boolean;
         readonly oldestUnshippedMs: number | undefined;
       }
     | undefined;

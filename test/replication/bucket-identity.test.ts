@@ -20,7 +20,13 @@ async function querier(id: string | undefined, isDown = false) {
     if (bucket.isDown) throw new Error("503");
     return bucket.id;
   };
-  const identity = new BucketIdentity({ readId, ring, clock, logger: new MemoryLogger() });
+  const identity = new BucketIdentity({
+    readId,
+    ring,
+    cluster: { isSynced: true },
+    clock,
+    logger: new MemoryLogger(),
+  });
   await identity.start(true);
   const see = (states: ReplicaState[], serving = true) => {
     const common = serving ? {} : { serving, state: "LEAVING" as const };
@@ -57,7 +63,7 @@ test("a stopped ingester counts until it is corrected", async () => {
   const { identity, clock, see } = await querier("a");
   await see(ids("b"), false);
   await clock.advance(60_000);
-  assert.throws(() => identity.mustBeShared(), /changes are refused/);
+  await assert.rejects(identity.mustBeShared(), /changes are refused/);
   await see(ids("a"));
   assert.equal(identity.warning, undefined);
 });

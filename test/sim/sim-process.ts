@@ -132,6 +132,7 @@ export class SimProcess {
     this.#bucketIdentity = new BucketIdentity({
       ...context.machine,
       ring: this.rings.ingester,
+      cluster: this.cluster,
       readId: (signal) => readBucketId(machine.bucket, signal),
     });
     switch (options.role) {
@@ -172,7 +173,7 @@ export class SimProcess {
 
   async start(): Promise<void> {
     await this.cluster.start();
-    this.rings.start();
+    await this.rings.start();
     this.#served = {
       ...this.endpoint,
       ingester: this.#ingester,

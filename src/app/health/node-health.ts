@@ -122,7 +122,8 @@ export class NodeHealth implements HealthSource {
       disks: disk?.disks,
       bucket: bucket && {
         backend: config.storage.backend,
-        problem: bucket.notice ?? this.#parts.bucketIdentity?.problem,
+        problem: bucket.notice,
+        mayBeWrong: this.#parts.bucketIdentity?.problem !== undefined,
         oldestUnshippedMs: ingester?.oldestUnshippedMs,
       },
       reloadFailures: [...http.files.failures, ...runtimeFileFailures(limits)],

@@ -20,7 +20,7 @@ export interface ConfigApiDependencies {
   readonly limits: LimitsSource;
   readonly deletedTenants: Pick<DeletedTenants, "isDeleting" | "refresh">;
   /** Throws if other rulers might not see a change. */
-  readonly beforeChange?: () => void;
+  readonly beforeChange?: () => Promise<void>;
   /** Tells the rulers. Never rejects. */
   readonly onChange: (tenant: string) => Promise<void>;
 }
@@ -156,8 +156,10 @@ export class ConfigApi implements RuleConfigService {
   ): Promise<Result> {
     const { writer } = this.#deps.source;
     if (writer === undefined) throw new OpError("rules-read-only", READ_ONLY);
-    this.#deps.beforeChange?.();
-    const next = (): Promise<Result> => run(writer);
+    const next = async (): Promise<Result> => {
+      await this.#deps.beforeChange?.();
+      return await run(writer);
+    };
     const change = (this.#changes.get(tenant) ?? Promise.resolve()).then(next, next);
     this.#changes.set(tenant, change);
     try {
