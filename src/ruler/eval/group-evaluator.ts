@@ -3,6 +3,7 @@ import { errorMessage, OpError } from "../../base/errors.ts";
 import { pause } from "../../base/turns.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import type { HiddenSamples } from "../../query/vector-service.ts";
+import { PAUSE_MS } from "../pause-watch.ts";
 import { evaluationTimeMs, type GroupPlan, sourcesOf } from "../plan.ts";
 import type { Attempt, Outcome, Step } from "./attempt.ts";
 import { liveDoubtOf } from "./backlog.ts";
@@ -435,7 +436,9 @@ export class GroupEvaluator {
     const count = remaining.filter(({ isHeld }) => isHeld === undefined).length;
     if (limit > 0 && count > limit) state.dropAlerts(limit, count);
     const output = new Map(alerts.samples(remaining).map((one) => [labelsKey(one.labels), one]));
-    if (timeMs <= state.repeatsUntilMs) state.noteEndedEarly(output);
+    // While this ruler was held up, another may have written later samples.
+    if (timeMs <= Math.max(state.repeatsUntilMs, clock.nowMs() - PAUSE_MS))
+      state.noteUnended(output, clock.nowMs());
     let hasFailed = false;
     try {
       await this.#write(state, output, attempt, step);

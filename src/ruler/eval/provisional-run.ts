@@ -27,6 +27,7 @@ export function mergeStored(
   stored.replayTo(Infinity);
   // Series that only the last owner wrote need stale markers.
   state.series = new Map([...seriesOf(stored), ...state.series]);
+  for (const [key, one] of stored.unended) state.unended.set(key, one);
   if (storedMs > state.alertsAtMs) {
     alerts.replace(stored.alerts.stored, storedMs);
     state.alertsAtMs = storedMs;

@@ -227,30 +227,30 @@ async function formerAt(
   return later.doubt === undefined ? former : undefined;
 }
 
-/** After the repeated times, an alerting rule ends again the series that the last owner wrote beyond their marker. */
+/** Once no other owner can have come further, an alerting rule ends those of its former series that are still open. */
 export async function findUnended(
   { io, namesakesOf }: Dependencies,
   plan: GroupPlan,
   state: RuleState,
   { timeMs, signal }: Evaluation,
 ): Promise<void> {
-  const { endedEarly, rule } = state;
-  if (endedEarly.size === 0 || timeMs <= state.repeatsUntilMs) return;
+  const { unended, rule } = state;
+  const due = [...unended].filter(([, { untilMs }]) => timeMs > untilMs);
+  if (due.length === 0 || timeMs <= state.repeatsUntilMs) return;
   const query = `{__name__=~"ALERTS|ALERTS_FOR_STATE",${matcherText("alertname", rule.name)}}`;
   const request = { query, timeMs: timeMs - plan.offsetMs, lookbackMs: LOOKBACK_MS };
   const found = await queryOwn(io, plan.stored, request, signal).catch(() => undefined);
   const live = new Set(found?.samples.map(({ labels }) => labelsKey(labels)));
   const others = namesakesOf?.(rule, plan) ?? [];
-  // A rule with a longer `for` may still write it.
-  const isShared = (labels: Labels): boolean =>
-    labelValue(labels, "alertstate") === "pending" && others.some((one) => mayWrite(one, labels));
-  // The rest are the rule's own, so in doubt a second marker does no harm.
+  // In doubt a second marker does no harm, unless another rule still writes the series.
   const isKnown = found !== undefined && found.doubt === undefined;
-  const unended = [...endedEarly].filter(
-    ([key, labels]) => (!isKnown || live.has(key)) && !isShared(labels),
-  );
-  state.series = new Map([...unended, ...state.series]);
-  endedEarly.clear();
+  const series = new Map(state.series);
+  for (const [key, { labels }] of due) {
+    unended.delete(key);
+    if ((!isKnown || live.has(key)) && !others.some((one) => mayWrite(one, labels)))
+      series.set(key, labels);
+  }
+  state.series = series;
 }
 
 /**

@@ -109,8 +109,8 @@ export class RuleState {
   series: ReadonlyMap<string, Labels> = new Map();
   /** Those that its last write marked stale. */
   ended: Set<string> | undefined;
-  /** Series of alerts that have ended, but that the last owner may have written later, or failed to mark stale. */
-  readonly endedEarly = new Map<string, Labels>();
+  /** Series of alerts that have ended, but may lack a stale marker. Another owner may have written them up to `untilMs`. */
+  readonly unended = new Map<string, { readonly labels: Labels; readonly untilMs: number }>();
   /** The sample time of its last acknowledged write. */
   writtenMs: number | undefined;
   /** The sample time of the last write that storage failed, and may have stored in part. */
@@ -241,9 +241,10 @@ export class RuleState {
     }
   }
 
-  /** Before an alerting rule writes `output` at a repeated time. */
-  noteEndedEarly(output: ReadonlyMap<string, Sample>): void {
-    for (const [key, labels] of this.series) if (!output.has(key)) this.endedEarly.set(key, labels);
+  /** Before the `series` of an alerting rule become those of `next`, if the rest may get no final marker. */
+  noteUnended(next: ReadonlyMap<string, unknown>, untilMs: number): void {
+    for (const [key, labels] of this.series)
+      if (!next.has(key)) this.unended.set(key, { labels, untilMs });
   }
 
   dropAlerts(limit: number, count: number): never {

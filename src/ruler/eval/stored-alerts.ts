@@ -90,18 +90,22 @@ export function restoreAlerts(
     // The state says nothing of a rule that has had no result.
     if (stored[at]?.evaluatedAtMs !== 0) one.adoption = undefined;
     one.alertsAtMs = Math.min(timeMs, evaluatedAtMs);
-    one.series = seriesOf(one);
-    if (state?.outage !== undefined) notePendingSeries(one, state.outage.sinceMs);
+    takeSeries(one, state?.outage);
   }
 }
 
-/** Those of alerts that began to fire in an outage may lack their stale marker. */
-function notePendingSeries({ alerts, endedEarly }: RuleState, sinceMs: number): void {
+/** After a rule has taken stored alerts. Its own series may still need a stale marker, like the pending ones of alerts that fired in the outage. */
+function takeSeries(state: RuleState, outage: AlertState["outage"]): void {
+  const { alerts, unended, alertsAtMs: untilMs } = state;
+  const series = seriesOf(state);
+  state.noteUnended(series, untilMs);
+  state.series = series;
+  const sinceMs = outage?.sinceMs ?? Infinity;
   const fired = alerts.active.filter(
     ({ activeAtMs, firedAtMs = 0 }) => firedAtMs >= sinceMs && firedAtMs > activeAtMs,
   );
   for (const { labels } of alerts.samples(fired.map((one) => ({ ...one, firedAtMs: undefined }))))
-    endedEarly.set(labelsKey(labels), labels);
+    unended.set(labelsKey(labels), { labels, untilMs });
 }
 
 /** Continues a replay that the last owner has not ended. No time is set beyond `latestMs`. */
@@ -148,8 +152,8 @@ export function takeNewerAlerts(
     const leadMs = completeAtMs - Math.max(0, one.completeAtMs) || evaluatedAtMs - one.alertsAtMs;
     if (leadMs <= 0 || evaluatedAtMs < oldestMs) continue;
     one.alerts.replace(stored.alerts, evaluatedAtMs);
-    one.series = seriesOf(one);
     one.alertsAtMs = Math.min(latestMs, evaluatedAtMs);
+    takeSeries(one, state.outage);
     one.heldAfterMs = heldAfterOf(stored, latestMs);
     one.heldSinceMs = stored.heldSinceMs;
     one.skippedUntilMs = stored.skippedUntilMs ?? 0;

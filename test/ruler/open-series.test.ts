@@ -1,0 +1,72 @@
+/** After write outages and changes of owner, `ALERTS` has the alerts that the rule has, and no others. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SeededRandom } from "../../src/base/random.ts";
+import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+
+type Change = "stop" | "kill" | "pause" | "cut off";
+
+/** The series that are neither stale nor still written, 2 minutes after the faults. */
+async function openSeries(seed: number, change: Change, isStateDown: boolean) {
+  const random = new SeededRandom(seed);
+  const between = (from: number, to: number) => from + Math.floor(random.float() * (to - from));
+  const world = new World();
+  const now = () => secondOf(world.clock.nowMs());
+  world.readsForState = world.dropsOutOfOrder = true;
+  const spans = Array.from({ length: 12 }, (_, i) => ({
+    i,
+    from: between(40, 170),
+    lasts: between(10, 200),
+  }));
+  world.scripts.set("up", (at) =>
+    spans.flatMap(({ i, from, lasts }) =>
+      at >= from && at < from + lasts ? sample({ i: `${i}` }) : [],
+    ),
+  );
+  await world.put([{ alert: "A", expr: "up", for: "30s" }]);
+  world.views.set("a", ["a"]).set("b", ["b"]);
+  await world.start("a");
+
+  const [outageAt, changeAt, stateAt] = [between(80, 130), between(90, 140), between(70, 140)];
+  const [recoversAt, returnsAt] = [outageAt + between(5, 70), changeAt + between(5, 50)];
+  const stateBackAt = stateAt + between(10, 90);
+  world.failState(() => isStateDown && now() >= stateAt && now() < stateBackAt);
+  let resume: (() => void) | undefined;
+  for (let second = 1; second <= 350; second++) {
+    await world.until(second + 0.5);
+    world.writeFault = second >= outageAt && second < recoversAt ? UNAVAILABLE : undefined;
+    if (second === changeAt) {
+      if (change === "stop") void world.stop("a");
+      if (change === "kill") world.kill("a");
+      if (change === "pause") resume = world.pause("a");
+      if (change === "cut off") world.unwritable.add("a");
+    }
+    if (second === changeAt + 3) await world.start("b");
+    if (second === returnsAt && (change === "pause" || change === "cut off")) {
+      world.kill("b");
+      world.live.delete("b");
+      world.unwritable.clear();
+      resume?.();
+    }
+  }
+  const series = [...world.written.keys()].filter((one) => one.startsWith("ALERTS"));
+  assert.ok(series.length > 12);
+  return series.filter((one) => {
+    const [second, value] = world.samples(one).at(-1) ?? [];
+    return value !== "stale" && second !== 350;
+  });
+}
+
+// Regression seeds. A pause without the state can still leave a series open (docs/ruler-failures.md#takeovers).
+for (const [change, isStateDown, seeds] of [
+  ["stop", false, [1, 2, 3]],
+  ["kill", true, [1, 2, 3]],
+  ["pause", true, [42, 72, 80, 82]],
+  ["cut off", false, [20, 23, 33, 36]],
+  ["cut off", true, [32, 46, 52]],
+] as const) {
+  test(`no series of an alert stays open: ${change}${isStateDown ? ", without the state" : ""}`, async () => {
+    for (const seed of seeds)
+      assert.deepEqual(await openSeries(seed, change, isStateDown), [], `seed ${seed}`);
+  });
+}
