@@ -128,7 +128,9 @@ export class HaTracker {
         );
         break;
       case "fail-over":
-        this.#write(tenant, cluster, (now, nowMs) => elect(now, replica, nowMs));
+        this.#write(tenant, cluster, (now, nowMs) =>
+          elect(now, replica, nowMs, this.#timeouts(limits).failoverTimeoutMs),
+        );
         break;
     }
     return this.#isElected(tenant, cluster, replica) ? "accept" : "drop";

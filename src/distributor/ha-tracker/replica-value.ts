@@ -37,6 +37,8 @@ const CRC_BYTES = 4;
 /** Leaves room for "one later than that" many times over. */
 const NUMBER_MAX = 2 ** 52;
 const REPLICA_BYTES_MAX = 256;
+/** Bounds how long a clock that was far ahead can make pushes count as overlap. */
+const BEHIND_MS_MAX = 3_600_000;
 
 export const REPLICA_VALUE: ValueType<ElectedReplica | undefined> = {
   id: "ha-replica",
@@ -54,18 +56,23 @@ export const REPLICA_VALUE: ValueType<ElectedReplica | undefined> = {
   tombstoneCount: (value) => (isRemoved(value) ? 1 : 0),
 };
 
-/** The next election, whoever was elected before. It is later than that one also if the clocks say otherwise. */
+/**
+ * The next election, whoever was elected before. It is later than that one also if the clocks say otherwise. It bounds the overlap,
+ * so it is also `silentMs` after the old replica was received, even if our clock is behind the one that noted that.
+ */
 export function elect(
   before: ElectedReplica | undefined,
   replica: string,
   nowMs: number,
+  silentMs = 0,
 ): ElectedReplica {
+  const earliestMs = Math.min((before?.receivedAtMs ?? 0) + silentMs, nowMs + BEHIND_MS_MAX);
   const changes = before?.electedChanges ?? 0;
   const isOther = before !== undefined && before.replica !== replica;
   return {
     replica,
     receivedAtMs: nowMs,
-    electedAtMs: Math.max(nowMs, (before?.electedAtMs ?? 0) + 1),
+    electedAtMs: Math.max(nowMs, earliestMs, (before?.electedAtMs ?? 0) + 1),
     electedChanges: isOther ? changes + 1 : changes,
     deletedAtMs: 0,
   };

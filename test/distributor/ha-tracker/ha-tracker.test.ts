@@ -196,6 +196,19 @@ for (const skewMs of [-3_600_000, 0, 3_600_000]) {
   });
 }
 
+test("a distributor whose clock is behind flags all that the old replica has sent to another", async () => {
+  const pair = new Pair(-300_000);
+  for (let second = 0; second <= 600; second += 5) {
+    pair.left.decide("c", "a");
+    pair.exchange();
+    await pair.advance(5000);
+  }
+  await pair.advance(FAILOVER_MS);
+  assert.equal(pair.right.decide("c", "b"), "accept");
+  const endMs = pair.right.tracker.accepted("t", "c", NOW) ?? 0;
+  assert.ok(endMs >= NOW + 610_000 && endMs <= NOW + 610_000 + FAILOVER_MS, `${endMs - NOW}`);
+});
+
 test("distributors that hear of each other's writes now and then agree in the end, whatever was sent where", async () => {
   const step = fc.oneof(
     { weight: 4, arbitrary: request },
