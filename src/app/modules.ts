@@ -6,7 +6,6 @@
  */
 
 import { pause } from "../base/turns.ts";
-import { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { instanceId, volumeFiles } from "../cluster/ring-names.ts";
 import { instanceAddress, Rings } from "../cluster/rings.ts";
@@ -54,14 +53,8 @@ import { rulerApiModule, rulerRingModule } from "./ruler-modules.ts";
 import { isRuleFederationOn } from "./ruler-options.ts";
 import { registerRuntimeInfo } from "./runtime-info.ts";
 import { sidecarModules } from "./sidecar-module.ts";
-import {
-  bucketHistory,
-  isFlushed,
-  sharesBucket,
-  statePublisher,
-  writerRecords,
-} from "./state-publisher.ts";
-import { blockModules, bucketIdentityModule, bucketModules } from "./storage-modules.ts";
+import { isFlushed, sharesBucket, statePublisher, writerRecords } from "./state-publisher.ts";
+import { blockModules, bucketModules, identityModules } from "./storage-modules.ts";
 import { TrafficGate } from "./traffic-gate.ts";
 import { usageModule } from "./usage-module.ts";
 
@@ -110,11 +103,6 @@ export const modules: readonly Module<Parts>[] = [
 
   ...bucketModules,
 
-  module("deletedTenants", ["bucket"], ({ machine }, { bucket }) => {
-    const part = new DeletedTenants({ ...machine, bucket: bucket.bucketFor("deleted-tenants") });
-    return { part, start: () => part.start(), stop: async () => part.stop() };
-  }),
-
   module("cluster", [], (context) => {
     const part = new Cluster(context, [REPLICA_RING_VALUE, REPLICA_VALUE]);
     return {
@@ -124,8 +112,6 @@ export const modules: readonly Module<Parts>[] = [
       progress: () => part.progress,
     };
   }),
-
-  usageModule,
 
   module("rings", ["cluster"], (context, { cluster }) => {
     const part = new Rings(context, cluster);
@@ -145,19 +131,30 @@ export const modules: readonly Module<Parts>[] = [
 
   rulerRingModule,
 
-  bucketIdentityModule,
+  ...identityModules,
+
+  usageModule,
 
   module(
     "ingester",
-    ["dataDir", "limits", "bucket", "bucketIdentity", "deletedTenants", "cluster", "rings", "rpc"],
+    [
+      "dataDir",
+      "limits",
+      "bucket",
+      "bucketIdentity",
+      "bucketHistory",
+      "deletedTenants",
+      "cluster",
+      "rings",
+      "rpc",
+    ],
     (context, parts) => {
       const { config, machine, registry } = context;
-      const { limits, bucket, bucketIdentity, rings, rpc } = parts;
+      const { limits, bucket, bucketIdentity, bucketHistory: history, rings, rpc } = parts;
       const cuts = machine.openCutThread();
       const isSingleProcess = parts.cluster.isSingleProcess;
       const isBucketRead = (): boolean =>
         isSingleProcess || (sharesBucket(context) && bucketIdentity.isTrusted);
-      const history = bucketHistory(context, bucketIdentity, isSingleProcess);
       const endMark = { file: volumeFiles(config).changingFile, bootId: machine.bootId };
       const part: Ingester = new Ingester(ingesterOptions(config, endMark), {
         ...machine,
@@ -190,6 +187,7 @@ export const modules: readonly Module<Parts>[] = [
         peerSamples: rings.peerSamples(limits, rpc.ingesterFor),
         deletedTenants: parts.deletedTenants,
         identity: bucketIdentity,
+        trust: bucketIdentity,
         storage: {
           bucket: bucket.bucketFor("ingester"),
           metrics: shippingMetrics(registry, () => part.oldestUnshippedMs),
@@ -218,7 +216,6 @@ export const modules: readonly Module<Parts>[] = [
       return {
         part: { ingester: part, lifecycler, member, publisher, writeCopies: cuts.writeCopies },
         start: async () => {
-          await history.load();
           await lifecycler.enter(instanceAddress(context, "ingester", rpc.address));
           await bucketIdentity.publishAs(member, isSingleProcess || !options.sharesBucket);
           await part.start();

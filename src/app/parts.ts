@@ -20,6 +20,7 @@ import type { WithSidecarsDependencies } from "../querier/sources/sidecars/with-
 import type { ExtrasService } from "../query/extras-service.ts";
 import type { QueryFrontend } from "../query-frontend/frontend.ts";
 import type { Queriers } from "../query-frontend/scheduler/component.ts";
+import type { BucketHistory } from "../replication/bucket-history.ts";
 import type { BucketIdentity } from "../replication/bucket-identity.ts";
 import type { ExemplarStore } from "../replication/repair/local-data.ts";
 import type { WriteCopies } from "../replication/repair/write-copies.ts";
@@ -82,6 +83,7 @@ export interface Parts {
   readonly storeGatewayRing: RingMember;
   readonly storeGateway: StoreGatewayComponent;
   readonly bucketIdentity: BucketIdentity;
+  readonly bucketHistory: BucketHistory;
   readonly deletions: KnownDeletions;
   readonly compactorRing: RingMember;
   readonly compactor: CompactorComponent;

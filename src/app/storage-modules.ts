@@ -4,6 +4,7 @@ import type { onRequestHookHandler } from "fastify";
 import { newUlid } from "../base/ulid.ts";
 import { BlockOwners } from "../blocks/block-owners.ts";
 import { BucketIndexes } from "../blocks/bucket-indexes.ts";
+import { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { KNOWN_DELETIONS_DEFAULTS, KnownDeletions } from "../blocks/deletions/known-deletions.ts";
 import { adoptBucket, readBucketId } from "../blocks/ingested.ts";
 import { hasIngester, instanceId } from "../cluster/ring-names.ts";
@@ -22,6 +23,7 @@ import { type Module, moduleOf } from "./module.ts";
 import { ObjectStorage } from "./object-storage.ts";
 import { bucketIndexesOptions, storeGatewayOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
+import { bucketHistory } from "./state-publisher.ts";
 
 const module = moduleOf<Parts>();
 
@@ -38,26 +40,52 @@ export const bucketModules: readonly Module<Parts>[] = [
   }),
 ];
 
-export const bucketIdentityModule: Module<Parts> = module(
-  "bucketIdentity",
-  ["bucket", "cluster", "rings"],
-  ({ config, machine }, { bucket, cluster, rings }) => {
-    const counted = bucket.bucketFor("bucket-identity");
-    const newId = (): string => newUlid(machine.clock.nowMs(), machine.random);
-    const readId = (signal: AbortSignal): Promise<string | undefined> =>
-      hasIngester(config) && (part.lastId ?? NO_ID) === NO_ID
-        ? adoptBucket(counted, newId, signal)
-        : readBucketId(counted, signal);
-    const part: BucketIdentity = new BucketIdentity({
-      ...machine,
-      cluster,
-      ring: rings.ingester,
-      readId,
-    });
-    const start = (): Promise<void> => part.start(bucket.notice === undefined);
-    return { part, start, stop: async () => part.stop() };
-  },
-);
+/** Whether this is the right bucket, and only then what was deleted in it. */
+export const identityModules: readonly Module<Parts>[] = [
+  module(
+    "bucketIdentity",
+    ["bucket", "cluster", "rings"],
+    ({ config, machine }, { bucket, cluster, rings }) => {
+      const counted = bucket.bucketFor("bucket-identity");
+      const newId = (): string => newUlid(machine.clock.nowMs(), machine.random);
+      const readId = (signal: AbortSignal): Promise<string | undefined> =>
+        hasIngester(config) && (part.lastId ?? NO_ID) === NO_ID
+          ? adoptBucket(counted, newId, signal)
+          : readBucketId(counted, signal);
+      const part: BucketIdentity = new BucketIdentity({
+        ...machine,
+        cluster,
+        ring: rings.ingester,
+        readId,
+      });
+      const start = (): Promise<void> => part.start(bucket.notice === undefined);
+      return { part, start, stop: async () => part.stop() };
+    },
+  ),
+
+  module(
+    "bucketHistory",
+    ["dataDir", "bucketIdentity", "cluster"],
+    (context, { bucketIdentity, cluster }) => {
+      const part = bucketHistory(context, bucketIdentity, cluster.isSingleProcess);
+      bucketIdentity.history = part;
+      return { part, start: () => part.load() };
+    },
+  ),
+
+  module(
+    "deletedTenants",
+    ["bucket", "bucketIdentity", "bucketHistory?"],
+    ({ machine }, { bucket, bucketIdentity: trust }) => {
+      const part = new DeletedTenants({
+        ...machine,
+        trust,
+        bucket: bucket.bucketFor("deleted-tenants"),
+      });
+      return { part, start: () => part.start(), stop: async () => part.stop() };
+    },
+  ),
+];
 
 /** For routes whose changes only the bucket keeps. A starting process does not know yet whether it has the right one. */
 export function changesHook(parts: Pick<Parts, "gate" | "bucketIdentity">): onRequestHookHandler {
@@ -169,7 +197,16 @@ export const blockModules: readonly Module<Parts>[] = [
         files: machine.fileSystem,
         logger: machine.logger.child({ component: "compactor" }),
         registry,
-        limits,
+        limits: {
+          forTenant: (tenant) => limits.forTenant(tenant),
+          get version() {
+            return limits.version;
+          },
+          // Our retention is not meant for another installation's bucket.
+          get doubt() {
+            return limits.doubt ?? parts.bucketIdentity.doubt;
+          },
+        },
         deletedTenants,
         indexes: bucketIndexes,
         bucket: bucket.bucketFor("compactor"),

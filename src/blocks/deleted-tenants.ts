@@ -7,6 +7,7 @@ import type { Logger } from "../base/logger.ts";
 import { SharedWork } from "../base/shared-work.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { readBucketTimeMs } from "./bucket-time.ts";
+import type { BucketTrust } from "./bucket-trust.ts";
 import { tenantDeletionMark } from "./layout.ts";
 
 const PREFIX = "__mimir_cluster/muninn-deleted-tenants/";
@@ -18,6 +19,7 @@ const CUT_OFF_AFTER_MS = 60_000;
 
 export interface DeletedTenantsDependencies {
   readonly bucket: Bucket;
+  readonly trust?: BucketTrust;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -55,6 +57,11 @@ export class DeletedTenants {
   /** False while the bucket cannot be listed: deletions may be missing. */
   get isCurrent(): boolean {
     return this.#lastListing === "succeeded";
+  }
+
+  /** Whether the right bucket has no deletion that this process does not know. */
+  get isComplete(): boolean {
+    return this.isCurrent && this.#deps.trust?.doubt === undefined;
   }
 
   /** Whether the bucket has been out of reach for so long that a deletion of any kind may be missed. */
@@ -110,10 +117,10 @@ export class DeletedTenants {
     }
   }
 
-  /** A time for data that is created now: after every known deletion, or 0 if there is none. A guess unless `isCurrent`. */
+  /** A time for data that is created now: after every known deletion, or 0 if there is none. A guess unless `isComplete`. */
   creationTimeMs(tenant: string): number {
     const afterMs = (this.deletedAtMs(tenant) ?? -1) + 1;
-    return this.isCurrent ? afterMs : Math.max(afterMs, this.#deps.clock.nowMs());
+    return this.isComplete ? afterMs : Math.max(afterMs, this.#deps.clock.nowMs());
   }
 
   /** Whether the bucket's clock shows that this deletion was requested after a time of our monotonic clock. */
@@ -137,6 +144,7 @@ export class DeletedTenants {
   async record(tenant: string, requestedAtMs: number): Promise<void> {
     const atMs = Math.max(0, Math.floor(requestedAtMs));
     if (atMs > (this.deletedAtMs(tenant) ?? -1)) {
+      await this.#deps.trust?.mustBeTrusted();
       await this.#deps.bucket.put(`${PREFIX}${tenant}@${atMs}`, new Uint8Array(0));
       this.#learn(tenant, atMs);
     }
@@ -157,10 +165,14 @@ export class DeletedTenants {
   async #list(): Promise<void> {
     const { signal } = this.#stopped;
     try {
+      const news: (readonly [string, number])[] = [];
       for await (const { key } of this.#deps.bucket.list(PREFIX, { signal })) {
         const [, tenant, atMs] = /^(.+)@(\d+)$/.exec(key.slice(PREFIX.length)) ?? [];
-        if (tenant !== undefined) this.#learn(tenant, Number(atMs));
+        if (tenant !== undefined && Number(atMs) > (this.deletedAtMs(tenant) ?? -1))
+          news.push([tenant, Number(atMs)]);
       }
+      if (news.length > 0) await this.#deps.trust?.mustBeTrusted();
+      for (const [tenant, atMs] of news) this.#learn(tenant, atMs);
       await this.#notify();
       this.#lastListing = "succeeded";
       this.#listedAtMs = this.#deps.clock.monotonicMs();

@@ -13,6 +13,7 @@ import type { LogFields, Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import { untilAborted } from "../base/until-aborted.ts";
+import type { BucketTrust } from "../blocks/bucket-trust.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { type PastDeletion, readDeletionHistory } from "../blocks/deletions/deletions-store.ts";
 import type { Bucket } from "../objstore/bucket.ts";
@@ -49,6 +50,7 @@ interface Dependencies {
   readonly logger: Logger;
   readonly tenants: Pick<Tenants, "allLive" | "getLive">;
   readonly deletedTenants?: Pick<DeletedTenants, "isCurrent">;
+  readonly trust?: BucketTrust;
 }
 
 export class MissedDeletions {
@@ -367,12 +369,20 @@ export class MissedDeletions {
       if (outage !== undefined) throw outage;
       // One for each read, which adds its own listeners.
       const signal = AbortSignal.any([this.#reads.signal]);
-      const history = readDeletionHistory(this.#deps.bucket, tenant, signal);
-      return await untilAborted(history, signal).catch((err: unknown) => {
+      return await untilAborted(this.#read(tenant, signal), signal).catch((err: unknown) => {
         if (isBucketDown(err)) outage = err;
         throw err;
       });
     };
+  }
+
+  async #read(name: string, signal: AbortSignal): Promise<readonly PastDeletion[]> {
+    const { bucket, tenants, trust } = this.#deps;
+    const history = await readDeletionHistory(bucket, name, signal);
+    const tenant = tenants.getLive(name);
+    const unseen = tenant === undefined ? [] : this.#unseen(tenant, history);
+    if (unseen.some((one) => one.inForceUntilMs !== Infinity)) await trust?.mustBeTrusted();
+    return history;
   }
 
   #unseen(tenant: Tenant, history: readonly PastDeletion[]): PastDeletion[] {

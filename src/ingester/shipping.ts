@@ -9,6 +9,7 @@ import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import type { Random } from "../base/random.ts";
+import type { BucketTrust } from "../blocks/bucket-trust.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { type BucketIdSource, Shipper } from "../blocks/shipper.ts";
 import type { Bucket } from "../objstore/bucket.ts";
@@ -37,6 +38,7 @@ export interface ShippingDependencies {
   readonly metrics: ShippingMetrics;
   readonly tenants: Pick<Tenants, "all" | "allLive" | "getLive">;
   readonly deletedTenants?: Pick<DeletedTenants, "refresh" | "isCurrent">;
+  readonly trust?: BucketTrust;
 }
 
 export class Shipping {

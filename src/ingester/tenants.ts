@@ -5,6 +5,7 @@ import { mapConcurrently } from "../base/map-concurrently.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import type { Random } from "../base/random.ts";
 import { sparseLru } from "../base/sparse-lru.ts";
+import type { BucketTrust } from "../blocks/bucket-trust.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { BucketIdSource } from "../blocks/shipper.ts";
 import type { WalIds } from "../kernel/host/head-exports.ts";
@@ -40,6 +41,7 @@ export interface TenantsDependencies extends DropRecordDependencies {
   readonly instanceLimits: () => IngesterInstanceLimits;
   readonly metrics: Pick<IngesterMetrics, "instanceRejected">;
   readonly deletedTenants?: DeletedTenants;
+  readonly trust?: BucketTrust;
   /** Awaited before corrupt samples are dropped. */
   readonly onDataLoss?: (isUploaded?: boolean) => Promise<void>;
   /** Other ingesters have copies of its samples. */
@@ -287,7 +289,7 @@ export class Tenants {
 
   async #openHead(name: string): Promise<Tenant> {
     const openedAtMs = this.#deps.deletedTenants?.creationTimeMs(name) ?? 0;
-    const isGuess = this.#deps.deletedTenants?.isCurrent === false;
+    const isGuess = this.#deps.deletedTenants?.isComplete === false;
     const sinceMs = this.#deps.clock.monotonicMs();
     await this.#removing.get(name);
     const { files, clock, logger, chunkMetrics } = this.#deps;

@@ -49,7 +49,10 @@ export function earlierBucketWarning(
   const earlier = (live.length > 0 ? live : members)
     .flatMap(({ instance }) => stateOf(instance).earlierBucket ?? [])
     .find(({ untilMs }) => minTimeMs <= untilMs + AHEAD_MS);
-  if (earlier === undefined) return undefined;
+  return earlier && exchangeWarning(earlier);
+}
+
+export function exchangeWarning(earlier: { readonly id: string }): string {
   return `samples may be missing: the bucket was emptied or exchanged, and may lack blocks of the earlier one; correct blocks_storage if it is wrong, or, once those blocks are copied or given up, overwrite ${bucketKeyOf(earlier.id)} in the bucket with an empty object`;
 }
 

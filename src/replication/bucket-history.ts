@@ -40,7 +40,7 @@ export interface BucketHistoryDependencies {
   /** The bucket is the default one, inside the data directory. */
   readonly isDefaultDirectory: boolean;
   readonly hasDefaultBlocks: () => Promise<boolean>;
-  readonly identity: Pick<BucketIdentity, "watchId">;
+  readonly identity: Pick<BucketIdentity, "watchId" | "isUnanimous">;
   readonly files: FileSystem;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -72,28 +72,40 @@ export class BucketHistory {
       const message = "the history of buckets is corrupt: the current bucket is taken as found";
       this.#deps.logger.error({ err, path: this.#path }, message);
     }
+    if (this.#history.default_dir && !this.#deps.isDefaultDirectory)
+      this.#hasLeftBlocks = await this.#deps.hasDefaultBlocks();
   }
 
   /** `onChange`: the records must be listed again. */
   async start(onChange: () => void): Promise<void> {
-    if (this.#history.default_dir && !this.#deps.isDefaultDirectory)
-      this.#hasLeftBlocks = await this.#deps.hasDefaultBlocks();
     this.#deps.identity.watchId((id) => {
-      const before = this.earlier;
+      const [before, leftId] = [this.earlier, this.#history.id];
       void this.#update({ ...this.#changeTo(id), id, default_dir: this.#deps.isDefaultDirectory });
+      if (this.earlier?.id === leftId) {
+        this.#deps.logger.warn(
+          { record: bucketKeyOf(leftId) },
+          "the bucket was emptied or exchanged: queries of earlier times warn; check blocks_storage",
+        );
+      }
       if (before ?? this.earlier) onChange();
     });
     await this.#serial.idle;
   }
 
   async stop(): Promise<void> {
+    void this.#update({});
     this.#isStopped = true;
     await this.#serial.idle;
   }
 
   /** The last bucket that this disk has left. */
   get earlier(): EarlierBucket | undefined {
-    const last = this.#history.earlier.at(-1);
+    return this.earlierOn(this.#history.id);
+  }
+
+  /** The same once it runs on the bucket `id`. Changes nothing, so it may be called before `start`. */
+  earlierOn(id: string): EarlierBucket | undefined {
+    const last = (this.#changeTo(id).earlier ?? this.#history.earlier).at(-1);
     return last && { id: last.id, untilMs: last.until_ms };
   }
 
@@ -131,7 +143,7 @@ export class BucketHistory {
   }
 
   #changeTo(id: string): Partial<History> {
-    const { isSingleProcess, isDefaultDirectory, clock, logger } = this.#deps;
+    const { isSingleProcess, isDefaultDirectory, clock } = this.#deps;
     const last = this.#history;
     if (id === last.id) return id === NO_ID ? { all_local: true } : {};
     const returnAt = last.earlier.findIndex((one) => one.id === id);
@@ -158,10 +170,6 @@ export class BucketHistory {
         recorded: false,
         removed_since: false,
       });
-      logger.warn(
-        { record: bucketKeyOf(last.id) },
-        "the bucket was emptied or exchanged: queries of earlier times warn; check blocks_storage",
-      );
     }
     return { all_local: id === NO_ID, earlier: earlier.slice(-EARLIER_MAX) };
   }
@@ -170,6 +178,8 @@ export class BucketHistory {
   #update(changes: Partial<History>): Promise<void> {
     if (this.#isStopped) return this.#serial.idle;
     this.#history = { ...this.#history, ...changes };
+    // Once the whole cluster has this bucket, leaving it is no correction of a new member.
+    if (this.#deps.identity.isUnanimous(this.#history.id)) this.#history.all_local = false;
     return this.#serial.run(async () => {
       const text = JSON.stringify(this.#history);
       if (text === this.#written) return;

@@ -5,6 +5,8 @@
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
+import type { BucketTrust } from "../blocks/bucket-trust.ts";
+import { unlessUnavailable } from "../blocks/ingested.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
 import { type Instance, lossAtMs } from "../ring/instance.ts";
 import {
@@ -14,11 +16,11 @@ import {
   type RingView,
   servesReads,
 } from "../ring/ring-view.ts";
-import { earlierBucketWarning } from "./absent-writers.ts";
+import { earlierBucketWarning, exchangeWarning } from "./absent-writers.ts";
 import { BucketTask } from "./bucket-task.ts";
 import { flushedLosses, goneBeforeMs } from "./losses.ts";
 import type { RingMember } from "./ring-member.ts";
-import { namesText, stateOf } from "./state.ts";
+import { type EarlierBucket, namesText, stateOf } from "./state.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
 
 /** No ingester has uploaded to the bucket. */
@@ -30,6 +32,9 @@ const RETRY_MS = 10_000;
 const WAIT_MS = 2_000;
 /** Unless a flush would otherwise count as a loss. */
 const CONFIRM_WAIT_MS = 5_000;
+
+const ISOLATED =
+  "this process has not joined its cluster, which may have another bucket; check memberlist.join and blocks_storage";
 
 type Publisher = Pick<RingMember, "instance" | "publishState" | "reportLoss">;
 
@@ -57,7 +62,9 @@ function isOtherId(id: string | undefined, ownId: string): boolean {
   return id !== undefined && id !== NO_ID && id !== ownId;
 }
 
-export class BucketIdentity {
+export class BucketIdentity implements BucketTrust {
+  /** Of this process's ingester. It knows of an exchange before the ring does. */
+  history: { earlierOn(id: string): EarlierBucket | undefined } | undefined;
   readonly #deps: BucketIdentityDependencies;
   readonly #stopped = new AbortController();
   readonly #task: BucketTask;
@@ -146,18 +153,44 @@ export class BucketIdentity {
 
   /** Why this may be the wrong bucket. */
   get problem(): string | undefined {
-    return this.warning ?? earlierBucketWarning(this.#deps.ring.view.members, -Infinity);
+    const earlier = this.#earlier;
+    return (
+      this.warning ??
+      (earlier && exchangeWarning(earlier)) ??
+      earlierBucketWarning(this.#deps.ring.view.members, -Infinity)
+    );
   }
 
-  /** Before a change that only the bucket keeps is accepted. */
+  /** A member with a wrong bucket has another default cluster label, so it never hears of the right one. */
+  get doubt(): string | undefined {
+    const { cluster, ring } = this.#deps;
+    const { unheardSeeds } = stateOf(this.#publisher?.instance ?? {});
+    const lacksPeers =
+      !cluster.isSynced || (unheardSeeds !== undefined && ring.view.minSuccess > 1);
+    return this.problem ?? (lacksPeers && this.#peers().length === 0 ? ISOLATED : undefined);
+  }
+
+  /** Before a change that only the bucket keeps is accepted. Rules may be stored elsewhere, so it passes if the bucket is down. */
   async mustBeShared(): Promise<void> {
     await this.refresh();
-    // A member with a wrong bucket has another default cluster label, so it never hears of the right one.
-    const problem = this.#deps.cluster.isSynced
-      ? this.problem
-      : "this process has not joined its cluster, which may have another bucket; check memberlist.join and blocks_storage";
-    if (problem !== undefined)
-      throw new OpError("unavailable", `changes are refused while ${problem}`);
+    const { doubt } = this;
+    if (doubt !== undefined) throw new OpError("unavailable", `changes are refused while ${doubt}`);
+  }
+
+  async mustBeTrusted(): Promise<void> {
+    await this.read().catch(unlessUnavailable);
+    const { doubt } = this;
+    if (doubt !== undefined) throw new OpError("unavailable", `deletions wait while ${doubt}`);
+  }
+
+  /** Whether there are other ingesters, and all have published this ID. */
+  isUnanimous(id: string): boolean {
+    const ids = new Set(this.#peers().map((one) => stateOf(one).bucketId));
+    return id !== NO_ID && ids.size === 1 && ids.has(id);
+  }
+
+  get #earlier(): EarlierBucket | undefined {
+    return this.#id === undefined ? undefined : this.history?.earlierOn(this.#id);
   }
 
   /** For every query: after a flush or a backfill, even recent samples may be only in the other bucket. */
@@ -262,9 +295,12 @@ export class BucketIdentity {
     const hasMoved = isOtherId(stateOf(own).bucketId, this.#id);
     const hasFlushedGap = lossAtMs(own) > Math.max(goneBeforeMs(own), ring.retainedSinceMs);
     const reported = hasMoved && hasFlushedGap ? member.reportLoss() : undefined;
+    // With the ID, or others would trust the bucket during the WAL replay.
+    const earlierBucket = hasMoved ? this.#earlier : undefined;
     await Promise.all([
       reported?.catch((err: unknown) => logger.error({ err }, "failed to record a loss")),
       member.publishState({
+        ...(earlierBucket && { earlierBucket }),
         bucketId: this.#isPrivate ? undefined : this.#id,
         otherBucket: this.#isPrivate ? undefined : this.#foreignNames(),
       }),

@@ -37,7 +37,12 @@ class World {
   #seed = 0;
 
   /** On the disk as it is now, as after a kill. */
-  async start({ nowMs = START, modifiedMs = START, watchesBucket = false } = {}): Promise<this> {
+  async start({
+    nowMs = START,
+    modifiedMs = START,
+    watchesBucket = false,
+    isWrongBucket = false,
+  } = {}): Promise<this> {
     const files = this.files.copy();
     const stat = files.stat.bind(files);
     files.stat = async (path) => ({
@@ -47,7 +52,11 @@ class World {
     const [{ bucket }, clock] = [this, new TestClock(nowMs)];
     const deletedTenants = new DeletedTenants({ bucket, clock, logger: SILENT });
     if (watchesBucket) await deletedTenants.start();
-    const deps = watchesBucket ? { deletedTenants } : {};
+    const trust = {
+      doubt: "wrong",
+      mustBeTrusted: () => Promise.reject(new OpError("unavailable", "wrong")),
+    };
+    const deps = { ...(watchesBucket && { deletedTenants }), ...(isWrongBucket && { trust }) };
     this.fixture = new IngesterFixture({ files, bucket, clock, deps, seed: ++this.#seed });
     Object.assign(this, { files, clock });
     await this.fixture.during(this.fixture.ingester.start());
@@ -94,6 +103,16 @@ test("downtime is measured by the WAL's segments, not by the lock file beside th
   await world.files.writeFileAtomic("/data/wal/~muninn.lock", new Uint8Array(0));
   await world.finishDeletion(START + 30 * HOUR);
   await world.start({ nowMs: START + 72 * HOUR });
+  assert.deepEqual(await world.names(), []);
+});
+
+test("a deletion is applied only once its bucket is trusted", async () => {
+  const world = await new World().start();
+  await world.push("deleted");
+  await world.finishDeletion(START + 30 * HOUR);
+  await world.start({ nowMs: START + 72 * HOUR, isWrongBucket: true });
+  assert.deepEqual(Object.keys(await world.fixture.read("a")), ["__name__=deleted"]);
+  await world.start({ nowMs: START + 73 * HOUR });
   assert.deepEqual(await world.names(), []);
 });
 

@@ -35,7 +35,7 @@ async function run(
     isSingleProcess,
     isDefaultDirectory,
     hasDefaultBlocks: async () => hasDefaultBlocks,
-    identity: { watchId: (listener) => listener(id) },
+    identity: { watchId: (listener) => listener(id), isUnanimous: () => false },
   });
   await history.load();
   await history.start(() => {});

@@ -20,10 +20,11 @@ async function querier(id: string | undefined, isDown = false) {
     if (bucket.isDown) throw new Error("503");
     return bucket.id;
   };
+  const cluster = { isSynced: true };
   const identity = new BucketIdentity({
     readId,
     ring,
-    cluster: { isSynced: true },
+    cluster,
     clock,
     logger: new MemoryLogger(),
   });
@@ -38,7 +39,7 @@ async function querier(id: string | undefined, isDown = false) {
     for (const listener of listeners) listener();
     return clock.advance(0);
   };
-  return { ring, identity, bucket, clock, see };
+  return { ring, cluster, identity, bucket, clock, see };
 }
 
 const ids = (...all: string[]) => all.map((bucketId) => ({ bucketId }));
@@ -57,6 +58,28 @@ test("one ingester with another bucket is enough, since it may have the right on
   const { identity, see } = await querier(undefined);
   await see(ids("none", "none", "b"));
   assert.match(identity.warning ?? "", /that of i2;/);
+});
+
+test("one other ingester is enough to check the bucket, although the rest are missing", async () => {
+  const { identity, cluster, see } = await querier("a");
+  cluster.isSynced = false;
+  await assert.rejects(identity.mustBeShared(), /has not joined/);
+  await see(ids("a"));
+  await identity.mustBeShared();
+});
+
+test("an ingester that founds a cluster without its seeds accepts no change until one joins", async () => {
+  const { identity, see } = await querier(undefined);
+  const metadata = withState({}, { unheardSeeds: { sinceMs: 1, names: "seed" } });
+  const nothing = async () => undefined;
+  await identity.publishAs(
+    { instance: instance("i0", { metadata }), publishState: nothing, reportLoss: nothing },
+    false,
+  );
+  await see(ids("none"));
+  await assert.rejects(identity.mustBeShared(), /has not joined/);
+  await see(ids("none", "none"));
+  await identity.mustBeShared();
 });
 
 test("a stopped ingester counts until it is corrected", async () => {

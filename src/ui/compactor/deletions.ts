@@ -18,7 +18,8 @@ const FACTS_MAX = 5;
 const ADVICE: Readonly<Record<string, string>> = {
   clock:
     "Correct the clock of this machine or of the object store. Deletion resumes by itself, at most an hour later.",
-  settings: "Correct the runtime file. Retention resumes with its next reload.",
+  settings:
+    "Correct the runtime file or the bucket, as named above. Retention then resumes by itself.",
   "series-deletions":
     "Abandon and repeat a request that is dated in the future. Restore or delete the unreadable object that is named above, and no other; deleting series-deletions.json abandons all pending requests.",
   "tenant-mark":

@@ -1,0 +1,131 @@
+/** A run on the wrong bucket costs no data, whatever was deleted in either. */
+import assert from "node:assert/strict";
+import { globSync } from "node:fs";
+import { mkdir, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { test } from "node:test";
+import { Cluster } from "./harness/cluster.ts";
+import {
+  assertComplete,
+  push,
+  SERIES,
+  samples,
+  TENANT,
+  TIMEOUT_MS,
+  three,
+} from "./harness/completeness.ts";
+import { temporaryFolder } from "./harness/folder.ts";
+import { Muninn } from "./harness/muninn.ts";
+import { pollUntil } from "./harness/poll.ts";
+
+const RULES = "/prometheus/config/v1/rules/ns";
+
+const bucketFlag = (root: string, name: string): string =>
+  `-blocks-storage.filesystem.dir=${join(root, name)}`;
+
+function start(root: string, disk: string, bucket: string, flags: string[] = []): Promise<Muninn> {
+  return Muninn.start({
+    dataDirectory: join(root, disk),
+    flags: [bucketFlag(root, bucket), ...flags],
+  });
+}
+
+/** Another installation, which has deleted its tenant of the same name and kept another. */
+async function writeStaging(root: string): Promise<void> {
+  await using muninn = await start(root, "staging-disk", "staging");
+  await push({ muninn });
+  await muninn.deliver("kept", [
+    {
+      labels: { __name__: "m" },
+      samples: [{ timestampMs: Date.now() - 3 * 86_400_000, value: 1 }],
+    },
+  ]);
+  await muninn.flush();
+  const deletion = await muninn.request("/compactor/delete_tenant", {
+    method: "POST",
+    tenant: TENANT,
+  });
+  assert.equal(deletion.status, 200);
+  await muninn.stop();
+}
+
+async function untilComplete(muninn: Muninn, count: number): Promise<void> {
+  await pollUntil(
+    "no warning",
+    TIMEOUT_MS,
+    async () => (await samples(muninn)).warning === "" || undefined,
+  );
+  await assertComplete([{ muninn }], count);
+}
+
+test("a single process on another installation's bucket deletes nothing of either", async () => {
+  await using folder = await temporaryFolder("foreign");
+  const root = folder.path;
+  const flags = [
+    `-ruler-storage.filesystem.dir=${join(root, "rules")}`,
+    "-compactor.blocks-retention-period=1d",
+    "-compactor.cleanup-interval=1s",
+  ];
+  await using first = await start(root, "disk", "right", flags);
+  await push({ muninn: first });
+  await first.flush();
+  await push({ muninn: first });
+  const body = "name: g\nrules: [{record: a, expr: vector(1)}]";
+  assert.equal((await first.request(RULES, { method: "POST", tenant: TENANT, body })).status, 202);
+  await first.stop();
+  await writeStaging(root);
+
+  await using wrong = await start(root, "disk", "staging", flags);
+  await pollUntil(
+    "retention to pause",
+    TIMEOUT_MS,
+    async () =>
+      /deletion_paused\{user="kept",reason="settings"\} 1/.exec(
+        (await wrong.request("/metrics")).body,
+      ) ?? undefined,
+  );
+  await wrong.stop();
+  assert.deepEqual(globSync(join(root, "staging/kept/*/deletion-mark.json")), []);
+
+  await using back = await start(root, "disk", "right", flags);
+  await untilComplete(back, 2 * SERIES);
+  assert.equal((await back.request(RULES, { tenant: TENANT })).status, 200);
+});
+
+test("nor does a cluster, although it still has all its blocks on its disks", async () => {
+  await using folder = await temporaryFolder("foreign");
+  await using cluster = await Cluster.start({ all: 3, flags: [bucketFlag(folder.path, "right")] });
+  const nodes = three(cluster);
+  await push(nodes[0]);
+  for (const { muninn } of nodes) await muninn.flush();
+  await push(nodes[0]);
+  await writeStaging(folder.path);
+  const moveTo = async (bucket: string): Promise<void> => {
+    await Promise.all(nodes.map((node) => node.stop()));
+    for (const node of nodes) node.flags = [...node.flags, bucketFlag(folder.path, bucket)];
+    await Promise.all(nodes.map((node) => node.start()));
+    await cluster.settled();
+  };
+  await moveTo("staging");
+  assert.match((await samples(nodes[0].muninn)).warning, /emptied or exchanged/);
+  await moveTo("right");
+  for (const { muninn } of nodes) await untilComplete(muninn, 2 * SERIES);
+});
+
+test("samples that arrive on the wrong bucket outlive an old deletion in the right one", async () => {
+  await using folder = await temporaryFolder("foreign");
+  const records = join(folder.path, "right/__mimir_cluster/muninn-deleted-tenants");
+  await mkdir(records, { recursive: true });
+  await writeFile(join(records, `${TENANT}@${Date.now() - 86_400_000}`), "");
+  await using first = await start(folder.path, "disk", "right");
+  await first.deliver("other", [
+    { labels: { __name__: "m" }, samples: [{ timestampMs: Date.now(), value: 1 }] },
+  ]);
+  await first.flush();
+  await first.stop();
+  await using wrong = await start(folder.path, "disk", "typo");
+  await push({ muninn: wrong });
+  await wrong.stop();
+  await using back = await start(folder.path, "disk", "right");
+  await untilComplete(back, SERIES);
+});

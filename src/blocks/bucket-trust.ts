@@ -1,0 +1,7 @@
+/** Nothing is deleted on the word of a bucket that may be the wrong one (docs/ring.md#an-emptied-or-exchanged-bucket). */
+export interface BucketTrust {
+  /** Why it may be, as of the last read of its ID. */
+  readonly doubt: string | undefined;
+  /** Call it after reading a deletion, and before applying it. Reads the ID again, and rejects in doubt. */
+  mustBeTrusted(): Promise<void>;
+}
