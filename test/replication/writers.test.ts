@@ -349,6 +349,7 @@ test("an exchanged bucket is published although its listing fails", async (t) =>
     isDefaultDirectory: false,
     hasDefaultBlocks: async () => false,
     identity: {
+      isUnanimous: () => false,
       watchId: (listener) => {
         for (const digit of "ab") listener(digit.repeat(16));
       },
