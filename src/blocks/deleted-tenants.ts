@@ -3,7 +3,9 @@
  * watching it costs one request per tenant, and it may be gone before a stopped ingester comes back.
  */
 import { type Clock, every, type Timer } from "../base/clock.ts";
+import { errorMessage, OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
+import { mapConcurrently } from "../base/map-concurrently.ts";
 import { SharedWork } from "../base/shared-work.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { readBucketTimeMs } from "./bucket-time.ts";
@@ -16,6 +18,14 @@ const REFRESH_PERIOD_MS = 5_000;
 const REFRESH_WAIT_MS = 2_000;
 /** Far less than a deletion lasts, during which queriers hide the samples themselves. */
 const CUT_OFF_AFTER_MS = 60_000;
+const MARK_CHECKS_MAX = 8;
+
+/** A deletion in a bucket that may be the wrong one. It removes nothing yet. */
+interface Unconfirmed {
+  readonly atMs: number;
+  /** Undefined until it is checked. */
+  hasMark?: boolean;
+}
 
 export interface DeletedTenantsDependencies {
   readonly bucket: Bucket;
@@ -32,6 +42,7 @@ export class DeletedTenants {
   readonly #markChecks = new SharedWork<boolean>();
   readonly #listeners: (() => Promise<void>)[] = [];
   readonly #stopped = new AbortController();
+  #unconfirmed: ReadonlyMap<string, Unconfirmed> = new Map();
   #listing: Promise<void> | undefined;
   #lastListing: "none" | "succeeded" | "failed" = "none";
   /** By the monotonic clock. */
@@ -61,7 +72,7 @@ export class DeletedTenants {
 
   /** Whether the right bucket has no deletion that this process does not know. */
   get isComplete(): boolean {
-    return this.isCurrent && this.#deps.trust?.doubt === undefined;
+    return this.isCurrent && this.#unconfirmed.size === 0 && this.#deps.trust?.doubt === undefined;
   }
 
   /** Whether the bucket has been out of reach for so long that a deletion of any kind may be missed. */
@@ -88,6 +99,23 @@ export class DeletedTenants {
   /** When the tenant's latest deletion was requested, finished or not. */
   deletedAtMs(tenant: string): number | undefined {
     return this.#latest.get(tenant)?.atMs;
+  }
+
+  /** Whether the bucket, which may be the wrong one, has a later deletion of the tenant. */
+  isUnconfirmed(tenant: string): boolean {
+    return this.#unconfirmed.has(tenant);
+  }
+
+  /** Data that such a deletion would remove is kept, but must not be added to, copied or uploaded. */
+  mustNotBeHeld(tenant: string, createdAtMs = Infinity): void {
+    const deletion = this.#unconfirmed.get(tenant);
+    if (deletion === undefined || (createdAtMs > deletion.atMs && deletion.hasMark !== true))
+      return;
+    const cause = this.#deps.trust?.doubt ?? "its ID is being checked";
+    throw new OpError(
+      "unavailable",
+      `tenant ${tenant} is on hold, because it was deleted in a bucket that may be the wrong one: ${cause}`,
+    );
   }
 
   /** Whether the compactor still deletes whatever the tenant uploads. Asks the bucket only during a deletion. */
@@ -119,7 +147,7 @@ export class DeletedTenants {
 
   /** A time for data that is created now: after every known deletion, or 0 if there is none. A guess unless `isComplete`. */
   creationTimeMs(tenant: string): number {
-    const afterMs = (this.deletedAtMs(tenant) ?? -1) + 1;
+    const afterMs = (this.#unconfirmed.get(tenant)?.atMs ?? this.deletedAtMs(tenant) ?? -1) + 1;
     return this.isComplete ? afterMs : Math.max(afterMs, this.#deps.clock.nowMs());
   }
 
@@ -165,14 +193,20 @@ export class DeletedTenants {
   async #list(): Promise<void> {
     const { signal } = this.#stopped;
     try {
-      const news: (readonly [string, number])[] = [];
+      const news = new Map<string, Unconfirmed>();
       for await (const { key } of this.#deps.bucket.list(PREFIX, { signal })) {
-        const [, tenant, atMs] = /^(.+)@(\d+)$/.exec(key.slice(PREFIX.length)) ?? [];
-        if (tenant !== undefined && Number(atMs) > (this.deletedAtMs(tenant) ?? -1))
-          news.push([tenant, Number(atMs)]);
+        const [, tenant, time] = /^(.+)@(\d+)$/.exec(key.slice(PREFIX.length)) ?? [];
+        const atMs = Number(time);
+        if (
+          tenant === undefined ||
+          atMs <= (news.get(tenant)?.atMs ?? this.deletedAtMs(tenant) ?? -1)
+        )
+          continue;
+        const known = this.#unconfirmed.get(tenant);
+        news.set(tenant, known?.atMs === atMs ? known : { atMs });
       }
-      if (news.length > 0) await this.#deps.trust?.mustBeTrusted();
-      for (const [tenant, atMs] of news) this.#learn(tenant, atMs);
+      this.#unconfirmed = news;
+      if (news.size > 0) await this.#confirm();
       await this.#notify();
       this.#lastListing = "succeeded";
       this.#listedAtMs = this.#deps.clock.monotonicMs();
@@ -182,6 +216,24 @@ export class DeletedTenants {
       }
       this.#lastListing = "failed";
     }
+  }
+
+  async #confirm(): Promise<void> {
+    const { bucket, trust, logger } = this.#deps;
+    const doubt = await trust?.mustBeTrusted().then(() => undefined, errorMessage);
+    if (doubt === undefined) {
+      for (const [tenant, { atMs }] of this.#unconfirmed) this.#learn(tenant, atMs);
+      this.#unconfirmed = new Map();
+      return;
+    }
+    const open = [...this.#unconfirmed].filter(([, { hasMark }]) => hasMark !== false);
+    const tenants = open.filter(([, { hasMark }]) => hasMark === undefined).length;
+    if (tenants > 0)
+      logger.warn({ tenants, reason: doubt }, "tenant deletions are not applied yet");
+    await mapConcurrently(open, MARK_CHECKS_MAX, async ([tenant, one]) => {
+      one.hasMark =
+        (await bucket.attributes(tenantDeletionMark(tenant), this.#stopped.signal)) !== undefined;
+    });
   }
 
   #learn(tenant: string, atMs: number): void {

@@ -192,7 +192,7 @@ export class MissedDeletions {
     if (tenant === undefined) return;
     const isLate = this.#deps.clock.nowMs() - ulidTimeMs(ulid) >= DELAY_MIN_MS;
     await this.#check(tenant, isLate ? [ulid] : []).catch((err: unknown) => {
-      if (isLate || isBucketDown(err)) throw err;
+      if (isLate || isBucketDown(err) || this.#deps.trust?.doubt !== undefined) throw err;
     });
   }
 

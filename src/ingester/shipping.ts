@@ -37,7 +37,7 @@ export interface ShippingDependencies {
   readonly logger: Logger;
   readonly metrics: ShippingMetrics;
   readonly tenants: Pick<Tenants, "all" | "allLive" | "getLive">;
-  readonly deletedTenants?: Pick<DeletedTenants, "refresh" | "isCurrent">;
+  readonly deletedTenants?: Pick<DeletedTenants, "refresh" | "isCurrent" | "mustNotBeHeld">;
   readonly trust?: BucketTrust;
 }
 
@@ -135,7 +135,9 @@ export class Shipping {
     const work = async (): Promise<void> => {
       for (let name = queue.pop(); name !== undefined && !isDown; name = queue.pop()) {
         try {
-          await this.missedDeletions.applyPending(this.#deps.tenants.getLive(name));
+          const tenant = this.#deps.tenants.getLive(name);
+          deletedTenants?.mustNotBeHeld(name, tenant?.createdAtMs);
+          await this.missedDeletions.applyPending(tenant);
           if (isLive(name)) await this.#shipTenant(name);
         } catch (error) {
           if (isLive(name)) failures.push(error);

@@ -39,7 +39,7 @@ export interface KnownDeletionsDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly limits: { forTenant(tenant: string): Limits };
-  readonly deletedTenants?: Pick<DeletedTenants, "deletedAtMs" | "hasMissed">;
+  readonly deletedTenants?: Pick<DeletedTenants, "deletedAtMs" | "hasMissed" | "isUnconfirmed">;
   /** The names of those that cannot read the tenant's deletions. */
   readonly cutOffIngesters?: (tenant: string) => readonly string[];
   /** No ingester knows of a later deletion of the tenant. */
@@ -121,6 +121,10 @@ export class KnownDeletions {
       const cause = "the tenant may have been deleted while this process cannot read the bucket";
       return { warning: deletionWarning(cause) };
     }
+    if (deletedTenants?.isUnconfirmed(tenant) === true)
+      return {
+        warning: deletionWarning("the tenant was deleted in a bucket that may be the wrong one"),
+      };
     const hasDeleted = version !== "" || deletedTenants?.deletedAtMs(tenant) !== undefined;
     const names = hasDeleted ? (cutOffIngesters?.(tenant) ?? []) : [];
     if (names.length === 0) return {};

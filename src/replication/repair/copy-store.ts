@@ -91,6 +91,7 @@ export class CopyStore {
         "cannot check the bucket for deleted tenants",
       );
     }
+    for (const { createdAtMs } of copies) deletedTenants.mustNotBeHeld(tenant, createdAtMs);
     const deletedAtMs = deletedTenants.deletedAtMs(tenant);
     const live = copies.filter(({ createdAtMs }) => createdAtMs > (deletedAtMs ?? -1));
     if (live.length === 0) return unsure;
