@@ -408,7 +408,7 @@ export class GroupEvaluator {
       return;
     }
     await recallBeforeResult({ ...this.#deps, signal }, this.#plan, state, step.warnings);
-    await findUnended(this.#deps, this.#plan, state, attempt);
+    const checked = await findUnended(this.#deps, this.#plan, state, attempt);
     state.replayTo(timeMs);
     // The invariant: only a complete evaluation ends alerts, unless none was for the whole tolerance.
     const isHeldTooLong =
@@ -436,9 +436,13 @@ export class GroupEvaluator {
     const count = remaining.filter(({ isHeld }) => isHeld === undefined).length;
     if (limit > 0 && count > limit) state.dropAlerts(limit, count);
     const output = new Map(alerts.samples(remaining).map((one) => [labelsKey(one.labels), one]));
-    // While this ruler was held up, another may have written later samples.
-    if (timeMs <= Math.max(state.repeatsUntilMs, clock.nowMs() - PAUSE_MS))
-      state.noteUnended(output, clock.nowMs());
+    // Later samples may be from a ruler that took over while this one was held up, unless another rule has this name.
+    const isLate =
+      timeMs <= clock.nowMs() - PAUSE_MS &&
+      state.series.keys().some((key) => !output.has(key)) &&
+      !this.#deps.namesakesOf?.(rule, this.#plan).length;
+    if (isLate || timeMs <= state.repeatsUntilMs) state.noteUnended(output, clock.nowMs());
+    for (const key of checked) state.unended.delete(key);
     let hasFailed = false;
     try {
       await this.#write(state, output, attempt, step);

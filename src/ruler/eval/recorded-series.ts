@@ -227,30 +227,33 @@ async function formerAt(
   return later.doubt === undefined ? former : undefined;
 }
 
-/** Once no other owner can have come further, an alerting rule ends those of its former series that are still open. */
+/** Once no other owner can have come further, an alerting rule ends those of its former series that are still open. Returns the keys that it has checked. */
 export async function findUnended(
   { io, namesakesOf }: Dependencies,
   plan: GroupPlan,
   state: RuleState,
   { timeMs, signal }: Evaluation,
-): Promise<void> {
+): Promise<string[]> {
   const { unended, rule } = state;
   const due = [...unended].filter(([, { untilMs }]) => timeMs > untilMs);
-  if (due.length === 0 || timeMs <= state.repeatsUntilMs) return;
+  if (due.length === 0 || timeMs <= state.repeatsUntilMs) return [];
   const query = `{__name__=~"ALERTS|ALERTS_FOR_STATE",${matcherText("alertname", rule.name)}}`;
   const request = { query, timeMs: timeMs - plan.offsetMs, lookbackMs: LOOKBACK_MS };
   const found = await queryOwn(io, plan.stored, request, signal).catch(() => undefined);
   const live = new Set(found?.samples.map(({ labels }) => labelsKey(labels)));
   const others = namesakesOf?.(rule, plan) ?? [];
-  // In doubt a second marker does no harm, unless another rule still writes the series.
+  // A rule with a longer `for` may still write it.
+  const isShared = (labels: Labels): boolean =>
+    labelValue(labels, "alertstate") === "pending" && others.some((one) => mayWrite(one, labels));
+  // The rest are the rule's own, so in doubt a second marker does no harm.
   const isKnown = found !== undefined && found.doubt === undefined;
   const series = new Map(state.series);
   for (const [key, { labels }] of due) {
     unended.delete(key);
-    if ((!isKnown || live.has(key)) && !others.some((one) => mayWrite(one, labels)))
-      series.set(key, labels);
+    if ((!isKnown || live.has(key)) && !isShared(labels)) series.set(key, labels);
   }
   state.series = series;
+  return due.map(([key]) => key);
 }
 
 /**
