@@ -14,7 +14,7 @@ import { FileBucket } from "../objstore/file-bucket.ts";
 import { prefixed } from "../objstore/prefixed.ts";
 import { BucketHistory } from "../replication/bucket-history.ts";
 import type { BucketIdentity } from "../replication/bucket-identity.ts";
-import { deletionState } from "../replication/deletion-state.ts";
+import { deletionState, unreadState } from "../replication/deletion-state.ts";
 import { UploadProgress } from "../replication/look-back.ts";
 import type { RingMember } from "../replication/ring-member.ts";
 import type { ReplicaState } from "../replication/state.ts";
@@ -55,14 +55,14 @@ export function statePublisher(
       : new UploadProgress(context.machine.clock, () =>
           oldestUnuploadedMs(ingester.localData, parts.limits),
         ),
-    // A single process ends its deletions itself.
-    deletions: () =>
-      isSingleProcess || !deletedTenants
-        ? {}
-        : deletionState(
-            deletedTenants,
-            ingester.localData.shipping?.missedDeletions.unreadTenants(),
-          ),
+    deletions: () => {
+      const missed = ingester.localData.shipping?.missedDeletions;
+      const held = missed?.heldTenants() ?? [];
+      // A single process ends its deletions itself, so it misses none in an outage.
+      return isSingleProcess || !deletedTenants
+        ? unreadState(held)
+        : deletionState(deletedTenants, held.concat(missed?.unreadTenants() ?? []));
+    },
     localBlocks: async () =>
       readsDefaultBucket(context, isSingleProcess) ? undefined : await localBlocks(context),
   });

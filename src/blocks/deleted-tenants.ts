@@ -107,10 +107,13 @@ export class DeletedTenants {
   }
 
   /** Data that such a deletion would remove is kept, but must not be added to, copied or uploaded. */
-  mustNotBeHeld(tenant: string, createdAtMs = Infinity): void {
+  isHeld(tenant: string, createdAtMs = Infinity): boolean {
     const deletion = this.#unconfirmed.get(tenant);
-    if (deletion === undefined || (createdAtMs > deletion.atMs && deletion.hasMark !== true))
-      return;
+    return deletion !== undefined && (createdAtMs <= deletion.atMs || deletion.hasMark !== false);
+  }
+
+  mustNotBeHeld(tenant: string, createdAtMs?: number): void {
+    if (!this.isHeld(tenant, createdAtMs)) return;
     const cause = this.#deps.trust?.doubt ?? "its ID is being checked";
     throw new OpError(
       "unavailable",

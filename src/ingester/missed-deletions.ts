@@ -17,10 +17,9 @@ import type { BucketTrust } from "../blocks/bucket-trust.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { type PastDeletion, readDeletionHistory } from "../blocks/deletions/deletions-store.ts";
 import type { Bucket } from "../objstore/bucket.ts";
-import { parseSeriesSelector } from "../promql/syntax/series-selector.ts";
 import { discardFile } from "../tsdb/data-remover.ts";
 import { parseSegmentName } from "../tsdb/wal/format.ts";
-import type { DeletedRange } from "./local-blocks.ts";
+import { mayReach, rangesOf } from "./deletion-ranges.ts";
 import type { IngesterOptions } from "./options.ts";
 import { blocksOf, SeenDeletions } from "./seen-deletions.ts";
 import type { Tenant, Tenants } from "./tenants.ts";
@@ -49,7 +48,7 @@ interface Dependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly tenants: Pick<Tenants, "allLive" | "getLive">;
-  readonly deletedTenants?: Pick<DeletedTenants, "isCurrent">;
+  readonly deletedTenants?: Pick<DeletedTenants, "isCurrent" | "isHeld">;
   readonly trust?: BucketTrust;
 }
 
@@ -256,7 +255,8 @@ export class MissedDeletions {
   async pollEnding(): Promise<void> {
     await this.#checkAll(
       this.#deps.tenants.allLive().filter((tenant) => {
-        const { holdsEnding, failingSinceMs } = this.#seen.of(tenant);
+        const { holdsEnding, failingSinceMs, isHeld } = this.#seen.of(tenant);
+        if (isHeld) return this.#deps.trust?.doubt === undefined;
         return holdsEnding === true && failingSinceMs === undefined;
       }),
     );
@@ -270,6 +270,17 @@ export class MissedDeletions {
       .flatMap((one) =>
         (this.#seen.of(one).failingSinceMs ?? Infinity) <= beforeMs ? one.name : [],
       );
+  }
+
+  /** Those whose samples it keeps only because the bucket that has their deletion may be the wrong one. */
+  heldTenants(): string[] {
+    const { tenants, deletedTenants } = this.#deps;
+    return tenants
+      .allLive()
+      .filter(
+        (one) => this.#seen.of(one).isHeld || deletedTenants?.isHeld(one.name, one.createdAtMs),
+      )
+      .map(({ name }) => name);
   }
 
   /** Ids of the finished deletions that this ingester will not apply again, oldest first. What it has in their ranges stays. */
@@ -380,8 +391,12 @@ export class MissedDeletions {
     const { bucket, tenants, trust } = this.#deps;
     const history = await readDeletionHistory(bucket, name, signal);
     const tenant = tenants.getLive(name);
-    const unseen = tenant === undefined ? [] : this.#unseen(tenant, history);
-    if (unseen.some((one) => one.inForceUntilMs !== Infinity)) await trust?.mustBeTrusted();
+    if (tenant && this.#unseen(tenant, history).some((one) => mayReach(one, tenant))) {
+      await trust?.mustBeTrusted().catch((err: unknown) => {
+        this.#seen.of(tenant).isHeld = true;
+        throw err;
+      });
+    }
     return history;
   }
 
@@ -469,19 +484,6 @@ export class MissedDeletions {
     const text = Array.from(this.#pending, ([ulid, timeMs]) => `${ulid} ${timeMs}\n`).join("");
     await this.#deps.files.writeFileAtomic(this.#pendingFile, new TextEncoder().encode(text));
   }
-}
-
-/** A request without an end in the past does not reach samples from after it finished. */
-function rangesOf({
-  id,
-  selectors,
-  minTimeMs,
-  maxTimeMs,
-  inForceUntilMs,
-}: PastDeletion): DeletedRange[] {
-  const range = { id, minTimeMs, maxTimeMs: Math.min(maxTimeMs, inForceUntilMs) };
-  if (range.minTimeMs > range.maxTimeMs) return [];
-  return selectors.map((text) => ({ ...range, matchers: parseSeriesSelector(text) }));
 }
 
 function isBucketDown(error: unknown): error is OpError {

@@ -37,7 +37,10 @@ export interface ShippingDependencies {
   readonly logger: Logger;
   readonly metrics: ShippingMetrics;
   readonly tenants: Pick<Tenants, "all" | "allLive" | "getLive">;
-  readonly deletedTenants?: Pick<DeletedTenants, "refresh" | "isCurrent" | "mustNotBeHeld">;
+  readonly deletedTenants?: Pick<
+    DeletedTenants,
+    "refresh" | "isCurrent" | "isHeld" | "mustNotBeHeld"
+  >;
   readonly trust?: BucketTrust;
 }
 

@@ -27,6 +27,13 @@ function filterOf(tenants: ReadonlySet<string>): string {
   return filter;
 }
 
+export function unreadState(tenants: readonly string[]): DeletionState {
+  return {
+    unreadDeletions:
+      tenants.length === 0 ? undefined : tenantFilter(new Set(tenants), FILTER_BYTES_MAX),
+  };
+}
+
 export function deletionState(
   listing: Listing,
   unreadTenants: readonly string[] = [],
@@ -34,10 +41,7 @@ export function deletionState(
   const { isCutOff, latestMs } = listing;
   return {
     missesDeletions: isCutOff || undefined,
-    unreadDeletions:
-      isCutOff || unreadTenants.length === 0
-        ? undefined
-        : tenantFilter(new Set(unreadTenants), FILTER_BYTES_MAX),
+    ...unreadState(isCutOff ? [] : unreadTenants),
     deletedTenants:
       latestMs < 0 ? undefined : { latestMs, tenantFilter: filterOf(listing.tenants()) },
   };

@@ -112,6 +112,7 @@ test("a deletion is applied only once its bucket is trusted", async () => {
   await world.finishDeletion(START + 30 * HOUR);
   await world.start({ nowMs: START + 72 * HOUR, isWrongBucket: true });
   assert.deepEqual(Object.keys(await world.fixture.read("a")), ["__name__=deleted"]);
+  assert.deepEqual(world.fixture.ingester.localData.shipping?.missedDeletions.heldTenants(), ["a"]);
   await world.start({ nowMs: START + 73 * HOUR });
   assert.deepEqual(await world.names(), []);
 });

@@ -17,6 +17,9 @@ test("in a bucket that may be wrong, a deletion only holds its tenant's pushes a
     (await Array.fromAsync(bucket.list(`${tenant}/`))).length > 0;
   assert.deepEqual([await isUploaded("gone"), await isUploaded("kept")], [false, true]);
   assert.deepEqual(await node.names("gone"), ["gone_block", "gone_head"]);
+  assert.deepEqual(node.fixture.ingester.localData.shipping?.missedDeletions.heldTenants(), [
+    "gone",
+  ]);
 
   node.trust.doubt = undefined;
   await node.clock.advance(5000);
@@ -35,4 +38,13 @@ test("a tenant without local data is held there only while its deletion mark exi
   node.trust.doubt = undefined;
   await node.clock.advance(5000);
   assert.deepEqual(await node.names("gone"), ["new"]);
+});
+
+test("a deleted tenant's pushes are not accepted while a slow bucket is being checked", async () => {
+  const bucket = new MemoryBucket();
+  const node = await start(bucket);
+  node.trust.mustBeTrusted = () => new Promise(() => undefined);
+  await deleteTenant(bucket);
+  await node.clock.advance(5000);
+  await assert.rejects(node.push("gone", "early"), /on hold/);
 });

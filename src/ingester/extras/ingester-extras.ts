@@ -162,6 +162,7 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
   // ------------------------------------------------------------------------------------------- write
 
   async push(tenant: string, message: Uint8Array): Promise<readonly RejectedMetadata[]> {
+    this.#deps.deletedTenants?.mustNotBeHeld(tenant, this.#live(tenant)?.createdAtMs);
     if (this.#live(tenant) === undefined) {
       await mustNotBeDeleting(tenant, this.#deps.deletedTenants);
     }
@@ -296,6 +297,10 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
     const { deletedTenants, clock } = this.#deps;
     if (page.records.length === 0 || (await deletedTenants?.isDeleting(name))) return;
     if (page.createdAtMs <= (deletedTenants?.deletedAtMs(name) ?? -1)) return;
+    deletedTenants?.mustNotBeHeld(
+      name,
+      Math.min(page.createdAtMs, this.#live(name)?.createdAtMs ?? Infinity),
+    );
     const log = this.#mustRun();
     log.admit(page.records.reduce((sum, { batch }) => sum + batch.length, 0));
     const tenant = this.#live(name) ?? this.#add(name, page.createdAtMs);

@@ -46,6 +46,7 @@ export interface LocalData {
     | {
         readonly missedDeletions: {
           unreadTenants(): string[];
+          heldTenants(): string[];
           applied(tenant: string): string[];
           applyFinished(tenant: string): Promise<void>;
         };
