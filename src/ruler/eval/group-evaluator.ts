@@ -436,12 +436,10 @@ export class GroupEvaluator {
     const count = remaining.filter(({ isHeld }) => isHeld === undefined).length;
     if (limit > 0 && count > limit) state.dropAlerts(limit, count);
     const output = new Map(alerts.samples(remaining).map((one) => [labelsKey(one.labels), one]));
-    // Later samples may be from a ruler that took over while this one was held up, unless another rule has this name.
-    const isLate =
-      timeMs <= clock.nowMs() - PAUSE_MS &&
-      state.series.keys().some((key) => !output.has(key)) &&
-      !this.#deps.namesakesOf?.(rule, this.#plan).length;
-    if (isLate || timeMs <= state.repeatsUntilMs) state.noteUnended(output, clock.nowMs());
+    // While this ruler was held up, another may have written later samples.
+    const isRepeated = timeMs <= state.repeatsUntilMs;
+    if (isRepeated || timeMs <= clock.nowMs() - PAUSE_MS)
+      state.noteUnended(output, clock.nowMs(), isRepeated);
     for (const key of checked) state.unended.delete(key);
     let hasFailed = false;
     try {

@@ -12,7 +12,7 @@ import type { MayEnd } from "./group-writer.ts";
 import { keyWithoutMetadata, labelsKey } from "./label-sets.ts";
 import { matcherText } from "./rule-inputs.ts";
 import { type OwnSamples, queryOwn, type RuleIo } from "./rule-io.ts";
-import type { RuleState, SampleTimes } from "./rule-state.ts";
+import type { RuleState, SampleTimes, Unended } from "./rule-state.ts";
 
 interface Dependencies {
   readonly io: RuleIo;
@@ -242,15 +242,16 @@ export async function findUnended(
   const found = await queryOwn(io, plan.stored, request, signal).catch(() => undefined);
   const live = new Set(found?.samples.map(({ labels }) => labelsKey(labels)));
   const others = namesakesOf?.(rule, plan) ?? [];
-  // A rule with a longer `for` may still write it.
-  const isShared = (labels: Labels): boolean =>
-    labelValue(labels, "alertstate") === "pending" && others.some((one) => mayWrite(one, labels));
+  // Another rule may still write it, above all one with a longer `for`.
+  const isShared = ({ labels, isRepeated }: Unended): boolean =>
+    (!isRepeated || labelValue(labels, "alertstate") === "pending") &&
+    others.some((one) => mayWrite(one, labels));
   // The rest are the rule's own, so in doubt a second marker does no harm.
   const isKnown = found !== undefined && found.doubt === undefined;
   const series = new Map(state.series);
-  for (const [key, { labels }] of due) {
+  for (const [key, one] of due) {
     unended.delete(key);
-    if ((!isKnown || live.has(key)) && !isShared(labels)) series.set(key, labels);
+    if ((!isKnown || live.has(key)) && !isShared(one)) series.set(key, one.labels);
   }
   state.series = series;
   return due.map(([key]) => key);

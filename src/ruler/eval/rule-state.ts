@@ -71,6 +71,14 @@ export interface SampleTimes {
   readonly latestMs: number;
 }
 
+export interface Unended {
+  readonly labels: Labels;
+  /** Another owner may have written it up to this time. */
+  readonly untilMs: number;
+  /** It ended at a time that the last owner had passed, so later samples are likely that owner's. */
+  readonly isRepeated?: boolean;
+}
+
 interface AlertsAt {
   readonly alerts: Alerts;
   readonly alertsAtMs: number;
@@ -109,8 +117,8 @@ export class RuleState {
   series: ReadonlyMap<string, Labels> = new Map();
   /** Those that its last write marked stale. */
   ended: Set<string> | undefined;
-  /** Series of alerts that have ended, but may lack a stale marker. Another owner may have written them up to `untilMs`. */
-  readonly unended = new Map<string, { readonly labels: Labels; readonly untilMs: number }>();
+  /** Series of alerts that have ended, but may lack a stale marker. */
+  readonly unended = new Map<string, Unended>();
   /** The sample time of its last acknowledged write. */
   writtenMs: number | undefined;
   /** The sample time of the last write that storage failed, and may have stored in part. */
@@ -242,9 +250,9 @@ export class RuleState {
   }
 
   /** Before the `series` of an alerting rule become those of `next`, if the rest may get no final marker. */
-  noteUnended(next: ReadonlyMap<string, unknown>, untilMs: number): void {
+  noteUnended(next: ReadonlyMap<string, unknown>, untilMs: number, isRepeated = false): void {
     for (const [key, labels] of this.series)
-      if (!next.has(key)) this.unended.set(key, { labels, untilMs });
+      if (!next.has(key)) this.unended.set(key, { labels, untilMs, isRepeated });
   }
 
   dropAlerts(limit: number, count: number): never {
