@@ -110,3 +110,33 @@ test("an alert that an edit ends at a repeated time is marked stale, although an
   await world.until(100);
   assert.equal(world.samples('ALERTS_FOR_STATE{alertname="A", job="a"}').at(-1)?.[1], "stale");
 });
+
+test("a ruler that was cut off leaves a series alone that another rule has taken over", async () => {
+  for (const nightAt of [66, 82]) {
+    const world = new World();
+    world.readsForState = world.dropsOutOfOrder = true;
+    world.scripts.set("day", (at) => (at < nightAt ? [sample({})] : []));
+    world.scripts.set("night", (at) => (at > nightAt ? [sample({})] : []));
+    await world.put(
+      ["day", "night"].map((expr) => ({ alert: "A", expr })),
+      { interval: "2s" },
+    );
+    await world.start("a");
+    await world.start("b");
+    await world.until(59);
+    const owner = world.queries.at(-1)?.by ?? "";
+    world.unwritable.add(owner);
+    world.views.set(owner, [owner]);
+    world.live.delete(owner);
+    await world.until(101);
+    world.unwritable.clear();
+    world.views.clear();
+    world.live.add(owner);
+    await world.until(160);
+    const samples = world.samples('ALERTS{alertname="A", alertstate="firing"}');
+    assert.deepEqual(
+      samples.filter(([, value]) => value === "stale"),
+      [[nightAt, "stale"]],
+    );
+  }
+});
