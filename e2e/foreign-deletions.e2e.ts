@@ -1,7 +1,7 @@
 /** A run on the wrong bucket costs no data, whatever was deleted in either. */
 import assert from "node:assert/strict";
 import { globSync } from "node:fs";
-import { mkdir, writeFile } from "node:fs/promises";
+import { mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Cluster } from "./harness/cluster.ts";
@@ -129,3 +129,97 @@ test("samples that arrive on the wrong bucket outlive an old deletion in the rig
   await using back = await start(folder.path, "disk", "right");
   await untilComplete(back, SERIES);
 });
+
+const GROUP = { method: "POST", tenant: TENANT, body: "name: g\nrules: [{record: a, expr: up}]" };
+
+async function heldNotice(muninn: Muninn): Promise<string> {
+  return await pollUntil("a refused change", TIMEOUT_MS, async () => {
+    const { status, body } = await muninn.request(`${RULES}/none`, {
+      method: "DELETE",
+      tenant: "other",
+    });
+    return status === 503 && body.includes(`remove its data of ${TENANT}`) ? body : undefined;
+  });
+}
+
+for (const when of ["before its first upload", "on leaving the default directory"]) {
+  test(`a process keeps its samples and rules on a foreign bucket ${when}`, async () => {
+    await using folder = await temporaryFolder("foreign");
+    const root = folder.path;
+    const flags = [`-ruler-storage.filesystem.dir=${join(root, "rules")}`];
+    const isDefault = when.includes("default");
+    const own = (): Promise<Muninn> =>
+      isDefault
+        ? Muninn.start({ dataDirectory: join(root, "disk"), flags })
+        : start(root, "disk", "right", flags);
+    await using first = await own();
+    await push({ muninn: first });
+    if (isDefault) await first.flush();
+    await push({ muninn: first });
+    assert.equal((await first.request(RULES, GROUP)).status, 202);
+    await first.stop();
+    await writeStaging(root);
+
+    await using wrong = await start(root, "disk", "staging", flags);
+    await heldNotice(wrong);
+    assert.notEqual((await samples(wrong)).warning, "");
+    await wrong.stop();
+
+    await using back = await own();
+    assert.equal((await samples(back)).count, 2 * SERIES);
+    assert.equal((await back.request(RULES, { tenant: TENANT })).status, 200);
+  });
+}
+
+test("rules outlive a foreign deletion of a tenant without local samples", async () => {
+  await using folder = await temporaryFolder("foreign");
+  const root = folder.path;
+  const flags = [`-ruler-storage.filesystem.dir=${join(root, "rules")}`];
+  await using first = await start(root, "disk", "right", flags);
+  assert.equal((await first.request(RULES, GROUP)).status, 202);
+  await pollUntil("rule storage to be registered", TIMEOUT_MS, async () =>
+    globSync(join(root, "rules/__mimir_cluster/muninn-registration")).at(0),
+  );
+  await first.stop();
+  await writeStaging(root);
+  await using wrong = await start(root, "empty-disk", "staging", flags);
+  await pollUntil("the ruler to keep them", TIMEOUT_MS, async () =>
+    wrong.program.output.includes("rule storage was last used with another") ? true : undefined,
+  );
+  await wrong.stop();
+  await using back = await start(root, "disk", "right", flags);
+  assert.equal((await back.request(RULES, { tenant: TENANT })).status, 200);
+});
+
+for (const choice of ["keep", "apply"]) {
+  test(`an adopted bucket's deletion waits until the operator chooses to ${choice}`, async () => {
+    await using folder = await temporaryFolder("foreign");
+    const root = folder.path;
+    await using first = await start(root, "disk", "right");
+    await push({ muninn: first });
+    await first.flush();
+    await first.stop();
+    await writeStaging(root);
+
+    await using moved = await start(root, "disk", "staging");
+    const own = join(root, "staging/__mimir_cluster");
+    const record = await pollUntil("the record of the exchange", TIMEOUT_MS, async () =>
+      globSync(join(own, "muninn-writers/bucket-*.json")).at(0),
+    );
+    await writeFile(record, "");
+    await pollUntil("the exchange to be confirmed", TIMEOUT_MS, async () =>
+      (await samples(moved)).warning.includes("exchanged") ? undefined : true,
+    );
+    const notice = await heldNotice(moved);
+    if (choice === "keep") {
+      await rm(join(root, "staging", TENANT, "markers/tenant-deletion-mark.json"));
+      await rm(join(own, "muninn-deleted-tenants"), { recursive: true });
+    } else await writeFile(join(root, "staging", /empty object (\S+)/.exec(notice)?.[1] ?? ""), "");
+    // The other installation's samples reappear too.
+    const expected = choice === "keep" ? 2 * SERIES : 0;
+    await pollUntil("the hold to end", TIMEOUT_MS, async () => {
+      const { count, warning } = await samples(moved);
+      return (warning === "" && count === expected) || undefined;
+    });
+  });
+}

@@ -45,6 +45,7 @@ import { type Module, moduleOf } from "./module.ts";
 import { distributorOptions, httpOptions, ingesterOptions, lifecyclerOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
 import { queryModules } from "./query-modules.ts";
+import { diskCheckModule } from "./registration-modules.ts";
 import { repairModule } from "./repair-module.ts";
 import { replayText } from "./replay-text.ts";
 import { healthyMembers, localMetricLimit, localSeriesMax, tenantViews } from "./ring-shares.ts";
@@ -143,6 +144,7 @@ export const modules: readonly Module<Parts>[] = [
       "bucket",
       "bucketIdentity",
       "bucketHistory",
+      "diskRegistration",
       "deletedTenants",
       "cluster",
       "rings",
@@ -233,11 +235,13 @@ export const modules: readonly Module<Parts>[] = [
 
   extrasStoreModule,
 
+  diskCheckModule,
+
   repairModule,
 
   module(
     "ingesterRing",
-    ["ingester", "extrasStore", "repair", "http"],
+    ["ingester", "extrasStore", "diskCheck", "repair", "http"],
     (_context, { ingester: { lifecycler }, http }) => {
       http.routes((app) => registerLifecycleRoutes(app, lifecycler));
       return {

@@ -13,6 +13,7 @@ import type { Distributor } from "../distributor/distributor.ts";
 import type { ExtrasStore } from "../distributor/extras-store.ts";
 import type { HaTracker } from "../distributor/ha-tracker/ha-tracker.ts";
 import type { HttpServer } from "../http/server.ts";
+import type { IngesterExtras } from "../ingester/extras/ingester-extras.ts";
 import type { Ingester } from "../ingester/ingester.ts";
 import type { Lifecycler } from "../ingester/lifecycler.ts";
 import type { QuerierComponent } from "../querier/component.ts";
@@ -22,6 +23,7 @@ import type { QueryFrontend } from "../query-frontend/frontend.ts";
 import type { Queriers } from "../query-frontend/scheduler/component.ts";
 import type { BucketHistory } from "../replication/bucket-history.ts";
 import type { BucketIdentity } from "../replication/bucket-identity.ts";
+import type { Registration } from "../replication/registration.ts";
 import type { ExemplarStore } from "../replication/repair/local-data.ts";
 import type { WriteCopies } from "../replication/repair/write-copies.ts";
 import type { RingMember } from "../replication/ring-member.ts";
@@ -67,7 +69,9 @@ export interface Parts {
   };
   readonly repair: undefined;
   /** The exemplars and metadata of this process's ingester. */
-  readonly extrasStore: ExemplarMetadataClient & ExemplarStore;
+  readonly extrasStore: ExemplarMetadataClient &
+    ExemplarStore &
+    Pick<IngesterExtras, "createdAtMs">;
   readonly extrasClients: {
     readonly ingesterFor: (member: Member) => ExemplarMetadataClient;
     readonly sidecarFor: (member: Member) => ExemplarMetadataReads;
@@ -84,6 +88,8 @@ export interface Parts {
   readonly storeGateway: StoreGatewayComponent;
   readonly bucketIdentity: BucketIdentity;
   readonly bucketHistory: BucketHistory;
+  readonly diskRegistration: Registration;
+  readonly diskCheck: undefined;
   readonly deletions: KnownDeletions;
   readonly compactorRing: RingMember;
   readonly compactor: CompactorComponent;

@@ -35,6 +35,7 @@ import { type Module, moduleOf } from "./module.ts";
 import { openBucket } from "./open-bucket.ts";
 import { querierOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
+import { ruleGuard } from "./registration-modules.ts";
 import {
   areRulesShared,
   isRuleFederationOn,
@@ -97,7 +98,8 @@ export const rulerModules: readonly Module<Parts>[] = [
     return { part, stop: () => part.close() };
   }),
 
-  module("ruleSource", ["limits", "bucket", "ruleParser"], ({ config, machine }, parts) => {
+  module("ruleSource", ["limits", "bucket", "bucketIdentity", "ruleParser"], (context, parts) => {
+    const { config, machine } = context;
     const { limits, bucket, ruleParser } = parts;
     const { backend, local } = config.rulerStorage;
     if (backend === "local") {
@@ -112,7 +114,13 @@ export const rulerModules: readonly Module<Parts>[] = [
     const opened = openBucket(storage, limits, { ...machine, dataDir: config.dataDir }, 1);
     const rules = bucket.instrumented(opened.bucket, "ruler-storage");
     const part = new BucketRules(rules, machine.clock, NAME_BYTES_MAX[storage.backend]);
-    return { part, stop: () => opened.close(), discard: () => opened.close() };
+    const guard = ruleGuard(context, parts, part, rules);
+    part.guard = guard;
+    const close = async (): Promise<void> => {
+      guard.stop();
+      await opened.close();
+    };
+    return { part, stop: close, discard: close };
   }),
 
   module("rulerPeers", ["cluster", "rings", "rpc"], ({ machine, registry }, parts) => {

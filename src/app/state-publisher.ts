@@ -32,7 +32,7 @@ export interface PublisherParts {
   readonly member: RingMember;
   readonly ingester: Pick<Ingester, "status" | "localData" | "oldestUnshippedMs">;
   readonly isSingleProcess: boolean;
-  readonly bucketIdentity?: Pick<BucketIdentity, "warning">;
+  readonly bucketIdentity?: Pick<BucketIdentity, "warning" | "registration">;
   readonly history?: BucketHistory;
   readonly deletedTenants?: DeletedTenants;
 }
@@ -57,7 +57,8 @@ export function statePublisher(
         ),
     deletions: () => {
       const missed = ingester.localData.shipping?.missedDeletions;
-      const held = missed?.heldTenants() ?? [];
+      const unregistered = parts.bucketIdentity?.registration?.heldTenants ?? [];
+      const held = unregistered.concat(missed?.heldTenants() ?? []);
       // A single process ends its deletions itself, so it misses none in an outage.
       return isSingleProcess || !deletedTenants
         ? unreadState(held)

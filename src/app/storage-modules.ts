@@ -23,6 +23,7 @@ import { type Module, moduleOf } from "./module.ts";
 import { ObjectStorage } from "./object-storage.ts";
 import { bucketIndexesOptions, storeGatewayOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
+import { diskRegistrationModule } from "./registration-modules.ts";
 import { bucketHistory } from "./state-publisher.ts";
 
 const module = moduleOf<Parts>();
@@ -73,9 +74,11 @@ export const identityModules: readonly Module<Parts>[] = [
     },
   ),
 
+  diskRegistrationModule,
+
   module(
     "deletedTenants",
-    ["bucket", "bucketIdentity", "bucketHistory?"],
+    ["bucket", "bucketIdentity", "bucketHistory?", "diskRegistration?"],
     ({ machine }, { bucket, bucketIdentity: trust }) => {
       const part = new DeletedTenants({
         ...machine,

@@ -34,6 +34,27 @@ export interface DeletedTenantsDependencies {
   readonly logger: Logger;
 }
 
+/** The time of each tenant's latest deletion. */
+export async function listDeletedTenants(
+  bucket: Bucket,
+  signal: AbortSignal,
+): Promise<Map<string, number>> {
+  const latest = new Map<string, number>();
+  for await (const { key } of bucket.list(PREFIX, { signal })) {
+    const [, tenant, time] = /^(.+)@(\d+)$/.exec(key.slice(PREFIX.length)) ?? [];
+    if (tenant !== undefined) latest.set(tenant, Math.max(Number(time), latest.get(tenant) ?? 0));
+  }
+  return latest;
+}
+
+export async function hasDeletionMark(
+  bucket: Bucket,
+  tenant: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  return (await bucket.attributes(tenantDeletionMark(tenant), signal)) !== undefined;
+}
+
 export class DeletedTenants {
   readonly #deps: DeletedTenantsDependencies;
   readonly #latest = new Map<string, { readonly atMs: number; isFinished: boolean }>();
@@ -127,8 +148,7 @@ export class DeletedTenants {
     if (deletion === undefined || deletion.isFinished) return false;
     const key = `${tenant}@${deletion.atMs}`;
     return await this.#markChecks.get(key, this.#stopped.signal, async (signal) => {
-      const mark = await this.#deps.bucket.attributes(tenantDeletionMark(tenant), signal);
-      deletion.isFinished = mark === undefined;
+      deletion.isFinished = !(await hasDeletionMark(this.#deps.bucket, tenant, signal));
       return !deletion.isFinished;
     });
   }
@@ -197,14 +217,8 @@ export class DeletedTenants {
     const { signal } = this.#stopped;
     try {
       const news = new Map<string, Unconfirmed>();
-      for await (const { key } of this.#deps.bucket.list(PREFIX, { signal })) {
-        const [, tenant, time] = /^(.+)@(\d+)$/.exec(key.slice(PREFIX.length)) ?? [];
-        const atMs = Number(time);
-        if (
-          tenant === undefined ||
-          atMs <= (news.get(tenant)?.atMs ?? this.deletedAtMs(tenant) ?? -1)
-        )
-          continue;
+      for (const [tenant, atMs] of await listDeletedTenants(this.#deps.bucket, signal)) {
+        if (atMs <= (this.deletedAtMs(tenant) ?? -1)) continue;
         const known = this.#unconfirmed.get(tenant);
         news.set(tenant, known?.atMs === atMs ? known : { atMs });
       }
@@ -234,8 +248,7 @@ export class DeletedTenants {
     if (tenants > 0)
       logger.warn({ tenants, reason: doubt }, "tenant deletions are not applied yet");
     await mapConcurrently(open, MARK_CHECKS_MAX, async ([tenant, one]) => {
-      one.hasMark =
-        (await bucket.attributes(tenantDeletionMark(tenant), this.#stopped.signal)) !== undefined;
+      one.hasMark = await hasDeletionMark(bucket, tenant, this.#stopped.signal);
     });
   }
 

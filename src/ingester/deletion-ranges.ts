@@ -1,5 +1,7 @@
-/** Which of an ingester's samples a finished series deletion reaches. */
-import type { PastDeletion } from "../blocks/deletions/deletions-store.ts";
+/** Which of an ingester's samples a series deletion reaches. */
+import { CorruptionError } from "../base/errors.ts";
+import { type PastDeletion, readDeletionHistory } from "../blocks/deletions/deletions-store.ts";
+import type { Bucket } from "../objstore/bucket.ts";
 import { parseSeriesSelector } from "../promql/syntax/series-selector.ts";
 import type { DeletedRange } from "./local-blocks.ts";
 import type { Tenant } from "./tenants.ts";
@@ -17,14 +19,29 @@ export function rangesOf({
   return selectors.map((text) => ({ ...range, matchers: parseSeriesSelector(text) }));
 }
 
-/** False for a pending one. */
 export function mayReach(
   { maxTimeMs, inForceUntilMs }: PastDeletion,
   { head, blocks }: Tenant,
 ): boolean {
   const endMs = Math.min(maxTimeMs, inForceUntilMs);
-  return (
-    inForceUntilMs !== Infinity &&
-    [head.stats, ...blocks.metas].some(({ minTimeMs = Infinity }) => minTimeMs <= endMs)
+  return [head.stats, ...blocks.metas].some(
+    ({ minTimeMs }) => minTimeMs !== undefined && minTimeMs <= endMs,
   );
+}
+
+/** Whether the bucket has a deletion, pending or finished, that may reach the tenant's samples and is not among the `applied`. */
+export async function wouldCut(
+  tenant: Tenant,
+  applied: ReadonlySet<string>,
+  bucket: Bucket,
+  signal: AbortSignal,
+): Promise<boolean> {
+  try {
+    const history = await readDeletionHistory(bucket, tenant.name, signal);
+    return history.some((one) => !applied.has(one.id) && mayReach(one, tenant));
+  } catch (error) {
+    // A list that is repaired later may have any deletion.
+    if (error instanceof CorruptionError) return true;
+    throw error;
+  }
 }

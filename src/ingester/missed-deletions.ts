@@ -391,7 +391,8 @@ export class MissedDeletions {
     const { bucket, tenants, trust } = this.#deps;
     const history = await readDeletionHistory(bucket, name, signal);
     const tenant = tenants.getLive(name);
-    if (tenant && this.#unseen(tenant, history).some((one) => mayReach(one, tenant))) {
+    const finished = history.filter(({ inForceUntilMs }) => inForceUntilMs !== Infinity);
+    if (tenant && this.#unseen(tenant, finished).some((one) => mayReach(one, tenant))) {
       await trust?.mustBeTrusted().catch((err: unknown) => {
         this.#seen.of(tenant).isHeld = true;
         throw err;

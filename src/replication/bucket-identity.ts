@@ -19,6 +19,7 @@ import {
 import { earlierBucketWarning, exchangeWarning } from "./absent-writers.ts";
 import { BucketTask } from "./bucket-task.ts";
 import { flushedLosses, goneBeforeMs } from "./losses.ts";
+import type { Registration } from "./registration.ts";
 import type { RingMember } from "./ring-member.ts";
 import { type EarlierBucket, namesText, stateOf } from "./state.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
@@ -65,6 +66,8 @@ function isOtherId(id: string | undefined, ownId: string): boolean {
 export class BucketIdentity implements BucketTrust {
   /** Of this process's ingester. It knows of an exchange before the ring does. */
   history: { earlierOn(id: string): EarlierBucket | undefined } | undefined;
+  /** Of this process's ingester. It also notices a change that the IDs do not show. */
+  registration: Pick<Registration, "doubt" | "heldTenants" | "mustApply"> | undefined;
   readonly #deps: BucketIdentityDependencies;
   readonly #stopped = new AbortController();
   readonly #task: BucketTask;
@@ -156,6 +159,7 @@ export class BucketIdentity implements BucketTrust {
     const earlier = this.#earlier;
     return (
       this.warning ??
+      this.registration?.doubt ??
       (earlier && exchangeWarning(earlier)) ??
       earlierBucketWarning(this.#deps.ring.view.members, -Infinity)
     );
@@ -179,6 +183,7 @@ export class BucketIdentity implements BucketTrust {
 
   async mustBeTrusted(): Promise<void> {
     await this.read().catch(unlessUnavailable);
+    await this.registration?.mustApply();
     const { doubt } = this;
     if (doubt !== undefined) throw new OpError("unavailable", `deletions wait while ${doubt}`);
   }
@@ -229,7 +234,7 @@ export class BucketIdentity implements BucketTrust {
       watch.cancel();
     }
     if (this.isTrusted) return true;
-    const reason = this.warning ?? "no peer has confirmed this bucket";
+    const reason = this.problem ?? "no peer has confirmed this bucket";
     this.#deps.logger.warn(
       { reason },
       "despite the flush, this disk counts as lost unless it returns",
@@ -239,7 +244,7 @@ export class BucketIdentity implements BucketTrust {
 
   /** Any other ingester, even a departed one, may have the right bucket, so one must have confirmed ours. */
   get isTrusted(): boolean {
-    if (this.warning !== undefined) return false;
+    if (this.warning !== undefined || this.registration?.heldTenants.length) return false;
     if ((this.#id ?? NO_ID) === NO_ID) return true;
     const ownId = this.#publisher?.instance?.id;
     const departed = this.#deps.ring.view.losses.filter(({ id }) => id !== ownId);

@@ -163,7 +163,7 @@ export class Catalog {
       this.#tenants.delete(tenant);
     } else if (await this.#isDeleting(tenant)) {
       this.#tenants.delete(tenant);
-      const groups = await source.writer?.remove(tenant).catch((err: unknown) => {
+      const groups = await this.#remove(tenant).catch((err: unknown) => {
         // Rule storage may be read-only, which must not fail the load of other tenants.
         logger.warn(
           { tenant, err },
@@ -175,6 +175,7 @@ export class Catalog {
         logger.info({ tenant, groups }, "rules of a deleted tenant deleted");
       if (groups !== undefined || before !== undefined) await onTenantDeleted(tenant);
     } else {
+      source.guard?.noteRules();
       this.#tenants.set(tenant, rules);
       const known = new Set(before?.problems.map(({ message }) => message));
       for (const { message } of rules.problems.filter((one) => !known.has(one.message))) {
@@ -184,6 +185,12 @@ export class Catalog {
         );
       }
     }
+  }
+
+  async #remove(tenant: string): Promise<number | undefined> {
+    const { guard, writer } = this.#deps.source;
+    await guard?.mustApply();
+    return await writer?.remove(tenant);
   }
 
   #read(reason: string, read: (signal: AbortSignal) => Promise<void>): Promise<void> {

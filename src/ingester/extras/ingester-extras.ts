@@ -336,6 +336,11 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
 
   // ----------------------------------------------------------------------------------------- tenants
 
+  /** Undefined if the tenant has no data. */
+  createdAtMs(name: string): number | undefined {
+    return this.#live(name)?.createdAtMs;
+  }
+
   /** Removes the tenant's data if it was deleted. */
   #live(name: string): TenantExtras | undefined {
     const tenant = this.#tenants.get(name);

@@ -10,6 +10,7 @@ import type { RuleGroup } from "../rules/types.ts";
 import { decodeGroup, encodeGroup } from "./group-message.ts";
 import type {
   GroupName,
+  RuleGuard,
   RuleProblem,
   RuleSource,
   RuleWriter,
@@ -42,6 +43,7 @@ const SETTLE_MS = 10_000;
 
 export class BucketRules implements RuleSource, RuleWriter {
   readonly writer: RuleWriter = this;
+  guard: RuleGuard | undefined;
   readonly #bucket: Bucket;
   readonly #clock: Clock;
   readonly #nameBytesMax: number;
@@ -69,6 +71,11 @@ export class BucketRules implements RuleSource, RuleWriter {
 
   async load(tenant: string, signal: AbortSignal): Promise<TenantRules> {
     return await this.#read(tenant, await this.#list(keyOf(tenant), signal), signal);
+  }
+
+  /** Those that have groups. */
+  async tenants(signal: AbortSignal): Promise<string[]> {
+    return [...new Set((await this.#list(RULES_FOLDER, signal)).map(({ tenant }) => tenant))];
   }
 
   async put(tenant: string, namespace: string, group: RuleGroup): Promise<void> {

@@ -36,6 +36,15 @@ export interface RuleSource {
   readonly lastPoll?: ReadonlyMap<string, TenantRules> | undefined;
   /** Absent: the source is read-only. */
   readonly writer?: RuleWriter;
+  readonly guard?: RuleGuard | undefined;
+}
+
+/** Keeps the tenant deletions of another installation's bucket from removing rules. */
+export interface RuleGuard {
+  /** Call it when a read has found rules. */
+  noteRules(): void;
+  /** Rejects unless the bucket's deletions apply to this storage. */
+  mustApply(): Promise<void>;
 }
 
 export interface RuleWriter {
