@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { labelValue } from "../../src/model/labels.ts";
 import { push } from "../app/app-fixture.ts";
 import { namedSeries } from "../testkit/remote-write.ts";
-import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+import { everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 import { start } from "./whole-app.ts";
 
 const now = (world: World) => secondOf(world.clock.nowMs());
@@ -344,4 +344,26 @@ test("an alert whose last samples an outage has refused is not sent as firing af
     world.sent.filter(({ isResolved }) => !isResolved),
     [],
   );
+});
+
+test("an alert that ended before the times that are made up is not written as firing again", async () => {
+  const world = new World();
+  world.dropsOutOfOrder = world.readsForState = true;
+  world.scripts.set("x", (at) => [
+    ...(at < 100 ? [sample({ i: "ends" })] : []),
+    ...(at >= 200 ? [sample({ i: "begins" })] : []),
+  ]);
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "x" }]);
+  world.failState(() => now(world) > 55 && now(world) < 905);
+  await world.until(905);
+  world.kill("a");
+  await world.start("a", { maxCatchUpMs: 600_000 });
+  await world.until(1200);
+  const firing = (i: string): number[] =>
+    world
+      .samples(`ALERTS{alertname="A", alertstate="firing", i="${i}"}`)
+      .flatMap(([second, value]) => (value === 1 ? second : []));
+  assert.deepEqual(firing("ends"), everyTen(10, 90));
+  assert.deepEqual(firing("begins"), everyTen(200, 1200));
 });

@@ -435,7 +435,9 @@ export class GroupEvaluator {
     // Alerts that might have ended long ago must not cost the rule all the others.
     const count = remaining.filter(({ isHeld }) => isHeld === undefined).length;
     if (limit > 0 && count > limit) state.dropAlerts(limit, count);
-    const output = new Map(alerts.samples(remaining).map((one) => [labelsKey(one.labels), one]));
+    // A hold in a replay must not reopen the series of an alert that an earlier owner has ended.
+    const open = remaining.filter((one) => !one.isHeld || !state.provisional?.alerts.hasEnded(one));
+    const output = new Map(alerts.samples(open).map((one) => [labelsKey(one.labels), one]));
     // While this ruler was held up, another may have written later samples.
     const isRepeated = timeMs <= state.repeatsUntilMs;
     if (isRepeated || timeMs <= clock.nowMs() - PAUSE_MS)
