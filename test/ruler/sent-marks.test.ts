@@ -346,6 +346,32 @@ test("an alert whose last samples an outage has refused is not sent as firing af
   );
 });
 
+test("a recent mark does not end the wait for senders after a write outage", async () => {
+  const world = new World();
+  world.dropsOutOfOrder = true;
+  world.scripts.set("x", (at) => (at < 205 || now(world) >= 470 ? [sample({})] : []));
+  // Its resolved alert gets marks, and has no series to write.
+  world.scripts.set("y", (at) => (at === 20 ? [sample({})] : []));
+  await world.start("a");
+  await world.put([
+    { record: "r", expr: "x" },
+    { alert: "A", expr: "y" },
+  ]);
+  world.failState(() => now(world) > 15 && now(world) < 442);
+  await world.until(205);
+  world.writeFault = UNAVAILABLE;
+  await world.until(425);
+  world.writeFault = undefined;
+  await world.until(442);
+  world.kill("a");
+  await world.start("a");
+  await world.until(800);
+  assert.deepEqual(
+    world.samples("r"),
+    everyTen(10, 800).map((second) => [second, 1]),
+  );
+});
+
 test("an alert that ended before the times that are made up is not written as firing again", async () => {
   const world = new World();
   world.dropsOutOfOrder = world.readsForState = true;

@@ -147,3 +147,21 @@ for (const order of [
     assert.deepEqual([...new Set(queue.takeAll().map(({ isFiring }) => isFiring))], [false]);
   });
 }
+
+// Alertmanager would replace the firing alert with the earlier one, and notify of its end.
+test("a next owner does not send an earlier end of an alert that fires again", async () => {
+  const world = new World();
+  world.scripts.set("x", (at) => (at === 20 || at >= 40 ? [sample({})] : []));
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "x" }]);
+  await world.until(45);
+  world.kill("a");
+  const before = world.sent.length;
+  await world.start("a");
+  await world.until(120);
+  const sent = world.sent.slice(before).map((one) => [secondOf(one.startsAtMs), one.isResolved]);
+  assert.deepEqual(sent, [
+    [40, undefined],
+    [40, undefined],
+  ]);
+});

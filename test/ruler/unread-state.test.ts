@@ -362,3 +362,20 @@ test("a provisional run starts an alert that began in the hand-over on time", as
   await world.until(130);
   assert.deepEqual(changesOf(world, "A"), ["start 60"]);
 });
+
+test("a new group fires no alert for the time before it existed", async () => {
+  const world = new World();
+  world.scripts.set("A", (at) => (at >= 40 && at <= 70 ? ONE : []));
+  world.scriptForState("A");
+  await world.put([{ record: "r", expr: "x" }], { name: "older" });
+  await world.start("a");
+  await world.until(55);
+  await world.stop("a");
+  await world.until(65);
+  world.failState(() => true);
+  await world.put([{ alert: "A", expr: "A", for: "30s" }]);
+  await world.start("a");
+  await world.until(500);
+  assert.deepEqual(world.samples('ALERTS{alertname="A", alertstate="pending"}')[0], [60, 1]);
+  assert.deepEqual(world.sent, []);
+});

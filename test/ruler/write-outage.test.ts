@@ -168,3 +168,21 @@ test("a next owner does not end a pending series that another rule still writes"
     everyTen(110, 150).map((second) => [second, 1]),
   );
 });
+
+test("a write outage shorter than the query offset resolves no alert of a late sender", async () => {
+  const world = new World();
+  // The sender is 115 s late, and delivers nothing from second 155 to 185.
+  world.scripts.set("up", (at) => {
+    const now = secondOf(world.clock.nowMs());
+    return at <= (now < 185 ? Math.min(now, 155) : now) - 115 ? [sample({})] : [];
+  });
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "up" }], { query_offset: "2m" });
+  await world.until(155);
+  world.writeFault = UNAVAILABLE;
+  await world.until(175);
+  world.writeFault = undefined;
+  await world.until(300);
+  const sent = world.sent.map((one) => `${secondOf(one.startsAtMs)} ${one.isResolved ?? "firing"}`);
+  assert.deepEqual([...new Set(sent)], ["10 firing"]);
+});
