@@ -1,9 +1,10 @@
 /** A run on the wrong bucket costs no data, whatever was deleted in either. */
 import assert from "node:assert/strict";
 import { globSync } from "node:fs";
-import { mkdir, rm, writeFile } from "node:fs/promises";
+import { cp, mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
+import { setTimeout } from "node:timers/promises";
 import { Cluster } from "./harness/cluster.ts";
 import {
   assertComplete,
@@ -89,7 +90,7 @@ test("a single process on another installation's bucket deletes nothing of eithe
 
   await using back = await start(root, "disk", "right", flags);
   await untilComplete(back, 2 * SERIES);
-  assert.equal((await back.request(RULES, { tenant: TENANT })).status, 200);
+  assert.match((await back.request(RULES, { tenant: TENANT })).body, /record: a/);
 });
 
 test("nor does a cluster, although it still has all its blocks on its disks", async () => {
@@ -162,12 +163,12 @@ for (const when of ["before its first upload", "on leaving the default directory
 
     await using wrong = await start(root, "disk", "staging", flags);
     await heldNotice(wrong);
-    assert.notEqual((await samples(wrong)).warning, "");
+    assert.match((await samples(wrong)).warning, /samples may be missing: .* another bucket/);
     await wrong.stop();
 
     await using back = await own();
     assert.equal((await samples(back)).count, 2 * SERIES);
-    assert.equal((await back.request(RULES, { tenant: TENANT })).status, 200);
+    assert.match((await back.request(RULES, { tenant: TENANT })).body, /record: a/);
   });
 }
 
@@ -183,12 +184,16 @@ test("rules outlive a foreign deletion of a tenant without local samples", async
   await first.stop();
   await writeStaging(root);
   await using wrong = await start(root, "empty-disk", "staging", flags);
-  await pollUntil("the ruler to keep them", TIMEOUT_MS, async () =>
-    wrong.program.output.includes("rule storage was last used with another") ? true : undefined,
+  await pollUntil(
+    "the ruler to keep them",
+    TIMEOUT_MS,
+    async () =>
+      /rule storage was last used.*would remove/.exec((await wrong.request("/status")).body) ??
+      undefined,
   );
   await wrong.stop();
   await using back = await start(root, "disk", "right", flags);
-  assert.equal((await back.request(RULES, { tenant: TENANT })).status, 200);
+  assert.match((await back.request(RULES, { tenant: TENANT })).body, /record: a/);
 });
 
 for (const choice of ["keep", "apply"]) {
@@ -207,11 +212,10 @@ for (const choice of ["keep", "apply"]) {
       globSync(join(own, "muninn-writers/bucket-*.json")).at(0),
     );
     await writeFile(record, "");
-    await pollUntil("the exchange to be confirmed", TIMEOUT_MS, async () =>
-      (await samples(moved)).warning.includes("exchanged") ? undefined : true,
-    );
     const notice = await heldNotice(moved);
     if (choice === "keep") {
+      // The records are listed every 10 s, and the deletions every 5 s.
+      await setTimeout(16_000);
       await rm(join(root, "staging", TENANT, "markers/tenant-deletion-mark.json"));
       await rm(join(own, "muninn-deleted-tenants"), { recursive: true });
     } else await writeFile(join(root, "staging", /empty object (\S+)/.exec(notice)?.[1] ?? ""), "");
@@ -223,3 +227,29 @@ for (const choice of ["keep", "apply"]) {
     });
   });
 }
+
+test("a bucket made from a backup is another one, and gets no uploads that it would delete", async () => {
+  await using folder = await temporaryFolder("foreign");
+  const root = folder.path;
+  await using first = await Muninn.start({ dataDirectory: join(root, "disk") });
+  await push({ muninn: first });
+  await first.flush();
+  const filter = (path: string): boolean => !/muninn-(bucket-id|writers)|~muninn\./.test(path);
+  await cp(join(root, "disk/blocks"), join(root, "copy"), { recursive: true, filter });
+  await push({ muninn: first });
+  await first.stop();
+  await using staging = await start(root, "staging-disk", "copy", ["-admin-api.enabled=true"]);
+  const path = "/prometheus/api/v1/admin/tsdb/delete_series?match[]=m";
+  assert.equal((await staging.request(path, { method: "POST", tenant: TENANT })).status, 204);
+  await staging.stop();
+
+  await using wrong = await start(root, "disk", "copy");
+  await heldNotice(wrong);
+  assert.match((await samples(wrong)).warning, /samples may be missing/);
+  await assert.rejects(wrong.flush());
+  assert.equal(globSync(join(root, "copy", TENANT, "*/meta.json")).length, 1);
+  await rm(join(root, "copy", TENANT, "series-deletions.json"));
+  await pollUntil("all samples", TIMEOUT_MS, async () =>
+    (await samples(wrong)).count === 2 * SERIES ? true : undefined,
+  );
+});

@@ -107,9 +107,12 @@ export function ruleGuard(
   };
   return {
     noteRules: () => void registered.start(data, 0),
-    mustApply: async () => {
+    mustApply: async (tenant) => {
       await registered.start(data, WAIT_MS);
-      await registered.mustApply();
+      await registered.mustApply(tenant);
+    },
+    get doubt() {
+      return registered.doubt;
     },
     stop: () => registered.stop(),
   };

@@ -17,7 +17,7 @@ import type { BucketIdentity } from "../replication/bucket-identity.ts";
 import { deletionState, unreadState } from "../replication/deletion-state.ts";
 import { UploadProgress } from "../replication/look-back.ts";
 import type { RingMember } from "../replication/ring-member.ts";
-import type { ReplicaState } from "../replication/state.ts";
+import { namesText, type ReplicaState } from "../replication/state.ts";
 import { ReplicaStatePublisher } from "../replication/state-publisher.ts";
 import { tenantFilter } from "../replication/tenant-filter.ts";
 import { AHEAD_MS, extraAheadMs } from "../replication/write-quorums.ts";
@@ -57,12 +57,14 @@ export function statePublisher(
         ),
     deletions: () => {
       const missed = ingester.localData.shipping?.missedDeletions;
-      const unregistered = parts.bucketIdentity?.registration?.heldTenants ?? [];
-      const held = unregistered.concat(missed?.heldTenants() ?? []);
+      const held = missed?.heldTenants() ?? [];
       // A single process ends its deletions itself, so it misses none in an outage.
-      return isSingleProcess || !deletedTenants
-        ? unreadState(held)
-        : deletionState(deletedTenants, held.concat(missed?.unreadTenants() ?? []));
+      const state =
+        isSingleProcess || !deletedTenants
+          ? unreadState(held)
+          : deletionState(deletedTenants, held.concat(missed?.unreadTenants() ?? []));
+      const kept = parts.bucketIdentity?.registration?.heldTenants ?? [];
+      return { ...state, heldTenants: kept.length === 0 ? undefined : namesText(kept) };
     },
     localBlocks: async () =>
       readsDefaultBucket(context, isSingleProcess) ? undefined : await localBlocks(context),

@@ -4,4 +4,6 @@ export interface BucketTrust {
   readonly doubt: string | undefined;
   /** Call it after reading a deletion, and before applying it. Reads the ID again, and rejects in doubt. */
   mustBeTrusted(): Promise<void>;
+  /** Rejects if deletions that the bucket had before this disk came to it would remove the tenant's uploads. */
+  mustKeepUploads?(tenant: string): Promise<void>;
 }

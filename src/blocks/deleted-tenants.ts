@@ -216,6 +216,8 @@ export class DeletedTenants {
   async #list(): Promise<void> {
     const { signal } = this.#stopped;
     try {
+      // An operator may end a doubt by removing the deletions that this listing still shows.
+      const earlierDoubt = this.#deps.trust?.doubt;
       const news = new Map<string, Unconfirmed>();
       for (const [tenant, atMs] of await listDeletedTenants(this.#deps.bucket, signal)) {
         if (atMs <= (this.deletedAtMs(tenant) ?? -1)) continue;
@@ -223,7 +225,7 @@ export class DeletedTenants {
         news.set(tenant, known?.atMs === atMs ? known : { atMs });
       }
       this.#unconfirmed = news;
-      if (news.size > 0) await this.#confirm();
+      if (news.size > 0) await this.#confirm(earlierDoubt);
       await this.#notify();
       this.#lastListing = "succeeded";
       this.#listedAtMs = this.#deps.clock.monotonicMs();
@@ -235,9 +237,9 @@ export class DeletedTenants {
     }
   }
 
-  async #confirm(): Promise<void> {
+  async #confirm(earlierDoubt: string | undefined): Promise<void> {
     const { bucket, trust, logger } = this.#deps;
-    const doubt = await trust?.mustBeTrusted().then(() => undefined, errorMessage);
+    const doubt = await trust?.mustBeTrusted().then(() => earlierDoubt, errorMessage);
     if (doubt === undefined) {
       for (const [tenant, { atMs }] of this.#unconfirmed) this.#learn(tenant, atMs);
       this.#unconfirmed = new Map();

@@ -140,6 +140,7 @@ export class Shipping {
         try {
           const tenant = this.#deps.tenants.getLive(name);
           deletedTenants?.mustNotBeHeld(name, tenant?.createdAtMs);
+          await this.#deps.trust?.mustKeepUploads?.(name);
           await this.missedDeletions.applyPending(tenant);
           if (isLive(name)) await this.#shipTenant(name);
         } catch (error) {

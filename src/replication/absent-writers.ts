@@ -40,12 +40,16 @@ export function absentWritersWarning(
   return `samples may be missing: the single process ${writer.id} wrote to this bucket and has not uploaded all its samples; flush it (POST /ingester/flush) or start it as a member of a cluster on this bucket, or, if its data directory is gone, has lost samples or was restored from a snapshot, ${giveUp}`;
 }
 
-export function earlierBucketWarning(
+export function wrongBucketWarning(
   members: readonly Member[],
   minTimeMs: number,
 ): string | undefined {
-  // The entry of a stopped member may be outdated, but a query of old blocks needs no running one.
   const live = members.filter(servesReads);
+  const held = live.find(({ instance }) => stateOf(instance).heldTenants !== undefined)?.instance;
+  if (held !== undefined) {
+    return `samples may be missing: the ingester ${held.id} was last used with another bucket, and deletions in this one would remove its data of ${stateOf(held).heldTenants}; correct blocks_storage if it is wrong, or see that ingester's /status`;
+  }
+  // The entry of a stopped member may be outdated, but a query of old blocks needs no running one.
   const earlier = (live.length > 0 ? live : members)
     .flatMap(({ instance }) => stateOf(instance).earlierBucket ?? [])
     .find(({ untilMs }) => minTimeMs <= untilMs + AHEAD_MS);

@@ -16,7 +16,7 @@ import {
   type RingView,
   servesReads,
 } from "../ring/ring-view.ts";
-import { earlierBucketWarning, exchangeWarning } from "./absent-writers.ts";
+import { exchangeWarning, wrongBucketWarning } from "./absent-writers.ts";
 import { BucketTask } from "./bucket-task.ts";
 import { flushedLosses, goneBeforeMs } from "./losses.ts";
 import type { Registration } from "./registration.ts";
@@ -161,7 +161,7 @@ export class BucketIdentity implements BucketTrust {
       this.warning ??
       this.registration?.doubt ??
       (earlier && exchangeWarning(earlier)) ??
-      earlierBucketWarning(this.#deps.ring.view.members, -Infinity)
+      wrongBucketWarning(this.#deps.ring.view.members, -Infinity)
     );
   }
 
@@ -186,6 +186,10 @@ export class BucketIdentity implements BucketTrust {
     await this.registration?.mustApply();
     const { doubt } = this;
     if (doubt !== undefined) throw new OpError("unavailable", `deletions wait while ${doubt}`);
+  }
+
+  async mustKeepUploads(tenant: string): Promise<void> {
+    await this.registration?.mustApply(tenant);
   }
 
   /** Whether there are other ingesters, and all have published this ID. */

@@ -19,7 +19,7 @@ import {
   START_MORE,
   servesReads,
 } from "../ring/ring-view.ts";
-import { absentWritersWarning, earlierBucketWarning } from "./absent-writers.ts";
+import { absentWritersWarning, wrongBucketWarning } from "./absent-writers.ts";
 import { isUnadmitted } from "./admission.ts";
 import { lookBackStartMs } from "./look-back.ts";
 import { type PastQuorum, type Quorum, stateOf } from "./state.ts";
@@ -258,7 +258,7 @@ export function outsideWarnings(members: readonly Member[], query: QueryRange): 
   return [
     ...nonMemberWarnings(members, query.minTimeMs - (query.extraAheadMs ?? 0)),
     localBlocksWarning(members, query),
-    earlierBucketWarning(members, query.minTimeMs - (query.extraAheadMs ?? 0)),
+    wrongBucketWarning(members, query.minTimeMs - (query.extraAheadMs ?? 0)),
   ].filter((warning) => warning !== undefined);
 }
 

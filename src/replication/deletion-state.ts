@@ -9,7 +9,7 @@ const FILTER_BYTES_MAX = 32;
 
 export type DeletionState = Pick<
   ReplicaState,
-  "missesDeletions" | "unreadDeletions" | "deletedTenants"
+  "missesDeletions" | "unreadDeletions" | "deletedTenants" | "heldTenants"
 >;
 
 interface Listing {

@@ -12,8 +12,10 @@ import { newUlid } from "../base/ulid.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { BucketTask } from "./bucket-task.ts";
 import { namesText } from "./state.ts";
+import { PREFIX as WRITERS_PREFIX } from "./writer-record.ts";
 
-const PREFIX = "__mimir_cluster/muninn-registrations/";
+/** Backups leave out the writer records, so a bucket that is made from one has no registrations. */
+const PREFIX = `${WRITERS_PREFIX}registered/`;
 const RETRY_MS = 10_000;
 /** Rule storage may be read-only for good. */
 const STORE_RETRY_MS = 60_000;
@@ -91,11 +93,15 @@ export class Registration {
     return `${cause}, and deletions in this one would remove its data of ${namesText(tenants)}; correct blocks_storage if it is wrong, or else remove those deletions from the bucket to keep the data, or create the empty object ${key} to apply them`;
   }
 
-  /** Call it before applying a deletion. Rejects if the bucket fails before the first check. */
-  async mustApply(): Promise<void> {
+  /**
+   * Call it before applying a deletion, or exposing data to one. With `tenant`, a hold of other tenants does not count.
+   * Rejects too if the bucket fails before the first check.
+   */
+  async mustApply(tenant?: string): Promise<void> {
     if (this.#state.kind === "unknown") await this.#check();
-    const { doubt } = this;
-    if (doubt !== undefined) throw new OpError("unavailable", `deletions wait while ${doubt}`);
+    const state = this.#state;
+    if (state.kind !== "foreign" || (tenant && state.tenants?.includes(tenant) === false)) return;
+    throw new OpError("unavailable", `deletions wait while ${this.doubt}`);
   }
 
   async #run(): Promise<number> {

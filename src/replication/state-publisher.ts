@@ -168,6 +168,7 @@ export class ReplicaStatePublisher {
         missesDeletions: undefined,
         unreadDeletions: undefined,
         deletedTenants: undefined,
+        heldTenants: undefined,
         ...deletions?.(),
       }),
       this.#checkUnderReplicated(),

@@ -189,7 +189,7 @@ export class Catalog {
 
   async #remove(tenant: string): Promise<number | undefined> {
     const { guard, writer } = this.#deps.source;
-    await guard?.mustApply();
+    await guard?.mustApply(tenant);
     return await writer?.remove(tenant);
   }
 

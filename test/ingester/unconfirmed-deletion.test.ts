@@ -48,3 +48,16 @@ test("a deleted tenant's pushes are not accepted while a slow bucket is being ch
   await node.clock.advance(5000);
   await assert.rejects(node.push("gone", "early"), /on hold/);
 });
+
+test("a deletion that is removed to end a doubt is not applied from an earlier listing", async () => {
+  const bucket = new MemoryBucket();
+  const { files, clock } = await filled(bucket);
+  await deleteTenant(bucket, undefined, clock.nowMs());
+  const node = await start(bucket, files.copy(), "foreign");
+  node.trust.mustBeTrusted = async () => {
+    for (const { key } of await Array.fromAsync(bucket.list(""))) await bucket.delete(key);
+    node.trust.doubt = undefined;
+  };
+  await node.clock.advance(10_000);
+  assert.deepEqual(await node.names("gone"), ["gone_block", "gone_head"]);
+});

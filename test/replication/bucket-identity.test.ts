@@ -171,3 +171,11 @@ for (const [name, bucketId, lostDataAtMs, losses] of [
     assert.equal(member.reportLoss.mock.callCount(), losses);
   });
 }
+
+test("an ingester's hold makes other processes refuse changes, until it ends", async () => {
+  const { identity, see } = await querier("a");
+  await see([{ bucketId: "a" }, { bucketId: "a", heldTenants: "team" }]);
+  await assert.rejects(identity.mustBeShared(), /i1 was last used with another bucket.* of team;/);
+  await see(ids("a", "a"));
+  await identity.mustBeShared();
+});

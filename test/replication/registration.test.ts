@@ -64,7 +64,8 @@ test("another bucket's deletions wait at every start, and a return ends that", a
   for (const _ of [1, 2]) {
     const registration = await run(foreign);
     await assert.rejects(registration.mustApply(), /would remove its data of b;/);
-    assert.deepEqual(registration.heldTenants, ["b"]);
+    await assert.rejects(registration.mustApply("b"));
+    await registration.mustApply("a");
   }
   await own.put("a/deleted", EMPTY);
   await (await run(own)).mustApply();
@@ -73,7 +74,7 @@ test("another bucket's deletions wait at every start, and a return ends that", a
 test("they wait while the disk's data is still loading", async () => {
   const { run, open } = disk();
   await run(await bucketWith());
-  await assert.rejects(open(await bucketWith()).mustApply(), /being checked/);
+  await assert.rejects(open(await bucketWith()).mustApply("a"), /being checked/);
 });
 
 test("the hold ends when the last deletion is removed, or the named object is created", async () => {
@@ -121,5 +122,5 @@ test("golden name and key", async () => {
   await run(bucket);
   assert.deepEqual(Buffer.from(stored.name ?? EMPTY), golden);
   const keys = await Array.fromAsync(bucket.list("__mimir_cluster/"), ({ key }) => key);
-  assert.deepEqual(keys, ["__mimir_cluster/muninn-registrations/f7d2781c26dc8893"]);
+  assert.deepEqual(keys, ["__mimir_cluster/muninn-writers/registered/f7d2781c26dc8893"]);
 });

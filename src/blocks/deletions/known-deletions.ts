@@ -143,7 +143,8 @@ export class KnownDeletions {
     entry.clockOffsetMs = offsetMs;
     const ageMs = clock.monotonicMs() - entry.readAtMs;
     const hasFailed = entry.failure !== undefined;
-    const isDue = ageMs >= (isEnabled || hasFailed ? refreshPeriodMs : disabledPeriodMs);
+    const mayChange = isEnabled || hasFailed || !entry.cuts.areNone;
+    const isDue = ageMs >= (mayChange ? refreshPeriodMs : disabledPeriodMs);
     const isNew = isDue && entry.reading === undefined;
     if (isNew) {
       entry.reading = this.#read(tenant, entry).finally(() => {

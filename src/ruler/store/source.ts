@@ -43,8 +43,10 @@ export interface RuleSource {
 export interface RuleGuard {
   /** Call it when a read has found rules. */
   noteRules(): void;
-  /** Rejects unless the bucket's deletions apply to this storage. */
-  mustApply(): Promise<void>;
+  /** Rejects unless the tenant's deletion applies to this storage. */
+  mustApply(tenant: string): Promise<void>;
+  /** Why some do not. */
+  readonly doubt: string | undefined;
 }
 
 export interface RuleWriter {
