@@ -4,13 +4,16 @@ import { errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { Serial } from "../base/serial.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
+import { CreatedGroups } from "./created-groups.ts";
 import type { TenantMetrics } from "./metrics.ts";
 import { RECOVERY_WAIT_MS } from "./pause-watch.ts";
 import type { RuleSource, TenantRules } from "./store/source.ts";
+import type { StateStore } from "./store/state-store.ts";
 
 export interface CatalogDependencies {
   readonly source: RuleSource;
   readonly deletedTenants: Pick<DeletedTenants, "isDeleting" | "onRefresh">;
+  readonly state: Pick<StateStore, "noteCreated">;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: TenantMetrics;
@@ -33,6 +36,7 @@ export class Catalog {
   readonly #waiting = new Map<string, Promise<void>>();
   readonly #stopped = new AbortController();
   readonly #tenants = new Map<string, TenantRules>();
+  readonly #created: CreatedGroups;
   #waitingReload: Promise<void> | undefined;
   #pollsBegun = 0;
   #outdated:
@@ -48,6 +52,7 @@ export class Catalog {
   constructor(pollIntervalMs: number, deps: CatalogDependencies) {
     this.#pollIntervalMs = pollIntervalMs;
     this.#deps = deps;
+    this.#created = new CreatedGroups(deps.clock, deps.state);
   }
 
   get tenants(): ReadonlyMap<string, TenantRules> {
@@ -91,7 +96,7 @@ export class Catalog {
       this.#waiting.get(tenant) ??
       this.#read("api-change", async (signal) => {
         this.#waiting.delete(tenant);
-        await this.#take(tenant, await source.load(tenant, signal));
+        await this.#apply(tenant, await source.load(tenant, signal));
         onChange(tenant);
       });
     this.#waiting.set(tenant, read);
@@ -136,13 +141,20 @@ export class Catalog {
       const poll = ++this.#pollsBegun;
       const loaded = await source.loadAll(signal);
       for (const tenant of new Set([...this.#tenants.keys(), ...loaded.keys()])) {
-        await this.#take(tenant, loaded.get(tenant));
+        await this.#apply(tenant, loaded.get(tenant));
       }
       this.#isLoaded = true;
       this.#failure = undefined;
       if (poll >= (this.#outdated?.untilPoll ?? Infinity)) this.#endOutdated();
       onChange();
     });
+  }
+
+  async #apply(tenant: string, rules: TenantRules | undefined): Promise<void> {
+    const before = this.#tenants.get(tenant);
+    await this.#take(tenant, rules);
+    const after = this.#tenants.get(tenant);
+    this.#created.noteLoad(tenant, before, after);
   }
 
   async #dropDeleted(): Promise<void> {
@@ -205,6 +217,7 @@ export class Catalog {
       } catch (err) {
         if (signal.aborted) return;
         metrics.failedSyncs.inc();
+        this.#created.noteFailure();
         if (this.#failure === undefined) logger.warn({ err }, "cannot read rule storage");
         this.#failure = errorMessage(err);
       }
