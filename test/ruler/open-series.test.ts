@@ -140,3 +140,34 @@ test("a ruler that was cut off leaves a series alone that another rule has taken
     );
   }
 });
+
+test("a series that passes to another rule during a restart gets no marker after the catch-up", async () => {
+  for (const groups of [[["day", "night"]], [["night", "day"]], [["day"], ["night"]]]) {
+    const world = new World();
+    world.readsForState = world.dropsOutOfOrder = true;
+    world.scripts.set("day", (at) => (at < 64 ? [sample({})] : []));
+    world.scripts.set("night", (at) => (at >= 64 ? [sample({})] : []));
+    for (const [at, exprs] of groups.entries()) {
+      const rules = exprs.map((expr) => ({ alert: "A", expr }));
+      await world.put(rules, { name: `g${at}`, interval: "2s" });
+    }
+    await world.start("a");
+    await world.until(59);
+    await world.stop("a");
+    await world.until(69);
+    await world.start("a");
+    await world.until(100);
+    for (const series of [
+      'ALERTS{alertname="A", alertstate="firing"}',
+      'ALERTS_FOR_STATE{alertname="A"}',
+    ]) {
+      const later = world.samples(series).filter(([second]) => second > 64);
+      assert.equal(later.length, 18);
+      assert.deepEqual(
+        later.filter(([, value]) => value === "stale"),
+        [],
+        JSON.stringify(groups),
+      );
+    }
+  }
+});

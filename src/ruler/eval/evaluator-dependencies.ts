@@ -39,6 +39,6 @@ export interface EvaluatorDependencies {
   ) => readonly Rule[];
   /** In place of what the evaluator concludes, if it runs only some of the group's rules. */
   readonly hiddenFrom?: (rule: Rule, timeMs: number) => HiddenSamples;
-  /** After the first evaluation without these rules. */
+  /** After the first evaluation without these rules, or for series that another rule may have taken over. */
   readonly onRemoved?: (removed: Removed) => void;
 }

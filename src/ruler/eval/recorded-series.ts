@@ -10,14 +10,16 @@ import type { StoredGroup } from "../store/source.ts";
 import { BRIDGED_MS, LOOKBACK_MS } from "./gaps.ts";
 import type { MayEnd } from "./group-writer.ts";
 import { keyWithoutMetadata, labelsKey } from "./label-sets.ts";
+import type { Removed } from "./orphans.ts";
 import { matcherText } from "./rule-inputs.ts";
 import { type OwnSamples, queryOwn, type RuleIo } from "./rule-io.ts";
-import type { RuleState, SampleTimes, Unended } from "./rule-state.ts";
+import type { RuleState, SampleTimes } from "./rule-state.ts";
 
 interface Dependencies {
   readonly io: RuleIo;
   readonly clock: Clock;
   readonly namesakesOf?: (rule: Rule, plan: GroupPlan) => readonly Rule[];
+  readonly onRemoved?: (removed: Removed) => void;
 }
 
 interface Evaluation {
@@ -229,7 +231,7 @@ async function formerAt(
 
 /** Once no other owner can have come further, an alerting rule ends those of its former series that are still open. Returns the keys that it has checked. */
 export async function findUnended(
-  { io, namesakesOf }: Dependencies,
+  { io, namesakesOf, onRemoved }: Dependencies,
   plan: GroupPlan,
   state: RuleState,
   { timeMs, signal }: Evaluation,
@@ -242,18 +244,20 @@ export async function findUnended(
   const found = await queryOwn(io, plan.stored, request, signal).catch(() => undefined);
   const live = new Set(found?.samples.map(({ labels }) => labelsKey(labels)));
   const others = namesakesOf?.(rule, plan) ?? [];
-  // Another rule may still write it, above all one with a longer `for`.
-  const isShared = ({ labels, isRepeated }: Unended): boolean =>
-    (!isRepeated || labelValue(labels, "alertstate") === "pending") &&
-    others.some((one) => mayWrite(one, labels));
-  // The rest are the rule's own, so in doubt a second marker does no harm.
+  // In doubt, a second marker does no harm to a series that no other rule has.
   const isKnown = found !== undefined && found.doubt === undefined;
   const series = new Map(state.series);
-  for (const [key, one] of due) {
+  const shared: Labels[] = [];
+  for (const [key, { labels, isRepeated }] of due) {
     unended.delete(key);
-    if ((!isKnown || live.has(key)) && !isShared(one)) series.set(key, one.labels);
+    if (isKnown && !live.has(key)) continue;
+    if (!others.some((one) => mayWrite(one, labels))) series.set(key, labels);
+    else if (isRepeated && labelValue(labels, "alertstate") !== "pending") shared.push(labels);
   }
   state.series = series;
+  // These end like those of a removed rule, and before this time, at which another rule may begin them.
+  const markerMs = request.timeMs - 1;
+  onRemoved?.({ plan, rules: [{ rule, series: shared }], lastSampleMs: markerMs - 1, markerMs });
   return due.map(([key]) => key);
 }
 

@@ -71,11 +71,11 @@ export interface SampleTimes {
   readonly latestMs: number;
 }
 
-export interface Unended {
+interface Unended {
   readonly labels: Labels;
   /** Another owner may have written it up to this time. */
   readonly untilMs: number;
-  /** It ended at a time that the last owner had passed, so later samples are likely that owner's. */
+  /** It ended at a time that the last owner may have passed, so later samples may be that owner's. */
   readonly isRepeated?: boolean;
 }
 
