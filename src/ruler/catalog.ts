@@ -36,6 +36,7 @@ export class Catalog {
   readonly #waiting = new Map<string, Promise<void>>();
   readonly #stopped = new AbortController();
   readonly #tenants = new Map<string, TenantRules>();
+  readonly #reloadedMs = new Map<string, number>();
   readonly #created: CreatedGroups;
   #waitingReload: Promise<void> | undefined;
   #pollsBegun = 0;
@@ -57,6 +58,11 @@ export class Catalog {
 
   get tenants(): ReadonlyMap<string, TenantRules> {
     return this.#tenants;
+  }
+
+  /** By tenant, when its rules last changed and had no problem. */
+  get reloadedMs(): ReadonlyMap<string, number> {
+    return this.#reloadedMs;
   }
 
   get isLoaded(): boolean {
@@ -155,6 +161,13 @@ export class Catalog {
     await this.#take(tenant, rules);
     const after = this.#tenants.get(tenant);
     this.#created.noteLoad(tenant, before, after);
+    if (after === undefined) return void this.#reloadedMs.delete(tenant);
+    const isSame =
+      before?.problems.length === 0 &&
+      before.groups.length === after.groups.length &&
+      after.groups.every((one, at) => one === before.groups[at]);
+    if (after.problems.length === 0 && !isSame)
+      this.#reloadedMs.set(tenant, this.#deps.clock.nowMs());
   }
 
   async #dropDeleted(): Promise<void> {

@@ -29,6 +29,7 @@ export interface RulerView {
   groups(): Iterable<RunningGroup>;
   /** Each tenant that has rules, and whether all of them can be read. */
   tenants(): Iterable<readonly [tenant: string, isGood: boolean]>;
+  reloads(): Iterable<readonly [tenant: string, timeMs: number]>;
 }
 
 const BUCKETS = [0.005, 0.025, 0.1, 0.5, 2.5, 10, 60];
@@ -241,6 +242,15 @@ export function registerRulerMetrics(registry: Registry, view: RulerView): void 
     *samples(): Iterable<MetricSample> {
       for (const [user, isGood] of view.tenants())
         yield { labels: { user }, value: Number(isGood) };
+    },
+  });
+  registerDerived(registry, {
+    name: "cortex_ruler_config_last_reload_successful_seconds",
+    help: "Unix timestamp of the last load that changed the tenant's rules and could read all of them.",
+    type: "gauge",
+    labelNames: ["user"],
+    *samples(): Iterable<MetricSample> {
+      for (const [user, timeMs] of view.reloads()) yield { labels: { user }, value: timeMs / 1000 };
     },
   });
   registerDerived(registry, {

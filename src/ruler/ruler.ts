@@ -130,6 +130,7 @@ export class Ruler implements RulerClient {
     });
     registerRulerMetrics(deps.registry, {
       groups: () => this.groups,
+      reloads: () => this.#catalog.reloadedMs,
       tenants: () =>
         Array.from(this.#catalog.tenants, ([tenant, { problems }]) => [
           tenant,

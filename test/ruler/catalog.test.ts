@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OpError } from "../../src/base/errors.ts";
-import { World } from "./fixture.ts";
+import { secondOf, World } from "./fixture.ts";
 import { start } from "./whole-app.ts";
 
 for (const failing of ["get", "list"]) {
@@ -57,4 +57,27 @@ test("nor do they keep their tenant's other groups from loading", async () => {
   await world.start("a");
   await world.until(65);
   assert.equal((await world.status()).length, 24);
+});
+
+test("the time of the last successful reload follows changes that load without a problem", async () => {
+  const world = new World();
+  const { registry } = await world.start("a", { pollIntervalMs: 10_000 });
+  const reloadedAt = async (second: number): Promise<number | undefined> => {
+    await world.until(second);
+    const pattern = /^cortex_ruler_config_last_reload_successful_seconds\{user="t"\} (.*)$/m;
+    const value = pattern.exec(await registry.metrics())?.[1];
+    return value === undefined ? undefined : secondOf(Number(value) * 1000);
+  };
+  assert.equal(await reloadedAt(5), undefined);
+  await world.put([{ record: "r", expr: "up" }]);
+  assert.equal(await reloadedAt(45), 5);
+  await world.put([{ record: "r", expr: "down" }]);
+  assert.equal(await reloadedAt(75), 45);
+  const broken = "rules/t/bnM=/YmFk";
+  await world.bucket.put(broken, Buffer.from("not a group"));
+  assert.equal(await reloadedAt(95), 45);
+  await world.bucket.delete(broken);
+  assert.equal(await reloadedAt(125), 100);
+  await world.rules.remove("t");
+  assert.equal(await reloadedAt(145), undefined);
 });
