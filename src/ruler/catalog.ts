@@ -4,16 +4,13 @@ import { errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { Serial } from "../base/serial.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
-import { CreatedGroups } from "./created-groups.ts";
 import type { TenantMetrics } from "./metrics.ts";
 import { RECOVERY_WAIT_MS } from "./pause-watch.ts";
 import type { RuleSource, TenantRules } from "./store/source.ts";
-import type { StateStore } from "./store/state-store.ts";
 
 export interface CatalogDependencies {
   readonly source: RuleSource;
   readonly deletedTenants: Pick<DeletedTenants, "isDeleting" | "onRefresh">;
-  readonly state: Pick<StateStore, "noteCreated">;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: TenantMetrics;
@@ -37,7 +34,6 @@ export class Catalog {
   readonly #stopped = new AbortController();
   readonly #tenants = new Map<string, TenantRules>();
   readonly #reloadedMs = new Map<string, number>();
-  readonly #created: CreatedGroups;
   #waitingReload: Promise<void> | undefined;
   #pollsBegun = 0;
   #outdated:
@@ -53,7 +49,6 @@ export class Catalog {
   constructor(pollIntervalMs: number, deps: CatalogDependencies) {
     this.#pollIntervalMs = pollIntervalMs;
     this.#deps = deps;
-    this.#created = new CreatedGroups(deps.clock, deps.state);
   }
 
   get tenants(): ReadonlyMap<string, TenantRules> {
@@ -160,7 +155,6 @@ export class Catalog {
     const before = this.#tenants.get(tenant);
     await this.#take(tenant, rules);
     const after = this.#tenants.get(tenant);
-    this.#created.noteLoad(tenant, before, after);
     if (after === undefined) return void this.#reloadedMs.delete(tenant);
     const isSame =
       before?.problems.length === 0 &&
@@ -230,7 +224,6 @@ export class Catalog {
       } catch (err) {
         if (signal.aborted) return;
         metrics.failedSyncs.inc();
-        this.#created.noteFailure();
         if (this.#failure === undefined) logger.warn({ err }, "cannot read rule storage");
         this.#failure = errorMessage(err);
       }

@@ -50,8 +50,6 @@ export const HEARTBEAT_MS = 20_000;
 const FIRST_FLUSH_MS = 500;
 /** Running groups rewrite their state, so an object this old belongs to none. */
 const ORPHAN_AGE_MS = 14 * 86_400_000;
-/** A group that is missing for less may be in a file that is being replaced. */
-export const ABSENT_MS = 60_000;
 const LOG_PERIOD_MS = 60_000;
 
 export class StateStore {
@@ -72,8 +70,6 @@ export class StateStore {
   readonly #removedMs = new Map<string, number>();
   /** Those of them whose alerts it has failed to delete. */
   readonly #undeleted = new Set<string>();
-  /** From when to when groups were missing, until they have progress that is not a deleted group's. */
-  readonly #absences = new Map<string, { readonly fromMs: number; readonly toMs: number }>();
   readonly #order = new ProgressOrder();
   #hasFlushFailed = false;
   readonly #flushes = new Serial();
@@ -163,31 +159,9 @@ export class StateStore {
     const hasFailed = keys === undefined || read.includes(undefined);
     this.#isOwnRead ||= !hasFailed;
     const latest = this.#order.latestOf(own, objects, clock.nowMs(), !hasFailed);
-    if (!hasFailed && !isPartial) this.#dropLeftOvers(latest);
     const progress = Object.assign(latest, { isPartial, hasFailed, presences });
     this.onProgress?.(progress);
     return progress;
-  }
-
-  /** The group has appeared in rules that lacked it for `absentMs`. */
-  noteCreated(id: string, absentMs: number): void {
-    const toMs = this.#deps.clock.nowMs();
-    this.#absences.set(id, { fromMs: toMs - absentMs, toMs });
-  }
-
-  /** A group that no ruler has run while it was missing here had been deleted. */
-  #dropLeftOvers(latest: Map<string, Reached>): void {
-    for (const [id, { fromMs, toMs }] of this.#absences) {
-      const { timeMs = Infinity, intervalMs = 0, isInOutage } = latest.get(id) ?? {};
-      // A ruler with other rules may have had it, and no evaluation that was due or could succeed.
-      if (timeMs > Math.min(fromMs, toMs - intervalMs - ABSENT_MS) || isInOutage) {
-        this.#absences.delete(id);
-        continue;
-      }
-      latest.delete(id);
-      this.#progress.delete(id);
-      if (!this.#isOfRemoved(id, fromMs)) this.#removedMs.set(id, fromMs);
-    }
   }
 
   /** Waiting does not repair an invalid object, so it does not fail the read. */
@@ -243,7 +217,6 @@ export class StateStore {
       this.#removedMs.delete(other);
       this.#undeleted.delete(other);
     }
-    this.#absences.delete(id);
     this.#removedMs.delete(id);
     this.#removedMs.set(id, nowMs);
     if (this.#progress.delete(id)) this.#flushWithin(FLUSH_MS);
