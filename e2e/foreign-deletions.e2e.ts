@@ -131,7 +131,11 @@ test("samples that arrive on the wrong bucket outlive an old deletion in the rig
   await untilComplete(back, SERIES);
 });
 
-const GROUP = { method: "POST", tenant: TENANT, body: "name: g\nrules: [{record: a, expr: up}]" };
+const GROUP = {
+  method: "POST",
+  tenant: TENANT,
+  body: "name: g\nrules: [{record: a, expr: up}]",
+} as const;
 
 async function heldNotice(muninn: Muninn): Promise<string> {
   return await pollUntil("a refused change", TIMEOUT_MS, async () => {

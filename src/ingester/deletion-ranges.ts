@@ -3,8 +3,15 @@ import { CorruptionError } from "../base/errors.ts";
 import { type PastDeletion, readDeletionHistory } from "../blocks/deletions/deletions-store.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { parseSeriesSelector } from "../promql/syntax/series-selector.ts";
+import type { BlockMeta } from "../tsdb/block/block-meta.ts";
+import type { Head } from "../tsdb/head/head.ts";
 import type { DeletedRange } from "./local-blocks.ts";
-import type { Tenant } from "./tenants.ts";
+
+interface LocalSamples {
+  readonly name: string;
+  readonly head: Pick<Head, "stats">;
+  readonly blocks: { readonly metas: readonly BlockMeta[] };
+}
 
 /** A request without an end in the past does not reach samples from after it finished. */
 export function rangesOf({
@@ -21,7 +28,7 @@ export function rangesOf({
 
 export function mayReach(
   { maxTimeMs, inForceUntilMs }: PastDeletion,
-  { head, blocks }: Tenant,
+  { head, blocks }: LocalSamples,
 ): boolean {
   const endMs = Math.min(maxTimeMs, inForceUntilMs);
   return [head.stats, ...blocks.metas].some(
@@ -31,7 +38,7 @@ export function mayReach(
 
 /** Whether the bucket has a deletion, pending or finished, that may reach the tenant's samples and is not among the `applied`. */
 export async function wouldCut(
-  tenant: Tenant,
+  tenant: LocalSamples,
   applied: ReadonlySet<string>,
   bucket: Bucket,
   signal: AbortSignal,

@@ -124,10 +124,11 @@ test("a restart after a flush leaves the record alone", async () => {
   await first.push();
   await first.flush();
   await first.stop();
-  const ended = await Array.fromAsync(bucket.list(PREFIX));
+  const records = () => Array.fromAsync(bucket.list(PREFIX, { delimiter: "/" }));
+  const ended = await records();
   await (await start(first.disk)).stop();
   assert.equal(await (await start()).warning(), "");
-  assert.deepEqual(await Array.fromAsync(bucket.list(PREFIX)), ended);
+  assert.deepEqual(await records(), ended);
 });
 
 test("a new disk warns of the exemplars and metadata of a flushed one, while they would be kept", async () => {
