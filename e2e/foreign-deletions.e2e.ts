@@ -138,13 +138,16 @@ const GROUP = {
 } as const;
 
 async function heldNotice(muninn: Muninn): Promise<string> {
-  return await pollUntil("a refused change", TIMEOUT_MS, async () => {
-    const { status, body } = await muninn.request(`${RULES}/none`, {
-      method: "DELETE",
-      tenant: "other",
-    });
-    return status === 503 && body.includes(`remove its data of ${TENANT}`) ? body : undefined;
-  });
+  const notice = new RegExp(`this data directory was last used[^"<]* data of ${TENANT};[^"<]*`);
+  const [text] = await pollUntil(
+    "the notice of a hold",
+    TIMEOUT_MS,
+    async () => notice.exec((await muninn.request("/status")).body) ?? undefined,
+  );
+  const change = await muninn.request(`${RULES}/none`, { method: "DELETE", tenant: "other" });
+  assert.equal(change.status, 503);
+  assert.doesNotMatch(change.body, new RegExp(TENANT));
+  return text;
 }
 
 for (const when of ["before its first upload", "on leaving the default directory"]) {

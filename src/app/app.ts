@@ -101,7 +101,7 @@ export class App implements Overview {
   };
 
   readonly notices = (): readonly string[] => {
-    const { bucket, bucketIdentity, ingester, http, ruleSource } = this.parts;
+    const { bucket, bucketIdentity, ingester, http, ruleSource, diskRegistration } = this.parts;
     const blocked = ingester?.ingester.status.blocked;
     return [
       ...this.#warnings,
@@ -109,9 +109,11 @@ export class App implements Overview {
       ...(this.parts.ruler?.notices ?? []),
       ...(this.parts.rulerRing?.clock.notices ?? []),
       ...(http?.files.failures ?? []),
-      ...[bucket?.notice, bucketIdentity?.problem, ruleSource?.guard?.doubt].filter(
-        (text) => text !== undefined,
-      ),
+      ...[
+        bucket?.notice,
+        diskRegistration?.notice ?? bucketIdentity?.problem,
+        ruleSource?.guard?.notice,
+      ].filter((text) => text !== undefined),
       ...(blocked === undefined ? [] : [`pushes are rejected: ${blocked}`]),
     ];
   };

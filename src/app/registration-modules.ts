@@ -111,8 +111,8 @@ export function ruleGuard(
       await registered.start(data, WAIT_MS);
       await registered.mustApply(tenant);
     },
-    get doubt() {
-      return registered.doubt;
+    get notice() {
+      return registered.notice;
     },
     stop: () => registered.stop(),
   };

@@ -17,7 +17,7 @@ import type { BucketIdentity } from "../replication/bucket-identity.ts";
 import { deletionState, unreadState } from "../replication/deletion-state.ts";
 import { UploadProgress } from "../replication/look-back.ts";
 import type { RingMember } from "../replication/ring-member.ts";
-import { namesText, type ReplicaState } from "../replication/state.ts";
+import type { ReplicaState } from "../replication/state.ts";
 import { ReplicaStatePublisher } from "../replication/state-publisher.ts";
 import { tenantFilter } from "../replication/tenant-filter.ts";
 import { AHEAD_MS, extraAheadMs } from "../replication/write-quorums.ts";
@@ -63,8 +63,8 @@ export function statePublisher(
         isSingleProcess || !deletedTenants
           ? unreadState(held)
           : deletionState(deletedTenants, held.concat(missed?.unreadTenants() ?? []));
-      const kept = parts.bucketIdentity?.registration?.heldTenants ?? [];
-      return { ...state, heldTenants: kept.length === 0 ? undefined : namesText(kept) };
+      const isHolding = parts.bucketIdentity?.registration?.doubt !== undefined;
+      return { ...state, holdsDeletions: isHolding || undefined };
     },
     localBlocks: async () =>
       readsDefaultBucket(context, isSingleProcess) ? undefined : await localBlocks(context),

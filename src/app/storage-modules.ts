@@ -105,8 +105,8 @@ export function changesHook(parts: Pick<Parts, "gate" | "bucketIdentity">): onRe
 export const blockModules: readonly Module<Parts>[] = [
   module(
     "deletions",
-    ["limits", "bucket", "deletedTenants", "rings"],
-    ({ machine }, { limits, bucket, deletedTenants, rings }) => ({
+    ["limits", "bucket", "bucketIdentity", "deletedTenants", "rings"],
+    ({ machine }, { limits, bucket, bucketIdentity, deletedTenants, rings }) => ({
       part: new KnownDeletions(KNOWN_DELETIONS_DEFAULTS, {
         ...machine,
         logger: machine.logger.child({ component: "deletions" }),
@@ -115,6 +115,7 @@ export const blockModules: readonly Module<Parts>[] = [
         deletedTenants,
         cutOffIngesters: (tenant) => missingDeletions(rings.ingester.view, tenant),
         deletedByMs: (tenant) => deletedByMs(rings.ingester.view, tenant),
+        mayBeForeign: () => bucketIdentity.registration?.isAccepted === false,
       }),
     }),
   ),

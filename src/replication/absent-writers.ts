@@ -45,15 +45,17 @@ export function wrongBucketWarning(
   minTimeMs: number,
 ): string | undefined {
   const live = members.filter(servesReads);
-  const held = live.find(({ instance }) => stateOf(instance).heldTenants !== undefined)?.instance;
-  if (held !== undefined) {
-    return `samples may be missing: the ingester ${held.id} was last used with another bucket, and deletions in this one would remove its data of ${stateOf(held).heldTenants}; correct blocks_storage if it is wrong, or see that ingester's /status`;
-  }
+  const held = live.find(({ instance }) => stateOf(instance).holdsDeletions);
+  if (held !== undefined) return `samples may be missing: ${holdText(held.instance.id)}`;
   // The entry of a stopped member may be outdated, but a query of old blocks needs no running one.
   const earlier = (live.length > 0 ? live : members)
     .flatMap(({ instance }) => stateOf(instance).earlierBucket ?? [])
     .find(({ untilMs }) => minTimeMs <= untilMs + AHEAD_MS);
   return earlier && exchangeWarning(earlier);
+}
+
+export function holdText(subject: string): string {
+  return `${subject} was last used with another bucket, and deletions in this one may remove its data; correct blocks_storage if it is wrong, or see the log or /status of that process`;
 }
 
 export function exchangeWarning(earlier: { readonly id: string }): string {

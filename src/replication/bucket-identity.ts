@@ -67,7 +67,9 @@ export class BucketIdentity implements BucketTrust {
   /** Of this process's ingester. It knows of an exchange before the ring does. */
   history: { earlierOn(id: string): EarlierBucket | undefined } | undefined;
   /** Of this process's ingester. It also notices a change that the IDs do not show. */
-  registration: Pick<Registration, "doubt" | "heldTenants" | "mustApply"> | undefined;
+  registration:
+    | Pick<Registration, "doubt" | "heldTenants" | "isAccepted" | "mustApply">
+    | undefined;
   readonly #deps: BucketIdentityDependencies;
   readonly #stopped = new AbortController();
   readonly #task: BucketTask;

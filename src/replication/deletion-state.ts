@@ -9,7 +9,7 @@ const FILTER_BYTES_MAX = 32;
 
 export type DeletionState = Pick<
   ReplicaState,
-  "missesDeletions" | "unreadDeletions" | "deletedTenants" | "heldTenants"
+  "missesDeletions" | "unreadDeletions" | "deletedTenants" | "holdsDeletions"
 >;
 
 interface Listing {

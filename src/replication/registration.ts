@@ -10,6 +10,7 @@ import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { Random } from "../base/random.ts";
 import { newUlid } from "../base/ulid.ts";
 import type { Bucket } from "../objstore/bucket.ts";
+import { holdText } from "./absent-writers.ts";
 import { BucketTask } from "./bucket-task.ts";
 import { namesText } from "./state.ts";
 import { PREFIX as WRITERS_PREFIX } from "./writer-record.ts";
@@ -61,6 +62,8 @@ export class Registration {
   #data: HeldData | undefined;
   #checking: Promise<void> | undefined;
   #hasFailed = false;
+  /** Its first name is stored. */
+  #isSaved = false;
 
   constructor(deps: RegistrationDependencies) {
     this.#deps = deps;
@@ -84,13 +87,21 @@ export class Registration {
     return (this.#state.kind === "foreign" && this.#state.tenants) || [];
   }
 
-  /** Why the deletions do not apply, as of the last check. */
+  /** Whether it knows that the bucket's deletions apply. */
+  get isAccepted(): boolean {
+    return this.#state.kind === "registered" || this.#state.kind === "accepted";
+  }
+
+  /** Why they do not, as of the last check. Any tenant may see it. */
   get doubt(): string | undefined {
-    if (this.#state.kind !== "foreign") return undefined;
+    return this.#state.kind === "foreign" ? holdText(this.#deps.subject) : undefined;
+  }
+
+  /** The same for operators. */
+  get notice(): string | undefined {
+    if (this.#state.kind !== "foreign" || this.#state.tenants === undefined) return undefined;
     const { key, tenants } = this.#state;
-    const cause = `${this.#deps.subject} was last used with another bucket`;
-    if (tenants === undefined) return `${cause}, and the deletions in this one are being checked`;
-    return `${cause}, and deletions in this one would remove its data of ${namesText(tenants)}; correct blocks_storage if it is wrong, or else remove those deletions from the bucket to keep the data, or create the empty object ${key} to apply them`;
+    return `${this.#deps.subject} was last used with another bucket, and deletions in this one would remove its data of ${namesText(tenants)}; correct blocks_storage if it is wrong, or else remove those deletions from the bucket to keep the data, or create the empty object ${key} to apply them`;
   }
 
   /**
@@ -118,7 +129,7 @@ export class Registration {
       this.#hasFailed = true;
     }
     if (this.#state.kind === "registered") this.#task.stop();
-    return this.#hasFailed && this.#state.kind === "accepted" ? STORE_RETRY_MS : RETRY_MS;
+    return this.#hasFailed && this.isAccepted && !this.#isSaved ? STORE_RETRY_MS : RETRY_MS;
   }
 
   #check(): Promise<void> {
@@ -131,7 +142,7 @@ export class Registration {
   async #decide(): Promise<void> {
     const { names, bucket, logger } = this.#deps;
     const { signal } = this.#stopped;
-    if (this.#state.kind === "registered" || this.#state.kind === "accepted") return;
+    if (this.isAccepted) return;
     const name = await names.load(signal);
     if (name === undefined) return this.#accept(true);
     const key = keyOf(name);
@@ -139,12 +150,19 @@ export class Registration {
       this.#state = { kind: "registered" };
       return;
     }
-    const { heldTenants: before, doubt } = this;
+    const { heldTenants: before, notice } = this;
     this.#state = { kind: "foreign", key, ...(before.length > 0 && { tenants: before }) };
     if (this.#data === undefined) return;
     const isReached = await this.#data.reachedBy(signal);
     const reachedOf = async (all: readonly string[]): Promise<string[]> => {
-      const reached = await mapConcurrently(all, CHECKS_MAX, isReached);
+      const reached = await mapConcurrently(all, CHECKS_MAX, (user) =>
+        // Deletions that cannot be read may be any, and must not hold up the other tenants.
+        isReached(user).catch((err: unknown) => {
+          signal.throwIfAborted();
+          if (!before.includes(user)) logger.warn({ err, user }, "cannot read the deletions");
+          return true;
+        }),
+      );
       return all.filter((_, index) => reached[index]);
     };
     // While any of these is left, the other tenants cost no requests.
@@ -152,7 +170,7 @@ export class Registration {
     if (tenants.length === 0) tenants = await reachedOf(await this.#data.tenants(signal));
     if (tenants.length === 0) return this.#accept(false);
     this.#state = { kind: "foreign", key, tenants };
-    if (this.doubt !== doubt) logger.warn({}, `deletions wait while ${this.doubt}`);
+    if (this.notice !== notice) logger.warn({}, `deletions wait while ${this.notice}`);
   }
 
   /** Under a new name, so that a return to the earlier bucket is checked too. */
@@ -165,11 +183,15 @@ export class Registration {
   async #store(): Promise<void> {
     const { names, bucket, isSuspect } = this.#deps;
     const { signal } = this.#stopped;
-    const state = this.#state;
+    if (this.#state.kind !== "accepted") return;
+    const { name, isFirst } = this.#state;
+    // Even while the bucket is down, or the next one would pass for the first.
+    if (isFirst && !this.#isSaved) await names.save(name, signal);
+    this.#isSaved = isFirst;
     // A return from a wrong bucket must find the registration in the right one.
-    if (state.kind !== "accepted" || (!state.isFirst && (await isSuspect()))) return;
-    await bucket.put(keyOf(state.name), new Uint8Array(0), signal);
-    await names.save(state.name, signal);
+    if (!isFirst && (await isSuspect())) return;
+    await bucket.put(keyOf(name), new Uint8Array(0), signal);
+    if (!isFirst) await names.save(name, signal);
     this.#state = { kind: "registered" };
   }
 }

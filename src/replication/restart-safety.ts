@@ -76,7 +76,9 @@ function whyAway(member: Member, unreachable: ReadonlySet<string>): string[] {
 }
 
 function whyOtherBucket({ instance }: Member): string[] {
-  const { otherBucket } = stateOf(instance);
+  const { otherBucket, holdsDeletions } = stateOf(instance);
+  // An empty disk in its place would apply them to the copies that it gets.
+  if (holdsDeletions) return [`${instance.id} keeps its data from another bucket's deletions`];
   return otherBucket === undefined ? [] : [`${instance.id} has another bucket than ${otherBucket}`];
 }
 

@@ -168,7 +168,7 @@ export class ReplicaStatePublisher {
         missesDeletions: undefined,
         unreadDeletions: undefined,
         deletedTenants: undefined,
-        heldTenants: undefined,
+        holdsDeletions: undefined,
         ...deletions?.(),
       }),
       this.#checkUnderReplicated(),

@@ -104,8 +104,8 @@ interface Fields {
   missesDeletions: true;
   /** The same for some tenants only: a filter of those whose series deletions it cannot read. */
   unreadDeletions: string;
-  /** Those whose data it keeps from the deletions of a bucket in which it is not registered, as text. */
-  heldTenants: string;
+  /** It keeps its data from the deletions of a bucket in which it is not registered. */
+  holdsDeletions: true;
   /** The tenant deletions that it knows, for processes that cannot read the bucket. */
   deletedTenants: { readonly latestMs: number; readonly tenantFilter: string };
   /** Names the writer record of its cluster (cluster-record.ts). */
@@ -226,7 +226,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   writersUnreadSinceMs: number("writers_unread_since_ms"),
   missesDeletions: { key: "misses_deletions", parse: () => true, format: String },
   unreadDeletions: text("unread_deletions"),
-  heldTenants: text("held_tenants"),
+  holdsDeletions: { key: "holds_deletions", parse: () => true, format: String },
   deletedTenants: {
     key: "deleted_tenants",
     parse: numberAndText((latestMs, tenantFilter) => ({ latestMs, tenantFilter })),

@@ -174,8 +174,8 @@ for (const [name, bucketId, lostDataAtMs, losses] of [
 
 test("an ingester's hold makes other processes refuse changes, until it ends", async () => {
   const { identity, see } = await querier("a");
-  await see([{ bucketId: "a" }, { bucketId: "a", heldTenants: "team" }]);
-  await assert.rejects(identity.mustBeShared(), /i1 was last used with another bucket.* of team;/);
+  await see([{ bucketId: "a" }, { bucketId: "a", holdsDeletions: true }]);
+  await assert.rejects(identity.mustBeShared(), /i1 was last used with another bucket/);
   await see(ids("a", "a"));
   await identity.mustBeShared();
 });

@@ -63,7 +63,8 @@ test("another bucket's deletions wait at every start, and a return ends that", a
   await run(own);
   for (const _ of [1, 2]) {
     const registration = await run(foreign);
-    await assert.rejects(registration.mustApply(), /would remove its data of b;/);
+    await assert.rejects(registration.mustApply(), /last used with another bucket/);
+    assert.match(registration.notice ?? "", /would remove its data of b;/);
     await assert.rejects(registration.mustApply("b"));
     await registration.mustApply("a");
   }
@@ -74,7 +75,7 @@ test("another bucket's deletions wait at every start, and a return ends that", a
 test("they wait while the disk's data is still loading", async () => {
   const { run, open } = disk();
   await run(await bucketWith());
-  await assert.rejects(open(await bucketWith()).mustApply("a"), /being checked/);
+  await assert.rejects(open(await bucketWith()).mustApply("a"), /another bucket/);
 });
 
 test("the hold ends when the last deletion is removed, or the named object is created", async () => {
@@ -87,7 +88,7 @@ test("the hold ends when the last deletion is removed, or the named object is cr
     await clock.advance(10_000);
     assert.deepEqual(registration.heldTenants, ["b"]);
     if (isKept) await foreign.delete("b/deleted");
-    else await foreign.put(/empty object (\S+)/.exec(registration.doubt ?? "")?.[1] ?? "", EMPTY);
+    else await foreign.put(/empty object (\S+)/.exec(registration.notice ?? "")?.[1] ?? "", EMPTY);
     await clock.advance(10_000);
     await foreign.put("a/deleted", EMPTY);
     await registration.mustApply();
@@ -114,6 +115,28 @@ test("a full disk delays no deletion, and registers once it has room", async () 
   stored.isFull = false;
   await clock.advance(60_000);
   await assert.rejects((await run(await bucketWith("a"))).mustApply());
+});
+
+test("a disk whose first bucket was down does not take the next for its own", async (t) => {
+  const [{ run }, own] = [disk(), await bucketWith()];
+  t.mock.method(own, "put", () => Promise.reject(new Error("503")));
+  await run(own);
+  assert.deepEqual((await run(await bucketWith("a"))).heldTenants, ["a"]);
+});
+
+test("a tenant whose deletions cannot be read is held alone, until they can", async (t) => {
+  const [{ run, clock }, next] = [disk(), await bucketWith()];
+  await run(await bucketWith());
+  const attributes = next.attributes.bind(next);
+  const failing = t.mock.method(next, "attributes", (key: string) =>
+    key.startsWith("a/") ? Promise.reject(new Error("403")) : attributes(key),
+  );
+  const registration = await run(next);
+  await assert.rejects(registration.mustApply("a"));
+  await registration.mustApply("b");
+  failing.mock.restore();
+  await clock.advance(10_000);
+  await registration.mustApply();
 });
 
 test("golden name and key", async () => {

@@ -24,7 +24,7 @@ export interface KnownDeletionsOptions {
   readonly refreshPeriodMs: number;
   /** Knowledge older than this is renewed before the query goes on. */
   readonly staleMaxMs: number;
-  /** In place of both, for tenants that may not delete: they have deletions only from when they might. */
+  /** In place of both, for tenants that may not delete and have no deletion pending. */
   readonly disabledPeriodMs: number;
 }
 
@@ -44,6 +44,8 @@ export interface KnownDeletionsDependencies {
   readonly cutOffIngesters?: (tenant: string) => readonly string[];
   /** No ingester knows of a later deletion of the tenant. */
   readonly deletedByMs?: (tenant: string) => number;
+  /** Whether this process's disk is not known to be registered in the bucket. */
+  readonly mayBeForeign?: () => boolean;
 }
 
 export interface KnownState {
@@ -97,6 +99,11 @@ export class KnownDeletions {
     if (early !== undefined) {
       const warning = `samples may be missing: ${misdatedText(tenant, early)}`;
       return { cuts, version: `${version},misdated`, warning };
+    }
+    if (!cuts.areNone && this.#deps.mayBeForeign?.()) {
+      const warning =
+        "samples may be missing: series deletions hide them, and the bucket may be the wrong one; see /status";
+      return { cuts, version, warning };
     }
     if (failure === undefined) return { cuts, version, ...this.#missedBy(tenant, version) };
     // A tenant that may not delete gets no new deletions during an outage.
@@ -152,7 +159,7 @@ export class KnownDeletions {
       });
     }
     if (hasFailed && isNew) await this.#waitFor(entry, RETRY_WAIT_MS);
-    else if (!hasFailed && ageMs >= (isEnabled ? staleMaxMs : disabledPeriodMs)) {
+    else if (!hasFailed && ageMs >= (mayChange ? staleMaxMs : disabledPeriodMs)) {
       const isRead = await this.#waitFor(entry, READ_WAIT_MS);
       const message = `the bucket has not responded for ${READ_WAIT_MS / 1000} s`;
       if (!isRead) entry.failure ??= { message, isOutage: true };

@@ -45,8 +45,8 @@ export interface RuleGuard {
   noteRules(): void;
   /** Rejects unless the tenant's deletion applies to this storage. */
   mustApply(tenant: string): Promise<void>;
-  /** Why some do not. */
-  readonly doubt: string | undefined;
+  /** For operators, while some do not. */
+  readonly notice: string | undefined;
 }
 
 export interface RuleWriter {

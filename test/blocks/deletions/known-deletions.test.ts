@@ -290,3 +290,20 @@ test("a bucket that does not respond delays one query by 5 s, and reads warn unt
   await clock.advance(1);
   assert.deepEqual(await read(), [1, 0]);
 });
+
+test("a removed deletion stops hiding samples as soon for a tenant that may not delete", async () => {
+  const { bucket, clock, read } = querier(false);
+  await changeDeletions(bucket, "t", () => [DELETION]);
+  assert.deepEqual(await read(), [0, 0]);
+  await bucket.delete(FILE);
+  await clock.advance(KNOWN_DELETIONS_DEFAULTS.staleMaxMs);
+  assert.deepEqual(await read(), [1, 0]);
+});
+
+test("deletions of a bucket that may be foreign hide nothing without a warning", async () => {
+  const { bucket, deps } = querier(false);
+  await changeDeletions(bucket, "t", () => [DELETION]);
+  const known = new KnownDeletions(KNOWN_DELETIONS_DEFAULTS, { ...deps, mayBeForeign: () => true });
+  assert.match((await known.of("t")).warning ?? "", /^samples may be missing/);
+  assert.equal((await known.of("other")).warning, undefined);
+});
