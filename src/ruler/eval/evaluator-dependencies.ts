@@ -5,7 +5,7 @@ import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import type { WriteOutages } from "../write-outages.ts";
 import type { SenderWait } from "./backlog.ts";
-import type { Removed } from "./orphans.ts";
+import type { Removed } from "./removed.ts";
 import type { InputRulesOf, InputsOf } from "./rule-inputs.ts";
 import type { RuleIo } from "./rule-io.ts";
 import type { RuleState } from "./rule-state.ts";

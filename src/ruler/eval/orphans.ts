@@ -1,18 +1,9 @@
 /** The series that a group's rules leave behind when they are removed, until its next evaluation. */
-import type { Labels } from "../../model/labels.ts";
 import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import { mayWrite } from "./recorded-series.ts";
+import type { Removed } from "./removed.ts";
 import { type RuleState, ruleKey } from "./rule-state.ts";
-
-export interface Removed {
-  readonly plan: GroupPlan;
-  /** `rule`: as it was last defined. After an edit, that may no longer write `series`. */
-  readonly rules: readonly { readonly rule: Rule; readonly series: readonly Labels[] }[];
-  readonly lastSampleMs: number;
-  /** The time of their stale markers. */
-  readonly markerMs: number;
-}
 
 interface OtherRules {
   readonly exists?: (rule: Rule, plan: GroupPlan) => boolean;

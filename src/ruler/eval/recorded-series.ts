@@ -10,7 +10,7 @@ import type { StoredGroup } from "../store/source.ts";
 import { BRIDGED_MS, LOOKBACK_MS } from "./gaps.ts";
 import type { MayEnd } from "./group-writer.ts";
 import { keyWithoutMetadata, labelsKey } from "./label-sets.ts";
-import type { Removed } from "./orphans.ts";
+import type { Removed } from "./removed.ts";
 import { matcherText } from "./rule-inputs.ts";
 import { type OwnSamples, queryOwn, type RuleIo } from "./rule-io.ts";
 import type { RuleState, SampleTimes } from "./rule-state.ts";
