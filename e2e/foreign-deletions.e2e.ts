@@ -108,7 +108,7 @@ test("nor does a cluster, although it still has all its blocks on its disks", as
     await cluster.settled();
   };
   await moveTo("staging");
-  assert.match((await samples(nodes[0].muninn)).warning, /emptied or exchanged/);
+  assert.match((await samples(nodes[0].muninn)).warning, /last used with another bucket/);
   await moveTo("right");
   for (const { muninn } of nodes) await untilComplete(muninn, 2 * SERIES);
 });
