@@ -165,6 +165,17 @@ test("a single process on an empty disk warns of what its last disk had not uplo
   }
 });
 
+/** A running process may rename a temporary file between the listing and its copy. */
+async function copyLive(from: string, to: string): Promise<void> {
+  try {
+    await cp(from, to, { recursive: true });
+  } catch (error) {
+    if (!/ENOENT.*\.tmp'/.test(String(error))) throw error;
+    await rm(to, { recursive: true, force: true });
+    await copyLive(from, to);
+  }
+}
+
 test("a single process on an older snapshot reads later uploads, and warns of the rest", async () => {
   await using folder = await temporaryFolder("single");
   const path = (name: string): string => join(folder.path, name);
@@ -183,7 +194,7 @@ test("a single process on an older snapshot reads later uploads, and warns of th
   };
   await using first = await start("live");
   await push({ muninn: first }, timeMs);
-  for (const copy of ["a", "b"]) await cp(path("live"), path(copy), { recursive: true });
+  for (const copy of ["a", "b"]) await copyLive(path("live"), path(copy));
   await push({ muninn: first }, timeMs);
   await first.flush();
   await first.stop();
@@ -211,7 +222,7 @@ test("a snapshot from before the WAL was replaced warns of the samples since", a
       await using first = await start("live", FLUSH_ON_SHUTDOWN);
       await push({ muninn: first });
       await first.stop();
-      await cp(path("live"), path("snapshot"), { recursive: true });
+      await copyLive(path("live"), path("snapshot"));
       const wal = await segments({ dataDirectory: path("live") });
       await rm(path(`live/tsdb/${TENANT}/chunks_head`), { recursive: true });
       for (const one of removed === "the folder" ? [path("live/wal")] : wal)
