@@ -142,6 +142,7 @@ test("muninn dev-cluster: starts, takes a push, answers a query, and ends with S
     `--port-offset=${DEV_CLUSTER_OFFSETS.source}`,
     "--",
     "-ingester.ring.observe-period=500ms",
+    PATIENT_WRITES,
   );
   const pids: number[] = [];
   try {
@@ -186,7 +187,7 @@ test("muninn dev-cluster: starts, takes a push, answers a query, and ends with S
 });
 
 test("three processes with all components are a cluster: what one took, the others have", async () => {
-  await using cluster = await Cluster.start({ all: 3 });
+  await using cluster = await Cluster.start({ all: 3, flags: [PATIENT_WRITES] });
   const [first, second, third] = cluster.nodes;
   assert.ok(first !== undefined && second !== undefined && third !== undefined);
   const timestampMs = Date.now();
