@@ -4,7 +4,7 @@ import type { Limits } from "../model/limits.ts";
 import { hashText } from "../ring/hash-text.ts";
 import { labelsOfRecord, merged } from "./eval/label-sets.ts";
 import type { Rule } from "./rules/types.ts";
-import type { StoredGroup } from "./store/source.ts";
+import { nameIdOf, type StoredGroup } from "./store/source.ts";
 
 export interface GroupPlan {
   readonly stored: StoredGroup;
@@ -52,7 +52,7 @@ export function planGroup(
 }
 
 export function phaseOf({ group, id }: StoredGroup, intervalMs: number): number {
-  return group.alignEvaluationTimeOnInterval ? 0 : hashText(id) % intervalMs;
+  return group.alignEvaluationTimeOnInterval ? 0 : hashText(nameIdOf(id)) % intervalMs;
 }
 
 /** The schedule of an earlier owner, where an edit has changed it since. */

@@ -2,6 +2,7 @@
 import { hashText } from "../ring/hash-text.ts";
 import { type Member, takesWrites } from "../ring/ring-view.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
+import { nameIdOf } from "./store/source.ts";
 
 /** Those of gossip, which come long before a heartbeat times out. */
 interface Verdicts {
@@ -39,7 +40,7 @@ export function ownersOf(
   shardSize: number,
 ): (groupId: string) => string | undefined {
   const shard = shardSize > 0 ? ranked(rulers, tenant).slice(0, shardSize) : rulers;
-  return (groupId) => ranked(shard, groupId)[0];
+  return (groupId) => ranked(shard, nameIdOf(groupId))[0];
 }
 
 export function ranked(ids: readonly string[], key: string): string[] {

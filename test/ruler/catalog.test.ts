@@ -1,17 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OpError } from "../../src/base/errors.ts";
-import { secondOf, World } from "./fixture.ts";
+import { groupOf, secondOf, World } from "./fixture.ts";
 import { start } from "./whole-app.ts";
 
 for (const failing of ["get", "list"]) {
   test(`a change applies within seconds of a failed ${failing}, not at the next poll`, async () => {
     const world = new World();
     await world.start("a");
+    await world.rules.put("t", "ns", groupOf({ name: "g", rules: [{ record: "r", expr: "up" }] }));
     world.bucket.before = ({ operation }) => {
       if (operation === failing) throw new OpError("object-storage-unavailable", "503");
     };
-    await world.put([{ record: "r", expr: "up" }]);
+    await world.all.sync("t");
     await world.until(12);
     assert.equal((await world.status()).length, 0);
     world.bucket.before = () => undefined;

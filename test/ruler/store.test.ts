@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { withoutRuleFolder } from "../../src/blocks/rule-folder.ts";
 import { listTenants } from "../../src/blocks/tenants.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
-import { evaluationTimeMs, planGroup } from "../../src/ruler/plan.ts";
+import { evaluationTimeMs, phaseOf, planGroup } from "../../src/ruler/plan.ts";
 import { ownersOf } from "../../src/ruler/ruler-ring.ts";
 import { RuleParser } from "../../src/ruler/rules/parse-thread.ts";
 import { BucketRules } from "../../src/ruler/store/bucket-rules.ts";
@@ -97,6 +97,9 @@ test("a message with Mimir's field numbers is read", () => {
 test("the stored formats are those of the fixtures", () => {
   assert.deepEqual(decodeGroup(fixture("group.pb")).group, FULL);
   assert.deepEqual(Buffer.from(encodeGroup("t", "ns", FULL)), fixture("group.pb"));
+  const created = fixture("group-created.pb");
+  assert.equal(decodeGroup(created).id, `${storedGroup("t", "ns", FULL).id}-1700000000000`);
+  assert.deepEqual(Buffer.from(encodeGroup("t", "ns", FULL, 1_700_000_000_000)), created);
   const state = decodeAlertState(fixture("alerts-v1.txt"));
   assert.equal(state.rules[0]?.alerts[0]?.keepFiringSinceMs, 1_700_000_500_000);
   assert.deepEqual(Buffer.from(encodeAlertState(state)), fixture("alerts-v1.txt"));
@@ -179,6 +182,41 @@ test("bucket: Mimir's keys; foreign objects are left alone, and a damaged one ke
   }
   assert.equal(await rules.remove("t"), 1);
   assert.equal((await Array.fromAsync(bucket.list(""))).length, 2);
+});
+
+test("an edit keeps a group's id; a new creation changes it, but not its owner or schedule", async () => {
+  const clock = new TestClock();
+  const bucket = new MemoryBucket(clock);
+  const rules = new BucketRules(bucket, clock, 100);
+  const key = "rules/t/bnM=/Zw==";
+  const put = async (expr: string) => {
+    await clock.advance(1_000);
+    await rules.put("t", "ns", simple(expr));
+    const [stored] = (await rules.load("t", signal)).groups;
+    assert.equal(stored?.group.rules[0]?.expr, expr);
+    return stored;
+  };
+  // As Mimir stores it.
+  await bucket.put(key, encodeGroup("t", "ns", simple("a")));
+  const adopted = await put("b");
+  assert.equal(adopted.id, storedGroup("t", "ns", simple("a")).id);
+
+  await rules.remove("t");
+  const created = await put("c");
+  assert.notEqual(created.id, adopted.id);
+  assert.equal((await put("d")).id, created.id);
+  await bucket.put(key, Buffer.of(10, 200));
+  assert.equal((await put("e")).id, created.id);
+  const ownerOf = ownersOf(Array.from("abcdefghijklmnop"), "t", 0);
+  assert.equal(ownerOf(created.id), ownerOf(adopted.id));
+  assert.equal(phaseOf(created, 60_000), phaseOf(adopted, 60_000));
+
+  bucket.before = ({ operation }) => {
+    if (operation === "get") throw new Error("unreadable");
+  };
+  await assert.rejects(put("f"), /unreadable/);
+  bucket.before = () => undefined;
+  assert.equal((await rules.load("t", signal)).groups[0]?.group.rules[0]?.expr, "e");
 });
 
 test("rule storage is not listed as a tenant, but a tenant of its name is", async () => {

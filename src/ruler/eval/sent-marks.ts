@@ -2,12 +2,14 @@
  * A change of alerts is recorded before it is sent. If the bucket fails, the record is a sample that says up to which time
  * the rule's ALERTS_FOR_STATE has been sent. That series alone cannot tell: a catch-up writes it and sends nothing.
  */
+
 import { minOf } from "../../base/arrays.ts";
 import { labelValue, METRIC_NAME } from "../../model/labels.ts";
 import { SENT_MARK, SENT_MARK_ID_LENGTH, SENT_MARK_LABEL } from "../../model/sent-mark.ts";
 import { hashText } from "../../ring/hash-text.ts";
 import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
+import { nameIdOf } from "../store/source.ts";
 import { type Lookup, readWritten } from "./last-written.ts";
 import type { RuleIo } from "./rule-io.ts";
 import { type RuleState, ruleKey } from "./rule-state.ts";
@@ -16,7 +18,7 @@ const LOOKBACK_STEP_MS = 5 * 60_000;
 
 function idOf({ stored }: GroupPlan, rule: Rule): string {
   const hash = hashText(ruleKey(rule)).toString(16).padStart(8, "0");
-  return `${stored.id}_${hash}`.slice(-SENT_MARK_ID_LENGTH);
+  return `${nameIdOf(stored.id)}_${hash}`.slice(-SENT_MARK_ID_LENGTH);
 }
 
 export class SentMarks {

@@ -40,6 +40,7 @@ const READ_TIMEOUT_MS = 10_000;
 const CONCURRENCY = 16;
 /** Modification times are coarse, so two versions written within this time may look alike. */
 const SETTLE_MS = 10_000;
+const NEVER_ABORTED = new AbortController().signal;
 
 export class BucketRules implements RuleSource, RuleWriter {
   readonly writer: RuleWriter = this;
@@ -84,7 +85,20 @@ export class BucketRules implements RuleSource, RuleWriter {
       throw new OpError("rule-group-invalid", text);
     }
     const key = keyOf(tenant, namespace, group.name);
-    await this.#bucket.put(key, encodeGroup(tenant, namespace, group));
+    const createdAtMs = await this.#createdAtMs(tenant, key);
+    await this.#bucket.put(key, encodeGroup(tenant, namespace, group, createdAtMs));
+  }
+
+  /** That of the stored group, or else the present. Rejects if storage fails: a guess would reset the group's alerts. */
+  async #createdAtMs(tenant: string, key: string): Promise<number | undefined> {
+    const bytes = await this.#get(key, NEVER_ABORTED, new AbortController());
+    if (bytes === undefined) return Math.floor(this.#clock.nowMs());
+    try {
+      return decodeGroup(bytes).createdAtMs;
+    } catch {
+      // Rulers still run the last good version of a corrupt object.
+      return this.#entries.get(tenant)?.get(key)?.stored?.createdAtMs;
+    }
   }
 
   async remove(tenant: string, namespace?: string, name?: string): Promise<number> {

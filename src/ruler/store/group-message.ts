@@ -73,8 +73,15 @@ interface GroupMessage {
 /** In Mimir's message a zero duration means "not set". These options say that it was set to zero. */
 const ZERO_OFFSET = "muninn/ZeroQueryOffset";
 const ZERO_DELAY = "muninn/ZeroEvaluationDelay";
+/** Followed by Unix milliseconds. */
+const CREATED_AT = "muninn/CreatedAt/";
 
-export function encodeGroup(tenant: string, namespace: string, group: RuleGroup): Uint8Array {
+export function encodeGroup(
+  tenant: string,
+  namespace: string,
+  group: RuleGroup,
+  createdAtMs?: number,
+): Uint8Array {
   const message: GroupMessage = {
     name: group.name,
     namespace,
@@ -92,6 +99,7 @@ export function encodeGroup(tenant: string, namespace: string, group: RuleGroup)
     options: [
       ...(group.queryOffsetMs === 0 ? [{ typeUrl: ZERO_OFFSET }] : []),
       ...(group.evaluationDelayMs === 0 ? [{ typeUrl: ZERO_DELAY }] : []),
+      ...(createdAtMs === undefined ? [] : [{ typeUrl: `${CREATED_AT}${createdAtMs}` }]),
     ],
     sourceTenants: group.sourceTenants,
     evaluationDelay: durationOf(group.evaluationDelayMs ?? 0),
@@ -109,7 +117,7 @@ export function decodeGroup(bytes: Uint8Array): StoredGroup {
   const message = groupType.toObject(groupType.decode(bytes), options) as GroupMessage;
   const optional = (duration: Duration, zero: string): number | undefined =>
     msOf(duration) || (message.options.some(({ typeUrl }) => typeUrl === zero) ? 0 : undefined);
-  return storedGroup(message.tenant, message.namespace, {
+  const group: RuleGroup = {
     name: message.name,
     intervalMs: msOf(message.interval),
     queryOffsetMs: optional(message.queryOffset, ZERO_OFFSET),
@@ -119,7 +127,14 @@ export function decodeGroup(bytes: Uint8Array): StoredGroup {
     sourceTenants: message.sourceTenants,
     alignEvaluationTimeOnInterval: message.align,
     rules: message.rules.map(ruleOf),
-  });
+  };
+  return storedGroup(message.tenant, message.namespace, group, createdAtOf(message));
+}
+
+function createdAtOf({ options }: GroupMessage): number | undefined {
+  const option = options.find(({ typeUrl }) => typeUrl.startsWith(CREATED_AT));
+  const digits = option?.typeUrl.slice(CREATED_AT.length) ?? "";
+  return /^\d{1,15}$/.test(digits) ? Number(digits) : undefined;
 }
 
 function ruleOf(message: RuleMessage): Rule {

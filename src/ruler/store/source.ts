@@ -9,8 +9,10 @@ export interface GroupName {
 }
 
 export interface StoredGroup extends GroupName {
-  /** `groupId` of its name. */
+  /** Names it among rulers and in stored state. An edit keeps it; a group that is created again gets another. */
   readonly id: string;
+  /** When the API created it. Only compared for equality, so the clock may be wrong. Files and Mimir's objects have none. */
+  readonly createdAtMs: number | undefined;
   readonly group: RuleGroup;
 }
 
@@ -50,15 +52,24 @@ export interface RuleGuard {
 }
 
 export interface RuleWriter {
+  /** Creates a group, or edits the one with its name. */
   put(tenant: string, namespace: string, group: RuleGroup): Promise<void>;
   /** Deletes one group, a namespace or all of a tenant's groups. Returns how many there were. */
   remove(tenant: string, namespace?: string, name?: string): Promise<number>;
 }
 
-/** Names the group in the ring and in stored state, so it must never change. */
-export function groupId({ tenant, namespace, name }: GroupName): string {
+const HASH_LENGTH = 32;
+
+/** Stored state is found by it, so it must never change. */
+function groupId({ tenant, namespace, name }: GroupName, createdAtMs: number | undefined): string {
   const hash = createHash("sha256").update(JSON.stringify([namespace, name]));
-  return `${tenant}/${hash.digest("hex").slice(0, 32)}`;
+  const nameId = `${tenant}/${hash.digest("hex").slice(0, HASH_LENGTH)}`;
+  return createdAtMs === undefined ? nameId : `${nameId}-${createdAtMs}`;
+}
+
+/** The part of a group's id that depends on its name alone, as its owner and evaluation times do. */
+export function nameIdOf(id: string): string {
+  return id.slice(0, id.indexOf("/") + 1 + HASH_LENGTH);
 }
 
 const VERSIONS = new WeakMap<RuleGroup, string>();
@@ -71,7 +82,12 @@ export function versionOf({ group }: StoredGroup): string {
   return version;
 }
 
-export function storedGroup(tenant: string, namespace: string, group: RuleGroup): StoredGroup {
+export function storedGroup(
+  tenant: string,
+  namespace: string,
+  group: RuleGroup,
+  createdAtMs?: number,
+): StoredGroup {
   const name = { tenant, namespace, name: group.name };
-  return { ...name, id: groupId(name), group };
+  return { ...name, id: groupId(name, createdAtMs), createdAtMs, group };
 }

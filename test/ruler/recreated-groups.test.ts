@@ -1,0 +1,98 @@
+/** A group that is created again through the API starts anew, whoever saw the deletion. One that was only out of sight continues. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type RuleSource, storedGroup, type TenantRules } from "../../src/ruler/store/source.ts";
+import { everyTen, groupOf, sample, secondOf, World } from "./fixture.ts";
+
+const RULES = [
+  { record: "r", expr: "one" },
+  { alert: "A", expr: "up" },
+];
+
+function worldWithAlertUntil(endSecond: number): World {
+  const world = new World();
+  world.scripts.set("one", () => [sample({})]);
+  world.scripts.set("up", (at) => (at < endSecond ? [sample({})] : []));
+  return world;
+}
+
+function assertStartedAnew(world: World): void {
+  assert.ok(world.sent.length > 0);
+  assert.deepEqual(
+    world.sent.filter(({ second }) => second > 44),
+    [],
+  );
+  assert.deepEqual(
+    world.samples("r").flatMap(([second]) => (second > 44 ? second : [])),
+    everyTen(210, 400),
+  );
+}
+
+/** Without `scriptForState`, only the stored state can tell the start. */
+function assertContinued(world: World): void {
+  assert.ok(world.sent.some(({ second }) => second > 300));
+  assert.equal(new Set(world.sent.map(({ startsAtMs }) => startsAtMs)).size, 1);
+  assert.ok(world.sent.every(({ endsAtMs, second }) => secondOf(endsAtMs) > second));
+}
+
+async function crashedWorld(alertEndSecond: number): Promise<World> {
+  const world = worldWithAlertUntil(alertEndSecond);
+  await world.put(RULES);
+  await world.start("a");
+  await world.until(44);
+  world.kill("a");
+  world.live.clear();
+  return world;
+}
+
+for (const next of ["a", "b"]) {
+  test(`a group that is deleted after its owner's crash starts anew on ruler ${next}`, async () => {
+    const world = await crashedWorld(100);
+    await world.rules.remove("t", "ns", "g");
+    await world.start(next);
+    await world.until(205);
+    await world.put(RULES);
+    await world.until(400);
+    assertStartedAnew(world);
+  });
+}
+
+test("so does one that is deleted and created while no ruler runs", async () => {
+  const world = await crashedWorld(100);
+  await world.rules.remove("t", "ns", "g");
+  await world.until(205);
+  await world.put(RULES);
+  await world.start("a");
+  await world.until(400);
+  assertStartedAnew(world);
+});
+
+test("a group that is edited while no ruler runs continues", async () => {
+  const world = await crashedWorld(Infinity);
+  await world.until(205);
+  await world.put([...RULES, { record: "k", expr: "one" }]);
+  await world.start("a");
+  await world.until(400);
+  assertContinued(world);
+  assert.deepEqual(
+    world.samples("r").flatMap(([second]) => (second > 44 ? second : [])),
+    everyTen(50, 400),
+  );
+});
+
+test("a group keeps its alerts if its file is late after a start", async () => {
+  const world = worldWithAlertUntil(Infinity);
+  const group = groupOf({ name: "g", interval: "10s", rules: RULES });
+  const load = async (): Promise<TenantRules> => {
+    const second = secondOf(world.clock.nowMs());
+    const isThere = second < 44 || second >= 205;
+    return { groups: isThere ? [storedGroup("t", "ns", group)] : [], problems: [] };
+  };
+  const source: RuleSource = { load, loadAll: async () => new Map([["t", await load()]]) };
+  await world.start("a", { source, pollIntervalMs: 5000 });
+  await world.until(44);
+  await world.stop("a");
+  await world.start("a", { source, pollIntervalMs: 5000 });
+  await world.until(400);
+  assertContinued(world);
+});
