@@ -3,11 +3,12 @@ import { test } from "node:test";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { planGroup } from "../../src/ruler/plan.ts";
 import { sourceLink } from "../../src/ruler/source-link.ts";
+import { storedGroup } from "../../src/ruler/store/source.ts";
 import { groupOf } from "./fixture.ts";
 
 function linkFor(externalUrl: string, grafanaUrl = ""): string {
   const group = groupOf({ name: "g", rules: [{ alert: "A", expr: "up" }] });
-  const stored = { id: "t/g", tenant: "t", namespace: "ns", name: "g", version: "1", group };
+  const stored = storedGroup("t", "ns", group);
   const plan = planGroup(stored, defaultConfig().limits, 60_000);
   return sourceLink({ externalUrl, grafanaUrl, multitenancyEnabled: false }, plan, "up % 2");
 }
