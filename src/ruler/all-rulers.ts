@@ -9,6 +9,7 @@ import type {
 } from "../query/rules-service.ts";
 import type { RulerClient, StatusResponse } from "../rpc/ruler.ts";
 import { ranked } from "./ruler-ring.ts";
+import { nameIdOf } from "./store/source.ts";
 
 export interface AllRulersDependencies {
   /** The live rulers by id, that of this process first. */
@@ -52,10 +53,12 @@ export class AllRulers implements RulesService {
       const text = failures.length === 0 ? "no ruler is alive" : failures.join("; ");
       throw new OpError("ruler-unavailable", `the state of rules is not available: ${text}`);
     }
+    // By name: a ruler may have missed that a group was created again.
     const found = new Map<string, GroupStatus>();
     for (const { id, status } of responses.flatMap(({ response }) => response.groups)) {
       // During a hand-over two rulers may report a group.
-      if (status.lastEvaluation >= (found.get(id)?.lastEvaluation ?? "")) found.set(id, status);
+      const other = found.get(nameIdOf(id));
+      if (status.lastEvaluation >= (other?.lastEvaluation ?? "")) found.set(nameIdOf(id), status);
     }
     const warnings = [...first.response.problems];
     if (new Set(responses.map(({ response }) => response.ids.toSorted().join())).size > 1) {
@@ -63,9 +66,10 @@ export class AllRulers implements RulesService {
         "rulers see different rule groups; if this lasts, they do not share ruler_storage",
       );
     }
-    if (first.response.ids.some((id) => !found.has(id))) {
-      const rest = await first.client.status(tenant, { filter, known: [...found.keys()] }, signal);
-      for (const { id, status } of rest.groups) found.set(id, status);
+    const known = first.response.ids.filter((id) => found.has(nameIdOf(id)));
+    if (known.length < first.response.ids.length) {
+      const rest = await first.client.status(tenant, { filter, known }, signal);
+      for (const { id, status } of rest.groups) found.set(nameIdOf(id), status);
       for (const problem of new Set(rest.problems).difference(new Set(warnings)))
         warnings.push(problem);
       if (failures.length > 0) {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type RuleSource, storedGroup, type TenantRules } from "../../src/ruler/store/source.ts";
-import { everyTen, groupOf, sample, secondOf, World } from "./fixture.ts";
+import { ALL, everyTen, groupOf, sample, secondOf, World } from "./fixture.ts";
 
 const RULES = [
   { record: "r", expr: "one" },
@@ -78,6 +78,27 @@ test("a group that is edited while no ruler runs continues", async () => {
     world.samples("r").flatMap(([second]) => (second > 44 ? second : [])),
     everyTen(50, 400),
   );
+});
+
+test("the API lists a group once while a ruler has missed that it was created again", async () => {
+  for (const informed of ["a", "b"]) {
+    const world = worldWithAlertUntil(Infinity);
+    await world.put(RULES);
+    await world.start("a");
+    await world.start("b");
+    await world.until(15);
+    await world.rules.remove("t", "ns", "g");
+    await world.rules.put("t", "ns", groupOf({ name: "g", interval: "10s", rules: RULES }));
+    await world.processes.get(informed)?.ruler.sync("t");
+    await world.until(35);
+    const { groups, warnings } = await world.all.groups("t", ALL, new AbortController().signal);
+    assert.deepEqual(
+      groups.map(({ rules }) => rules.map(({ health }) => health)),
+      [["ok", "ok"]],
+      informed,
+    );
+    assert.match(warnings.join(), /rulers see different rule groups/);
+  }
 });
 
 test("a group keeps its alerts if its file is late after a start", async () => {
