@@ -205,8 +205,11 @@ test("an edit keeps a group's id; a new creation changes it, but not its owner o
   const created = await put("c");
   assert.notEqual(created.id, adopted.id);
   assert.equal((await put("d")).id, created.id);
-  await bucket.put(key, Buffer.of(10, 200));
-  assert.equal((await put("e")).id, created.id);
+  const copied = encodeGroup("t", "other", simple("a"), 1);
+  for (const damaged of [Buffer.of(10, 200), Buffer.of(), copied, Buffer.alloc(17 << 20)]) {
+    await bucket.put(key, damaged);
+    assert.equal((await put("e")).id, created.id, `${damaged.length} bytes`);
+  }
   const ownerOf = ownersOf(Array.from("abcdefghijklmnop"), "t", 0);
   assert.equal(ownerOf(created.id), ownerOf(adopted.id));
   assert.equal(phaseOf(created, 60_000), phaseOf(adopted, 60_000));

@@ -91,12 +91,14 @@ export class BucketRules implements RuleSource, RuleWriter {
 
   /** That of the stored group, or else the present. Rejects if storage fails: a guess would reset the group's alerts. */
   async #createdAtMs(tenant: string, key: string): Promise<number | undefined> {
-    const bytes = await this.#get(key, NEVER_ABORTED, new AbortController());
-    if (bytes === undefined) return Math.floor(this.#clock.nowMs());
+    let bytes: Uint8Array | undefined;
     try {
-      return decodeGroup(bytes).createdAtMs;
-    } catch {
-      // Rulers still run the last good version of a corrupt object.
+      bytes = await this.#get(key, NEVER_ABORTED, new AbortController());
+      return bytes ? decodeAt(key, bytes).createdAtMs : Math.floor(this.#clock.nowMs());
+    } catch (error) {
+      const isTooLarge = error instanceof OpError && error.code === "object-too-large";
+      if (bytes === undefined && !isTooLarge) throw error;
+      // Rulers still run the last good version of an invalid object.
       return this.#entries.get(tenant)?.get(key)?.stored?.createdAtMs;
     }
   }
@@ -185,10 +187,7 @@ export class BucketRules implements RuleSource, RuleWriter {
       const bytes = await this.#get(key, signal, late);
       if (bytes === undefined) return { ...object, bytes, stored: undefined, isSettled: false };
       const isUnchanged = known?.bytes !== undefined && Buffer.compare(known.bytes, bytes) === 0;
-      const stored = isUnchanged ? known.stored : decodeGroup(bytes);
-      if (stored && keyOf(stored.tenant, stored.namespace, stored.name) !== key) {
-        throw new Error("its tenant, namespace or name differs from its key");
-      }
+      const stored = isUnchanged ? known.stored : decodeAt(key, bytes);
       return { ...object, bytes, stored, isSettled };
     } catch (error) {
       signal.throwIfAborted();
@@ -207,6 +206,13 @@ export class BucketRules implements RuleSource, RuleWriter {
       };
     }
   }
+}
+
+/** Throws unless the bytes are the group with this key. */
+function decodeAt(key: string, bytes: Uint8Array): StoredGroup {
+  const stored = decodeGroup(bytes);
+  if (keyOf(stored.tenant, stored.namespace, stored.name) === key) return stored;
+  throw new Error("its tenant, namespace or name differs from its key");
 }
 
 /** The key of a group, or the prefix of a namespace or tenant. */
