@@ -21,6 +21,7 @@ import { Backfiller, type BackfillerOptions } from "../../src/ruler/backfill/bac
 import { registerBackfillRoute } from "../../src/ruler/backfill/routes.ts";
 import { RuleParser } from "../../src/ruler/rules/parse-thread.ts";
 import { BucketRules } from "../../src/ruler/store/bucket-rules.ts";
+import { encodeGroup } from "../../src/ruler/store/group-message.ts";
 import { TIED_VALUES } from "../../src/storage/warnings.ts";
 import type { HttpRequest } from "../../src/sys/http-client.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
@@ -234,7 +235,9 @@ test("a failed rule stops the backfill, which resumes there unless the group has
   await rig.store([RULE]);
   await rig.run(1, /changed during the backfill/);
   await assert.rejects(rig.run(2, /$/, "--rule=r"), /is not the state of this backfill/);
-  await rig.store([RULE], { limit: 1 });
+  // The group has been deleted and created again.
+  const group = { name: "g", align_evaluation_time_on_interval: true, limit: 1, rules: [RULE] };
+  await rig.bucket.put("rules/t/bnM=/Zw==", encodeGroup("t", "ns", groupOf(group), START_MS + 1));
   await rig.run(0, /^Resuming[^]*Wrote 4 samples/, "--allow-gaps");
   assert.deepEqual(await rig.stored(), { a: "0134" });
 });

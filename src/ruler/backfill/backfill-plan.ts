@@ -7,6 +7,7 @@ import { maySelect, selectorsOf } from "../eval/rule-inputs.ts";
 import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import { quoted } from "../rules/validate.ts";
+import { nameIdOf } from "../store/source.ts";
 import type { BackfillRequest, Cursor } from "./protocol.ts";
 
 export type Passes = readonly (readonly Rule[])[];
@@ -65,7 +66,7 @@ export function digestOf(plan: GroupPlan, passes: Passes): string {
   const { stored, intervalMs, phaseMs, offsetMs, limit } = plan;
   const rules = passes.map((pass) => pass.map(({ name, expr, labels }) => [name, expr, labels]));
   const { id, group } = stored;
-  const parts = [id, group.sourceTenants, intervalMs, phaseMs, offsetMs, limit, rules];
+  const parts = [nameIdOf(id), group.sourceTenants, intervalMs, phaseMs, offsetMs, limit, rules];
   return createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, 32);
 }
 
