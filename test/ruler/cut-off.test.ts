@@ -182,6 +182,18 @@ for (const kind of ["alert", "record"]) {
   }
 }
 
+test("it learns that a group was deleted and created again between two of its polls", async () => {
+  const world = await cutOff((at) => (at < 100 ? ONE : []));
+  await world.until(85);
+  world.live.delete("b");
+  await world.rules.remove("t", "ns", "g");
+  await world.all.sync("t");
+  await world.until(95);
+  await world.put([{ alert: "A", expr: "A" }]);
+  await world.until(900);
+  assert.ok(lastFiring(world) <= 100, `sent at ${lastFiring(world)}`);
+});
+
 test("it learns that a group was deleted and restored between two of its polls", async () => {
   const world = await cutOff((at) => (at < 100 ? ONE : []));
   await world.until(85);
