@@ -64,6 +64,8 @@ export class DeletedTenants {
   readonly #listeners: (() => Promise<void>)[] = [];
   readonly #stopped = new AbortController();
   #unconfirmed: ReadonlyMap<string, Unconfirmed> = new Map();
+  /** As of the last listing. `#latest` also keeps what an operator has removed since. */
+  #listed: ReadonlyMap<string, number> = new Map();
   #listing: Promise<void> | undefined;
   #lastListing: "none" | "succeeded" | "failed" = "none";
   /** By the monotonic clock. */
@@ -133,9 +135,18 @@ export class DeletedTenants {
     return deletion !== undefined && (createdAtMs <= deletion.atMs || deletion.hasMark !== false);
   }
 
-  mustNotBeHeld(tenant: string, createdAtMs?: number): void {
-    if (!this.isHeld(tenant, createdAtMs)) return;
-    const cause = this.#deps.trust?.doubt ?? "its ID is being checked";
+  /** Also for a peer's data: this process may have taken the deletion for valid before it heard of the peer's hold. */
+  mustNotBeHeld(tenant: string, createdAtMs = Infinity): void {
+    const doubt = this.#deps.trust?.doubt;
+    const isDeleted = createdAtMs <= (this.deletedAtMs(tenant) ?? -1);
+    if (isDeleted && createdAtMs > (this.#listed.get(tenant) ?? -1)) {
+      throw new OpError(
+        "unavailable",
+        `the deletion of tenant ${tenant} is gone from the bucket; restart this ingester if it was removed to keep the data`,
+      );
+    }
+    if (!this.isHeld(tenant, createdAtMs) && !(isDeleted && doubt !== undefined)) return;
+    const cause = doubt ?? "its ID is being checked";
     throw new OpError(
       "unavailable",
       `tenant ${tenant} is on hold, because it was deleted in a bucket that may be the wrong one: ${cause}`,
@@ -219,7 +230,8 @@ export class DeletedTenants {
       // An operator may end a doubt by removing the deletions that this listing still shows.
       const earlierDoubt = this.#deps.trust?.doubt;
       const news = new Map<string, Unconfirmed>();
-      for (const [tenant, atMs] of await listDeletedTenants(this.#deps.bucket, signal)) {
+      this.#listed = await listDeletedTenants(this.#deps.bucket, signal);
+      for (const [tenant, atMs] of this.#listed) {
         if (atMs <= (this.deletedAtMs(tenant) ?? -1)) continue;
         const known = this.#unconfirmed.get(tenant);
         news.set(tenant, known?.atMs === atMs ? known : { atMs });

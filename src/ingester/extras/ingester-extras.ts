@@ -295,12 +295,13 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
   /** Copies keep the peer's arrival times, so they expire with the originals. Metadata has passed the limits there. */
   async restore(name: string, page: ExemplarPage, owner: Ownership): Promise<void> {
     const { deletedTenants, clock } = this.#deps;
-    if (page.records.length === 0 || (await deletedTenants?.isDeleting(name))) return;
-    if (page.createdAtMs <= (deletedTenants?.deletedAtMs(name) ?? -1)) return;
+    if (page.records.length === 0) return;
+    const isDeleting = await deletedTenants?.isDeleting(name);
     deletedTenants?.mustNotBeHeld(
       name,
       Math.min(page.createdAtMs, this.#live(name)?.createdAtMs ?? Infinity),
     );
+    if (isDeleting || page.createdAtMs <= (deletedTenants?.deletedAtMs(name) ?? -1)) return;
     const log = this.#mustRun();
     log.admit(page.records.reduce((sum, { batch }) => sum + batch.length, 0));
     const tenant = this.#live(name) ?? this.#add(name, page.createdAtMs);
