@@ -17,6 +17,8 @@ import { PREFIX as WRITERS_PREFIX } from "./writer-record.ts";
 
 /** Backups leave out the writer records, so a bucket that is made from one has no registrations. */
 const PREFIX = `${WRITERS_PREFIX}registered/`;
+/** An operator's object. It is no registration, which would leave the name valid in both buckets. */
+const APPLY_SUFFIX = ".apply";
 const RETRY_MS = 10_000;
 /** Rule storage may be read-only for good. */
 const STORE_RETRY_MS = 60_000;
@@ -101,7 +103,7 @@ export class Registration {
   get notice(): string | undefined {
     if (this.#state.kind !== "foreign" || this.#state.tenants === undefined) return undefined;
     const { key, tenants } = this.#state;
-    return `${this.#deps.subject} was last used with another bucket, and deletions in this one would remove its data of ${namesText(tenants)}; correct blocks_storage if it is wrong, or else remove those deletions from the bucket to keep the data, or create the empty object ${key} to apply them`;
+    return `${this.#deps.subject} was last used with another bucket, and deletions in this one would remove its data of ${namesText(tenants)}; correct blocks_storage if it is wrong, or else remove those deletions from the bucket to keep the data, or create the empty object ${key}${APPLY_SUFFIX} to apply them`;
   }
 
   /**
@@ -152,6 +154,7 @@ export class Registration {
     }
     const { heldTenants: before, notice } = this;
     this.#state = { kind: "foreign", key, ...(before.length > 0 && { tenants: before }) };
+    if (await bucket.attributes(key + APPLY_SUFFIX, signal)) return this.#accept(false);
     if (this.#data === undefined) return;
     const isReached = await this.#data.reachedBy(signal);
     const reachedOf = async (all: readonly string[]): Promise<string[]> => {

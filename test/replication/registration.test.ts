@@ -108,6 +108,17 @@ test("a move ends the earlier registration, unless the new bucket is suspect", a
   }
 });
 
+test("so does applying the deletions, also if the object is created during a stop", async () => {
+  const [{ run }, first, second] = [disk(), await bucketWith(), await bucketWith("a")];
+  await run(first);
+  const { notice = "" } = await run(second);
+  await second.put(/empty object (\S+)/.exec(notice)?.[1] ?? "", EMPTY);
+  await (await run(second)).mustApply();
+  await first.put("b/deleted", EMPTY);
+  assert.deepEqual((await run(first)).heldTenants, ["b"]);
+  await (await run(second)).mustApply();
+});
+
 test("a full disk delays no deletion, and registers once it has room", async () => {
   const { run, stored, clock } = disk();
   stored.isFull = true;
