@@ -93,6 +93,11 @@ export class DeletedTenants {
     return this.#lastListing === "succeeded";
   }
 
+  /** Why the bucket may be the wrong one. Deletions that were listed before the doubt still count here. */
+  get doubt(): string | undefined {
+    return this.#deps.trust?.doubt;
+  }
+
   /** Whether the right bucket has no deletion that this process does not know. */
   get isComplete(): boolean {
     return this.isCurrent && this.#unconfirmed.size === 0 && this.#deps.trust?.doubt === undefined;
@@ -137,7 +142,7 @@ export class DeletedTenants {
 
   /** Also for a peer's data: this process may have taken the deletion for valid before it heard of the peer's hold. */
   mustNotBeHeld(tenant: string, createdAtMs = Infinity): void {
-    const doubt = this.#deps.trust?.doubt;
+    const { doubt } = this;
     const isDeleted = createdAtMs <= (this.deletedAtMs(tenant) ?? -1);
     if (isDeleted && createdAtMs > (this.#listed.get(tenant) ?? -1)) {
       throw new OpError(

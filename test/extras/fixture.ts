@@ -79,7 +79,10 @@ export class ExtrasFixture {
   share = 1;
   readonly clock = new TestClock(NOW_MS);
   readonly bucket = new MemoryBucket();
-  readonly trust = { doubt: undefined, mustBeTrusted: (): Promise<void> => Promise.resolve() };
+  readonly trust = {
+    doubt: undefined as string | undefined,
+    mustBeTrusted: (): Promise<void> => Promise.resolve(),
+  };
   readonly deletedTenants = new DeletedTenants({
     trust: this.trust,
     bucket: this.bucket,

@@ -300,3 +300,17 @@ test("metadata and exemplars of a deleted tenant warn while an ingester is cut o
     assert.deepEqual(fixture.warnings, []);
   }
 });
+
+test("they also warn if a deletion hides them and the bucket may be the wrong one", async () => {
+  const fixture = await ExtrasFixture.start();
+  await fixture.bucket.put(tenantDeletionMark("gone"), Buffer.from("{}"));
+  await fixture.deletedTenants.record("gone", NOW_MS);
+  for (const read of ["metadata", "exemplars"] as const) {
+    fixture.trust.doubt = undefined;
+    await fixture[read]("gone");
+    assert.deepEqual(fixture.warnings, []);
+    fixture.trust.doubt = "an ingester holds it";
+    await fixture[read]("gone");
+    assert.match(fixture.warnings.join(), /may be missing: .*an ingester holds it$/);
+  }
+});

@@ -30,7 +30,7 @@ const TENANTS_AT_ONCE = 4;
 export interface ExtrasReaderDependencies {
   readonly sources: readonly ExtrasSource[];
   readonly deleted: Pick<DeletedExemplars, "of">;
-  readonly deletedTenants: Pick<DeletedTenants, "isDeleting">;
+  readonly deletedTenants: Pick<DeletedTenants, "isDeleting" | "doubt">;
   readonly deletions: Pick<KnownDeletions, "tenantWarnings">;
   readonly queue: Pick<QueryQueue, "run">;
   /** Per tenant, not combined. */
@@ -126,7 +126,15 @@ export class ExtrasReader implements ExtrasService {
   ): Promise<Uint8Array[]> {
     const { sources, deletedTenants, deletions } = this.#deps;
     // Ingesters may learn of a deletion seconds later. While the bucket is down, they decide.
-    if (await deletedTenants.isDeleting(tenant).catch(() => false)) return [];
+    if (await deletedTenants.isDeleting(tenant).catch(() => false)) {
+      const { doubt } = deletedTenants;
+      if (doubt !== undefined) {
+        request.warn?.(
+          `exemplars or metadata may be missing: the tenant was deleted in a bucket that may be the wrong one: ${doubt}`,
+        );
+      }
+      return [];
+    }
     for (const text of deletions.tenantWarnings(tenant)) request.warn?.(text);
     return (await Promise.all(sources.map((source) => source(tenant, request, read)))).flat();
   }
