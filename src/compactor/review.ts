@@ -1,5 +1,4 @@
 /** Reads what the planner needs to know of a tenant, and plans. Compaction, cleanup, the pages and the dry run all start here. */
-
 import { errorMessage, OpError } from "../base/errors.ts";
 import { type ListedBlock, listTenant } from "../blocks/block-listing.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
