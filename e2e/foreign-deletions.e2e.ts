@@ -18,6 +18,7 @@ import {
 import { temporaryFolder } from "./harness/folder.ts";
 import { Muninn } from "./harness/muninn.ts";
 import { pollUntil } from "./harness/poll.ts";
+import { buildRelease, unlessHistory } from "./upgrade/release.ts";
 
 const RULES = "/prometheus/config/v1/rules/ns";
 
@@ -178,6 +179,34 @@ for (const when of ["before its first upload", "on leaving the default directory
     assert.match((await back.request(RULES, { tenant: TENANT })).body, /record: a/);
   });
 }
+
+test("a disk of 0.2.0 keeps its samples if the upgrade starts it on a foreign bucket", {
+  skip: unlessHistory(),
+}, async () => {
+  await using folder = await temporaryFolder("foreign");
+  const root = folder.path;
+  await using old = await Muninn.start({
+    dataDirectory: join(root, "disk"),
+    flags: [bucketFlag(root, "right")],
+    checkout: await buildRelease("0.2.0"),
+  });
+  await push({ muninn: old });
+  await old.flush();
+  await push({ muninn: old });
+  await old.stop();
+  await writeStaging(root);
+
+  await using wrong = await start(root, "disk", "staging");
+  await heldNotice(wrong);
+  await wrong.stop();
+  await using back = await start(root, "disk", "right");
+  // The first bucket ID that the disk has seen is the wrong one's.
+  const { count, warning } = await samples(back);
+  assert.equal(count, 2 * SERIES);
+  const [, record = ""] = /exchanged.* overwrite (\S+) in/.exec(warning) ?? assert.fail(warning);
+  await writeFile(join(root, "right", record), "");
+  await untilComplete(back, 2 * SERIES);
+});
 
 test("rules outlive a foreign deletion of a tenant without local samples", async () => {
   await using folder = await temporaryFolder("foreign");

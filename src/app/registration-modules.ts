@@ -2,6 +2,7 @@
 import { unlessMissing } from "../base/own-files.ts";
 import { hasDeletionMark, listDeletedTenants } from "../blocks/deleted-tenants.ts";
 import { wouldCut } from "../ingester/deletion-ranges.ts";
+import { lacksUploads, readLastUploads } from "../ingester/last-uploads.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { type HeldData, type NameStore, Registration } from "../replication/registration.ts";
 import type { BucketRules } from "../ruler/store/bucket-rules.ts";
@@ -39,14 +40,24 @@ export const diskRegistrationModule = module(
   "diskRegistration",
   ["dataDir", "bucket", "bucketIdentity"],
   (context, parts) => {
-    const files = context.machine.fileSystem;
+    const { fileSystem: files, logger } = context.machine;
     const path = `${context.config.tsdb.dir}/~registration`;
+    const load = (): Promise<Uint8Array | undefined> => unlessMissing(files.readFile(path));
+    let uploads: Promise<string[]> | undefined;
+    const lastUploads = (): Promise<string[]> =>
+      (uploads ??= readLastUploads(context.config.tsdb.dir, { files, logger }));
     const part = registration(context, parts, "this data directory", {
-      load: () => unlessMissing(files.readFile(path)),
+      load,
       save: (name) => files.writeFileAtomic(path, name),
+      isFromElsewhere: async (signal) =>
+        lacksUploads(parts.bucket.bucketFor("deleted-tenants"), await lastUploads(), signal),
     });
     parts.bucketIdentity.registration = part;
-    return { part, stop: async () => part.stop() };
+    // Before the ingester uploads anything.
+    const start = async (): Promise<void> => {
+      if ((await load()) === undefined) await lastUploads();
+    };
+    return { part, start, stop: async () => part.stop() };
   },
 );
 

@@ -29,6 +29,8 @@ export interface NameStore {
   /** Undefined if it has never registered. */
   load(signal: AbortSignal): Promise<Uint8Array | undefined>;
   save(name: Uint8Array, signal: AbortSignal): Promise<void>;
+  /** Whether data without a name shows that it was used with another bucket. */
+  isFromElsewhere?(signal: AbortSignal): Promise<boolean>;
 }
 
 export interface HeldData {
@@ -145,8 +147,13 @@ export class Registration {
     const { names, bucket, logger } = this.#deps;
     const { signal } = this.#stopped;
     if (this.isAccepted) return;
-    const name = await names.load(signal);
-    if (name === undefined) return this.#accept(true);
+    let name = await names.load(signal);
+    if (name === undefined) {
+      if (!(await names.isFromElsewhere?.(signal))) return this.#accept(true);
+      // A name that no bucket has keeps the finding, which later uploads would overturn.
+      name = this.#newName();
+      await names.save(name, signal);
+    }
     const key = keyOf(name);
     if ((await bucket.attributes(key, signal)) !== undefined) {
       this.#state = { kind: "registered" };
@@ -178,9 +185,12 @@ export class Registration {
 
   /** Under a new name, so that a return to the earlier bucket is checked too. */
   #accept(isFirst: boolean): void {
+    this.#state = { kind: "accepted", isFirst, name: this.#newName() };
+  }
+
+  #newName(): Uint8Array {
     const { clock, random } = this.#deps;
-    const name = new TextEncoder().encode(`${newUlid(clock.nowMs(), random)}\n`);
-    this.#state = { kind: "accepted", isFirst, name };
+    return new TextEncoder().encode(`${newUlid(clock.nowMs(), random)}\n`);
   }
 
   async #store(): Promise<void> {

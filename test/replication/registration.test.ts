@@ -14,7 +14,7 @@ const EMPTY = new Uint8Array();
 function disk(name?: Uint8Array) {
   const clock = new TestClock(1_700_000_000_000);
   const random = new SeededRandom(1);
-  const stored = { name, isFull: false, isSuspect: false };
+  const stored = { name, isFull: false, isSuspect: false, isFromElsewhere: false };
   let running: Registration | undefined;
   const open = (bucket: MemoryBucket): Registration => {
     running?.stop();
@@ -26,6 +26,7 @@ function disk(name?: Uint8Array) {
           if (stored.isFull) throw new OpError("unavailable", "full");
           stored.name = next;
         },
+        isFromElsewhere: async () => stored.isFromElsewhere,
       },
       bucket,
       isSuspect: async () => stored.isSuspect,
@@ -70,6 +71,15 @@ test("another bucket's deletions wait at every start, and a return ends that", a
   }
   await own.put("a/deleted", EMPTY);
   await (await run(own)).mustApply();
+});
+
+test("a disk without a name that shows another bucket is held, even once it no longer does", async () => {
+  const [{ run, stored }, foreign] = [disk(), await bucketWith("a")];
+  for (const isFromElsewhere of [true, false]) {
+    stored.isFromElsewhere = isFromElsewhere;
+    assert.deepEqual((await run(foreign)).heldTenants, ["a"]);
+  }
+  await (await run(await bucketWith("c"))).mustApply();
 });
 
 test("they wait while the disk's data is still loading", async () => {

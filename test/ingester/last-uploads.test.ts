@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { lacksUploads, readLastUploads } from "../../src/ingester/last-uploads.ts";
+import { SILENT } from "../testkit/loggers.ts";
+import { MemoryBucket } from "../testkit/memory-bucket.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+
+const { signal } = new AbortController();
+const ulid = (at: number): string => `01H${String(at).padStart(23, "0")}`;
+
+async function uploadsOf(lists: Record<string, string[]>): Promise<string[]> {
+  const files = new MemoryFileSystem();
+  await files.makeDirectory("/tsdb/no-list");
+  await files.writeFileAtomic("/tsdb/notes.txt", Buffer.from("text"));
+  for (const [tenant, uploaded] of Object.entries(lists)) {
+    await files.makeDirectory(`/tsdb/${tenant}`);
+    const list = Buffer.from(JSON.stringify({ version: 1, uploaded }));
+    await files.writeFileAtomic(`/tsdb/${tenant}/thanos.shipper.json`, list);
+  }
+  return await readLastUploads("/tsdb", { files, logger: SILENT });
+}
+
+test("one uploaded block of any tenant shows that the bucket is the disk's own", async () => {
+  const uploads = await uploadsOf({ a: [ulid(1), ulid(3)], b: [ulid(2)] });
+  const bucket = new MemoryBucket();
+  await bucket.put(`a/${ulid(4)}/meta.json`, new Uint8Array());
+  assert.equal(await lacksUploads(bucket, uploads, signal), true);
+  await bucket.put(`b/${ulid(2)}/meta.json`, new Uint8Array());
+  assert.equal(await lacksUploads(bucket, uploads, signal), false);
+});
+
+test("a disk without uploads shows nothing", async () => {
+  const missing = await readLastUploads("/tsdb", { files: new MemoryFileSystem(), logger: SILENT });
+  for (const uploads of [missing, await uploadsOf({ a: [], b: ["../no-ulid"] })])
+    assert.equal(await lacksUploads(new MemoryBucket(), uploads, signal), false);
+});
+
+test("only the newest uploads cost a request", async () => {
+  const uploads = await uploadsOf({ a: Array.from({ length: 100 }, (_, at) => ulid(at)) });
+  assert.deepEqual([uploads.length, uploads[0]], [32, `a/${ulid(99)}/meta.json`]);
+});
