@@ -310,9 +310,10 @@ export class Ruler implements RulerClient {
     if (rulers.length === 0 && this.#hasJoined) this.#deps.metrics.ringCheckErrors.inc();
     if (basis === this.#basis) return;
     this.#basis = basis;
+    // Owners may change. After a missed change, a group's state may be under an id that this ruler lacks.
+    void this.#catalog.reloadMissed();
     // It may be this ruler that was away.
     if (rulers.some((id) => !this.#rulers.includes(id))) {
-      void this.#catalog.reloadMissed();
       const lateMs = this.#deps.clock.nowMs() - PAUSE_MS;
       if (this.groups.some(({ owedMs }) => owedMs < lateMs)) void this.#pauses.recover();
     }

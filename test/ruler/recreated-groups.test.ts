@@ -101,6 +101,34 @@ test("the API lists a group once while a ruler has missed that it was created ag
   }
 });
 
+test("a next owner that has missed that a group was created again continues the new one", async () => {
+  const world = worldWithAlertUntil(110);
+  world.readsForState = true;
+  world.dropsOutOfOrder = true;
+  await world.put(RULES);
+  const { ruler } = await world.start("a", { pollIntervalMs: 600_000 });
+  await world.start("b", { pollIntervalMs: 600_000 });
+  await world.until(62);
+  const owner = ruler.groups.length > 0 ? "a" : "b";
+  await world.rules.remove("t", "ns", "g");
+  const group = { name: "g", interval: "10s", align_evaluation_time_on_interval: true };
+  await world.rules.put("t", "ns", groupOf({ ...group, rules: RULES }));
+  await world.processes.get(owner)?.ruler.sync("t");
+  await world.until(84);
+  world.kill(owner);
+  await world.until(95);
+  world.live.delete(owner);
+  await world.until(800);
+  assert.deepEqual(
+    world.sent.flatMap(({ second, isResolved }) => (second >= 110 && !isResolved ? second : [])),
+    [],
+  );
+  assert.deepEqual(
+    world.samples("r").map(([second]) => second),
+    everyTen(10, 800),
+  );
+});
+
 test("a group keeps its alerts if its file is late after a start", async () => {
   const world = worldWithAlertUntil(Infinity);
   const group = groupOf({ name: "g", interval: "10s", rules: RULES });
