@@ -30,12 +30,14 @@ export async function readLastUploads(
     .map(({ tenant, ulid }) => blockFile(tenant, ulid, META_FILE));
 }
 
-/** False if there were no uploads. */
+/** False if there were no uploads. All uploads wait for this, so one unreadable block must not decide it. */
 export async function lacksUploads(
   bucket: Bucket,
   keys: readonly string[],
   signal: AbortSignal,
 ): Promise<boolean> {
-  for (const key of keys) if (await bucket.attributes(key, signal)) return false;
+  const results = await Promise.allSettled(keys.map((key) => bucket.attributes(key, signal)));
+  if (results.some((one) => one.status === "fulfilled" && one.value !== undefined)) return false;
+  for (const one of results) if (one.status === "rejected") throw one.reason;
   return keys.length > 0;
 }

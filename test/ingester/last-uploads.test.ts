@@ -39,3 +39,15 @@ test("only the newest uploads cost a request", async () => {
   const uploads = await uploadsOf({ a: Array.from({ length: 100 }, (_, at) => ulid(at)) });
   assert.deepEqual([uploads.length, uploads[0]], [32, `a/${ulid(99)}/meta.json`]);
 });
+
+test("a block that cannot be read matters only if the bucket has none of the others", async (t) => {
+  const uploads = await uploadsOf({ a: [ulid(1)], broken: [ulid(2)] });
+  const bucket = new MemoryBucket();
+  const attributes = bucket.attributes.bind(bucket);
+  t.mock.method(bucket, "attributes", (key: string) =>
+    key.startsWith("broken/") ? Promise.reject(new Error("a broken link")) : attributes(key),
+  );
+  await assert.rejects(lacksUploads(bucket, uploads, signal), /a broken link/);
+  await bucket.put(`a/${ulid(1)}/meta.json`, new Uint8Array());
+  assert.equal(await lacksUploads(bucket, uploads, signal), false);
+});
