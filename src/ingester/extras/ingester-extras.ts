@@ -296,12 +296,17 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
   async restore(name: string, page: ExemplarPage, owner: Ownership): Promise<void> {
     const { deletedTenants, clock } = this.#deps;
     if (page.records.length === 0) return;
+    const isDeleted = (): boolean => page.createdAtMs <= (deletedTenants?.deletedAtMs(name) ?? -1);
+    // An operator may have removed the deletion since the last listing.
+    if (isDeleted()) await deletedTenants?.refresh();
     const isDeleting = await deletedTenants?.isDeleting(name);
-    deletedTenants?.mustNotBeHeld(
-      name,
-      Math.min(page.createdAtMs, this.#live(name)?.createdAtMs ?? Infinity),
-    );
-    if (isDeleting || page.createdAtMs <= (deletedTenants?.deletedAtMs(name) ?? -1)) return;
+    const oldestMs = Math.min(page.createdAtMs, this.createdAtMs(name) ?? Infinity);
+    deletedTenants?.mustNotBeHeld(name, oldestMs);
+    if (isDeleted()) return;
+    // The peer drops these within seconds, unless it holds them.
+    if (isDeleting) {
+      throw new OpError("unavailable", `a peer still has tenant ${name}, which is being deleted`);
+    }
     const log = this.#mustRun();
     log.admit(page.records.reduce((sum, { batch }) => sum + batch.length, 0));
     const tenant = this.#live(name) ?? this.#add(name, page.createdAtMs);
