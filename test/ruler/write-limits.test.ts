@@ -47,6 +47,29 @@ test("a histogram with too many buckets is reduced, unless that is off or cannot
   assert.match(JSON.stringify(await world.status()), /its 6 buckets exceed/);
 });
 
+test("a histogram with custom bounds and a zero bucket is refused, like a pushed one", async () => {
+  const world = new World();
+  const custom = {
+    ...HISTOGRAM,
+    schema: -53,
+    positiveSpans: [{ offset: 0, length: 5 }],
+    negativeSpans: [],
+    negativeBuckets: [],
+    customValues: [1, 2, 3, 4],
+  };
+  // A division by zero makes the zero count NaN.
+  const divided = { ...custom, zeroCount: Number.NaN, positiveSpans: [], positiveBuckets: [] };
+  world.scripts.set("h", () => [
+    { ...sample({ by: "one" }), value: custom },
+    { ...sample({ by: "zero" }), value: divided },
+  ]);
+  await world.start("a");
+  await world.put([{ record: "r", expr: "h" }]);
+  await world.until(15);
+  assert.deepEqual([...world.written.keys()], ['r{by="one"}']);
+  assert.match(JSON.stringify(await world.status()), /custom bounds and a zero bucket/);
+});
+
 test("info series and alerts have the label limit of info series", async () => {
   const world = new World();
   const labels = (length: number) =>

@@ -6,7 +6,7 @@ import { FirstRuns } from "../../base/first-runs.ts";
 import { QueryGate } from "../../base/query-gate.ts";
 import { answerFor } from "../../http/errors.ts";
 import { parseTenant } from "../../http/tenancy.ts";
-import type { Histogram } from "../../model/histogram.ts";
+import { CUSTOM_BUCKETS_SCHEMA, type Histogram } from "../../model/histogram.ts";
 import { formatLabels, type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
 import type { Limits, LimitsSource } from "../../model/limits.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
@@ -200,6 +200,9 @@ export class LiveIo implements RuleIo {
     if (limits.maxNativeHistogramBuckets > 0 && buckets.length > limits.maxNativeHistogramBuckets) {
       return `its ${buckets.length} buckets exceed max_native_histogram_buckets`;
     }
+    // Prometheus panics when it prints one.
+    if (value.schema === CUSTOM_BUCKETS_SCHEMA && value.zeroCount !== 0)
+      return "the histogram has custom bounds and a zero bucket, as after a division by zero";
     const isNegative = value.count < 0 || value.zeroCount < 0 || buckets.some((count) => count < 0);
     return isNegative ? "the histogram has a negative count" : undefined;
   }
