@@ -104,14 +104,12 @@ export class Catalog {
     return read;
   }
 
-  /** Changes through the API are announced only to rulers that count as alive. Never rejects. */
+  /** Like `reloadAfterAbsence`, for changes through the API, whose announcement may not have reached this ruler. */
   async reloadMissed(): Promise<void> {
-    const { source } = this.#deps;
-    if (!this.#isLoaded || source.writer === undefined) return;
-    await (this.#waitingReload ??= this.#poll("ring-change"));
+    if (this.#deps.source.writer !== undefined) await this.reloadAfterAbsence();
   }
 
-  /** Like `reloadMissed`, but the catalog is outdated, and this pending, until it has what changed during an absence. */
+  /** The catalog is outdated, and this pending, until it has what changed during an absence. Never rejects. */
   async reloadAfterAbsence(): Promise<void> {
     const { clock, source, onChange } = this.#deps;
     const absences = (this.#outdated?.absences ?? 0) + 1;
@@ -126,7 +124,9 @@ export class Catalog {
       this.#outdated = { absences, untilPoll, timer };
       this.#current ??= Promise.withResolvers();
     }
-    await Promise.all([this.#current?.promise, this.reloadMissed()]);
+    if (this.#isLoaded && source.writer !== undefined)
+      this.#waitingReload ??= this.#poll("ring-change");
+    await Promise.all([this.#current?.promise, this.#waitingReload]);
   }
 
   #endOutdated(): void {

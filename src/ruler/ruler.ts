@@ -310,7 +310,7 @@ export class Ruler implements RulerClient {
     if (rulers.length === 0 && this.#hasJoined) this.#deps.metrics.ringCheckErrors.inc();
     if (basis === this.#basis) return;
     this.#basis = basis;
-    // Owners may change. After a missed change, a group's state may be under an id that this ruler lacks.
+    // Owners may change, and the last one may have applied a change that this ruler has missed.
     void this.#catalog.reloadMissed();
     // It may be this ruler that was away.
     if (rulers.some((id) => !this.#rulers.includes(id))) {
