@@ -6,6 +6,7 @@ import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import type { Limits, LimitsSource } from "../../src/model/limits.ts";
 import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { peerSamples } from "../../src/replication/peer-samples.ts";
+import type { ExemplarStore } from "../../src/replication/repair/local-data.ts";
 import { type RepairMetrics, repairMetrics } from "../../src/replication/repair/metrics.ts";
 import type { RepairOptions } from "../../src/replication/repair/options.ts";
 import { RepairSource } from "../../src/replication/repair/repair-source.ts";
@@ -41,6 +42,7 @@ export interface RepairClusterOptions {
   readonly limits?: Partial<Limits>;
   readonly instanceLimits?: FixtureOptions["instanceLimits"];
   readonly repair?: Partial<RepairOptions>;
+  readonly exemplarsOf?: (id: string) => ExemplarStore;
 }
 
 /** Ingesters with their repair, on virtual time and disks in memory. They share one ring, without gossip. */
@@ -147,9 +149,10 @@ export class RepairCluster {
       ...{ retentionPeriodMs: 13 * HOUR_MS, ...this.#options.repair, ...overrides },
     };
     const local = fixture.ingester.localData;
+    const exemplars = this.#options.exemplarsOf?.(id);
     const metrics = repairMetrics(fixture.registry);
     const repair = new ReplicaRepair(options, {
-      ...{ local, files, clock, limits, bucket, deletedTenants, metrics, ring },
+      ...{ local, exemplars, files, clock, limits, bucket, deletedTenants, metrics, ring },
       random: new SeededRandom(1000 + seed),
       logger: fixture.logger,
       writeCopies: async (job) => {
@@ -161,7 +164,7 @@ export class RepairCluster {
       unreachable: () => this.unreachable,
       connect: ({ instance }) => this.#connect(instance.id, id),
     });
-    const source = new RepairSource(options, { local, clock, limits });
+    const source = new RepairSource(options, { local, exemplars, clock, limits });
     this.#nodes.set(id, { fixture, source, repair, metrics, deletedTenants });
     this.change(id, { state: "JOINING", serving: false, metadata: OWN_CAPABILITIES });
     await repair.start();

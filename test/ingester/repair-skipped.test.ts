@@ -2,7 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
+import { OpError } from "../../src/base/errors.ts";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
+import { tenantDeletionMark } from "../../src/blocks/layout.ts";
 import type { RingDescriptor } from "../../src/ring/descriptor.ts";
 import { HOUR_MS, RepairCluster, samples } from "./repair-fixture.ts";
 
@@ -219,6 +221,44 @@ test("a corrupt list of one tenant's deletions does not hold up the repair of an
   await cluster.clock.advance(10_000);
   assert.equal(cluster.safety.verdict, "wait");
   assert.deepEqual(await cluster.read("a", "u"), await cluster.read("b", "u"));
+});
+
+test("a deleted tenant that a peer still has does not hold up the repair of another", async () => {
+  const cluster = await RepairCluster.start();
+  await cluster.push("abc", "u", samples("m", 5, [NOW - 1000]));
+  // As after an outage of its bucket, b has data that is dated after the deletion.
+  await cluster.bucket.put(`__mimir_cluster/muninn-deleted-tenants/t@${NOW}`, new Uint8Array(0));
+  await cluster.node("b").deletedTenants.refresh();
+  await cluster.push("b", "t", samples("m", 5, [NOW - 1000]));
+  await cluster.bucket.put(tenantDeletionMark("t"), new Uint8Array(0));
+  await cluster.replaceDisk("a");
+  await cluster.clock.advance(10_000);
+  assert.match(cluster.safety.reasons.join(), /a cannot catch up yet: a peer still has tenant t/);
+  assert.deepEqual(await cluster.read("a", "u"), await cluster.read("b", "u"));
+});
+
+test("exemplars that must wait do not hold up those of another tenant", async () => {
+  const restored = new Set<string>();
+  let held = "";
+  const cluster = await RepairCluster.start({
+    exemplarsOf: (id) => ({
+      tenantNames: () => ["t", "u"],
+      repairPage: () => ({ createdAtMs: 0, records: [] }),
+      restore: async (tenant) => {
+        if (tenant === held) throw new OpError("unavailable", `tenant ${tenant} is on hold`);
+        restored.add(`${id} ${tenant}`);
+      },
+    }),
+  });
+  restored.clear();
+  held = "t";
+  await cluster.replaceDisk("a");
+  await cluster.clock.advance(10_000);
+  assert.match(cluster.safety.reasons.join(), /a cannot catch up yet: tenant t is on hold/);
+  assert.ok(restored.has("a u"));
+  held = "";
+  await cluster.untilSafe();
+  assert.ok(restored.has("a t"));
 });
 
 test("an ingester whose clock is hours ahead of a peer's closes no loss", async (t) => {

@@ -97,16 +97,15 @@ export class RepairRound {
   async run(peers: ReadonlyMap<string, RepairPeer>): Promise<RoundResult> {
     const { state, signal } = this.#deps;
     for (const step of await this.#plan(peers)) {
-      await this.#step(step).catch((error: unknown) => {
-        // A corrupt object of one tenant must not hold up the others.
-        if (!(error instanceof CorruptionError)) throw error;
-        this.#copies = [];
-        this.#copiedBytes = 0;
-        for (const { source } of step.tasks) this.#unsure.set(source.id, error);
-      });
+      const sources = step.tasks.map(({ source }) => source);
+      await this.#step(step).catch((error: unknown) => this.#postponeTenant(error, sources));
     }
     for (const source of this.#sources) {
-      for (const tenant of source.exemplarTenants) await this.#copyExemplars(source, tenant);
+      for (const tenant of source.exemplarTenants) {
+        await this.#copyExemplars(source, tenant).catch((error: unknown) =>
+          this.#postponeTenant(error, [source]),
+        );
+      }
     }
     signal.throwIfAborted();
     const finished = this.#unfailed();
@@ -116,6 +115,15 @@ export class RepairRound {
     const caughtUp = finished.filter(({ isResumed }) => !isResumed).map(({ id }) => id);
     const failures = [...this.#failures.values(), ...this.#unsure.values()];
     return { caughtUp, unsure: [...this.#unsure.keys()], failures };
+  }
+
+  /** One tenant's corrupt object or unsettled deletion must not hold up the others. Rethrows any other error. */
+  #postponeTenant(error: unknown, sources: readonly Source[]): void {
+    const mustWait = error instanceof OpError && error.code === "unavailable";
+    if (!mustWait && !(error instanceof CorruptionError)) throw error;
+    this.#copies = [];
+    this.#copiedBytes = 0;
+    for (const { id } of sources) this.#unsure.set(id, error);
   }
 
   async #plan(peers: ReadonlyMap<string, RepairPeer>): Promise<Step[]> {
