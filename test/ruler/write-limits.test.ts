@@ -70,6 +70,26 @@ test("a histogram with custom bounds and a zero bucket is refused, like a pushed
   assert.match(JSON.stringify(await world.status()), /custom bounds and a zero bucket/);
 });
 
+test("a label name that is empty or no UTF-8 is refused, like a pushed one", async () => {
+  const world = new World();
+  // As from absent(up{""="a"}) and absent(up{"\xfe"="a", "\xff"="b"}).
+  world.scripts.set("empty", () => [sample({ "": "a" }), sample({ job: "a" })]);
+  world.scripts.set("bytes", () => [sample({ "\udcfe": "a", "\udcff": "b" })]);
+  await world.start("a");
+  await world.put([
+    { record: "r", expr: "empty" },
+    { record: "s", expr: "bytes" },
+    { alert: "A", expr: "bytes" },
+  ]);
+  await world.until(15);
+  assert.deepEqual([...world.written.keys()], ['r{job="a"}']);
+  const [group] = await world.status();
+  assert.deepEqual(
+    group?.rules.map(({ lastError }) => lastError.split(" is not stored: ")[1]),
+    Array.from({ length: 3 }, () => "a label name is empty or not valid UTF-8"),
+  );
+});
+
 test("info series and alerts have the label limit of info series", async () => {
   const world = new World();
   const labels = (length: number) =>

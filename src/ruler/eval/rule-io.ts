@@ -245,6 +245,8 @@ function labelsFault(labels: Labels, limits: Limits): string | undefined {
       return `its ${labels.length} labels exceed ${limit}`;
   }
   for (const { name, value } of labels) {
+    // `absent` takes any name from its selector. Two may become equal in UTF-8, and no block can hold that series.
+    if (name === "" || !name.isWellFormed()) return "a label name is empty or not valid UTF-8";
     if (isLonger(name, limits.maxLabelNameLength)) return "a name exceeds max_label_name_length";
     if (isLonger(value, limits.maxLabelValueLength)) {
       return `the value of ${name} exceeds max_label_value_length`;
