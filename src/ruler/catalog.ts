@@ -39,8 +39,8 @@ export class Catalog {
   #outdated:
     | { readonly absences: number; readonly untilPoll: number; readonly timer: Timer }
     | undefined;
-  /** Resolves when it is no longer outdated. */
-  #current: PromiseWithResolvers<void> | undefined;
+  /** The wait for what changed during the last absence. */
+  #absence: { readonly untilPoll: number; readonly wait: PromiseWithResolvers<void> } | undefined;
   #retry: Timer | undefined;
   #isLoaded = false;
   #failure: string | undefined;
@@ -105,12 +105,22 @@ export class Catalog {
   }
 
   /** Like `reloadAfterAbsence`, for changes through the API, whose announcement may not have reached this ruler. */
-  async reloadMissed(): Promise<void> {
-    if (this.#deps.source.writer !== undefined) await this.reloadAfterAbsence();
+  reloadMissed(): void {
+    if (this.#deps.source.writer !== undefined) this.#outdate();
   }
 
   /** The catalog is outdated, and this pending, until it has what changed during an absence. Never rejects. */
   async reloadAfterAbsence(): Promise<void> {
+    this.#outdate();
+    // A later `reloadMissed` does not prolong this, or groups would go on before their recovery has seen the edits.
+    this.#absence = this.#outdated && {
+      untilPoll: this.#outdated.untilPoll,
+      wait: this.#absence?.wait ?? Promise.withResolvers(),
+    };
+    await Promise.all([this.#absence?.wait.promise, this.#waitingReload]);
+  }
+
+  #outdate(): void {
     const { clock, source, onChange } = this.#deps;
     const absences = (this.#outdated?.absences ?? 0) + 1;
     if (this.#isLoaded && absences <= ABSENCES_MAX && !this.#stopped.signal.aborted) {
@@ -122,17 +132,20 @@ export class Catalog {
         onChange();
       });
       this.#outdated = { absences, untilPoll, timer };
-      this.#current ??= Promise.withResolvers();
     }
     if (this.#isLoaded && source.writer !== undefined)
       this.#waitingReload ??= this.#poll("ring-change");
-    await Promise.all([this.#current?.promise, this.#waitingReload]);
   }
 
   #endOutdated(): void {
     this.#outdated?.timer.cancel();
-    this.#current?.resolve();
-    this.#outdated = this.#current = undefined;
+    this.#outdated = undefined;
+    this.#endAbsence();
+  }
+
+  #endAbsence(): void {
+    this.#absence?.wait.resolve();
+    this.#absence = undefined;
   }
 
   #poll(reason: "initial" | "periodic" | "ring-change"): Promise<void> {
@@ -146,6 +159,7 @@ export class Catalog {
       }
       this.#isLoaded = true;
       this.#failure = undefined;
+      if (poll >= (this.#absence?.untilPoll ?? Infinity)) this.#endAbsence();
       if (poll >= (this.#outdated?.untilPoll ?? Infinity)) this.#endOutdated();
       onChange();
     });

@@ -311,7 +311,7 @@ export class Ruler implements RulerClient {
     if (basis === this.#basis) return;
     this.#basis = basis;
     // Owners may change, and the last one may have applied a change that this ruler has missed.
-    void this.#catalog.reloadMissed();
+    this.#catalog.reloadMissed();
     // It may be this ruler that was away.
     if (rulers.some((id) => !this.#rulers.includes(id))) {
       const lateMs = this.#deps.clock.nowMs() - PAUSE_MS;

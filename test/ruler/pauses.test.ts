@@ -257,7 +257,11 @@ for (const [what, isActive, expected] of [
   });
 }
 
-for (const how of ["the first read of the progress fails", "the rule is in a file"]) {
+for (const how of [
+  "the first read of the progress fails",
+  "the rule is in a file",
+  "limits change during a slow reload",
+]) {
   test(`an edit during a pause does not double what another ruler has recorded if ${how}`, async ({
     signal,
   }) => {
@@ -289,6 +293,16 @@ for (const how of ["the first read of the progress fails", "the rule is in a fil
     world.kill("b");
     world.failState(() => !isFile && secondOf(world.clock.nowMs()) < 63.5, "progress/");
     resume();
+    if (how === "limits change during a slow reload") {
+      const list = world.bucket.list.bind(world.bucket);
+      world.bucket.list = async function* (prefix, options) {
+        if (prefix.startsWith("rules"))
+          await new Promise<void>((done) => world.clock.after(6000, done));
+        yield* list(prefix, options);
+      };
+      await world.until(64.5);
+      world.setLimits({});
+    }
     await world.until(125);
     const seconds = (v: string) =>
       world.samples(`r{v="${v}"}`).flatMap(([at, value]) => (value === "stale" ? [] : at));
