@@ -12,7 +12,7 @@ import type { WriteBatch } from "./batch.ts";
 import { type ByteColumn, selectBytes } from "./rows.ts";
 
 export interface TypedSeries {
-  /** With distinct names. Labels with empty values are dropped. */
+  /** With distinct, well-formed names. Labels with empty values are dropped. */
   readonly labels: Labels;
   /** In time order. "stale" is a staleness marker, whose bits a number may not keep. */
   readonly samples: readonly {
@@ -79,6 +79,9 @@ export class SeriesAppender {
   #identify(labels: Labels): Pick<Row, "labels" | "id"> {
     const pairs = labels.filter(({ value }) => value !== "");
     assert(pairs.length > 0, "a series has a label");
+    // Two others could become equal in UTF-8, and then no block could be cut from the head.
+    const areValid = pairs.every(({ name }) => name !== "" && name.isWellFormed());
+    assert(areValid, "label names are valid UTF-8 and not empty");
     if (!pairs.every(isAscending)) {
       pairs.sort((a, b) => compareText(a.name, b.name));
       assert(pairs.every(isAscending), "the label names of a series are distinct");

@@ -130,3 +130,11 @@ test("the labels of a known series do not keep a slab of Node's buffer pool", as
   await appender.append("t", series, limits);
   assert.equal(texts[1], texts[0]);
 });
+
+test("label names that no block could hold never reach an ingester", async () => {
+  const samples = [{ timestampMs: NOW, value: 1 }];
+  for (const names of [["a", "a"], [""], ["\udcfe", "\udcff"]]) {
+    const labels = names.map((name) => ({ name, value: "x" }));
+    await assert.rejects(batchOf({ labels, samples }), /label name/, JSON.stringify(names));
+  }
+});
