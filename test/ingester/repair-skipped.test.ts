@@ -237,6 +237,22 @@ test("a deleted tenant that a peer still has does not hold up the repair of anot
   assert.deepEqual(await cluster.read("a", "u"), await cluster.read("b", "u"));
 });
 
+test("while a tenant waits on every peer, one that was copied before it is compared again", async () => {
+  const cluster = await RepairCluster.start();
+  await cluster.push("abc", "s", samples("m", 5, [NOW - 2000]));
+  await cluster.bucket.put(`__mimir_cluster/muninn-deleted-tenants/t@${NOW}`, new Uint8Array(0));
+  for (const id of "bc") await cluster.node(id).deletedTenants.refresh();
+  await cluster.push("bc", "t", samples("m", 5, [NOW - 1000]));
+  await cluster.bucket.put(tenantDeletionMark("t"), new Uint8Array(0));
+  await cluster.replaceDisk("a");
+  await cluster.clock.advance(10_000);
+  assert.deepEqual(await cluster.read("a", "s"), await cluster.read("b", "s"));
+  await cluster.push("bc", "s", samples("m", 5, [NOW - 1000]));
+  await cluster.clock.advance(30_000);
+  assert.match(cluster.safety.reasons.join(), /a cannot catch up yet: a peer still has tenant t/);
+  assert.deepEqual(await cluster.read("a", "s"), await cluster.read("b", "s"));
+});
+
 test("exemplars that must wait do not hold up those of another tenant", async () => {
   const restored = new Set<string>();
   let held = "";

@@ -110,7 +110,8 @@ export class RepairRound {
     signal.throwIfAborted();
     const finished = this.#unfailed();
     for (const { id, untilMs } of finished) state.comparedUntilMs.set(id, untilMs);
-    if (finished.length > 0) state.resume = undefined;
+    // Also if a tenant was postponed: those before the resume point would be skipped for as long as it waits.
+    if (this.#sources.some(({ id }) => !this.#failures.has(id))) state.resume = undefined;
     await state.save();
     const caughtUp = finished.filter(({ isResumed }) => !isResumed).map(({ id }) => id);
     const failures = [...this.#failures.values(), ...this.#unsure.values()];
