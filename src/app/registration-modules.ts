@@ -43,9 +43,9 @@ export const diskRegistrationModule = module(
     const { fileSystem: files, logger } = context.machine;
     const path = `${context.config.tsdb.dir}/~registration`;
     const load = (): Promise<Uint8Array | undefined> => unlessMissing(files.readFile(path));
-    let uploads: Promise<string[]> | undefined;
-    const lastUploads = (): Promise<string[]> =>
-      (uploads ??= readLastUploads(context.config.tsdb.dir, { files, logger }));
+    let uploads: string[] | undefined;
+    const lastUploads = async (): Promise<string[]> =>
+      (uploads ??= await readLastUploads(context.config.tsdb.dir, { files, logger }));
     const part = registration(context, parts, "this data directory", {
       load,
       save: (name) => files.writeFileAtomic(path, name),
@@ -53,9 +53,11 @@ export const diskRegistrationModule = module(
         lacksUploads(parts.bucket.bucketFor("deleted-tenants"), await lastUploads(), signal),
     });
     parts.bucketIdentity.registration = part;
-    // Before the ingester uploads anything.
+    // Before the ingester uploads anything. It reports a bad disk itself, and the check reads again after a failure.
     const start = async (): Promise<void> => {
-      if ((await load()) === undefined) await lastUploads();
+      await load()
+        .then(async (name) => name ?? (await lastUploads()))
+        .catch(() => undefined);
     };
     return { part, start, stop: async () => part.stop() };
   },
