@@ -1,13 +1,14 @@
 /** A run on the wrong bucket costs no data, whatever was deleted in either. */
 import assert from "node:assert/strict";
 import { globSync } from "node:fs";
-import { cp, mkdir, rm, writeFile } from "node:fs/promises";
+import { cp, mkdir, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { Cluster } from "./harness/cluster.ts";
 import {
   assertComplete,
+  get,
   push,
   SERIES,
   samples,
@@ -208,28 +209,73 @@ test("a disk of 0.2.0 keeps its samples if the upgrade starts it on a foreign bu
   await untilComplete(back, 2 * SERIES);
 });
 
-test("rules outlive a foreign deletion of a tenant without local samples", async () => {
+for (const release of ["0.1.0", "0.2.0"] as const) {
+  test(`so does one of ${release} before its first upload`, { skip: unlessHistory() }, async () => {
+    await using folder = await temporaryFolder("foreign");
+    const root = folder.path;
+    await using old = await Muninn.start({
+      dataDirectory: join(root, "disk"),
+      flags: [bucketFlag(root, "right")],
+      checkout: await buildRelease(release),
+    });
+    await push({ muninn: old });
+    await old.stop();
+    await writeStaging(root);
+
+    await using wrong = await start(root, "disk", "staging");
+    assert.match((await samples(wrong)).warning, /samples may be missing/);
+    await heldNotice(wrong);
+    await wrong.stop();
+    await using back = await start(root, "disk", "right");
+    assert.equal((await samples(back)).count, SERIES);
+  });
+}
+
+for (const origin of ["registered", "adopted"]) {
+  test(`${origin} rules outlive a foreign deletion of a tenant without local samples`, async () => {
+    await using folder = await temporaryFolder("foreign");
+    const root = folder.path;
+    const flags = [`-ruler-storage.filesystem.dir=${join(root, "rules")}`];
+    await using first = await start(root, "disk", "right", flags);
+    assert.equal((await first.request(RULES, GROUP)).status, 202);
+    const name = await pollUntil("rule storage to be registered", TIMEOUT_MS, async () =>
+      globSync(join(root, "rules/__mimir_cluster/muninn-registration")).at(0),
+    );
+    await first.stop();
+    if (origin === "adopted") await rm(name);
+    await writeStaging(root);
+    await using wrong = await start(root, "empty-disk", "staging", flags);
+    await pollUntil(
+      "the ruler to keep them",
+      TIMEOUT_MS,
+      async () =>
+        /rule storage was last used.*would remove/.exec((await wrong.request("/status")).body) ??
+        undefined,
+    );
+    await wrong.stop();
+    await using back = await start(root, "disk", "right", flags);
+    assert.match((await back.request(RULES, { tenant: TENANT })).body, /record: a/);
+  });
+}
+
+test("a separate querier warns until the ingester has checked the bucket", async () => {
   await using folder = await temporaryFolder("foreign");
   const root = folder.path;
-  const flags = [`-ruler-storage.filesystem.dir=${join(root, "rules")}`];
-  await using first = await start(root, "disk", "right", flags);
-  assert.equal((await first.request(RULES, GROUP)).status, 202);
-  await pollUntil("rule storage to be registered", TIMEOUT_MS, async () =>
-    globSync(join(root, "rules/__mimir_cluster/muninn-registration")).at(0),
-  );
-  await first.stop();
+  const flags = [bucketFlag(root, "right"), "-ingester.ring.replication-factor=1"];
+  await using cluster = await Cluster.start({ ingesters: 1, distributors: 1, queriers: 1, flags });
+  await push(cluster.distributors[0]!);
+  await Promise.all(cluster.nodes.map((node) => node.stop()));
   await writeStaging(root);
-  await using wrong = await start(root, "empty-disk", "staging", flags);
-  await pollUntil(
-    "the ruler to keep them",
-    TIMEOUT_MS,
-    async () =>
-      /rule storage was last used.*would remove/.exec((await wrong.request("/status")).body) ??
-      undefined,
-  );
-  await wrong.stop();
-  await using back = await start(root, "disk", "right", flags);
-  assert.match((await back.request(RULES, { tenant: TENANT })).body, /record: a/);
+  // A loop of links fails the check, as an outage does.
+  const registered = join(root, "staging/__mimir_cluster/muninn-writers/registered");
+  await rm(registered, { recursive: true });
+  await symlink(registered, registered);
+  for (const node of cluster.nodes) node.flags = [...node.flags, bucketFlag(root, "staging")];
+  await Promise.all(cluster.nodes.map((node) => node.start()));
+  await cluster.settled();
+  const { muninn } = cluster.targets("querier")[0]!;
+  for (const path of ["query?query=m", "labels", "query_exemplars?query=m", "metadata"])
+    assert.match((await get(muninn, path)).warning, /may be missing: .* has not confirmed/, path);
 });
 
 for (const choice of ["keep", "apply"]) {

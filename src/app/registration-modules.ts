@@ -1,14 +1,17 @@
 /** Registers an ingester's disk and rule storage in the bucket, so that only its deletions remove their data. */
+import { isDeepStrictEqual } from "node:util";
 import { unlessMissing } from "../base/own-files.ts";
 import { hasDeletionMark, listDeletedTenants } from "../blocks/deleted-tenants.ts";
 import { wouldCut } from "../ingester/deletion-ranges.ts";
-import { lacksUploads, readLastUploads } from "../ingester/last-uploads.ts";
+import { isOwnBucket, type LastUploads, readLastUploads } from "../ingester/last-uploads.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { type HeldData, type NameStore, Registration } from "../replication/registration.ts";
 import type { BucketRules } from "../ruler/store/bucket-rules.ts";
 import type { RuleGuard } from "../ruler/store/source.ts";
 import { type Context, moduleOf } from "./module.ts";
 import type { Parts } from "./parts.ts";
+import { ruleBucketOptions } from "./ruler-options.ts";
+import { usesDefaultBucket } from "./state-publisher.ts";
 
 const module = moduleOf<Parts>();
 
@@ -41,19 +44,24 @@ export const diskRegistrationModule = module(
   ["dataDir", "bucket", "bucketIdentity"],
   (context, parts) => {
     const { fileSystem: files, logger } = context.machine;
-    const path = `${context.config.tsdb.dir}/~registration`;
+    const { tsdb, ingester } = context.config;
+    const path = `${tsdb.dir}/~registration`;
     const load = (): Promise<Uint8Array | undefined> => unlessMissing(files.readFile(path));
-    let uploads: string[] | undefined;
-    const lastUploads = async (): Promise<string[]> =>
-      (uploads ??= await readLastUploads(context.config.tsdb.dir, { files, logger }));
+    let uploads: LastUploads | undefined;
+    const lastUploads = async (): Promise<LastUploads> =>
+      (uploads ??= await readLastUploads(tsdb.dir, ingester.wal.dir, { files, logger }));
     const part = registration(context, parts, "this data directory", {
       load,
       save: (name) => files.writeFileAtomic(path, name),
-      isFromElsewhere: async (signal) =>
-        lacksUploads(parts.bucket.bucketFor("deleted-tenants"), await lastUploads(), signal),
+      isOwn: async (signal) => {
+        const found = await lastUploads();
+        // That bucket is part of the data directory.
+        if (found.keys.length === 0 && usesDefaultBucket(context)) return true;
+        return await isOwnBucket(parts.bucket.bucketFor("deleted-tenants"), found, signal);
+      },
     });
     parts.bucketIdentity.registration = part;
-    // Before the ingester uploads anything. It reports a bad disk itself, and the check reads again after a failure.
+    // Before the ingester writes anything. It reports a bad disk itself, and the check reads again after a failure.
     const start = async (): Promise<void> => {
       await load()
         .then(async (name) => name ?? (await lastUploads()))
@@ -113,6 +121,7 @@ export function ruleGuard(
   const registered = registration(context, parts, "rule storage", {
     load: (signal) => storage.get(RULES_NAME_KEY, NAME_BYTES_MAX, signal),
     save: (name, signal) => storage.put(RULES_NAME_KEY, name, signal),
+    isOwn: async () => isDeepStrictEqual(ruleBucketOptions(context.config), context.config.storage),
   });
   const data: HeldData = {
     tenants: (signal) => rules.tenants(signal),

@@ -63,8 +63,12 @@ export function statePublisher(
         isSingleProcess || !deletedTenants
           ? unreadState(held)
           : deletionState(deletedTenants, held.concat(missed?.unreadTenants() ?? []));
-      const isHolding = parts.bucketIdentity?.registration?.doubt !== undefined;
-      return { ...state, holdsDeletions: isHolding || undefined };
+      const registration = parts.bucketIdentity?.registration;
+      return {
+        ...state,
+        holdsDeletions: registration?.doubt !== undefined || undefined,
+        isUnregistered: registration?.isAccepted === false || undefined,
+      };
     },
     localBlocks: async () =>
       readsDefaultBucket(context, isSingleProcess) ? undefined : await localBlocks(context),
@@ -143,7 +147,7 @@ function readsDefaultBucket(context: Context, isSingleProcess: boolean): boolean
   return usesDefaultBucket(context) && (isSingleProcess || sharesBucket(context));
 }
 
-function usesDefaultBucket(context: Context): boolean {
+export function usesDefaultBucket(context: Context): boolean {
   const { backend, filesystem } = context.config.storage;
   return backend === "filesystem" && resolve(filesystem.dir) === resolve(defaultBucket(context));
 }

@@ -9,7 +9,7 @@ const FILTER_BYTES_MAX = 32;
 
 export type DeletionState = Pick<
   ReplicaState,
-  "missesDeletions" | "unreadDeletions" | "deletedTenants" | "holdsDeletions"
+  "missesDeletions" | "unreadDeletions" | "deletedTenants" | "holdsDeletions" | "isUnregistered"
 >;
 
 interface Listing {
@@ -54,6 +54,11 @@ export function missingDeletions(view: RingView, tenant: string): string[] {
   return view.members
     .filter((member) => servesReads(member) && misses(stateOf(member.instance)))
     .map(({ instance }) => instance.id);
+}
+
+/** Whether some ingester does not know that the bucket's deletions apply to its data. */
+export function hasUnregistered(view: RingView): boolean {
+  return view.members.some((one) => servesReads(one) && stateOf(one.instance).isUnregistered);
 }
 
 /** No ingester knows of a later deletion of this tenant. -1: none knows of any. */

@@ -29,8 +29,8 @@ export interface NameStore {
   /** Undefined if it has never registered. */
   load(signal: AbortSignal): Promise<Uint8Array | undefined>;
   save(name: Uint8Array, signal: AbortSignal): Promise<void>;
-  /** Whether data without a name shows that it was used with another bucket. */
-  isFromElsewhere?(signal: AbortSignal): Promise<boolean>;
+  /** For data without a name: whether it is known not to come from another bucket. */
+  isOwn(signal: AbortSignal): Promise<boolean>;
 }
 
 export interface HeldData {
@@ -147,13 +147,10 @@ export class Registration {
     const { names, bucket, logger } = this.#deps;
     const { signal } = this.#stopped;
     if (this.isAccepted) return;
-    let name = await names.load(signal);
-    if (name === undefined) {
-      if (!(await names.isFromElsewhere?.(signal))) return this.#accept(true);
-      // A name that no bucket has keeps the finding, which later uploads would overturn.
-      name = this.#newName();
-      await names.save(name, signal);
-    }
+    const stored = await names.load(signal);
+    const isFirst = stored === undefined;
+    if (isFirst && (await names.isOwn(signal))) return this.#accept(true);
+    const name = stored ?? this.#newName();
     const key = keyOf(name);
     if ((await bucket.attributes(key, signal)) !== undefined) {
       this.#state = { kind: "registered" };
@@ -178,7 +175,9 @@ export class Registration {
     // While any of these is left, the other tenants cost no requests.
     let tenants = await reachedOf(before);
     if (tenants.length === 0) tenants = await reachedOf(await this.#data.tenants(signal));
-    if (tenants.length === 0) return this.#accept(false);
+    if (tenants.length === 0) return this.#accept(isFirst);
+    // A name that no bucket has keeps the hold, which the other tenants' uploads would end.
+    if (isFirst) await names.save(name, signal);
     this.#state = { kind: "foreign", key, tenants };
     if (this.notice !== notice) logger.warn({}, `deletions wait while ${this.notice}`);
   }

@@ -169,6 +169,7 @@ export class ReplicaStatePublisher {
         unreadDeletions: undefined,
         deletedTenants: undefined,
         holdsDeletions: undefined,
+        isUnregistered: undefined,
         ...deletions?.(),
       }),
       this.#checkUnderReplicated(),

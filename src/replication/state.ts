@@ -106,6 +106,8 @@ interface Fields {
   unreadDeletions: string;
   /** It keeps its data from the deletions of a bucket in which it is not registered. */
   holdsDeletions: true;
+  /** The same, or it has not been able to check that since its start. */
+  isUnregistered: true;
   /** The tenant deletions that it knows, for processes that cannot read the bucket. */
   deletedTenants: { readonly latestMs: number; readonly tenantFilter: string };
   /** Names the writer record of its cluster (cluster-record.ts). */
@@ -227,6 +229,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   missesDeletions: { key: "misses_deletions", parse: () => true, format: String },
   unreadDeletions: text("unread_deletions"),
   holdsDeletions: { key: "holds_deletions", parse: () => true, format: String },
+  isUnregistered: { key: "unregistered", parse: () => true, format: String },
   deletedTenants: {
     key: "deleted_tenants",
     parse: numberAndText((latestMs, tenantFilter) => ({ latestMs, tenantFilter })),

@@ -14,7 +14,7 @@ const EMPTY = new Uint8Array();
 function disk(name?: Uint8Array) {
   const clock = new TestClock(1_700_000_000_000);
   const random = new SeededRandom(1);
-  const stored = { name, isFull: false, isSuspect: false, isFromElsewhere: false };
+  const stored = { name, isFull: false, isSuspect: false, isOwn: true };
   let running: Registration | undefined;
   const open = (bucket: MemoryBucket): Registration => {
     running?.stop();
@@ -26,7 +26,7 @@ function disk(name?: Uint8Array) {
           if (stored.isFull) throw new OpError("unavailable", "full");
           stored.name = next;
         },
-        isFromElsewhere: async () => stored.isFromElsewhere,
+        isOwn: async () => stored.isOwn,
       },
       bucket,
       isSuspect: async () => stored.isSuspect,
@@ -73,13 +73,20 @@ test("another bucket's deletions wait at every start, and a return ends that", a
   await (await run(own)).mustApply();
 });
 
-test("a disk without a name that shows another bucket is held, even once it no longer does", async () => {
+test("a disk without a name or proof of its bucket is held, even once it has uploads there", async () => {
   const [{ run, stored }, foreign] = [disk(), await bucketWith("a")];
-  for (const isFromElsewhere of [true, false]) {
-    stored.isFromElsewhere = isFromElsewhere;
+  for (const isOwn of [false, true]) {
+    stored.isOwn = isOwn;
     assert.deepEqual((await run(foreign)).heldTenants, ["a"]);
   }
   await (await run(await bucketWith("c"))).mustApply();
+});
+
+test("such a disk needs no free space to accept a bucket that would remove nothing", async () => {
+  const { run, stored } = disk();
+  Object.assign(stored, { isOwn: false, isFull: true });
+  await (await run(await bucketWith("c"))).mustApply();
+  await assert.rejects((await run(await bucketWith("a"))).mustApply());
 });
 
 test("they wait while the disk's data is still loading", async () => {

@@ -31,7 +31,7 @@ export interface ExtrasReaderDependencies {
   readonly sources: readonly ExtrasSource[];
   readonly deleted: Pick<DeletedExemplars, "of">;
   readonly deletedTenants: Pick<DeletedTenants, "isDeleting" | "doubt">;
-  readonly deletions: Pick<KnownDeletions, "tenantWarnings">;
+  readonly deletions: Pick<KnownDeletions, "tenantWarnings" | "doubt">;
   readonly queue: Pick<QueryQueue, "run">;
   /** Per tenant, not combined. */
   readonly limits: LimitsSource;
@@ -127,7 +127,7 @@ export class ExtrasReader implements ExtrasService {
     const { sources, deletedTenants, deletions } = this.#deps;
     // Ingesters may learn of a deletion seconds later. While the bucket is down, they decide.
     if (await deletedTenants.isDeleting(tenant).catch(() => false)) {
-      const { doubt } = deletedTenants;
+      const doubt = deletedTenants.doubt ?? deletions.doubt;
       if (doubt !== undefined) {
         request.warn?.(
           `exemplars or metadata may be missing: the tenant was deleted in a bucket that may be the wrong one: ${doubt}`,
