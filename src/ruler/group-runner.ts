@@ -255,9 +255,8 @@ export class GroupRunner {
 
   #continueFrom(progress: Progress): void {
     const { plan } = this.evaluator;
-    const reached = progress.get(plan.stored.id);
-    this.#progressPlan = reached ?? plan;
-    this.#shared.writtenMs ??= reached?.alertsMs;
+    this.#progressPlan = progress.get(plan.stored.id) ?? plan;
+    this.#shared.continueFrom(progress);
   }
 
   #follow(rules: readonly RuleState[], found: Found, times: OwnerTimes): Promise<void> {
@@ -457,7 +456,7 @@ export class GroupRunner {
     if (isStored) noteStored(this.evaluator, progressPlan ? -Infinity : timeMs);
     if (isStored) this.#setProgress(progressMs);
     this.#retryStoreAtMs = isStored ? Infinity : this.#deps.clock.monotonicMs() + STORE_RETRY_MS;
-    if (!isStored) await this.#shared.markSent();
+    if (!isStored || this.#shared.hasSuccessor) await this.#shared.markSent();
     await this.#deps.pauses.check();
     this.#notify("all", mayRepeat, isLate);
   }

@@ -13,8 +13,9 @@ import { alertStateOf, takeNewerAlerts } from "./eval/stored-alerts.ts";
 import { evaluationTimeMs } from "./plan.ts";
 import type { RunnerDependencies } from "./runner-types.ts";
 import { CLOCK_BEHIND_MS_MAX } from "./store/progress-order.ts";
-import type { AlertState } from "./store/state-format.ts";
+import type { AlertState, Progress } from "./store/state-format.ts";
 import type { StoredAlerts } from "./store/state-store.ts";
+import { successorProgressMs } from "./successor.ts";
 
 /** Rewriting unchanged alerts repairs what an earlier owner's late write has replaced. */
 export const REWRITE_MS: number = 5 * 60_000;
@@ -49,6 +50,7 @@ export class SharedAlerts {
   #refreshAtMs = -Infinity;
   /** When it last took another ruler's alerts, and their time. */
   #taken = { monotonicMs: -Infinity, evaluatedAtMs: -Infinity };
+  #successorMs = -Infinity;
 
   constructor(evaluator: GroupEvaluator, deps: Dependencies, signal: AbortSignal) {
     this.#evaluator = evaluator;
@@ -66,6 +68,17 @@ export class SharedAlerts {
     const ageMs = this.#deps.clock.monotonicMs() - this.#taken.monotonicMs;
     if (ageMs > REWRITE_MS + 2 * plan.intervalMs) return false;
     return rules.every(({ completeAtMs }) => completeAtMs <= this.#taken.evaluatedAtMs);
+  }
+
+  /** The group has been created again, so a next owner reads another object than this ruler writes, until that is too old. */
+  get hasSuccessor(): boolean {
+    return this.#deps.clock.nowMs() - this.#successorMs <= this.#evaluator.alertsLastMs;
+  }
+
+  continueFrom(progress: Progress): void {
+    const { id } = this.#evaluator.plan.stored;
+    this.writtenMs ??= progress.get(id)?.alertsMs;
+    this.#successorMs = successorProgressMs(progress, id);
   }
 
   /** What the last owner has left. Undefined: the read failed. */
@@ -142,9 +155,10 @@ export class SharedAlerts {
     this.#taken = { monotonicMs: clock.monotonicMs(), evaluatedAtMs: latestMs };
   }
 
-  /** To be awaited before alerts are sent that are not stored. */
+  /** To be awaited before alerts are sent that are not stored for a next owner. */
   async markSent(): Promise<void> {
-    if (!this.#signal.aborted) await this.#marks.write(this.#evaluator.plan, this.#evaluator.rules);
+    const { plan, rules } = this.#evaluator;
+    if (!this.#signal.aborted) await this.#marks.write(plan, rules, this.hasSuccessor);
   }
 
   /** Whether the bucket has the alerts as they are. */

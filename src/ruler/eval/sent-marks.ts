@@ -35,8 +35,11 @@ export class SentMarks {
     this.#marked = undefined;
   }
 
-  /** Never rejects: alerts are sent even if nothing can record them. */
-  async write(plan: GroupPlan, states: readonly RuleState[]): Promise<void> {
+  /**
+   * Never rejects: alerts are sent even if nothing can record them. `hasSuccessor`: no evaluation counts as complete,
+   * because the rules of that group may read series that this one does not record.
+   */
+  async write(plan: GroupPlan, states: readonly RuleState[], hasSuccessor: boolean): Promise<void> {
     const marked = (this.#marked ??= new WeakMap());
     const due = states.filter(
       (one) =>
@@ -54,9 +57,10 @@ export class SentMarks {
           { name: METRIC_NAME, value: SENT_MARK },
           { name: SENT_MARK_LABEL, value: id },
         ],
-        value: same.every((one) => one.completeAtMs - plan.offsetMs === sampleMs)
-          ? sampleMs
-          : -sampleMs,
+        value:
+          !hasSuccessor && same.every((one) => one.completeAtMs - plan.offsetMs === sampleMs)
+            ? sampleMs
+            : -sampleMs,
       }));
       try {
         await this.#io.write(plan.stored.tenant, points, sampleMs);

@@ -11,7 +11,7 @@ export interface GroupName {
 export interface StoredGroup extends GroupName {
   /** Names it among rulers and in stored state. An edit keeps it; a group that is created again gets another. */
   readonly id: string;
-  /** When the API created it. Only compared for equality, so the clock may be wrong. Files and Mimir's objects have none. */
+  /** When the API created it. The clock may be wrong, so its order is only a hint. Files and Mimir's objects have none. */
   readonly createdAtMs: number | undefined;
   readonly group: RuleGroup;
 }
