@@ -165,3 +165,30 @@ test("a next owner does not send an earlier end of an alert that fires again", a
     [40, undefined],
   ]);
 });
+
+for (const crashes of [false, true]) {
+  test(`a takeover ${crashes ? "with" : "without"} a crash delivers only the last episode of its catch-up`, async () => {
+    const world = new World();
+    world.scripts.set("x", async (at) => {
+      await new Promise<void>((done) => world.clock.after(200, done));
+      return at === 20 || at >= 40 ? [sample({})] : [];
+    });
+    await world.start("a");
+    await world.put([{ alert: "A", expr: "x" }]);
+    await world.until(15);
+    await world.stop("a");
+    await world.until(52);
+    await world.start("a");
+    await world.until(52.7);
+    if (crashes) {
+      world.kill("a");
+      await world.start("a");
+    }
+    await world.until(100);
+    const startsOf = (alerts: readonly Notification[]) =>
+      alerts.map(({ startsAtMs }) => secondOf(startsAtMs));
+    assert.deepEqual(startsOf(world.sent), crashes ? [40] : [20, 40]);
+    const batches = [...Map.groupBy(world.sent, ({ second }) => second).values()];
+    assert.deepEqual(startsOf(batches.flatMap(withoutSuperseded)), [40]);
+  });
+}

@@ -186,3 +186,18 @@ test("a write outage shorter than the query offset resolves no alert of a late s
   const sent = world.sent.map((one) => `${secondOf(one.startsAtMs)} ${one.isResolved ?? "firing"}`);
   assert.deepEqual([...new Set(sent)], ["10 firing"]);
 });
+
+// Up to second 180, the ruler sees the same as with the late sender above.
+test("an alert that really ends in such an outage resolves at the first complete evaluation", async () => {
+  const world = new World();
+  world.scripts.set("up", (at) => (at <= 40 ? [sample({})] : []));
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "up" }], { query_offset: "2m" });
+  await world.until(155);
+  world.writeFault = UNAVAILABLE;
+  await world.until(175);
+  world.writeFault = undefined;
+  await world.until(300);
+  const ends = world.sent.flatMap((one) => (one.isResolved ? secondOf(one.endsAtMs) : []));
+  assert.deepEqual([...new Set(ends)], [190]);
+});
