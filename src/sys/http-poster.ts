@@ -51,6 +51,14 @@ function parseDate(text: string): number | undefined {
   return timeMs > 0 ? timeMs : undefined;
 }
 
+/** Go also sends a user without a password, or the reverse. undici by itself does not. */
+function proxyOptions(uri: string): { uri: string; token?: string } {
+  const { username, password } = new URL(uri);
+  if (username === "" && password === "") return { uri };
+  const pair = decodeURIComponent(`${username}:${password}`);
+  return { uri, token: `Basic ${Buffer.from(pair).toString("base64")}` };
+}
+
 export class UndiciPoster implements HttpPoster {
   readonly #dispatchers = new LRUCache<string, Dispatcher>({
     max: TRANSPORTS_MAX,
@@ -69,7 +77,7 @@ export class UndiciPoster implements HttpPoster {
         dispatcher =
           proxyUrl === undefined
             ? new Agent({ connect: tls })
-            : new ProxyAgent({ uri: proxyUrl, requestTls: tls, proxyTunnel: false });
+            : new ProxyAgent({ ...proxyOptions(proxyUrl), requestTls: tls, proxyTunnel: false });
         this.#dispatchers.set(key, dispatcher);
       }
       const { statusCode, headers, body } = await request(url, {

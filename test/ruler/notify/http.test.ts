@@ -197,3 +197,15 @@ test("requests go through the proxy", async (t) => {
   assert.equal(request.headers["proxy-authorization"], basic("u:p"));
   assert.equal(target.seen.length, 0);
 });
+
+test("the proxy gets a user or a password that stands alone", async (t) => {
+  const [proxy, target] = [await serve(t), await serve(t)];
+  for (const user of ["u@", "u%40x:@", ":p@", ""]) {
+    const proxyUrl = `http://${user}${proxy.address}`;
+    await attempt(rigFor(t, `http://${target.address}`, { proxyUrl }));
+  }
+  assert.deepEqual(
+    proxy.seen.map(({ request }) => request.headers["proxy-authorization"]),
+    [basic("u:"), basic("u@x:"), basic(":p"), undefined],
+  );
+});
