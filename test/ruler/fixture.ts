@@ -94,6 +94,8 @@ export class World {
   writeDelayMs = 0;
   /** Refuses samples that are older than the last of their series, or would change it, as a head does. */
   dropsOutOfOrder = false;
+  /** Refuses older samples, as a head does whose senders are up to date. */
+  ageMsMax = Infinity;
   /** The last write wins, as it may within the out-of-order window, unless it is a stale marker. */
   overwrites = false;
   /** Selectors of ALERTS_FOR_STATE need no script. */
@@ -366,7 +368,9 @@ export class World {
         const second = secondOf(timestampMs);
         const last = this.dropsOutOfOrder ? [...stored.keys()].at(-1) : undefined;
         const refusal = { count: 1, seriesIndex, timestampMs };
-        if (this.dropsOutOfOrder && second < (last ?? 0))
+        if (timestampMs < this.clock.nowMs() - this.ageMsMax)
+          refused.push({ ...refusal, reason: "sample-timestamp-too-old" });
+        else if (this.dropsOutOfOrder && second < (last ?? 0))
           refused.push({ ...refusal, reason: "sample-out-of-order" });
         else if (second === last && !isDeepStrictEqual(value, stored.get(last)))
           refused.push({ ...refusal, reason: "sample-duplicate-timestamp" });

@@ -10,7 +10,7 @@ import { liveDoubtOf } from "./backlog.ts";
 import type { EvaluatorDependencies } from "./evaluator-dependencies.ts";
 import { BRIDGED_MS } from "./gaps.ts";
 import { GroupWriter, type MayEnd } from "./group-writer.ts";
-import { checkInputs, inputVerdict, noteLeftInputs } from "./input-wait.ts";
+import { checkInputs, inputVerdict, isLateAt, noteLeftInputs } from "./input-wait.ts";
 import { labelsKey } from "./label-sets.ts";
 import { matchResult } from "./match-result.ts";
 import { Orphans, remainsOf } from "./orphans.ts";
@@ -18,7 +18,7 @@ import { pacer } from "./pace.ts";
 import { isReadable, type Probe, probeOutage } from "./probe.ts";
 import { findReplaced, findUnended, keepRecorded, noteRefusedGap } from "./recorded-series.ts";
 import type { Removed } from "./removed.ts";
-import { isTransient, type RuleResult, reasonOf } from "./rule-io.ts";
+import { isRefusedAsOld, isTransient, type RuleResult, reasonOf } from "./rule-io.ts";
 import { hiddenSamples } from "./rule-order.ts";
 import { carryOver, overLimit, type RuleState } from "./rule-state.ts";
 import { missingInput } from "./slow-inputs.ts";
@@ -375,6 +375,13 @@ export class GroupEvaluator {
       if (isPassing) return step.isRead ? "unwritable" : "unreadable";
       // A timeout is not made up, and is no verdict of the rule either.
       if (reason === "operator") state.gaps.leaveOut(timeMs, timeMs, this.#plan.intervalMs);
+      // Nor is a result that has come too late for the head.
+      if (isLateAt(attempt) && isRefusedAsOld(failure?.error)) {
+        state.gaps.skip(timeMs, timeMs, this.#plan.intervalMs);
+        // To its readers it is behind, not broken.
+        state.hasFailed = false;
+        if (!hasAlerted) this.#deps.onBehind(timeMs, "missed");
+      }
       // Only a write shows that writes succeed again, and so that alerts may resolve.
       const isUntried = !this.writer.isWritable && (state.rule.kind === "record" || !step.isRead);
       const unwritableMs = timeMs - (state.backlog.unwritableSinceMs ?? -Infinity);

@@ -58,7 +58,7 @@ function lostNames(before: readonly string[], after: readonly string[]): Set<str
   return new Set(before.filter((name) => kept.get(name)?.pop() === undefined));
 }
 
-function isLateAt({ timeMs, latestMs, isOverdue }: Evaluation): boolean {
+export function isLateAt({ timeMs, latestMs, isOverdue }: Evaluation): boolean {
   return timeMs < latestMs || isOverdue === true;
 }
 

@@ -67,6 +67,9 @@ export const FEDERATION_OFF: string =
 
 const PUSHES_FAIL = "too many of the tenant's ingesters are down or cannot write their WAL";
 
+const TOO_OLD_ADVICE =
+  "samples that far behind the tenant's newest need a longer out_of_order_time_window";
+
 /** Several, or one slow guest beside a busy tenant would stop all others. */
 const GUEST_PLACES = 4;
 
@@ -181,6 +184,8 @@ export class LiveIo implements RuleIo {
       const { labels = [], samples = [] } = series[seriesIndex] ?? {};
       if (samples[0]?.value === "stale") continue;
       const text = `${shown(labels)} is not stored: err-mimir-${reason}`;
+      if (reason === "sample-timestamp-too-old")
+        throw new OpError("execution", `${text}; ${TOO_OLD_ADVICE}`, { isTooOld: true });
       // Another rule writes the same series, or the last owner of the group was here first.
       const isTaken = reason === "sample-duplicate-timestamp" || reason === "sample-out-of-order";
       if (isTaken) warnings[0] ??= text;
@@ -263,6 +268,10 @@ function shown(labels: Labels): string {
 export function reasonOf(error: unknown): "user" | "operator" {
   const { status } = answerFor(error);
   return (status >= 500 && status !== 501) || status === 429 ? "operator" : "user";
+}
+
+export function isRefusedAsOld(error: unknown): boolean {
+  return error instanceof OpError && error.data["isTooOld"] === true;
 }
 
 /** Whether the same evaluation may succeed later. A query that timed out would only do so again. */

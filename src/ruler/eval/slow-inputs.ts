@@ -10,7 +10,7 @@ import type { RuleState } from "./rule-state.ts";
 
 /** An input that stays too slow for its readers is worth an alert. */
 const SLOW_MS_MAX = 10 * 60_000;
-/** An input without a sample in this time is taken to be empty anyway, as one of errors may be. */
+/** An input without a sample in this time, or in two intervals, is taken to be empty anyway, as one of errors may be. */
 const EMPTY_MS = 2 * 3_600_000;
 /** Checking that for every evaluation would use up the time of a catch-up. */
 const RECHECK_MS = 20_000;
@@ -52,7 +52,7 @@ export function noteSlowInputs(
 /** A warning, if the rule's result may be due to such a missing series. */
 export async function missingInput(
   { io, clock }: EvaluatorDependencies,
-  { stored, offsetMs }: GroupPlan,
+  { stored, offsetMs, intervalMs }: GroupPlan,
   { gaps: { slowInputs } }: RuleState,
   { timeMs, signal }: Attempt,
   { warnings }: Step,
@@ -63,7 +63,7 @@ export async function missingInput(
   try {
     for (const { selector, rangeMs } of slowInputs.reads) {
       const now = `count(${rangeMs > 0 ? `last_over_time(${selector}[${rangeMs}ms])` : selector})`;
-      const never = `absent_over_time(${selector}[${rangeMs + EMPTY_MS}ms])`;
+      const never = `absent_over_time(${selector}[${rangeMs + Math.max(EMPTY_MS, 2 * intervalMs)}ms])`;
       if (!(await isEmpty(now))) continue;
       let past = slowInputs.hadSeries.get(never);
       if (past === undefined || (!past.had && clock.monotonicMs() > past.atMs + RECHECK_MS)) {
