@@ -140,7 +140,9 @@ const GROUP = {
 } as const;
 
 async function heldNotice(muninn: Muninn): Promise<string> {
-  const notice = new RegExp(`this data directory was last used[^"<]* data of ${TENANT};[^"<]*`);
+  const notice = new RegExp(
+    `this data directory may have been last used[^"<]* data of ${TENANT};[^"<]*`,
+  );
   const [text] = await pollUntil(
     "the notice of a hold",
     TIMEOUT_MS,
@@ -249,8 +251,9 @@ for (const origin of ["registered", "adopted"]) {
       "the ruler to keep them",
       TIMEOUT_MS,
       async () =>
-        /rule storage was last used.*would remove/.exec((await wrong.request("/status")).body) ??
-        undefined,
+        /rule storage may have been last used.*would remove/.exec(
+          (await wrong.request("/status")).body,
+        ) ?? undefined,
     );
     await wrong.stop();
     await using back = await start(root, "disk", "right", flags);

@@ -14,7 +14,11 @@ import { bucketMetrics } from "../objstore/metrics.ts";
 import { watchBucketChanges } from "../replication/bucket-changes.ts";
 import { BucketIdentity, NO_ID } from "../replication/bucket-identity.ts";
 import { membersLacking } from "../replication/capabilities.ts";
-import { deletedByMs, hasUnregistered, missingDeletions } from "../replication/deletion-state.ts";
+import {
+  deletedByMs,
+  isQuorumUnregistered,
+  missingDeletions,
+} from "../replication/deletion-state.ts";
 import { StoreGatewayComponent } from "../store-gateway/component.ts";
 import { Caches } from "./caches.ts";
 import { compactorOptions } from "./compactor-options.ts";
@@ -116,7 +120,8 @@ export const blockModules: readonly Module<Parts>[] = [
         cutOffIngesters: (tenant) => missingDeletions(rings.ingester.view, tenant),
         deletedByMs: (tenant) => deletedByMs(rings.ingester.view, tenant),
         mayBeForeign: () =>
-          bucketIdentity.registration?.isAccepted === false || hasUnregistered(rings.ingester.view),
+          bucketIdentity.registration?.isAccepted === false ||
+          isQuorumUnregistered(rings.ingester.view),
       }),
     }),
   ),

@@ -55,7 +55,7 @@ export function wrongBucketWarning(
 }
 
 export function holdText(subject: string): string {
-  return `${subject} was last used with another bucket, and deletions in this one may remove its data; correct blocks_storage if it is wrong, or see the log or /status of that process`;
+  return `${subject} may have been last used with another bucket, and deletions in this one may remove its data; correct blocks_storage if it is wrong, or see the log or /status of that process`;
 }
 
 export function exchangeWarning(earlier: { readonly id: string }): string {

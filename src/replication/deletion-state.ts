@@ -56,9 +56,10 @@ export function missingDeletions(view: RingView, tenant: string): string[] {
     .map(({ instance }) => instance.id);
 }
 
-/** Whether some ingester does not know that the bucket's deletions apply to its data. */
-export function hasUnregistered(view: RingView): boolean {
-  return view.members.some((one) => servesReads(one) && stateOf(one.instance).isUnregistered);
+/** Whether all copies of a sample may be on ingesters that do not know that the bucket's deletions apply to them. */
+export function isQuorumUnregistered({ members, minSuccess }: RingView): boolean {
+  const open = members.filter((one) => stateOf(one.instance).isUnregistered && servesReads(one));
+  return open.length >= minSuccess;
 }
 
 /** No ingester knows of a later deletion of this tenant. -1: none knows of any. */

@@ -105,7 +105,7 @@ export class Registration {
   get notice(): string | undefined {
     if (this.#state.kind !== "foreign" || this.#state.tenants === undefined) return undefined;
     const { key, tenants } = this.#state;
-    return `${this.#deps.subject} was last used with another bucket, and deletions in this one would remove its data of ${namesText(tenants)}; correct blocks_storage if it is wrong, or else remove those deletions from the bucket to keep the data, or create the empty object ${key}${APPLY_SUFFIX} to apply them`;
+    return `${this.#deps.subject} may have been last used with another bucket, and deletions in this one would remove its data of ${namesText(tenants)}; correct blocks_storage if it is wrong, or else remove those deletions from the bucket to keep the data, or create the empty object ${key}${APPLY_SUFFIX} to apply them`;
   }
 
   /**

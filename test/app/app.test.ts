@@ -313,7 +313,7 @@ test("a log that takes longer than distributor.remote_timeout is a 500, and the 
   await app.stop();
 });
 
-/** A disk on which listing one folder takes until `release`. */
+/** A disk on which creating one folder takes until `release`. */
 class HeldDisk {
   readonly fileSystem: FileSystem;
   readonly reached: Promise<void>;
@@ -324,12 +324,12 @@ class HeldDisk {
     const released = Promise.withResolvers<void>();
     this.reached = reached.promise;
     this.release = () => released.resolve();
-    this.fileSystem = newProxy(disk, "list", async (path) => {
+    this.fileSystem = newProxy(disk, "makeDirectory", async (path) => {
       if (folder.test(path)) {
         reached.resolve();
         await released.promise;
       }
-      return disk.list(path);
+      return disk.makeDirectory(path);
     });
   }
 }

@@ -175,7 +175,7 @@ for (const [name, bucketId, lostDataAtMs, losses] of [
 test("an ingester's hold makes other processes refuse changes, until it ends", async () => {
   const { identity, see } = await querier("a");
   await see([{ bucketId: "a" }, { bucketId: "a", holdsDeletions: true }]);
-  await assert.rejects(identity.mustBeShared(), /i1 was last used with another bucket/);
+  await assert.rejects(identity.mustBeShared(), /i1 may have been last used with another bucket/);
   await see(ids("a", "a"));
   await identity.mustBeShared();
 });

@@ -47,7 +47,7 @@ export interface KnownDeletionsDependencies {
   readonly cutOffIngesters?: (tenant: string) => readonly string[];
   /** No ingester knows of a later deletion of the tenant. */
   readonly deletedByMs?: (tenant: string) => number;
-  /** Whether some ingester's disk is not known to be registered in the bucket. */
+  /** Whether this process's disk, or a quorum of disks, is not known to be registered in the bucket. */
   readonly mayBeForeign?: () => boolean;
 }
 

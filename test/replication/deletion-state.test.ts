@@ -1,0 +1,17 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { isQuorumUnregistered } from "../../src/replication/deletion-state.ts";
+import { alive, instance, viewOf } from "../ring/fixture.ts";
+
+test("the bucket is in doubt once unregistered ingesters may have all copies of a sample", () => {
+  const doubts = (count: number, replicationFactor: number) => {
+    const all = ["a", "b", "c"].map((id, at) =>
+      instance(id, { metadata: at < count ? { unregistered: "true" } : {} }),
+    );
+    return isQuorumUnregistered(viewOf(alive(...all), { replicationFactor }));
+  };
+  assert.deepEqual(
+    [doubts(1, 3), doubts(2, 3), doubts(0, 1), doubts(1, 1)],
+    [false, true, false, true],
+  );
+});
