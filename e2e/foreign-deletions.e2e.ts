@@ -224,7 +224,11 @@ for (const release of ["0.1.0", "0.2.0"] as const) {
     await old.stop();
     await writeStaging(root);
 
-    await using wrong = await start(root, "disk", "staging");
+    // Even its default directory may be left over from a trial.
+    await cp(join(root, "staging"), join(root, "disk/blocks"), { recursive: true });
+    await using wrong = await (release === "0.1.0"
+      ? start(root, "disk", "staging")
+      : Muninn.start({ dataDirectory: join(root, "disk") }));
     assert.match((await samples(wrong)).warning, /samples may be missing/);
     await heldNotice(wrong);
     await wrong.stop();

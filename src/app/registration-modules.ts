@@ -11,7 +11,6 @@ import type { RuleGuard } from "../ruler/store/source.ts";
 import { type Context, moduleOf } from "./module.ts";
 import type { Parts } from "./parts.ts";
 import { ruleBucketOptions } from "./ruler-options.ts";
-import { usesDefaultBucket } from "./state-publisher.ts";
 
 const module = moduleOf<Parts>();
 
@@ -53,12 +52,8 @@ export const diskRegistrationModule = module(
     const part = registration(context, parts, "this data directory", {
       load,
       save: (name) => files.writeFileAtomic(path, name),
-      isOwn: async (signal) => {
-        const found = await lastUploads();
-        // That bucket is part of the data directory.
-        if (found.keys.length === 0 && usesDefaultBucket(context)) return true;
-        return await isOwnBucket(parts.bucket.bucketFor("deleted-tenants"), found, signal);
-      },
+      isOwn: async (signal) =>
+        isOwnBucket(parts.bucket.bucketFor("deleted-tenants"), await lastUploads(), signal),
     });
     parts.bucketIdentity.registration = part;
     // Before the ingester writes anything. It reports a bad disk itself, and the check reads again after a failure.

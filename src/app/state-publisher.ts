@@ -147,7 +147,7 @@ function readsDefaultBucket(context: Context, isSingleProcess: boolean): boolean
   return usesDefaultBucket(context) && (isSingleProcess || sharesBucket(context));
 }
 
-export function usesDefaultBucket(context: Context): boolean {
+function usesDefaultBucket(context: Context): boolean {
   const { backend, filesystem } = context.config.storage;
   return backend === "filesystem" && resolve(filesystem.dir) === resolve(defaultBucket(context));
 }

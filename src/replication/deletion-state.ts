@@ -57,9 +57,11 @@ export function missingDeletions(view: RingView, tenant: string): string[] {
 }
 
 /** Whether all copies of a sample may be on ingesters that do not know that the bucket's deletions apply to them. */
-export function isQuorumUnregistered({ members, minSuccess }: RingView): boolean {
-  const open = members.filter((one) => stateOf(one.instance).isUnregistered && servesReads(one));
-  return open.length >= minSuccess;
+export function isQuorumUnregistered(view: RingView): boolean {
+  const open = view.members.filter((one) =>
+    servesReads(one) ? stateOf(one.instance).isUnregistered : one.instance.hasData,
+  );
+  return open.some(servesReads) && view.countUnits(open) >= view.minSuccess;
 }
 
 /** No ingester knows of a later deletion of this tenant. -1: none knows of any. */

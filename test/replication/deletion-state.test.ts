@@ -15,3 +15,21 @@ test("the bucket is in doubt once unregistered ingesters may have all copies of 
     [false, true, false, true],
   );
 });
+
+test("a stopped ingester may have the other copy, but none of the same zone", () => {
+  const doubts = (unregistered: string[], stopped?: string) => {
+    const all = ["a1", "b1", "c1", "c2"].map((id) =>
+      instance(id, {
+        zone: id.slice(0, 1),
+        serving: id !== stopped,
+        metadata: unregistered.includes(id) ? { unregistered: "true" } : {},
+      }),
+    );
+    return isQuorumUnregistered(viewOf(alive(...all), { zoneAware: true }));
+  };
+  assert.deepEqual(
+    [doubts(["c1", "c2"]), doubts(["c1"], "c2"), doubts([], "a1")],
+    [false, false, false],
+  );
+  assert.deepEqual([doubts(["a1", "c1"]), doubts(["c1"], "a1")], [true, true]);
+});
