@@ -84,3 +84,19 @@ test("an offset that is always too long is the rule's own failure, and names the
   assert.match(group?.rules[0]?.lastError ?? "", /too-old.*out_of_order_time_window/);
   assert.equal(labelValue(world.sent[0]!.labels, "alertname"), "Absent");
 });
+
+for (const others of [[], [sample({ a: "other" })]]) {
+  test(`a stale marker that is too old beside ${others.length} series is written at the first time that is not`, async () => {
+    const world = await started();
+    world.scripts.set("up", (at) => [...(at <= 600 - 45 * 60 ? [sample({})] : []), ...others]);
+    await world.put([RECORD], { interval: "1m", query_offset: "45m" });
+    await world.until(630);
+    await world.stop("a");
+    await world.until(630 + 16 * 60);
+    const { ruler } = await world.start("b");
+    await world.until(2400);
+    const { missed } = ruler.groups[0]!.counts;
+    assert.ok(missed > 0);
+    assert.deepEqual(world.samples("r").at(-1), [660 - 45 * 60 + 60 * missed, "stale"]);
+  });
+}

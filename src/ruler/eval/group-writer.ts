@@ -2,7 +2,7 @@
 import type { Clock } from "../../base/clock.ts";
 import type { Labels } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
-import { isTransient, type Point, type RuleIo } from "./rule-io.ts";
+import { isRefusedAsOld, isTransient, type Point, type RuleIo } from "./rule-io.ts";
 import type { RuleState } from "./rule-state.ts";
 
 interface Dependencies {
@@ -49,7 +49,7 @@ export class GroupWriter {
     mayEnd: MayEnd = () => true,
   ): Promise<string[]> {
     const points: Point[] = [...output.values()];
-    const series = new Map<string, Labels>();
+    let series = new Map<string, Labels>();
     for (const [key, { labels }] of output) series.set(key, labels);
     state.ended = undefined;
     for (const [key, labels] of state.series) {
@@ -70,6 +70,8 @@ export class GroupWriter {
       state.writtenBy = state.rule;
       return warnings;
     } catch (error) {
+      // The stored series are still open, until a write is recent enough.
+      if (isRefusedAsOld(error)) series = new Map(state.series);
       // Some samples may be stored, and some stale markers not.
       if (!isTransient(error)) throw error;
       for (const [key, labels] of state.series) series.set(key, labels);

@@ -182,10 +182,10 @@ export class LiveIo implements RuleIo {
       limits,
     )) {
       const { labels = [], samples = [] } = series[seriesIndex] ?? {};
-      if (samples[0]?.value === "stale") continue;
       const text = `${shown(labels)} is not stored: err-mimir-${reason}`;
       if (reason === "sample-timestamp-too-old")
         throw new OpError("execution", `${text}; ${TOO_OLD_ADVICE}`, { isTooOld: true });
+      if (samples[0]?.value === "stale") continue;
       // Another rule writes the same series, or the last owner of the group was here first.
       const isTaken = reason === "sample-duplicate-timestamp" || reason === "sample-out-of-order";
       if (isTaken) warnings[0] ??= text;
