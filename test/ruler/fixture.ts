@@ -96,6 +96,8 @@ export class World {
   dropsOutOfOrder = false;
   /** Refuses older samples, as a head does whose senders are up to date. */
   ageMsMax = Infinity;
+  /** Refuses older samples only if their series has a later one, as a head with an out-of-order window does. */
+  outOfOrderMsMax = Infinity;
   /** The last write wins, as it may within the out-of-order window, unless it is a stale marker. */
   overwrites = false;
   /** Selectors of ALERTS_FOR_STATE need no script. */
@@ -368,7 +370,9 @@ export class World {
         const second = secondOf(timestampMs);
         const last = this.dropsOutOfOrder ? [...stored.keys()].at(-1) : undefined;
         const refusal = { count: 1, seriesIndex, timestampMs };
-        if (timestampMs < this.clock.nowMs() - this.ageMsMax)
+        const ageMs = this.clock.nowMs() - timestampMs;
+        const isOutside = ageMs > this.outOfOrderMsMax && stored.keys().some((one) => one > second);
+        if (ageMs > this.ageMsMax || isOutside)
           refused.push({ ...refusal, reason: "sample-timestamp-too-old" });
         else if (this.dropsOutOfOrder && second < (last ?? 0))
           refused.push({ ...refusal, reason: "sample-out-of-order" });

@@ -100,3 +100,52 @@ for (const others of [[], [sample({ a: "other" })]]) {
     assert.deepEqual(world.samples("r").at(-1), [660 - 45 * 60 + 60 * missed, "stale"]);
   });
 }
+
+/** A sender writes `r{a="shared"}` too from `pushedAt`, which is beyond the window for the rule's sample times. */
+async function besideSender(sharedUntil: number, pushedAt: number): Promise<World> {
+  const world = await started();
+  world.outOfOrderMsMax = 30 * 60_000;
+  world.scripts.set("up", (at) => [
+    sample({}),
+    ...(at <= sharedUntil ? [sample({ a: "shared" })] : []),
+    ...(at >= 720 && at <= 780 ? [sample({ a: "brief" })] : []),
+  ]);
+  void world.clock.after(1000 * pushedAt, () =>
+    world.push({ __name__: "r", a: "shared" }, [pushedAt]),
+  );
+  return world;
+}
+
+const BRIEF = [
+  [720, 1],
+  [780, 1],
+  [840, "stale"],
+];
+
+for (const sharedUntil of [600, Infinity]) {
+  const refused = sharedUntil === Infinity ? "sample" : "stale marker";
+
+  test(`series end beside a ${refused} that is always outside the out-of-order window`, async () => {
+    const world = await besideSender(sharedUntil, 2430 + 600);
+    await world.put([RECORD], { interval: "1m", query_offset: "40m" });
+    await world.until(2400 + 1200);
+    assert.deepEqual(world.samples('r{a="brief"}'), BRIEF);
+    const { failures } = world.processes.get("a")!.ruler.groups[0]!.counts;
+    assert.equal(failures.user, sharedUntil === Infinity ? 10 : 0);
+  });
+
+  test(`series end beside a ${refused} that a catch-up finds outside the out-of-order window`, async () => {
+    const world = await besideSender(sharedUntil, 3000);
+    await world.put([RECORD, { record: "reader", expr: "r > 0" }], { interval: "1m" });
+    await world.until(630);
+    await world.stop("a");
+    await world.until(3030);
+    const { ruler } = await world.start("b", { maxCatchUpMs: 1000 * HOUR });
+    await world.until(4000);
+    assert.deepEqual(world.samples('r{a="brief"}').slice(0, 3), BRIEF);
+    assert.equal(holes(world), 0);
+    if (sharedUntil === Infinity) return;
+    assert.equal(ruler.groups[0]!.counts.missed, 0);
+    assert.equal(world.samples("reader").length, world.samples("r").length);
+  });
+}

@@ -472,15 +472,15 @@ export class GroupEvaluator {
   async #write(
     state: RuleState,
     output: ReadonlyMap<string, Sample>,
-    { timeMs, signal }: Attempt,
+    { timeMs, latestMs, signal }: Attempt,
     step: Step,
     mayEnd?: MayEnd,
   ): Promise<void> {
     step.isRead = true;
     step.samples = output.size;
     signal.throwIfAborted();
-    const sampleMs = timeMs - this.#plan.offsetMs;
-    for (const warning of await this.writer.write(state, output, sampleMs, mayEnd))
+    const time = { sampleMs: timeMs - this.#plan.offsetMs, isPast: timeMs < latestMs };
+    for (const warning of await this.writer.write(state, output, time, mayEnd))
       step.warnings.push(warning);
   }
 }

@@ -13,6 +13,12 @@ interface Dependencies {
 /** Whether a series may get its stale marker now. */
 export type MayEnd = (labels: Labels) => boolean;
 
+interface WriteTime {
+  readonly sampleMs: number;
+  /** The rule has later times to make up. */
+  readonly isPast: boolean;
+}
+
 export class GroupWriter {
   /** Since when the writes of all rules have succeeded, on the monotonic clock. Infinity: none has since the last failure. */
   writableSinceMs = Infinity;
@@ -45,11 +51,11 @@ export class GroupWriter {
   async write(
     state: RuleState,
     output: ReadonlyMap<string, Sample>,
-    sampleMs: number,
+    { sampleMs, isPast }: WriteTime,
     mayEnd: MayEnd = () => true,
   ): Promise<string[]> {
     const points: Point[] = [...output.values()];
-    let series = new Map<string, Labels>();
+    const series = new Map<string, Labels>();
     for (const [key, { labels }] of output) series.set(key, labels);
     state.ended = undefined;
     for (const [key, labels] of state.series) {
@@ -70,12 +76,11 @@ export class GroupWriter {
       state.writtenBy = state.rule;
       return warnings;
     } catch (error) {
-      // The stored series are still open, until a write is recent enough.
-      if (isRefusedAsOld(error)) series = new Map(state.series);
+      // Only a catch-up comes to times that are less old.
+      if (!isTransient(error) && !(isPast && isRefusedAsOld(error))) throw error;
       // Some samples may be stored, and some stale markers not.
-      if (!isTransient(error)) throw error;
       for (const [key, labels] of state.series) series.set(key, labels);
-      state.failedWriteMs = sampleMs;
+      if (isTransient(error)) state.failedWriteMs = sampleMs;
       throw error;
     } finally {
       state.series = series;

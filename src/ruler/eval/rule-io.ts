@@ -33,7 +33,7 @@ export interface RuleIo {
   query(group: StoredGroup, request: VectorRequest, signal: AbortSignal): Promise<RuleResult>;
   /**
    * Warns if a series has a sample of this time or a later one. Rejects if a point was refused for
-   * another reason; the others may be stored.
+   * another reason; the others may be stored. Stale markers must follow the samples.
    */
   write(tenant: string, points: readonly Point[], timeMs: number): Promise<string[]>;
   /** Runs one rule when it is the tenant's turn. `isQuick`: it is expected to end soon. Undefined: it has not run here. */
@@ -183,9 +183,12 @@ export class LiveIo implements RuleIo {
     )) {
       const { labels = [], samples = [] } = series[seriesIndex] ?? {};
       const text = `${shown(labels)} is not stored: err-mimir-${reason}`;
+      // Markers come last. If the samples of their time are accepted, another writer has continued the series.
+      const isMarker = samples[0]?.value === "stale";
+      if (isMarker && series[0]?.samples[0]?.value !== "stale") continue;
       if (reason === "sample-timestamp-too-old")
         throw new OpError("execution", `${text}; ${TOO_OLD_ADVICE}`, { isTooOld: true });
-      if (samples[0]?.value === "stale") continue;
+      if (isMarker) continue;
       // Another rule writes the same series, or the last owner of the group was here first.
       const isTaken = reason === "sample-duplicate-timestamp" || reason === "sample-out-of-order";
       if (isTaken) warnings[0] ??= text;
