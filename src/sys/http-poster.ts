@@ -51,12 +51,13 @@ function parseDate(text: string): number | undefined {
   return timeMs > 0 ? timeMs : undefined;
 }
 
-/** Go also sends a user without a password, or the reverse. undici by itself does not. */
-function proxyOptions(uri: string): { uri: string; token?: string } {
-  const { username, password } = new URL(uri);
+/** As in Go. undici by itself sends no user without a password, or the reverse, and leaves escapes in those for SOCKS5. */
+function proxyOptions(uri: string): { uri: string } & Record<string, string> {
+  const url = new URL(uri);
+  const [username, password] = [decodeURIComponent(url.username), decodeURIComponent(url.password)];
   if (username === "" && password === "") return { uri };
-  const pair = decodeURIComponent(`${username}:${password}`);
-  return { uri, token: `Basic ${Buffer.from(pair).toString("base64")}` };
+  const token = `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`;
+  return { uri, token, username, password };
 }
 
 export class UndiciPoster implements HttpPoster {

@@ -59,6 +59,17 @@ function httpUrl(text: string): URL | undefined {
   return url !== null && /^https?:\/\//i.test(text) ? url : undefined;
 }
 
+const BAD_ESCAPE = "has a % in its user name or password; write it as %25";
+
+function hasBadEscape({ username, password }: URL): boolean {
+  try {
+    decodeURIComponent(`${username}:${password}`);
+    return false;
+  } catch {
+    return true;
+  }
+}
+
 function readTarget(text: string): Target | string {
   const [, lookup, rest = ""] = /^(?:(\w+)\+)?(.*)$/s.exec(text) ?? [];
   if (lookup !== undefined && lookup !== "dns" && lookup !== "dnssrv" && lookup !== "dnssrvnoa") {
@@ -68,24 +79,21 @@ function readTarget(text: string): Target | string {
   if (url === undefined) return "is not valid; write it like http://alertmanager:9093";
   if (url.search !== "" || url.hash !== "") return "must not have a query or a fragment";
   const port = /^[^/]*\/\/[^/]*:(\d+)(?:\/|$)/.exec(rest)?.[1];
-  let credentials: string | undefined;
-  try {
-    if (url.username !== "") credentials = decodeURIComponent(`${url.username}:${url.password}`);
-  } catch {
-    return "has a % in its user name or password; write it as %25";
-  }
+  if (hasBadEscape(url)) return BAD_ESCAPE;
+  const pair = decodeURIComponent(`${url.username}:${url.password}`);
   return {
     lookup,
     protocol: url.protocol,
     host: url.hostname.replace(/^\[(.*)\]$/, "$1"),
     port: port === undefined ? undefined : Number(port),
     path: `${url.pathname.replace(/\/+$/, "")}/api/v2/alerts`,
-    credentials,
+    credentials: pair === ":" ? undefined : pair,
   };
 }
 
 function clientProblems(client: AlertmanagerClientConfig, hasUrlCredentials: boolean): string[] {
   const { oauth2 = {}, proxyUrl, tlsMinVersion } = client;
+  const proxy = URL.parse(proxyUrl ?? "");
   const hasOAuth2 = Boolean(oauth2.tokenUrl || oauth2.clientId || oauth2.clientSecret);
   const methods = [
     hasUrlCredentials || client.basicAuthUsername || client.basicAuthPassword,
@@ -101,8 +109,9 @@ function clientProblems(client: AlertmanagerClientConfig, hasUrlCredentials: boo
       !(oauth2.clientId && httpUrl(oauth2.tokenUrl ?? "")) &&
       "oauth2 needs client_id and an http or https token_url",
     proxyUrl &&
-      !/^(?:https?|socks5):$/.test(URL.parse(proxyUrl)?.protocol ?? "") &&
+      !/^(?:https?|socks5):$/.test(proxy?.protocol ?? "") &&
       "proxy_url must be an http, https or socks5 URL",
+    proxy !== null && hasBadEscape(proxy) && `proxy_url ${BAD_ESCAPE}`,
     !client.tlsCertPath !== !client.tlsKeyPath &&
       "tls_cert_path and tls_key_path must be set together",
     tlsMinVersion &&

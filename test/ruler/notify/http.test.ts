@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type RequestListener } from "node:http";
 import { createServer as createTlsServer, type ServerOptions } from "node:https";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
@@ -208,4 +208,29 @@ test("the proxy gets a user or a password that stands alone", async (t) => {
     proxy.seen.map(({ request }) => request.headers["proxy-authorization"]),
     [basic("u:"), basic("u@x:"), basic(":p"), undefined],
   );
+});
+
+test("a SOCKS5 proxy gets its credentials without percent escapes", async (t) => {
+  const logins: string[] = [];
+  // RFC 1928 and 1929: it asks for a user and a password, and refuses them.
+  const proxy = createTcpServer((socket) => {
+    socket.once("data", () => {
+      socket.once("data", (login) => {
+        logins.push(String(login));
+        socket.end(Uint8Array.of(1, 1));
+      });
+      socket.write(Uint8Array.of(5, 2));
+    });
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  t.after(() => proxy.close());
+  const proxyUrl = `socks5://u%40x:p%2Fq@127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  await attempt(rigFor(t, `http://${(await serve(t)).address}`, { proxyUrl }));
+  assert.equal(logins[0], "\x01\x03u@x\x03p/q");
+});
+
+test("an Alertmanager gets a password that stands alone in its URL", async (t) => {
+  const { address, seen } = await serve(t);
+  await attempt(rigFor(t, `http://:p@${address}`, {}));
+  assert.equal(seen[0]?.request.headers.authorization, basic(":p"));
 });

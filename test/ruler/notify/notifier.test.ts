@@ -321,6 +321,7 @@ test("invalid settings are named without their secrets", () => {
     [{ client: { tlsMinVersion: "1.2" } }, /tls_min_version/],
     [{ client: { tlsCipherSuites: "TLS_RSA_WITH_RC4_128_SHA" } }, /unsupported TLS_RSA_WITH_RC4/],
     [{ client: { proxyUrl: "u:secret@proxy" } }, /proxy_url/],
+    [{ client: { proxyUrl: "http://u:secret%@proxy" } }, /proxy_url.*write it as %25/],
     [{ alertRelabelConfigs: [{ regex: "(" }] }, /^alert_relabel_configs: rule 1/],
   ];
   for (const [config, expected] of cases) {
