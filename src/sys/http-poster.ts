@@ -78,7 +78,13 @@ export class UndiciPoster implements HttpPoster {
         dispatcher =
           proxyUrl === undefined
             ? new Agent({ connect: tls })
-            : new ProxyAgent({ ...proxyOptions(proxyUrl), requestTls: tls, proxyTunnel: false });
+            : new ProxyAgent({
+                ...proxyOptions(proxyUrl),
+                requestTls: tls,
+                // As in Go, the same settings apply to an HTTPS proxy.
+                ...(new URL(proxyUrl).protocol === "https:" && { proxyTls: tls }),
+                proxyTunnel: false,
+              });
         this.#dispatchers.set(key, dispatcher);
       }
       const { statusCode, headers, body } = await request(url, {

@@ -4,7 +4,8 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type RequestListener } from "node:http";
 import { createServer as createTlsServer, type ServerOptions } from "node:https";
-import { type AddressInfo, createServer as createTcpServer } from "node:net";
+import { type AddressInfo, connect, createServer as createTcpServer } from "node:net";
+import { pipeline } from "node:stream";
 import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
@@ -196,6 +197,30 @@ test("requests go through the proxy", async (t) => {
   assert.equal(request.url, `http://${target.address}/api/v2/alerts`);
   assert.equal(request.headers["proxy-authorization"], basic("u:p"));
   assert.equal(target.seen.length, 0);
+});
+
+test("an HTTPS proxy is verified with the client's authority", async (t) => {
+  const pem = (name: string): Buffer => readFileSync(pemFile(name));
+  const target = await serve(t);
+  const proxy = createTlsServer({ cert: pem("server"), key: pem("server.key") });
+  proxy.on("connect", (request, socket) => {
+    const upstream = connect(Number(request.url?.split(":")[1]), "127.0.0.1");
+    socket.write("HTTP/1.1 200 OK\r\n\r\n");
+    pipeline(socket, upstream, socket, () => {});
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  t.after(() => proxy.close());
+  const proxyUrl = `https://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  for (const [tlsCaPath, expected] of [
+    ["", /certificate/],
+    ["/ca", /^$/],
+  ] as const) {
+    const rig = rigFor(t, `http://${target.address}`, { proxyUrl, tlsCaPath });
+    await rig.fileSystem.writeFileAtomic("/ca", pem("ca"));
+    await attempt(rig);
+    assert.match((rig.logger.lines[0]?.fields["reason"] ?? "") as string, expected);
+  }
+  assert.equal(target.seen.length, 1);
 });
 
 test("the proxy gets a user or a password that stands alone", async (t) => {
