@@ -265,6 +265,13 @@ for (const origin of ["registered", "adopted"]) {
   });
 }
 
+/** A loop of links fails the check, as an outage does. */
+async function failChecks(root: string): Promise<void> {
+  const registered = join(root, "staging/__mimir_cluster/muninn-writers/registered");
+  await rm(registered, { recursive: true });
+  await symlink(registered, registered);
+}
+
 test("a separate querier warns until the ingester has checked the bucket", async () => {
   await using folder = await temporaryFolder("foreign");
   const root = folder.path;
@@ -273,16 +280,31 @@ test("a separate querier warns until the ingester has checked the bucket", async
   await push(cluster.distributors[0]!);
   await Promise.all(cluster.nodes.map((node) => node.stop()));
   await writeStaging(root);
-  // A loop of links fails the check, as an outage does.
-  const registered = join(root, "staging/__mimir_cluster/muninn-writers/registered");
-  await rm(registered, { recursive: true });
-  await symlink(registered, registered);
+  await failChecks(root);
   for (const node of cluster.nodes) node.flags = [...node.flags, bucketFlag(root, "staging")];
   await Promise.all(cluster.nodes.map((node) => node.start()));
   await cluster.settled();
   const { muninn } = cluster.targets("querier")[0]!;
   for (const path of ["query?query=m", "labels", "query_exemplars?query=m", "metadata"])
     assert.match((await get(muninn, path)).warning, /may be missing: .* has not confirmed/, path);
+});
+
+test("so do the peers of a former single process, which has the only copies", async () => {
+  await using folder = await temporaryFolder("foreign");
+  const root = folder.path;
+  await using single = await start(root, "disk", "right");
+  await push({ muninn: single });
+  await single.stop();
+  await writeStaging(root);
+  await failChecks(root);
+  await using cluster = await Cluster.start({
+    all: 2,
+    flags: [bucketFlag(root, "staging")],
+    dataDirectories: { "all-1": join(root, "disk") },
+  });
+  const { count, warning } = await samples(cluster.node("all-2").muninn);
+  assert.equal(count, 0);
+  assert.match(warning, /may be missing: .* has not confirmed/);
 });
 
 for (const choice of ["keep", "apply"]) {

@@ -121,7 +121,7 @@ export const blockModules: readonly Module<Parts>[] = [
         deletedByMs: (tenant) => deletedByMs(rings.ingester.view, tenant),
         mayBeForeign: () =>
           bucketIdentity.registration?.isAccepted === false ||
-          isQuorumUnregistered(rings.ingester.view),
+          isQuorumUnregistered(rings.ingester.view, rings.ingester.retainedSinceMs),
       }),
     }),
   ),

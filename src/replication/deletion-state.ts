@@ -3,6 +3,7 @@
 import { type RingView, servesReads } from "../ring/ring-view.ts";
 import { type ReplicaState, stateOf } from "./state.ts";
 import { mayHoldTenant, tenantFilter } from "./tenant-filter.ts";
+import { mayBeQuorum, quorumOf, quorumsSince } from "./write-quorums.ts";
 
 /** A false positive costs only a warning, during a fault that concerns another tenant. */
 const FILTER_BYTES_MAX = 32;
@@ -57,11 +58,18 @@ export function missingDeletions(view: RingView, tenant: string): string[] {
 }
 
 /** Whether all copies of a sample may be on ingesters that do not know that the bucket's deletions apply to them. */
-export function isQuorumUnregistered(view: RingView): boolean {
+export function isQuorumUnregistered(view: RingView, retainedSinceMs = 0): boolean {
   const open = view.members.filter((one) =>
     servesReads(one) ? stateOf(one.instance).isUnregistered : one.instance.hasData,
   );
-  return open.some(servesReads) && view.countUnits(open) >= view.minSuccess;
+  if (!open.some(servesReads)) return false;
+  const current = quorumOf(view);
+  return mayBeQuorum(
+    open.map(({ instance }) => ({
+      ...instance,
+      quorums: [current, ...quorumsSince(stateOf(instance), current, retainedSinceMs)],
+    })),
+  );
 }
 
 /** No ingester knows of a later deletion of this tenant. -1: none knows of any. */

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isQuorumUnregistered } from "../../src/replication/deletion-state.ts";
+import { withState } from "../../src/replication/state.ts";
 import { alive, instance, viewOf } from "../ring/fixture.ts";
 
 test("the bucket is in doubt once unregistered ingesters may have all copies of a sample", () => {
@@ -32,4 +33,14 @@ test("a stopped ingester may have the other copy, but none of the same zone", ()
     [false, false, false],
   );
   assert.deepEqual([doubts(["a1", "c1"]), doubts(["c1"], "a1")], [true, true]);
+});
+
+test("one ingester is enough while it has samples that were written with one copy", () => {
+  const quorums = [{ copies: 1, zones: 1, untilMs: 5000 }];
+  const metadata = withState({}, { isUnregistered: true, quorums });
+  const view = viewOf(alive(instance("a", { metadata }), instance("b"), instance("c")));
+  assert.deepEqual(
+    [4999, 5000].map((sinceMs) => isQuorumUnregistered(view, sinceMs)),
+    [true, false],
+  );
 });
