@@ -1,9 +1,9 @@
 /** What ingesters say in the ring about deletions, so that queries warn while a process cannot read them from the bucket. */
 
 import { type RingView, servesReads } from "../ring/ring-view.ts";
+import { incompleteness, planReads } from "./completeness.ts";
 import { type ReplicaState, stateOf } from "./state.ts";
 import { mayHoldTenant, tenantFilter } from "./tenant-filter.ts";
-import { mayBeQuorum, quorumOf, quorumsSince } from "./write-quorums.ts";
 
 /** A false positive costs only a warning, during a fault that concerns another tenant. */
 const FILTER_BYTES_MAX = 32;
@@ -57,18 +57,16 @@ export function missingDeletions(view: RingView, tenant: string): string[] {
     .map(({ instance }) => instance.id);
 }
 
-/** Whether all copies of a sample may be on ingesters that do not know that the bucket's deletions apply to them. */
+/** Whether a sample may be only on ingesters that do not know that the bucket's deletions apply to them, or are down. */
 export function isQuorumUnregistered(view: RingView, retainedSinceMs = 0): boolean {
-  const open = view.members.filter((one) =>
-    servesReads(one) ? stateOf(one.instance).isUnregistered : one.instance.hasData,
+  const open = view.members.filter(
+    (one) => servesReads(one) && stateOf(one.instance).isUnregistered,
   );
-  if (!open.some(servesReads)) return false;
-  const current = quorumOf(view);
-  return mayBeQuorum(
-    open.map(({ instance }) => ({
-      ...instance,
-      quorums: [current, ...quorumsSince(stateOf(instance), current, retainedSinceMs)],
-    })),
+  if (open.length === 0) return false;
+  const plan = planReads(view, retainedSinceMs);
+  return (
+    view.countUnits([...open, ...plan.missing]) > plan.tolerated ||
+    incompleteness(plan, open) !== undefined
   );
 }
 

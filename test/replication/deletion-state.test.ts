@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isQuorumUnregistered } from "../../src/replication/deletion-state.ts";
 import { withState } from "../../src/replication/state.ts";
-import { alive, instance, viewOf } from "../ring/fixture.ts";
+import { RingView } from "../../src/ring/ring-view.ts";
+import { alive, instance, NOW_MS, viewOf } from "../ring/fixture.ts";
 
 test("the bucket is in doubt once unregistered ingesters may have all copies of a sample", () => {
   const doubts = (count: number, replicationFactor: number) => {
@@ -43,4 +44,21 @@ test("one ingester is enough while it has samples that were written with one cop
     [4999, 5000].map((sinceMs) => isQuorumUnregistered(view, sinceMs)),
     [true, false],
   );
+});
+
+test("the other copy may have been on a disk that was lost or is unverified", () => {
+  const a = instance("a", { metadata: { unregistered: "true" } });
+  const lost = (id: string, changes = {}): RingView =>
+    new RingView(
+      alive(a, instance("c"), instance("d")),
+      { replicationFactor: 3, zoneAware: false },
+      { losses: [{ id, zone: "", lostDataAtMs: NOW_MS, ...changes }] },
+    );
+  const unverified = instance("b", { metadata: withState({}, { unverifiedMs: NOW_MS }) });
+  for (const view of [lost("b"), viewOf(alive(a, unverified, instance("c")))]) {
+    assert.equal(isQuorumUnregistered(view), true);
+    assert.equal(isQuorumUnregistered(view, NOW_MS), false);
+  }
+  for (const view of [lost("a"), lost("b", { isRepaired: true }), lost("b", { goneBeforeMs: 0 })])
+    assert.equal(isQuorumUnregistered(view), false);
 });
