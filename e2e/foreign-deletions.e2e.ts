@@ -1,7 +1,8 @@
 /** A run on the wrong bucket costs no data, whatever was deleted in either. */
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { globSync } from "node:fs";
-import { cp, mkdir, rm, symlink, writeFile } from "node:fs/promises";
+import { cp, mkdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
@@ -10,11 +11,13 @@ import {
   assertComplete,
   get,
   push,
+  restartOf,
   SERIES,
   samples,
   TENANT,
   TIMEOUT_MS,
   three,
+  wipe,
 } from "./harness/completeness.ts";
 import { temporaryFolder } from "./harness/folder.ts";
 import { Muninn } from "./harness/muninn.ts";
@@ -305,6 +308,32 @@ test("so do the peers of a former single process, which has the only copies", as
   const { count, warning } = await samples(cluster.node("all-2").muninn);
   assert.equal(count, 0);
   assert.match(warning, /may be missing: .* has not confirmed/);
+});
+
+test("so do the peers of one whose other copy was lost, and repair waits for it", async () => {
+  await using folder = await temporaryFolder("foreign");
+  const root = folder.path;
+  await using cluster = await Cluster.start({ all: 3, flags: [bucketFlag(root, "right")] });
+  const [unchecked, lost, absent] = three(cluster);
+  await absent.stop();
+  await push(unchecked);
+  await Promise.all([unchecked.stop(), lost.stop()]);
+  await wipe(lost);
+  await writeStaging(root);
+  const [name = ""] = globSync(join(unchecked.dataDirectory, "*/~registration"));
+  const hash = createHash("sha256").update(await readFile(name));
+  const registered = join(root, "staging/__mimir_cluster/muninn-writers/registered");
+  const key = join(registered, hash.digest("hex").slice(0, 16));
+  await symlink(key, key);
+  for (const node of cluster.nodes) node.flags = [...node.flags, bucketFlag(root, "staging")];
+  await Promise.all(cluster.nodes.map((node) => node.start()));
+  await cluster.settled();
+  const reasons = await pollUntil("repair to wait or end", TIMEOUT_MS, async () => {
+    const { verdict, reasons: all } = await restartOf(absent);
+    return verdict === "safe" || all.join().includes("on hold") ? all.join() : undefined;
+  });
+  assert.match(reasons, /all-1 has not confirmed/);
+  assert.match((await samples(absent.muninn)).warning, /may be missing: .* has not confirmed/);
 });
 
 for (const choice of ["keep", "apply"]) {

@@ -142,8 +142,8 @@ export class DeletedTenants {
 
   /** Also for a peer's data: this process may have taken the deletion for valid before it heard of the peer's hold. */
   mustNotBeHeld(tenant: string, createdAtMs = Infinity): void {
-    const { doubt } = this;
     const isDeleted = createdAtMs <= (this.deletedAtMs(tenant) ?? -1);
+    const doubt = this.doubt ?? (isDeleted ? this.#deps.trust?.peerDoubt : undefined);
     if (isDeleted && createdAtMs > (this.#listed.get(tenant) ?? -1)) {
       throw new OpError(
         "unavailable",

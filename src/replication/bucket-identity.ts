@@ -176,6 +176,11 @@ export class BucketIdentity implements BucketTrust {
     return this.problem ?? (lacksPeers && this.#peers().length === 0 ? ISOLATED : undefined);
   }
 
+  get peerDoubt(): string | undefined {
+    const peer = this.#peers(servesReads).find((one) => stateOf(one).isUnregistered);
+    return peer && `${peer.id} has not confirmed that this is its bucket; see its log`;
+  }
+
   /** Before a change that only the bucket keeps is accepted. Rules may be stored elsewhere, so it passes if the bucket is down. */
   async mustBeShared(): Promise<void> {
     await this.refresh();
