@@ -36,9 +36,14 @@ function start(root: string, disk: string, bucket: string, flags: string[] = [])
   });
 }
 
-/** Another installation, which has deleted its tenant of the same name and kept another. */
-async function writeStaging(root: string): Promise<void> {
-  await using muninn = await start(root, "staging-disk", "staging");
+const DELETE = {
+  tenant: { path: "/compactor/delete_tenant", status: 200 },
+  series: { path: "/prometheus/api/v1/admin/tsdb/delete_series?match[]=m", status: 204 },
+};
+
+/** Another installation, which has deleted its tenant of the same name, or its series, and kept another. */
+async function writeStaging(root: string, { path, status } = DELETE.tenant): Promise<void> {
+  await using muninn = await start(root, "staging-disk", "staging", ["-admin-api.enabled=true"]);
   await push({ muninn });
   await muninn.deliver("kept", [
     {
@@ -47,11 +52,7 @@ async function writeStaging(root: string): Promise<void> {
     },
   ]);
   await muninn.flush();
-  const deletion = await muninn.request("/compactor/delete_tenant", {
-    method: "POST",
-    tenant: TENANT,
-  });
-  assert.equal(deletion.status, 200);
+  assert.equal((await muninn.request(path, { method: "POST", tenant: TENANT })).status, status);
   await muninn.stop();
 }
 
@@ -310,31 +311,35 @@ test("so do the peers of a former single process, which has the only copies", as
   assert.match(warning, /may be missing: .* has not confirmed/);
 });
 
-test("so do the peers of one whose other copy was lost, and repair waits for it", async () => {
-  await using folder = await temporaryFolder("foreign");
-  const root = folder.path;
-  await using cluster = await Cluster.start({ all: 3, flags: [bucketFlag(root, "right")] });
-  const [unchecked, lost, absent] = three(cluster);
-  await absent.stop();
-  await push(unchecked);
-  await Promise.all([unchecked.stop(), lost.stop()]);
-  await wipe(lost);
-  await writeStaging(root);
-  const [name = ""] = globSync(join(unchecked.dataDirectory, "*/~registration"));
-  const hash = createHash("sha256").update(await readFile(name));
-  const registered = join(root, "staging/__mimir_cluster/muninn-writers/registered");
-  const key = join(registered, hash.digest("hex").slice(0, 16));
-  await symlink(key, key);
-  for (const node of cluster.nodes) node.flags = [...node.flags, bucketFlag(root, "staging")];
-  await Promise.all(cluster.nodes.map((node) => node.start()));
-  await cluster.settled();
-  const reasons = await pollUntil("repair to wait or end", TIMEOUT_MS, async () => {
-    const { verdict, reasons: all } = await restartOf(absent);
-    return verdict === "safe" || all.join().includes("on hold") ? all.join() : undefined;
+for (const [kind, deletion] of Object.entries(DELETE)) {
+  test(`so do the peers of one whose other copy was lost, and repair waits for it (${kind})`, async () => {
+    await using folder = await temporaryFolder("foreign");
+    const root = folder.path;
+    await using cluster = await Cluster.start({ all: 3, flags: [bucketFlag(root, "right")] });
+    const [unchecked, lost, absent] = three(cluster);
+    await absent.stop();
+    await push(unchecked);
+    await Promise.all([unchecked.stop(), lost.stop()]);
+    await wipe(lost);
+    await writeStaging(root, deletion);
+    const [name = ""] = globSync(join(unchecked.dataDirectory, "*/~registration"));
+    const hash = createHash("sha256").update(await readFile(name));
+    const registered = join(root, "staging/__mimir_cluster/muninn-writers/registered");
+    const key = join(registered, hash.digest("hex").slice(0, 16));
+    await symlink(key, key);
+    for (const node of cluster.nodes) node.flags = [...node.flags, bucketFlag(root, "staging")];
+    await Promise.all(cluster.nodes.map((node) => node.start()));
+    await cluster.settled();
+    const reasons = await pollUntil("repair to wait or end", TIMEOUT_MS, async () => {
+      const { verdict, reasons: all } = await restartOf(absent);
+      return verdict === "safe" || /on hold|not confirmed/.test(all.join())
+        ? all.join()
+        : undefined;
+    });
+    assert.match(reasons, /all-1 has not confirmed/);
+    assert.match((await samples(absent.muninn)).warning, /may be missing: .* has not confirmed/);
   });
-  assert.match(reasons, /all-1 has not confirmed/);
-  assert.match((await samples(absent.muninn)).warning, /may be missing: .* has not confirmed/);
-});
+}
 
 for (const choice of ["keep", "apply"]) {
   test(`an adopted bucket's deletion waits until the operator chooses to ${choice}`, async () => {

@@ -98,6 +98,11 @@ export class DeletedTenants {
     return this.#deps.trust?.doubt;
   }
 
+  /** Why the bucket's deletions may not be meant for a peer's data. */
+  get peerDoubt(): string | undefined {
+    return this.#deps.trust?.peerDoubt;
+  }
+
   /** Whether the right bucket has no deletion that this process does not know. */
   get isComplete(): boolean {
     return this.isCurrent && this.#unconfirmed.size === 0 && this.#deps.trust?.doubt === undefined;
@@ -143,7 +148,7 @@ export class DeletedTenants {
   /** Also for a peer's data: this process may have taken the deletion for valid before it heard of the peer's hold. */
   mustNotBeHeld(tenant: string, createdAtMs = Infinity): void {
     const isDeleted = createdAtMs <= (this.deletedAtMs(tenant) ?? -1);
-    const doubt = this.doubt ?? (isDeleted ? this.#deps.trust?.peerDoubt : undefined);
+    const doubt = this.doubt ?? (isDeleted ? this.peerDoubt : undefined);
     if (isDeleted && createdAtMs > (this.#listed.get(tenant) ?? -1)) {
       throw new OpError(
         "unavailable",

@@ -58,7 +58,11 @@ export class RepairCluster {
   /** As gossip would say. */
   unreachable: ReadonlySet<string> = new Set();
   /** Of all ingesters in the bucket. A deletion that one has listed counts nevertheless, as if it had come before the doubt. */
-  readonly trust = { doubt: undefined as string | undefined, mustBeTrusted: async () => undefined };
+  readonly trust = {
+    doubt: undefined as string | undefined,
+    peerDoubt: undefined as string | undefined,
+    mustBeTrusted: async () => undefined,
+  };
   readonly #options: RepairClusterOptions;
   readonly #instances = new Map<string, Instance>();
   readonly #nodes = new Map<string, RepairNode>();

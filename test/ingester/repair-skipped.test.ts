@@ -313,3 +313,18 @@ test("a tenant that a peer holds is not left out by an ingester that listed its 
   await cluster.untilSafe();
   assert.equal(Object.keys(await cluster.read("a", "t")).length, 2);
 });
+
+test("samples of a pending deletion wait for a peer's registration, and the others do not", async () => {
+  const cluster = await RepairCluster.start();
+  await cluster.push("b", "t", samples("m", 2, [NOW]));
+  await cluster.push("b", "t", samples("kept", 1, [NOW]));
+  await changeDeletions(cluster.bucket, "t", () => [DELETION]);
+  cluster.trust.peerDoubt = "b has not confirmed";
+  await cluster.replaceDisk("a");
+  await cluster.clock.advance(120_000);
+  assert.match(cluster.safety.reasons.join(), /hides samples on b, and b has not confirmed/);
+  assert.match(Object.keys(await cluster.read("a", "t")).join("\n"), /^.*kept.*$/);
+  cluster.trust.peerDoubt = undefined;
+  await cluster.untilSafe();
+  assert.deepEqual(await cluster.read("a", "t"), await cluster.read("b", "t"));
+});

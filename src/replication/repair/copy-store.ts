@@ -74,15 +74,15 @@ export class CopyStore {
 
   /**
    * Leaves out what may be deleted, and rejects if the bucket cannot say what that is. Resolves to the peers of which it left out
-   * samples that may have been written again after their deletion.
+   * samples that may have to stay, each with the reason.
    */
   async store(
     tenant: string,
     copies: readonly Copy[],
     codec: SampleCodec,
     pause: () => Promise<void>,
-  ): Promise<Set<string>> {
-    const unsure = new Set<string>();
+  ): Promise<Map<string, string>> {
+    const unsure = new Map<string, string>();
     const { clock, random, bucket, deletedTenants, writeCopies } = this.#deps;
     await deletedTenants.refresh();
     if (!deletedTenants.isCurrent) {
@@ -102,16 +102,23 @@ export class CopyStore {
     // Before the read: a deletion that finishes later applies only to blocks with an earlier time.
     const ulid = newUlid(clock.nowMs(), random);
     const history = await readDeletionHistory(bucket, tenant);
+    // A pending deletion would hide these copies, and later remove them, without the warning that the peer's doubt causes.
+    const doubt = history.every(isFinished) ? undefined : deletedTenants.peerDoubt;
+    const held = doubt === undefined ? [] : history.filter((one) => !isFinished(one));
+    const reasonOf = ({ peerId }: Origin): string =>
+      doubt === undefined
+        ? `cannot tell whether samples of tenant ${tenant} on ${peerId} were written before or after a series deletion`
+        : `a series deletion of tenant ${tenant} hides samples on ${peerId}, and ${doubt}`;
     const sets: EncodedSeriesSet[] = [];
     let isClipped = false;
     for (const [origin, ofOrigin] of Map.groupBy(live, (copy) => copy.origin)) {
-      const cuts = cutsOf(history.filter(isFinished), origin);
+      const cuts = new SeriesCuts([...held, ...unapplied(history.filter(isFinished), origin)]);
       isClipped ||= !cuts.areNone;
       for (const { set, isInBucket } of ofOrigin) {
         if (!cuts.areNone) await pause();
         const kept = cuts.areNone ? set : finish(withoutCuts(set, cuts));
         if (kept !== set && !isInBucket && hasSamplesIn(set, cuts, codec))
-          unsure.add(origin.peerId);
+          unsure.set(origin.peerId, reasonOf(origin));
         if (kept.seriesCount > 0) sets.push(kept);
       }
     }
@@ -181,18 +188,19 @@ export class CopyStore {
  * Samples count as written again only if the peer has dealt with the deletion and their block is newer than its end. A peer
  * that was frozen still has the deleted ones, and so has one that could not prove a block to be older. `finished`: newest first.
  */
-function cutsOf(finished: readonly PastDeletion[], { applied, writtenByMs }: Origin): SeriesCuts {
+function unapplied(
+  finished: readonly PastDeletion[],
+  { applied, writtenByMs }: Origin,
+): PastDeletion[] {
   const ids = new Set(applied);
   const oldest =
     ids.size < APPLIED_DELETIONS_MAX ? -1 : finished.findLastIndex(({ id }) => ids.has(id));
   const isApplied = (id: string, at: number): boolean =>
     ids.has(id) || (oldest >= 0 && at > oldest);
-  return new SeriesCuts(
-    finished
-      .filter((one, at) => !isApplied(one.id, at) || one.inForceUntilMs > writtenByMs)
-      .map((one) => ({ ...one, maxTimeMs: Math.min(one.maxTimeMs, one.inForceUntilMs) }))
-      .filter(({ minTimeMs, maxTimeMs }) => minTimeMs <= maxTimeMs),
-  );
+  return finished
+    .filter((one, at) => !isApplied(one.id, at) || one.inForceUntilMs > writtenByMs)
+    .map((one) => ({ ...one, maxTimeMs: Math.min(one.maxTimeMs, one.inForceUntilMs) }))
+    .filter(({ minTimeMs, maxTimeMs }) => minTimeMs <= maxTimeMs);
 }
 
 /** Decodes, because a chunk may span a range that the peer has already emptied. */

@@ -257,10 +257,8 @@ export class RepairRound {
     this.#copies = [];
     this.#copiedBytes = 0;
     const { store, missing } = this.#deps;
-    for (const id of await store.store(tenant, copies, missing.codec, () => this.#pause())) {
-      const text = `cannot tell whether samples of tenant ${tenant} on ${id} were written before or after a series deletion`;
-      this.#unsure.set(id, new OpError("unavailable", text));
-    }
+    const unsure = await store.store(tenant, copies, missing.codec, () => this.#pause());
+    for (const [id, reason] of unsure) this.#unsure.set(id, new OpError("unavailable", reason));
     this.#workingSinceMs = this.#deps.clock.monotonicMs();
   }
 
