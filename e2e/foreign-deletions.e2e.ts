@@ -306,9 +306,19 @@ test("so do the peers of a former single process, which has the only copies", as
     flags: [bucketFlag(root, "staging")],
     dataDirectories: { "all-1": join(root, "disk") },
   });
-  const { count, warning } = await samples(cluster.node("all-2").muninn);
-  assert.equal(count, 0);
-  assert.match(warning, /may be missing: .* has not confirmed/);
+  const { muninn } = cluster.node("all-2");
+  const assertWarns = async (): Promise<void> => {
+    const { count, warning } = await samples(muninn);
+    assert.equal(count, 0);
+    assert.match(warning, /may be missing: .* has not confirmed/);
+  };
+  await assertWarns();
+  await cluster.node("all-1").stop();
+  await cluster.seen({ "all-1": "UNHEALTHY" });
+  await assertWarns();
+  await muninn.request("/ingester/ring?forget=all-1&force=true", { method: "POST" });
+  await cluster.seen({ "all-1": undefined });
+  await assertWarns();
 });
 
 for (const [kind, deletion] of Object.entries(DELETE)) {

@@ -59,10 +59,11 @@ export function missingDeletions(view: RingView, tenant: string): string[] {
 
 /** Whether a sample may be only on ingesters that do not know that the bucket's deletions apply to them, or are down. */
 export function isQuorumUnregistered(view: RingView, retainedSinceMs = 0): boolean {
-  const open = view.members.filter(
-    (one) => servesReads(one) && stateOf(one.instance).isUnregistered,
-  );
-  if (open.length === 0) return false;
+  const unregistered = view.members.filter((one) => stateOf(one.instance).isUnregistered);
+  // Stopped and removed ones count too: a query of a deleted tenant reads no ingester, so it would not miss them.
+  if (unregistered.length === 0 && !view.losses.some((one) => stateOf(one).isUnregistered))
+    return false;
+  const open = unregistered.filter(servesReads);
   const plan = planReads(view, retainedSinceMs);
   return (
     view.countUnits([...open, ...plan.missing]) > plan.tolerated ||

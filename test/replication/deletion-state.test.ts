@@ -62,3 +62,20 @@ test("the other copy may have been on a disk that was lost or is unverified", ()
   for (const view of [lost("a"), lost("b", { isRepaired: true }), lost("b", { goneBeforeMs: 0 })])
     assert.equal(isQuorumUnregistered(view), false);
 });
+
+test("an unregistered ingester's doubt outlasts its stop and its removal", () => {
+  const options = { replicationFactor: 3, zoneAware: false };
+  const doubts = (metadata: Record<string, string>, others: string[]): boolean[] => {
+    const running = [instance("c"), instance("d")];
+    const losses = others.map((id) => ({ id, zone: "", lostDataAtMs: NOW_MS }));
+    const stopped = instance("a", { serving: false, metadata });
+    const removed = { id: "a", zone: "", lostDataAtMs: NOW_MS, metadata };
+    return [
+      new RingView(alive(stopped, ...running), options, { losses }),
+      new RingView(alive(...running), options, { losses: [removed, ...losses] }),
+    ].map((view) => isQuorumUnregistered(view));
+  };
+  assert.deepEqual(doubts({ unregistered: "true" }, ["b"]), [true, true]);
+  assert.deepEqual(doubts({ unregistered: "true" }, []), [false, false]);
+  assert.deepEqual(doubts({}, ["b"]), [false, false]);
+});
