@@ -398,5 +398,7 @@ function inheritedState(
     bucketId: stateOf(flushed ?? entries.at(-1) ?? {}).bucketId,
     // Until the WAL is replayed.
     tenantFilter: stateOf(entries.at(-1) ?? {}).tenantFilter ?? (persisted ? ANY_TENANT : ""),
+    // The registration is checked only after the replay.
+    isUnregistered: true,
   };
 }

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isQuorumUnregistered } from "../../src/replication/deletion-state.ts";
+import { entryOf } from "../../src/replication/identity.ts";
 import { withState } from "../../src/replication/state.ts";
+import { ringOf } from "../../src/ring/descriptor.ts";
 import { RingView } from "../../src/ring/ring-view.ts";
 import { alive, instance, NOW_MS, viewOf } from "../ring/fixture.ts";
 
@@ -78,4 +80,20 @@ test("an unregistered ingester's doubt outlasts its stop and its removal", () =>
   assert.deepEqual(doubts({ unregistered: "true" }, ["b"]), [true, true]);
   assert.deepEqual(doubts({ unregistered: "true" }, []), [false, false]);
   assert.deepEqual(doubts({}, ["b"]), [false, false]);
+});
+
+test("an ingester counts as unregistered while it replays its WAL", () => {
+  const doubts = (quorum: { copies: number; zones: number }): boolean => {
+    const quorums = [{ ...quorum, untilMs: NOW_MS }];
+    const earlier = instance("a", { metadata: withState({}, { quorums }) });
+    const entry = entryOf(ringOf([earlier]), { id: "a", zone: "", metadata: {} }, NOW_MS, {
+      address: earlier.address,
+      persisted: { tokens: earlier.tokens, registeredAtMs: earlier.registeredAtMs },
+      quorum,
+    });
+    const members = alive(entry.instance, instance("b"), instance("c"));
+    return isQuorumUnregistered(viewOf(members, { replicationFactor: 3 }));
+  };
+  assert.equal(doubts({ copies: 1, zones: 1 }), true, "it has the only copies");
+  assert.equal(doubts({ copies: 2, zones: 1 }), false, "an ordinary restart");
 });
