@@ -176,8 +176,9 @@ export class BucketIdentity implements BucketTrust {
     return this.problem ?? (lacksPeers && this.#peers().length === 0 ? ISOLATED : undefined);
   }
 
+  /** A stopped peer counts too: repair may have read its samples just before. */
   get peerDoubt(): string | undefined {
-    const peer = this.#peers(servesReads).find((one) => stateOf(one).isUnregistered);
+    const peer = this.#peers().find((one) => one.hasData && stateOf(one).isUnregistered);
     return peer && `${peer.id} has not confirmed that this is its bucket; see its log`;
   }
 

@@ -91,6 +91,14 @@ test("a stopped ingester counts until it is corrected", async () => {
   assert.equal(identity.warning, undefined);
 });
 
+test("a peer that has not confirmed the bucket still holds up repair once it has stopped", async () => {
+  const { identity, see } = await querier("a");
+  await see([{ bucketId: "a", isUnregistered: true }], false);
+  assert.match(identity.peerDoubt ?? "", /^i0 has not confirmed/);
+  await see(ids("a"), false);
+  assert.equal(identity.peerDoubt, undefined);
+});
+
 test("the ID is read again at once when a peer does not find it", async () => {
   const { identity, bucket, see } = await querier("a");
   bucket.id = undefined;
