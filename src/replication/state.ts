@@ -162,8 +162,11 @@ export type ReplicaState = { readonly [Name in keyof Fields]?: Fields[Name] | un
 
 export type Metadata = Instance["metadata"];
 
+/** Every release shows a key without an underscore as a software version. */
+type Key = `${string}_${string}`;
+
 interface Codec<Value> {
-  readonly key: string;
+  readonly key: Key;
   readonly parse: (text: string) => Value | undefined;
   readonly format: (value: Value) => string | undefined;
 }
@@ -229,7 +232,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   missesDeletions: { key: "misses_deletions", parse: () => true, format: String },
   unreadDeletions: text("unread_deletions"),
   holdsDeletions: { key: "holds_deletions", parse: () => true, format: String },
-  isUnregistered: { key: "unregistered", parse: () => true, format: String },
+  isUnregistered: { key: "bucket_unregistered", parse: () => true, format: String },
   deletedTenants: {
     key: "deleted_tenants",
     parse: numberAndText((latestMs, tenantFilter) => ({ latestMs, tenantFilter })),
@@ -286,7 +289,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
 
 const CODEC_OF = CODECS as Readonly<Record<string, Codec<unknown>>>;
 
-const FIELD_OF_KEY = new Map(
+const FIELD_OF_KEY = new Map<string, { name: string; parse: (text: string) => unknown }>(
   Object.entries(CODEC_OF).map(([name, { key, parse }]) => [key, { name, parse }]),
 );
 
@@ -407,11 +410,11 @@ function writersText(writers: readonly Writer[]): string | undefined {
   return parts.join() || undefined;
 }
 
-function text(key: string): Codec<string> {
+function text(key: Key): Codec<string> {
   return { key, parse: String, format: String };
 }
 
-function number(key: string): Codec<number> {
+function number(key: Key): Codec<number> {
   return {
     key,
     parse: (value) => (Number(value) >= 0 ? Number(value) : undefined),
@@ -419,7 +422,7 @@ function number(key: string): Codec<number> {
   };
 }
 
-function list(key: string): Codec<readonly string[]> {
+function list(key: Key): Codec<readonly string[]> {
   return {
     key,
     parse: (value) => value.split(","),

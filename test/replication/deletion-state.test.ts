@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isQuorumUnregistered } from "../../src/replication/deletion-state.ts";
 import { entryOf } from "../../src/replication/identity.ts";
-import { withState } from "../../src/replication/state.ts";
+import { softwareVersions, withState } from "../../src/replication/state.ts";
 import { ringOf } from "../../src/ring/descriptor.ts";
 import { RingView } from "../../src/ring/ring-view.ts";
 import { alive, instance, NOW_MS, viewOf } from "../ring/fixture.ts";
@@ -10,7 +10,7 @@ import { alive, instance, NOW_MS, viewOf } from "../ring/fixture.ts";
 test("the bucket is in doubt once unregistered ingesters may have all copies of a sample", () => {
   const doubts = (count: number, replicationFactor: number) => {
     const all = ["a", "b", "c"].map((id, at) =>
-      instance(id, { metadata: at < count ? { unregistered: "true" } : {} }),
+      instance(id, { metadata: at < count ? { bucket_unregistered: "true" } : {} }),
     );
     return isQuorumUnregistered(viewOf(alive(...all), { replicationFactor }));
   };
@@ -26,7 +26,7 @@ test("a stopped ingester may have the other copy, but none of the same zone", ()
       instance(id, {
         zone: id.slice(0, 1),
         serving: id !== stopped,
-        metadata: unregistered.includes(id) ? { unregistered: "true" } : {},
+        metadata: unregistered.includes(id) ? { bucket_unregistered: "true" } : {},
       }),
     );
     return isQuorumUnregistered(viewOf(alive(...all), { zoneAware: true }));
@@ -49,7 +49,7 @@ test("one ingester is enough while it has samples that were written with one cop
 });
 
 test("the other copy may have been on a disk that was lost or is unverified", () => {
-  const a = instance("a", { metadata: { unregistered: "true" } });
+  const a = instance("a", { metadata: { bucket_unregistered: "true" } });
   const lost = (id: string, changes = {}): RingView =>
     new RingView(
       alive(a, instance("c"), instance("d")),
@@ -77,8 +77,8 @@ test("an unregistered ingester's doubt outlasts its stop and its removal", () =>
       new RingView(alive(...running), options, { losses: [removed, ...losses] }),
     ].map((view) => isQuorumUnregistered(view));
   };
-  assert.deepEqual(doubts({ unregistered: "true" }, ["b"]), [true, true]);
-  assert.deepEqual(doubts({ unregistered: "true" }, []), [false, false]);
+  assert.deepEqual(doubts({ bucket_unregistered: "true" }, ["b"]), [true, true]);
+  assert.deepEqual(doubts({ bucket_unregistered: "true" }, []), [false, false]);
   assert.deepEqual(doubts({}, ["b"]), [false, false]);
 });
 
@@ -96,4 +96,9 @@ test("an ingester counts as unregistered while it replays its WAL", () => {
   };
   assert.equal(doubts({ copies: 1, zones: 1 }), true, "it has the only copies");
   assert.equal(doubts({ copies: 2, zones: 1 }), false, "an ordinary restart");
+});
+
+test("the flag is not shown as a software version", () => {
+  const metadata = withState({ muninn: "0.3.0" }, { isUnregistered: true });
+  assert.deepEqual([...softwareVersions({ metadata })], [["muninn", "0.3.0"]]);
 });
