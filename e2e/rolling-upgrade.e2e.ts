@@ -17,6 +17,7 @@ import { Api, seconds } from "./harness/query.ts";
 import { checkWindows } from "./upgrade/check.ts";
 import { BATCHES, DOWNSAMPLED_ONLY, HOUR_MS, TENANTS } from "./upgrade/model.ts";
 import { buildRelease, RELEASES, type Release, unlessHistory } from "./upgrade/release.ts";
+import { checkRulesContinued, RULED_TENANT, startRules } from "./upgrade/ruled-tenant.ts";
 
 const skip = unlessHistory();
 const OLD = skip === false ? await buildRelease() : "";
@@ -35,6 +36,7 @@ const ROLES = [
   "store-gateway",
   "ingester",
   "querier",
+  "ruler",
 ];
 
 function inOrder(cluster: Cluster): ClusterNode[] {
@@ -124,7 +126,7 @@ class Load {
   }
 }
 
-/** Eleven processes of the release, on the bucket that it once wrote. */
+/** Every role of the release, on the bucket that it once wrote. */
 async function startCluster(from: Release, checkout: string, folder: string): Promise<Cluster> {
   // Fills the compile cache. Otherwise every process compiles the sources, which doubles the time of the start.
   await using first = await Muninn.start({ dataDirectory: join(folder, "warm-up"), checkout });
@@ -132,12 +134,17 @@ async function startCluster(from: Release, checkout: string, folder: string): Pr
   const fixture = join(import.meta.dirname, `upgrade/${RELEASES[from]}.tar.gz`);
   execFileSync("tar", ["-xzf", fixture, "-C", folder]);
   const bucket = join(folder, "blocks");
+  // The test starts the same group anew.
+  for (const path of [`rules/${RULED_TENANT}`, "__mimir_cluster/muninn-ruler"]) {
+    await rm(join(bucket, path), { recursive: true, force: true });
+  }
   return await Cluster.start({
     checkout,
     queriers: 2,
     frontends: 1,
     storeGateways: 2,
     compactors: 1,
+    rulers: from === "0.3.0" ? 2 : 0,
     flags: [
       PATIENT_WRITES,
       `-blocks-storage.filesystem.dir=${bucket}`,
@@ -152,26 +159,31 @@ async function startCluster(from: Release, checkout: string, folder: string): Pr
   });
 }
 
-test("a cluster of 0.2.0 under load is upgraded and rolled back, and no write or query fails", {
-  skip,
-}, async () => {
-  const old = await buildRelease("0.2.0");
-  await using folder = await temporaryFolder("rolling");
-  await using cluster = await startCluster("0.2.0", old, folder.path);
-  await compacted(cluster.node("compactor-1").muninn);
-  await using load = new Load(cluster);
+for (const release of ["0.3.0", "0.2.0"] as const) {
+  test(`a cluster of ${release} under load is upgraded and rolled back, and no write or query fails`, {
+    skip,
+  }, async () => {
+    const old = await buildRelease(release);
+    await using folder = await temporaryFolder("rolling");
+    await using cluster = await startCluster(release, old, folder.path);
+    await compacted(cluster.node("compactor-1").muninn);
+    await using load = new Load(cluster);
+    const [ruler] = cluster.targets("ruler");
+    const alerts = ruler && (await startRules(ruler.muninn, Date.now));
 
-  for (const node of inOrder(cluster)) await load.replace(node, undefined);
-  await cluster.node("ingester-1").muninn.flush();
-  await compacted(cluster.node("compactor-1").muninn);
-  await load.check("upgraded");
+    for (const node of inOrder(cluster)) await load.replace(node, undefined);
+    await cluster.node("ingester-1").muninn.flush();
+    await compacted(cluster.node("compactor-1").muninn);
+    await load.check("upgraded");
 
-  for (const node of inOrder(cluster)) await load.replace(node, old);
-  await load[Symbol.asyncDispose]();
-  const api = cluster.node("query-frontend-1").api(TENANT);
-  assert.equal(await load.writer.verify(api), load.writer.acknowledgedSamples);
-  await checkWindows(cluster.api("team-b"), "team-b", BATCHES.rewritten);
-});
+    for (const node of inOrder(cluster)) await load.replace(node, old);
+    await load[Symbol.asyncDispose]();
+    const frontend = cluster.node("query-frontend-1");
+    assert.equal(await load.writer.verify(frontend.api(TENANT)), load.writer.acknowledgedSamples);
+    await checkWindows(cluster.api("team-b"), "team-b", BATCHES.rewritten);
+    if (alerts) await checkRulesContinued(frontend.muninn, alerts, Date.now());
+  });
+}
 
 test("a cluster of 0.1.0 under load is upgraded and rolled back, and no write or query fails", {
   skip,

@@ -16,6 +16,7 @@ import {
   pushMixed,
 } from "./upgrade/mixed-tenant.ts";
 import { AFTER_UPGRADE, at, commonFlags, KILLED_AT_MS, push, REUSED } from "./upgrade/model.ts";
+import { ALERTS_FILE, checkRulesContinued, checkRulesKept } from "./upgrade/ruled-tenant.ts";
 
 /** Without the results cache, so that every check reads the data. */
 const FLAGS = ["-query-frontend.cache-results=false", "-compactor.cleanup-interval=500ms"];
@@ -26,6 +27,8 @@ for (const [fixture, when] of [
   ["downsampled-folder", "years later"],
   ["2eccfe18", "a minute later"],
   ["2eccfe18", "years later"],
+  ["a5362bc3", "a minute later"],
+  ["a5362bc3", "years later"],
 ]) {
   test(`data of ${fixture}, opened ${when}`, async () => {
     await using folder = await temporaryFolder("upgrade");
@@ -35,7 +38,8 @@ for (const [fixture, when] of [
       "-C",
       folder.path,
     ]);
-    const hasMixed = fixture === "2eccfe18";
+    const hasRuler = fixture === "a5362bc3";
+    const hasMixed = hasRuler || fixture === "2eccfe18";
     const checkAll = async (muninn: Muninn, stage: string): Promise<void> => {
       await check(muninn, stage, AFTER_UPGRADE);
       if (hasMixed) await checkMixed(muninn, stage, [MIXED_AFTER_UPGRADE]);
@@ -58,6 +62,11 @@ for (const [fixture, when] of [
         assert.deepEqual(JSON.parse(body).data.result, [
           { metric: REUSED.kept.labels, values: [[KILLED_AT_MS / 1000, "2"]] },
         ]);
+      }
+      if (hasRuler) {
+        const alerts = JSON.parse(await readFile(join(folder.path, ALERTS_FILE), "utf8"));
+        if (when === "years later") await checkRulesKept(muninn, alerts);
+        else await checkRulesContinued(muninn, alerts, KILLED_AT_MS + 60_000);
       }
       if (hasMixed) {
         await checkMixed(muninn, "opened");
@@ -92,7 +101,11 @@ for (const [fixture, when] of [
     assert.equal(typeof volumeId, "string");
     assert.match(walEnd, /^\d{8}\/\d{12}$/);
     assert.match(walId, /^[0-9a-f]{16}$/);
-    assert.deepEqual(identity, { ...tokens, writer_epoch_ms: tokens.registered_at_ms });
+    const { volume_id: _volume, wal_end: _end, wal_id: earlierWalId, ...earlier } = tokens;
+    if (earlierWalId !== undefined) assert.equal(walId, earlierWalId);
+    // The first upgrade to 0.3.0 or later names the disk's writer record.
+    const added = hasRuler ? {} : { writer_epoch_ms: tokens.registered_at_ms };
+    assert.deepEqual(identity, { ...earlier, ...added });
     assert.ok(progressMs > (earlierProgressMs ?? tokens.registered_at_ms));
     assert.match(quorums, /^1\/1@\d+$/);
 

@@ -22,6 +22,7 @@ export interface ClusterOptions {
   readonly frontends?: number;
   readonly storeGateways?: number;
   readonly compactors?: number;
+  readonly rulers?: number;
   /** Another built checkout that all nodes run at first. */
   readonly checkout?: string;
   /** Of all nodes at first. */
@@ -200,6 +201,7 @@ function namesOf(options: ClusterOptions): string[] {
     ...named("query-frontend", frontends),
     ...named("store-gateway", options.storeGateways ?? 0),
     ...named("compactor", options.compactors ?? 0),
+    ...named("ruler", options.rulers ?? 0),
   ];
 }
 

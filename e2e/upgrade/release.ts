@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { skipUnless } from "../harness/requirements.ts";
 
-export const RELEASES = { "0.1.0": "06bb0de", "0.2.0": "2eccfe18" } as const;
+export const RELEASES = { "0.1.0": "06bb0de", "0.2.0": "2eccfe18", "0.3.0": "a5362bc3" } as const;
 export type Release = keyof typeof RELEASES;
 
 const CHECKOUT = join(import.meta.dirname, "../..");

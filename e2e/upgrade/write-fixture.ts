@@ -1,7 +1,7 @@
 /** `node e2e/upgrade/write-fixture.ts CHECKOUT ARCHIVE`: has a built checkout of a release write the data of model.ts. Needs GNU tar. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { existsSync, globSync } from "node:fs";
+import { existsSync, globSync, readFileSync } from "node:fs";
 import { readdir, rm, stat, utimes, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -32,6 +32,7 @@ import {
   REUSED,
   TENANTS,
 } from "./model.ts";
+import { ALERTS_FILE, startRules } from "./ruled-tenant.ts";
 import { writeRepaired } from "./write-repaired.ts";
 
 const [checkout = "", archive] = process.argv.slice(2).map((path) => resolve(path));
@@ -42,6 +43,7 @@ if (archive === undefined) {
 await using folder = await temporaryFolder("fixture");
 const isAfter06bb0de = existsSync(join(checkout, "docs/formats/deleted-tenants.md"));
 const hasMixed = existsSync(join(checkout, "docs/formats/replica-repair.md"));
+const hasRuler = existsSync(join(checkout, "docs/formats/ruler.md"));
 
 await using settings = await temporaryFolder("fixture-settings");
 const runtimeFile = join(settings.path, "overrides.yaml");
@@ -52,13 +54,21 @@ await writeFile(runtimeFile, JSON.stringify({ overrides }));
 async function runAt(
   nowMs: number,
   { flags = [] as string[], ingester = {}, signal = "SIGTERM" as NodeJS.Signals },
-  work: (muninn: Muninn) => Promise<void>,
+  work: (muninn: Muninn, now: () => number) => Promise<void>,
 ): Promise<void> {
-  // The release has no flags for these, and by default checkpoints only after 128 MiB of WAL.
-  const module = pathToFileURL(join(checkout, "src/ingester/options.ts")).href;
-  const preload = `import { DEFAULT_INGESTER_OPTIONS as options } from "${module}";
-    Object.assign(options, ${JSON.stringify({ maintenancePeriodMs: 200, ...ingester })});`;
   const clockOffsetMs = nowMs - Date.now();
+  const url = (path: string): string => pathToFileURL(join(checkout, path)).href;
+  // The release has no flags for these options, and by default checkpoints only after 128 MiB of WAL.
+  // It takes the times of new files for the bucket's clock, and pauses deletion if that is far off.
+  const preload = `import { DEFAULT_INGESTER_OPTIONS as options } from "${url("src/ingester/options.ts")}";
+    import { NodeFileSystem } from "${url("src/sys/node-file-system.ts")}";
+    Object.assign(options, ${JSON.stringify({ maintenancePeriodMs: 200, ...ingester })});
+    const { stat } = NodeFileSystem.prototype;
+    NodeFileSystem.prototype.stat = async function (path) {
+      const found = await stat.call(this, path);
+      if (found?.modifiedMs > ${at(31)}) found.modifiedMs += ${clockOffsetMs};
+      return found;
+    };`;
   await using muninn = await Muninn.start({
     checkout,
     clockOffsetMs,
@@ -74,7 +84,7 @@ async function runAt(
     ],
   });
   await compacted(muninn);
-  await work(muninn);
+  await work(muninn, () => Date.now() + clockOffsetMs);
   await muninn.stop(signal);
   // The compactor takes a file's modification time for the time of its upload.
   for (const name of await readdir(folder.path, { recursive: true })) {
@@ -113,6 +123,19 @@ function collected(muninn: Muninn): Promise<void> {
   return reached(muninn, "cortex_ingester_memory_series_removed_total", 3 * TENANTS.length);
 }
 
+/** Since 0.3.0, the time between two runs does not count towards deletion delays. */
+async function deleteMarked(nowMs: number): Promise<void> {
+  const flags = [
+    "-compactor.deletion-delay=2s",
+    "-compactor.tenant-cleanup-delay=2s",
+    "-blocks-storage.bucket-store.ignore-deletion-marks-delay=1s",
+  ];
+  const marks = join(folder.path, "blocks/**/markers/*deletion-mark.json");
+  await runAt(nowMs, { flags }, async () => {
+    await pollUntil("the deletions", 120_000, () => globSync(marks).length === 0 || undefined);
+  });
+}
+
 for (const [batch, mixed] of [
   [DOWNSAMPLED_ONLY, MIXED.downsampledOnly],
   [BATCHES.rewritten, MIXED.rewritten],
@@ -142,6 +165,8 @@ for (const [batch, mixed] of [
     ];
     execFileSync(process.execPath, [join(checkout, "bin/muninn.js"), ...mark]);
   });
+  const hasDueMarks = batch === DOWNSAMPLED_ONLY || batch === BATCHES.compacted;
+  if (hasRuler && hasDueMarks) await deleteMarked(batch.toMs + 3_600_000);
   // Local retention would remove these, but only in a process that has run for two hours.
   if (batch === BATCHES.uploaded) continue;
   for (const block of globSync(join(folder.path, "tsdb/*/01*")))
@@ -162,7 +187,7 @@ await runAt(at(23, 9), { flags }, async (muninn) => {
 await runAt(at(23, 10), { flags, ingester: { checkpointBytes: 1 } }, (muninn) =>
   reached(muninn, "cortex_ingester_tsdb_wal_truncations_total", 1),
 );
-await runAt(KILLED_AT_MS, { flags, signal: "SIGKILL" }, async (muninn) => {
+await runAt(KILLED_AT_MS, { flags, signal: "SIGKILL" }, async (muninn, now) => {
   await push(muninn, BATCHES.wal);
   await collected(muninn);
   await push(muninn, BATCHES.afterCollection, BATCHES.lateInWal);
@@ -175,6 +200,11 @@ await runAt(KILLED_AT_MS, { flags, signal: "SIGKILL" }, async (muninn) => {
   await pushExtras(muninn);
   await checkMixed(muninn, "the release's own answers");
   await checkExtras(muninn);
+  if (!hasRuler) return;
+  await writeFile(join(folder.path, ALERTS_FILE), JSON.stringify(await startRules(muninn, now)));
+  const stored = join(folder.path, "blocks/__mimir_cluster/muninn-ruler/progress/*.json");
+  const hasProgress = () => globSync(stored).some((path) => readFileSync(path).includes("ruled/"));
+  await pollUntil("the ruler's progress", 60_000, () => hasProgress() || undefined);
 });
 execFileSync("tar", [
   "--sort=name",
