@@ -1,17 +1,14 @@
-# Stage 1 runs the build of the npm package. The image's own Node is new enough, so the Node
-# binaries among the optional dependencies are left out of the result.
+# Stage 1 builds dist/, which contains the dependencies.
 FROM node:24-slim AS build
 WORKDIR /muninn
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY . .
 RUN npm run build
-RUN npm prune --omit=dev --omit=optional --ignore-scripts --no-audit --no-fund
 
 # Stage 2 runs in /, so the default data directory ./data is the volume.
 FROM node:24-slim
 COPY --from=build /muninn/package.json /muninn/
-COPY --from=build /muninn/node_modules /muninn/node_modules
 COPY --from=build /muninn/dist /muninn/dist
 COPY bin /muninn/bin
 RUN mkdir /data && chown node:node /data && ln -s /muninn/bin/muninn.js /usr/local/bin/muninn

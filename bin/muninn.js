@@ -1,12 +1,12 @@
 #!/usr/bin/env node
 /*
- * Starts Muninn on Node 24 or newer: from src/ in a checkout, from dist/ in a package, which has no src/. If this Node is
+ * Starts Muninn on Node 24 or newer: from the bundle in dist/, or from src/ if that has changed since the build. If this Node is
  * older, the one that npm installs with Muninn takes over: same arguments, same streams, same exit code, signals passed on.
  * Must parse on Node 12, so that an old one can say what is missing: no syntax after ES2019, no top-level await.
  * (The file is an ES module by package.json, hence the imports.)
  */
 import { spawn } from "child_process";
-import { existsSync } from "fs";
+import { existsSync, readFileSync, statSync } from "fs";
 import { createRequire } from "module";
 import { dirname, join } from "path";
 import { fileURLToPath, pathToFileURL } from "url";
@@ -42,8 +42,21 @@ async function start() {
   setFlagsFromString("--heap-growing-percent=400");
   registerHooks({ resolve: resolveOwnModule });
   if (process.env[HANDED_OVER] !== undefined) endWithLauncher();
-  if (existsSync(join(root, "src", "cli", "main.ts"))) await import("../src/cli/main.ts");
-  else await import("../dist/cli/main.js");
+  await import(hasNewerSources() ? "../src/cli/main.ts" : "../dist/modules/main.js");
+}
+
+/** A package has no src/. A new file needs no check: it counts only once another one imports it. */
+function hasNewerSources() {
+  if (!existsSync(join(root, "src", "cli", "main.ts"))) return false;
+  try {
+    const built = JSON.parse(readFileSync(join(root, "dist", "sources.json"), "utf8"));
+    return built.some(([path, size, mtimeMs]) => {
+      const now = statSync(`${root}/${path}`);
+      return now.size !== size || now.mtimeMs !== mtimeMs;
+    });
+  } catch {
+    return true;
+  }
 }
 
 /** Our modules name each other by their exact paths. Node would look at the disk for each of thousands of imports. */

@@ -23,7 +23,7 @@ test("the files of the image are a whole program", async () => {
     const path = join(clone, name);
     if (existsSync(path)) await cp(path, join(stage, name), { recursive: true });
   }
-  // In place of `npm ci` and `npm prune`; install.e2e.ts runs with the production packages alone.
+  // In place of `npm ci`.
   await symlink(join(ROOT, "node_modules"), join(stage, "node_modules"));
   assert.match(build, /^RUN npm run build$/m);
   await shell(stage, "npm", "run", "build");

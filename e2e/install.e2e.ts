@@ -44,10 +44,10 @@ test("npm pack, then npm install", async () => {
   );
   const stamp = await readFile(join(modules, "muninn/deploy/helm/muninn/files/revision"), "utf8");
   assert.equal(stamp.trim(), revision);
-  const built = await readFile(join(modules, "muninn/dist/cli/main.js"), "utf8");
+  const built = await readFile(join(modules, "muninn/dist/modules/main.js"), "utf8");
   const source = await readFile(join(clone, "src/cli/main.ts"), "utf8");
   const map = new SourceMap(
-    JSON.parse(await readFile(join(modules, "muninn/dist/cli/main.js.map"), "utf8")),
+    JSON.parse(await readFile(join(modules, "muninn/dist/modules/main.js.map"), "utf8")),
   );
   const lineOf = (text: string): number =>
     text.split("\n").findIndex((line) => line.startsWith("async function main"));

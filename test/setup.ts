@@ -17,4 +17,6 @@ if (isMainThread) {
 
   // For tests that call the PromQL engine without its worker.
   await (await import("../src/promql/engine/xxhash64.ts")).xxhashLoaded;
+  // The ruler loads it on first use, which a test on virtual time would not wait for.
+  await import("../src/ruler/template/template.ts");
 }

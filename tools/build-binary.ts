@@ -15,7 +15,6 @@ import {
 import { createRequire } from "node:module";
 import { basename } from "node:path";
 import { build } from "esbuild";
-import { bundle } from "./bundle.ts";
 import { licenses } from "./licenses.ts";
 
 const WORK = "build/parts";
@@ -34,7 +33,6 @@ if (process.platform !== "linux") {
 
 rmSync(WORK, { recursive: true, force: true });
 mkdirSync(WORK, { recursive: true });
-const metafile = await bundle(`${WORK}/modules`);
 await build({
   entryPoints: ["tools/binary-loader.ts"],
   outfile: `${WORK}/loader.cjs`,
@@ -45,9 +43,8 @@ await build({
 
 const assets = [
   `${WORK}/loader.cjs`,
-  ...Object.keys(metafile.outputs),
-  "dist/kernel/kernel.wasm",
-  ...globSync("dist/ui/explore/bundle/explore.*"),
+  "bin/muninn.js",
+  ...globSync(["dist/kernel.wasm", "dist/modules/*.js", "dist/modules/bundle/*"]),
 ];
 writeFileSync(
   `${WORK}/sea.json`,
@@ -76,11 +73,8 @@ writeFileSync(
   `${TARGET}-licenses.txt`,
   [
     readFileSync("LICENSE", "utf8"),
-    licenses([
-      process.execPath,
-      ...Object.keys(metafile.inputs).filter((path) => !path.startsWith("named:")),
-    ]),
-    readFileSync("dist/ui/explore/bundle/licenses.txt", "utf8"),
+    licenses([process.execPath]),
+    readFileSync("dist/licenses.txt", "utf8"),
   ].join("\n\n---\n\n"),
 );
 rmSync(WORK, { recursive: true });

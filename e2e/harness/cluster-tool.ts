@@ -1,5 +1,5 @@
 /** `muninn tool …` as a person runs it. */
-import { LAUNCHER, SOURCE_LAUNCHER } from "./launcher.ts";
+import { LAUNCHER } from "./launcher.ts";
 import { Program } from "./program.ts";
 
 export interface ToolResult {
@@ -19,7 +19,6 @@ export function startMuninn(...words: readonly string[]): Program {
   return new Program({
     name: `muninn ${words[0] ?? ""}`,
     command: process.execPath,
-    // dev-cluster starts bin/muninn.js, which the bundle does not have.
-    arguments: [words[0] === "dev-cluster" ? SOURCE_LAUNCHER : LAUNCHER, ...words],
+    arguments: [LAUNCHER, ...words],
   });
 }

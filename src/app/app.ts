@@ -9,8 +9,14 @@ import { BUILD } from "../sys/build.ts";
 import type { Readiness, ServiceView, TenantView } from "../ui/views.ts";
 import type { Machine } from "./machine.ts";
 import { newRegistry } from "./metrics.ts";
-import { type BuiltModule, buildModules, inOrderOfNeed, type Overview } from "./module.ts";
-import { modules, TARGETS } from "./modules.ts";
+import {
+  type BuiltModule,
+  buildModules,
+  inOrderOfNeed,
+  type Module,
+  type Overview,
+} from "./module.ts";
+import { TARGETS } from "./modules.ts";
 import type { Parts } from "./parts.ts";
 import { requestResources } from "./request-resources.ts";
 
@@ -23,10 +29,12 @@ export class App implements Overview {
   #stopping = false;
 
   /**
+   * `modules`: from `loadModules`.
    * `warnings`: of the configuration, for the status page and /ready; the log has them already. `explicit`: YAML paths of
    * the options that the operator has set.
    */
   constructor(
+    modules: readonly Module<Parts>[],
     config: Config,
     machine: Machine,
     warnings: readonly string[] = [],

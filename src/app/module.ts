@@ -63,7 +63,7 @@ export function moduleOf<Parts extends object>() {
   });
 }
 
-/** The modules wanted and all they need. `modules` must name each module after its needs. */
+/** The modules wanted and all they need. `modules` must name each module after its needs, and may lack optional ones. */
 export function inOrderOfNeed<Parts extends object>(
   modules: readonly Module<Parts>[],
   wanted: readonly (keyof Parts & string)[],
@@ -76,7 +76,8 @@ export function inOrderOfNeed<Parts extends object>(
       const isOptional = entry.endsWith("?");
       const need = isOptional ? entry.slice(0, -1) : entry;
       assert(
-        before.some((other) => other === need),
+        before.some((other) => other === need) ||
+          (isOptional && modules.every((other) => other.name !== need)),
         `module ${name} stands before ${need}, which it needs`,
       );
       if (!isOptional) needed.add(need);

@@ -36,14 +36,16 @@ import { frontendCacheMetrics, shardingMetrics } from "../query-frontend/metrics
 import { SchedulerComponent } from "../query-frontend/scheduler/component.ts";
 import { incompleteness, outsideWarnings, planReads } from "../replication/completeness.ts";
 import { extraAheadMs } from "../replication/write-quorums.ts";
+import { QuerierServer } from "../rpc/querier/server.ts";
 import { registerBackfillHint, registerConfigRoutes } from "../ruler/api/config-routes.ts";
-import { extrasReaderModule } from "./extras-modules.ts";
+import { extrasReaderModule } from "./extras-reader-module.ts";
 import type { Machine } from "./machine.ts";
+import { membership } from "./membership.ts";
 import { type Module, moduleOf } from "./module.ts";
 import { httpOptions, ingesterReadOptions, querierOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
 import { statisticsRing } from "./ring-shares.ts";
-import { forwardedConfig, rulerModules } from "./ruler-modules.ts";
+import { forwardedConfig, rulerPeersModule, rulersModule } from "./ruler-client-modules.ts";
 import { changesHook } from "./storage-modules.ts";
 
 const module = moduleOf<Parts>();
@@ -224,7 +226,12 @@ export const queryModules: readonly Module<Parts>[] = [
 
   extrasReaderModule,
 
-  ...rulerModules,
+  rulerPeersModule,
+];
+
+/** After the ruler, if the process has one. */
+export const queryApiModules: readonly Module<Parts>[] = [
+  rulersModule,
 
   module(
     "queryApi",
@@ -355,3 +362,22 @@ function answerCache(
     metrics: frontendCacheMetrics(registry),
   };
 }
+
+/** As long as it is in the ring, frontends of other processes send queries. */
+export const querierRingModule = module(
+  "querierRing",
+  ["rings", "rpc", "querier"],
+  (context, { rings, rpc, querier: { querier, reader } }) => {
+    const { config, machine } = context;
+    const served = new QuerierServer({ querier, reader, clock: machine.clock });
+    rpc.serveQueries(served);
+    const ring = membership("querier", rings.serviceMember("querier"), context, rpc);
+    return {
+      ...ring,
+      stop: async () => {
+        await ring.stop();
+        await served.finish(config.server.gracefulShutdownTimeoutMs);
+      },
+    };
+  },
+);

@@ -1,4 +1,4 @@
-/** The ruler of this process, and how any process reaches all rulers. */
+/** The ruler of this process. */
 
 import { ActiveQueries } from "../api/active-queries.ts";
 import { queryApiMetrics } from "../api/metrics.ts";
@@ -7,13 +7,10 @@ import { registerApiRoutes } from "../api/routes.ts";
 import { rulesRoutes } from "../api/rules-routes.ts";
 import { MountRecord } from "../base/mount-record.ts";
 import { perform } from "../base/work.ts";
-import { instanceId } from "../cluster/ring-names.ts";
 import { instanceAddress } from "../cluster/rings.ts";
 import { refusedTenants } from "../replication/writable.ts";
-import { RulerPool, rulerConfigRoute, rulerRoutes } from "../rpc/http/ruler-calls.ts";
+import { rulerConfigRoute, rulerRoutes } from "../rpc/http/ruler-calls.ts";
 import { StatusPool } from "../rpc/http/status-calls.ts";
-import type { RuleConfigService, RulerClient } from "../rpc/ruler.ts";
-import { AllRulers, askOne } from "../ruler/all-rulers.ts";
 import { ConfigApi } from "../ruler/api/config-api.ts";
 import { registerConfigRoutes, registerRulerAdminRoutes } from "../ruler/api/config-routes.ts";
 import { ClusterClock, type Voters } from "../ruler/cluster-clock.ts";
@@ -31,6 +28,7 @@ import { WriteOutages } from "../ruler/write-outages.ts";
 import { UndiciPoster } from "../sys/http-poster.ts";
 import { recordedRuleQueries, StoredRuleUses } from "../usage/recording.ts";
 import { SeriesAppender } from "../write/series.ts";
+import { backfillModule } from "./backfill-module.ts";
 import { type Module, moduleOf } from "./module.ts";
 import { openBucket } from "./open-bucket.ts";
 import { querierOptions } from "./options.ts";
@@ -121,25 +119,6 @@ export const rulerModules: readonly Module<Parts>[] = [
       await opened.close();
     };
     return { part, stop: close, discard: close };
-  }),
-
-  module("rulerPeers", ["cluster", "rings", "rpc"], ({ machine, registry }, parts) => {
-    const { cluster, rings, rpc } = parts;
-    const ring = new RulerRing(rings.ruler, cluster.rulerReachability);
-    const pool = new RulerPool(rpc.clientOptions, { clock: machine.clock, registry });
-    rings.ruler.onChange(() => {
-      pool.retain(new Set(rings.ruler.view.members.map(({ instance }) => instance.id)));
-    });
-    const live = (exceptId?: string) =>
-      new Map(
-        ring.live
-          .filter(({ instance }) => instance.id !== exceptId)
-          .map(({ instance: { id, address } }) => [
-            id,
-            pool.clientFor({ instanceId: id, address }),
-          ]),
-      );
-    return { part: { live, exist: () => !ring.isEmpty }, stop: () => pool.close() };
   }),
 
   module(
@@ -249,26 +228,10 @@ export const rulerModules: readonly Module<Parts>[] = [
       return { part, start, stop };
     },
   ),
-
-  module("rulers", ["rulerPeers", "ruler?"], ({ config, machine }, { rulerPeers, ruler }) => {
-    const own = instanceId("ruler", config, machine.hostName);
-    const clients = (): Map<string, RulerClient> =>
-      ruler === undefined
-        ? rulerPeers.live()
-        : new Map<string, RulerClient>([[own, ruler], ...rulerPeers.live(own)]);
-    return { part: new AllRulers({ clients, hasRulers: rulerPeers.exist }) };
-  }),
 ];
 
-/** For a process without a ruler, whose own settings may name other rule storage than the rulers use. */
-export function forwardedConfig({ live }: Parts["rulerPeers"]): RuleConfigService {
-  return {
-    config: (tenant, request) => askOne(live(), tenant, (ruler) => ruler.config(tenant, request)),
-  };
-}
-
 /** After `queryApi`, which serves the state of rules where there is one. */
-export const rulerApiModule: Module<Parts> = module(
+const rulerApiModule: Module<Parts> = module(
   "rulerApi",
   [
     "http",
@@ -316,3 +279,5 @@ export const rulerApiModule: Module<Parts> = module(
     return { part: undefined };
   },
 );
+
+export const rulerApiModules: readonly Module<Parts>[] = [backfillModule, rulerApiModule];

@@ -29,6 +29,7 @@ import { SystemClock } from "../sys/system-clock.ts";
 import { SystemRandom } from "../sys/system-random.ts";
 import { bootId, volumeId } from "../sys/volume-id.ts";
 import { App } from "./app.ts";
+import { loadModules } from "./modules.ts";
 
 export async function runApp({
   config,
@@ -64,6 +65,7 @@ export async function runApp({
   let app: App;
   try {
     app = new App(
+      await loadModules(config.target),
       config,
       {
         clock,

@@ -1,31 +1,24 @@
-/** The modules around the bucket: what all read it with, and the components that serve and keep its blocks. */
+/** The modules around the bucket: what all components read it with. */
 
 import type { onRequestHookHandler } from "fastify";
 import { newUlid } from "../base/ulid.ts";
-import { BlockOwners } from "../blocks/block-owners.ts";
 import { BucketIndexes } from "../blocks/bucket-indexes.ts";
 import { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { KNOWN_DELETIONS_DEFAULTS, KnownDeletions } from "../blocks/deletions/known-deletions.ts";
 import { adoptBucket, readBucketId } from "../blocks/ingested.ts";
-import { hasIngester, instanceId } from "../cluster/ring-names.ts";
-import { CompactorComponent } from "../compactor/component.ts";
-import { ringOwnership } from "../compactor/ownership.ts";
+import { hasIngester } from "../cluster/ring-names.ts";
 import { bucketMetrics } from "../objstore/metrics.ts";
 import { watchBucketChanges } from "../replication/bucket-changes.ts";
 import { BucketIdentity, NO_ID } from "../replication/bucket-identity.ts";
-import { membersLacking } from "../replication/capabilities.ts";
 import {
   deletedByMs,
   isQuorumUnregistered,
   missingDeletions,
 } from "../replication/deletion-state.ts";
-import { StoreGatewayComponent } from "../store-gateway/component.ts";
 import { Caches } from "./caches.ts";
-import { compactorOptions } from "./compactor-options.ts";
-import { membership } from "./membership.ts";
 import { type Module, moduleOf } from "./module.ts";
 import { ObjectStorage } from "./object-storage.ts";
-import { bucketIndexesOptions, storeGatewayOptions } from "./options.ts";
+import { bucketIndexesOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
 import { diskRegistrationModule } from "./registration-modules.ts";
 import { bucketHistory } from "./state-publisher.ts";
@@ -105,7 +98,7 @@ export function changesHook(parts: Pick<Parts, "gate" | "bucketIdentity">): onRe
   };
 }
 
-/** The deletions, the bucket indexes, and the members of rings that serve and keep blocks. */
+/** The deletions and the bucket indexes. */
 export const blockModules: readonly Module<Parts>[] = [
   module(
     "deletions",
@@ -146,95 +139,6 @@ export const blockModules: readonly Module<Parts>[] = [
         },
       );
       return { part };
-    },
-  ),
-
-  module("storeGatewayRing", ["rings", "rpc"], (context, { rings, rpc }) =>
-    membership("storeGateway", rings.shardingMember("storeGateway"), context, rpc),
-  ),
-
-  module(
-    "storeGateway",
-    ["dataDir", "limits", "bucket", "bucketIndexes", "caches", "rings", "rpc", "storeGatewayRing"],
-    ({ config, machine, registry }, parts) => {
-      const { limits, bucket, bucketIndexes, caches, rings, rpc } = parts;
-      const { indexCache, chunksCache } = config.storeGateway;
-      const part = new StoreGatewayComponent(storeGatewayOptions(config), {
-        ...machine,
-        files: machine.fileSystem,
-        logger: machine.logger.child({ component: "store-gateway" }),
-        registry,
-        bucket: bucket.bucketFor("store-gateway"),
-        indexes: bucketIndexes,
-        indexCache: caches.openForBucket("index-cache", indexCache),
-        chunksCache: caches.openForBucket("chunks-cache", chunksCache),
-        ring: {
-          owners: new BlockOwners(rings.storeGateway, limits),
-          instanceId: instanceId("storeGateway", config, machine.hostName),
-        },
-      });
-      rpc.serveStoreGateway(part.gateway);
-      return { part, start: () => part.start(), stop: () => part.stop() };
-    },
-  ),
-
-  module("compactorRing", ["rings", "rpc"], (context, { rings, rpc }) =>
-    membership("compactor", rings.shardingMember("compactor"), context, rpc),
-  ),
-
-  module(
-    "compactor",
-    [
-      "dataDir",
-      "limits",
-      "bucket",
-      "bucketIdentity",
-      "http",
-      "gate",
-      "cluster",
-      "rings",
-      "compactorRing",
-      "deletedTenants",
-      "bucketIndexes?",
-    ],
-    ({ config, machine, registry }, parts) => {
-      const { limits, bucket, http, cluster, rings, deletedTenants, bucketIndexes } = parts;
-      const id = instanceId("compactor", config, machine.hostName);
-      const shardSizeOf = (tenant: string): number =>
-        limits.forTenant(tenant).compactorTenantShardSize;
-      const part = new CompactorComponent(compactorOptions(config), {
-        ...machine,
-        files: machine.fileSystem,
-        logger: machine.logger.child({ component: "compactor" }),
-        registry,
-        limits: {
-          forTenant: (tenant) => limits.forTenant(tenant),
-          get version() {
-            return limits.version;
-          },
-          // Our retention is not meant for another installation's bucket.
-          get doubt() {
-            return limits.doubt ?? parts.bucketIdentity.doubt;
-          },
-        },
-        deletedTenants,
-        indexes: bucketIndexes,
-        bucket: bucket.bucketFor("compactor"),
-        oldMembers: () => membersLacking(rings.all, "downsampled-v2"),
-        ...(cluster.isSingleProcess
-          ? {}
-          : { ownership: ringOwnership(rings.compactor, id, shardSizeOf) }),
-      });
-      http.routes((app) => {
-        app.addHook("preHandler", changesHook(parts));
-        part.registerRoutes(app);
-      });
-      return {
-        part,
-        start: () => part.start(),
-        stop: () => part.stop(),
-        discard: () => part.stop(),
-      };
     },
   ),
 ];

@@ -5,7 +5,7 @@
  */
 import { promisify } from "node:util";
 import { gunzip, gzip } from "node:zlib";
-import { z } from "zod";
+import * as z from "zod";
 import { CorruptionError, errorMessage } from "../base/errors.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { BucketIndex, IndexedBlock, IndexedDeletionMark } from "./bucket-index.ts";

@@ -1,5 +1,5 @@
 /** deletion-mark.json: Mimir's keys, and a `muninn` section that says what the mark rests on (docs/formats/replacements.md). */
-import { z } from "zod";
+import * as z from "zod";
 import { OpError } from "../base/errors.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { AppliedEdits, Contents } from "../tsdb/block/block-meta.ts";

@@ -3,7 +3,7 @@
  * either one counts.
  */
 
-import { z } from "zod";
+import * as z from "zod";
 import type { Bucket } from "../objstore/bucket.ts";
 
 const MARK_VERSION = 1;

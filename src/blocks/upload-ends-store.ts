@@ -1,5 +1,5 @@
 /** The bucket index can be lost and rebuilt, but not its `markedUploads`, so they are also stored apart (docs/formats/sidecar.md). */
-import { z } from "zod";
+import * as z from "zod";
 import { OpError } from "../base/errors.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { BucketIndex, UploadEnd } from "./bucket-index.ts";

@@ -2,12 +2,6 @@
  * The command line: `muninn [flags]`, or `muninn <command> …` (commands.ts). Problems go to standard error and end the program
  * with status 1; what was asked for (help, version, configuration) goes to standard output; else the program runs.
  */
-import { decodeText } from "../base/file-text.ts";
-import { helpText } from "../config/help.ts";
-import { type Loaded, loadConfig } from "../config/load.ts";
-import { printConfig } from "../config/print.ts";
-import { NodeFileSystem } from "../sys/node-file-system.ts";
-import { linksIn, realPath } from "../sys/real-path.ts";
 import { isCommand, runCommand } from "./commands.ts";
 import { versionText } from "./version.ts";
 
@@ -21,44 +15,12 @@ async function main(): Promise<void> {
     process.exitCode = await runCommand(argv);
     return;
   }
-  const fileSystem = new NodeFileSystem();
-  const loaded = await loadConfig({
-    argv,
-    readFile: async (path) => decodeText(await fileSystem.readFile(path)),
-    env: process.env,
-    realPath,
-    linksIn,
-  });
-  if ("errors" in loaded) {
-    process.stderr.write(lines(loaded.errors));
-    process.exitCode = 1;
+  // Loading the options would cost more than all the rest.
+  if (argv.length === 1 && /^--?version$/.test(argv[0] ?? "")) {
+    process.stdout.write(versionText());
     return;
   }
-  await obey(loaded);
-}
-
-async function obey({ command, config, warnings, explicit }: Loaded): Promise<void> {
-  switch (command.kind) {
-    case "help":
-      process.stdout.write(helpText(command.all));
-      return;
-    case "version":
-      process.stdout.write(versionText());
-      return;
-    case "print-config":
-      process.stderr.write(lines(warnings));
-      process.stdout.write(printConfig(config, command.mode));
-      return;
-    case "run": {
-      // Loaded only now: help and mistakes answer at once.
-      const { runApp } = await import("../app/run.ts");
-      await runApp({ config, warnings, explicit, env: process.env });
-    }
-  }
-}
-
-function lines(texts: readonly string[]): string {
-  return texts.map((text) => `${text}\n`).join("");
+  await (await import("./server.ts")).runWithFlags(argv);
 }
 
 await main();

@@ -3,7 +3,7 @@
  * YAML structure where the value is one, and prints a value back as something YAML can hold.
  * `parse(print(value))` gives the value again, for every kind but secrets (which print as stars).
  */
-import { z } from "zod";
+import * as z from "zod";
 import { formatDuration } from "../base/duration.ts";
 import { parseDuration } from "./duration.ts";
 import { bad, good, type Parsed } from "./parsed.ts";

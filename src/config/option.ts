@@ -3,7 +3,7 @@
  * reading, flags, help, printed configuration, the reference page, defaults and the `Config` type all come from the tables.
  */
 
-import type { z } from "zod";
+import type * as z from "zod";
 import {
   type Bounds,
   booleanKind,

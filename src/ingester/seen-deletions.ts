@@ -2,7 +2,7 @@
  * What this ingester has seen of each tenant's finished series deletions (docs/formats/seen-deletions.md). It proves, without a
  * wall clock, that samples were written before a deletion finished: they were here while the bucket did not list it as finished.
  */
-import { z } from "zod";
+import * as z from "zod";
 import type { Clock } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";

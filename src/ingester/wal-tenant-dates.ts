@@ -3,7 +3,7 @@
  * neither directory was restored alone.
  */
 import { dirname } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { unlessMissing } from "../base/own-files.ts";

@@ -2,7 +2,7 @@
  * Members that all change to another bucket agree with each other, so only their disks can tell. Each remembers the buckets that
  * it has left, and opens a record of them in the current one (docs/formats/bucket-history.md).
  */
-import { z } from "zod";
+import * as z from "zod";
 import type { Clock } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";

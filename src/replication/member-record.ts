@@ -3,7 +3,7 @@
  * states in the bucket how far its disk has come (docs/formats/bucket-layout.md). Nobody else writes that record.
  * A copy under its name tells what became of that name to those whose ring does not know.
  */
-import { z } from "zod";
+import * as z from "zod";
 import { maxOf } from "../base/arrays.ts";
 import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";

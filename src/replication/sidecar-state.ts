@@ -1,5 +1,5 @@
 /** A sidecar's source as ring state (docs/formats/sidecar.md). */
-import { z } from "zod";
+import * as z from "zod";
 import type { Instance } from "../ring/instance.ts";
 import { type LabelRecord, type SidecarSource, sortedEntries } from "../rpc/sidecar.ts";
 import { type ReplicaState, stateOf } from "./state.ts";

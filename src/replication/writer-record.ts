@@ -1,5 +1,5 @@
 /** The records that single processes and clusters keep in the bucket (docs/formats/bucket-layout.md). writers.ts decides what they say. */
-import { z } from "zod";
+import * as z from "zod";
 import { OpError } from "../base/errors.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { EarlierBucket, Writer } from "./state.ts";

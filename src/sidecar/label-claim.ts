@@ -2,7 +2,7 @@
  * Which Prometheus has the right to a set of external labels: one object in the bucket (docs/formats/sidecar.md), because sidecars
  * need share nothing else. Blocks of two with one set would be compacted into the same series, which cannot be undone.
  */
-import { z } from "zod";
+import * as z from "zod";
 import type { Clock } from "../base/clock.ts";
 import { errorMessage } from "../base/errors.ts";
 import type { Bucket } from "../objstore/bucket.ts";

@@ -2,7 +2,7 @@
  * The label sets under which a Prometheus' blocks were uploaded (docs/formats/sidecar.md). Prometheus returns all samples with its
  * present labels, so queries would count twice those that the bucket has under others.
  */
-import { z } from "zod";
+import * as z from "zod";
 import { errorMessage, OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";

@@ -1,5 +1,5 @@
 /** The exemplars and metadata of a Prometheus, as batches. */
-import { z } from "zod";
+import * as z from "zod";
 import { perform, type Share, type Work } from "../base/work.ts";
 import { packLabels } from "../model/extras.ts";
 import { withLabels } from "../model/labels.ts";

@@ -2,7 +2,7 @@
 
 import snappy from "snappyjs";
 import { parse } from "yaml";
-import { z } from "zod";
+import * as z from "zod";
 import { errorMessage, OpError } from "../base/errors.ts";
 import { sortInSteps } from "../base/sort-in-steps.ts";
 import { compareText } from "../base/text-order.ts";

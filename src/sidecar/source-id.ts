@@ -1,5 +1,5 @@
 /** The name of a Prometheus' data directory, kept in it: host names and addresses change while the samples stay. */
-import { z } from "zod";
+import * as z from "zod";
 import { errorMessage } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";

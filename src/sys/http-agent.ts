@@ -1,8 +1,9 @@
 /** A connection pool whose requests time out when their socket is silent, for SDKs that have no such timeout. */
-import { type ClientRequest, Agent as HttpAgent } from "node:http";
+import type { ClientRequest, Agent as NodeAgent } from "node:http";
 import { type AgentOptions, Agent as HttpsAgent } from "node:https";
+import { Agent as HttpAgent } from "./node-http.ts";
 
-export type Agent = HttpAgent;
+export type Agent = NodeAgent;
 
 export interface AgentTimeouts {
   readonly connectTimeoutMs: number;

@@ -4,12 +4,12 @@ import { join, resolve } from "node:path";
 
 const DIGITS = 8;
 
-/** "unknown" for a copy that is neither a clone nor an archive that git made. */
-export function readRevision(root: string): string {
+/** `fallback` is for a copy that is neither a clone nor an archive that git made. */
+export function readRevision(root: string, fallback = "unknown"): string {
   const hash = [headOf(root), firstLine(join(root, ".git-revision"))].find(
     (text) => text !== undefined && /^[\da-f]{40,64}$/.test(text),
   );
-  return hash?.slice(0, DIGITS) ?? "unknown";
+  return hash?.slice(0, DIGITS) ?? fallback;
 }
 
 function headOf(root: string): string | undefined {

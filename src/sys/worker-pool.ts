@@ -1,7 +1,7 @@
 /**
  * Worker threads for work that takes milliseconds, on piscina.
  *
- * As a rule all threads are started at once and stay: the first query after a quiet night is as fast as the next, and a
+ * The first job starts the threads. As a rule they stay: the first query after a quiet night is as fast as the next, and a
  * thread that had to be killed is replaced before its work is missed.
  *
  * JavaScript cannot be interrupted, so an aborted job takes its thread with it, and a new one needs hundreds of milliseconds to be
@@ -40,7 +40,7 @@ export interface WorkerPoolOptions {
   readonly spareThreads?: number;
   /** Jobs that may wait; more are refused with OpError "too-many-requests". */
   readonly queueMax: number;
-  /** Threads are started when there is work, and end when there was none for so long. Absent: all are there at once and stay. */
+  /** Threads are started when there is work, and end when there was none for so long. Absent: the first job starts all, and they stay. */
   readonly idleMs?: number;
   /** What a job with a stop flag has to end by itself. */
   readonly stopGraceMs?: number;
@@ -69,21 +69,27 @@ export function openWorkerPool(options: WorkerPoolOptions): WorkerPool {
  * given a job only when a thread is free for it.
  */
 class PiscinaPool implements WorkerPool {
-  readonly #pool: Piscina;
+  readonly #options: WorkerPoolOptions;
   readonly #queueMax: number;
   readonly #stopGraceMs: number;
   readonly #jobsMax: number;
   readonly #waiting = new Set<() => void>();
+  #pool: Piscina | undefined;
   #running = 0;
   #closed = false;
   readonly threadCount: number;
 
   constructor(options: WorkerPoolOptions) {
+    this.#options = options;
     this.threadCount = options.threads;
     this.#jobsMax = options.threads + (options.spareThreads ?? 0);
     this.#queueMax = options.queueMax;
     this.#stopGraceMs = options.stopGraceMs ?? STOP_GRACE_MS;
-    this.#pool = new Piscina({
+  }
+
+  #open(): Piscina {
+    const options = this.#options;
+    const pool = new Piscina({
       filename: new URL("./pool-thread.ts", import.meta.url).href,
       workerData: options.file.href,
       minThreads: options.idleMs === undefined ? options.threads : 0,
@@ -96,7 +102,8 @@ class PiscinaPool implements WorkerPool {
     });
     // A thread that dies without a job (while it starts, or by a late error) is replaced by the pool; a job's own
     // failure comes out of its promise. Without a listener Node would end the process.
-    this.#pool.on("error", () => {});
+    pool.on("error", () => {});
+    return pool;
   }
 
   async run(
@@ -136,6 +143,7 @@ class PiscinaPool implements WorkerPool {
       if (this.#closed) throw new OpError("stopping", "the query workers are shutting down");
       const options = { transferList: [...transfer], signal };
       const task = { job };
+      this.#pool ??= this.#open();
       const box = (await this.#pool.run(task, options)) as { result: unknown };
       const { result } = box;
       // Piscina's tasks, with all they refer to, survive until a major GC. Large results would bring one on every second.
@@ -182,9 +190,9 @@ class PiscinaPool implements WorkerPool {
   }
 
   /** Jobs that still wait are refused one by one as the killed ones give up their threads. */
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.#closed = true;
-    return this.#pool.destroy();
+    await this.#pool?.destroy();
   }
 }
 

@@ -1,29 +1,13 @@
 /** The pages of blocks in object storage: those of the components that this process has. */
-import type { FastifyInstance } from "fastify";
 import type { BlocksSource } from "./blocks/blocks-source.ts";
 import { COMPACTOR_TENANTS_PATH, GATEWAY_TENANTS_PATH } from "./blocks/paths.ts";
-import { registerCompactorPages } from "./compactor/compactor-pages.ts";
 import type { CompactorPageSource } from "./compactor/compactor-source.ts";
-import type { PageFrame } from "./layout.ts";
-import { registerStoreGatewayPages } from "./store-gateway/store-gateway-pages.ts";
 import type { StoreGatewayPageSource } from "./store-gateway/store-gateway-source.ts";
 
 export interface BlocksPagesSources {
   readonly blocks: BlocksSource;
   readonly storeGateway?: StoreGatewayPageSource;
   readonly compactor?: CompactorPageSource;
-}
-
-export function registerBlocksPages(
-  app: FastifyInstance,
-  frame: PageFrame,
-  { blocks, storeGateway, compactor }: BlocksPagesSources,
-): void {
-  if (storeGateway !== undefined) {
-    const hasCompactor = compactor !== undefined;
-    registerStoreGatewayPages(app, frame, { blocks, storeGateway, hasCompactor });
-  }
-  if (compactor !== undefined) registerCompactorPages(app, frame, { blocks, compactor });
 }
 
 /** The first one is that of the navigation. */

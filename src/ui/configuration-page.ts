@@ -1,10 +1,10 @@
 /** The configuration and the runtime overrides, inside the layout. `/config` and `/runtime_config` stay plain text for programs. */
-import type { FastifyInstance } from "fastify";
+
 import { OpError } from "../base/errors.ts";
-import { OPERATOR } from "../http/access.ts";
 import { requestParameters } from "../http/parameters.ts";
 import { html } from "./html.ts";
 import { CONFIGURATION_PATH, type PageFrame, sendPage } from "./layout.ts";
+import type { PageHandler } from "./page-handler.ts";
 
 export type ConfigMode = "full" | "diff" | "defaults";
 
@@ -26,12 +26,8 @@ export const CONFIGURATION_LINKS: readonly (readonly [path: string, text: string
   ({ mode, title }) => [`${CONFIGURATION_PATH}?mode=${mode}`, title],
 );
 
-export function registerConfigurationPage(
-  app: FastifyInstance,
-  frame: PageFrame,
-  sources: ConfigurationSources,
-): void {
-  app.get(CONFIGURATION_PATH, OPERATOR, (request, reply) => {
+export function configurationHandler(frame: PageFrame, sources: ConfigurationSources): PageHandler {
+  return (request, reply) => {
     const asked = requestParameters(request).get("mode") || "full";
     const shown = TABS.find(({ mode }) => mode === asked);
     if (shown === undefined) {
@@ -49,5 +45,5 @@ export function registerConfigurationPage(
 <section><p class="soft">Of this process; secrets are masked. <a href="${frame.pathPrefix}${shown.plain}">Plain text</a></p>
 <pre class="wrapped">${text}</pre></section>`;
     return sendPage(reply, frame, { title: "Configuration", body });
-  });
+  };
 }

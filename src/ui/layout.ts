@@ -2,9 +2,9 @@
 
 import type { FastifyReply } from "fastify";
 import { isOperator } from "../http/auth/credentials-file.ts";
-import { CARDINALITY_PATH } from "./cardinality/parts.ts";
 import { type Html, html } from "./html.ts";
 import { withRelativeLinks } from "./links.ts";
+import { CARDINALITY_PATH } from "./paths.ts";
 import { ACTIVE_PATH } from "./queries/tabs.ts";
 import { RULES_PATH } from "./rules/rules-source.ts";
 

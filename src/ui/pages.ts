@@ -1,6 +1,6 @@
 /** All status pages and the APIs beside them. */
 
-import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
+import type { FastifyInstance, FastifyRequest } from "fastify";
 import type { Registry } from "prom-client";
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
@@ -9,24 +9,26 @@ import { wantsJson } from "../http/accept.ts";
 import { OPERATOR, PUBLIC } from "../http/access.ts";
 import { requestParameters } from "../http/parameters.ts";
 import { registerAssets } from "./assets/routes.ts";
-import { type BlocksPagesSources, blocksLinks, registerBlocksPages } from "./blocks-pages.ts";
+import { type BlocksPagesSources, blocksLinks } from "./blocks-pages.ts";
 import { buildInfo, type RulerFeatures } from "./build-info.ts";
-import { type CardinalitySource, registerCardinalityPage } from "./cardinality/cardinality-page.ts";
-import { CARDINALITY_PATH } from "./cardinality/parts.ts";
-import { type ClusterSources, registerClusterPages } from "./cluster/cluster-pages.ts";
-import { type ConfigurationSources, registerConfigurationPage } from "./configuration-page.ts";
+import type { CardinalitySource } from "./cardinality/cardinality-page.ts";
+import type { ClusterSources } from "./cluster/cluster-pages.ts";
+import type { ConfigurationSources } from "./configuration-page.ts";
 import { exploreBundle } from "./explore/bundle.ts";
 import { registerExplore } from "./explore/explore-routes.ts";
-import { type PageFrame, sendPage } from "./layout.ts";
+import { CONFIGURATION_PATH, type PageFrame, sendPage } from "./layout.ts";
 import { metricsText } from "./metrics-text.ts";
-import { registerQueriesPages } from "./queries/queries-pages.ts";
+import {
+  onFirstUse,
+  registerBlocksPages,
+  registerClusterPages,
+  registerQueriesPages,
+} from "./page-routes.ts";
+import { CARDINALITY_PATH, TENANTS_PATH } from "./paths.ts";
 import type { QueriesPagesSource } from "./queries/queries-source.ts";
 import { ringPaths } from "./ring/ring-source.ts";
-import { registerRulesPage } from "./rules/rules-page.ts";
-import type { RulesPageSource } from "./rules/rules-source.ts";
+import { RULES_PATH, type RulesPageSource } from "./rules/rules-source.ts";
 import { servicesPage } from "./services-page.ts";
-import { statusJson, statusPage } from "./status-page.ts";
-import { registerTenantsPage } from "./tenants/tenants-page.ts";
 import type {
   BuildView,
   HealthSource,
@@ -98,12 +100,20 @@ export function registerPages(
   registerAssets(app);
   registerStatus(app, frame, sources);
   registerConfiguration(app, sources);
-  registerConfigurationPage(app, frame, sources);
+  const configuration = onFirstUse((code) => code.configurationHandler(frame, sources));
+  app.get(CONFIGURATION_PATH, OPERATOR, configuration);
   const forms = () => ({ frame, formKey: must(options.formKey, "forms need a key") });
   if (sources.cluster !== undefined) registerClusterPages(app, forms(), sources.cluster);
   if (sources.queries !== undefined) registerQueriesPages(app, forms(), sources.queries);
-  if (sources.rules !== undefined) registerRulesPage(app, frame, sources.rules);
-  if (sources.cardinality !== undefined) registerCardinalityPage(app, frame, sources.cardinality);
+  const { rules, cardinality } = sources;
+  if (rules !== undefined) {
+    const handler = onFirstUse((code) => code.rulesHandler(frame, rules));
+    app.get(RULES_PATH, OPERATOR, handler);
+  }
+  if (cardinality !== undefined) {
+    const handler = onFirstUse((code) => code.cardinalityHandler(frame, cardinality));
+    app.get(CARDINALITY_PATH, { config: { access: "page" }, onRequest: cardinality.gate }, handler);
+  }
   if (sources.blocks !== undefined) registerBlocksPages(app, frame, sources.blocks);
 
   const { targets = ["all"] } = sources;
@@ -114,10 +124,12 @@ export function registerPages(
     hasQueries: sources.queries !== undefined,
   };
   const isCluster = sources.cluster?.memberlist !== undefined;
-  const cardinalityPath = sources.cardinality && options.pathPrefix + CARDINALITY_PATH;
-  registerTenantsPage(app, frame, { ...sources, ...connection, isCluster, cardinalityPath });
-  const status = async (request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> => {
-    const data = {
+  const cardinalityPath = cardinality && options.pathPrefix + CARDINALITY_PATH;
+  const ofTenants = { ...sources, ...connection, isCluster, cardinalityPath };
+  const tenants = onFirstUse((code) => code.tenantsHandler(frame, ofTenants));
+  app.get(TENANTS_PATH, OPERATOR, tenants);
+  const status = onFirstUse((code) =>
+    code.statusHandler(frame, async (request) => ({
       ...connection,
       targets,
       origin: `${request.protocol}://${request.host}`,
@@ -129,16 +141,8 @@ export function registerPages(
       cluster: sources.cluster,
       blocks: sources.blocks,
       hasIngester: isAlso("ingester"),
-    };
-    if (wantsJson(request)) return reply.send(statusJson(data));
-    const body = statusPage(data);
-    return sendPage(reply, frame, {
-      title: "Status",
-      isLive: true,
-      scripts: ["address.js"],
-      body,
-    });
-  };
+    })),
+  );
   app.get("/status", OPERATOR, status);
   if (sources.queries !== undefined) {
     const data = { ...connection, tenantPaths: tenantPaths(sources) };
@@ -152,7 +156,7 @@ export function registerPages(
 /** Pages whose JSON names tenants, for the Explore page to offer. */
 function tenantPaths({ cluster, blocks }: PagesSources): string[] {
   return [
-    "/ingester/tenants",
+    TENANTS_PATH,
     ...(cluster?.userStats === undefined ? [] : ["/distributor/all_user_stats"]),
     ...(blocks?.storeGateway === undefined ? [] : ["/store-gateway/tenants"]),
   ];

@@ -1,5 +1,7 @@
 /** Is it well, how do I connect, where is everything. The first page of a process that answers no queries. */
 
+import type { FastifyRequest } from "fastify";
+import { wantsJson } from "../http/accept.ts";
 import { type BlocksPagesSources, blocksLinks } from "./blocks-pages.ts";
 import { browserClockNotice, clockCheck } from "./clock-check.ts";
 import type { ClusterSources } from "./cluster/cluster-pages.ts";
@@ -8,11 +10,13 @@ import { type ConnectHelpData, connectHelp } from "./connect-help.ts";
 import { formatBytes, formatCount, formatDuration, formatSome } from "./format.ts";
 import { type HealthCheck, healthChecks, worstTone } from "./health-checks.ts";
 import { type Html, html } from "./html.ts";
+import { type PageFrame, sendPage } from "./layout.ts";
+import type { PageHandler } from "./page-handler.ts";
+import { TENANTS_PATH } from "./paths.ts";
 import { ACTIVE_PATH, STATISTICS_PATH } from "./queries/tabs.ts";
 import { ringKind } from "./ring/ring-kind.ts";
 import { ringPaths } from "./ring/ring-source.ts";
 import { ringVerdict } from "./ring/ring-verdict.ts";
-import { TENANTS_PATH } from "./tenants/tenants-page.ts";
 import { TONE_MARK, type Tone } from "./verdict.ts";
 import type { HealthView, Readiness, RejectionView, TenantView } from "./views.ts";
 
@@ -26,6 +30,18 @@ export interface StatusPageData extends ConnectHelpData {
   readonly cluster: ClusterSources | undefined;
   readonly blocks: BlocksPagesSources | undefined;
   readonly hasIngester: boolean;
+}
+
+export function statusHandler(
+  frame: PageFrame,
+  read: (request: FastifyRequest) => Promise<StatusPageData>,
+): PageHandler {
+  return async (request, reply) => {
+    const data = await read(request);
+    if (wantsJson(request)) return reply.send(statusJson(data));
+    const body = statusPage(data);
+    return sendPage(reply, frame, { title: "Status", isLive: true, scripts: ["address.js"], body });
+  };
 }
 
 export function statusPage(data: StatusPageData): Html {

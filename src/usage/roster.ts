@@ -2,7 +2,7 @@
  * Which processes record uses, and since when none can be missing (docs/formats/metric-usage.md). Whatever may have lost a
  * use is a gap. Times are on the bucket's clock.
  */
-import { z } from "zod";
+import * as z from "zod";
 import { maxOf, minOf } from "../base/arrays.ts";
 import { type Stored, VERSION } from "./stored-json.ts";
 

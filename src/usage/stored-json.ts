@@ -1,6 +1,6 @@
 /** Reads and conditionally rewrites the JSON objects of docs/formats/metric-usage.md. */
 import { Buffer } from "node:buffer";
-import type { z } from "zod";
+import type * as z from "zod";
 import type { Bucket } from "../objstore/bucket.ts";
 
 export const VERSION = 1;

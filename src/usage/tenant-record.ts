@@ -1,5 +1,5 @@
 /** A tenant's record of uses (docs/formats/metric-usage.md). Times are on the bucket's clock. */
-import { z } from "zod";
+import * as z from "zod";
 import type { Read } from "./reads.ts";
 import { type Stored, VERSION } from "./stored-json.ts";
 

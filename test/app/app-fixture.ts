@@ -3,6 +3,7 @@ import { after } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { App } from "../../src/app/app.ts";
 import type { Machine } from "../../src/app/machine.ts";
+import { loadModules } from "../../src/app/modules.ts";
 import { must } from "../../src/base/assert.ts";
 import type { FileSystem } from "../../src/base/file-system.ts";
 import { SeededRandom } from "../../src/base/random.ts";
@@ -19,6 +20,8 @@ import { namedSeries, writeBody } from "../testkit/remote-write.ts";
 import { openReusedPool } from "../testkit/reused-pools.ts";
 import { SimNetwork } from "../testkit/sim-network.ts";
 import { TestClock } from "../testkit/test-clock.ts";
+
+const MODULES = await loadModules(["all"]);
 
 export interface AppFixture {
   readonly app: App;
@@ -48,6 +51,7 @@ export function newApp(
     ...options.config,
   };
   const app = new App(
+    MODULES,
     config,
     {
       clock,

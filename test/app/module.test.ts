@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inOrderOfNeed, moduleOf } from "../../src/app/module.ts";
-import { modules, TARGETS } from "../../src/app/modules.ts";
+import { loadModules, TARGETS } from "../../src/app/modules.ts";
 
 interface Parts {
   readonly disk: string;
@@ -38,9 +38,18 @@ test("a part that is used if it is there is no need, and is built before its use
   assert.throws(() => inOrderOfNeed([disk, user, log], ["server"]), /server stands before log/);
 });
 
-test("-target=all is every module but the sidecar, with traffic last", () => {
+test("-target=all is every module but the sidecar, with traffic last", async () => {
+  const modules = await loadModules(["all"]);
   const all = names(inOrderOfNeed(modules, TARGETS.all));
   const others = names(modules).filter((name) => name !== "sidecar");
   assert.deepEqual(all.toSorted(), others.toSorted());
   assert.equal(all.at(-1), "traffic");
+});
+
+test("each target loads all the modules that it needs", async () => {
+  const modules = await loadModules(["all"]);
+  for (const [target, wanted] of Object.entries(TARGETS)) {
+    const own = await loadModules([target as keyof typeof TARGETS]);
+    assert.deepEqual(names(inOrderOfNeed(own, wanted)), names(inOrderOfNeed(modules, wanted)));
+  }
 });

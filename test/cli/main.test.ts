@@ -2,7 +2,16 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
@@ -52,7 +61,7 @@ function installation(context: TestContext, program: string, withNode: boolean):
   return join(folder, "bin/muninn.js");
 }
 
-test("-version and -help go to standard output, status 0", async () => {
+test("-version and -help go to standard output, status 0 [slow]", async () => {
   const version = await ended(start(launcher, "-version"));
   assert.equal(version.code, 0, version.err);
   assert.match(version.out, /^muninn, version \d+\.\d+\.\d+/);
@@ -61,7 +70,7 @@ test("-version and -help go to standard output, status 0", async () => {
   assert.match(help.out, /-server\.http-listen-port int/);
 });
 
-test("mistakes go to standard error, status 1, nothing else", async () => {
+test("mistakes go to standard error, status 1, nothing else [slow]", async () => {
   const { code, out, err } = await ended(start(launcher, "-no-such-flag=1", "word"));
   assert.equal(code, 1);
   assert.equal(out, "");
@@ -71,7 +80,7 @@ test("mistakes go to standard error, status 1, nothing else", async () => {
   );
 });
 
-test("a word before the flags is a command; an unknown one is told the known ones", async () => {
+test("a word before the flags is a command; an unknown one is told the known ones [slow]", async () => {
   const help = await ended(start(launcher, "tool"));
   assert.equal(help.code, 0, help.err);
   assert.match(help.out, /^Usage: muninn tool /);
@@ -83,7 +92,7 @@ test("a word before the flags is a command; an unknown one is told the known one
   assert.match(silent.err, /^no member responds:\n .*ECONNREFUSED/);
 });
 
-test("-print.config reads the file; its warnings are not in the YAML", async () => {
+test("-print.config reads the file; its warnings are not in the YAML [slow]", async () => {
   const file = join(root, "config/mimir-blueprint.yaml");
   const { code, out, err } = await ended(
     start(launcher, `-config.file=${file}`, "-print.config=diff"),
@@ -94,7 +103,7 @@ test("-print.config reads the file; its warnings are not in the YAML", async () 
   assert.doesNotMatch(out, /expand-env|MIMIR_AWS/);
 });
 
-test("worker threads are given the folder of the main thread's compile cache", async (context) => {
+test("worker threads are given the folder of the main thread's compile cache [slow]", async (context) => {
   const path = installation(
     context,
     "process.stdout.write(process.env.NODE_COMPILE_CACHE);",
@@ -111,7 +120,7 @@ test("worker threads are given the folder of the main thread's compile cache", a
   }
 });
 
-test("an old Node hands over to the one that is installed: arguments and exit code pass", async (context) => {
+test("an old Node hands over to the one that is installed: arguments and exit code pass [slow]", async (context) => {
   const program = "process.stdout.write(process.argv.slice(2).join('|')); process.exitCode = 7;";
   const path = installation(context, program, true);
   const { code, out } = await ended(start(...asOldNode, path, "-a=b c", "--", "d"));
@@ -119,7 +128,7 @@ test("an old Node hands over to the one that is installed: arguments and exit co
   assert.equal(out, "-a=b c|--|d");
 });
 
-test("an old Node passes signals on and ends as its child ends", async (context) => {
+test("an old Node passes signals on and ends as its child ends [slow]", async (context) => {
   const program = [
     "process.on('SIGTERM', () => process.exit(5));",
     "setInterval(() => undefined, 1000);",
@@ -131,7 +140,7 @@ test("an old Node passes signals on and ends as its child ends", async (context)
   assert.equal((await end).code, 5);
 });
 
-test("a child that a signal ends makes the launcher end by it", async (context) => {
+test("a child that a signal ends makes the launcher end by it [slow]", async (context) => {
   const path = installation(context, "process.kill(process.pid, 'SIGTERM');", true);
   const { code, signal } = await ended(start(...asOldNode, path));
   assert.equal(code, null);
@@ -147,7 +156,7 @@ test("an old Node alone says what is missing, in one line", async (context) => {
   );
 });
 
-test("kill -9 of an old Node ends the one it has started", async (context) => {
+test("kill -9 of an old Node ends the one it has started [slow]", async (context) => {
   const program = "setInterval(() => undefined, 1000); process.stdout.write('ready');";
   const child = start(...asOldNode, installation(context, program, true));
   const end = ended(child);
@@ -156,12 +165,25 @@ test("kill -9 of an old Node ends the one it has started", async (context) => {
   assert.equal((await end).out, "ready");
 });
 
-test("dist/ runs only where there is no src/", async (context) => {
+test("dist/ runs unless a source has changed since it was built", async (context) => {
   const path = installation(context, "process.stdout.write('src');", false);
   const folder = join(path, "../..");
-  mkdirSync(join(folder, "dist/cli"), { recursive: true });
-  writeFileSync(join(folder, "dist/cli/main.js"), "process.stdout.write('dist');");
-  assert.equal((await ended(start(path))).out, "src");
+  const source = join(folder, "src/cli/main.ts");
+  const runs = async () => (await ended(start(path))).out;
+  mkdirSync(join(folder, "dist/modules"), { recursive: true });
+  writeFileSync(join(folder, "dist/modules/main.js"), "process.stdout.write('dist');");
+  assert.equal(await runs(), "src", "a build that has not finished");
+
+  const { size, mtimeMs } = statSync(source);
+  const built = [["src/cli/main.ts", size, mtimeMs]];
+  const list = (files: unknown[]) =>
+    writeFileSync(join(folder, "dist/sources.json"), JSON.stringify(files));
+  list([...built, ["src/removed.ts", 1, 1]]);
+  assert.equal(await runs(), "src", "a removed file");
+  list(built);
+  assert.equal(await runs(), "dist");
+  utimesSync(source, 1000, 1000);
+  assert.equal(await runs(), "src", "an older file of the same size");
   rmSync(join(folder, "src"), { recursive: true });
-  assert.equal((await ended(start(path))).out, "dist");
+  assert.equal(await runs(), "dist", "a package");
 });

@@ -9,7 +9,7 @@ import {
   inOrderOfNeed,
   type Module,
 } from "../../src/app/module.ts";
-import { modules } from "../../src/app/modules.ts";
+import { loadModules } from "../../src/app/modules.ts";
 import { httpOptions } from "../../src/app/options.ts";
 import type { Parts } from "../../src/app/parts.ts";
 import { requestResources } from "../../src/app/request-resources.ts";
@@ -28,6 +28,7 @@ import { DAY_MS, EXCLUDED_TENANT, READERS, type Reader, type Settings, TENANT } 
 import type { Connection } from "./store.ts";
 import { ProcessClock, type Time } from "./time.ts";
 
+const MODULES = await loadModules(["all"]);
 const RUNTIME_FILE = "runtime.yaml";
 const DEFAULTS = defaultConfig();
 
@@ -72,7 +73,7 @@ export class Process {
     this.#newHttp = () => new HttpServer(httpOptions(config), { ...machine, registry });
     const http = { routes: (register: () => void) => this.#routes.push(register) };
     const build = () => ({ part: http as unknown as HttpServer });
-    const ordered = inOrderOfNeed(modules, WANTED[options.role]).map((module) =>
+    const ordered = inOrderOfNeed(MODULES, WANTED[options.role]).map((module) =>
       module.name === "http" ? { ...module, build } : this.#withOwnIndex(module),
     );
     const overview = {

@@ -37,7 +37,10 @@ test("the revision of a clone, a worktree and an archive is the commit", (contex
   git("archive", `--output=${folder}/source.tar`, "HEAD");
   execFileSync("tar", ["-xf", "../source.tar"], { cwd: archive });
   git("pack-refs", "--all");
-  assert.deepEqual([clone, worktree, archive].map(readRevision), [first, first, first]);
+  assert.deepEqual(
+    [clone, worktree, archive].map((root) => readRevision(root)),
+    [first, first, first],
+  );
 
   git("commit", "--allow-empty", "--message=second");
   assert.equal(readRevision(clone), git("rev-parse", "HEAD").slice(0, 8));

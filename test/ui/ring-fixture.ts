@@ -1,5 +1,5 @@
 import type { LightMyRequestResponse } from "fastify";
-import { registerRingPage } from "../../src/ui/ring/ring-page.ts";
+import { registerClusterPages } from "../../src/ui/page-routes.ts";
 import type { RingPageSource } from "../../src/ui/ring/ring-source.ts";
 import { newHttpFixture } from "../http/http-fixture.ts";
 
@@ -18,7 +18,11 @@ export interface RingPages {
 export function ringPages(source: RingPageSource, pathPrefix = ""): RingPages {
   const { server } = newHttpFixture({ pathPrefix });
   server.routes((app) =>
-    registerRingPage(app, { frame: { pathPrefix, version: "1.2.3" }, formKey: FORM_KEY }, source),
+    registerClusterPages(
+      app,
+      { frame: { pathPrefix, version: "1.2.3" }, formKey: FORM_KEY },
+      { rings: [source] },
+    ),
   );
   const get: RingPages["get"] = (url, headers = {}) => server.app.inject({ url, headers });
   return {

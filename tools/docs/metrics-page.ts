@@ -1,5 +1,6 @@
 import { Registry } from "prom-client";
 import { App } from "../../src/app/app.ts";
+import { loadModules } from "../../src/app/modules.ts";
 import type { Logger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
@@ -84,7 +85,7 @@ These metrics of the mixin are absent. A new Mimir release may use more.
 }
 
 async function allMetrics(): Promise<readonly MetricObject[]> {
-  const app = new App(defaultConfig(), {
+  const app = new App(await loadModules(["all"]), defaultConfig(), {
     clock: new SystemClock(),
     random: new SeededRandom(1),
     fileSystem: new NodeFileSystem(),

@@ -3,7 +3,7 @@
  * (docs/formats/series-deletions.md). Queries leave out what it names from the moment on that they know it; compactors write the
  * blocks again without it, and then take the entry out.
  */
-import { z } from "zod";
+import * as z from "zod";
 import { maxOf } from "../../base/arrays.ts";
 import { CorruptionError, errorMessage } from "../../base/errors.ts";
 import { crc32c } from "../../kernel/host/crc32c.ts";

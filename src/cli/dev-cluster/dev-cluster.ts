@@ -3,6 +3,7 @@ import { join, resolve } from "node:path";
 import { isSea } from "node:sea";
 import { parseArgs } from "node:util";
 import { errorMessage } from "../../base/errors.ts";
+import { ROOT } from "../../sys/build.ts";
 import type { ChildProcesses } from "../../sys/child-processes.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../command.ts";
 import { freePorts, type Listening } from "./free-ports.ts";
@@ -60,7 +61,7 @@ export async function devCluster(
   const { shape, portOffset, restart } = parseDevCluster(argv);
   const ports = await freePorts(nodesOf(shape).length, machine.network, portOffset);
   const plans = planCluster(shape, ports);
-  const launcher = join(import.meta.dirname, "../../../bin/muninn.js");
+  const launcher = join(ROOT, "bin/muninn.js");
   const saveStartLog = async (text: string): Promise<string> => {
     const path = join(shape.dataDir, "start.log");
     await machine.fileSystem.writeFileAtomic(path, Buffer.from(text));

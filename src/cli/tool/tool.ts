@@ -1,11 +1,5 @@
 /** `muninn tool`: what an operator does to a running cluster and to its data. */
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../command.ts";
-import { BLOCK_HELP, blockTool } from "./block/block.ts";
-import { BUCKET_HELP, bucketTool } from "./bucket/bucket.ts";
-import { CONFIG_HELP, configTool } from "./config/config.ts";
-import { CREDENTIAL_HELP, credentialTool } from "./credential.ts";
-import { RING_HELP, ringTool } from "./ring/ring.ts";
-import { RULES_HELP, rulesTool } from "./rules/rules.ts";
 
 const TOOL_HELP = `Usage: muninn tool <name> [flags]
 
@@ -23,20 +17,36 @@ interface Tool {
   run(argv: readonly string[], machine: CommandMachine): Promise<ExitCode>;
 }
 
-const TOOLS: ReadonlyMap<string, Tool> = new Map([
-  ["ring", { help: RING_HELP, run: ringTool }],
-  ["bucket", { help: BUCKET_HELP, run: bucketTool }],
-  ["block", { help: BLOCK_HELP, run: blockTool }],
-  ["config", { help: CONFIG_HELP, run: configTool }],
-  ["rules", { help: RULES_HELP, run: rulesTool }],
-  ["credential", { help: CREDENTIAL_HELP, run: credentialTool }],
+const TOOLS = new Map<string, () => Promise<Tool>>([
+  ["ring", () => import("./ring/ring.ts").then((m) => ({ help: m.RING_HELP, run: m.ringTool }))],
+  [
+    "bucket",
+    () => import("./bucket/bucket.ts").then((m) => ({ help: m.BUCKET_HELP, run: m.bucketTool })),
+  ],
+  [
+    "block",
+    () => import("./block/block.ts").then((m) => ({ help: m.BLOCK_HELP, run: m.blockTool })),
+  ],
+  [
+    "config",
+    () => import("./config/config.ts").then((m) => ({ help: m.CONFIG_HELP, run: m.configTool })),
+  ],
+  [
+    "rules",
+    () => import("./rules/rules.ts").then((m) => ({ help: m.RULES_HELP, run: m.rulesTool })),
+  ],
+  [
+    "credential",
+    () =>
+      import("./credential.ts").then((m) => ({ help: m.CREDENTIAL_HELP, run: m.credentialTool })),
+  ],
 ]);
 
 const HELP_WORDS = ["--help", "-help", "-h", "help"];
 
 export async function tool(argv: readonly string[], machine: CommandMachine): Promise<ExitCode> {
   const [name, ...rest] = argv;
-  const known = TOOLS.get(name ?? "");
+  const known = await TOOLS.get(name ?? "")?.();
   if (known !== undefined) {
     if (rest.length > 0 && !rest.some(isHelp)) return await known.run(rest, machine);
     machine.out(known.help);

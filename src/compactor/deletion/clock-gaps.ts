@@ -2,7 +2,7 @@
  * Stretches of the bucket's clock that may never have passed, and so count towards no delay. They are stored, so that they
  * outlast a restart and reach other compactors (docs/formats/bucket-layout.md#clock-gaps).
  */
-import { z } from "zod";
+import * as z from "zod";
 import { OpError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Bucket } from "../../objstore/bucket.ts";

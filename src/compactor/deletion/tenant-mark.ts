@@ -2,7 +2,7 @@
  * The mark of a deleted tenant is Mimir's: `markers/tenant-deletion-mark.json` with the time of the request, and later the time
  * when the last block was deleted. It stays for a while, for whoever still has blocks of the tenant to upload, and to tell people.
  */
-import { z } from "zod";
+import * as z from "zod";
 import { tenantDeletionMark } from "../../blocks/layout.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 

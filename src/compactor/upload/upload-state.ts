@@ -1,5 +1,5 @@
 /** How far an upload is, kept in the block's folder in Mimir's files so that any compactor can go on with it. */
-import { z } from "zod";
+import * as z from "zod";
 import { CorruptionError, OpError } from "../../base/errors.ts";
 import { foldersWithBlock } from "../../blocks/block-listing.ts";
 import { blockFile, UPLOADING_META_FILE, VALIDATION_FILE } from "../../blocks/layout.ts";

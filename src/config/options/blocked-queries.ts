@@ -1,5 +1,5 @@
 /** What `blocked_queries` may say, in Mimir's words. */
-import { z } from "zod";
+import * as z from "zod";
 import { formatDuration } from "../../base/duration.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { compileMatcher } from "../../model/compiled-matcher.ts";

@@ -1,5 +1,5 @@
 /** The shape of `metric_relabel_configs`. Whether a rule can run is checked in model/relabel.ts. */
-import { z } from "zod";
+import * as z from "zod";
 import type { MetricRelabelConfig } from "../../model/limits.ts";
 
 /** Prometheus reads an empty value as "". */

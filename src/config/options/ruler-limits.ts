@@ -1,5 +1,5 @@
 /** What one tenant's rules may do, and where its alerts go. */
-import { z } from "zod";
+import * as z from "zod";
 import type { AlertmanagerOverrides } from "../../model/limits.ts";
 import { secretMask } from "../kinds.ts";
 import { bool, duration, int, jsonStructure, list, structure, text } from "../option.ts";

@@ -1,5 +1,5 @@
 /** The ruler of this process. Its limits per tenant are in ruler-limits.ts, its storage in storage.ts. */
-import { z } from "zod";
+import * as z from "zod";
 import { bool, choice, duration, int, list, path, secret, structure, text } from "../option.ts";
 
 const URL_OR_EMPTY = { matches: /^(?:https?:\/\/\S+)?$/, say: "is not an http or https URL" };

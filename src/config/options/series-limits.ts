@@ -1,5 +1,5 @@
 /** What the ingester holds for one tenant. */
-import { z } from "zod";
+import * as z from "zod";
 import { bool, duration, int, structure } from "../option.ts";
 
 export const seriesLimits = {

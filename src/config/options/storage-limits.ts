@@ -1,5 +1,5 @@
 /** What happens to one tenant's blocks, and its rules. */
-import { z } from "zod";
+import * as z from "zod";
 import { formatDuration } from "../../base/duration.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { SeriesRetention } from "../../model/limits.ts";

@@ -12,6 +12,8 @@ export interface Bounds {
   readonly pause: () => Promise<void>;
 }
 
+export const SIZE_FLAG = "-distributor.max-otlp-request-size";
+
 const DECODERS = { gzip: gunzip, zstd: unzstd, lz4: unlz4 } as const;
 
 export type Compression = keyof typeof DECODERS | "identity";

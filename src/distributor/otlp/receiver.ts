@@ -5,7 +5,7 @@ import { QueryGate } from "../../base/query-gate.ts";
 import { jsonToProtobuf } from "../../wire/otlp/json.ts";
 import { ProtoWriter } from "../../wire/otlp/proto-writer.ts";
 import type { OtlpEncoding } from "../../wire/otlp/responses.ts";
-import { type Compression, decompress } from "./decompress.ts";
+import { type Compression, decompress, SIZE_FLAG } from "./decompress.ts";
 import { type Translation, type TranslationOptions, translate } from "./translate.ts";
 
 export interface OtlpOptions {
@@ -25,8 +25,6 @@ export interface OtlpBody {
 }
 
 type Rules = Pick<TranslationOptions, "limits" | "validTimes">;
-
-export const SIZE_FLAG = "-distributor.max-otlp-request-size";
 
 /** Some milliseconds of work. A request that needs more is large. */
 const SLICE_BYTES = 2 * 2 ** 20;

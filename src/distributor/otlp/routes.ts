@@ -12,9 +12,9 @@ import {
 import type { Admission } from "../admission.ts";
 import type { Distributor } from "../distributor.ts";
 import { admissionHook, errorOf, quoted, whileAdmitted } from "../routes.ts";
-import { type Compression, expectedBytes, isCompression } from "./decompress.ts";
+import { type Compression, expectedBytes, isCompression, SIZE_FLAG } from "./decompress.ts";
 import { lossOf } from "./loss.ts";
-import { type OtlpOptions, OtlpReceiver, SIZE_FLAG } from "./receiver.ts";
+import type { OtlpOptions, OtlpReceiver } from "./receiver.ts";
 
 const PATHS = ["/otlp/v1/metrics", "/api/v1/otlp/v1/metrics"];
 const SUPPORTED =
@@ -33,7 +33,7 @@ export function registerOtlpRoutes(
   options: OtlpOptions,
   { distributor, limits, pause, noteGarbage }: OtlpDependencies,
 ): void {
-  const receiver = new OtlpReceiver(options, pause);
+  let receiver: OtlpReceiver | undefined;
   const admit = admissionHook(app, distributor, options.maxOtlpRequestSizeBytes, whyUnsupported);
   const handler = async (
     request: FastifyRequest,
@@ -49,6 +49,10 @@ export function registerOtlpRoutes(
     const isAbandoned = (): boolean => reply.raw.destroyed;
     const plainBytes = expectedBytes(bytes, compression);
     await reserveDecoded(request, Math.min(plainBytes, options.maxOtlpRequestSizeBytes));
+    if (receiver === undefined) {
+      const code = await import("./receiver.ts");
+      receiver ??= new code.OtlpReceiver(options, pause);
+    }
     const translation = await receiver.translate(
       { tenant, bytes, encoding, compression, isAbandoned },
       { limits: limits.forTenant(tenant), validTimes: distributor.validTimesOf(tenant) },

@@ -1,6 +1,7 @@
 /** Reads the file of `-auth.credentials-file` (docs/security.md). */
 import { isNode, LineCounter, parseDocument } from "yaml";
-import { z } from "zod";
+import * as z from "zod";
+import { toDotPath } from "zod/v4/core";
 import { findIndentingTab, findOddSpace, withoutLoneCr } from "../../base/file-text.ts";
 import { SCOPES, type Scope } from "../access.ts";
 import { parseTenant } from "../tenancy.ts";
@@ -87,7 +88,7 @@ function parse(text: string): Credential[] {
       .map((_, index) => document.getIn(path.slice(0, index + 1), true))
       .findLast(isNode);
     const { line } = lineCounter.linePos(node?.range?.[0] ?? 0);
-    return new Error(`line ${line}: ${z.core.toDotPath([...path]) || "the file"}: ${message}`);
+    return new Error(`line ${line}: ${toDotPath([...path]) || "the file"}: ${message}`);
   };
   const parsed = FILE.safeParse(document.toJS());
   if (!parsed.success) {

@@ -1,5 +1,5 @@
 /** How far repair has come, kept over restarts (docs/formats/replica-repair.md). Without it everything is compared again. */
-import { z } from "zod";
+import * as z from "zod";
 import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
 

@@ -1,5 +1,5 @@
 /** Both sides of the calls for exemplars and metadata. */
-import { z } from "zod";
+import * as z from "zod";
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import {

@@ -3,7 +3,7 @@
  * frames instead (docs/formats).
  */
 
-import { z } from "zod";
+import * as z from "zod";
 import { OpError } from "../../base/errors.ts";
 import type { Work } from "../../base/work.ts";
 import type { Matcher } from "../../model/matchers.ts";

@@ -7,8 +7,8 @@ import { request as httpsRequest } from "node:https";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import type { Admit } from "../../base/retry-for-memory.ts";
+import { request as httpRequest } from "../../sys/node-http.ts";
 import { abortReason } from "./abort-reason.ts";
-import { request as httpRequest } from "./node-http.ts";
 import type { RpcClientOptions } from "./options.ts";
 import { Outbox, type Socket } from "./outbox.ts";
 import {

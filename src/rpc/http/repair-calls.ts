@@ -1,5 +1,5 @@
 /** Both sides of replica repair over HTTP. Only members with the capability "repair" have these routes. */
-import { z } from "zod";
+import * as z from "zod";
 import type { Clock } from "../../base/clock.ts";
 import {
   type ExemplarPage,

@@ -22,6 +22,7 @@ import type { HttpMetrics, RouteMetrics } from "../../http/metrics.ts";
 import { HEADER_BYTES_MAX } from "../../http/options.ts";
 import type { ListenAddress } from "../../http/server.ts";
 import { TENANT_HEADER } from "../../http/tenancy.ts";
+import { createServer } from "../../sys/node-http.ts";
 import { newRpcServerMetrics, type RpcServerMetrics } from "../metrics.ts";
 import { Admission, tenantOf } from "./admission.ts";
 import { BodyLimiter } from "./body-limiter.ts";
@@ -34,7 +35,6 @@ import {
   sendText,
 } from "./exchange.ts";
 import { IncomingStream, type StreamResponse, streamResponse } from "./incoming-stream.ts";
-import { createServer } from "./node-http.ts";
 import type { RpcServerOptions, RpcServerTls } from "./options.ts";
 import type { Socket } from "./outbox.ts";
 import { PATHS, RING_HEADER, STREAM_PROTOCOL } from "./protocol.ts";

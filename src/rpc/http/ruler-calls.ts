@@ -1,6 +1,6 @@
 /** Both ends of the calls to a ruler. */
 import type { Registry } from "prom-client";
-import { z } from "zod";
+import * as z from "zod";
 import type { Clock } from "../../base/clock.ts";
 import { type CallMetrics, rulerCallMetrics } from "../metrics.ts";
 import type { RuleConfigService, RulerClient } from "../ruler.ts";

@@ -2,7 +2,7 @@
  * The series set frame has no field for warnings, so they go in the preamble. Older peers ignore
  * them.
  */
-import { z } from "zod";
+import * as z from "zod";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { parsed } from "./messages.ts";
 

@@ -1,4 +1,4 @@
-import { z } from "zod";
+import * as z from "zod";
 import type { Queryable } from "../../storage/queryable.ts";
 import type { SidecarReads } from "../sidecar.ts";
 import { listResponse } from "./list-response.ts";

@@ -1,5 +1,5 @@
 /** Both ends of the calls behind the status and tenants pages. */
-import { z } from "zod";
+import * as z from "zod";
 import type { Clock } from "../../base/clock.ts";
 import { ConnectionPool } from "./connection-pool.ts";
 import { parsed } from "./messages.ts";

@@ -2,7 +2,7 @@
  * The fields that store-gateway calls add to ingester calls: the requested blocks and their
  * outcomes.
  */
-import { z } from "zod";
+import * as z from "zod";
 import type { Work } from "../../base/work.ts";
 import type { BlocksResponse, RequestedBlocks } from "../store-gateway.ts";
 import { listResponse, splitListResponse } from "./list-response.ts";

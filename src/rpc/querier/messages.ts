@@ -1,6 +1,6 @@
 /** Frontend-querier messages (docs/rpc.md). A new field does not compile without a schema here. */
 
-import { z } from "zod";
+import * as z from "zod";
 import { OpError } from "../../base/errors.ts";
 import type { Work } from "../../base/work.ts";
 import type {

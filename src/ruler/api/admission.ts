@@ -6,8 +6,8 @@ import { parseTenant } from "../../http/tenancy.ts";
 import type { Limits } from "../../model/limits.ts";
 import type { ConfigRequest } from "../../rpc/ruler.ts";
 import { FEDERATION_OFF } from "../eval/rule-io.ts";
+import { subjectText } from "../rules/subject.ts";
 import type { RuleGroup } from "../rules/types.ts";
-import { subjectText } from "../rules/validate.ts";
 import type { StoredGroup } from "../store/source.ts";
 
 export interface AdmissionOptions {

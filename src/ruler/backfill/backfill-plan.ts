@@ -5,8 +5,8 @@ import { OpError } from "../../base/errors.ts";
 import { parseTimeMs } from "../../http/time-parameter.ts";
 import { maySelect, selectorsOf } from "../eval/rule-inputs.ts";
 import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
+import { quoted } from "../rules/subject.ts";
 import type { Rule } from "../rules/types.ts";
-import { quoted } from "../rules/validate.ts";
 import { nameIdOf } from "../store/source.ts";
 import type { BackfillRequest, Cursor } from "./protocol.ts";
 

@@ -20,7 +20,7 @@ import { writeBlock } from "../../tsdb/block/block-writer.ts";
 import { formatBlockMeta } from "../../tsdb/block/format-block-meta.ts";
 import { discardBlockOutput } from "../../tsdb/data-remover.ts";
 import { type GroupPlan, planGroup } from "../plan.ts";
-import { quoted } from "../rules/validate.ts";
+import { quoted } from "../rules/subject.ts";
 import type { StoredGroup } from "../store/source.ts";
 import { accepted, checkCursor, firstCursor, passesOf, refusal } from "./backfill-plan.ts";
 import { evaluateRange, type RangeDependencies } from "./evaluate-range.ts";

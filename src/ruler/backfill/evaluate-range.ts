@@ -12,8 +12,8 @@ import { LiveIo, type LiveIoDependencies, type RuleIo } from "../eval/rule-io.ts
 import { hiddenFromEarlier } from "../eval/rule-order.ts";
 import { TenantMetrics } from "../metrics.ts";
 import type { GroupPlan } from "../plan.ts";
+import { quoted } from "../rules/subject.ts";
 import type { Rule } from "../rules/types.ts";
-import { quoted } from "../rules/validate.ts";
 import { timeText } from "./backfill-plan.ts";
 import { SampleBuffer } from "./sample-buffer.ts";
 

@@ -8,8 +8,8 @@ import { parseSeriesSelector } from "../../promql/syntax/series-selector.ts";
 import { type EvaluationOptions, planned } from "../../query/planning.ts";
 import { fixedValueOf } from "../eval/rule-inputs.ts";
 import { type GroupPlan, tenantsReadBy } from "../plan.ts";
+import { quoted } from "../rules/subject.ts";
 import type { Rule } from "../rules/types.ts";
-import { quoted } from "../rules/validate.ts";
 
 export type Evaluation = Omit<EvaluationOptions, "replicaLabels" | "resolutionMaxMs">;
 

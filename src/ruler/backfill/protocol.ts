@@ -1,5 +1,5 @@
 /** The JSON of the backfill API. The ruler keeps nothing between steps: the client holds the cursor. */
-import { z } from "zod";
+import * as z from "zod";
 import { isUlid } from "../../blocks/layout.ts";
 
 /** Below the Prometheus prefix. */

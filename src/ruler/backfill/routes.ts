@@ -1,13 +1,13 @@
 /** The backfill API: who may call it, and which group is meant. */
 import type { FastifyInstance, FastifyRequest, onRequestHookHandler } from "fastify";
-import { z } from "zod";
+import * as z from "zod";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { endedWith } from "../../http/disconnect.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import { parseOptions } from "../../query/planning.ts";
 import { type AdmissionOptions, checkLimits, checkSources } from "../api/admission.ts";
 import type { RuleParser } from "../rules/parse-thread.ts";
-import { quoted } from "../rules/validate.ts";
+import { quoted } from "../rules/subject.ts";
 import { type RuleSource, type StoredGroup, storedGroup } from "../store/source.ts";
 import { refusal } from "./backfill-plan.ts";
 import type { Backfiller } from "./backfiller.ts";

@@ -4,7 +4,6 @@ import { OpError } from "../../base/errors.ts";
 import { type Label, type Labels, METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import type { Rule } from "../rules/types.ts";
-import { compileTemplate } from "../template/template.ts";
 import type { AlertTemplate, TemplateContext } from "../template/types.ts";
 import type { Match } from "./alerts.ts";
 import { merged, overlaid } from "./label-sets.ts";
@@ -75,7 +74,7 @@ export async function matchAlerts(
     }
     return expanded;
   };
-  const templates = templatesOf(rule);
+  const templates = COMPILED.get(rule) ?? (await compileTemplates(rule));
   const name = [{ name: "alertname", value: rule.name }];
   // All labels first: they identify the alerts, which can fire without their annotations.
   const labelled: { sample: Sample; labels: Labels }[] = [];
@@ -101,13 +100,13 @@ export async function matchAlerts(
   return matches;
 }
 
-function templatesOf(rule: Rule): { labels: Templates; annotations: Templates } {
+async function compileTemplates(
+  rule: Rule,
+): Promise<{ labels: Templates; annotations: Templates }> {
+  const { compileTemplate } = await import("../template/template.ts");
   const compile = (labels: Labels): Templates =>
     labels.map(({ name, value }) => [name, compileTemplate(rule.name, value)]);
-  const templates = COMPILED.get(rule) ?? {
-    labels: compile(rule.labels),
-    annotations: compile(rule.annotations),
-  };
+  const templates = { labels: compile(rule.labels), annotations: compile(rule.annotations) };
   COMPILED.set(rule, templates);
   return templates;
 }

@@ -1,6 +1,6 @@
 /** Parses rules in a worker thread, unless that is sure to be quick. */
 import { openWorkerPool, type WorkerPool } from "../../sys/worker-pool.ts";
-import { type ParsedRules, parseRuleFile, parseRuleGroup, type RuleParseOptions } from "./parse.ts";
+import type { ParsedRules, RuleParseOptions } from "./parse.ts";
 import type { ParseJob } from "./parse-worker.ts";
 import type { RuleGroup } from "./types.ts";
 
@@ -21,12 +21,12 @@ export class RuleParser {
   #pool: WorkerPool | undefined;
 
   async file(input: Uint8Array, options: RuleParseOptions): Promise<ParsedRules<RuleGroup[]>> {
-    if (isQuick(input)) return parseRuleFile(input, options);
+    if (isQuick(input)) return (await import("./parse.ts")).parseRuleFile(input, options);
     return await this.#run({ kind: "file", input, options });
   }
 
   async group(input: Uint8Array, options: RuleParseOptions): Promise<ParsedRules<RuleGroup>> {
-    if (isQuick(input)) return parseRuleGroup(input, options);
+    if (isQuick(input)) return (await import("./parse.ts")).parseRuleGroup(input, options);
     return await this.#run({ kind: "group", input, options });
   }
 

@@ -3,8 +3,9 @@ import { closest, distance } from "fastest-levenshtein";
 import { compareText } from "../../base/text-order.ts";
 import type { Labels } from "../../model/labels.ts";
 import { readDurationMs } from "../../promql/syntax/number-literal.ts";
+import { quoted, subjectText } from "./subject.ts";
 import type { Rule, RuleGroup, RuleNamespace } from "./types.ts";
-import { groupFaults, quoted, subjectText, type ValidationOptions } from "./validate.ts";
+import { groupFaults, type ValidationOptions } from "./validate.ts";
 import { type Mapping, readYamlTrees, type Tree, type YamlTrees } from "./yaml-tree.ts";
 
 export interface RuleParseOptions extends ValidationOptions {

@@ -4,6 +4,7 @@ import { type Labels, METRIC_NAME } from "../../model/labels.ts";
 import type { Limits } from "../../model/limits.ts";
 import { type ParseOptions, parseExpr } from "../../promql/syntax/parser.ts";
 import { templateProblem } from "../template/template.ts";
+import { quoted, subjectText } from "./subject.ts";
 import type { Rule, RuleGroup } from "./types.ts";
 
 export interface ValidationOptions {
@@ -21,24 +22,12 @@ export interface GroupFault {
   readonly cause: string;
 }
 
-const NAME_SHOWN_MAX = 200;
-
 /** Each problem as `group "g", rule 2 ("name"): cause`. For groups that were not read from YAML. */
 export function groupProblems(group: RuleGroup, options: ValidationOptions = {}): string[] {
   return groupFaults(group, options).map(
     ({ rule, cause }) =>
       `${subjectText(group.name, rule, rule === undefined ? "" : group.rules[rule]?.name)}: ${cause}`,
   );
-}
-
-export function subjectText(group: string, rule?: number, ruleName = ""): string {
-  const groupText = `group ${quoted(group)}`;
-  if (rule === undefined) return groupText;
-  return `${groupText}, rule ${rule + 1}${ruleName === "" ? "" : ` (${quoted(ruleName)})`}`;
-}
-
-export function quoted(text: string): string {
-  return JSON.stringify(text.length > NAME_SHOWN_MAX ? `${text.slice(0, NAME_SHOWN_MAX)}…` : text);
 }
 
 export function groupFaults(group: RuleGroup, options: ValidationOptions): GroupFault[] {

@@ -1,5 +1,5 @@
 /** What a ruler stores so that another can continue its work (docs/formats/ruler.md). */
-import { z } from "zod";
+import * as z from "zod";
 import type { Labels } from "../../model/labels.ts";
 import type { MissedSpan } from "../../rpc/ruler.ts";
 

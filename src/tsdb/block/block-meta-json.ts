@@ -1,5 +1,5 @@
 /** Reads meta.json: the names of Prometheus and Thanos for what block-meta.ts describes. */
-import { z } from "zod";
+import * as z from "zod";
 import { CorruptionError } from "../../base/errors.ts";
 import type { AppliedEdits, BlockMeta, BlockOrigin, ThanosSection } from "./block-meta.ts";
 import { META_VERSION, ORIGIN_VERSION } from "./format-block-meta.ts";

@@ -1,14 +1,14 @@
 /** What all pages of blocks have in common: whose they are, and what is shown when the bucket does not answer. */
 
-import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
+import type { FastifyReply, FastifyRequest } from "fastify";
 import { OpError } from "../../base/errors.ts";
 import { wantsJson } from "../../http/accept.ts";
-import { OPERATOR } from "../../http/access.ts";
 import { answerFor } from "../../http/errors.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import { parseTenant } from "../../http/tenancy.ts";
 import { type Html, html } from "../html.ts";
 import { type PageFrame, sendPage } from "../layout.ts";
+import type { PageHandler } from "../page-handler.ts";
 
 export interface BlocksPage {
   readonly title: string;
@@ -17,14 +17,13 @@ export interface BlocksPage {
 }
 
 export interface BlocksRoute {
-  readonly path: string;
   readonly title: string;
   /** `tenant`: of the path; "" if that has none. May reject with an OpError. */
   load(tenant: string): Promise<BlocksPage>;
 }
 
-export function blocksRoute(app: FastifyInstance, frame: PageFrame, route: BlocksRoute): void {
-  app.get(route.path, OPERATOR, async (request, reply) => {
+export function blocksHandler(frame: PageFrame, route: BlocksRoute): PageHandler {
+  return async (request, reply) => {
     try {
       return send(request, reply, frame, await route.load(tenantOf(request)));
     } catch (error) {
@@ -38,7 +37,7 @@ export function blocksRoute(app: FastifyInstance, frame: PageFrame, route: Block
         body: html`<h1>${route.title}</h1><section class="notice bad" role="alert">${message}</section>`,
       });
     }
-  });
+  };
 }
 
 function send(

@@ -1,5 +1,6 @@
 /** The cardinality page of one tenant: whose it is, its form and its three views. */
-import type { FastifyInstance, FastifyRequest } from "fastify";
+
+import type { FastifyRequest } from "fastify";
 import type { AnalysisCall, CardinalityAnalysis } from "../../api/cardinality-analysis.ts";
 import { limitOf, selectorOf } from "../../api/cardinality-parameters.ts";
 import { OpError } from "../../base/errors.ts";
@@ -16,8 +17,9 @@ import {
 } from "../../http/tenancy.ts";
 import { type Html, html } from "../html.ts";
 import { type PageFrame, sendPage } from "../layout.ts";
+import type { PageHandler } from "../page-handler.ts";
 import { growthView } from "./growth-view.ts";
-import { CARDINALITY_PATH, hrefWith, type PageContext, selectorOfMatchers } from "./parts.ts";
+import { hrefWith, type PageContext, selectorOfMatchers } from "./parts.ts";
 import { seriesView } from "./series-view.ts";
 import { usageView } from "./usage-view.ts";
 
@@ -59,13 +61,8 @@ const UNUSED_FOR: Options = [
 ];
 const TENANTS_OFFERED = 200;
 
-export function registerCardinalityPage(
-  app: FastifyInstance,
-  frame: PageFrame,
-  source: CardinalitySource,
-): void {
-  const options = { config: { access: "page" }, onRequest: source.gate } as const;
-  app.get(CARDINALITY_PATH, options, async (request, reply) => {
+export function cardinalityHandler(frame: PageFrame, source: CardinalitySource): PageHandler {
+  return async (request, reply) => {
     const parameters = requestParameters(request);
     const tenant = tenantOf(request, parameters, source);
     const gone = endedWith(reply);
@@ -85,7 +82,7 @@ export function registerCardinalityPage(
     const body = html`<div class="cardinality"><h1>Cardinality${shown && ` of ${shown}`}</h1>
 ${form(parameters, shown)}${tenant === undefined ? undefined : navigation(parameters)}${content}</div>`;
     return sendPage(reply, frame, { title: "Cardinality", isWide: true, body });
-  });
+  };
 }
 
 /**

@@ -5,8 +5,6 @@ import { selectorText } from "../../promql/syntax/printer.ts";
 import { formatShare } from "../format.ts";
 import { type Html, html } from "../html.ts";
 
-export const CARDINALITY_PATH = "/cardinality";
-
 export interface PageContext {
   readonly pathPrefix: string;
   readonly parameters: URLSearchParams;

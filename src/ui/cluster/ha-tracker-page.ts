@@ -1,13 +1,12 @@
 /** Which replica of each Prometheus pair is listened to, and when another one would take over. */
 
-import type { FastifyInstance } from "fastify";
 import type { HaClusterStatus } from "../../distributor/ha-tracker/ha-tracker.ts";
 import { wantsJson } from "../../http/accept.ts";
-import { OPERATOR } from "../../http/access.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import { formatCount, formatDuration, formatTime, rfc3339 } from "../format.ts";
 import { type Html, html } from "../html.ts";
 import { type PageFrame, sendPage } from "../layout.ts";
+import type { PageHandler } from "../page-handler.ts";
 import { type Column, sortedTable } from "../sorted-table.ts";
 
 export interface HaTrackerPageSource {
@@ -22,12 +21,8 @@ export type ElectedReplica = Omit<HaClusterStatus, "lastSeenOthers">;
 /** More rows than this help nobody in a browser; the JSON has all. */
 const ROWS_MAX = 1000;
 
-export function registerHaTrackerPage(
-  app: FastifyInstance,
-  frame: PageFrame,
-  source: HaTrackerPageSource,
-): void {
-  app.get("/distributor/ha_tracker", OPERATOR, (request, reply) => {
+export function haTrackerHandler(frame: PageFrame, source: HaTrackerPageSource): PageHandler {
+  return (request, reply) => {
     const rows = [...source.rows()].sort(byTenantAndCluster);
     const nowMs = source.nowMs();
     if (wantsJson(request)) {
@@ -39,7 +34,7 @@ export function registerHaTrackerPage(
       body: trackerPage(source, { rows, nowMs, parameters: requestParameters(request) }),
       isLive: true,
     });
-  });
+  };
 }
 
 function byTenantAndCluster(left: ElectedReplica, right: ElectedReplica): number {

@@ -1,11 +1,10 @@
 /** The gossip cluster as this process sees it: members, what they hold together, and what was said of late. */
 
-import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
+import type { FastifyReply, FastifyRequest } from "fastify";
 import { OpError } from "../../base/errors.ts";
 import type { HistoryEntry } from "../../gossip/kv/history.ts";
 import type { KeyStatus } from "../../gossip/kv/kv-store.ts";
 import { wantsJson } from "../../http/accept.ts";
-import { OPERATOR } from "../../http/access.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import { FormGuard, TOKEN_FIELD } from "../form-guard.ts";
 import {
@@ -19,25 +18,23 @@ import {
 import { type Html, html } from "../html.ts";
 import { sendPage } from "../layout.ts";
 import { redirectTo } from "../links.ts";
-import type { FormPagesOptions } from "../ring/ring-page.ts";
+import type { FormHandlers, FormPagesOptions, PageHandler } from "../page-handler.ts";
+import { MEMBERLIST_PATH } from "../paths.ts";
 import { type Column, sortedTable } from "../sorted-table.ts";
 import type { MemberlistPageSource, MemberlistStatus, MemberView } from "./memberlist-source.ts";
 
-const PATH = "/memberlist";
-const FORM_BYTES_MAX = 64 * 1024;
 /** Of a value, in the page; JSON has all of it. */
 const VALUE_CHARACTERS_MAX = 100_000;
 const MESSAGES_SHOWN = 200;
 /** The HA tracker has a key for each pair. */
 const KEYS_SHOWN = 500;
 
-export function registerMemberlistPage(
-  app: FastifyInstance,
+export function memberlistHandlers(
   { frame, formKey }: FormPagesOptions,
   source: MemberlistPageSource,
-): void {
+): FormHandlers {
   const guard = new FormGuard(formKey);
-  app.get(PATH, OPERATOR, (request, reply) => {
+  const get: PageHandler = (request, reply) => {
     const key = requestParameters(request).get("viewKey");
     if (wantsJson(request)) return sendJson(source, reply, key);
     return sendPage(reply, frame, {
@@ -49,12 +46,13 @@ export function registerMemberlistPage(
       isLive: true,
       isWide: true,
     });
-  });
-  app.post(PATH, { ...OPERATOR, bodyLimit: FORM_BYTES_MAX }, (request, reply) => {
+  };
+  const post: PageHandler = (request, reply) => {
     clearHistory(source, guard, request);
     if (wantsJson(request)) return reply.send({ cleared: "history" });
-    return redirectTo(reply, frame.pathPrefix, PATH);
-  });
+    return redirectTo(reply, frame.pathPrefix, MEMBERLIST_PATH);
+  };
+  return { get, post };
 }
 
 /** `POST clear=history` */

@@ -1,14 +1,13 @@
 /** Tenants of the whole cluster, as the ingesters report them together. */
 
-import type { FastifyInstance } from "fastify";
 import { OpError } from "../../base/errors.ts";
 import { wantsJson } from "../../http/accept.ts";
-import { OPERATOR } from "../../http/access.ts";
 import { answerFor } from "../../http/errors.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import { formatCount, formatRate, rfc3339 } from "../format.ts";
 import { type Html, html } from "../html.ts";
 import { type PageFrame, sendPage } from "../layout.ts";
+import type { PageHandler } from "../page-handler.ts";
 import { type Column, sortedTable } from "../sorted-table.ts";
 
 export interface UserStatsPageSource {
@@ -37,12 +36,8 @@ export interface TenantRates {
 /** More rows than this help nobody in a browser; the JSON has all. */
 const ROWS_MAX = 1000;
 
-export function registerUserStatsPage(
-  app: FastifyInstance,
-  frame: PageFrame,
-  source: UserStatsPageSource,
-): void {
-  app.get("/distributor/all_user_stats", OPERATOR, async (request, reply) => {
+export function userStatsHandler(frame: PageFrame, source: UserStatsPageSource): PageHandler {
+  return async (request, reply) => {
     const outcome = await source.stats().catch((error: unknown) => {
       if (error instanceof OpError) return error;
       throw error;
@@ -61,7 +56,7 @@ export function registerUserStatsPage(
       body: outcome instanceof OpError ? failurePage(outcome) : statsPage(outcome, parameters),
       isLive: true,
     });
-  });
+  };
 }
 
 /** Mimir's shape. */

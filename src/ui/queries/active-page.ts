@@ -1,10 +1,9 @@
 /** The queries that this process has under way, each with a button that ends it. */
 
-import type { FastifyInstance, FastifyRequest } from "fastify";
+import type { FastifyRequest } from "fastify";
 import type { ActiveQuery } from "../../api/active-queries.ts";
 import { OpError } from "../../base/errors.ts";
 import { wantsJson } from "../../http/accept.ts";
-import { OPERATOR } from "../../http/access.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import type { QueryStats } from "../../query/stats.ts";
 import { FormGuard, TOKEN_FIELD } from "../form-guard.ts";
@@ -13,25 +12,22 @@ import { type Html, html } from "../html.ts";
 import { inItsForm } from "../json-errors.ts";
 import { type PageFrame, sendPage } from "../layout.ts";
 import { redirectTo } from "../links.ts";
-import type { FormPagesOptions } from "../ring/ring-page.ts";
+import type { FormHandlers, FormPagesOptions, PageHandler } from "../page-handler.ts";
 import { type Column, sortedTable } from "../sorted-table.ts";
 import type { QueriesPagesSource } from "./queries-source.ts";
 import { queryLink, rangeText } from "./query-texts.ts";
 import { ACTIVE_PATH, queriesTabs } from "./tabs.ts";
 import { visibleTenants } from "./visible-tenants.ts";
 
-const FORM_BYTES_MAX = 64 * 1024;
-
 /** More rows than this help nobody in a browser; the JSON has all. */
 const ROWS_MAX = 500;
 
-export function registerActivePage(
-  app: FastifyInstance,
+export function activeQueriesHandlers(
   { frame, formKey }: FormPagesOptions,
   source: QueriesPagesSource,
-): void {
+): FormHandlers {
   const guard = new FormGuard(formKey);
-  app.get(ACTIVE_PATH, OPERATOR, (request, reply) => {
+  const get: PageHandler = (request, reply) => {
     const queries = visibleQueries(source, request);
     const nowMs = source.nowMs();
     if (wantsJson(request)) {
@@ -44,14 +40,14 @@ export function registerActivePage(
       isLive: true,
       isWide: true,
     });
-  });
-  app.post(ACTIVE_PATH, { ...OPERATOR, bodyLimit: FORM_BYTES_MAX }, (request, reply) =>
+  };
+  const post: PageHandler = (request, reply) =>
     inItsForm(request, reply, () => {
       const id = kill(source, guard, request);
       if (wantsJson(request)) return reply.send({ killed: id });
       return redirectTo(reply, frame.pathPrefix, ACTIVE_PATH);
-    }),
-  );
+    });
+  return { get, post };
 }
 
 function visibleQueries(source: QueriesPagesSource, request: FastifyRequest): ActiveQuery[] {

@@ -1,9 +1,7 @@
 /** What queries have cost, as far back as this process remembers: by text, by tenant, and one by one. */
 
-import type { FastifyInstance } from "fastify";
 import type { KnownQuery, QueryCost, QueryShape } from "../../api/query-history.ts";
 import { wantsJson } from "../../http/accept.ts";
-import { OPERATOR } from "../../http/access.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import {
   formatAgo,
@@ -17,6 +15,7 @@ import {
 } from "../format.ts";
 import { type Html, html } from "../html.ts";
 import { type PageFrame, sendPage } from "../layout.ts";
+import type { PageHandler } from "../page-handler.ts";
 import { type Column, sortedTable } from "../sorted-table.ts";
 import type { QueriesPagesSource } from "./queries-source.ts";
 import { blockingRule, queryLink, rangeText, type ShownQuery } from "./query-texts.ts";
@@ -26,12 +25,8 @@ import { visibleTenants } from "./visible-tenants.ts";
 /** Of each table; the JSON has all. */
 const ROWS_MAX = 100;
 
-export function registerStatisticsPage(
-  app: FastifyInstance,
-  frame: PageFrame,
-  source: QueriesPagesSource,
-): void {
-  app.get(STATISTICS_PATH, OPERATOR, (request, reply) => {
+export function statisticsHandler(frame: PageFrame, source: QueriesPagesSource): PageHandler {
+  return (request, reply) => {
     const parameters = requestParameters(request);
     const tenant = parameters.get("tenant");
     const isVisible = visibleTenants(request, source);
@@ -53,7 +48,7 @@ export function registerStatisticsPage(
       isLive: true,
       isWide: true,
     });
-  });
+  };
 }
 
 function shapeJson(shape: QueryShape): object {

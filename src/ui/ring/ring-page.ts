@@ -1,14 +1,14 @@
 /** A ring as a page, as JSON, and the form that forgets an instance. */
 
-import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
+import type { FastifyReply, FastifyRequest } from "fastify";
 import { wantsJson } from "../../http/accept.ts";
-import { OPERATOR } from "../../http/access.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import type { RingStatus } from "../../ring/status.ts";
 import { FormGuard } from "../form-guard.ts";
 import { type Html, html } from "../html.ts";
 import { inItsForm } from "../json-errors.ts";
-import { type PageFrame, sendPage } from "../layout.ts";
+import { sendPage } from "../layout.ts";
+import type { FormHandlers, FormPagesOptions } from "../page-handler.ts";
 import { verdictCard } from "../verdict.ts";
 import { answerForget, askForget, type ForgetContext, unknownInstance } from "./ring-forget.ts";
 import { impactOf, instancePanel } from "./ring-impact.ts";
@@ -17,33 +17,21 @@ import { ringKind } from "./ring-kind.ts";
 import { ringNotices } from "./ring-notices.ts";
 import { ringOverview } from "./ring-overview.ts";
 import { restartCard } from "./ring-repair.ts";
-import { type RingPageSource, ringPaths } from "./ring-source.ts";
+import type { RingPageSource } from "./ring-source.ts";
 import { ringTable } from "./ring-table.ts";
 import { ringVerdict } from "./ring-verdict.ts";
 
-export interface FormPagesOptions {
-  readonly frame: PageFrame;
-  /** Secret of the forms, see FormGuard. */
-  readonly formKey: Uint8Array;
-}
-
-const FORM_BYTES_MAX = 64 * 1024;
-
-export function registerRingPage(
-  app: FastifyInstance,
+export function ringHandlers(
   { frame, formKey }: FormPagesOptions,
   source: RingPageSource,
-): void {
-  const guard = new FormGuard(formKey);
-  for (const path of ringPaths(source.name)) {
-    const context: ForgetContext = { frame, guard, path, source };
-    app.get(path, OPERATOR, (request, reply) =>
-      inItsForm(request, reply, () => show(context, request, reply)),
-    );
-    app.post(path, { ...OPERATOR, bodyLimit: FORM_BYTES_MAX }, (request, reply) =>
+  path: string,
+): FormHandlers {
+  const context: ForgetContext = { frame, guard: new FormGuard(formKey), path, source };
+  return {
+    get: (request, reply) => inItsForm(request, reply, () => show(context, request, reply)),
+    post: (request, reply) =>
       inItsForm(request, reply, () => answerForget(context, request, reply)),
-    );
-  }
+  };
 }
 
 function show(context: ForgetContext, request: FastifyRequest, reply: FastifyReply): FastifyReply {

@@ -1,30 +1,27 @@
 /** The rules and alerts page: which tenant a request is about, and the list of tenants. */
-import type { FastifyInstance, FastifyReply } from "fastify";
+
+import type { FastifyReply } from "fastify";
 import { OpError } from "../../base/errors.ts";
 import { wantsJson } from "../../http/accept.ts";
-import { OPERATOR } from "../../http/access.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import { parseTenant } from "../../http/tenancy.ts";
 import type { RuleGroups } from "../../query/rules-service.ts";
 import { formatCount } from "../format.ts";
 import { type Html, html } from "../html.ts";
 import { type PageFrame, sendPage } from "../layout.ts";
+import type { PageHandler } from "../page-handler.ts";
 import { visibleTenants } from "../queries/visible-tenants.ts";
 import type { Column } from "../sorted-table.ts";
 import { verdictCard } from "../verdict.ts";
 import { pagedTable } from "./paged-table.ts";
-import { RULES_PATH, type RuledTenant, type RulesPageSource } from "./rules-source.ts";
+import type { RuledTenant, RulesPageSource } from "./rules-source.ts";
 import { tenantRules } from "./tenant-rules.ts";
 
-export function registerRulesPage(
-  app: FastifyInstance,
-  frame: PageFrame,
-  source: RulesPageSource,
-): void {
+export function rulesHandler(frame: PageFrame, source: RulesPageSource): PageHandler {
   const { onlyTenant } = source;
   const send = (reply: FastifyReply, body: Html): FastifyReply =>
     sendPage(reply, frame, { title: "Rules and alerts", isLive: true, isWide: true, body });
-  app.get(RULES_PATH, OPERATOR, async (request, reply) => {
+  return async (request, reply) => {
     const parameters = requestParameters(request);
     const isVisible = visibleTenants(request, { multitenancyEnabled: onlyTenant === undefined });
     const chosen = parseTenant(onlyTenant ?? parameters.get("tenant") ?? undefined);
@@ -52,7 +49,7 @@ export function registerRulesPage(
     );
     const whose = html`<p class="soft" data-key="tenant">Tenant <b>${tenant}</b> · <a href="?">All tenants</a></p>`;
     return send(reply, html`${HEADING}${onlyTenant === undefined ? whose : undefined}${body}`);
-  });
+  };
 }
 
 const HEADING = html`<h1>Rules and alerts</h1>`;

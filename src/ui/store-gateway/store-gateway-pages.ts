@@ -1,7 +1,7 @@
 /** `/store-gateway/tenants` and `/store-gateway/tenant/TENANT/blocks`: what is in the bucket, and what of it this gateway has at hand. */
-import type { FastifyInstance } from "fastify";
+
 import { blocksJson } from "../blocks/blocks-json.ts";
-import { blocksRoute } from "../blocks/blocks-routes.ts";
+import { blocksHandler } from "../blocks/blocks-routes.ts";
 import type {
   BlocksSource,
   BucketBlock,
@@ -10,11 +10,12 @@ import type {
 } from "../blocks/blocks-source.ts";
 import { blocksTable } from "../blocks/blocks-table.ts";
 import { blockFigures, blockNotices, blocksView, figure } from "../blocks/blocks-view.ts";
-import { blocksPath, GATEWAY_TENANTS_PATH, plannedJobsPath } from "../blocks/paths.ts";
+import { blocksPath, plannedJobsPath } from "../blocks/paths.ts";
 import { bucketTenantsTable } from "../blocks/tenants-table.ts";
 import { formatAgo, formatCount, rfc3339 } from "../format.ts";
 import { type Html, html } from "../html.ts";
 import type { PageFrame } from "../layout.ts";
+import type { PageHandler } from "../page-handler.ts";
 import type { Column } from "../sorted-table.ts";
 import { type Verdict, verdictCard } from "../verdict.ts";
 import type {
@@ -30,45 +31,44 @@ export interface StoreGatewayPagesSources {
   readonly hasCompactor: boolean;
 }
 
-export function registerStoreGatewayPages(
-  app: FastifyInstance,
+export function storeGatewayHandlers(
   frame: PageFrame,
   { blocks, storeGateway, hasCompactor }: StoreGatewayPagesSources,
-): void {
-  blocksRoute(app, frame, {
-    path: GATEWAY_TENANTS_PATH,
-    title: "Store-gateway",
-    load: async () => {
-      const tenants = await blocks.tenants();
-      const contents = storeGateway.status();
-      const nowMs = blocks.nowMs();
-      return {
-        title: "Store-gateway",
-        json: () => tenantsJson(tenants, contents, nowMs),
-        page: (parameters) => tenantsPage(frame, { tenants, contents, nowMs, parameters }),
-      };
-    },
-  });
-  blocksRoute(app, frame, {
-    path: blocksPath(":tenant"),
-    title: "Blocks",
-    load: async (tenant) => {
-      const content = await blocks.blocks(tenant);
-      const nowMs = blocks.nowMs();
-      return {
-        title: `Blocks of ${tenant}`,
-        json: () => blocksJson(tenant, content, nowMs),
-        page: (parameters) =>
-          blocksPage(content, {
-            tenant,
-            nowMs,
-            parameters,
-            contents: storeGateway.status(),
-            jobsHref: hasCompactor ? `${frame.pathPrefix}${plannedJobsPath(tenant)}` : undefined,
-          }),
-      };
-    },
-  });
+): Record<"tenants" | "tenantBlocks", PageHandler> {
+  return {
+    tenants: blocksHandler(frame, {
+      title: "Store-gateway",
+      load: async () => {
+        const tenants = await blocks.tenants();
+        const contents = storeGateway.status();
+        const nowMs = blocks.nowMs();
+        return {
+          title: "Store-gateway",
+          json: () => tenantsJson(tenants, contents, nowMs),
+          page: (parameters) => tenantsPage(frame, { tenants, contents, nowMs, parameters }),
+        };
+      },
+    }),
+    tenantBlocks: blocksHandler(frame, {
+      title: "Blocks",
+      load: async (tenant) => {
+        const content = await blocks.blocks(tenant);
+        const nowMs = blocks.nowMs();
+        return {
+          title: `Blocks of ${tenant}`,
+          json: () => blocksJson(tenant, content, nowMs),
+          page: (parameters) =>
+            blocksPage(content, {
+              tenant,
+              nowMs,
+              parameters,
+              contents: storeGateway.status(),
+              jobsHref: hasCompactor ? `${frame.pathPrefix}${plannedJobsPath(tenant)}` : undefined,
+            }),
+        };
+      },
+    }),
+  };
 }
 
 /** Mimir's keys, and those of this gateway. */

@@ -1,4 +1,3 @@
-import { CARDINALITY_PATH } from "../cardinality/parts.ts";
 import {
   formatAgo,
   formatCount,
@@ -8,6 +7,7 @@ import {
   rfc3339,
 } from "../format.ts";
 import { type Html, html } from "../html.ts";
+import { CARDINALITY_PATH } from "../paths.ts";
 import type { ClusterRejection, ClusterRejections, HealthSource, RejectionView } from "../views.ts";
 import { adviceFor } from "./rejection-advice.ts";
 

@@ -1,13 +1,13 @@
 /** Tenants: their usage against their limits, what was rejected, and their heads in this process. */
-import type { FastifyInstance } from "fastify";
+
 import { OpError } from "../../base/errors.ts";
 import { wantsJson } from "../../http/accept.ts";
-import { OPERATOR } from "../../http/access.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import { parseTenant } from "../../http/tenancy.ts";
 import { formatBytes, formatCount, formatRate, formatShare, formatTime } from "../format.ts";
 import { type Html, html } from "../html.ts";
 import { type PageFrame, sendPage } from "../layout.ts";
+import type { PageHandler } from "../page-handler.ts";
 import { type Column, sortedTable } from "../sorted-table.ts";
 import type {
   ClusterRejections,
@@ -24,7 +24,6 @@ import {
   tenantLink,
 } from "./rejections-table.ts";
 
-export const TENANTS_PATH = "/ingester/tenants";
 /** Of each table. Its order is applied first, so every tenant can be brought to the top. */
 const ROWS_MAX = 200;
 const NEAR_LIMIT = 0.8;
@@ -38,12 +37,8 @@ export interface TenantsSources {
   readonly cardinalityPath: string | undefined;
 }
 
-export function registerTenantsPage(
-  app: FastifyInstance,
-  frame: PageFrame,
-  sources: TenantsSources,
-): void {
-  app.get(TENANTS_PATH, OPERATOR, async (request, reply) => {
+export function tenantsHandler(frame: PageFrame, sources: TenantsSources): PageHandler {
+  return async (request, reply) => {
     const { health } = sources;
     if (wantsJson(request)) {
       const rejected = await health?.clusterRejections(undefined);
@@ -62,7 +57,7 @@ export function registerTenantsPage(
         ? await oneTenant(sources, chosen.tenant, parameters)
         : await allTenants(sources, parameters);
     return sendPage(reply, frame, { title: "Tenants", isLive: true, isWide: true, body });
-  });
+  };
 }
 
 async function allTenants(sources: TenantsSources, parameters: URLSearchParams): Promise<Html> {

@@ -2,7 +2,7 @@
  * The JSON of a ring page, read with suspicion. Mimir's fields must be there, ours may be missing (Mimir's own pages can be
  * listed too): what follows from others is then made of them, what does not is undefined.
  */
-import { z } from "zod";
+import * as z from "zod";
 
 const loss = z.object({
   ranges_below_quorum: z.number(),

@@ -1,6 +1,6 @@
 /** Takes a backfill through its steps, and keeps its cursor in a file so that it can be resumed. */
 import { createHash } from "node:crypto";
-import { z } from "zod";
+import * as z from "zod";
 import { formatDuration } from "../../../base/duration.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { timeText } from "../../../ruler/backfill/backfill-plan.ts";

@@ -4,8 +4,9 @@ import { errorMessage } from "../../../base/errors.ts";
 import type { FileSystem } from "../../../base/file-system.ts";
 import { labelsKey, overlaid } from "../../../ruler/eval/label-sets.ts";
 import { parseNamespaceFile } from "../../../ruler/rules/parse.ts";
+import { quoted, subjectText } from "../../../ruler/rules/subject.ts";
 import type { RuleGroup } from "../../../ruler/rules/types.ts";
-import { quoted, subjectText, type ValidationOptions } from "../../../ruler/rules/validate.ts";
+import { type ValidationOptions } from "../../../ruler/rules/validate.ts";
 import { RULE_FILE_BYTES_MAX } from "../../../ruler/rules/yaml-tree.ts";
 
 export interface LocalGroup {

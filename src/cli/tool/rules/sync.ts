@@ -1,6 +1,6 @@
 /** Makes a tenant's rule groups match those of a folder. */
 import { printRuleGroup } from "../../../ruler/rules/print.ts";
-import { quoted } from "../../../ruler/rules/validate.ts";
+import { quoted } from "../../../ruler/rules/subject.ts";
 import { type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { groupKey, groupTitle, type PlacedGroup, type RuleFiles } from "./rule-files.ts";
 import type { RulesClient } from "./rules-client.ts";

@@ -1,0 +1,66 @@
+/** The distributor, and what only a process with one has. */
+import { pause } from "../base/turns.ts";
+import { Distributor } from "../distributor/distributor.ts";
+import { HaTracker } from "../distributor/ha-tracker/ha-tracker.ts";
+import { HA_TRACKER_DEFAULTS } from "../distributor/ha-tracker/options.ts";
+import { registerOtlpRoutes } from "../distributor/otlp/routes.ts";
+import { registerDistributorRoutes } from "../distributor/routes.ts";
+import { membership } from "./membership.ts";
+import { type Module, moduleOf } from "./module.ts";
+import { distributorOptions } from "./options.ts";
+import type { Parts } from "./parts.ts";
+import { healthyMembers } from "./ring-shares.ts";
+
+const module = moduleOf<Parts>();
+
+export const distributorRingModules: readonly Module<Parts>[] = [
+  module("distributorRing", ["rings", "rpc"], (context, { rings, rpc }) =>
+    membership("distributor", rings.serviceMember("distributor"), context, rpc),
+  ),
+
+  module("haTracker", ["limits", "cluster", "rings"], ({ config, machine, registry }, parts) => {
+    if (!config.distributor.haTracker.enable) return { part: undefined };
+    const { limits, cluster, rings } = parts;
+    const part = new HaTracker(HA_TRACKER_DEFAULTS, {
+      ...machine,
+      registry,
+      limits,
+      store: cluster.store,
+      storedSinceMs: () => rings.storedSinceMs,
+    });
+    return { part, start: async () => part.start(), stop: async () => part.stop() };
+  }),
+];
+
+export const distributorModule = module(
+  "distributor",
+  ["http", "gate", "limits", "rings", "appender", "distributorRing", "haTracker", "extrasWriter"],
+  ({ config, machine, registry }, parts) => {
+    const { http, gate, limits, rings, appender, haTracker } = parts;
+    const { clock } = machine;
+    const options = distributorOptions(config, rings.ingester.view.options.replicationFactor);
+    const part = new Distributor(options, {
+      ...machine,
+      logger: machine.logger.child({ component: "distributor" }),
+      registry,
+      limits,
+      instanceLimits: () => limits.instanceLimits.distributor,
+      appender,
+      oldMembers: () => rings.lackingHistograms,
+      extras: parts.extrasWriter,
+      healthyDistributors: () => healthyMembers(rings.distributor),
+      ...(haTracker === undefined ? {} : { haTracker }),
+    });
+    http.routes((app) => {
+      app.addHook("onRequest", gate.hook);
+      registerDistributorRoutes(app, part, options);
+      registerOtlpRoutes(app, options, {
+        distributor: part,
+        limits,
+        pause: () => pause(clock),
+        noteGarbage: machine.noteGarbage,
+      });
+    });
+    return { part, start: async () => part.start(), stop: async () => part.stop() };
+  },
+);

@@ -1,0 +1,89 @@
+/** Reads exemplars and metadata from ingesters and sidecars. */
+import { DeletedExemplars } from "../querier/sources/extras/deleted-exemplars.ts";
+import { ExtrasReader } from "../querier/sources/extras/extras-reader.ts";
+import type { ExtrasSource } from "../querier/sources/extras/extras-source.ts";
+import { fromIngesters, lossWarnings } from "../querier/sources/extras/from-ingesters.ts";
+import { fromSidecars } from "../querier/sources/extras/from-sidecars.ts";
+import { ringLookBackMs } from "../querier/sources/ingesters/complete-since.ts";
+import { exemplarLosses } from "../replication/losses.ts";
+import { moduleOf } from "./module.ts";
+import type { Parts } from "./parts.ts";
+
+const module = moduleOf<Parts>();
+
+export const extrasReaderModule = module(
+  "extrasReader",
+  [
+    "limits",
+    "bucket",
+    "deletions",
+    "deletedTenants",
+    "cluster",
+    "rings",
+    "rpc",
+    "queriers",
+    "sidecarReads",
+    "extrasClients",
+    "extrasStore?",
+    "sidecar?",
+  ],
+  ({ config, machine: { clock, turns } }, parts) => {
+    const { limits, cluster, rings, rpc, extrasClients, extrasStore, sidecar } = parts;
+    const ofRing = fromIngesters({
+      clock,
+      clientFor: extrasClients.ingesterFor,
+      catchUpWith: (id) => rings.catchUp.with(id),
+      losses: () => exemplarLosses(rings.ingester.descriptor),
+      shardOf: (tenant) => {
+        const { ingestionTenantShardSize, queryIngestersWithinMs } = limits.forTenant(tenant);
+        const nowMs = clock.nowMs();
+        const lookBackMs = ringLookBackMs(
+          rings.ingester.view,
+          Math.max(config.tsdb.retentionPeriodMs, queryIngestersWithinMs),
+        );
+        const size = config.querier.shuffleShardingIngestersEnabled ? ingestionTenantShardSize : 0;
+        const view = rings.ingester.shard({ tenant, size, lookBack: { nowMs, lookBackMs } });
+        return { view, sinceMs: nowMs - lookBackMs };
+      },
+    });
+    const ingesters: ExtrasSource = async (tenant, request, read) => {
+      if (cluster.isSingleProcess && extrasStore !== undefined) {
+        const { descriptor, view, retainedSinceMs } = rings.ingester;
+        const sinceMs = Math.max(retainedSinceMs, request.pushedSinceMs);
+        for (const text of lossWarnings(view, exemplarLosses(descriptor), sinceMs)) {
+          request.warn?.(text);
+        }
+        return [await read(extrasStore, request.signal)];
+      }
+      // A cluster of sidecars needs no ingesters.
+      const areAbsent =
+        rings.ingester.descriptor.size === 0 &&
+        cluster.isSynced &&
+        (rings.sidecar.view.members.length > 0 || sidecar !== undefined);
+      return areAbsent ? [] : await ofRing(tenant, request, read);
+    };
+    const sidecars = fromSidecars({
+      clock,
+      sidecars: parts.sidecarReads.sidecars,
+      clientFor: (member) =>
+        sidecar !== undefined &&
+        (sidecar.instanceId === member.instance.id || rpc.address === undefined)
+          ? sidecar.extras(member.instance.id)
+          : extrasClients.sidecarFor(member),
+    });
+    const bucket = parts.bucket.bucketFor("querier");
+    return {
+      part: new ExtrasReader({
+        sources: [ingesters, sidecars],
+        deleted: new DeletedExemplars({ deletions: parts.deletions, bucket, clock }),
+        deletedTenants: parts.deletedTenants,
+        deletions: parts.deletions,
+        metadataRetentionMs: config.ingester.metadataRetainPeriodMs,
+        queue: parts.queriers.newQueue(),
+        limits,
+        clock,
+        turns,
+      }),
+    };
+  },
+);

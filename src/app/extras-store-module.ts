@@ -1,0 +1,58 @@
+/** The exemplars and metadata of this process's ingester. */
+import { randomId } from "../base/random.ts";
+import { IngesterExtras } from "../ingester/extras/ingester-extras.ts";
+import {
+  exemplarMetadataPushRoute,
+  exemplarMetadataReadRoutes,
+} from "../rpc/http/exemplar-metadata-calls.ts";
+import { moduleOf } from "./module.ts";
+import { ingesterOptions } from "./options.ts";
+import type { Parts } from "./parts.ts";
+import { localShare } from "./ring-shares.ts";
+
+const module = moduleOf<Parts>();
+
+const CHECKPOINT_BYTES = 16 * 1024 * 1024;
+
+export const extrasStoreModule = module(
+  "extrasStore",
+  ["dataDir", "limits", "deletedTenants", "rings", "rpc", "ingester"],
+  (
+    { config, machine, registry },
+    { limits, deletedTenants, rings, rpc, ingester: { member, publisher } },
+  ) => {
+    const { ingester, tsdb } = config;
+    const { wal } = ingesterOptions(config);
+    // With the WAL of samples, whose own loss the tokens file reveals.
+    const endMark = { file: `${wal.directory}/~exemplars-end`, bootId: machine.bootId };
+    const options = {
+      // No tenant's name begins with "~", and 06bb0de ignores such folders.
+      wal: { ...wal, endMark, directory: `${tsdb.dir}/~exemplars` },
+      exemplarRetentionMs: tsdb.retentionPeriodMs,
+      metadataRetentionMs: ingester.metadataRetainPeriodMs,
+      exemplarsMaxBytes: ingester.maxExemplarsSizeBytes,
+      metadataMaxBytes: ingester.maxMetadataSizeBytes,
+      checkpointBytes: CHECKPOINT_BYTES,
+    };
+    const part = new IngesterExtras(options, {
+      files: machine.fileSystem,
+      turns: machine.turns,
+      clock: machine.clock,
+      logger: machine.logger.child({ component: "ingester" }),
+      registry,
+      limits,
+      run: randomId(machine.random),
+      deletedTenants,
+      // No sample is gone, so this opens the same gap as a flushed disk.
+      onDataLoss: () => member.reportLoss(true),
+      onTenant: (tenant, isHeld) => publisher.noteExtras(tenant, isHeld),
+      shareOf: (tenant, globalMax) =>
+        localShare(globalMax, limits.forTenant(tenant), rings.ingester, tenant),
+    });
+    rpc.serve([
+      exemplarMetadataPushRoute(part),
+      ...exemplarMetadataReadRoutes("ingester", () => part),
+    ]);
+    return { part, start: () => part.start(), stop: () => part.stop() };
+  },
+);

@@ -1,0 +1,139 @@
+/** The ingester, and what only a process with one has. */
+import { instanceId, volumeFiles } from "../cluster/ring-names.ts";
+import { instanceAddress } from "../cluster/rings.ts";
+import { Ingester } from "../ingester/ingester.ts";
+import { registerLifecycleRoutes } from "../ingester/lifecycle-routes.ts";
+import { Lifecycler } from "../ingester/lifecycler.ts";
+import { ingesterMetrics, shippingMetrics } from "../ingester/metrics.ts";
+import { headChunkMetrics } from "../tsdb/head-chunks/metrics.ts";
+import { walMetrics } from "../tsdb/wal/metrics.ts";
+import { extrasStoreModule } from "./extras-store-module.ts";
+import { type Module, moduleOf } from "./module.ts";
+import { ingesterOptions, lifecyclerOptions } from "./options.ts";
+import type { Parts } from "./parts.ts";
+import { diskCheckModule } from "./registration-modules.ts";
+import { repairModule } from "./repair-module.ts";
+import { replayText } from "./replay-text.ts";
+import { localMetricLimit, localSeriesMax, tenantViews } from "./ring-shares.ts";
+import { isFlushed, sharesBucket, statePublisher, writerRecords } from "./state-publisher.ts";
+
+const module = moduleOf<Parts>();
+
+export const ingesterModules: readonly Module<Parts>[] = [
+  module(
+    "ingester",
+    [
+      "dataDir",
+      "limits",
+      "bucket",
+      "bucketIdentity",
+      "bucketHistory",
+      "diskRegistration",
+      "deletedTenants",
+      "cluster",
+      "rings",
+      "rpc",
+    ],
+    (context, parts) => {
+      const { config, machine, registry } = context;
+      const { limits, bucket, bucketIdentity, bucketHistory: history, rings, rpc } = parts;
+      const cuts = machine.openCutThread();
+      const isSingleProcess = parts.cluster.isSingleProcess;
+      const isBucketRead = (): boolean =>
+        isSingleProcess || (sharesBucket(context) && bucketIdentity.isTrusted);
+      const endMark = { file: volumeFiles(config).changingFile, bootId: machine.bootId };
+      const part: Ingester = new Ingester(ingesterOptions(config, endMark), {
+        ...machine,
+        files: machine.fileSystem,
+        logger: machine.logger.child({ component: "ingester" }),
+        limits,
+        seriesMax: (tenant) => localSeriesMax(limits.forTenant(tenant), rings.ingester, tenant),
+        perMetric: (tenant) =>
+          localMetricLimit(limits.forTenant(tenant), rings.ingester, tenant, config.ingester),
+        ring: {
+          instanceId: instanceId("ingester", config, machine.hostName),
+          shard: tenantViews(rings.ingester, limits),
+        },
+        instanceLimits: () => limits.instanceLimits.ingester,
+        metrics: ingesterMetrics(registry, () => part.gauges),
+        walMetrics: walMetrics(registry),
+        chunkMetrics: headChunkMetrics(registry),
+        writeCut: cuts.writeCut,
+        admitPush: (tenant) => lifecycler.admitPush(tenant),
+        onDataLoss: async (isUploaded = false) => {
+          await Promise.all([
+            member.reportLoss(isUploaded && isBucketRead()),
+            history.noteRemoval(),
+          ]);
+        },
+        beforeExpiry: () => history.noteRemoval(),
+        publishDropped: (dropped) => publisher.publishDropped(dropped),
+        hasReplicas: !isSingleProcess && rings.ingester.view.options.replicationFactor > 1,
+        wasFlushed: () => member.earlierTokens?.isFlushed === true,
+        peerSamples: rings.peerSamples(limits, rpc.ingesterFor),
+        deletedTenants: parts.deletedTenants,
+        identity: bucketIdentity,
+        trust: bucketIdentity,
+        storage: {
+          bucket: bucket.bucketFor("ingester"),
+          metrics: shippingMetrics(registry, () => part.oldestUnshippedMs),
+        },
+      });
+      rpc.serveIngester(part, () => lifecycler.epochMs);
+      const member = rings.ingesterMember(() => isBucketRead() && isFlushed(part));
+      const own = { rings, member, ingester: part, limits, isSingleProcess, bucketIdentity };
+      const options = { ...lifecyclerOptions(config), sharesBucket: sharesBucket(context) };
+      const publisher = statePublisher(context, { ...own, deletedTenants: parts.deletedTenants });
+      const lifecycler: Lifecycler = new Lifecycler(options, {
+        ...machine,
+        files: machine.fileSystem,
+        logger: machine.logger.child({ component: "ingester" }),
+        ingester: part,
+        member,
+        publisher,
+        bucketIdentity,
+        writers: writerRecords(
+          context,
+          { ...own, history },
+          bucket.bucketFor("ingester"),
+          () => bucket.notice !== undefined,
+        ),
+      });
+      return {
+        part: { ingester: part, lifecycler, member, publisher, writeCopies: cuts.writeCopies },
+        start: async () => {
+          await lifecycler.enter(instanceAddress(context, "ingester", rpc.address));
+          await bucketIdentity.publishAs(member, isSingleProcess || !options.sharesBucket);
+          await part.start();
+        },
+        stop: async () => {
+          await part.stop({ flush: lifecycler.needsFlush });
+          await history.stop();
+          await cuts.close();
+        },
+        discard: () => cuts.close(),
+        progress: () => replayText(part.status.replay),
+      };
+    },
+  ),
+
+  extrasStoreModule,
+
+  diskCheckModule,
+
+  repairModule,
+
+  module(
+    "ingesterRing",
+    ["ingester", "extrasStore", "diskCheck", "repair", "http"],
+    (_context, { ingester: { lifecycler }, http }) => {
+      http.routes((app) => registerLifecycleRoutes(app, lifecycler));
+      return {
+        part: lifecycler,
+        start: () => lifecycler.ready(),
+        stop: () => lifecycler.leave(),
+        progress: () => lifecycler.progress,
+      };
+    },
+  ),
+];

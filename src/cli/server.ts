@@ -1,0 +1,49 @@
+/** `muninn [flags]`: loads the configuration, and prints what was asked for or runs the server. */
+import { decodeText } from "../base/file-text.ts";
+import { helpText } from "../config/help.ts";
+import { type Loaded, loadConfig } from "../config/load.ts";
+import { printConfig } from "../config/print.ts";
+import { NodeFileSystem } from "../sys/node-file-system.ts";
+import { linksIn, realPath } from "../sys/real-path.ts";
+import { versionText } from "./version.ts";
+
+export async function runWithFlags(argv: readonly string[]): Promise<void> {
+  const fileSystem = new NodeFileSystem();
+  const loaded = await loadConfig({
+    argv,
+    readFile: async (path) => decodeText(await fileSystem.readFile(path)),
+    env: process.env,
+    realPath,
+    linksIn,
+  });
+  if ("errors" in loaded) {
+    process.stderr.write(lines(loaded.errors));
+    process.exitCode = 1;
+    return;
+  }
+  await obey(loaded);
+}
+
+async function obey({ command, config, warnings, explicit }: Loaded): Promise<void> {
+  switch (command.kind) {
+    case "help":
+      process.stdout.write(helpText(command.all));
+      return;
+    case "version":
+      process.stdout.write(versionText());
+      return;
+    case "print-config":
+      process.stderr.write(lines(warnings));
+      process.stdout.write(printConfig(config, command.mode));
+      return;
+    case "run": {
+      // Loaded only now: help and mistakes answer at once.
+      const { runApp } = await import("../app/run.ts");
+      await runApp({ config, warnings, explicit, env: process.env });
+    }
+  }
+}
+
+function lines(texts: readonly string[]): string {
+  return texts.map((text) => `${text}\n`).join("");
+}

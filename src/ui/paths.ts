@@ -1,0 +1,4 @@
+/** Pages that others link to, and whose code is loaded on first use. */
+export const CARDINALITY_PATH = "/cardinality";
+export const MEMBERLIST_PATH = "/memberlist";
+export const TENANTS_PATH = "/ingester/tenants";
