@@ -21,7 +21,7 @@ async function withTwo(api: QueryFixture) {
   return { running, waiting };
 }
 
-test("a query is listed from its first moment to its last, and ends when an operator says so", async () => {
+test("a query is listed from its first moment to its last, and ends when an operator says so [slow]", async () => {
   await using api = queryFixture([new MemoryQueryable({ t: stored })], {
     workerFile: STAND_IN,
     concurrentMax: 1,

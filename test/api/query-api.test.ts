@@ -259,7 +259,7 @@ test("limits of a tenant", async () => {
   await check("query?query=up", 422, "max-chunks-bytes-per-query");
 });
 
-test("experimental parts of PromQL are a tenant's to allow", async () => {
+test("experimental parts of PromQL are a tenant's to allow [slow]", async () => {
   await using api = queryFixture([new MemoryQueryable({ t: stored })]);
   const refusal = async (query: string): Promise<string | undefined> => {
     const { body } = await api.get(`query?query=${encodeURIComponent(query)}`);

@@ -240,7 +240,7 @@ test("limits of the tenant", async (t) => {
   );
 });
 
-test("answers of a moment ago, where the tenant allows for it", async () => {
+test("answers of a moment ago, where the tenant allows for it [slow]", async () => {
   const up = [testSeries({ __name__: "up", pod: "a" }, NOW_MS, 1, [1])];
   const long = testSeries({ __name__: "long", text: "x".repeat(2 ** 19) }, NOW_MS, 1, [1]);
   const ingester = new MemoryIngester({ t: [...up, long], other: up });

@@ -9,7 +9,7 @@ import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { toBytes } from "../tsdb/disk-fixtures.ts";
 import { during, get, listening, newApp, push } from "./app-fixture.ts";
 
-test("what one process stored, the next one on the same disk has", async () => {
+test("what one process stored, the next one on the same disk has [slow]", async () => {
   const disk = new MemoryFileSystem();
   const first = newApp({ disk });
   await first.app.start();
@@ -172,7 +172,7 @@ function withS3(before: MemoryBucket["before"]) {
   });
 }
 
-test("a bucket that is down is told on every side, and the rest works", async () => {
+test("a bucket that is down is told on every side, and the rest works [slow]", async () => {
   let isDown = true;
   const { app, server, logger, clock } = withS3(() => {
     if (isDown) throw unavailable("s3 bucket", "listing", "connect ECONNREFUSED");
@@ -225,7 +225,7 @@ test("a bucket that refuses ends the start", async () => {
   await app.stop();
 });
 
-test("the runtime file's ingester_limits hold for the running ingester", async () => {
+test("the runtime file's ingester_limits hold for the running ingester [slow]", async () => {
   const disk = new MemoryFileSystem();
   await disk.writeFileAtomic("/runtime.yaml", toBytes("ingester_limits: {max_tenants: 1}\n"));
   const { app, server, clock } = newApp({

@@ -122,7 +122,7 @@ async function startWith(flags: readonly string[], changes: readonly Change[]): 
 
 function effect(keys: readonly string[], what: string, run: () => Promise<void>): void {
   for (const key of keys) tested.add(key);
-  test(`${keys.join(", ")}: ${what}`, run);
+  test(`${keys.join(", ")}: ${what} [slow]`, run);
 }
 
 function run(fromMs: number, count: number, stepMs: number): SamplePairs {

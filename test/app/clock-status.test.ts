@@ -57,7 +57,7 @@ test("the heartbeat stands in for a member that cannot be asked", async () => {
   ]);
 });
 
-test("both members show it when the clock of one is set 10 minutes ahead", async () => {
+test("both members show it when the clock of one is set 10 minutes ahead [slow]", async () => {
   const shared = { ...newNetwork(), replicationFactor: 1 };
   const { clock } = shared;
   let offsetMs = 0;

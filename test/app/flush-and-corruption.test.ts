@@ -56,7 +56,7 @@ async function query(server: AppFixture["server"]): Promise<{ body: string }> {
   return { body: await response.text() };
 }
 
-test("a flush on shutdown that fails is not repeated, and fails the stop", async () => {
+test("a flush on shutdown that fails is not repeated, and fails the stop [slow]", async () => {
   assert.equal(await pushAndStop(newStorage(), true), 1);
 });
 
@@ -71,7 +71,7 @@ for (const [damage, isUploaded] of [
   ["deleted", true],
   ["deleted", false],
 ] as const) {
-  test(`a ${damage} local block ${isUploaded ? "is read from the bucket" : "warns if it was not uploaded"}`, async () => {
+  test(`a ${damage} local block ${isUploaded ? "is read from the bucket" : "warns if it was not uploaded"} [slow]`, async () => {
     const storage = newStorage();
     const { disk, clock } = storage;
     // Ingesters alone answer for recent times once they have run for hours.

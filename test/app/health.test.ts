@@ -43,7 +43,7 @@ function up(job: string, timeMs: number) {
   return namedSeries("up", { job }, [[timeMs, 1]]);
 }
 
-test("a tenant at its limit turns the status yellow, and it is green again five minutes later", async () => {
+test("a tenant at its limit turns the status yellow, and it is green again five minutes later [slow]", async () => {
   const fixture = await started({ maxGlobalSeriesPerUser: 1 });
   const { server, clock } = fixture;
   const pushFor = async (job: string, minutes: number): Promise<string> => {

@@ -33,7 +33,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
 const OF_CACHE_SERVERS =
   /^(storeGateway\.(index|chunks)|queryFrontend\.results)Cache\.(redis|memcached)\./;
 
-test("every option is read by the program, unless it says that it waits for a feature or has no effect", async () => {
+test("every option is read by the program, unless it says that it waits for a feature or has no effect [slow]", async () => {
   const seen = new Set<string>();
   const config = noting(withPort(defaultConfig()), [], seen);
   const { app, server, clock } = newApp({ config });

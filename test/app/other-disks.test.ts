@@ -57,7 +57,7 @@ function newSite(ingester = defaultConfig().ingester) {
   return { clock, bucket, start, breakRecords };
 }
 
-test("an empty disk warns after an unflushed stop, until the record is deleted", async () => {
+test("an empty disk warns after an unflushed stop, until the record is deleted [slow]", async () => {
   const { clock, bucket, start } = newSite();
   const first = await start();
   await first.push();
@@ -71,7 +71,7 @@ test("an empty disk warns after an unflushed stop, until the record is deleted",
   assert.equal(await second.warning(), "");
 });
 
-test("the warning's advice ends it, also after a restart", async () => {
+test("the warning's advice ends it, also after a restart [slow]", async () => {
   const { clock, bucket, start } = newSite();
   const first = await start();
   await first.push();
@@ -88,7 +88,7 @@ test("the warning's advice ends it, also after a restart", async () => {
   assert.deepEqual([await third.sampleCount(), await third.warning()], [1, ""]);
 });
 
-test("of two processes, each warns while the other has unflushed samples", async () => {
+test("of two processes, each warns while the other has unflushed samples [slow]", async () => {
   const { clock, start } = newSite();
   const [writer, reader] = [await start(), await start()];
   assert.equal(await reader.warning(), "");
@@ -104,7 +104,7 @@ test("of two processes, each warns while the other has unflushed samples", async
 });
 
 for (const isNoticed of [true, false]) {
-  test(`what another process flushes is read, ${isNoticed ? "after" : "without"} a listing of its record`, async () => {
+  test(`what another process flushes is read, ${isNoticed ? "after" : "without"} a listing of its record [slow]`, async () => {
     const { clock, start } = newSite();
     const [writer, reader] = [await start(), await start()];
     for (let round = 0; round < 2; round++) {
@@ -118,7 +118,7 @@ for (const isNoticed of [true, false]) {
   });
 }
 
-test("a restart after a flush leaves the record alone", async () => {
+test("a restart after a flush leaves the record alone [slow]", async () => {
   const { bucket, start } = newSite();
   const first = await start();
   await first.push();
@@ -131,7 +131,7 @@ test("a restart after a flush leaves the record alone", async () => {
   assert.deepEqual(await records(), ended);
 });
 
-test("a new disk warns of the exemplars and metadata of a flushed one, while they would be kept", async () => {
+test("a new disk warns of the exemplars and metadata of a flushed one, while they would be kept [slow]", async () => {
   const { clock, start } = newSite();
   await (await start()).stop();
   const first = await start();
@@ -151,7 +151,7 @@ test("a new disk warns of the exemplars and metadata of a flushed one, while the
 });
 
 for (const isFlushed of [false, true]) {
-  test(`${isFlushed ? "a flushed" : "an unflushed"} snapshot warns of the exemplars of a later life that has flushed`, async () => {
+  test(`${isFlushed ? "a flushed" : "an unflushed"} snapshot warns of the exemplars of a later life that has flushed [slow]`, async () => {
     const { clock, start } = newSite();
     const first = await start();
     await first.push();
@@ -174,7 +174,7 @@ for (const isFlushed of [false, true]) {
 }
 
 for (const isRestored of [true, false]) {
-  test(`${isRestored ? "a snapshot warns" : "the latest disk does not warn"} after it has restarted without the bucket`, async () => {
+  test(`${isRestored ? "a snapshot warns" : "the latest disk does not warn"} after it has restarted without the bucket [slow]`, async () => {
     const { clock, bucket, start, breakRecords } = newSite();
     const first = await start();
     await first.push();
@@ -197,7 +197,7 @@ for (const isRestored of [true, false]) {
   });
 }
 
-test("a power cut just after a write of the record loses nothing that it states", async () => {
+test("a power cut just after a write of the record loses nothing that it states [slow]", async () => {
   const { ingester } = defaultConfig();
   const { clock, bucket, start } = newSite({
     ...ingester,
@@ -220,7 +220,7 @@ test("a power cut just after a write of the record loses nothing that it states"
 
 const TOKENS = `${defaultConfig().dataDir}/tokens`;
 
-test("a disk without its tokens file takes over its record", async () => {
+test("a disk without its tokens file takes over its record [slow]", async () => {
   const { start } = newSite();
   const first = await start();
   await first.push();
@@ -237,7 +237,7 @@ test("a disk without its tokens file takes over its record", async () => {
 });
 
 for (const isRunning of [true, false]) {
-  test(`a copy without a tokens file keeps the record of an original that ${isRunning ? "runs" : "has more"}`, async () => {
+  test(`a copy without a tokens file keeps the record of an original that ${isRunning ? "runs" : "has more"} [slow]`, async () => {
     const { clock, start } = newSite();
     const original = await start();
     await original.push();
@@ -255,7 +255,7 @@ for (const isRunning of [true, false]) {
   });
 }
 
-test("a running process writes its record again if a copy of its disk has ended it", async () => {
+test("a running process writes its record again if a copy of its disk has ended it [slow]", async () => {
   const { clock, start } = newSite();
   const original = await start();
   const copy = original.disk.copy();
@@ -282,7 +282,7 @@ test("a flush ends the record before it responds, also on a slow bucket", async 
 });
 
 for (const how of ["fails", "hangs"] as const) {
-  test(`if the bucket ${how}, only a disk that was the only writer starts without a warning`, async () => {
+  test(`if the bucket ${how}, only a disk that was the only writer starts without a warning [slow]`, async () => {
     const { bucket, start, breakRecords } = newSite();
     const first = await start();
     await first.push();
@@ -304,7 +304,7 @@ for (const how of ["fails", "hangs"] as const) {
   });
 }
 
-test("an idle process lists the records once a minute and writes nothing", async () => {
+test("an idle process lists the records once a minute and writes nothing [slow]", async () => {
   const { clock, bucket, start } = newSite();
   await start();
   await clock.advance(1000);
@@ -317,7 +317,7 @@ test("an idle process lists the records once a minute and writes nothing", async
 });
 
 for (const isFlushed of [false, true]) {
-  test(`a WAL without its blocks directory ${isFlushed ? "loses nothing after a flush" : "is a loss"}`, async () => {
+  test(`a WAL without its blocks directory ${isFlushed ? "loses nothing after a flush" : "is a loss"} [slow]`, async () => {
     const { bucket, start } = newSite();
     const first = await start();
     await first.push();

@@ -40,7 +40,7 @@ async function startCluster() {
   return { clock, store, querier, frontend };
 }
 
-test("every endpoint of the query API answers through a frontend as its querier does", async () => {
+test("every endpoint of the query API answers through a frontend as its querier does [slow]", async () => {
   const { clock, store, querier, frontend } = await startCluster();
   const nowMs = clock.nowMs();
   const series = ["a", "b", "c"].map((job, at) =>

@@ -104,7 +104,7 @@ async function startApp(hasCredentials: boolean) {
   return { routes, statusOf, stop: () => during(fixture.clock, fixture.app.stop()) };
 }
 
-test("every route lets in exactly the credentials with its scope and tenants", async () => {
+test("every route lets in exactly the credentials with its scope and tenants [slow]", async () => {
   const { routes, statusOf, stop } = await startApp(true);
   for (const path of [
     "/api/v1/push",
@@ -145,7 +145,7 @@ test("every route lets in exactly the credentials with its scope and tenants", a
   await stop();
 });
 
-test("without credentials too, another site can change nothing, and can still send queries", async () => {
+test("without credentials too, another site can change nothing, and can still send queries [slow]", async () => {
   const { routes, statusOf, stop } = await startApp(false);
   const headers = { "sec-fetch-site": "cross-site", "x-scope-orgid": "a" };
   for (const route of routes) {

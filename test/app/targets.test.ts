@@ -37,7 +37,7 @@ for (const target of Object.keys(TARGETS) as (keyof typeof TARGETS)[]) {
   });
 }
 
-test("ingesters here, distributor and querier there: a push is taken, and a query has it", async () => {
+test("ingesters here, distributor and querier there: a push is taken, and a query has it [slow]", async () => {
   const { clock, network } = newNetwork();
   const join = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"];
   const ingesters = ["10.0.0.1", "10.0.0.2", "10.0.0.3"].map((id) =>
@@ -82,7 +82,7 @@ test("ingesters here, distributor and querier there: a push is taken, and a quer
   assert.deepEqual(await asked(), expected);
 });
 
-test("write, read and backend make a cluster, and a target that starts nothing is still ready", async () => {
+test("write, read and backend make a cluster, and a target that starts nothing is still ready [slow]", async () => {
   const { clock, network } = newNetwork();
   const join = ["10.0.0.1", "10.0.0.2", "10.0.0.3"];
   const start = (id: string, target: string) => {

@@ -19,7 +19,7 @@ async function api(
   return response.json().data;
 }
 
-test("UTF-8 names are stored and found, in the head and in blocks", async () => {
+test("UTF-8 names are stored and found, in the head and in blocks [slow]", async () => {
   const fixture = newApp();
   const { app, server, clock } = fixture;
   await app.start();

@@ -59,7 +59,7 @@ function decodeAll(load: Load): DecodedSeries[] {
   return load.steps.flatMap((requests) => requests.flatMap(({ body }) => decode(body)));
 }
 
-test("every series is in every round once, in order of time, with sorted labels", () => {
+test("every series is in every round once, in order of time, with sorted labels [slow]", () => {
   const load = buildLoad({ profile: "mixed:1500", rounds: 3, endMs: END_MS });
   const all = decodeAll(load);
   assert.equal(all.length, 4500);
@@ -79,7 +79,7 @@ test("every series is in every round once, in order of time, with sorted labels"
   }
 });
 
-test("the mixed profile has the sizes that the figures of the peers were measured with", () => {
+test("the mixed profile has the sizes that the figures of the peers were measured with [slow]", () => {
   const load = buildLoad({ profile: "mixed:5000", rounds: 2, endMs: END_MS });
   const close = (value: number, want: number): void =>
     assert.ok(Math.abs(value / want - 1) < 0.02, `${value}, not about ${want}`);
@@ -131,7 +131,7 @@ test("quantiles of a sorted list", () => {
   assert.ok(Number.isNaN(quantile(new Float64Array(0), 0.5)));
 });
 
-test("realistic senders: each series once a round on its own connection, in batches of 100 to 500", () => {
+test("realistic senders: each series once a round on its own connection, in batches of 100 to 500 [slow]", () => {
   const load = buildRealisticLoad({ seriesCount: 3000, rounds: 3, connections: 4, endMs: 1.7e12 });
   const connectionOf = new Map<string, number | undefined>();
   const firsts = new Set<string>();

@@ -33,7 +33,9 @@ async function answers(client: CacheClient): Promise<void> {
   await pollUntil("Memcached to answer", 30_000, () => client.get("none").catch(() => undefined));
 }
 
-test("any key, any bytes and any lifetime; a restart costs the entries", { skip }, async () => {
+test("any key, any bytes and any lifetime; a restart costs the entries [slow]", {
+  skip,
+}, async () => {
   const port = await freePort();
   const client = await open(port);
   await assert.rejects(client.get("a"), /ECONNREFUSED/);

@@ -56,7 +56,7 @@ async function keepsValues(
   }
 }
 
-test("over TLS, with certificates on both sides", {
+test("over TLS, with certificates on both sides [slow]", {
   skip: unlessInstalled("redis-server"),
 }, async () => {
   await using folder = await temporaryFolder("redis");
@@ -84,7 +84,7 @@ const WATCHED: readonly Watched[] = [
 ];
 
 for (const { name, isTls, sentinelPassword, options } of WATCHED) {
-  test(`behind a sentinel ${name}`, { skip: unlessInstalled("redis-server") }, async () => {
+  test(`behind a sentinel ${name} [slow]`, { skip: unlessInstalled("redis-server") }, async () => {
     await using folder = await temporaryFolder("redis");
     await using servers = new Servers();
     const [port, sentinelPort] = [await freePort(), await freePort()];
@@ -113,7 +113,7 @@ for (const { name, isTls, sentinelPassword, options } of WATCHED) {
   });
 }
 
-test("a cluster of two, by all its addresses or by one", {
+test("a cluster of two, by all its addresses or by one [slow]", {
   skip: unlessInstalled("redis-server"),
 }, async () => {
   await using folder = await temporaryFolder("redis");

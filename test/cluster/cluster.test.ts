@@ -121,7 +121,7 @@ async function sixMembers(processes: Processes): Promise<[Cluster, ...Cluster[]]
   return all;
 }
 
-test("what is announced is known to every member, each time: gossip alone passes one by now and then", async () => {
+test("what is announced is known to every member, each time: gossip alone passes one by now and then [slow]", async () => {
   const processes = new Processes();
   const all = await sixMembers(processes);
   let missed = 0;

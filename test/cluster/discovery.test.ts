@@ -41,7 +41,7 @@ test("with silent seeds only, their timeouts run side by side", async () => {
   await stop(processes, [only]);
 });
 
-test("a process does not go on without a seed that is slow but within the stream timeout", async () => {
+test("a process does not go on without a seed that is slow but within the stream timeout [slow]", async () => {
   const processes = new Processes({ delayMsMin: 4_000, delayMsMax: 4_000 });
   const streamTimeoutMs = 30_000;
   const first = processes.at(1, { streamTimeoutMs });

@@ -48,7 +48,7 @@ async function start(all: Processes, host: number, joinMembers: string[]): Promi
 
 const SEEDS = ["10.0.0.1", "10.0.0.2", "10.0.0.3"];
 
-test("queries warn until the last seed is in the ring", async () => {
+test("queries warn until the last seed is in the ring [slow]", async () => {
   const all = new Processes();
   const second = await start(all, 2, SEEDS);
   const third = await start(all, 3, SEEDS);

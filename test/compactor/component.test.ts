@@ -12,7 +12,7 @@ import { cutChunks } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
 
-test("threads on a real disk merge and downsample a day", async () => {
+test("threads on a real disk merge and downsample a day [slow]", async () => {
   const tenant = new TestTenant();
   tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
   const samples = (fromMs: number): [number, number][] =>

@@ -73,7 +73,7 @@ async function visible(tenant: TestTenant, isCut = false) {
 class Killed extends Error {}
 
 for (const [what, one] of Object.entries(CASES)) {
-  test(`a compactor killed at any call of the bucket loses nothing and doubles nothing: ${what}`, async () => {
+  test(`a compactor killed at any call of the bucket loses nothing and doubles nothing: ${what} [slow]`, async () => {
     let survived = false;
     for (let calls = 0; !survived; calls++) {
       assert.ok(calls < 2000, "it never comes to an end");

@@ -130,7 +130,7 @@ test("the old copy loses its parent at once, and stays readable for earlier vers
   assert.equal((await indexJson(tenant)).written_by, "muninn");
 });
 
-test("a migration killed at any write changes no answer, and is finished later", async () => {
+test("a migration killed at any write changes no answer, and is finished later [slow]", async () => {
   const { tenant, block, migratedKeys, answer } = await oldLayout();
   const initial = tenant.bucket;
   for (let writes = 0, left = -1; left < 0; writes++) {
@@ -154,7 +154,7 @@ test("a migration killed at any write changes no answer, and is finished later",
   }
 });
 
-test("compactors that migrate the same block at once, without a delay, disturb no query", async () => {
+test("compactors that migrate the same block at once, without a delay, disturb no query [slow]", async () => {
   const { tenant, migratedKeys, answer } = await oldLayout();
   const initial = tenant.bucket;
   tenant.options = { ...tenant.options, deletionDelayMs: 0 };

@@ -76,7 +76,7 @@ class Blocks {
   }
 }
 
-test("merging replicas with gaps, tombstones and deletions leaves each other sample once", async () => {
+test("merging replicas with gaps, tombstones and deletions leaves each other sample once [slow]", async () => {
   const replicas = fc.array(fc.tuple(replica, fc.option(range, { nil: undefined, freq: 2 })), {
     minLength: 1,
     maxLength: 3,
@@ -102,7 +102,7 @@ test("merging replicas with gaps, tombstones and deletions leaves each other sam
   );
 });
 
-test("of different samples with one timestamp, the first that is no zero or stale marker stays, whatever its type", () => {
+test("of different samples with one timestamp, the first that is no zero or stale marker stays, whatever its type [slow]", () => {
   const isZero = ([, value]: MixedSample): boolean =>
     typeof value === "number" ? Object.is(value, 0) : value.count === 0 && Object.is(value.sum, 0);
   const rankOf = (sample: MixedSample): number =>
@@ -161,7 +161,7 @@ test("a merge that loses a histogram fails verification", async (t) => {
   await assert.rejects(blocks.job(["a", "b"], "out"), /block-verification/);
 });
 
-test("every histogram survives both downsamplings, reaches queries, and can be deleted there", async () => {
+test("every histogram survives both downsamplings, reaches queries, and can be deleted there [slow]", async () => {
   await fc.assert(
     fc.asyncProperty(mixedSeries, range, async (truth, deleted) => {
       const blocks = new Blocks();

@@ -42,7 +42,7 @@ async function withBucketClock(
 }
 
 for (const kept5mMs of [0, DAY_MS]) {
-  test(`an abandoned series deletion is taken back at 1h too when raw data has expired (5m kept for ${kept5mMs} ms)`, async () => {
+  test(`an abandoned series deletion is taken back at 1h too when raw data has expired (5m kept for ${kept5mMs} ms) [slow]`, async () => {
     const tenant = await downsampled();
     tenant.limits = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
     await settle(tenant, 8);

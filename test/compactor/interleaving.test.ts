@@ -23,7 +23,7 @@ async function found(tenant: TestTenant): Promise<Map<string, number>> {
 }
 
 for (const shards of [0, 2]) {
-  test(`whatever the order of events, queries find every sample: ${shards} shards`, async () => {
+  test(`whatever the order of events, queries find every sample: ${shards} shards [slow]`, async () => {
     for (let seed = 1; seed <= SEEDS; seed++) {
       const random = new SeededRandom(seed);
       const below = (count: number): number => random.uint32() % count;

@@ -26,7 +26,7 @@ async function assertSum(tenant: TestTenant, wanted: number): Promise<void> {
   }
 }
 
-test("an expired series does not return from copies that cannot be written again", async () => {
+test("an expired series does not return from copies that cannot be written again [slow]", async () => {
   const tenant = await downsampledDay();
   const compactorSeriesRetention = [{ selector: '{job="a"}', periodMs: DAY_MS }];
   tenant.limits = { ...tenant.limits, compactorSeriesRetention };

@@ -251,7 +251,7 @@ for (const [restored, left] of [
   ["raw", "hour"],
   ["fiveMinutes", "hour"],
 ] as const) {
-  test(`a restored ${restored} block and a later ${left} copy count each sample once`, async () => {
+  test(`a restored ${restored} block and a later ${left} copy count each sample once [slow]`, async () => {
     const tenant = newTenant();
     const { limits } = tenant;
     await uploadHours(tenant);
@@ -337,7 +337,7 @@ test("restored copies beside newer ones do not hide a late sample of the same se
   }
 });
 
-test("copies that are restored while the wrong rule is still in force return with its correction", async () => {
+test("copies that are restored while the wrong rule is still in force return with its correction [slow]", async () => {
   const tenant = newTenant();
   const { limits } = tenant;
   await uploadHours(tenant);

@@ -284,7 +284,7 @@ async function stages(
 
 const anyTombstoneCount = fc.constantFrom(0, 0, 1, 3);
 
-test("a cut removes the windows that may hold a deleted sample and no others, pending or rewritten", async () => {
+test("a cut removes the windows that may hold a deleted sample and no others, pending or rewritten [slow]", async () => {
   const property = fc.asyncProperty(
     fc.noBias(anyCase),
     anyTombstoneCount,
@@ -327,7 +327,7 @@ async function counterGrowth(source: Source): Promise<number> {
   return growth;
 }
 
-test("without spans, windows with a deleted sample go and those that no cut touches stay", async () => {
+test("without spans, windows with a deleted sample go and those that no cut touches stay [slow]", async () => {
   const property = fc.asyncProperty(
     fc.noBias(anyCase),
     anyTombstoneCount,

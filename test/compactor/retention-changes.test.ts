@@ -60,7 +60,7 @@ for (const [what, [wrong, left]] of Object.entries(WRONG)) {
   });
 }
 
-test("downsampled blocks that lost series come back when raw data has expired", async () => {
+test("downsampled blocks that lost series come back when raw data has expired [slow]", async () => {
   const tenant = await threeDays({ compactorRetentionRawMs: DAY_MS });
   await settle(tenant, 8);
   const right = tenant.limits;

@@ -71,7 +71,7 @@ async function downsampledDay(
 }
 
 for (const between of ["rule", "deletion"]) {
-  test(`copies from before tombstones are replaced though a ${between} came and went between merges`, async () => {
+  test(`copies from before tombstones are replaced though a ${between} came and went between merges [slow]`, async () => {
     const { tenant, set, settleWith, putTombstones, expect } = await downsampledDay();
     set(OFF);
     await putTombstones(60);
@@ -99,7 +99,7 @@ test("copies from before tombstones are replaced when a rule cuts a later versio
   await expect(60);
 });
 
-test("with downsampling off, a block with tombstones is read in place of its copies, and outlives its period", async () => {
+test("with downsampling off, a block with tombstones is read in place of its copies, and outlives its period [slow]", async () => {
   const { settleWith, putTombstones, expect } = await downsampledDay();
   await putTombstones(60);
   await settleWith(OFF);
@@ -119,7 +119,7 @@ test("copies do not bring back a block of which tombstones and a deletion left n
   await expect(0);
 });
 
-test("a restored copy with samples that no other block has is kept, and queries warn of its deleted ones", async () => {
+test("a restored copy with samples that no other block has is kept, and queries warn of its deleted ones [slow]", async () => {
   const { tenant, settleWith, putTombstones, expect } = await downsampledDay();
   const backup = await saved(tenant, "t/downsampled/");
   await putTombstones(60);
@@ -151,7 +151,7 @@ for (const [resolutionMs, before, after] of [
   });
 }
 
-test("a restored 5 m copy does not replace the only block that knows of tombstones", async () => {
+test("a restored 5 m copy does not replace the only block that knows of tombstones [slow]", async () => {
   const { tenant, settleWith, putTombstones, expect } = await downsampledDay();
   const backup = await saved(tenant, "t/downsampled/");
   await putTombstones(60);
@@ -163,7 +163,7 @@ test("a restored 5 m copy does not replace the only block that knows of tombston
   await expect(/tombstones deleted/);
 });
 
-test("a restored copy from earlier tombstones gets no warning on the current one", async () => {
+test("a restored copy from earlier tombstones gets no warning on the current one [slow]", async () => {
   const { tenant, settleWith, putTombstones, expect } = await downsampledDay();
   await putTombstones(15);
   await settleWith({});
@@ -179,7 +179,7 @@ test("a restored copy from earlier tombstones gets no warning on the current one
   await expect(180);
 });
 
-test("queries warn of a copy without a record that has samples which tombstones deleted", async () => {
+test("queries warn of a copy without a record that has samples which tombstones deleted [slow]", async () => {
   const { tenant, settleWith, putTombstones, expect } = await downsampledDay();
   for (const { ulid, thanos } of await tenant.blocks()) {
     if (thanos?.resolutionMs === 0) continue;
@@ -202,7 +202,7 @@ for (const [expiring, limits] of Object.entries({
   "raw block expires": { compactorRetentionRawMs: DAY_MS },
   "raw and 5 m blocks expire": { compactorRetentionRawMs: DAY_MS, compactorRetention5mMs: DAY_MS },
 })) {
-  test(`tombstones that change as the ${expiring} leave no old copy and no warning`, async () => {
+  test(`tombstones that change as the ${expiring} leave no old copy and no warning [slow]`, async () => {
     const { tenant, settleWith, set, putTombstones, expect } = await downsampledDay();
     await putTombstones(30);
     await settleWith({});
@@ -240,7 +240,7 @@ for (const [state, limits] of Object.entries({ on: ON, off: OFF })) {
   });
 }
 
-test("tombstones reach the copies of a block that has had more cuts than a record holds", async () => {
+test("tombstones reach the copies of a block that has had more cuts than a record holds [slow]", async () => {
   const { tenant, settleWith, putTombstones, expect } = await downsampledDay(async (tenant) => {
     for (let i = 0; i < 12; i++) await uploadHours(tenant, i * 2 * HOUR_MS);
     await changeDeletions(tenant.bucket, TENANT, () =>
@@ -283,7 +283,7 @@ test("tombstones reach the copies of a block whose record does not list its cuts
   await expect(180);
 });
 
-test("a record that does not list its cuts is no proof that a restored copy is redundant", async () => {
+test("a record that does not list its cuts is no proof that a restored copy is redundant [slow]", async () => {
   const { tenant, settleWith, expect } = await downsampledDay();
   const backup = await saved(tenant, "t/downsampled/");
   await settleWith(rule("a"));

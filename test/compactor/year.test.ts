@@ -103,7 +103,7 @@ async function compactedYear(): Promise<{ tenant: TestTenant; truth: Truth }> {
   return { tenant, truth };
 }
 
-test("a year of a small tenant: one block a day and resolution, and the same answers as before", async () => {
+test("a year of a small tenant: one block a day and resolution, and the same answers as before [slow]", async () => {
   const { tenant, truth } = await compactedYear();
   const blocks = await tenant.blocks({ withMarked: true });
   const counts = Map.groupBy(blocks, ({ thanos }) => thanos?.resolutionMs);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { namedSeries, writeBody } from "../testkit/remote-write.ts";
 import { newFixture } from "./fixture.ts";
 
-test("memory, tenants and metrics plateau under label and tenant churn", async () => {
+test("memory, tenants and metrics plateau under label and tenant churn [slow]", async () => {
   const options = { knownSeriesIdleMs: 20_000, tenantIdleMs: 20_000 };
   const { distributor, ingester, clock, registry } = newFixture(options, { ha: true });
   distributor.start();

@@ -55,13 +55,13 @@ async function differing(
 
 for (const isFlushed of [false, true]) {
   const where = isFlushed ? "in a block" : "in the head";
-  test(`a gap before the last sample ${where} is not taken for the interval`, async () => {
+  test(`a gap before the last sample ${where} is not taken for the interval [slow]`, async () => {
     const times = upTo(12, 2, 6);
     const old = (length: number) => [...upTo(-30, 2, length - 1), 0];
     assert.deepEqual(await differing(old, times, times, isFlushed), []);
   });
 
-  test(`the same scrape, 2 s after the last sample ${where}, is overlap`, async () => {
+  test(`the same scrape, 2 s after the last sample ${where}, is overlap [slow]`, async () => {
     const old = (length: number) => upTo(0, 5, length);
     assert.deepEqual(await differing(old, [2, 7, 12], [7, 12], isFlushed), []);
   });

@@ -82,7 +82,7 @@ for (const [parts, samples, options] of [
   }
 }
 
-test("after a failover, a retry of more than 50,000 samples is on a quorum", async (t) => {
+test("after a failover, a retry of more than 50,000 samples is on a quorum [slow]", async (t) => {
   await using cluster = await StartCluster.of(
     3,
     { outOfOrderTimeWindowMs: 0 },

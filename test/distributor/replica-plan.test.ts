@@ -75,7 +75,7 @@ test("where everybody gets everything the rows are not listed", () => {
   );
 });
 
-test("more groups than 16 bits can number", () => {
+test("more groups than 16 bits can number [slow]", () => {
   const random = new SeededRandom(1);
   const instances = Array.from({ length: 100 }, (_, index) => {
     const tokens = new Set(Array.from({ length: 750 }, () => random.uint32()));

@@ -88,7 +88,7 @@ function rowOf(samples: readonly Sample[], hasCreated: boolean): SentSeries {
   };
 }
 
-test("a stream stores the same data however it is cut into rows and requests", async () => {
+test("a stream stores the same data however it is cut into rows and requests [slow]", async () => {
   const setups = fc.record({
     hasWindow: fc.boolean(),
     hasCreated: fc.boolean(),

@@ -106,7 +106,7 @@ test("metadata beyond the ingester's size limit is rejected", async () => {
   assert.deepEqual(await fixture.metadata("u"), ["a: Help."]);
 });
 
-test("a large push is stored whole, and a query over the limit fails", async () => {
+test("a large push is stored whole, and a query over the limit fails [slow]", async () => {
   const fixture = await ExtrasFixture.start(4, { maxFetchedExemplarsPerQuery: 4500 });
   const names = Array.from({ length: 4500 }, (_, index) => `m${index}`);
   const exemplars = names.map((name) => exemplar(name, NOW_MS, {}));

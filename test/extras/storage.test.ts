@@ -32,7 +32,7 @@ test("exemplars are returned in order, once, by selector and inclusive time rang
   assert.deepEqual(await fixture.exemplars("other"), []);
 });
 
-test("the newest exemplars survive any mix of pushes, checkpoints and power cuts", async () => {
+test("the newest exemplars survive any mix of pushes, checkpoints and power cuts [slow]", async () => {
   const step = fc.oneof(
     { weight: 5, arbitrary: fc.array(fc.nat(3), { minLength: 1, maxLength: 6 }) },
     fc.constant("crash" as const),

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { GossipTarget } from "./gossip-target.ts";
 import { RUNS_PER_BATCH } from "./target.ts";
 
-test("a short run of the fuzzer at the gossip port from a fixed seed", async () => {
+test("a short run of the fuzzer at the gossip port from a fixed seed [slow]", async () => {
   const target = new GossipTarget(42);
   let accepted = 0;
   const runs = 8 * RUNS_PER_BATCH + 1;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { IntakeTarget } from "./intake-target.ts";
 import { IntakeV2Target } from "./intake-v2-target.ts";
 
-test("a short run of the fuzzer from a fixed seed", () => {
+test("a short run of the fuzzer from a fixed seed [slow]", () => {
   const target = new IntakeTarget(42);
   const verdicts = Array.from({ length: 1_500 }, (_, index) => target.run(index));
   assert.ok(verdicts.filter((verdict) => verdict === "accepted").length > 300);
@@ -11,7 +11,7 @@ test("a short run of the fuzzer from a fixed seed", () => {
   assert.ok(target.messageIds.size >= 11, [...target.messageIds].join());
 });
 
-test("a short run on remote write 2.0 with histograms", () => {
+test("a short run on remote write 2.0 with histograms [slow]", () => {
   const target = new IntakeV2Target(42);
   const verdicts = Array.from({ length: 1_000 }, (_, index) => target.run(index));
   assert.ok(verdicts.filter((verdict) => verdict === "accepted").length > 300);

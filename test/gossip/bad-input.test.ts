@@ -166,7 +166,7 @@ for (const [what, options, reason] of [
   });
 }
 
-test("old packets said again change nothing: every packet of a cluster's life, in any order, to everybody", async () => {
+test("old packets said again change nothing: every packet of a cluster's life, in any order, to everybody [slow]", async () => {
   const scene = new Scene(32);
   const { cluster } = scene;
   const recorded: Uint8Array[] = [];

@@ -75,7 +75,7 @@ for (const [what, options] of [
   ["compressed", {}],
   ["encrypted", { keyring: new Keyring(KEY) }],
 ] as const) {
-  test(`three nodes on UDP and TCP, ${what}: join, failure, leaving`, async () => {
+  test(`three nodes on UDP and TCP, ${what}: join, failure, leaving [slow]`, async () => {
     const one = await start("one", options);
     const two = await start("two", options);
     const three = await start("three", options);

@@ -71,7 +71,7 @@ test("one of three crashes again under a new name: its dead names do not delay t
   await cluster.stopAll();
 });
 
-test("a node that left stays left, though old news of it still goes round", async () => {
+test("a node that left stays left, though old news of it still goes round [slow]", async () => {
   const cluster = new SimCluster({
     seed: 5,
     network: { ...LOSSY, duplicateRate: 0.3, delayMsMax: 3000 },

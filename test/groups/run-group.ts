@@ -13,17 +13,14 @@ const ROOT = join(import.meta.dirname, "..");
 
 /** Folders of `test/`. All others are in "rest". Groups start in alphabetical order, so a long one must not come late. */
 const GROUPS = {
-  app: ["app", "cli", "config"],
-  blocks: ["blocks", "compactor", "objstore", "store-gateway"],
+  blocks: ["blocks", "compactor", "lifecycle", "objstore", "store-gateway"],
   // Needs Chromium, so `npm run test:e2e` runs these files.
   browser: ["ui-browser"],
-  frontend: ["query-frontend", "cache"],
   ingest: ["distributor", "extras", "ingester", "kernel", "tsdb", "wire", "write"],
-  lifecycle: ["lifecycle"],
-  query: ["api", "promql", "querier", "query", "storage"],
-  ring: ["gossip", "replication", "ring", "rpc", "sim"],
+  query: ["api", "cache", "promql", "querier", "query", "query-frontend", "storage"],
   // These spawn processes and force collections, which is slow with the heap that other tests leave.
   sys: ["model", "sys"],
+  wiring: ["app", "cli", "config"],
 };
 
 export function runGroup(group: keyof typeof GROUPS | "rest"): void {

@@ -120,7 +120,7 @@ test("a damaged block is set aside at a start, and the others go to the bucket",
   assert.ok(reborn.logger.lines.some(({ message }) => message.includes("is corrupt")));
 });
 
-test("a damaged block is left to people, also if the tenant has nothing else", async () => {
+test("a damaged block is left to people, also if the tenant has nothing else [slow]", async () => {
   const fixture = await IngesterFixture.start({ clock: new TestClock(START) });
   await fixture.push("t", minutes(START, START + HOUR));
   await fixture.flush();
@@ -138,7 +138,7 @@ test("a damaged block is left to people, also if the tenant has nothing else", a
   }
 });
 
-test("blocks go to the bucket, and leave this machine only when they are there and old", async () => {
+test("blocks go to the bucket, and leave this machine only when they are there and old [slow]", async () => {
   const bucket = new MemoryBucket();
   const clock = new TestClock(START);
   const fixture = await IngesterFixture.start({ clock, bucket });

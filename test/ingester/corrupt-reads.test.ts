@@ -105,7 +105,7 @@ test("with replicas, a corrupt block is set aside before its upload", async () =
   assert.deepEqual([losses, await fixture.read("t")], [[false], {}]);
 });
 
-test("no bit that flips in the index of an open block changes a result", async () => {
+test("no bit that flips in the index of an open block changes a result [slow]", async () => {
   const { fixture, folder } = await flushed();
   const before = await fixture.read("t");
   const { sizeBytes } = await fixture.files.stat(`${folder}/index`);

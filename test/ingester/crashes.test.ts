@@ -133,7 +133,7 @@ interface Moment {
 }
 
 for (const kind of ["power cut", "kill"] as const) {
-  test(`a ${kind} at any moment`, async () => {
+  test(`a ${kind} at any moment [slow]`, async () => {
     const bucket = new MemoryBucket();
     const { fixture, pushes } = await newLife({ bucket });
     const random = new SeededRandom(11);
@@ -164,7 +164,7 @@ for (const kind of ["power cut", "kill"] as const) {
   });
 }
 
-test("a failure of any change of the disk or call of the bucket", async () => {
+test("a failure of any change of the disk or call of the bucket [slow]", async () => {
   for (let failing = 0, isThrough = false; !isThrough; failing++) {
     const bucket = new MemoryBucket();
     const { fixture, pushes } = await newLife({ bucket });

@@ -114,7 +114,7 @@ class World {
   }
 }
 
-test("queries see what was pushed, whatever happens between", async () => {
+test("queries see what was pushed, whatever happens between [slow]", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 3, maxLength: 20 }), async (steps) => {
       const world = new World();

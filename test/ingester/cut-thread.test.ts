@@ -21,7 +21,7 @@ import { TestClock } from "../testkit/test-clock.ts";
 const RANGE = 7200_000;
 const ULID = "01HF0000000000000000000000";
 
-test("a thread writes the blocks of a cut, and ends when it is closed", async (context) => {
+test("a thread writes the blocks of a cut, and ends when it is closed [slow]", async (context) => {
   const directory = await mkdtemp(join(tmpdir(), "muninn-cut-"));
   context.after(() => rm(directory, { recursive: true }));
   const files = new NodeFileSystem();

@@ -93,7 +93,7 @@ async function contents(files: MemoryFileSystem): Promise<Record<string, string>
   return found;
 }
 
-test("foreign files outlast a start, retention and the closing of their tenant, and are reported once", async () => {
+test("foreign files outlast a start, retention and the closing of their tenant, and are reported once [slow]", async () => {
   const files = await foreignDisk();
   const before = await contents(files);
   const [clock, bucket] = [new TestClock(START), new MemoryBucket()];

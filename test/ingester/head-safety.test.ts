@@ -67,7 +67,7 @@ for (const onCorruption of ["fail", "quarantine"] as const) {
   });
 }
 
-test("a full head refuses pushes, answers reads, restarts, and takes pushes again after a flush", async () => {
+test("a full head refuses pushes, answers reads, restarts, and takes pushes again after a flush [slow]", async () => {
   const ingester = { headMemoryBytesMax: 2 ** 20 };
   const fixture = await IngesterFixture.start({ ingester });
   let count = 0;

@@ -37,7 +37,7 @@ const anyStep = fc.oneof(
   { weight: 4, arbitrary: fc.constantFrom("maintain", "maintain", "crash", "crash", "flush") },
 );
 
-test("every acknowledged sample is read back, and no other", async () => {
+test("every acknowledged sample is read back, and no other [slow]", async () => {
   const property = fc.asyncProperty(
     fc.array(anySeries, { minLength: 1, maxLength: 3 }),
     fc.array(anyStep, { minLength: 4, maxLength: 14 }),

@@ -106,7 +106,7 @@ const step = fc.record({
   minutes: fc.integer({ min: 0, max: 25 }),
 });
 
-test("whatever rests and comes back, late samples included, is there, also after a crash", async () => {
+test("whatever rests and comes back, late samples included, is there, also after a crash [slow]", async () => {
   let closedInAll = 0;
   await fc.assert(
     fc.asyncProperty(

@@ -90,7 +90,7 @@ test("what a sample is refused for", async () => {
   assert.equal(answer.rejected[0]?.reason, "sample-out-of-order");
 });
 
-test("everything acknowledged under sync=commit is there after a power cut at any moment", async () => {
+test("everything acknowledged under sync=commit is there after a power cut at any moment [slow]", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.nat(),
@@ -203,7 +203,7 @@ test("retention drops old chunks, their files and series, also in the log", asyn
   );
 });
 
-test("an idle tenant whose samples are past retention is closed, and may come back", async () => {
+test("an idle tenant whose samples are past retention is closed, and may come back [slow]", async () => {
   const fixture = await IngesterFixture.start();
   await fixture.push("t", [series("m", run(T0, 10))]);
   await fixture.clock.advance(27 * HOUR);

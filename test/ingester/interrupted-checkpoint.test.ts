@@ -19,7 +19,7 @@ for (const [kind, segmentBytes] of [
   ["one segment", 2 ** 20],
   ["several segments", 100],
 ] as const) {
-  test(`no crash during checkpoints of ${kind} loses samples or stops a start`, async () => {
+  test(`no crash during checkpoints of ${kind} loses samples or stops a start [slow]`, async () => {
     const [files, clock] = [new MemoryFileSystem(), new TestClock(NOW_MS)];
     const options = { clock, wal: { segmentBytes }, ingester: { checkpointBytes: 1 } };
     let acknowledged: Awaited<ReturnType<IngesterFixture["read"]>> = {};
@@ -59,7 +59,7 @@ for (const [taken, hasCheckpoint, segmentFromEnd] of [
   ["samples after a checkpoint", true, 2],
   ["the end of a checkpoint", true, 3],
 ] as const) {
-  test(`no crash during a checkpoint loses more after a quarantine of ${taken}`, async () => {
+  test(`no crash during a checkpoint loses more after a quarantine of ${taken} [slow]`, async () => {
     const [files, clock] = [new MemoryFileSystem(), new TestClock(NOW_MS)];
     const wal = { onCorruption: "quarantine" } as const;
     const options = { clock, wal, ingester: { checkpointBytes: 1 } };

@@ -141,7 +141,7 @@ for (const [how, end] of Object.entries({
   });
 }
 
-test("samples accepted during a long outage of the bucket stay, and the operator is told", async () => {
+test("samples accepted during a long outage of the bucket stay, and the operator is told [slow]", async () => {
   const world = await new World().start();
   await world.push("before");
   world.setBucketDown(true);

@@ -17,7 +17,7 @@ import {
 import { seriesSet } from "../testkit/series-set.ts";
 import { ULID } from "../tsdb/block/fixtures.ts";
 
-test("repair stores exactly the floats and histograms that two peers have and this replica lacks", async () => {
+test("repair stores exactly the floats and histograms that two peers have and this replica lacks [slow]", async () => {
   const missing = new MissingSamples();
   const span = { minTimeMs: 15, maxTimeMs: 350 };
   await fc.assert(

@@ -22,7 +22,7 @@ function warningOf({ ring }: RepairCluster): string {
   return incompleteness(planReads(ring.view), []) ?? "";
 }
 
-test("later departures do not end the warning of two lost disks", async () => {
+test("later departures do not end the warning of two lost disks [slow]", async () => {
   const cluster = await RepairCluster.start();
   await depart(cluster, ["x", "y"], false);
   await depart(cluster, names(MARKS_MAX - 1), true);
@@ -30,7 +30,7 @@ test("later departures do not end the warning of two lost disks", async () => {
   assert.match(warningOf(cluster), /x, y left the ring/);
 });
 
-test("repaired losses stay closed", async () => {
+test("repaired losses stay closed [slow]", async () => {
   const cluster = await RepairCluster.start();
   for (const id of ["x", "y"]) {
     await depart(cluster, [id], false);

@@ -49,7 +49,7 @@ test("so do those of a shard that grows", async () => {
   await assertThreeCopiesWhenSafe(cluster);
 });
 
-test("a loss stays open while only some ingesters have the new shard size", async () => {
+test("a loss stays open while only some ingesters have the new shard size [slow]", async () => {
   const { cluster, slow } = await halfRepaired();
   cluster.onPage = () => undefined;
   for (const id of slow) cluster.setShardSize(id, 0);

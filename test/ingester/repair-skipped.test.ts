@@ -167,7 +167,7 @@ test("an ingester catches up after all clocks have stepped back", async (t) => {
   await assertCatchesUp(cluster, () => wrong.mock.restore(), 0);
 });
 
-test("and after its peers' clocks have, even if they have passed that time again", async (t) => {
+test("and after its peers' clocks have, even if they have passed that time again [slow]", async (t) => {
   const cluster = await RepairCluster.start();
   for (const { source } of [cluster.node("b"), cluster.node("c")]) {
     const plan = source.plan.bind(source);

@@ -186,7 +186,7 @@ test("only owned series are copied: each ends up on three of five ingesters", as
   assert.deepEqual(new Set(copies.values()), new Set([2, 3]));
 });
 
-test("a crash at any page loses nothing, and finished tenants are not fetched again", async () => {
+test("a crash at any page loses nothing, and finished tenants are not fetched again [slow]", async () => {
   for (const crashAtPage of [1, 3, 8, 11, 15]) {
     const cluster = await RepairCluster.start({ repair: { blockBytes: 4000 } });
     for (const tenant of "tu") {
@@ -231,7 +231,7 @@ test("a peer that cuts its head, or fails, between two pages hides nothing", asy
   assert.equal(await cluster.counted("a", "samples"), 600);
 });
 
-test("deleted series are not copied from peers that missed the deletion", async () => {
+test("deleted series are not copied from peers that missed the deletion [slow]", async () => {
   const cluster = await RepairCluster.start();
   const times = [NOW - 3000, NOW - 2000, NOW - 1000];
   await cluster.push("bc", "t", [...samples("gone", 2, times), ...samples("part", 1, times)]);
@@ -404,7 +404,7 @@ test("a damaged state file only repeats the comparison", async () => {
   await assertSame(cluster, "a", "b");
 });
 
-test("gaps between the samples of a local block are filled, and its own values stay", async () => {
+test("gaps between the samples of a local block are filled, and its own values stay [slow]", async () => {
   const cluster = await RepairCluster.start();
   const [early, missed, late] = [NOW - 3000, NOW - 2000, NOW - 1000];
   await cluster.push("a", "t", [

@@ -58,7 +58,7 @@ test("another process follows within 5 s; the tenant can be used, and deleted, a
   assert.deepEqual(await again.names("gone"), []);
 });
 
-test("a crash at any step, and a restart after the mark is gone, brings nothing back", async () => {
+test("a crash at any step, and a restart after the mark is gone, brings nothing back [slow]", async () => {
   const bucket = new MemoryBucket();
   const node = await filled(bucket);
   const disks = [node.files.copy()];

@@ -15,7 +15,7 @@ const step = fc.oneof(
   },
 );
 
-test("after a quarantine the ingester starts, keeps series apart and has all that it stores later", async () => {
+test("after a quarantine the ingester starts, keeps series apart and has all that it stores later [slow]", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(step, { minLength: 2, maxLength: 6 }),

@@ -338,7 +338,7 @@ for (const [type, valueOf] of [
   });
 }
 
-test("a peer finds the time before any given one, wherever its samples are", async () => {
+test("a peer finds the time before any given one, wherever its samples are [slow]", async () => {
   const random = new SeededRandom(1);
   const below = (end: number): number => random.uint32() % end;
   const fixture = await IngesterFixture.start({ limits: { outOfOrderTimeWindowMs: 3_600_000 } });

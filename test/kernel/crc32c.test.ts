@@ -75,7 +75,7 @@ test("ranges of several buffers, in any order and between other checksums", () =
   );
 });
 
-test("records are checked together, and the first damaged one is named", () => {
+test("records are checked together, and the first damaged one is named [slow]", () => {
   const noise = Uint8Array.from({ length: 500_000 }, (_, index) => (index * 2654435761) >>> 13);
   const record = fc.record({
     gap: fc.oneof(fc.nat(30), fc.nat(2000)),

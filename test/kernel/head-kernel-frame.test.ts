@@ -34,7 +34,7 @@ function copied(report: AppendReport | undefined): object | undefined {
   };
 }
 
-test("a head fed with frames is the head fed with batches", () => {
+test("a head fed with frames is the head fed with batches [slow]", () => {
   fc.assert(
     fc.property(works, windows, fc.constantFrom(0, 0, 5), (all, outOfOrderWindowMs, seriesMax) => {
       const byBatch = new LoggedHead();
@@ -56,7 +56,7 @@ test("a head fed with frames is the head fed with batches", () => {
   );
 });
 
-test("any times, values and ids, labels on some series", () => {
+test("any times, values and ids, labels on some series [slow]", () => {
   fc.assert(
     fc.property(fc.array(frameRows, { minLength: 1, maxLength: 4 }), (all) => {
       const [byBatch, byFrame] = [newHead(), newHead()];
@@ -77,7 +77,7 @@ const damage = fc.oneof(
   fc.record({ at: fc.constantFrom(0, 0.05, 1), byte: fc.constantFrom(0, 1, 0x7f, 0x80, 0xff) }),
 );
 
-test("a damaged frame is refused as the twin refuses it, and changes nothing", () => {
+test("a damaged frame is refused as the twin refuses it, and changes nothing [slow]", () => {
   fc.assert(
     fc.property(frameRows, fc.array(damage, { minLength: 1, maxLength: 3 }), (rows, damages) => {
       const good = encodePushFrame(frameBatch(rows));
@@ -134,7 +134,7 @@ test("labels that are no labels refuse the whole frame, those of known series to
   assert.equal(head.seriesCount, 1);
 });
 
-test("large frames use the same memory again and again", () => {
+test("large frames use the same memory again and again [slow]", () => {
   const head = newHead();
   const rows = Array.from({ length: 100_000 }, (_, i) => ({
     id: Buffer.alloc(16, i % 251),

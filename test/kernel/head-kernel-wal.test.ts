@@ -229,7 +229,7 @@ describe("the head kernel's exported state", () => {
    * A checkpoint while work goes on: one slice of state after each piece of work. What lies before the checkpoint
    * is deleted, so the log begins in the middle of the lives of series and pairs.
    */
-  it("stands in for the log before it, also when it is written between pushes", () => {
+  it("stands in for the log before it, also when it is written between pushes [slow]", () => {
     const cuts = fc.array(fc.nat({ max: 4 }), { maxLength: 4 });
     fc.assert(
       fc.property(
@@ -374,7 +374,7 @@ describe("damaged records", () => {
     kernel.finishTruncate(true, 1, 4);
   }
 
-  it("never trap, and the head works afterwards", () => {
+  it("never trap, and the head works afterwards [slow]", () => {
     fc.assert(
       fc.property(
         works,
@@ -399,7 +399,7 @@ describe("damaged records", () => {
     );
   });
 
-  it("may be any bytes", () => {
+  it("may be any bytes [slow]", () => {
     const bytes = fc.uint8Array({ maxLength: 80 });
     const entries = fc
       .array(fc.tuple(fc.constantFrom(1, 2, 3, 4), bytes))

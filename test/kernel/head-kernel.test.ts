@@ -200,7 +200,7 @@ describe("a head kernel's limits", () => {
     assert.equal(report.createdSeries, 0);
   });
 
-  it("holds a series with one label and one with 65,535", () => {
+  it("holds a series with one label and one with 65,535 [slow]", () => {
     const many = Array.from({ length: 65_535 }, (_, i): [string, string] => [
       `l${i.toString().padStart(5, "0")}`,
       `v${i}`,
@@ -288,7 +288,7 @@ describe("a head kernel's limits", () => {
 });
 
 describe("a head kernel's memory", () => {
-  it("does not grow with every large answer", () => {
+  it("does not grow with every large answer [slow]", () => {
     const head = new LoggedHead();
     const rows = Array.from({ length: 3000 }, (_, series) => one(series, 1000, series));
     const labels = (series: number): [string, string][] => [["pod", `${series}`.repeat(100)]];
@@ -300,7 +300,7 @@ describe("a head kernel's memory", () => {
     assert.equal(head.kernel.memoryBytes, before);
   });
 
-  it("is used again after series went", () => {
+  it("is used again after series went [slow]", () => {
     const head = new LoggedHead();
     const labels = (series: number): [string, string][] => [["pod", `pod-${series}`]];
     const round = (number: number): void => {

@@ -31,7 +31,7 @@ test("addresses are unsigned up to the end of a memory", () => {
   assert.throws(() => kernel.alloc(2 ** 15), WebAssembly.RuntimeError);
 });
 
-test("a head above 2 GiB appends, reads, replays and trims", (context) => {
+test("a head above 2 GiB appends, reads, replays and trims [slow]", (context) => {
   startHigh(context);
   fc.assert(
     fc.property(works, windows, (all, window) => {

@@ -27,7 +27,7 @@ const decode = (chunks: ReturnType<typeof encode>) =>
 const meanings = (samples: readonly MixedSample[]) =>
   samples.map(([timeMs, one]) => [timeMs, meaningOf(one as Histogram)]);
 
-test("chunks give back every histogram of a series", () => {
+test("chunks give back every histogram of a series [slow]", () => {
   fc.assert(
     fc.property(histogramRuns(40), fc.integer({ min: 1, max: 50 }), (run, samplesMax) => {
       assert.deepEqual(meanings(decode(encode(run, samplesMax))), meanings(timed(run)));

@@ -62,7 +62,7 @@ function plain(rows: IntakeRows) {
   };
 }
 
-test("either version gives what protobufjs encoded, for new and for known series, whatever the symbols' numbers", () => {
+test("either version gives what protobufjs encoded, for new and for known series, whatever the symbols' numbers [slow]", () => {
   fc.assert(
     fc.property(fc.array(sent, { maxLength: 6 }), fc.constantFrom(0, 120, 300), (all, unused) => {
       const idOf = (one: SentSeries) => hex(murmur3Bytes(Buffer.from(canonicalLabels(one.labels))));

@@ -204,7 +204,7 @@ test("label rules", () => {
   check([["z!", "1"], metric, ["a!", "1"]], ["label-invalid"]);
 });
 
-test("UTF-8 of values, as TextDecoder judges it", () => {
+test("UTF-8 of values, as TextDecoder judges it [slow]", () => {
   const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
   const judge = (value: Uint8Array): void => {
     let valid = true;

@@ -25,7 +25,7 @@ const ordinary = fc
   .tuple(fc.integer(), fc.integer({ min: -12, max: 12 }))
   .map(([digits, exponent]) => digits * 10 ** exponent);
 
-test("numbers are written as JavaScript writes them, with exponents as Go has them", () => {
+test("numbers are written as JavaScript writes them, with exponents as Go has them [slow]", () => {
   const value = fc.oneof(anyBits, ordinary, fc.double(), fc.maxSafeInteger());
   fc.assert(
     fc.property(value, (number) => assert.equal(textOf(number), formatSample(number))),

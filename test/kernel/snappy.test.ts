@@ -54,7 +54,7 @@ const bytes = fc.oneof(
     .map((runs) => Buffer.concat(runs.flatMap(([run, times]) => Array(times).fill(run)))),
 );
 
-test("reads what the native library and snappyjs write", () => {
+test("reads what the native library and snappyjs write [slow]", () => {
   fc.assert(
     fc.property(bytes, (raw) => {
       assert.deepEqual(decode(compressSync(Buffer.from(raw))), Uint8Array.from(raw));
@@ -127,7 +127,7 @@ test("elements by hand", () => {
   check([128], undefined);
 });
 
-test("overlapping copies of every distance and length", () => {
+test("overlapping copies of every distance and length [slow]", () => {
   const raw = Uint8Array.from({ length: 70 }, (_, index) => index);
   for (let offset = 1; offset <= 70; offset++) {
     for (let length = 1; length <= 64; length++) {
@@ -141,7 +141,7 @@ test("overlapping copies of every distance and length", () => {
   }
 });
 
-test("copies far from the end of a block, valid or from before its start", () => {
+test("copies far from the end of a block, valid or from before its start [slow]", () => {
   const raw = Array.from({ length: 70 }, (_, index) => index);
   const literal = [60 << 2, 69, ...raw];
   for (const length of [1, 15, 16, 17, 33, 64]) {

@@ -14,7 +14,7 @@ function append(head: LoggedHead, numbers: number[], ranges: number): number {
 
 // Tables of 256 slots get a successor at 193 entries, and switch to it before 215.
 for (const ended of [3, 100]) {
-  test(`${ended} series that end at any point of a table's growth are gone, and all others found`, () => {
+  test(`${ended} series that end at any point of a table's growth are gone, and all others found [slow]`, () => {
     for (let count = 186; count < 218; count++) {
       const head = new LoggedHead();
       const all = range(count);
@@ -30,7 +30,7 @@ for (const ended of [3, 100]) {
   });
 }
 
-test("known series that are swept at any point of the table's growth leave their entries to others", () => {
+test("known series that are swept at any point of the table's growth leave their entries to others [slow]", () => {
   for (let count = 186; count < 218; count++) {
     const kernel = newKernel();
     const unknown = (keys: number[]): number => {

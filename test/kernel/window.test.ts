@@ -306,7 +306,7 @@ test("rate, increase and delta of regular scrapes do not depend on the steps bef
   );
 });
 
-test("infinities and NaN", () => {
+test("infinities and NaN [slow]", () => {
   for (const fn of ORDER_FREE) {
     fc.assert(
       fc.property(gaps, SPECIAL, anyWindows, (spaces, list, windows) => {
@@ -317,7 +317,7 @@ test("infinities and NaN", () => {
   }
 });
 
-test("of equal extremes the first counts, whether samples leave windows together or not", () => {
+test("of equal extremes the first counts, whether samples leave windows together or not [slow]", () => {
   const values = fc.array(fc.constantFrom(0, -0, 1, -1, NaN), { minLength: 1, maxLength: 40 });
   // Many samples a step, most of the time.
   const short = fc.array(fc.integer({ min: 1, max: 10 }), { minLength: 20, maxLength: 120 });

@@ -7,7 +7,8 @@ import { KNOWN_LIVES } from "./known-lives.ts";
 import { runLife } from "./run.ts";
 
 for (const [name, life] of Object.entries(KNOWN_LIVES)) {
-  test(name, async () => assert.equal((await runLife(life)).failure?.message, undefined));
+  test(`${name} [slow]`, async () =>
+    assert.equal((await runLife(life)).failure?.message, undefined));
 }
 
 test("drawn lives keep the invariants, and the model leaves little open", async () => {
@@ -21,7 +22,7 @@ test("drawn lives keep the invariants, and the model leaves little open", async 
   assert.ok(sum.decided > sum.open, JSON.stringify(sum));
 });
 
-test("a seed replays exactly", async () => {
+test("a seed replays exactly [slow]", async () => {
   const logOf = async (): Promise<string[]> => {
     const logger = new MemoryLogger();
     await runLife(drawLife(SEED), logger);

@@ -54,7 +54,7 @@ function valuesNear(source: string): fc.Arbitrary<string> {
 }
 
 describe("compileMatcher", () => {
-  it("matches as RE2 and as JavaScript do", () => {
+  it("matches as RE2 and as JavaScript do [slow]", () => {
     const cases = pattern.chain((source) =>
       fc.tuple(fc.constant(source), fc.array(valuesNear(source), { minLength: 1, maxLength: 6 })),
     );

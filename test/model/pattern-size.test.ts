@@ -34,7 +34,7 @@ const { pattern } = fc.letrec<{ pattern: string }>((tie) => ({
   ),
 }));
 
-test("is not far below what the engine makes of it", () => {
+test("is not far below what the engine makes of it [slow]", () => {
   fc.assert(
     fc.property(pattern, (text) => {
       let regex: RE2JS;

@@ -33,7 +33,7 @@ function rejectedAt(matches: (value: string) => boolean, values: readonly string
   });
 }
 
-test("a costly pattern is stopped after the same work each time, and the next request starts anew", () => {
+test("a costly pattern is stopped after the same work each time, and the next request starts anew [slow]", () => {
   const values = words(3000, 60, "ab");
   const cache = new PatternCache();
   const stoppedAt = rejectedAt(request(MANY_STATES, cache), values);
@@ -52,7 +52,7 @@ test("a pause of the process is no cost", (context) => {
   assert.ok(pods.every(request("[a-z]+-[0-9a-f]{8}-[0-9]+", new PatternCache())));
 });
 
-test("a pattern that is cheap for each value may be tried on any number of them", () => {
+test("a pattern that is cheap for each value may be tried on any number of them [slow]", () => {
   // About 900 steps for each, and more than the free steps of both rounds in all.
   const hashes = words(10_000, 40, "0123456789abcdef");
   assert.equal(rejectedAt(request(".*[0-9].{20}", new PatternCache()), hashes), -1);
@@ -64,7 +64,7 @@ test("a long list of alternatives is cheap", () => {
   assert.ok(hosts.every((host) => matches(`${host}:9100`)));
 });
 
-test("requests that evict our states from the shared DFA do not get us rejected", () => {
+test("requests that evict our states from the shared DFA do not get us rejected [slow]", () => {
   // Either value alone fits into the DFA's memory, but not both.
   const pattern = "a?b?".repeat(4000);
   const cache = new PatternCache();

@@ -69,7 +69,9 @@ test("every action", () => {
   }
 });
 
-test("Prometheus agrees with those cases", { skip: unlessInstalled("promtool") }, async () => {
+test("Prometheus agrees with those cases [slow]", {
+  skip: unlessInstalled("promtool"),
+}, async () => {
   await using folder = await temporaryFolder("relabel");
   // One target for each case, which promtool lists after relabelling and never contacts.
   const results = CASES.map(async ([rule], index) => {

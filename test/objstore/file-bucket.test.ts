@@ -71,7 +71,7 @@ test("a key that leaves the directory is a bug", async () => {
   }
 });
 
-test("after a power cut an object is there as a whole, or not at all", async () => {
+test("after a power cut an object is there as a whole, or not at all [slow]", async () => {
   for (let seed = 1; seed <= 50; seed++) {
     const disk = new MemoryFileSystem();
     const clock = new TestClock();

@@ -57,7 +57,7 @@ async function startS3(context: TestContext, { region = "us-east-1", isTls = fal
   return { requests, client, endpoint };
 }
 
-test("CRC32 goes to Amazon, MD5 to others, unless the environment says otherwise", async (context) => {
+test("CRC32 goes to Amazon, MD5 to others, unless the environment says otherwise [slow]", async (context) => {
   const { requests, client } = await startS3(context);
   const sent = async (wish: string | undefined): Promise<string[]> => {
     const bucket = client({ AWS_REQUEST_CHECKSUM_CALCULATION: wish });

@@ -73,7 +73,7 @@ for (const [range, stepMs, finest] of [
   });
 }
 
-test("rates are near those from samples, resets counted, also where raw samples go on", async () => {
+test("rates are near those from samples, resets counted, also where raw samples go on [slow]", async () => {
   for (const [range, stepMs, lateMs, tolerance] of [
     ["6h", 6 * HOUR, 0, 0.005],
     ["6h15s", 6 * HOUR, 0, 0.005],

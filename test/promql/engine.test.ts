@@ -95,7 +95,7 @@ test("the sample limit counts what is held, and what streams through is not held
   tooMany("sum_over_time(m_total[1y:1ms])", 1_000_000, INSTANT);
 });
 
-test("a range query gives at each step what an instant query gives there", () => {
+test("a range query gives at each step what an instant query gives there [slow]", () => {
   const queries = [
     "m_total",
     "rate(m_total[3m])",
@@ -148,7 +148,7 @@ test("a range query gives at each step what an instant query gives there", () =>
   }
 });
 
-test("the order of series in a set does not change the answer", () => {
+test("the order of series in a set does not change the answer [slow]", () => {
   const queries = [
     "topk(2, m_total * 0)",
     "sort(m_total * 0)",

@@ -32,7 +32,7 @@ function received(send: (emit: Emit) => void): Series[] {
   return all;
 }
 
-test("a list of series gives back what was pushed", () => {
+test("a list of series gives back what was pushed [slow]", () => {
   for (const steps of [1, 3, 33, 1000, 9000]) {
     const all = seriesOf(Math.ceil(17_000 / steps) + 1, steps);
     const list = SeriesList.of(steps, all);

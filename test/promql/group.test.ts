@@ -110,7 +110,7 @@ const partOf = (op: GroupOp): QueryPart => {
   return { expr, op, grid: { startMs: 0, stepMs: 1, count: STEPS } };
 };
 
-test("groups travel as they are, and bytes that are none are refused", () => {
+test("groups travel as they are, and bytes that are none are refused [slow]", () => {
   fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.constantFrom(...OPS), fc.array(rowsOf(value), { maxLength: 3 }))),

@@ -59,7 +59,7 @@ function shardsOf(question: Question, count: number): QuerySuccess[] {
 
 const over = (query: string): Question => ({ query, startMs: 7000, endMs: END_MS, stepMs: 41_000 });
 
-test("sharded queries equal unsharded ones", () => {
+test("sharded queries equal unsharded ones [slow]", () => {
   const queries = fc
     .sample(shardedHistogramQuery, { seed: 1, numRuns: 400 })
     .filter((query) => queryParts(planOf(over(query))).length > 0);
@@ -142,7 +142,7 @@ test("floats in one shard and histograms in another make it fall back", () => {
   assert.equal(isMerged(question, parts), false);
 });
 
-test("sliced queries equal whole ones", () => {
+test("sliced queries equal whole ones [slow]", () => {
   const merged: string[] = [];
   for (const name of ["sum", "avg", "count", "last", "present", "max"]) {
     for (const { labels } of SERIES.slice(0, 15)) {

@@ -27,7 +27,7 @@ function seriesOf(...chunks: ChunkFixture[][]): SeriesFixture[] {
   ];
 }
 
-test("samples spread over overlapping chunks give what one run of chunks gives", () => {
+test("samples spread over overlapping chunks give what one run of chunks gives [slow]", () => {
   const all = histogramData(2, 0);
   // Bit r: replica r has the sample.
   const holders = fc.array(fc.integer({ min: 1, max: 7 }), {
@@ -215,7 +215,7 @@ test("a truncated chunk fails the query", () => {
   assert.match(answer.message, /malformed chunk: it ends early/);
 });
 
-test("histograms count against the limits by their size, where they are held", () => {
+test("histograms count against the limits by their size, where they are held [slow]", () => {
   const wide = Array.from(
     { length: 100 },
     (_, i): AnySample => [

@@ -14,7 +14,7 @@ test("what the parser refuses", () => {
   }
 });
 
-test("large queries of the honest kind are taken", () => {
+test("large queries of the honest kind are taken [slow]", () => {
   const honest = {
     "8,000 values": `m{instance=~"${alternation(8000, (i) => `host-${i}\\\\.example:9100`)}"}`,
     "1,000 addresses": `m{instance=~"${alternation(1000, (i) => `10.0.${i >> 8}.${i & 255}:9100`)}"}`,

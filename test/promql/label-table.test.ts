@@ -47,7 +47,7 @@ function fetched(all: readonly Labels[]) {
   );
 }
 
-test("label sets have the same id if and only if they are equal, wherever they come from", () => {
+test("label sets have the same id if and only if they are equal, wherever they come from [slow]", () => {
   fc.assert(
     fc.property(labelSets, hashMask, (all, mask) => {
       const table = new LabelTable({ hashMask: mask });
@@ -150,7 +150,7 @@ const sparse = Array.from({ length: SPARSE_COUNT }, (_, i) => ({
   chunks: [{ columns: { timestampsMs: BigInt64Array.of(0n), values: Float64Array.of(1) } }],
 }));
 
-test("memory is linear when every series has its own label names, and is reserved while series stream by", () => {
+test("memory is linear when every series has its own label names, and is reserved while series stream by [slow]", () => {
   let reservedBytes = 0;
   const reserve = (bytes: number): void => void (reservedBytes = Math.max(reservedBytes, bytes));
   const limits = { samplesMax: 0, reserve };

@@ -16,7 +16,7 @@ function groups(count: number, value: string) {
   return Array.from({ length: count }, () => group);
 }
 
-test("a shard can have more rows than a call can have arguments", () => {
+test("a shard can have more rows than a call can have arguments [slow]", () => {
   const parts = shardableParts(parseExpr("sum by (id) (m)"), { startMs: 0, stepMs: 0, count: 1 });
   assert.equal(
     decodePartialResult(table, encodePartialResult(table, [groups(50_000, "a")]), parts)[0]?.length,

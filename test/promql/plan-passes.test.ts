@@ -183,7 +183,7 @@ const { vector } = fc.letrec<{ vector: string; scalar: string; selector: string;
   }),
 );
 
-test("a query with and without the passes of the planner", () => {
+test("a query with and without the passes of the planner [slow]", () => {
   fc.assert(
     fc.property(vector, fc.constantFrom(RANGE, INSTANT, DELAYED), (query, options) => {
       assert.deepEqual(
@@ -196,7 +196,7 @@ test("a query with and without the passes of the planner", () => {
   );
 });
 
-test("freeing label sets before each series changes no answer", () => {
+test("freeing label sets before each series changes no answer [slow]", () => {
   fc.assert(
     fc.property(vector, fc.constantFrom(RANGE, INSTANT, DELAYED), (query, options) => {
       assert.deepEqual(

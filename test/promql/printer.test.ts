@@ -84,7 +84,7 @@ request_duration_seconds_bucket_with_quite_a_long_name{cluster="one",job="api-ga
   );
 });
 
-test("printing and parsing again gives the same expression", () => {
+test("printing and parsing again gives the same expression [slow]", () => {
   fc.assert(
     fc.property(vector, (text) => {
       const expr = parseExpr(text, ALL);

@@ -18,7 +18,7 @@ for (const file of readdirSync(OWN).filter((name) => name.endsWith(".test"))) {
   });
 }
 
-test("Prometheus' scripts", { skip: PROMQL_SCRIPTS.skip }, async (t) => {
+test("Prometheus' scripts [slow]", { skip: PROMQL_SCRIPTS.skip }, async (t) => {
   for (const file of upstreamScripts()) {
     await t.test(path.basename(file), () => {
       assert.equal(problemsOf(run(file, true)).join("\n"), "");

@@ -99,7 +99,7 @@ async function resolutionsOf(
   return resolutionTexts(stats).join();
 }
 
-test("rates come from 1 h data where that is accurate, and from finer data where not", async () => {
+test("rates come from 1 h data where that is accurate, and from finer data where not [slow]", async () => {
   for (const [query, resolution] of [
     [STEADY, "1h"],
     ["rate(bursts_total[12h])", "1h"],
@@ -116,7 +116,7 @@ test("rates come from 1 h data where that is accurate, and from finer data where
   assert.equal(await resolutionsOf(STEADY, { replicaLabels: ["pod"] }), "1h");
 });
 
-test("split, sharded and cached queries are as accurate, also after an explicit resolution was cached", async () => {
+test("split, sharded and cached queries are as accurate, also after an explicit resolution was cached [slow]", async () => {
   // Results from blocks that the frontend does not know are not cached.
   fixture.bucket.index = await index();
   const frontend = fixture.frontendWith({ splitIntervalMs: DAY_MS, seriesPerShard: 0 });
@@ -222,7 +222,7 @@ test("a raw block wins the windows of a copy that is read beside it, wherever th
   }
 });
 
-test("the choice of a replica does not depend on the query's range where raw data has expired", async () => {
+test("the choice of a replica does not depend on the query's range where raw data has expired [slow]", async () => {
   edit = (block) => (block.resolutionMs === HOUR_MS ? [block] : []);
   const atMs = START_MS + DAY_MS + 210 * 60_000;
   const valueAt = async (query: string, marginMs: number): Promise<unknown> => {

@@ -65,34 +65,39 @@ async function yearInBucket(): Promise<TestTenant> {
   return tenant;
 }
 
-const { bucket, clock } = await yearInBucket();
-const store = newGateway({ bucket, clock, isCached: false });
 /** Blocks that have expired, or are not there yet. */
 let isGone: (block: IndexedBlock) => boolean = () => false;
-const index = async (): Promise<BucketIndex> => {
-  const whole = await store.indexes.get(TENANT);
-  return { ...whole, blocks: whole.blocks.filter((block) => !isGone(block)) };
-};
-const holder = instance("i", { registeredAtMs: clock.nowMs() });
-const samples = allSamples(
-  { ingesterRetentionMs: DAY_MS },
-  {
-    ...store,
-    ingesters: new MemoryQueryable({}),
-    ingesterRing: {
-      view: {
-        members: [{ instance: holder, isAlive: true }],
-        losses: [],
-        lastLossMs: 0,
-        minSuccess: 1,
+/** Built by the first test, since `npm test` runs none of them. */
+let opened: ReturnType<typeof openYear> | undefined;
+after(async () => (await opened)?.[Symbol.asyncDispose]());
+
+async function openYear() {
+  const { bucket, clock } = await yearInBucket();
+  const store = newGateway({ bucket, clock, isCached: false });
+  const index = async (): Promise<BucketIndex> => {
+    const whole = await store.indexes.get(TENANT);
+    return { ...whole, blocks: whole.blocks.filter((block) => !isGone(block)) };
+  };
+  const holder = instance("i", { registeredAtMs: clock.nowMs() });
+  const samples = allSamples(
+    { ingesterRetentionMs: DAY_MS },
+    {
+      ...store,
+      ingesters: new MemoryQueryable({}),
+      ingesterRing: {
+        view: {
+          members: [{ instance: holder, isAlive: true }],
+          losses: [],
+          lastLossMs: 0,
+          minSuccess: 1,
+        },
       },
+      indexes: { get: index, getSoon: index, reload: index },
+      gatewaysFor: onlyGateway(store.gateway),
     },
-    indexes: { get: index, getSoon: index, reload: index },
-    gatewaysFor: onlyGateway(store.gateway),
-  },
-);
-const api = queryFixture([samples]);
-after(() => api[Symbol.asyncDispose]());
+  );
+  return queryFixture([samples]);
+}
 
 interface Found {
   readonly points: readonly (readonly [timeS: number, value: string])[];
@@ -111,7 +116,8 @@ async function ask(query: string, stepMs: number, resolution: string): Promise<F
     max_source_resolution: resolution,
     stats: "all",
   });
-  const { body } = await api.post("query_range", parameters.toString());
+  opened ??= openYear();
+  const { body } = await (await opened).post("query_range", parameters.toString());
   assert.equal(body.error, undefined);
   const { chunkBytes, resolutions } = body.data.stats.storage.blocks;
   return { points: body.data.result[0].values, chunkBytes, resolutions };
@@ -142,7 +148,7 @@ for (const [query, tolerance] of [
   ["max_over_time(gauge[12h])", 0],
   ["gauge", GAUGE_TOLERANCE],
 ] as const) {
-  test(`a graph of a year from windows of an hour: ${query}`, async () => {
+  test(`a graph of a year from windows of an hour: ${query} [slow]`, async () => {
     const raw = await ask(query, 12 * HOUR_MS, "0s");
     const coarse = await ask(query, 12 * HOUR_MS, query === "gauge" ? "1h" : "auto");
     assert.deepEqual([raw.resolutions, coarse.resolutions], [["raw"], ["1h"]]);
@@ -154,7 +160,7 @@ for (const [query, tolerance] of [
   });
 }
 
-test("where a resolution is missing another one answers: no hole, and nothing twice", async () => {
+test("where a resolution is missing another one answers: no hole, and nothing twice [slow]", async () => {
   const whole = new Map<string, Found>();
   const queries = [
     ["rate(counter[12h])", 0.005],

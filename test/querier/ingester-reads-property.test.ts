@@ -159,7 +159,7 @@ async function read(
   return found;
 }
 
-test("every acknowledged sample is in the answer while no more fails than may", async () => {
+test("every acknowledged sample is in the answer while no more fails than may [slow]", async () => {
   await fc.assert(
     fc.asyncProperty(
       scenario((quorum) => quorum - 1),
@@ -181,7 +181,7 @@ test("every acknowledged sample is in the answer while no more fails than may", 
   );
 });
 
-test("however much fails: all that was acknowledged, or an error, never less", async () => {
+test("however much fails: all that was acknowledged, or an error, never less [slow]", async () => {
   let refusals = 0;
   await fc.assert(
     fc.asyncProperty(

@@ -224,7 +224,7 @@ function found(set: EncodedSeriesSet, request: SelectRequest): string[] {
   );
 }
 
-test("series stay whole and apart, whichever labels are wanted", async () => {
+test("series stay whole and apart, whichever labels are wanted [slow]", async () => {
   await fc.assert(
     fc.asyncProperty(scenario, async (given) => {
       const store = await storeOf(given);
@@ -243,7 +243,7 @@ test("series stay whole and apart, whichever labels are wanted", async () => {
   );
 });
 
-test("series stay whole and apart through three replicas, alone and with blocks", async () => {
+test("series stay whole and apart through three replicas, alone and with blocks [slow]", async () => {
   await fc.assert(
     fc.asyncProperty(scenario, ring, async (others, given) => {
       await using stack = new AsyncDisposableStack();
@@ -266,7 +266,7 @@ test("series stay whole and apart through three replicas, alone and with blocks"
   );
 });
 
-test("heads send only the wanted labels, also where a result has several pieces", async () => {
+test("heads send only the wanted labels, also where a result has several pieces [slow]", async () => {
   const series = Array.from({ length: 12_000 }, (_, i) => ({
     labels: { a: "1", b: `long-${i}` },
     times: [i % END_MS, END_MS],

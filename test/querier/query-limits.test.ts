@@ -8,7 +8,7 @@ import { queryFixture } from "./query-fixture.ts";
 const TOO_MUCH_MEMORY =
   /^the query needs more than \d+ bytes of memory: .* \(err-mimir-max-estimated-memory-consumption-per-query\)$/;
 
-test("exploding subqueries are refused with the default limits, and nothing is read", async () => {
+test("exploding subqueries are refused with the default limits, and nothing is read [slow]", async () => {
   const source = new MemoryQueryable({});
   await using api = queryFixture([source]);
   for (const query of [
@@ -49,7 +49,7 @@ test("chunks and held samples count against the memory of a query", async () => 
   assert.equal((await ask("sum(m)")).status, 422);
 });
 
-test("a query of many selectors stops reading soon after it has passed a limit", async () => {
+test("a query of many selectors stops reading soon after it has passed a limit [slow]", async () => {
   const series = Array.from({ length: 10 }, (_, i) => ({
     labels: [
       { name: "__name__", value: "m" },

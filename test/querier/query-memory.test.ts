@@ -70,7 +70,7 @@ const LARGE: Record<string, (querier: ReturnType<typeof open>) => Promise<Uint8A
   "remote read of chunks": ({ read }) => read(RESPONSE_TYPES.streamedXorChunks),
 };
 
-test("a query that needs more than the budget in its thread is refused", async () => {
+test("a query that needs more than the budget in its thread is refused [slow]", async () => {
   await using querier = open(2 * MIB);
   for (const [name, run] of Object.entries(LARGE)) {
     await assert.rejects(run(querier), { code: "max-query-memory" }, name);
@@ -78,7 +78,7 @@ test("a query that needs more than the budget in its thread is refused", async (
   }
 });
 
-test("a query waits for memory without its thread, and then gives the same result", async () => {
+test("a query waits for memory without its thread, and then gives the same result [slow]", async () => {
   await using querier = open(64 * MIB);
   const { budget } = querier;
   for (const [name, run] of Object.entries(LARGE)) {
@@ -94,14 +94,14 @@ test("a query waits for memory without its thread, and then gives the same resul
   assert.equal(budget.usedBytes, 0);
 });
 
-test("more large queries than fit at once all end", async () => {
+test("more large queries than fit at once all end [slow]", async () => {
   await using querier = open(32 * MIB);
   const bodies = await Promise.all(Array.from({ length: 8 }, () => querier.query("few", 30)));
   assert.equal(new Set(bodies.map(({ length }) => length)).size, 1);
   assert.equal(querier.budget.usedBytes, 0);
 });
 
-test("a query that waits for memory can be cancelled", async () => {
+test("a query that waits for memory can be cancelled [slow]", async () => {
   await using querier = open(64 * MIB);
   await querier.budget.open("other").reserve(63 * MIB);
   const client = new AbortController();
@@ -112,7 +112,7 @@ test("a query that waits for memory can be cancelled", async () => {
   assert.equal(querier.budget.usedBytes, 63 * MIB);
 });
 
-test("series requests that wait for a thread do not get admitted queries refused", async () => {
+test("series requests that wait for a thread do not get admitted queries refused [slow]", async () => {
   await using querier = open(64 * MIB);
   const matcherSets = [[{ name: "__name__", type: "=", value: "few" } as const]];
   const request = { matcherSets, startMs: END_MS - 1000, endMs: END_MS, limit: 0 };

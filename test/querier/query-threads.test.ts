@@ -21,7 +21,7 @@ test("a tenant whose queries never end does not keep another one's from being an
   await threads.close();
 });
 
-test("rules get a thread beside any number of tenants' dashboards, and quick ones beside slow ones", async () => {
+test("rules get a thread beside any number of tenants' dashboards, and quick ones beside slow ones [slow]", async () => {
   const threads = new QueryThreads({ file, threads: 1, queueMax: 3 });
   const [never, endless] = [new AbortController().signal, new AbortController()];
   const spin = (tenant: string, lane?: "slow") =>

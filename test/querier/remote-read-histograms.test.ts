@@ -57,7 +57,7 @@ function setOf(samples: readonly MixedSample[], samplesMax = 120) {
   return seriesSet([{ labels: { a: "b" }, chunks: mixedChunks(samples, samplesMax) }]);
 }
 
-test("both formats give the floats and histograms of all replicas once, within the range", () => {
+test("both formats give the floats and histograms of all replicas once, within the range [slow]", () => {
   fc.assert(
     fc.property(mixedSeries, fc.tuple(replica, replica), (truth, replicas) => {
       const set = mergeSeriesSets(

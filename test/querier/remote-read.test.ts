@@ -131,7 +131,7 @@ test("series in the order of their labels, samples in the range that was asked f
   assert.deepEqual(await read(api, { ...EVERYTHING, minTimeMs: 5000 }), []);
 });
 
-test("replicas and late samples: each sample once, in order", async () => {
+test("replicas and late samples: each sample once, in order [slow]", async () => {
   const sources = [new Source(), new Source(), new Source()];
   await using api = queryFixture(sources);
   await fc.assert(
@@ -297,7 +297,7 @@ test("a chunk that cannot be decoded fails the read by name, unless it is outsid
   }
 });
 
-test("an answer may have more frames than a call may have arguments", () => {
+test("an answer may have more frames than a call may have arguments [slow]", () => {
   const chunks = cutChunks(columnsOf([[1, 1]]));
   const set = seriesSet(Array.from({ length: 130 }, (_, i) => ({ labels: { i: `${i}` }, chunks })));
   const parts = Array.from({ length: 1000 }, () => ({ set, minTimeMs: 0, maxTimeMs: 1 }));

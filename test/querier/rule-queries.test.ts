@@ -5,7 +5,7 @@ import { emptySeriesSet } from "../../src/storage/encoded-series.ts";
 import type { Queryable } from "../../src/storage/queryable.ts";
 import { queryFixture } from "./query-fixture.ts";
 
-test("a rule's query runs while its tenant's dashboards hold every place", async () => {
+test("a rule's query runs while its tenant's dashboards hold every place [slow]", async () => {
   const [entered, released] = [Promise.withResolvers<void>(), Promise.withResolvers<never>()];
   const select = (): Promise<never> => {
     entered.resolve();

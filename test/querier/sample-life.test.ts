@@ -99,7 +99,7 @@ function minutes(fromMs: number, toMs: number): number[] {
   return Array.from({ length: (toMs - fromMs) / STEP_MS }, (_, i) => fromMs + i * STEP_MS);
 }
 
-test("at no time does a query miss a sample, and little is read twice", async () => {
+test("at no time does a query miss a sample, and little is read twice [slow]", async () => {
   const life = await Life.begin();
   for (let hour = 1; hour <= 20; hour++) {
     await life.live(1);
@@ -119,7 +119,7 @@ test("at no time does a query miss a sample, and little is read twice", async ()
   }
 });
 
-test("a bucket that takes nothing for hours: no sample is missed, also not when it does again", async () => {
+test("a bucket that takes nothing for hours: no sample is missed, also not when it does again [slow]", async () => {
   const life = await Life.begin();
   const { bucket } = life.gateway;
   bucket.before = ({ operation }) => {
@@ -138,7 +138,7 @@ test("a bucket that takes nothing for hours: no sample is missed, also not when 
   }
 });
 
-test("a block that cannot be read is named, and with a partial answer the time that it leaves open", async () => {
+test("a block that cannot be read is named, and with a partial answer the time that it leaves open [slow]", async () => {
   const life = await Life.begin();
   await life.live(16);
   const { bucket, indexes } = life.gateway;

@@ -83,7 +83,7 @@ test("a truly heavy query is stopped by its client's timeout", async () => {
   assert.equal((await api.get(`query?query=sum(hits)&time=${NOW_S}`)).status, 200);
 });
 
-test("a query tells how long its thread had a core", async () => {
+test("a query tells how long its thread had a core [slow]", async () => {
   await using api = queryFixture([new MemoryQueryable({})]);
   // The system counts in milliseconds.
   const { body } = await api.get("query?stats=all&query=sum_over_time(vector(1)[1000s:1ms])");

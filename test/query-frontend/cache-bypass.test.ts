@@ -22,7 +22,7 @@ function opened() {
   return frontendFixture(ingester, { clock: new TestClock(NOW_MS), splitIntervalMs: 24 * HOUR_MS });
 }
 
-test("a query bypasses the cache when less than half of it could be cached, whatever ran before", async () => {
+test("a query bypasses the cache when less than half of it could be cached, whatever ran before [slow]", async () => {
   await using fixture = opened();
   const short = { ...LAST_HOUR, startMs: NOW_MS - 15 * MINUTE_MS };
   const ways: [pieces: number, cachedSteps: number][] = [];

@@ -60,7 +60,7 @@ async function stored(): Promise<void> {
   await settle();
 }
 
-test("flipped or cut at any byte, or under another key", async () => {
+test("flipped or cut at any byte, or under another key [slow]", async () => {
   const [key, ofAnotherHour, ofAnotherTenant] = [
     await keptKey(5),
     await keptKey(7),

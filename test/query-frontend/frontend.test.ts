@@ -84,7 +84,7 @@ test("PromQL's warnings are cached with their results", async () => {
   assert.equal(await askedSteps(fixture, { ...question, query: "sum( sort_desc(m))" }), 0);
 });
 
-test("the figures about repaired buckets are those of the whole query, split or cached", async () => {
+test("the figures about repaired buckets are those of the whole query, split or cached [slow]", async () => {
   const buckets = Object.entries({ "1": 3, "2": 1, "+Inf": 4 }).map(([le, perMinute]) => {
     const values = Array.from({ length: HOURS * 60 }, (_, minute) => minute * perMinute);
     return testSeries({ __name__: "h_bucket", le }, START_MS, MINUTE_MS, values);

@@ -54,7 +54,7 @@ const dashboards = fc.record({
   windows: fc.array(fc.tuple(fc.nat(15), fc.nat(25)), { minLength: 3, maxLength: 3 }),
 });
 
-test("a sliding window over histograms gives the points and annotations of the whole query", async () => {
+test("a sliding window over histograms gives the points and annotations of the whole query [slow]", async () => {
   const seen = newQueryStats();
   const cases = fc.sample(dashboards, { seed: 1, numRuns: Number(process.env["RUNS"] ?? 60) });
   for (const { isSharded, windows, ...dashboard } of cases) {

@@ -78,7 +78,7 @@ const marked = (successors?: string[]): Partial<BucketIndex> => ({
   deletionMarks: [{ ulid: ulid(1), deletionTimeMs: 0, ...(successors && { successors }) }],
 });
 
-test("no cached result survives a change to the blocks of its range, at any age", async () => {
+test("no cached result survives a change to the blocks of its range, at any age [slow]", async () => {
   const range = { minTimeMs: START_MS, maxTimeMs: START_MS + HOUR_MS };
   const states: Partial<BucketIndex>[] = [
     {},

@@ -76,7 +76,7 @@ async function answered(service: QueryService, kind: string, query: LabelsQuery)
   }
 }
 
-test("the same answers as a querier, with samples that come late in between", async () => {
+test("the same answers as a querier, with samples that come late in between [slow]", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(events, { minLength: 20, maxLength: 80 }), async (all) => {
       const stored = [seriesAt("10", 5 * DAY_MS), seriesAt("11", 0)];

@@ -37,7 +37,7 @@ const steps = fc.oneof(
 /** What ends by its age would hide a late sample that nobody noticed. */
 const NO_EXPIRY = { resultsCacheTtlForOutOfOrderTimeWindowMs: 7 * 24 * HOUR_MS };
 
-test("late samples in between", async () => {
+test("late samples in between [slow]", async () => {
   const clock = new TestClock(START_MS);
   const store = await IngesterFixture.start({
     clock,
@@ -74,7 +74,7 @@ test("late samples in between", async () => {
   await store.ingester.stop();
 });
 
-test("what a late sample does not touch stays in the cache", async () => {
+test("what a late sample does not touch stays in the cache [slow]", async () => {
   const clock = new TestClock(START_MS);
   const store = await IngesterFixture.start({ clock });
   await using fixture = frontendFixture(store.ingester, { clock, splitIntervalMs: HOUR_MS });
@@ -107,7 +107,7 @@ test("what a late sample does not touch stays in the cache", async () => {
   await store.ingester.stop();
 });
 
-test("a day is right up to the hour in which samples come late all the time", async () => {
+test("a day is right up to the hour in which samples come late all the time [slow]", async () => {
   const clock = new TestClock(START_MS);
   const store = await IngesterFixture.start({ clock });
   await using fixture = frontendFixture(store.ingester, { clock, splitIntervalMs: 24 * HOUR_MS });

@@ -128,7 +128,7 @@ async function pushLate(minute: number): Promise<void> {
   );
 }
 
-test("answers are those of a querier, however they came about", async () => {
+test("answers are those of a querier, however they came about [slow]", async () => {
   const seen = newQueryStats();
   await fc.assert(
     fc.asyncProperty(dashboards, async (dashboard) => {

@@ -144,7 +144,7 @@ const windows = fc.record({
   lengthMs: fc.constantFrom(0, 10 * MINUTE_MS, 29 * MINUTE_MS),
 });
 
-test("generated queries in shards", async () => {
+test("generated queries in shards [slow]", async () => {
   await fc.assert(
     fc.asyncProperty(
       queries,
@@ -180,7 +180,7 @@ const longQueries = fc.oneof(
   fc.tuple(long, fc.constantFrom("/", "> bool", "and", "-"), long).map((parts) => parts.join(" ")),
 );
 
-test("instant queries over long times in slices", async () => {
+test("instant queries over long times in slices [slow]", async () => {
   answered.others = 0;
   await fc.assert(
     fc.asyncProperty(

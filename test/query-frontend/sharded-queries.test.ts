@@ -100,7 +100,7 @@ test("a query that was not asked yet has shards if the index has many series for
   assert.equal(await isSharded(other, "sum(m)"), true, "its first answer says it");
 });
 
-test("whoever asks for everything at once keeps ingesters busy with few questions", async () => {
+test("whoever asks for everything at once keeps ingesters busy with few questions [slow]", async () => {
   const service = fixture.inShardsOf(10);
   const before = index.statisticsRequests.length;
   indexHas(40);
@@ -110,7 +110,7 @@ test("whoever asks for everything at once keeps ingesters busy with few question
   assert.equal(index.statisticsRequests.length - before, 16);
 });
 
-test("where topk chooses between equal series, the query is asked as a whole from then on", async () => {
+test("where topk chooses between equal series, the query is asked as a whole from then on [slow]", async () => {
   const service = fixture.inShardsOf(0);
   const readBy = async (query: string): Promise<[shards: number, series: number]> => {
     const stats = newQueryStats();
@@ -125,7 +125,7 @@ test("where topk chooses between equal series, the query is asked as a whole fro
   assert.deepEqual(await readBy("topk(2, m > bool 20)"), [0, 40]);
 });
 
-test("groups that would fill the memory of whoever puts them together are left where they are", async () => {
+test("groups that would fill the memory of whoever puts them together are left where they are [slow]", async () => {
   const answers: number[] = [];
   const querier: Pick<QueryService, "query"> = {
     query: async (...asked) => {

@@ -28,13 +28,13 @@ function open(splitsBytes: number, queriesBytes = 64 * MIB) {
   return { ...frontendFixture(new MemoryIngester({ t }), options), splits, queries };
 }
 
-test("splits that fit one by one but not together are refused", async () => {
+test("splits that fit one by one but not together are refused [slow]", async () => {
   await using fixture = open(4 * MIB);
   assert.equal((await ask(fixture.frontend, QUESTION)).failure, "max-query-memory");
   assert.equal(fixture.splits.usedBytes, 0);
 });
 
-test("new and cached splits wait for room, and the result is the same", async () => {
+test("new and cached splits wait for room, and the result is the same [slow]", async () => {
   await using fixture = open(32 * MIB);
   const { splits } = fixture;
   const expected = await ask(fixture.querier, QUESTION);
@@ -54,7 +54,7 @@ test("new and cached splits wait for room, and the result is the same", async ()
   }
 });
 
-test("split queries do not wait for each other's splits, however tight both parts are", async () => {
+test("split queries do not wait for each other's splits, however tight both parts are [slow]", async () => {
   await using fixture = open(12 * MIB, 8 * MIB);
   const { frontend, querier } = fixture;
   const questions = Array.from({ length: 6 }, (_, i) => ({ ...QUESTION, query: `m + ${i}` }));

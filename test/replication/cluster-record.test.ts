@@ -262,7 +262,7 @@ test("the last flush ends the record, and the next push opens it", async () => {
   }
 });
 
-test("a cluster keeps one record current, and each member reads it at most once", async () => {
+test("a cluster keeps one record current, and each member reads it at most once [slow]", async () => {
   const { clock, bucket, newRing, outsideWarning } = newSite();
   const members = await newRing().startAll(Array.from({ length: 5 }, (_, at) => `i-${at}`));
   const counts: Record<string, number> = {};

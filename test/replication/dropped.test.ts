@@ -31,7 +31,7 @@ test("a restart keeps the drops in the ring, which a full disk may not have reco
   assert.deepEqual(droppedAtStart(undefined), droppedBy(0), "unlike an earlier release, it tells");
 });
 
-test("a tenant deletion every hour for a year forgets none, and costs other tenants little", () => {
+test("a tenant deletion every hour for a year forgets none, and costs other tenants little [slow]", () => {
   let dropped = droppedBy(0);
   let falsePositives = 0;
   for (let hour = 13; hour < 365 * 24; hour++) {

@@ -206,7 +206,7 @@ test("a snapshot from a disk's time as a single process is older than its record
 });
 
 for (const isGone of [false, true]) {
-  test(`a ring that lacks a later member warns until that ${isGone ? "is given up" : "is known"}`, async () => {
+  test(`a ring that lacks a later member warns until that ${isGone ? "is given up" : "is known"} [slow]`, async () => {
     const { start, bucket } = newSite();
     const first = await start();
     await first.stop();

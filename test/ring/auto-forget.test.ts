@@ -180,7 +180,7 @@ function acknowledgedBy(
   return order.slice(0, minSuccess).map(({ id }) => id);
 }
 
-test("who is forgotten takes no acknowledged row along, and every range can still be written and read", () => {
+test("who is forgotten takes no acknowledged row along, and every range can still be written and read [slow]", () => {
   let forgotten = 0;
   fc.assert(
     fc.property(

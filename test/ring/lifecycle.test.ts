@@ -232,7 +232,7 @@ function joinAll(joiners: readonly Joiner[]): Instance[] {
   return lives.map(own);
 }
 
-test("however instances join and news travel: all become ACTIVE, no token is claimed twice", () => {
+test("however instances join and news travel: all become ACTIVE, no token is claimed twice [slow]", () => {
   const joiner = fc.record({
     atMs: fc.constantFrom(0, 100, 1_000, 2_900, 5_000),
     delayMs: fc.constantFrom(100, 500, 2_000, 4_000),

@@ -54,7 +54,7 @@ function write(
   }
 }
 
-test("whatever was acknowledged is in the answer, or the answer says that it may be incomplete", () => {
+test("whatever was acknowledged is in the answer, or the answer says that it may be incomplete [slow]", () => {
   const seen = { sure: 0, doubtful: 0, failed: 0 };
   fc.assert(
     fc.property(anyStory, (story) => {

@@ -20,7 +20,7 @@ function ownedOf(instances: readonly Instance[]): Float64Array {
 
 const HUNDRED = grow({ count: 100 });
 
-test("each instance owns the same, at every size from 3 to 100", () => {
+test("each instance owns the same, at every size from 3 to 100 [slow]", () => {
   for (let count = 2; count <= 100; count++) {
     assert.ok(spread(ownedOf(HUNDRED.slice(0, count))) < 1.0001, `${count} instances`);
   }
@@ -61,7 +61,7 @@ test("of those that join all at once each owns the same", () => {
   }
 });
 
-test("many at once take the same tokens as one after the other", () => {
+test("many at once take the same tokens as one after the other [slow]", () => {
   const options = { tokenCount: 512, zoneAware: false, heartbeatTimeoutMs: 60_000 };
   for (const count of [10, 30, 100]) {
     const all = pendingOnes(count);
@@ -72,7 +72,7 @@ test("many at once take the same tokens as one after the other", () => {
   }
 });
 
-test("so it is when some are there already, whatever the ids of those that come", () => {
+test("so it is when some are there already, whatever the ids of those that come [slow]", () => {
   for (const [there, coming] of [
     [1, 2],
     [3, 1],

@@ -44,7 +44,7 @@ function* acknowledgements(
   }
 }
 
-test("whatever was acknowledged is heard if the query has heard enough", () => {
+test("whatever was acknowledged is heard if the query has heard enough [slow]", () => {
   let enough = 0;
   fc.assert(
     fc.property(anyHistory, ({ before, options, tookWrites, acknowledged, answers, order }) => {

@@ -86,7 +86,7 @@ test("a heartbeat speaks of the head, what came with tokens of both", () => {
   ]);
 });
 
-test("a later change makes one superfluous that speaks of no more: the store drops that", () => {
+test("a later change makes one superfluous that speaks of no more: the store drops that [slow]", () => {
   fc.assert(
     fc.property(anyRing, anyRing, anyRing, anyRing, (mine, earlier, later, others) => {
       const first = RING_VALUE.merge(mine, earlier);

@@ -93,7 +93,7 @@ test("the only write set is that of every key, and there is one while no more ta
   for (const [what, times] of Object.entries(seen)) assert.ok(times > 50, `${what}: ${times}`);
 });
 
-test("whoever may have been written to while any one instance was replaced is asked", () => {
+test("whoever may have been written to while any one instance was replaced is asked [slow]", () => {
   fc.assert(
     fc.property(anyView, (view) => {
       for (const key of keys(view)) {

@@ -28,7 +28,7 @@ function states({ watch }: RingNode): Record<string, string> {
   );
 }
 
-test("who is silent is unhealthy after the timeout, and forgotten after ten of them", async () => {
+test("who is silent is unhealthy after the timeout, and forgotten after ten of them [slow]", async () => {
   const { clock, nodes } = await cluster(4);
   const [first, , , last] = nodes;
   must(last, "it is there").isCut = true;
@@ -53,7 +53,7 @@ test("who is silent is unhealthy after the timeout, and forgotten after ten of t
   );
 });
 
-test("one that is not reached any more comes back by itself after it was forgotten", async () => {
+test("one that is not reached any more comes back by itself after it was forgotten [slow]", async () => {
   const { clock, nodes } = await cluster(4);
   const [first, , , last] = nodes;
   must(last, "it is there").isCut = true;
@@ -65,7 +65,7 @@ test("one that is not reached any more comes back by itself after it was forgott
   assert.equal(states(first)["d"], "ACTIVE");
 });
 
-test("two dead of three are kept, and it is said once why", async () => {
+test("two dead of three are kept, and it is said once why [slow]", async () => {
   const { clock, nodes } = await cluster(3);
   const [first, second, third] = nodes;
   for (const node of [second, third]) must(node, "it is there").isCut = true;
@@ -94,7 +94,7 @@ test("two dead of three are kept, and it is said once why", async () => {
   assert.equal(again.length, 4, "what happens anew is said anew");
 });
 
-test("members without data are forgotten whatever quorum says; with periods of 0 nobody is", async () => {
+test("members without data are forgotten whatever quorum says; with periods of 0 nobody is [slow]", async () => {
   const gone = await cluster(2, { replicas: undefined });
   must(gone.nodes[1], "it is there").isCut = true;
   await gone.clock.advance(12 * TIMEOUT_MS);
@@ -153,7 +153,7 @@ test("instances of excluded zones are not there", async () => {
   assert.ok(lastLossMs > 0 && a.watch.view.lastLossMs === lastLossMs);
 });
 
-test("what changes is told to people in one line each, newest first, and not without end", async () => {
+test("what changes is told to people in one line each, newest first, and not without end [slow]", async () => {
   const { clock, nodes } = await cluster(3);
   const [first, second] = nodes;
   const before = first.watch.events().length;

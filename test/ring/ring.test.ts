@@ -108,7 +108,7 @@ test("while tokens are in dispute the table follows the states", () => {
   assert.deepEqual(ids(ring.view.owners(0)), ["b"]);
 });
 
-test("whatever is heard in whatever order, the view is that of a ring that heard it at once", () => {
+test("whatever is heard in whatever order, the view is that of a ring that heard it at once [slow]", () => {
   fc.assert(
     fc.property(fc.array(anyInstance, { maxLength: 12 }), (said) => {
       const ring = new Ring(OPTIONS);

@@ -26,7 +26,7 @@ const GROUP = {
 };
 const FEDERATION = ["-tenant-federation.enabled", "-ruler.tenant-federation.enabled"];
 
-test("the page lists the tenant, and the rules whose selectors match no series", async () => {
+test("the page lists the tenant, and the rules whose selectors match no series [slow]", async () => {
   const { call, groups, toNextTen, stop } = await start();
   const rules = [
     { record: "one", expr: "vector(1)" },
@@ -114,7 +114,7 @@ test("the tenant's Alertmanagers are listed before any alert is sent, without cr
   await stop();
 });
 
-test("a large group is parsed in another thread, with the same result", async () => {
+test("a large group is parsed in another thread, with the same result [slow]", async () => {
   const rules = Array.from({ length: 300 }, (_, at) => ({ record: `r${at}`, expr: "sum(up)" }));
   const parser = new RuleParser();
   for (const last of ["up", "up{"]) {
@@ -184,7 +184,7 @@ test("changing rules needs the scope `rules`, and source tenants must be readabl
   await stop();
 });
 
-test("rules read and write floats, native histograms and other tenants, and alerts are sent", async () => {
+test("rules read and write floats, native histograms and other tenants, and alerts are sent [slow]", async () => {
   const { server, clock, call, data, groups, posts, toNextTen, stop } = await start([
     ...FEDERATION,
     "-ruler.alertmanager-url=http://alertmanager.test:9093",
@@ -319,7 +319,7 @@ test("rule files are served but cannot be changed", async () => {
   await stop();
 });
 
-test("public rule files load and evaluate at default limits", {
+test("public rule files load and evaluate at default limits [slow]", {
   skip: RULE_FILES.skip,
 }, async () => {
   const { call, groups, evaluate, stop } = await start();
@@ -350,7 +350,9 @@ test("public rule files load and evaluate at default limits", {
   await stop();
 });
 
-test("public rule files load unchanged from a directory", { skip: RULE_FILES.skip }, async () => {
+test("public rule files load unchanged from a directory [slow]", {
+  skip: RULE_FILES.skip,
+}, async () => {
   const disk = new MemoryFileSystem();
   await disk.makeDirectory("/rules/t");
   const names = readdirSync(RULE_FILES.folder).filter((file) => file.endsWith(".yaml"));
@@ -365,7 +367,7 @@ test("public rule files load unchanged from a directory", { skip: RULE_FILES.ski
   assert.deepEqual(new Set(rules.groups.map(({ namespace }) => namespace)), new Set(names));
 });
 
-test("an external URL that is not an absolute http(s) URL is reported at the start", async () => {
+test("an external URL that is not an absolute http(s) URL is reported at the start [slow]", async () => {
   for (const url of ["", "https://muninn/a", "muninn:8080", "/muninn", "ftp://muninn", "http:a"]) {
     const { logger, stop } = await start([`-ruler.external.url=${url}`]);
     const warnings = JSON.stringify(logger.lines.filter(({ level }) => level === "warn"));
@@ -390,7 +392,7 @@ test("a namespace's limits replace the tenant's, and count only its own groups",
   await stop();
 });
 
-test("the links of graphLink and tableLink open their query in Explore", async () => {
+test("the links of graphLink and tableLink open their query in Explore [slow]", async () => {
   const { server, call, data, toNextTen, stop } = await start(["-ruler.external.url=http://m/"]);
   const link = (view: string) => `{{ $externalURL }}{{ ${view}Link "a{b='&'}" }}`;
   const annotations = { graph: link("graph"), table: link("table") };

@@ -24,7 +24,7 @@ async function handOver(world: World, atSecond: number): Promise<void> {
   await world.start("b");
 }
 
-test("the next owner does not repeat an alert that ended while another rule was behind", async () => {
+test("the next owner does not repeat an alert that ended while another rule was behind [slow]", async () => {
   const world = new World();
   world.scripts.set("far", failing(world, 30, Infinity));
   world.scripts.set("brief", (second) => (second === 120 ? [sample({})] : []));

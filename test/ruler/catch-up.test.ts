@@ -7,7 +7,7 @@ const ONE = [sample({})];
 const now = (world: World) => secondOf(world.clock.nowMs());
 const times = (world: World) => world.samples("r").map(([second]) => second);
 
-test("a restart at the time of a group with a long interval loses no sample and no alert", async () => {
+test("a restart at the time of a group with a long interval loses no sample and no alert [slow]", async () => {
   const world = new World();
   world.scripts.set("up", () => ONE);
   await world.start("a");
@@ -23,7 +23,7 @@ test("a restart at the time of a group with a long interval loses no sample and 
   assert.deepEqual([...new Set(world.sent.map((one) => secondOf(one.startsAtMs)))], [6000]);
 });
 
-test("nor does a restart while storage fails such a group", async () => {
+test("nor does a restart while storage fails such a group [slow]", async () => {
   const world = new World();
   world.scripts.set("up", () => ONE);
   await world.start("a");

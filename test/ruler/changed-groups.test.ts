@@ -13,7 +13,7 @@ for (const [interval, restart] of [
   ["1h", 5000],
   ["3h", 15_000],
 ] as const) {
-  test(`alerts survive a restart that shortens the interval from ${interval}`, async () => {
+  test(`alerts survive a restart that shortens the interval from ${interval} [slow]`, async () => {
     const world = new World();
     world.scripts.set("up", () => ONE);
     await world.start("a");

@@ -91,7 +91,7 @@ test("an outage is measured from its start if writes fail only after reads have 
   assert.deepEqual(world.samples("r"), everyMinute);
 });
 
-test("a next owner keeps alerts whose rule has been unreadable for longer than the catch-up", async () => {
+test("a next owner keeps alerts whose rule has been unreadable for longer than the catch-up [slow]", async () => {
   const world = await withAlert((_, now) => {
     if (now > 150 && now < 2700) throw UNAVAILABLE;
     return ONE;

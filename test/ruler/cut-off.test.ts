@@ -33,7 +33,7 @@ async function cutOff(
   return world;
 }
 
-test("it repeats no alert while it skips reads after a slow one", async () => {
+test("it repeats no alert while it skips reads after a slow one [slow]", async () => {
   for (let endsAt = 100; endsAt < 180; endsAt += 10) {
     const world = await cutOff((at) => (at < endsAt ? ONE : []));
     await world.until(endsAt - 9);

@@ -94,7 +94,7 @@ for (const [name, isOn, more] of [
   ["is kept firing and young", (at) => at < 140 || at >= 160, { keep_firing_for: "1h" }],
   ["lacks samples that senders hold", (at, now) => at < 110 || now > 800, {}],
 ] as [string, (at: number, now: number) => boolean, object][]) {
-  test(`a sender's series does not silence an alert that ${name}`, async () => {
+  test(`a sender's series does not silence an alert that ${name} [slow]`, async () => {
     const world = await afterUnstored(() => true, more);
     const now = () => secondOf(world.clock.nowMs());
     world.scripts.set("x", (at) => (at > 0 && isOn(at, now()) ? [sample({})] : []));

@@ -199,7 +199,7 @@ test("a restart just after a rule has recovered from long timeouts keeps its ale
   assert.deepEqual([startsOf(world), revivals(world)], [1, []]);
 });
 
-test("a restart keeps the alert of a rule that is one interval behind, however long that is", async () => {
+test("a restart keeps the alert of a rule that is one interval behind, however long that is [slow]", async () => {
   const world = new World();
   world.scripts.set("up", () => (world.sent.length === 1 ? Promise.reject(TIMEOUT) : [sample({})]));
   await world.start("a");
@@ -262,7 +262,7 @@ test("the alert of a rule that always fails expires in a slow group too", async 
   assert.ok(secondOf(world.sent.at(-1)?.endsAtMs ?? Infinity) < 900);
 });
 
-test("an alert stays alive until the first time of a longer interval", async () => {
+test("an alert stays alive until the first time of a longer interval [slow]", async () => {
   const world = new World();
   world.scripts.set("up", () => [sample({})]);
   await world.start("a");
@@ -287,7 +287,7 @@ test("a next owner writes no marker for series that the limit had refused", asyn
   assert.deepEqual([...world.written.keys()], ['r{of="new"}']);
 });
 
-test("a longer interval revives no alert that has outlasted the outage tolerance", async () => {
+test("a longer interval revives no alert that has outlasted the outage tolerance [slow]", async () => {
   const world = new World();
   world.scripts.set("up", (at) => (at > 200 ? Promise.reject(TIMEOUT) : [sample({})]));
   await world.start("a");
@@ -318,7 +318,7 @@ test("a longer interval while evaluations are owed writes no sample before them"
   assert.ok(world.samples("r").length > before.length);
 });
 
-test("the idle time of a long interval does not count as an outage once it is shortened", async () => {
+test("the idle time of a long interval does not count as an outage once it is shortened [slow]", async () => {
   const world = new World();
   let isDown = false;
   world.scripts.set("up", () => (isDown ? Promise.reject(TIMEOUT) : [sample({})]));
@@ -341,7 +341,7 @@ for (const [queryMs, interval, backAt, firstMs] of [
   [10, 10, 275, 8000],
   [600, 60, 217, 0],
 ] as const)
-  test(`rules of ${queryMs} ms miss no evaluation at a restart beside 20 tenants with slow rules`, async () => {
+  test(`rules of ${queryMs} ms miss no evaluation at a restart beside 20 tenants with slow rules [slow]`, async () => {
     const world = new World();
     const after = (delayMs: number) =>
       new Promise<never[]>((done) => world.clock.after(delayMs, () => done([])));

@@ -139,7 +139,7 @@ test("rules with one name and other labels do not share missed times", async () 
   assert.deepEqual(holes('y{s="c"}'), holes('y{s="a"}'));
 });
 
-test("in a gap, a pending alert does not fire, a firing one goes on, and ALERTS is not recorded", async () => {
+test("in a gap, a pending alert does not fire, a firing one goes on, and ALERTS is not recorded [slow]", async () => {
   const rules = [
     { alert: "Pending", expr: "up unless x", for: "20m" },
     { alert: "Long", expr: "x", for: "30m" },

@@ -112,7 +112,7 @@ for (const [offset, counter, blink] of [
   [10, "4 5 6 7 8 9", "- 1 - 1 - 1"],
 ] as const) {
   for (const owners of [1, 2]) {
-    test(`after a hand-over to ${owners} owners, rules with an offset of ${offset} s read what one owner would`, async () => {
+    test(`after a hand-over to ${owners} owners, rules with an offset of ${offset} s read what one owner would [slow]`, async () => {
       const { world, until, values, stop } = await onRealStorage();
       await world.start("a");
       await world.put(READERS, { query_offset: `${offset}s` });
@@ -137,7 +137,7 @@ for (const [offset, counter, blink] of [
   }
 }
 
-test("a sender's series with the name of a rule are read up to the sample time, from their first sample", async () => {
+test("a sender's series with the name of a rule are read up to the sample time, from their first sample [slow]", async () => {
   const { world, until, send, values, stop } = await onRealStorage();
   await world.start("a");
   const rules = [
@@ -199,7 +199,7 @@ for (const [setUp, own, fields] of [
     { source_tenants: ["t"] },
   ],
 ] as const) {
-  test(`an evaluation that is repeated after a crash does not see a later rule, though ${setUp}`, async () => {
+  test(`an evaluation that is repeated after a crash does not see a later rule, though ${setUp} [slow]`, async () => {
     const { world, until, values, stop } = await onRealStorage();
     await world.start("a");
     await world.put([...own], fields);
@@ -216,7 +216,7 @@ for (const [setUp, own, fields] of [
 const HASHED = { align_evaluation_time_on_interval: false };
 
 for (const times of [HASHED, {}])
-  test(`at ${times === HASHED ? "hashed" : "aligned"} times, a crash shows no later rule's sample, though another group has its name`, async () => {
+  test(`at ${times === HASHED ? "hashed" : "aligned"} times, a crash shows no later rule's sample, though another group has its name [slow]`, async () => {
     const { world, until, values, stop } = await onRealStorage();
     await world.start("a");
     await world.put([NEVER, ofTeam("a")], { ...times, interval: "2s" });
@@ -230,7 +230,7 @@ for (const times of [HASHED, {}])
     await stop();
   });
 
-test("after a restart, a rule still sees a group with a shorter offset, though a later rule has that name", async () => {
+test("after a restart, a rule still sees a group with a shorter offset, though a later rule has that name [slow]", async () => {
   const { world, until, values, stop } = await onRealStorage();
   await world.start("a");
   await world.put([ofTeam("b")], { name: "other" });
@@ -267,7 +267,7 @@ for (const flags of [[], ["-querier.replica-labels=replica"]])
     await stop();
   });
 
-test("a sender's series at the group's hashed millisecond is read on time after its first sample", async () => {
+test("a sender's series at the group's hashed millisecond is read on time after its first sample [slow]", async () => {
   const { world, until, send, values, stop } = await onRealStorage();
   const { ruler } = await world.start("a");
   await world.put([{ record: "m", expr: 'sum(m{from!=""})' }], { ...HASHED, query_offset: "10s" });
@@ -342,7 +342,7 @@ for (const [times, hasNamesake, isDoubtful] of [
     await stop();
   });
 
-test("at hashed times, an owner that is over an interval behind sees no series that the other begins again", async () => {
+test("at hashed times, an owner that is over an interval behind sees no series that the other begins again [slow]", async () => {
   const { world, until, values, stop } = await onRealStorage();
   for (const id of ["a", "b"]) {
     world.views.set(id, [id]);

@@ -22,7 +22,7 @@ for (const [what, text, expanded] of [
   ["text", LONG, 7],
   ["steps", SLOW, 13],
 ] as const) {
-  test(`alerts beyond the limit on ${what} fire without their annotations`, async () => {
+  test(`alerts beyond the limit on ${what} fire without their annotations [slow]`, async () => {
     const { sent, rule } = await evaluated(20, { annotations: { a: text } });
     const names = sent.map(({ annotations }) => annotations.map(({ name }) => name).join());
     assert.deepEqual(names, [...Array(expanded).fill("a"), ...Array(20 - expanded).fill("error")]);

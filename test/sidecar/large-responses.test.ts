@@ -27,7 +27,7 @@ function responding(body: string | Buffer): Prometheus {
 const success = (data: unknown, indent = 0): string =>
   JSON.stringify({ status: "success", data, warnings: ["]"] }, undefined, indent);
 
-test("chunks", async () => {
+test("chunks [slow]", async () => {
   const frames = SERIES.map((labels, i) => {
     const chunk = { minTimeMs: i, maxTimeMs: i, encoding: 1, data: Uint8Array.of(i, 1) };
     return encodeReadFrame({ labels: labelsOf(labels), chunks: [chunk] }, 0);
@@ -42,7 +42,7 @@ test("chunks", async () => {
   assert.ok(share.steps > STEPS_MIN);
 });
 
-test("series and label values; JSON in another layout is read whole", async () => {
+test("series and label values; JSON in another layout is read whole [slow]", async () => {
   for (const indent of [0, 1]) {
     const [one, other] = [new CountingShare(), new CountingShare()];
     const set = await responding(success(SERIES, indent)).series({ ...ALL, share: one });

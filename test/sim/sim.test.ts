@@ -8,14 +8,14 @@ import { planFaults, planRun, type RunPlan } from "./plan.ts";
 import { run, runPlan } from "./run.ts";
 
 for (const seed of [8, 23, 40]) {
-  test(`seed ${seed}: nothing acknowledged is lost, the cluster finds itself again`, async () => {
+  test(`seed ${seed}: nothing acknowledged is lost, the cluster finds itself again${seed === 40 ? " [slow]" : ""}`, async () => {
     const { faults, acknowledged } = await runPlan(planFaults(seed), SILENT);
     assert.deepEqual(faults, []);
     assert.ok(acknowledged > 0);
   });
 }
 
-test("a seed replays exactly", async () => {
+test("a seed replays exactly [slow]", async () => {
   const first = await run(11, SILENT);
   const second = await run(11, SILENT);
   assert.deepEqual(second, first);
@@ -34,14 +34,14 @@ const PEACE: RunPlan = {
   faults: [],
 };
 
-test("in peace no push fails and no query is refused", async () => {
+test("in peace no push fails and no query is refused [slow]", async () => {
   const report = await runPlan(PEACE, SILENT);
   assert.deepEqual(report.faults, []);
   assert.equal(report.failedPushes, 0);
   assert.equal(report.failedReads, 0);
 });
 
-test("a rolling restart fails no push and no query", async () => {
+test("a rolling restart fails no push and no query [slow]", async () => {
   const faults = [{ atMs: 2_000, kind: "rolling-restart", pauseMs: 0 }] as const;
   const report = await runPlan({ ...PEACE, faults }, SILENT);
   assert.deepEqual(report.faults, []);
@@ -49,7 +49,7 @@ test("a rolling restart fails no push and no query", async () => {
   assert.equal(report.failedReads, 0);
 });
 
-test("all processes go down, one loses its disk and is back first: no query lacks anything", async () => {
+test("all processes go down, one loses its disk and is back first: no query lacks anything [slow]", async () => {
   // Others did not hear of some of the samples.
   const faults = [
     { atMs: 1_000, kind: "partition", nodes: [2], oneWay: false, forMs: 8_000 },
@@ -60,14 +60,14 @@ test("all processes go down, one loses its disk and is back first: no query lack
   assert.ok(report.reads > report.failedReads);
 });
 
-test("a distributor that has not heard of the tokens of two zones yet puts no two copies into the third", async () => {
+test("a distributor that has not heard of the tokens of two zones yet puts no two copies into the third [slow]", async () => {
   // Packets are lost while the ring comes about; later a query leaves out the zone that had both.
   const { faults, acknowledged } = await runPlan(planFaults(100_088), SILENT);
   assert.deepEqual(faults, []);
   assert.ok(acknowledged > 0);
 });
 
-test("a silent loss is noticed: the simulator can fail", async (t) => {
+test("a silent loss is noticed: the simulator can fail [slow]", async (t) => {
   // The third misses some samples, and the first loses them without telling anybody.
   t.mock.method(RingMember.prototype, "reportLoss", async () => {});
   const faults = [
@@ -81,14 +81,14 @@ test("a silent loss is noticed: the simulator can fail", async (t) => {
   assert.deepEqual((await runPlan({ ...PEACE, faults }, SILENT)).faults, []);
 });
 
-test("two new members warn until the former single process has joined, and no longer", async () => {
+test("two new members warn until the former single process has joined, and no longer [slow]", async () => {
   const single = { isFlushed: false, isOldRelease: true, joinsLast: true };
   const report = await runPlan({ ...PEACE, chaosMs: 6_000, single }, SILENT);
   assert.deepEqual(report.faults, []);
   assert.deepEqual([report.failedReads, report.warnedReads], [0, 1]);
 });
 
-test("an ingester that starts during a partition takes no writes that the other side would miss", async () => {
+test("an ingester that starts during a partition takes no writes that the other side would miss [slow]", async () => {
   // The querier is with two of the three ingesters, the distributor with the third and the new one.
   const faults = [
     { atMs: 1_000, kind: "partition", nodes: [0, 3, 6], oneWay: false, forMs: 15_000 },
@@ -116,7 +116,7 @@ const CHANGES: Readonly<Record<string, Partial<RunPlan>>> = {
 };
 
 for (const [name, changes] of Object.entries(CHANGES)) {
-  test(`${name}: every query has every sample, without a warning`, async () => {
+  test(`${name}: every query has every sample, without a warning [slow]`, async () => {
     const report = await runPlan({ ...PEACE, isAged: true, chaosMs: 6_000, ...changes }, SILENT);
     assert.deepEqual(report.faults, []);
     assert.deepEqual([report.failedReads, report.warnedReads], [0, 0]);

@@ -239,7 +239,7 @@ test("a sender that is wrong is told apart, by column and place", () => {
   );
 });
 
-test("whatever the bytes, decoding gives a set within its bounds or says what is wrong", () => {
+test("whatever the bytes, decoding gives a set within its bounds or says what is wrong [slow]", () => {
   fc.assert(
     fc.property(
       sets,

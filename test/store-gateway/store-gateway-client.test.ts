@@ -15,7 +15,7 @@ import { EVERYTHING, fixtures, newGateway, UP } from "./gateway-fixture.ts";
 
 const LABELS = { matcherSets: [UP], minTimeMs: 0, maxTimeMs: 7_200_000, limit: 0 };
 
-test("over HTTP a store-gateway answers as it does in the process", async () => {
+test("over HTTP a store-gateway answers as it does in the process [slow]", async () => {
   const { gateway, bucket } = newGateway();
   await putBlock(bucket, { tenant: "t", ulid: ulid(1) }, fixtures(200));
   await bucket.put(`t/${ulid(2)}/meta.json`, new Uint8Array(3));

@@ -14,7 +14,7 @@ const FIRST = { tenant: "t", ulid: ulid(1) };
 const SECOND = { tenant: "t", ulid: ulid(2) };
 const LABELS = { matcherSets: [UP], minTimeMs: 0, maxTimeMs: 7_200_000, limit: 0 };
 
-test("series of several blocks are one answer, whatever lies in the caches", async () => {
+test("series of several blocks are one answer, whatever lies in the caches [slow]", async () => {
   for (const isCached of [false, true]) {
     const { gateway, bucket } = newGateway({ isCached });
     const all = fixtures(40);
@@ -125,7 +125,7 @@ test("limits hold for each block and for all together", async () => {
   });
 });
 
-test("a flipped bit anywhere in a block: a failure that names the block, or the right answer; the other block is served", async () => {
+test("a flipped bit anywhere in a block: a failure that names the block, or the right answer; the other block is served [slow]", async () => {
   const all = fixtures(12, 30);
   const request = { ...EVERYTHING, matchers: UP, blocks: [FIRST.ulid, SECOND.ulid] };
   const pristine = new MemoryBucket();
@@ -165,7 +165,7 @@ test("a flipped bit anywhere in a block: a failure that names the block, or the 
   );
 });
 
-test("a flipped bit anywhere in a header on this disk changes no answer", async () => {
+test("a flipped bit anywhere in a header on this disk changes no answer [slow]", async () => {
   const bucket = new MemoryBucket();
   await putBlock(bucket, FIRST, fixtures(12, 30));
   const request = { ...EVERYTHING, matchers: UP, blocks: [FIRST.ulid] };

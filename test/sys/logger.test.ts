@@ -64,7 +64,7 @@ test("an error comes with its stack and its cause, on one line", () => {
   assert.match(line, /err="Error: outer\\n.*logger\.test\.ts.*caused by: Error: inner/);
 });
 
-test("logfmt of any text is one line that can be taken apart again", () => {
+test("logfmt of any text is one line that can be taken apart again [slow]", () => {
   fc.assert(
     fc.property(fc.string({ unit: "binary" }), (text) => {
       const line = logfmtOfJson(JSON.stringify({ ts: "t", level: "info", msg: "m", text }));

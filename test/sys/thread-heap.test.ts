@@ -23,7 +23,7 @@ async function answerOf(script: string, resourceLimits: ResourceLimits): Promise
   return answer;
 }
 
-test("garbage does not fill a heap; a map does, and the thread lives on without it", async () => {
+test("garbage does not fill a heap; a map does, and the thread lives on without it [slow]", async () => {
   const script = `
     let last;
     fill(20_000_000, (one) => { last = one; });
@@ -37,7 +37,7 @@ test("garbage does not fill a heap; a map does, and the thread lives on without 
   assert.equal(await answerOf(script, { maxOldGenerationSizeMb: 100 }), "execution");
 });
 
-test("where a machine has little memory, half a heap is not a full one", async () => {
+test("where a machine has little memory, half a heap is not a full one [slow]", async () => {
   const script = `
     const kept = [];
     fill(1_300_000, (one) => kept.push(one));

@@ -10,7 +10,6 @@ import type {
 import type { GatewayContents } from "../../src/ui/store-gateway/store-gateway-source.ts";
 
 export const HOUR_MS = 3_600_000;
-export const DAY_MS = 24 * HOUR_MS;
 /** Noon. */
 export const BLOCKS_NOW_MS = Date.UTC(2026, 2, 10, 12);
 

@@ -66,7 +66,7 @@ test("zones are circles of their own, and a table", async () => {
   assert.match(body, /<tr data-key="zone-b"><td>zone-b<\/td><td class="number">2 of 2/);
 });
 
-test("a page of 100 instances with 512 tokens each stays small", async () => {
+test("a page of 100 instances with 512 tokens each stays small [slow]", async () => {
   for (const zones of [0, 3]) {
     const ring = fakeIngesters(100, { zones });
     const { body } = await ringPages(ring).get("/ring");

@@ -23,7 +23,7 @@ test("frames follow each other, and skippable ones are skipped", () => {
   assert.equal(unlz4(body, 2 * TEXT.length - 1), undefined);
 });
 
-test("a frame that is cut anywhere is refused", () => {
+test("a frame that is cut anywhere is refused [slow]", () => {
   const frame = LZ4_FRAMES.unchecked;
   for (let length = 0; length < frame.length; length++) {
     assert.throws(() => unlz4(frame.subarray(0, length), TEXT.length), Lz4Error);

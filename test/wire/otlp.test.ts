@@ -175,7 +175,7 @@ function expected(bytes: Buffer): object[] {
   }));
 }
 
-test("protobuf and JSON are decoded as protobufjs decodes them", () => {
+test("protobuf and JSON are decoded as protobufjs decodes them [slow]", () => {
   fc.assert(
     fc.property(anyOtlpRequest, fc.nat(1), (request, indent) => {
       const bytes = encodeOtlp(request);

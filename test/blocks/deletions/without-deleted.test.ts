@@ -54,7 +54,7 @@ function without(source: MemoryQueryable, deletions: readonly SeriesDeletion[]):
   return new WithoutDeleted(source, known);
 }
 
-test("a query has what was not deleted, and all of it", async () => {
+test("a query has what was not deleted, and all of it [slow]", async () => {
   const time = fc.integer({ min: 0, max: 60 });
   const deletion = fc.record({
     selectors: fc.uniqueArray(fc.constantFrom(...Object.keys(SELECTORS)), {

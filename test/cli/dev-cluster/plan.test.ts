@@ -94,7 +94,7 @@ test("the flags are right, and the nodes find each other", async () => {
   );
 });
 
-test("every shape gives flags that load, names and ports that are used once, and a way from each node to all", async () => {
+test("every shape gives flags that load, names and ports that are used once, and a way from each node to all [slow]", async () => {
   const anyShape = fc.record({
     ingesters: fc.integer({ min: 1, max: 6 }),
     distributors: fc.integer({ min: 1, max: 3 }),

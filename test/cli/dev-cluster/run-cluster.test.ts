@@ -89,7 +89,7 @@ async function crash(port: number | undefined): Promise<void> {
   );
 }
 
-test("the table comes when all are ready; the stop is clean, those that hold samples last", async (context) => {
+test("the table comes when all are ready; the stop is clean, those that hold samples last [slow]", async (context) => {
   const { plans, said, saved, stop, code } = await start(context);
   await said.until(/^Ctrl-C stops the cluster/);
   const table = said.all.join("\n");
@@ -115,7 +115,7 @@ test("the table comes when all are ready; the stop is clean, those that hold sam
   assert.equal(byes[2], "ingester-1 | bye");
 });
 
-test("a node that dies is told, the others go on, and the end is not clean", async (context) => {
+test("a node that dies is told, the others go on, and the end is not clean [slow]", async (context) => {
   const { plans, said, stop, code } = await start(context);
   await said.until(/^Ctrl-C stops the cluster/);
   await crash(plans[2]?.httpPort);
@@ -126,7 +126,7 @@ test("a node that dies is told, the others go on, and the end is not clean", asy
   assert.equal(await code, 1);
 });
 
-test("with --restart it is started again", async (context) => {
+test("with --restart it is started again [slow]", async (context) => {
   const { plans, said, stop, code } = await start(context, { restart: true });
   await said.until(/^Ctrl-C stops the cluster/);
   await crash(plans[2]?.httpPort);

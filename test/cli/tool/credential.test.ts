@@ -35,7 +35,7 @@ test("what it prints is a credentials file that accepts the token and does not h
   assert.ok(!out.includes(token));
 });
 
-test("--file adds tokens and passwords, and keeps what is there", async () => {
+test("--file adds tokens and passwords, and keeps what is there [slow]", async () => {
   const disk = new MemoryFileSystem();
   await disk.writeFileAtomic("/file", Buffer.from("# Ours.\ncredentials: []\n"));
   await disk.writeFileAtomic("/password", Buffer.from("in use\n"));

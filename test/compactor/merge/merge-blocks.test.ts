@@ -87,7 +87,7 @@ const sourceList = fc.array(
   { minLength: 1, maxLength: 5 },
 );
 
-test("property: blocks hold the union of the sources, each series in its shard, without what was deleted", async () => {
+test("property: blocks hold the union of the sources, each series in its shard, without what was deleted [slow]", async () => {
   const deletions = fc.array(
     fc.record({
       selectors: fc.constantFrom(["up"], ['{job=~"a.*"}', "down"], ['{pod!=""}']),

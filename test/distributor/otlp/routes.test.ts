@@ -218,7 +218,7 @@ for (const type of ["application/x-protobuf", "application/json"]) {
     assert.deepEqual(await outcome(), [503, 14, true]);
   });
 
-  test(`${type}: large requests pause, wait for their turn, and arrive whole`, async (t) => {
+  test(`${type}: large requests pause, wait for their turn, and arrive whole [slow]`, async (t) => {
     const { post, stored, pauses } = setUp(t);
     const large = (name: string): object =>
       request(

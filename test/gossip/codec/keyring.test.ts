@@ -17,7 +17,7 @@ function understands(to: Security, packet: Uint8Array): boolean {
   return refusal(() => decodePacket(packet, to)) === "none";
 }
 
-test("a key is rotated without a gap: at each step of any order, everybody understands everybody", () => {
+test("a key is rotated without a gap: at each step of any order, everybody understands everybody [slow]", () => {
   fc.assert(
     fc.property(fc.array(fc.nat({ max: 3 }), { minLength: 12, maxLength: 12 }), (order) => {
       const rings = [0, 1, 2, 3].map(() => new Keyring(OLD));

@@ -35,7 +35,7 @@ test("compresses to the very bytes of the twin, and back", () => {
   for (const different of [2, 20, 256]) check(long(different, different));
 });
 
-test("any bits mean the same to the twin: text, garbage, or too much", () => {
+test("any bits mean the same to the twin: text, garbage, or too much [slow]", () => {
   const check = (packed: Uint8Array, sizeMax: number): void => {
     const found = decodesOrRefuses(() => lzwDecompress(packed, sizeMax));
     assert.deepEqual(found, twinDecompress(packed, sizeMax));
@@ -75,7 +75,7 @@ test("every prefix is refused", () => {
   }
 });
 
-test("a bomb is refused at its limit, and takes no more memory than that", () => {
+test("a bomb is refused at its limit, and takes no more memory than that [slow]", () => {
   const bomb = lzwCompress(new Uint8Array(16 << 20));
   assert.ok(bomb.length < 50_000, `${bomb.length}`);
   const before = process.memoryUsage().arrayBuffers;

@@ -50,7 +50,7 @@ test("a packet never grows by more than its sender reckons with", () => {
   );
 });
 
-test("damage gives other messages or a protocol error; under a key, just the latter", () => {
+test("damage gives other messages or a protocol error; under a key, just the latter [slow]", () => {
   fc.assert(
     fc.property(messages, options, security, damage, (said, how, agreed, spoil) => {
       const packet = encodePacket(onlyPayload(said.map(encodeMessage)), how, agreed);
@@ -84,7 +84,7 @@ test("one changed bit under a checksum is found", () => {
   );
 });
 
-test("garbage is refused or means something, with and without a key", () => {
+test("garbage is refused or means something, with and without a key [slow]", () => {
   const keyed = newSecurity({ keyring: new Keyring(new Uint8Array(16)) });
   fc.assert(
     fc.property(bytes(200), fc.nat({ max: 13 }), (garbage, type) => {

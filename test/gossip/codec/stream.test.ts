@@ -49,7 +49,7 @@ const sizes = fc.array(fc.oneof(fc.constant(1), fc.integer({ min: 1, max: 500 })
   maxLength: 5,
 });
 
-test("a message survives the way, in pieces of any size, and is there with its last byte", () => {
+test("a message survives the way, in pieces of any size, and is there with its last byte [slow]", () => {
   fc.assert(
     fc.property(streamMessage, fc.boolean(), security, sizes, (said, compress, agreed, pieces) => {
       const whole = opening(said, compress, agreed);
@@ -89,7 +89,7 @@ test("what follows a message does not matter", () => {
   );
 });
 
-test("damage gives another message, waiting, or a protocol error", () => {
+test("damage gives another message, waiting, or a protocol error [slow]", () => {
   fc.assert(
     fc.property(
       streamMessage,
@@ -105,7 +105,7 @@ test("damage gives another message, waiting, or a protocol error", () => {
   );
 });
 
-test("garbage gives a message, waiting, or a protocol error; with a key, never a message", () => {
+test("garbage gives a message, waiting, or a protocol error; with a key, never a message [slow]", () => {
   fc.assert(
     fc.property(bytes(200), fc.constantFrom(0, 2, 6, 8, 9, 10, 13, 244), (garbage, type) => {
       const typed = Uint8Array.of(type, ...garbage);
@@ -176,7 +176,7 @@ test("who sends without end is cut off: garbage that stays incomplete, and a com
   }
 });
 
-test("a bomb is refused: what unfolds to more than a push/pull may have", () => {
+test("a bomb is refused: what unfolds to more than a push/pull may have [slow]", () => {
   const plain = new Uint8Array(41 << 20);
   plain[0] = 8;
   const bomb = compressMessage(plain);

@@ -154,7 +154,7 @@ const life: fc.Arbitrary<Life> = fc.record({
   ),
 });
 
-test("after loss and partitions all nodes hold the newest of all writes", async () => {
+test("after loss and partitions all nodes hold the newest of all writes [slow]", async () => {
   await fc.assert(fc.asyncProperty(life, live), { numRuns: 8 });
 });
 
@@ -200,7 +200,7 @@ async function live({ seed, lossRate, partitions, writes: planned }: Life): Prom
   await cluster.stopAll();
 }
 
-test("a removal reaches every member at once, although gossip is wasted on undetected dead ones", async () => {
+test("a removal reaches every member at once, although gossip is wasted on undetected dead ones [slow]", async () => {
   for (let seed = 1; seed <= 40; seed++) {
     const stores: KvStore[] = [];
     const cluster = new SimCluster({

@@ -249,7 +249,7 @@ test("stores that exchange what they have agree, whatever was written where and 
   );
 });
 
-test("on a bad network, gossip tells thirty stores nearly all within seconds, and push/pull the rest", async () => {
+test("on a bad network, gossip tells thirty stores nearly all within seconds, and push/pull the rest [slow]", async () => {
   const stores: KvStore[] = [];
   const cluster = new SimCluster({
     seed: 21,

@@ -135,7 +135,7 @@ function checkIncreases(pair: Pair, row: Row): void {
   }
 }
 
-test("each hour of a pair has the growth of that hour, whichever replica is away", async () => {
+test("each hour of a pair has the growth of that hour, whichever replica is away [slow]", async () => {
   const property = fc.asyncProperty(anyPair(anyTurns), fc.boolean(), async (drawn, isApart) => {
     // Replicas need not count from the same value.
     const [first, second] = drawn.replicas as [Replica, Replica];
@@ -148,7 +148,7 @@ test("each hour of a pair has the growth of that hour, whichever replica is away
   await fc.assert(property, { numRuns: RUNS, endOnFailure: true });
 });
 
-test("with any holes, a pair counts no more than the counter grew and no less than either replica", async () => {
+test("with any holes, a pair counts no more than the counter grew and no less than either replica [slow]", async () => {
   const property = fc.asyncProperty(anyPair(anyHoles), async (pair) => {
     const ask = await stored(pair);
     const total = async (only?: number): Promise<number> =>
@@ -290,7 +290,7 @@ for (const [what, valueOf, stores] of [
   ["a pending deletion", (value) => value, { deleted: DELETED }],
   ["a pending deletion and no spans", (value) => value, { deleted: DELETED, writer: "Thanos" }],
 ] satisfies [string, (value: number, ms: number) => AnySample[1], Partial<Pair>][]) {
-  test(`a pair with ${what} has the raw increase of a complete replica`, async () => {
+  test(`a pair with ${what} has the raw increase of a complete replica [slow]`, async () => {
     const anyOutages = fc.oneof(anyRelay, anyPair(anyTurns));
     const property = fc.asyncProperty(anyOutages, async (drawn) => {
       // Late holes would move the samples that decide about these ranges.
@@ -317,7 +317,7 @@ for (const [what, valueOf, stores] of [
   });
 }
 
-test("irate of a pair is that of the counter, also where both replicas have a hole", async () => {
+test("irate of a pair is that of the counter, also where both replicas have a hole [slow]", async () => {
   const anyCommon = fc.tuple(anyTime, anyLength, fc.nat(10 * MINUTE), fc.nat(10 * MINUTE));
   const anyShared = fc
     .tuple(anyHoles, anyCommon)
@@ -339,7 +339,7 @@ test("irate of a pair is that of the counter, also where both replicas have a ho
   await fc.assert(property, { numRuns: RUNS / 2, endOnFailure: true });
 });
 
-test("a selector has the floats in a hole, and the histograms, of a pair that has both", async () => {
+test("a selector has the floats in a hole, and the histograms, of a pair that has both [slow]", async () => {
   const property = fc.asyncProperty(anyPair(anyTurns), anyTime, async (pair, changeMs) => {
     const valueAt = (ms: number) => (ms >= changeMs && ms < changeMs + HOUR ? HISTOGRAM : 10);
     // 1 for a histogram, 10 for a float.

@@ -95,7 +95,7 @@ const anyHole = fc
 const anyFinest = fc.constantFrom(5 * MINUTE, HOUR);
 const DEDUPLICATED = { ...OPTIONS, replicaLabels: ["replica"], resolutionMaxMs: 0 };
 
-test("irate of a pair has no spike around a hole in one replica once raw data has expired", async () => {
+test("irate of a pair has no spike around a hole in one replica once raw data has expired [slow]", async () => {
   const deletion = fc.option(anyHole, { nil: undefined, freq: 2 });
   const property = fc.asyncProperty(
     fc.noBias(fc.tuple(anyHole, anyFinest, deletion, fc.nat(MINUTE - 1), fc.boolean())),
@@ -125,7 +125,7 @@ async function countOf(replicas: readonly Sample[][], finestMs: number): Promise
   return rowsOf(await store.ask("count_over_time(m[2d])", options, { finestMs }))[0]![0]!;
 }
 
-test("a pair counts each scrape of a sparse series once, give or take one at each end of a hole", async () => {
+test("a pair counts each scrape of a sparse series once, give or take one at each end of a hole [slow]", async () => {
   const property = fc.asyncProperty(
     fc.noBias(fc.tuple(anyHole, anyFinest, fc.integer({ min: 2, max: 45 }), fc.nat(99))),
     async ([hole, finestMs, minutes, percent]) => {

@@ -46,7 +46,7 @@ function ask(
 const firstNumbers = (points: NumberedPoints): number[] =>
   [...points.values()].map(([value]) => value!);
 
-test("switches between replicas change no rate, wherever each one began to count", () => {
+test("switches between replicas change no rate, wherever each one began to count [slow]", () => {
   const origin = fc.constantFrom<[number, number]>(
     [0, 0],
     [0, 0],
@@ -148,7 +148,7 @@ test("replicas with different types for a series count once, and fill each other
   }
 });
 
-test("the samples that are chosen do not depend on their types", () => {
+test("the samples that are chosen do not depend on their types [slow]", () => {
   const scrape = fc.constantFrom("float", "float", "histogram", "histogram", "missed", "stale");
   const runs = fc.array(fc.tuple(scrape, fc.integer({ min: 1, max: 12 })), {
     minLength: 8,

@@ -161,7 +161,7 @@ test("a replica that restarts next to a switch does not pass for the same counte
   assertGrowth([first, second], 608 + 2285);
 });
 
-test("a label with very many values may tell replicas apart", () => {
+test("a label with very many values may tell replicas apart [slow]", () => {
   const count = 70_000;
   const replicas = Array.from({ length: count }, (_, i): Samples => {
     return [[i === count - 1 ? 10 * NEAR_MS : 0, i]];

@@ -82,7 +82,7 @@ function gainsOf({ times, values }: ReplicaSamples): object {
   return { times, gains };
 }
 
-test("a piece has the samples of the whole, and its counters gain the same", () => {
+test("a piece has the samples of the whole, and its counters gain the same [slow]", () => {
   fc.assert(
     fc.property(
       pair,
@@ -109,7 +109,7 @@ test("a piece has the samples of the whole, and its counters gain the same", () 
   );
 });
 
-test("a counter gains what its target has gained, if one replica is there all the time", () => {
+test("a counter gains what its target has gained, if one replica is there all the time [slow]", () => {
   fc.assert(
     fc.property(pair, fc.nat(1), ({ every, replicas, gains }, whole) => {
       const counter = counterOf(gains, []);

@@ -115,7 +115,7 @@ async function outcome(
   }
 }
 
-test("auto has the series, points and errors of raw data, and values within 1 %", async () => {
+test("auto has the series, points and errors of raw data, and values within 1 % [slow]", async () => {
   const random = new SeededRandom(SEED);
   const used: number[] = [];
   for (let round = 0; round < ROUNDS; round++) {
@@ -163,7 +163,7 @@ test("auto has the series, points and errors of raw data, and values within 1 %"
   }
 });
 
-test("the raw increase lies within the bounds that spans give, for any range", async () => {
+test("the raw increase lies within the bounds that spans give, for any range [slow]", async () => {
   const random = new SeededRandom(SEED);
   const kernel = new QueryKernel();
   const steps = 200;

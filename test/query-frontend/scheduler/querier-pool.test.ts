@@ -167,7 +167,7 @@ test("a client that goes away ends the call, and nobody else is asked", async ()
   assert.deepEqual([last(queriers).signal.aborted, queriers.held.length], [true, 1]);
 });
 
-test("a tenant has as many queriers as its limit says, and one at most changes with the ring", async () => {
+test("a tenant has as many queriers as its limit says, and one at most changes with the ring [slow]", async () => {
   const ids = Array.from({ length: 12 }, (_, at) => `querier-${String.fromCharCode(97 + at)}`);
   const shardOf = async (queriers: FakeQueriers, tenant: string): Promise<string[]> => {
     const before = queriers.held.length;

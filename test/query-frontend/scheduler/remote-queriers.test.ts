@@ -29,7 +29,7 @@ function frontendOf(ids: readonly string[], waitingPerTenantMax = 1000) {
   return { queriers, held: queriers.held, ask };
 }
 
-test("a tenant with a thousand queries delays another's single one by none, and its next by one turn", async () => {
+test("a tenant with a thousand queries delays another's single one by none, and its next by one turn [slow]", async () => {
   const { held, ask } = frontendOf(["a", "b"]);
   const crowd = Array.from({ length: 1000 }, (_, at) => ask("crowd", `crowd ${at}`));
   await settle();

@@ -12,7 +12,7 @@ import {
 } from "../../../src/rpc/http/store-gateway-messages.ts";
 import { decodeListResult, encodeListResult } from "../../../src/rpc/querier/messages.ts";
 
-test("label values beyond what a querier accepts are refused with advice", () => {
+test("label values beyond what a querier accepts are refused with advice [slow]", () => {
   const read = { blocks: [], failures: [], cost: { requests: 0, bytes: 0 } };
   const values = new Array<string>(135_000).fill("v".repeat(2000));
   assert.throws(() => finish(encodeListResponse(encodeBlocksResponse(read, values))), {

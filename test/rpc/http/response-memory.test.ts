@@ -73,7 +73,7 @@ function querierClient(port: number, turns: Turns): HttpQuerierClient {
   );
 }
 
-test("a response is counted until its caller has read it or has gone", async () => {
+test("a response is counted until its caller has read it or has gone [slow]", async () => {
   await using member = await largeMember();
   const head = "host: x\r\nx-muninn-cluster: blue\r\n";
   const post = (path: string, body: string): string =>
@@ -102,7 +102,7 @@ test("a response is counted until its caller has read it or has gone", async () 
   }
 });
 
-test("a response without room is dropped, which frees its sender, and is asked for again", async () => {
+test("a response without room is dropped, which frees its sender, and is asked for again [slow]", async () => {
   await using member = await largeMember();
   const { turns, queries } = budgets();
   const querier = querierClient(member.rpc.port, turns);

@@ -51,7 +51,7 @@ test("golden bytes of a message", () => {
   assert.equal(bytes.toString("hex"), "0500000004030201cc0006007465616d2d61");
 });
 
-test("many calls of all sizes share one connection, and each gets its own answer", async () => {
+test("many calls of all sizes share one connection, and each gets its own answer [slow]", async () => {
   const ingester = new MemoryIngester();
   await using fixture = await RpcFixture.open(ingester);
   const client = fixture.client();

@@ -81,7 +81,7 @@ test("values that look like numbers or booleans keep their text", () => {
   }
 });
 
-test("any text survives printing, for YAML 1.1 and 1.2 readers", () => {
+test("any text survives printing, for YAML 1.1 and 1.2 readers [slow]", () => {
   const pieces = [
     " ",
     "\n",

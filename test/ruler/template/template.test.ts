@@ -55,7 +55,7 @@ test("each different query runs once, up to a limit", async () => {
   assert.equal(asked.length, 100);
 });
 
-test("steps, depth and sizes are bounded", async () => {
+test("steps, depth and sizes are bounded [slow]", async () => {
   const doubled = (times: number, step: string): string =>
     `{{ $x := "aa" }}{{ range ${times} }}{{ $x = ${step} }}{{ end }}`;
   for (const [template, expected] of [

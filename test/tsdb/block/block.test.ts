@@ -77,7 +77,7 @@ describe("a block answers what a walk over all series finds", () => {
   });
 });
 
-test("a block of thousands of series finds any of them, and all as a source of series", async () => {
+test("a block of thousands of series finds any of them, and all as a source of series [slow]", async () => {
   const fixtures = Array.from({ length: 5000 }, (_, i) => ({
     labels: { __name__: "m", id: `id-${i}`, kind: `k${i % 3}`, empty: "" },
     chunks: cutChunks(columnsOf([[1000 + i, i]])),

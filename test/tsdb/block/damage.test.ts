@@ -46,7 +46,7 @@ async function answers(block: Block): Promise<unknown> {
   ];
 }
 
-test("a flipped bit anywhere: a named error or the right answer", async () => {
+test("a flipped bit anywhere: a named error or the right answer [slow]", async () => {
   const disk = new MemoryFileSystem();
   const expected = await answers(await blockOf(FIXTURES, { disk }));
   const sizes = await Promise.all(

@@ -10,7 +10,7 @@ import { seriesSet } from "../../testkit/series-set.ts";
 import { columnsOf } from "../../testkit/xor.ts";
 import { blockOf, description, NO_LIMITS } from "./fixtures.ts";
 
-test("a block with 4.3 million symbols is written and queried", async () => {
+test("a block with 4.3 million symbols is written and queried [slow]", async () => {
   const disk = new MemoryFileSystem();
   const writer = await BlockWriter.create(disk, "block");
   const symbol = Buffer.alloc(4);
@@ -29,7 +29,7 @@ test("a block with 4.3 million symbols is written and queried", async () => {
   assert.deepEqual({ ...readSeriesSet(set) }, { "job=a": [[1, "7"]] });
 });
 
-test("label pairs keep their values past 2^21 label names", () => {
+test("label pairs keep their values past 2^21 label names [slow]", () => {
   const pairs = new LabelPairs();
   const last = 2 ** 21 + 1;
   for (let name = 0; name <= last; name++) pairs.intern(name, 2 ** 31 + 1);
@@ -40,7 +40,7 @@ test("label pairs keep their values past 2^21 label names", () => {
   );
 });
 
-test("a scan reads large chunks a few megabytes at a time, wherever they are in the block", async () => {
+test("a scan reads large chunks a few megabytes at a time, wherever they are in the block [slow]", async () => {
   const columns = columnsOf([[1, 7]]);
   const large = { columns, encoding: 3, bytes: new Uint8Array(100_000) };
   const ids = Array.from({ length: 1200 }, (_, i) => `${1000 + i}`);

@@ -21,7 +21,7 @@ const ranges = fc
   })
   .map((all) => all.map(({ from, length }) => ({ minTimeMs: from, maxTimeMs: from + length })));
 
-test("deleted samples are in no answer and go with the next rewrite", async () => {
+test("deleted samples are in no answer and go with the next rewrite [slow]", async () => {
   const samples = Array.from({ length: 30 }, (_, i): [number, number] => [i * 10, i]);
   const fixtures = ["a", "b"].map((id) => ({
     labels: { id },

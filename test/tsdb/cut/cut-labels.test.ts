@@ -52,7 +52,7 @@ test("symbols are sorted and distinct, and pairs are placed by name and value", 
   );
 });
 
-test("a name that sorts after more than 2^21 symbols keeps its values apart", () => {
+test("a name that sorts after more than 2^21 symbols keeps its values apart [slow]", () => {
   const count = 2 ** 21 + 10;
   const value = (id: number) => String.fromCharCode(id >> 16, (id >> 8) & 255, id & 255);
   const { placeOfPair, names, values } = sortCutLabels(

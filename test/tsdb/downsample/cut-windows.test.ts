@@ -10,7 +10,7 @@ import { downsampled, pointsOf, type Sample, setOf } from "./fixtures.ts";
 
 const WINDOW_MS = 100;
 
-test("what is left are the windows whose samples all lie in the time, as if there had never been others", async () => {
+test("what is left are the windows whose samples all lie in the time, as if there had never been others [slow]", async () => {
   const time = fc.integer({ min: 0, max: 2000 });
   await fc.assert(
     fc.asyncProperty(

@@ -175,7 +175,7 @@ function growthOfPoints(chunks: ReturnType<typeof pointsOf>): number {
   return grown;
 }
 
-test("windows hold what a plain twin finds, made of samples or of shorter windows", async () => {
+test("windows hold what a plain twin finds, made of samples or of shorter windows [slow]", async () => {
   await fc.assert(
     fc.asyncProperty(
       samples,

@@ -372,7 +372,7 @@ test("a file that is shorter than its chunks is corruption, not wrong bytes", as
   await chunks.close();
 });
 
-test("random appends and reads, near and far apart, agree with a plain list", async () => {
+test("random appends and reads, near and far apart, agree with a plain list [slow]", async () => {
   const run = async (seed: number): Promise<void> => {
     const random = new SeededRandom(seed);
     const machine = new Machine();

@@ -10,7 +10,7 @@ function pods(prefix: string, count: number, timeMs: number): BatchSeries[] {
   }));
 }
 
-test("memory follows live series over 30 generations of values and names, also in a replay", async () => {
+test("memory follows live series over 30 generations of values and names, also in a replay [slow]", async () => {
   const live = await openHead();
   const levels = [];
   let peakBytes = 0;
@@ -35,7 +35,7 @@ test("memory follows live series over 30 generations of values and names, also i
   assert.ok(restarted.replayPeakBytes <= 1.3 * peakBytes);
 });
 
-test("pushes during a rebuild are kept: new series, full chunks and out-of-order samples", async () => {
+test("pushes during a rebuild are kept: new series, full chunks and out-of-order samples [slow]", async () => {
   const live = await openHead();
   const expected: Record<string, [number, string][]> = {};
   const push = (series: BatchSeries[]) => {

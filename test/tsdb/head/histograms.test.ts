@@ -49,7 +49,7 @@ test("histograms pushed during a rebuild are kept: new buckets, resets and out-o
   }
 });
 
-test("large open chunks are closed in slices of a few MiB, and none is left out", async () => {
+test("large open chunks are closed in slices of a few MiB, and none is left out [slow]", async () => {
   const live = await openHead();
   const batch = mixedBatch({ h: [[0, wide(30_000, 1)]] });
   for (let i = 0; i < 40; i++)

@@ -114,7 +114,7 @@ describe("statistics of labels", () => {
     assert.equal((await statistics(headWithPods(4).reader, [], request)).length, 2);
   });
 
-  it("let other work in between, also within a label; what goes meanwhile is left out", () => {
+  it("let other work in between, also within a label; what goes meanwhile is left out [slow]", () => {
     const kernel = headWithPods(25_000);
     const steps = [...labelStatistics(kernel.reader, [], ALL)].length;
     assert.ok(steps > 30);

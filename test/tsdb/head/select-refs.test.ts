@@ -79,7 +79,7 @@ describe("selectRefs", () => {
     }
   });
 
-  it("reads long postings in steps, also while they are cleaned", () => {
+  it("reads long postings in steps, also while they are cleaned [slow]", () => {
     const list: PlainSeries[] = Array.from({ length: 140_000 }, (_, i) => ({
       labels: [
         { name: "__name__", value: i % 100 === 0 ? "rare" : "common" },

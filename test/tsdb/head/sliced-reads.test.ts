@@ -73,7 +73,7 @@ const MATCHERS: readonly Matcher[][] = [
   ],
 ];
 
-test("a read in slices equals one at once, whatever pushes, trims and rebuilds come between", async () => {
+test("a read in slices equals one at once, whatever pushes, trims and rebuilds come between [slow]", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.constantFrom(...MATCHERS),
@@ -120,7 +120,7 @@ test("a trim waits for a read that began before it, which has no other source fo
   assert.equal(head.seriesCount, SERIES);
 });
 
-test("limits count over all pieces of a result", async () => {
+test("limits count over all pieces of a result [slow]", async () => {
   const { head } = await filledHead();
   const select = (changed: object) =>
     head.select({ ...ALWAYS, matchers: [], limits: { ...limits, ...changed } });
@@ -138,7 +138,7 @@ test("limits count over all pieces of a result", async () => {
   });
 });
 
-test("with a limit, a head returns only the first series and values", async () => {
+test("with a limit, a head returns only the first series and values [slow]", async () => {
   const { head } = await filledHead();
   const request = { ...ALWAYS, minTimeMs: NOW, matcherSets: [], seriesMax: 0 };
   const all = labelSetsOf(await head.series(request)).sort(compareLabels);
@@ -151,7 +151,7 @@ test("with a limit, a head returns only the first series and values", async () =
   }
 });
 
-test("chunks that are written to disk between the slices of a read are read right", async () => {
+test("chunks that are written to disk between the slices of a read are read right [slow]", async () => {
   const { head, push } = await openHead();
   push(series("kept", 0, SERIES, [1, RANGE + 1, NOW + 1]));
   assert.ok(head.files.pendingBytes > 0);
@@ -169,7 +169,7 @@ test("chunks that are written to disk between the slices of a read are read righ
   assert.deepEqual(texts(result), expected);
 });
 
-test("merging in slices equals merging at once", async () => {
+test("merging in slices equals merging at once [slow]", async () => {
   const { head } = await filledHead();
   const sets = () =>
     Promise.all(

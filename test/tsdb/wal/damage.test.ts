@@ -449,7 +449,7 @@ test("damage at a random place is reported, or is a torn end: never passed over"
   });
 });
 
-test("random bytes as a segment are corruption or a torn end, never a crash", async () => {
+test("random bytes as a segment are corruption or a torn end, never a crash [slow]", async () => {
   await fc.assert(
     fc.asyncProperty(fc.uint8Array({ maxLength: 300 }), async (noise) => {
       const machine = await written();

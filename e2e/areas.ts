@@ -1,0 +1,168 @@
+/**
+ * Which slow tests a change needs, for `.ci/run --since`. Selection can miss a distant effect: if only the full run finds a
+ * fault, add the path to an area.
+ */
+import { execFileSync } from "node:child_process";
+
+export interface Area {
+  /** Prefixes of the paths whose change selects it. */
+  readonly paths: readonly string[];
+  /** NAME stands for e2e/NAME.e2e.ts, and ui-browser/NAME for test/ui-browser/NAME.test.ts. */
+  readonly tests: string;
+}
+
+/** These always run: one scenario with real processes for each main feature. */
+export const CORE = `readme config bad-input shutdown kill security cluster-repair cluster-prometheus ruler prometheus
+  prometheus-api promql-scripts otlp histograms query-frontend block-upload cardinality sidecar s3-life upgrade`;
+
+/** A change below one of these selects every area. */
+export const SHARED = [
+  ".ci/",
+  "package.json",
+  "package-lock.json",
+  "e2e/harness/",
+  "e2e/areas.ts",
+  "e2e/main.ts",
+  "test/testkit/",
+  "src/app/",
+  "src/base/",
+  "src/model/",
+  "src/sys/",
+];
+
+/** .ci/run also reads the names: "cluster" and "blocks" get more seeds, and "ingest" the soak test. */
+export const AREAS: Readonly<Record<string, Area>> = {
+  deploy: {
+    paths: ["deploy/", "config/", "src/config/", "src/cluster/", "e2e/deploy/", "e2e/kubernetes/"],
+    tests: "deploy kubernetes",
+  },
+  packages: {
+    paths: ["bin/", "tools/", "Dockerfile", ".dockerignore", "deploy/helm/", "src/cli/"],
+    tests: "binary image install release",
+  },
+  tools: {
+    paths: ["src/cli/", "docs/backup.md"],
+    tests: "backup block cluster-operations ruler-backfill",
+  },
+  objstore: {
+    paths: ["src/objstore/", "src/blocks/", "test/objstore/", "tools/s3-server.sh"],
+    tests: "cloud-buckets cloud-life s3 s3-encryption s3-faults s3-kill s3-roles",
+  },
+  pages: {
+    paths: ["src/ui/", "src/http/", "test/ui/", "test/ui-browser/"],
+    tests: `explore explore-stale operator-pages ui-browser/cardinality ui-browser/layout ui-browser/pages
+      ui-browser/queries ui-browser/rules`,
+  },
+  cluster: {
+    paths: [
+      "src/cluster/",
+      "src/gossip/",
+      "src/replication/",
+      "src/ring/",
+      "src/rpc/",
+      "e2e/gossip-go/",
+      "test/sim/",
+    ],
+    tests: `clock-ahead-start cluster cluster-completeness cluster-corrupt-reads cluster-doors cluster-operations
+      cluster-outage cluster-partition cluster-topology discovery gossip-go large-requests pauses ring-changes`,
+  },
+  durability: {
+    paths: ["src/ingester/", "src/replication/", "src/tsdb/wal/"],
+    tests: `backup cluster-completeness different-buckets exchanged-bucket foreign-deletions look-back
+      single-completeness`,
+  },
+  upgrade: {
+    paths: [
+      "src/gossip/",
+      "src/replication/",
+      "src/ring/",
+      "src/rpc/",
+      "src/ruler/store/",
+      "e2e/upgrade/",
+    ],
+    tests:
+      "rolling-upgrade cluster-cache exemplars-metadata foreign-deletions global-view histogram-storage",
+  },
+  ingest: {
+    paths: [
+      "src/distributor/",
+      "src/http/",
+      "src/ingester/",
+      "src/kernel/",
+      "src/tsdb/",
+      "src/wire/",
+      "src/write/",
+      "e2e/histograms/",
+      "e2e/otlp/",
+      "e2e/soak/",
+    ],
+    tests: `block cluster-corrupt-reads cut-kill data-dir-lock disk-full exemplars-metadata foreign-files histogram-blocks
+      large-requests late-backlog many-tenants otlp-catch-up ring-changes senders`,
+  },
+  blocks: {
+    paths: [
+      "src/blocks/",
+      "src/compactor/",
+      "src/store-gateway/",
+      "src/tsdb/block/",
+      "test/lifecycle/",
+    ],
+    tests: `adopted-bucket auto-resolution compacted-folder data-safety foreign-chunks foreign-deletions histogram-blocks
+      s3-kill`,
+  },
+  queries: {
+    paths: [
+      "src/api/",
+      "src/cache/",
+      "src/promql/",
+      "src/querier/",
+      "src/query/",
+      "src/query-frontend/",
+      "src/storage/",
+      "src/usage/",
+      "test/promql/",
+    ],
+    tests: `auto-resolution cluster-cache exemplars-metadata histogram-storage hostile-queries look-back memcached
+      memory-budget metric-usage parse-query promql-differential promql-histograms query-client redis`,
+  },
+  sidecar: {
+    paths: ["src/sidecar/", "src/querier/sources/"],
+    tests: "global-view histogram-blocks",
+  },
+  ruler: {
+    paths: ["src/ruler/"],
+    tests: "ruler-backfill ruler-differential ruler-outage ruler-partition",
+  },
+};
+
+export function filesOf(tests: string): string[] {
+  return tests
+    .split(/\s+/)
+    .map((name) => (name.includes("/") ? `test/${name}.test.ts` : `e2e/${name}.e2e.ts`));
+}
+
+export const ALL_FILES = [
+  ...new Set([CORE, ...Object.values(AREAS).map(({ tests }) => tests)].flatMap(filesOf)),
+];
+
+/** The core, the areas of the changed paths, and test files that have changed themselves. */
+export function select(changed: readonly string[]): { areas: string[]; files: string[] } {
+  const isTouched = (prefixes: readonly string[]): boolean =>
+    changed.some((path) => prefixes.some((prefix) => path.startsWith(prefix)));
+  const areas = Object.entries(AREAS).filter(([, { paths }]) => isTouched([...paths, ...SHARED]));
+  const wanted = [CORE, ...areas.map(([, { tests }]) => tests)].flatMap(filesOf);
+  return {
+    areas: areas.map(([name]) => name),
+    files: ALL_FILES.filter((file) => wanted.includes(file) || changed.includes(file)),
+  };
+}
+
+/** Includes changes that are not committed, and both names of a moved file. */
+export function changedSince(commit: string, cwd = "."): string[] {
+  const git = (...words: string[]): string[] =>
+    execFileSync("git", words, { cwd, encoding: "utf8" }).split("\0").filter(Boolean);
+  return [
+    ...git("diff", "--name-only", "--no-renames", "-z", commit, "--"),
+    ...git("ls-files", "--others", "--exclude-standard", "-z"),
+  ];
+}

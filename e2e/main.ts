@@ -1,0 +1,40 @@
+/** `npm run test:e2e [-- --since COMMIT | FILE...]`. With `--areas` it only prints the areas that `--since` selects. */
+import { execFileSync, spawnSync } from "node:child_process";
+import { existsSync } from "node:fs";
+import { parseArgs } from "node:util";
+import { runFiles } from "../test/testkit/run-files.ts";
+import { ALL_FILES, changedSince, filesOf, select } from "./areas.ts";
+
+/** Most of their time is spent waiting for heartbeats and timeouts. */
+const CONCURRENCY = 3;
+/** Started first, so that none of them runs alone at the end. */
+const LONGEST = filesOf("cluster-completeness rolling-upgrade kubernetes cluster cluster-topology");
+
+const { values, positionals } = parseArgs({
+  options: { since: { type: "string" }, areas: { type: "boolean" } },
+  allowPositionals: true,
+});
+const { since } = values;
+const missing = positionals.find((path) => !existsSync(path));
+if (missing !== undefined) refuse(`there is no file ${missing}`);
+if (since !== undefined && spawnSync("git", ["cat-file", "-e", `${since}^{commit}`]).status !== 0) {
+  refuse(`--since: "${since}" is not a commit of this repository`);
+}
+const selected = since === undefined ? undefined : select(changedSince(since));
+
+if (values.areas) console.log(selected?.areas.join(" ") ?? refuse("--areas needs --since"));
+else {
+  const files = positionals.length > 0 ? positionals : (selected?.files ?? ALL_FILES);
+  // After an edit, hundreds of processes would start from the sources, at twice the CPU.
+  execFileSync(process.execPath, ["tools/build-dist.ts"], { stdio: "inherit" });
+  await runFiles({
+    files: [...new Set([...LONGEST.filter((file) => files.includes(file)), ...files])],
+    concurrency: CONCURRENCY,
+    timeout: 900_000,
+  });
+}
+
+function refuse(message: string): never {
+  console.error(message);
+  process.exit(2);
+}
