@@ -5,7 +5,7 @@
  *   --scale=N     size of the load, 1 = the size of the budgets (default)
  *   --smoke       a size of seconds, to see that everything works; the figures mean nothing
  *   --no-peers    Muninn only; by default each peer that is installed is measured in the same run
- *   --baseline=D  a built checkout of another revision, which the isolation programs measure too
+ *   --baseline=D  a built checkout of another revision, which `start` and the isolation programs measure too
  *   --write       put the figures into docs/performance.md
  *
  * Every figure is CPU, memory or time of the server's process as the kernel counts it; the sender runs here, on the
@@ -49,6 +49,7 @@ import { ruleGroups } from "./programs/rule-groups.ts";
 import { rules } from "./programs/rules.ts";
 import { senders } from "./programs/senders.ts";
 import { shards } from "./programs/shards.ts";
+import { start } from "./programs/start.ts";
 import { storeGateway } from "./programs/store-gateway.ts";
 import { writeLatencyUnderQuery } from "./programs/write-latency.ts";
 import { MUNINN, PEERS } from "./servers/kinds.ts";
@@ -65,6 +66,7 @@ const PROGRAMS = [
   auth,
   newSeries,
   cut,
+  start,
   restart,
   query24h,
   queries,

@@ -3,9 +3,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { ServerKind } from "./server.ts";
 
-/** The variable is set by e2e/setup.ts, for the smoke runs. */
-export const MUNINN_LAUNCHER =
-  process.env["MUNINN_LAUNCHER"] ?? join(import.meta.dirname, "../../bin/muninn.js");
+export const MUNINN_LAUNCHER = join(import.meta.dirname, "../../bin/muninn.js");
 
 export const LIFTED_LIMITS: readonly string[] = [
   "-log.level=warn",

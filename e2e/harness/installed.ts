@@ -52,6 +52,7 @@ export async function copyCheckout(target: string): Promise<string> {
     ".git-revision",
     ".gitattributes",
     ".gitignore",
+    "CHANGELOG.md",
     "LICENSE",
     "README.md",
   ];
