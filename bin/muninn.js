@@ -5,11 +5,13 @@
  * Must parse on Node 12, so that an old one can say what is missing: no syntax after ES2019, no top-level await.
  * (The file is an ES module by package.json, hence the imports.)
  */
-import { spawn } from "child_process";
-import { existsSync, readFileSync, statSync } from "fs";
 import { createRequire } from "module";
 import { dirname, join } from "path";
 import { fileURLToPath, pathToFileURL } from "url";
+
+// An import of fs would also load its streams and promises, which `--version` does not need.
+const load = createRequire(import.meta.url);
+const { existsSync, readFileSync, statSync } = load("fs");
 
 const NODE_MAJOR_MIN = 24;
 /** Marks the process that an older Node has started. */
@@ -94,7 +96,7 @@ function startNewerNode() {
     );
     return;
   }
-  const child = spawn(node, [launcher].concat(process.argv.slice(2)), {
+  const child = load("child_process").spawn(node, [launcher].concat(process.argv.slice(2)), {
     stdio: ["inherit", "inherit", "inherit", "ipc"],
     env: Object.assign({}, process.env, { [HANDED_OVER]: "1" }),
   });
@@ -122,7 +124,7 @@ function newerNode() {
   const system = { win32: "win", darwin: "bin-darwin" }[process.platform] || process.platform;
   const file = process.platform === "win32" ? "node.exe" : "node";
   try {
-    return createRequire(launcher).resolve("node-" + system + "-" + process.arch + "/bin/" + file);
+    return load.resolve("node-" + system + "-" + process.arch + "/bin/" + file);
   } catch {
     const linked = join(root, "node_modules", ".bin", file);
     return existsSync(linked) ? linked : undefined;

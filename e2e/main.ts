@@ -8,7 +8,9 @@ import { ALL_FILES, changedSince, filesOf, select } from "./areas.ts";
 /** Most of their time is spent waiting for heartbeats and timeouts. */
 const CONCURRENCY = 3;
 /** Started first, so that none of them runs alone at the end. */
-const LONGEST = filesOf("cluster-completeness rolling-upgrade kubernetes cluster cluster-topology");
+const LONGEST = filesOf(
+  "cluster-completeness rolling-upgrade foreign-deletions cluster install look-back cluster-topology different-buckets",
+);
 
 const { values, positionals } = parseArgs({
   options: { since: { type: "string" }, areas: { type: "boolean" } },

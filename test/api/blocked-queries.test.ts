@@ -35,7 +35,7 @@ test("a regular expression must match all of it", () => {
   assert.ok(isBlocked("sum(up)", { pattern: "sum\\(\\w+\\)", regex: true }));
 });
 
-test("padding gets nobody past a regular expression", () => {
+test("padding gets nobody past a regular expression [slow]", () => {
   const rule = { pattern: ".*secret\\{[^}]*\\}.*", regex: true };
   const padded = (query: string, times: number): string =>
     `${query}${" or vector(0)".repeat(times)} or secret{a="b"}`;
@@ -60,7 +60,7 @@ test("time ranges and steps are those of range queries", () => {
   assert.ok(!isBlocked("down", fine, [0, HOUR_MS, 1000]));
 });
 
-test("over HTTP: 400 with the reason, counted, and nothing is read", async () => {
+test("over HTTP: 400 with the reason, counted, and nothing is read [slow]", async () => {
   const source = new MemoryQueryable({ t: [testSeries({ __name__: "up" }, 0, 1000, [1])] });
   await using api = queryFixture([source], { workerFile: STAND_IN });
   api.setLimits({

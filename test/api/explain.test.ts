@@ -4,7 +4,7 @@ import test from "node:test";
 import { queryFixture, STAND_IN } from "../querier/query-fixture.ts";
 import { MemoryQueryable } from "../testkit/memory-queryable.ts";
 
-test("a plan, without a query having run", async () => {
+test("a plan, without a query having run [slow]", async () => {
   const source = new MemoryQueryable({});
   source.select = () => Promise.reject(new Error("explaining reads nothing"));
   await using api = queryFixture([source], { workerFile: STAND_IN });

@@ -7,7 +7,7 @@ import { CountingShare } from "../testkit/count-steps.ts";
 
 const text = (parts: JsonParts): string => Buffer.concat(parts).toString();
 
-test("cutting a list of series equals slicing the parsed list", () => {
+test("cutting a list of series equals slicing the parsed list [slow]", () => {
   const series = fc.record({
     metric: fc.dictionary(
       fc.string(),
@@ -51,7 +51,7 @@ test("the envelope keeps the bytes and leaves empty notes out", () => {
   );
 });
 
-test("a large result is cut in steps", async () => {
+test("a large result is cut in steps [slow]", async () => {
   const one = { metric: { a: '\\"{'.repeat(10_000) }, value: [1, "1"] };
   const result = Array.from({ length: 100 }, () => one);
   const share = new CountingShare();

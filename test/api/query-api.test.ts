@@ -21,7 +21,7 @@ function fixture(options: Parameters<typeof queryFixture>[1] = {}): QueryFixture
   return { ...queryFixture([source], { workerFile: STAND_IN, ...options }), source };
 }
 
-test("a query: what is selected, what is evaluated, what is answered", async () => {
+test("a query: what is selected, what is evaluated, what is answered [slow]", async () => {
   await using api = fixture();
   const { status, body, headers } = await api.get(`query?query=up{job="a"}&time=${NOW_S}.5`);
   assert.equal(status, 200);
@@ -42,7 +42,7 @@ test("a query: what is selected, what is evaluated, what is answered", async () 
   assert.equal(select?.minTimeMs, NOW_MS + 500 - 300_000 + 1);
 });
 
-test("time is now when absent; forms, lookback, warnings and infos", async () => {
+test("time is now when absent; forms, lookback, warnings and infos [slow]", async () => {
   await using api = fixture();
   const { body } = await api.post("query", "query=warns%2Bup&lookback_delta=1m");
   assert.equal(body.data.asked.startMs, NOW_MS);
@@ -51,7 +51,7 @@ test("time is now when absent; forms, lookback, warnings and infos", async () =>
   assert.deepEqual(body.infos, ["by the way"]);
 });
 
-test("a range query", async () => {
+test("a range query [slow]", async () => {
   await using api = fixture();
   const start = NOW_S - 60;
   const { status, body } = await api.get(
@@ -63,14 +63,14 @@ test("a range query", async () => {
   assert.deepEqual([startMs, endMs, stepMs], [start * 1000, NOW_MS, 15_000]);
 });
 
-test("the same selector twice is fetched once", async () => {
+test("the same selector twice is fetched once [slow]", async () => {
   await using api = fixture();
   const { body } = await api.get("query?query=up%2Bup");
   assert.equal(api.source.selects.length, 1);
   assert.equal(body.data.result.length, 3);
 });
 
-test("limit cuts the series and says so", async () => {
+test("limit cuts the series and says so [slow]", async () => {
   await using api = fixture();
   const cut = await api.get("query?query=up&limit=2");
   assert.equal(cut.body.data.result.length, 2);
@@ -80,7 +80,7 @@ test("limit cuts the series and says so", async () => {
   assert.equal(whole.body.warnings, undefined);
 });
 
-test("stats=all", async () => {
+test("stats=all [slow]", async () => {
   await using api = fixture();
   const { body } = await api.get("query?query=up&stats=all");
   assert.equal(body.data.stats.samples.totalQueryableSamples, 12);
@@ -154,7 +154,7 @@ test("parameter errors of queries", async () => {
   );
 });
 
-test("labels, label values, series", async () => {
+test("labels, label values, series [slow]", async () => {
   await using api = fixture();
   const data = async (path: string): Promise<unknown> => {
     const { status, body } = await api.get(path);
@@ -184,7 +184,7 @@ test("labels, label values, series", async () => {
   assert.deepEqual((await api.post("labels", "match[]=old")).body.data, ["__name__", "a.b", "job"]);
 });
 
-test("limits of labels, label values and series", async () => {
+test("limits of labels, label values and series [slow]", async () => {
   await using api = fixture();
   const check = async (path: string, count: number, cut: boolean): Promise<void> => {
     const { body } = await api.get(path);
@@ -233,7 +233,7 @@ test("parameter errors of labels, label values and series", async () => {
   await check("label/U__/values", 'invalid label name: "U__"');
 });
 
-test("limits of a tenant", async () => {
+test("limits of a tenant [slow]", async () => {
   await using api = fixture();
   const check = async (path: string, status: number, id: string): Promise<void> => {
     const { status: got, body } = await api.get(path);
@@ -283,7 +283,7 @@ test("experimental parts of PromQL are a tenant's to allow [slow]", async () => 
   }
 });
 
-test("metric names are dropped at once, or at the end of the query", async () => {
+test("metric names are dropped at once, or at the end of the query [slow]", async () => {
   for (const delayedNameRemoval of [false, true]) {
     await using api = queryFixture([new MemoryQueryable({ t: stored })], { delayedNameRemoval });
     const query = 'label_replace(-up{job="b"}, "was", "$1", "__name__", "(.+)")';
@@ -292,7 +292,7 @@ test("metric names are dropped at once, or at the end of the query", async () =>
   }
 });
 
-test("max_query_lookback: steps out of reach are left out, on the same grid", async () => {
+test("max_query_lookback: steps out of reach are left out, on the same grid [slow]", async () => {
   await using api = fixture();
   api.setLimits({ maxQueryLookbackMs: 100_000 });
   const range = await api.get(
@@ -313,7 +313,7 @@ test("max_query_lookback: steps out of reach are left out, on the same grid", as
   assert.deepEqual((await api.get("label/job/values?match[]=old")).body.data, []);
 });
 
-test("failures of the evaluation", async () => {
+test("failures of the evaluation [slow]", async () => {
   await using api = fixture();
   const failed = await api.get("query?query=fails");
   assert.deepEqual(
@@ -338,7 +338,7 @@ test("no tenant, no answer", async () => {
   assert.deepEqual(other.json(), { status: "success", data: [] });
 });
 
-test("several sources are one", async () => {
+test("several sources are one [slow]", async () => {
   const left = new MemoryQueryable({ t: stored.slice(0, 3) });
   const right = new MemoryQueryable({ t: stored.slice(1) });
   await using api = queryFixture([left, right], { workerFile: STAND_IN });

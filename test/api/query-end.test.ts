@@ -33,7 +33,7 @@ async function inflight(api: QueryFixture, name: string): Promise<number> {
   return Number(/ (\d+)$/.exec(text)?.[1]);
 }
 
-test("a fetch that takes too long: 503, and the place is free again", async () => {
+test("a fetch that takes too long: 503, and the place is free again [slow]", async () => {
   const source = new SlowQueryable({ t: stored });
   await using api = queryFixture([source], { workerFile: STAND_IN, concurrentMax: 1 });
   const slow = api.get("query?query=up");
@@ -65,7 +65,7 @@ test("the timeout of a request shortens, and cannot lengthen", async () => {
   assert.deepEqual([none.status, none.body.error], [503, "query timed out in query queue"]);
 });
 
-test("a runaway evaluation is killed, and the next query gets a new worker", async () => {
+test("a runaway evaluation is killed, and the next query gets a new worker [slow]", async () => {
   const source = new MemoryQueryable({ t: stored });
   await using api = queryFixture([source], { workerFile: STAND_IN, concurrentMax: 2 });
   assert.equal((await api.get("query?query=up")).status, 200);
@@ -84,7 +84,7 @@ test("a runaway evaluation is killed, and the next query gets a new worker", asy
   assert.equal((await next).status, 503);
 });
 
-test("a runaway evaluation: 503 when its time is up", async () => {
+test("a runaway evaluation: 503 when its time is up [slow]", async () => {
   const source = new MemoryQueryable({ t: stored });
   await using api = queryFixture([source], { workerFile: STAND_IN });
   const runaway = api.get("query?query=spin&timeout=10s");
@@ -97,7 +97,7 @@ test("a runaway evaluation: 503 when its time is up", async () => {
   assert.equal(after.body.data.result.length, 1);
 });
 
-test("a full queue: 429", async () => {
+test("a full queue: 429 [slow]", async () => {
   const source = new SlowQueryable({ t: stored });
   await using api = queryFixture([source], {
     workerFile: STAND_IN,

@@ -52,7 +52,7 @@ test("long texts are shortened, and still told apart", () => {
   assert.ok((history.recent()[1]?.error?.length ?? 0) < 1000);
 });
 
-test("whatever is asked, the lists keep to their numbers and to their bytes", () => {
+test("whatever is asked, the lists keep to their numbers and to their bytes [slow]", () => {
   const options = { recentMax: 20, shapesMax: 10, textMaxCharacters: 500, textsMaxBytes: 8000 };
   fc.assert(
     fc.property(fc.array(fc.nat(800), { maxLength: 100, size: "max" }), (lengths) => {

@@ -63,7 +63,7 @@ async function refused(path: string, tenant = "t"): Promise<string> {
   return body.error ?? "";
 }
 
-test("label_names: how many values each label has", async () => {
+test("label_names: how many values each label has [slow]", async () => {
   const names = [
     { label_name: "pod", label_values_count: 4 },
     { label_name: "__name__", label_values_count: 2 },

@@ -243,7 +243,7 @@ test("the runtime file's ingester_limits hold for the running ingester [slow]", 
   await app.stop();
 });
 
-test("the page about queries tells what was asked, and the runtime file blocks it", async () => {
+test("the page about queries tells what was asked, and the runtime file blocks it [slow]", async () => {
   const disk = new MemoryFileSystem();
   await disk.writeFileAtomic("/runtime.yaml", toBytes("overrides: {}\n"));
   const { app, server, clock } = newApp({

@@ -33,7 +33,7 @@ async function twoReplicas() {
   return { tenant, ulids, compactor, blocks, jobs: must(jobs, "there is a compactor") };
 }
 
-test("blocks and plans follow the bucket", async () => {
+test("blocks and plans follow the bucket [slow]", async () => {
   const { tenant, ulids, compactor, blocks, jobs } = await twoReplicas();
   const range = { minTimeMs: START_MS, maxTimeMs: START_MS + 2 * HOUR_MS };
   assert.deepEqual(await blocks.tenants(), [{ tenant: TENANT, blocks: { count: 2, ...range } }]);

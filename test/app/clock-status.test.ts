@@ -19,7 +19,7 @@ async function clockProblem({ server }: AppFixture): Promise<string | undefined>
   return problem;
 }
 
-test("a single process compares its clock with its senders' and the bucket's", async () => {
+test("a single process compares its clock with its senders' and the bucket's [slow]", async () => {
   const bucket = Object.assign(new MemoryBucket(), { clockOffsetMs: 900 });
   const fixture = newApp({
     config: { storage: { ...defaultConfig().storage, backend: "s3" } },

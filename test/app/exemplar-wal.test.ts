@@ -22,7 +22,7 @@ function varint(value: number): number[] {
 }
 
 for (const [name, damage] of Object.entries(DAMAGE)) {
-  test(`after deleting ${name}, exemplars are complete or warn, and samples are complete`, async () => {
+  test(`after deleting ${name}, exemplars are complete or warn, and samples are complete [slow]`, async () => {
     const [disk, clock] = [new MemoryFileSystem(), new TestClock()];
     const { ingester } = defaultConfig();
     // Otherwise the start is refused, as for any other corruption.

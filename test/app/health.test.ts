@@ -82,7 +82,7 @@ test("pushes that never reach the distributor count too; losing a part is a warn
   await fixture.app.stop();
 });
 
-test("pushes that fail with 5xx turn the status red", async () => {
+test("pushes that fail with 5xx turn the status red [slow]", async () => {
   const fixture = await started({}, { config: { target: ["distributor"] } });
   const { server, clock } = fixture;
   assert.ok((await during(clock, push(server, "a", clock.nowMs()))).status >= 500);
@@ -97,7 +97,7 @@ test("a process is not failing for empty rings that it does not need", async () 
   await sidecar.app.stop();
 });
 
-test("a disk that fills and a bucket that fails are named", async () => {
+test("a disk that fills and a bucket that fails are named [slow]", async () => {
   let freeBytes = 50 * GIBIBYTE;
   const bucket = new MemoryBucket();
   const fixture = await started(
@@ -124,7 +124,7 @@ test("a disk that fills and a bucket that fails are named", async () => {
   await fixture.app.stop();
 });
 
-test("each reason of a push has its own example and setting, and usage stands against limits", async () => {
+test("each reason of a push has its own example and setting, and usage stands against limits [slow]", async () => {
   const limits = { maxGlobalSeriesPerUser: 2, maxGlobalSeriesPerMetric: 4, ingestionBurstSize: 5 };
   const fixture = await started({ ...limits, maxLabelValueLength: 10, outOfOrderTimeWindowMs: 0 });
   const { server, clock } = fixture;
@@ -159,7 +159,7 @@ test("each reason of a push has its own example and setting, and usage stands ag
   await fixture.app.stop();
 });
 
-test("in a cluster usage is that of all ingesters, and every member lists the rejections", async () => {
+test("in a cluster usage is that of all ingesters, and every member lists the rejections [slow]", async () => {
   const shared = { ...newNetwork(), replicationFactor: 1, multitenancy: true };
   const { clock } = shared;
   const ingester = member("10.0.0.1", ["ingester"], shared);

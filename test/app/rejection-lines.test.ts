@@ -21,7 +21,7 @@ function summary({ fields: { tenant, reason, pushes, samples, status } }: LogLin
   return [tenant, reason, pushes, samples, status];
 }
 
-test("each tenant and reason is logged at once, and repetitions are counted in one line", async () => {
+test("each tenant and reason is logged at once, and repetitions are counted in one line [slow]", async () => {
   const limits = { ...defaultConfig().limits, maxGlobalSeriesPerUser: 1, ingestionBurstSize: 2 };
   const { app, server, clock, logger } = newApp({ config: { limits } });
   await app.start();

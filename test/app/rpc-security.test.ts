@@ -9,7 +9,7 @@ import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { installCertificate, pem, servedName } from "../testkit/tls/files.ts";
 import { during, newApp } from "./app-fixture.ts";
 
-test("the certificates of RPC are reloaded, the caller's and the port's", async () => {
+test("the certificates of RPC are reloaded, the caller's and the port's [slow]", async () => {
   const disk = new MemoryFileSystem();
   await installCertificate(disk, "server", "server");
   await installCertificate(disk, "client", "stranger");

@@ -13,7 +13,7 @@ test("maxOf and minOf agree with Math.max and Math.min", () => {
   );
 });
 
-test("they take more values than fit on the stack", () => {
+test("they take more values than fit on the stack [slow]", () => {
   const values = [-1];
   pushAll(values, new Uint8Array(500_000).keys());
   assert.deepEqual([values.length, minOf(values), maxOf(values)], [500_001, -1, 499_999]);

@@ -7,7 +7,7 @@ import { settle } from "../testkit/test-clock.ts";
 
 const MIB = 2 ** 20;
 
-test("requests that grow in any order stay within the limit and all end", async () => {
+test("requests that grow in any order stay within the limit and all end [slow]", async () => {
   const request = fc.record({
     tenant: fc.constantFrom("a", "b", "c"),
     steps: fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 5 }),

@@ -102,7 +102,7 @@ test("the mix of values is the one claimed", () => {
   });
 });
 
-test("back-fill packs samples of a series into one request and sends the same samples", () => {
+test("back-fill packs samples of a series into one request and sends the same samples [slow]", () => {
   const one = decodeAll(buildLoad({ profile: "m:7,h:2", rounds: 40, endMs: END_MS }));
   const many = decodeAll(
     buildLoad({ profile: "m:7,h:2", rounds: 40, samplesPerSeries: 20, endMs: END_MS }),
@@ -115,7 +115,7 @@ test("back-fill packs samples of a series into one request and sends the same sa
   assert.deepEqual(flat(many), flat(one));
 });
 
-test("two builds are the same to the byte", () => {
+test("two builds are the same to the byte [slow]", () => {
   const build = (): Uint8Array[] =>
     buildLoad({ profile: "mixed:600,g:10", rounds: 2, endMs: END_MS }).steps.flatMap((requests) =>
       requests.map(({ body }) => body),

@@ -96,7 +96,7 @@ function wantedAt(
   });
 }
 
-test("every moment is read at one resolution, from all blocks that have it, and once", () => {
+test("every moment is read at one resolution, from all blocks that have it, and once [slow]", () => {
   fc.assert(
     fc.property(
       fc.array(anyBlock, { maxLength: 12 }),

@@ -65,7 +65,7 @@ test("any key, any bytes and any lifetime; a restart costs the entries [slow]", 
   }
 });
 
-test("over TLS, whose certificate is checked", { skip }, async () => {
+test("over TLS, whose certificate is checked [slow]", { skip }, async () => {
   const port = await freePort();
   const files = `ssl_chain_cert=${pemFile("server")},ssl_key=${pemFile("server.key")}`;
   const server = start(port, "-Z", "-o", files);

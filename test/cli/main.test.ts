@@ -165,7 +165,7 @@ test("kill -9 of an old Node ends the one it has started [slow]", async (context
   assert.equal((await end).out, "ready");
 });
 
-test("dist/ runs unless a source has changed since it was built", async (context) => {
+test("dist/ runs unless a source has changed since it was built [slow]", async (context) => {
   const path = installation(context, "process.stdout.write('src');", false);
   const folder = join(path, "../..");
   const source = join(folder, "src/cli/main.ts");

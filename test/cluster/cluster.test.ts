@@ -72,7 +72,7 @@ test("a process that is alone has no gossip, opens no port, and waits for nobody
   assert.equal(processes.clock.timersWaiting, 0);
 });
 
-test("the first member asks for 10 s, says so, and goes on; who comes later learns at once", async () => {
+test("the first member asks for 10 s, says so, and goes on; who comes later learns at once [slow]", async () => {
   const processes = new Processes();
   const joinMembers = ["10.0.0.1", "10.0.0.2"];
   const first = processes.at(1, { joinMembers });
@@ -147,7 +147,7 @@ test("rings without samples do not wait for gossip, or a stop would take seconds
   await during(processes.clock, Promise.all(all.map((cluster) => cluster.stop())));
 });
 
-test("a member that cannot be reached holds up an announcement for 3 s at most, and not for the others", async () => {
+test("a member that cannot be reached holds up an announcement for 3 s at most, and not for the others [slow]", async () => {
   const processes = new Processes();
   const all = await sixMembers(processes);
   processes.network.partition(
@@ -166,7 +166,7 @@ test("a member that cannot be reached holds up an announcement for 3 s at most, 
   await during(processes.clock, Promise.all(all.map((cluster) => cluster.stop())));
 });
 
-test("a cluster of which all processes were down waits for its ingesters, and knows them by the ring on their disks", async () => {
+test("a cluster of which all processes were down waits for its ingesters, and knows them by the ring on their disks [slow]", async () => {
   const processes = new Processes();
   const joinMembers = ["10.0.0.1", "10.0.0.2"];
   const hosts = [1, 2, 3];
@@ -281,7 +281,7 @@ test("a ring of sidecars that had not changed for days is known after a crash of
   await during(processes.clock, Promise.all([before.stop(), after.stop()]));
 });
 
-test("a member with a fixed name that returns at another address is alive once its old entry is dead", async () => {
+test("a member with a fixed name that returns at another address is alive once its old entry is dead [slow]", async () => {
   const processes = new Processes();
   const start = async (host: number, nodeName: string): Promise<Cluster> => {
     const cluster = processes.at(host, {

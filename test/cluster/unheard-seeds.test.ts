@@ -68,7 +68,7 @@ test("queries warn until the last seed is in the ring [slow]", async () => {
   assert.equal(again.warning(), undefined);
 });
 
-test("a stale seed stops counting when it is removed from the list", async () => {
+test("a stale seed stops counting when it is removed from the list [slow]", async () => {
   const all = new Processes();
   await (await start(all, 2, SEEDS)).stop();
   assert.equal((await start(all, 2, ["10.0.0.2"])).warning(), undefined);

@@ -61,7 +61,7 @@ async function putTombstones(tenant: TestTenant, block: string): Promise<string>
 }
 
 for (const verb of ["merge", "split", "rewrite"]) {
-  test(`samples that an earlier release's ${verb} dropped come back from its source`, async () => {
+  test(`samples that an earlier release's ${verb} dropped come back from its source [slow]`, async () => {
     const tenant = new TestTenant();
     const source = await uploadHours(tenant);
     const lossy = await tenant.upload(
@@ -76,7 +76,7 @@ for (const verb of ["merge", "split", "rewrite"]) {
   });
 }
 
-test("sources go with a marked successor that has no record only once they are marked too", async () => {
+test("sources go with a marked successor that has no record only once they are marked too [slow]", async () => {
   const { tenant, sources, successor } = await merged();
   await dropRecord(tenant, successor);
   await markByHand(tenant, successor);
@@ -95,7 +95,7 @@ const DISTRUSTED = {
 
 for (const [fault, spoil] of Object.entries(DISTRUSTED)) {
   for (const isMarked of fault === "has no record" ? [false] : [false, true]) {
-    test(`sources wait until the tombstones are removed from a ${isMarked ? "marked " : ""}successor that ${fault}`, async () => {
+    test(`sources wait until the tombstones are removed from a ${isMarked ? "marked " : ""}successor that ${fault} [slow]`, async () => {
       const { tenant, sources, successor } = await merged();
       const key = await putTombstones(tenant, successor);
       await spoil(tenant, successor);
@@ -119,7 +119,7 @@ for (const [fault, spoil] of Object.entries(DISTRUSTED)) {
   }
 }
 
-test("tombstones that a later merge has applied still keep the first sources from coming back", async () => {
+test("tombstones that a later merge has applied still keep the first sources from coming back [slow]", async () => {
   const { tenant, successor } = await merged();
   await uploadHours(tenant, 4 * HOUR_MS);
   await tenant.clock.advance(HOUR_MS);
@@ -131,7 +131,7 @@ test("tombstones that a later merge has applied still keep the first sources fro
   assert.deepEqual(await ulids(tenant), [last]);
 });
 
-test("a mark on the last of an earlier release's merges holds the sources of the first", async () => {
+test("a mark on the last of an earlier release's merges holds the sources of the first [slow]", async () => {
   const { tenant, successor } = await merged();
   await uploadHours(tenant, 4 * HOUR_MS);
   await tenant.clock.advance(HOUR_MS);
@@ -225,7 +225,7 @@ test("tombstones hold what was rewritten into a duplicate that an earlier releas
   assert.deepEqual(await ulids(tenant), [successor]);
 });
 
-test("a mark on one shard does not hold the sources of another", async () => {
+test("a mark on one shard does not hold the sources of another [slow]", async () => {
   const tenant = new TestTenant();
   tenant.limits = { ...tenant.limits, compactorSplitAndMergeShards: 16 };
   for (const fromMs of [0, 2 * HOUR_MS]) await uploadHours(tenant, fromMs);

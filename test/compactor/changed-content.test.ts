@@ -61,7 +61,7 @@ const REMOVALS: Record<string, (tenant: TestTenant) => Promise<void>> = {
 };
 
 for (const [what, remove] of Object.entries(REMOVALS)) {
-  test(`a block that ${what} emptied comes back when its label is corrected`, async () => {
+  test(`a block that ${what} emptied comes back when its label is corrected [slow]`, async () => {
     const tenant = new TestTenant();
     const ulid = await uploadHours(tenant);
     await relabel(tenant, ulid, "dev");
@@ -142,7 +142,7 @@ for (const [when, expiring] of [
   ["after it has expired", [0]],
   ["after it and its 5 m copy have expired", [0, FIVE_MINUTES_MS]],
 ] as [string, number[]][]) {
-  test(`a raw block whose files are replaced ${when} is downsampled again`, async () => {
+  test(`a raw block whose files are replaced ${when} is downsampled again [slow]`, async () => {
     const { tenant, raw } = await downsampled();
     const keeps5m = !expiring.includes(FIVE_MINUTES_MS);
     const compactorRetention5mMs = keeps5m ? 0 : DAY_MS;
@@ -160,7 +160,7 @@ for (const [when, expiring] of [
   });
 }
 
-test("a replaced copy whose files are replaced is not marked again by its successor's record", async () => {
+test("a replaced copy whose files are replaced is not marked again by its successor's record [slow]", async () => {
   const { tenant, raw } = await downsampled();
   const [{ ulid }] = (await blocksAt(tenant, FIVE_MINUTES_MS)) as [BlockMeta];
   await replaceFiles(tenant, raw, ["a"]);

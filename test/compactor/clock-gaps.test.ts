@@ -182,7 +182,7 @@ test("a machine that runs five hours a day still deletes", async () => {
   assert.deepEqual(pending, [true, true, false]);
 });
 
-test("a gap ends where the clock steps back to, and their number is limited", async () => {
+test("a gap ends where the clock steps back to, and their number is limited [slow]", async () => {
   const gaps = new ClockGaps(false, { bucket: new MemoryBucket(), logger: SILENT });
   await gaps.note(0, 0, signal);
   assert.deepEqual(await gaps.note(YEAR_MS, 1000, signal), [[1000, YEAR_MS]]);

@@ -78,7 +78,7 @@ test("a day without a sample that counts is downsampled once, and not for ever",
   assert.deepEqual((await compactor.plannedJobs(TENANT)).jobs, []);
 });
 
-test("two that do the same work at the same time stop, and one of them then leaves one block", async () => {
+test("two that do the same work at the same time stop, and one of them then leaves one block [slow]", async () => {
   const tenant = new TestTenant();
   await day(tenant);
   const before = await tenant.samples(await tenant.blocks());

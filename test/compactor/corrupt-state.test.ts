@@ -12,7 +12,7 @@ import { deleteSeries } from "./observed-round.ts";
 import { DAY, listing, sampleCounts, uploadHours } from "./small-day.ts";
 import { settle } from "./stored-data.ts";
 
-test("a deletion mark that names another block deletes nothing", async () => {
+test("a deletion mark that names another block deletes nothing [slow]", async () => {
   const tenant = new TestTenant();
   const ulid = await uploadHours(tenant);
   const mark = { id: "01ARZ3NDEKTSV4RRFFQ69G5FAV", version: 1, deletion_time: 1 };

@@ -14,7 +14,7 @@ for (const [resolutionMs, path, isLate] of [
   [FIVE_MINUTES_MS, "chunks/000001", true],
   [HOUR_MS, "index", true],
 ] as const) {
-  test(`a copy at ${resolutionMs} ms without ${path} is replaced${isLate ? " after a late block" : ""}`, async () => {
+  test(`a copy at ${resolutionMs} ms without ${path} is replaced${isLate ? " after a late block" : ""} [slow]`, async () => {
     const tenant = new TestTenant();
     tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
     await uploadHours(tenant);

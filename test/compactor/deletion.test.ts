@@ -117,7 +117,7 @@ test("deleted series are hidden at once, leave the blocks, and the wish is forgo
   assert.deepEqual(await readDeletions(tenant.bucket, TENANT), []);
 });
 
-test("downsampled blocks are made again of the samples that are left", async () => {
+test("downsampled blocks are made again of the samples that are left [slow]", async () => {
   const other = new TestTenant();
   other.limits = { ...other.limits, compactorDownsamplingEnabled: true };
   const minutes = [0, 1, 2, 3].map((i): [number, number] => [START_MS + i * 60_000, i]);

@@ -35,7 +35,7 @@ for (const options of [{ disabledTenants: [TENANT] }, { enabledTenants: ["other"
   });
 }
 
-test("nothing expires while the limits are in doubt, and merging goes on", async () => {
+test("nothing expires while the limits are in doubt, and merging goes on [slow]", async () => {
   const { tenant } = await oldBlock(DAY_MS);
   await uploadHours(tenant, 2 * HOUR_MS);
   tenant.limitsDoubt = "the runtime file is empty";
@@ -192,7 +192,7 @@ for (const index of ["intact", "corrupt"]) {
 }
 
 for (const hours of [23, 35]) {
-  test(`a block with old modification times whose meta.json comes ${hours} h later is kept`, async () => {
+  test(`a block with old modification times whose meta.json comes ${hours} h later is kept [slow]`, async () => {
     const { tenant, block } = await oldBlock();
     const meta = await saved(tenant, `t/${block}/meta.json`);
     await tenant.bucket.delete(`t/${block}/meta.json`);

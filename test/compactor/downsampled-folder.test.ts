@@ -209,7 +209,7 @@ test("Thanos' downsampled blocks are read where they are", async () => {
   assert.deepEqual(await blocksQueryable(tenant).select(TENANT, DAY), answer);
 });
 
-test("abandoned uploads and deleted tenants are cleaned out of downsampled/", async () => {
+test("abandoned uploads and deleted tenants are cleaned out of downsampled/ [slow]", async () => {
   const tenant = await compacted();
   await tenant.bucket.put(`t/downsampled/${ulid(1)}/index`, text("index"));
   await compactAndClean(tenant);

@@ -56,7 +56,7 @@ for (const kept5mMs of [0, DAY_MS]) {
   });
 }
 
-test("a series retention that is corrected after raw data has expired leaves one block of each resolution", async () => {
+test("a series retention that is corrected after raw data has expired leaves one block of each resolution [slow]", async () => {
   const tenant = await downsampled();
   const right = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
   const compactorSeriesRetention = [{ selector: '{job="a"}', periodMs: DAY_MS }];
@@ -69,7 +69,7 @@ test("a series retention that is corrected after raw data has expired leaves one
   assert.deepEqual(await seriesCounts(tenant), [2, 2]);
 });
 
-test("two 5m blocks with the same samples do not replace each other's copy for ever", async () => {
+test("two 5m blocks with the same samples do not replace each other's copy for ever [slow]", async () => {
   const tenant = await downsampled();
   tenant.limits = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
   await settle(tenant, 8);
@@ -97,7 +97,7 @@ test("two 5m blocks with the same samples do not replace each other's copy for e
   assert.deepEqual(await seriesCounts(tenant), [2, 2, 2, 2]);
 });
 
-test("a block that is being copied in with an old mark and old modification times is kept", async () => {
+test("a block that is being copied in with an old mark and old modification times is kept [slow]", async () => {
   const tenant = new TestTenant();
   const block = await uploadHours(tenant);
   const right = tenant.limits;
@@ -194,7 +194,7 @@ for (const [selector, left] of [
   ["up", {}],
 ] as const) {
   for (const edit of ["deletion", "retention"]) {
-    test(`an earlier release's ${edit} of ${selector} holds, and can be taken back within the delay`, async () => {
+    test(`an earlier release's ${edit} of ${selector} holds, and can be taken back within the delay [slow]`, async () => {
       for (const isTakenBack of [false, true]) {
         const tenant = new TestTenant();
         const [block, right] = [await uploadHours(tenant), tenant.limits];
@@ -228,7 +228,7 @@ async function onlyDownsampled(): Promise<{ tenant: TestTenant; copies: string[]
   return { tenant, copies: (await tenant.blocks()).map((block) => block.ulid) };
 }
 
-test("the last copies of a day are not deleted on an earlier release's word", async () => {
+test("the last copies of a day are not deleted on an earlier release's word [slow]", async () => {
   const { tenant, copies } = await onlyDownsampled();
   for (const copy of copies) {
     await markWithoutProof(tenant, copy, "rewrite: nothing of it is to be kept");
@@ -237,7 +237,7 @@ test("the last copies of a day are not deleted on an earlier release's word", as
   assert.deepEqual(await seriesCounts(tenant), [2, 2]);
 });
 
-test("restored copies that an earlier release took for duplicates of their rewrites come back", async () => {
+test("restored copies that an earlier release took for duplicates of their rewrites come back [slow]", async () => {
   const { tenant, copies } = await onlyDownsampled();
   await deleteSeries(tenant, '{job="a"}', 0, DAY_MS);
   await compactAndClean(tenant);
@@ -290,7 +290,7 @@ for (const [name, minutes, sources, left] of [
   ["has more sources and lacks some of its samples", [0, 60, 90], [50, 51], 2],
   ["has all of its samples", [0, 30, 60], [50, 51], 1],
 ] as const) {
-  test(`an earlier release's mark is checked against a copy that ${name}`, async () => {
+  test(`an earlier release's mark is checked against a copy that ${name} [slow]`, async () => {
     const tenant = new TestTenant();
     await putOldCopy(tenant, 1, [0, 30], [50]);
     await putOldCopy(tenant, 2, minutes, sources);
@@ -303,7 +303,7 @@ for (const [name, minutes, sources, left] of [
 }
 
 for (const details of ["all of its samples are in other blocks", `rewrite into ${ulid(2)}`]) {
-  test(`an earlier release's mark does not rest on a copy with external labels that it cut (${details})`, async () => {
+  test(`an earlier release's mark does not rest on a copy with external labels that it cut (${details}) [slow]`, async () => {
     const tenant = new TestTenant();
     await putOldCopy(tenant, 1, [0, 30], [50]);
     await putOldCopy(tenant, 2, [0], [50]);
@@ -344,7 +344,7 @@ for (const [kind, minutes, left] of [
   ["NaNs", [0, 30], 2],
   ["histograms", [0, 60, 105], 1],
 ] as const) {
-  test(`a series deletion excuses a new copy only from the time that it touches (${kind} at ${minutes.join()})`, async () => {
+  test(`a series deletion excuses a new copy only from the time that it touches (${kind} at ${minutes.join()}) [slow]`, async () => {
     const tenant = await withOldCopy(minutes, kind);
     await deleteSeries(tenant, "up", 100 * 60_000, 2 * HOUR_MS);
     await settle(tenant);
@@ -352,13 +352,13 @@ for (const [kind, minutes, left] of [
   });
 }
 
-test("histograms at other times do not stand in for those of an older copy", async () => {
+test("histograms at other times do not stand in for those of an older copy [slow]", async () => {
   const tenant = await withOldCopy([0, 30], "histograms");
   await settle(tenant);
   assert.ok((await copies5m(tenant)).includes(ulid(1)));
 });
 
-test("an older copy comes back when the deletion that excused its successor is abandoned", async () => {
+test("an older copy comes back when the deletion that excused its successor is abandoned [slow]", async () => {
   const tenant = await withOldCopy([0, 105], "floats");
   await deleteSeries(tenant, "up", 100 * 60_000, 2 * HOUR_MS);
   await compactAndClean(tenant);
@@ -368,7 +368,7 @@ test("an older copy comes back when the deletion that excused its successor is a
   assert.ok((await copies5m(tenant)).includes(ulid(1)));
 });
 
-test("a deletion that an older copy has been through does not excuse the rest of a window", async () => {
+test("a deletion that an older copy has been through does not excuse the rest of a window [slow]", async () => {
   const tenant = await withOldCopy([0, 32], "floats");
   await deleteSeries(tenant, "up", 30 * 60_000, 31 * 60_000);
   await editMeta(tenant, `downsampled/${ulid(1)}`, (meta) => {
@@ -378,7 +378,7 @@ test("a deletion that an older copy has been through does not excuse the rest of
   assert.ok((await copies5m(tenant)).includes(ulid(1)));
 });
 
-test("a 1h copy comes back when a deletion that came between the two downsamplings is abandoned", async () => {
+test("a 1h copy comes back when a deletion that came between the two downsamplings is abandoned [slow]", async () => {
   const tenant = await downsampled();
   const hourly = (await tenant.blocks()).find(({ thanos }) => thanos?.resolutionMs === HOUR_MS);
   assert.ok(hourly);
@@ -401,7 +401,7 @@ test("a 1h copy comes back when a deletion that came between the two downsamplin
   assert.ok((await tenant.blocks()).some((block) => block.ulid === ulid(1)));
 });
 
-test("a compared copy comes back when the retention that excused its successor is corrected", async () => {
+test("a compared copy comes back when the retention that excused its successor is corrected [slow]", async () => {
   const tenant = await withOldCopy([0, 105], "floats");
   const { limits } = tenant;
   const compactorSeriesRetention = [{ selector: "up", periodMs: DAY_MS }];
@@ -436,7 +436,7 @@ test("series that an earlier release deleted without seeing external labels come
   assert.deepEqual(await liveCounts(tenant), { [A]: 120, [B]: 120 });
 });
 
-test("a raw block with the sources of an expired one does not hide that one's copies", async () => {
+test("a raw block with the sources of an expired one does not hide that one's copies [slow]", async () => {
   const tenant = await downsampled();
   tenant.limits = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
   await settle(tenant, 9);

@@ -38,7 +38,7 @@ const EDITED: Record<string, (block: BlockMeta) => boolean> = {
 };
 
 for (const [what, isEdited] of Object.entries(EDITED)) {
-  test(`a label corrected in ${what} is reported, and a deletion waits for the rest`, async () => {
+  test(`a label corrected in ${what} is reported, and a deletion waits for the rest [slow]`, async () => {
     const tenant = await compacted();
     const compactor = tenant.compactor();
     await compactor.clean();
@@ -64,7 +64,7 @@ for (const [what, isEdited] of Object.entries(EDITED)) {
   });
 }
 
-test("blocks of the same time with other labels and no common ancestor are not reported", async () => {
+test("blocks of the same time with other labels and no common ancestor are not reported [slow]", async () => {
   const tenant = await compacted();
   await uploadHours(tenant);
   await settle(tenant, 2);

@@ -49,7 +49,7 @@ test("an expired series does not return from copies that cannot be written again
   );
 });
 
-test("a deletion outside the time of a copy changes no result while downsampling is off", async () => {
+test("a deletion outside the time of a copy changes no result while downsampling is off [slow]", async () => {
   const tenant = await downsampledDay();
   tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: false };
   await uploadHours(tenant, 4 * HOUR_MS);

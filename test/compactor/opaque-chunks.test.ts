@@ -87,7 +87,7 @@ async function sampleCounts(tenant: TestTenant): Promise<number[]> {
   return (await liveBlocks(tenant)).map(({ meta }) => meta.stats.numSamples).sort((a, b) => a - b);
 }
 
-test("replicas whose opaque chunks differ are kept, and the tenant's other work goes on", async () => {
+test("replicas whose opaque chunks differ are kept, and the tenant's other work goes on [slow]", async () => {
   const tenant = await tenantWith(FIRST, SECOND, WITH_GAP);
   for (const fromMs of [2 * HOUR_MS, 4 * HOUR_MS]) {
     const chunks = [{ columns: columnsOf([[START_MS + fromMs, 1]]) }];
@@ -117,7 +117,7 @@ test("replicas whose opaque chunks differ are kept, and the tenant's other work 
   assert.deepEqual(await opaqueChunks(tenant), before);
 });
 
-test("identical replicas are split, merged and downsampled with their opaque chunks intact", async () => {
+test("identical replicas are split, merged and downsampled with their opaque chunks intact [slow]", async () => {
   const tenant = await tenantWith(FIRST, SECOND);
   const before = await opaqueChunks(tenant);
   tenant.limits = { ...tenant.limits, ...HOURLY_ONLY, compactorSplitAndMergeShards: 2 };
@@ -169,7 +169,7 @@ test("a tombstone inside an opaque chunk keeps the block until the series expire
 });
 
 for (const encoding of [0, 5, 77]) {
-  test(`encoding ${encoding} is copied between floats, and refused where floats overlap it`, async () => {
+  test(`encoding ${encoding} is copied between floats, and refused where floats overlap it [slow]`, async () => {
     for (const floatMs of [15, 30]) {
       const tenant = new TestTenant();
       tenant.limits = { ...tenant.limits, ...HOURLY_ONLY };
@@ -209,7 +209,7 @@ test("failing jobs do not starve later ones", async () => {
   assert.deepEqual(await sampleCounts(tenant), [1, 2, 2, 2, 2, 2, 2, 2, 2, 2]);
 });
 
-test("queries read blocks that were left out of their day's merged block, at any resolution", async () => {
+test("queries read blocks that were left out of their day's merged block, at any resolution [slow]", async () => {
   const tenant = new TestTenant();
   tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
   for (const [i, [hour, encoding]] of (

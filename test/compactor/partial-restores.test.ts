@@ -52,7 +52,7 @@ const CUTS: Record<string, (tenant: TestTenant) => Promise<void>> = {
 
 for (const [name, cut] of Object.entries(CUTS)) {
   for (const lateBlocks of [0, 2]) {
-    test(`restored copies keep what ${name} cut from their raw block (late blocks: ${lateBlocks})`, async () => {
+    test(`restored copies keep what ${name} cut from their raw block (late blocks: ${lateBlocks}) [slow]`, async () => {
       const tenant = newTenant();
       await uploadHours(tenant);
       await tenant.compactUntil(3);
@@ -73,7 +73,7 @@ for (const [name, cut] of Object.entries(CUTS)) {
     });
   }
 
-  test(`a restored 1 h copy keeps what ${name} cut from its 5 m copy`, async () => {
+  test(`a restored 1 h copy keeps what ${name} cut from its 5 m copy [slow]`, async () => {
     const tenant = newTenant();
     tenant.limits = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
     await uploadHours(tenant);
@@ -90,7 +90,7 @@ for (const [name, cut] of Object.entries(CUTS)) {
   });
 
   for (const restored of ["before", "after"]) {
-    test(`copies restored ${restored} a late merge keep what ${name} cut while downsampling was off`, async () => {
+    test(`copies restored ${restored} a late merge keep what ${name} cut while downsampling was off [slow]`, async () => {
       const tenant = newTenant();
       await uploadHours(tenant);
       await tenant.compactUntil(3);
@@ -114,7 +114,7 @@ for (const [name, cut] of Object.entries(CUTS)) {
     });
   }
 
-  test(`a restored 5 m copy that ${name} had cut does not cause the loss of an uncut 1 h copy`, async () => {
+  test(`a restored 5 m copy that ${name} had cut does not cause the loss of an uncut 1 h copy [slow]`, async () => {
     const tenant = newTenant();
     tenant.limits = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
     await uploadHours(tenant);
@@ -142,7 +142,7 @@ for (const [name, cut] of Object.entries(CUTS)) {
   });
 }
 
-test("with downsampling off, restored copies outlive the raw block restored with them", async () => {
+test("with downsampling off, restored copies outlive the raw block restored with them [slow]", async () => {
   const tenant = newTenant();
   await uploadHours(tenant);
   await tenant.compactUntil(3);
@@ -162,7 +162,7 @@ test("with downsampling off, restored copies outlive the raw block restored with
   assert.equal(await jobsRead(tenant), "a,b");
 });
 
-test("a restored block that a wrong rule had cut does not hide the copies of the repaired day", async () => {
+test("a restored block that a wrong rule had cut does not hide the copies of the repaired day [slow]", async () => {
   const tenant = newTenant();
   const { limits } = tenant;
   await uploadHours(tenant);
@@ -203,7 +203,7 @@ async function thanosDay() {
 }
 
 for (const other of ["restored", "backfilled"]) {
-  test(`a restored block, merged with a ${other} one, does not hide Thanos' copy of the time between them`, async () => {
+  test(`a restored block, merged with a ${other} one, does not hide Thanos' copy of the time between them [slow]`, async () => {
     const { tenant, restore } = await thanosDay();
     await restore("a");
     await (other === "restored" ? restore("c") : uploadJob(tenant, "c", 3));
@@ -294,7 +294,7 @@ for (const [restored, left] of [
   });
 }
 
-test("a copy from before an earlier rule is replaced once it is found to have nothing more", async () => {
+test("a copy from before an earlier rule is replaced once it is found to have nothing more [slow]", async () => {
   const tenant = newTenant();
   const { limits } = tenant;
   await uploadHours(tenant);
@@ -315,7 +315,7 @@ test("a copy from before an earlier rule is replaced once it is found to have no
   );
 });
 
-test("restored copies beside newer ones do not hide a late sample of the same series", async () => {
+test("restored copies beside newer ones do not hide a late sample of the same series [slow]", async () => {
   const tenant = newTenant();
   await uploadHours(tenant);
   await tenant.compactUntil(3);
@@ -364,7 +364,7 @@ test("copies that are restored while the wrong rule is still in force return wit
 });
 
 for (const corrupt of ["restored", "cut"]) {
-  test(`of a restored copy and the one that was cut from it, a corrupt ${corrupt} one replaces nothing`, async () => {
+  test(`of a restored copy and the one that was cut from it, a corrupt ${corrupt} one replaces nothing [slow]`, async () => {
     const tenant = newTenant();
     const periods = { compactorRetentionRawMs: DAY_MS, compactorRetention5mMs: DAY_MS };
     tenant.limits = { ...tenant.limits, ...periods };
@@ -409,7 +409,7 @@ test("a raw block does not expire in favour of a corrupt copy", async () => {
   assert.deepEqual(await liveCounts(tenant, corrupt), { [A]: 120, [B]: 120 });
 });
 
-test("restored copies are not given up because a corrupt raw block could make them again", async () => {
+test("restored copies are not given up because a corrupt raw block could make them again [slow]", async () => {
   const tenant = newTenant();
   await uploadHours(tenant);
   await tenant.compactUntil(3);

@@ -63,7 +63,7 @@ test("a block that fits no window is merged with its duplicates, and only with t
 });
 
 for (const isMarked of [true, false]) {
-  test(`sources restored beside a corrupt successor are kept: ${isMarked ? "marked no-compact" : "not yet noticed"}`, async () => {
+  test(`sources restored beside a corrupt successor are kept: ${isMarked ? "marked no-compact" : "not yet noticed"} [slow]`, async () => {
     const { tenant, backup, successor } = await merged();
     await settle(tenant);
     await flipByte(tenant, `t/${successor}/chunks/000001`);
@@ -74,7 +74,7 @@ for (const isMarked of [true, false]) {
   });
 }
 
-test("a corrupt block from a backup does not displace the block that was merged again", async () => {
+test("a corrupt block from a backup does not displace the block that was merged again [slow]", async () => {
   const { tenant, backup, successor } = await merged();
   await settle(tenant);
   await flipByte(tenant, `t/${successor}/chunks/000001`);
@@ -149,7 +149,7 @@ test("an operator's mark on a sound successor does not bring its sources back", 
   assert.deepEqual(await tenant.keys(), ["t/bucket-index.json.gz"]);
 });
 
-test("two blocks that are each marked in favour of the other both come back", async () => {
+test("two blocks that are each marked in favour of the other both come back [slow]", async () => {
   const { tenant, sources, successor } = await merged();
   const cause = { reason: "replaced", successors: sources, edits: { deletions: [] } } as const;
   await applyAction(tenant.bucket, TENANT, tenant.clock.nowMs(), {
@@ -225,7 +225,7 @@ test("an earlier release's mark by inference is not followed", async () => {
   assert.deepEqual(await liveCounts(tenant), { [A]: 120, [B]: 120 });
 });
 
-test("a copy without a record is replaced only if the new one has all of its samples", async () => {
+test("a copy without a record is replaced only if the new one has all of its samples [slow]", async () => {
   const copiesLeft = async (hasMore: boolean): Promise<number> => {
     const [tenant, other] = [new TestTenant(), new TestTenant()];
     for (const one of [tenant, other])

@@ -26,7 +26,7 @@ for (const [what, edit] of Object.entries(EDITS)) {
     ["a block and its copies", 0, [1, 1, 1]],
     ["copies whose raw block has expired", DAY_MS, [1, 1]],
   ] as const) {
-    test(`${what} is applied again to ${blocks} when their label is corrected`, async () => {
+    test(`${what} is applied again to ${blocks} when their label is corrected [slow]`, async () => {
       const tenant = new TestTenant();
       tenant.options = { ...tenant.options, retentionChangeDelayMs: 0 };
       const limits = { compactorDownsamplingEnabled: true, compactorRetentionRawMs };

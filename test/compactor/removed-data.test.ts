@@ -234,7 +234,7 @@ test("a series deletion outlives the ingesters' local blocks, also after an outa
   assert.equal(await pendingAfterUptime(6 * HOUR_MS), 0);
 });
 
-test("copies from before tombstones are replaced, however many merges came in between", async () => {
+test("copies from before tombstones are replaced, however many merges came in between [slow]", async () => {
   const tenant = new TestTenant();
   const limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
   tenant.limits = limits;

@@ -40,7 +40,7 @@ async function seriesRead(tenant: TestTenant): Promise<unknown[][]> {
   );
 }
 
-test("a block from a backup brings back what a retention rule cut before it was corrected", async () => {
+test("a block from a backup brings back what a retention rule cut before it was corrected [slow]", async () => {
   const tenant = await downsampled();
   const backup = await saved(tenant, `t/${await rawUlid(tenant)}/`);
   tenant.limits = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
@@ -69,7 +69,7 @@ test("an expired block stays marked while series are deleted from its copy", asy
 });
 
 for (const selectors of [[], ['{job="debug"}']]) {
-  test(`a merged block that is uploaded again replaces its cut copies (rules: ${selectors.length})`, async () => {
+  test(`a merged block that is uploaded again replaces its cut copies (rules: ${selectors.length}) [slow]`, async () => {
     const tenant = await downsampled(2);
     const { limits } = tenant;
     const merged = await rawUlid(tenant);
@@ -94,7 +94,7 @@ for (const selectors of [[], ['{job="debug"}']]) {
 }
 
 for (const hours of [2, 4]) {
-  test(`a restored block and the copies of a later merge of ${hours} h are both read`, async () => {
+  test(`a restored block and the copies of a later merge of ${hours} h are both read [slow]`, async () => {
     const tenant = await downsampled();
     const { limits } = tenant;
     const backup = await saved(tenant, `t/${await rawUlid(tenant)}/`);

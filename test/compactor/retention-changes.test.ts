@@ -35,7 +35,7 @@ const WRONG: Record<string, readonly [Partial<Limits>, left: Record<string, numb
 };
 
 for (const [what, [wrong, left]] of Object.entries(WRONG)) {
-  test(`a wrong retention of ${what} that is corrected on the sixth day loses nothing`, async () => {
+  test(`a wrong retention of ${what} that is corrected on the sixth day loses nothing [slow]`, async () => {
     const tenant = await threeDays();
     const right = tenant.limits;
     tenant.limits = { ...right, ...wrong };
@@ -51,7 +51,7 @@ for (const [what, [wrong, left]] of Object.entries(WRONG)) {
     );
   });
 
-  test(`a change of the retention of ${what} destroys after seven days`, async () => {
+  test(`a change of the retention of ${what} destroys after seven days [slow]`, async () => {
     const tenant = await threeDays();
     tenant.limits = { ...tenant.limits, ...wrong };
     await settle(tenant, 8);
@@ -84,7 +84,7 @@ test("a block that is copied in again after a wrong series retention stays", asy
   assert.deepEqual(await liveCounts(tenant), { [A]: 360, [B]: 360 });
 });
 
-test("what expires day by day has the usual delay, and is listed as pending", async () => {
+test("what expires day by day has the usual delay, and is listed as pending [slow]", async () => {
   const tenant = await threeDays({ compactorBlocksRetentionPeriodMs: 5 * DAY_MS });
   await tenant.clock.advance(3 * HOUR_MS);
   const compactor = tenant.compactor();
@@ -167,7 +167,7 @@ for (const [selector, left] of [
   ['m{site=""}', ["eu", "us"]],
   ['m{site="stored"}', ["eu", "us"]],
 ] as const) {
-  test(`deletions and series retention see external labels: ${selector}`, async () => {
+  test(`deletions and series retention see external labels: ${selector} [slow]`, async () => {
     const [deleted, expired] = [await twoSites(), await twoSites()];
     await deleteSeries(deleted.tenant, selector, 0, DAY_MS);
     expired.tenant.limits = {

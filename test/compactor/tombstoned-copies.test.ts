@@ -88,7 +88,7 @@ for (const between of ["rule", "deletion"]) {
   });
 }
 
-test("copies from before tombstones are replaced when a rule cuts a later version of their block", async () => {
+test("copies from before tombstones are replaced when a rule cuts a later version of their block [slow]", async () => {
   const { tenant, settleWith, set, putTombstones, expect } = await downsampledDay();
   set(OFF);
   await putTombstones(60);
@@ -110,7 +110,7 @@ test("with downsampling off, a block with tombstones is read in place of its cop
   await expect(180);
 });
 
-test("copies do not bring back a block of which tombstones and a deletion left nothing", async () => {
+test("copies do not bring back a block of which tombstones and a deletion left nothing [slow]", async () => {
   const { tenant, settleWith, putTombstones, expect } = await downsampledDay();
   await putTombstones(120);
   await deleteSeries(tenant, '{job="b"}', 0, DAY_MS);
@@ -139,7 +139,7 @@ for (const [resolutionMs, before, after] of [
   [0, { compactorRetention5mMs: DAY_MS }, { compactorRetentionRawMs: DAY_MS }],
   [300_000, { compactorRetentionRawMs: DAY_MS }, { compactorRetention5mMs: DAY_MS }],
 ] as const) {
-  test(`tombstones removed from a block of resolution ${resolutionMs} leave no cut copy`, async () => {
+  test(`tombstones removed from a block of resolution ${resolutionMs} leave no cut copy [slow]`, async () => {
     const { tenant, settleWith, expect } = await downsampledDay();
     await settleWith(before);
     const key = await putTombstonesOn(tenant, resolutionMs, [60]);
@@ -222,7 +222,7 @@ for (const [expiring, limits] of Object.entries({
 }
 
 for (const [state, limits] of Object.entries({ on: ON, off: OFF })) {
-  test(`changed tombstones with an earlier modification time apply: downsampling ${state}`, async () => {
+  test(`changed tombstones with an earlier modification time apply: downsampling ${state} [slow]`, async () => {
     const tenant = new TestTenant();
     tenant.bucket = new MemoryBucket(tenant.wallClock);
     const { settleWith, set, putTombstones, expect } = await downsampledDay(uploadHours, tenant);
@@ -272,7 +272,7 @@ async function forgetCuts(tenant: TestTenant): Promise<void> {
   }
 }
 
-test("tombstones reach the copies of a block whose record does not list its cuts", async () => {
+test("tombstones reach the copies of a block whose record does not list its cuts [slow]", async () => {
   const { tenant, settleWith, putTombstones, expect } = await downsampledDay(async (tenant) => {
     await uploadHours(tenant);
     await uploadHours(tenant, 2 * HOUR_MS);

@@ -87,7 +87,7 @@ test("an upgrade downsamples nothing again before it is due to expire", async ()
   assert.deepEqual(await tenant.blocks(), blocks);
 });
 
-test("a restored 5m block replaces the 1h copy of its cut version", async () => {
+test("a restored 5m block replaces the 1h copy of its cut version [slow]", async () => {
   const tenant = await upgraded(["whole", FIVE_MINUTES], ["whole", HOUR], ["cut", HOUR]);
   await editMeta(tenant, `downsampled/${ulid(3)}`, (meta) => {
     const edits = { deletions: [] };

@@ -51,7 +51,7 @@ const STRUCTURE = "limits.ruler_alertmanager_client_config.";
 const unlisted = [...mimirKeys].filter((key) => configKeys.find(key) === undefined);
 const undeclared = unlisted.filter((key) => !key.startsWith(STRUCTURE));
 
-test("every key of Mimir that is not declared is accepted when empty, changes nothing and is listed", async () => {
+test("every key of Mimir that is not declared is accepted when empty, changes nothing and is listed [slow]", async () => {
   assert.ok(mimirKeys.size > 2300 && mimirFlags.size > 2300);
   const { config, classified } = await good(yamlOf(unlisted.map((key) => [key, ""])));
   assert.deepEqual(config, defaultConfig());

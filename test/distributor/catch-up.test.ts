@@ -51,7 +51,7 @@ for (const [name, limits] of Object.entries(LIMITS)) {
     assert.equal(await accepted(), 10, "a tenant's own silence earns only the burst");
   });
 
-  test(`${name}: a long pause counts as a minute`, async (context) => {
+  test(`${name}: a long pause counts as a minute [slow]`, async (context) => {
     const { clock, pause, accepted } = start(context, limits);
     assert.equal(await accepted(), 10);
     pause(3_600_000);

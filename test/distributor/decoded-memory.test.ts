@@ -35,7 +35,7 @@ const PUSHES = {
 };
 
 for (const [url, { encoding, payload }] of Object.entries(PUSHES)) {
-  test(`${url}: large pushes take turns, leave room for other tenants, and all succeed`, async (t) => {
+  test(`${url}: large pushes take turns, leave room for other tenants, and all succeed [slow]`, async (t) => {
     const budget = new MemoryBudget({ limitBytes: 4 * MIB, admitsOversized: true });
     const { server } = newHttpFixture({}, budget);
     const { distributor, dependencies } = newFixture();

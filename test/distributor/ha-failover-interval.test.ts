@@ -67,7 +67,7 @@ for (const isFlushed of [false, true]) {
   });
 }
 
-test("the same scrape is overlap after a reset of a histogram, which begins a chunk", async () => {
+test("the same scrape is overlap after a reset of a histogram, which begins a chunk [slow]", async () => {
   await using cluster = await newCluster();
   const push = async (replica: string, ...counts: [number, number][]) => {
     const histograms = counts.map(([time, count]) =>
@@ -86,7 +86,7 @@ test("the same scrape is overlap after a reset of a histogram, which begins a ch
   );
 });
 
-test("the push shows the interval of a series with too few samples", async () => {
+test("the push shows the interval of a series with too few samples [slow]", async () => {
   assert.deepEqual(await differing(() => [0], [2, 17, 32], [17, 32], false), []);
   assert.deepEqual(await differing(() => [-60, -30, 0], [2, 4, 6], [2, 4, 6], false), []);
 });

@@ -45,7 +45,7 @@ async function assertNoOverlap(cluster: RealReplicas, earlierMs: number[] = []):
 }
 
 for (const count of [6, 9]) {
-  test(`after the ring has grown from 3 to ${count}`, async () => {
+  test(`after the ring has grown from 3 to ${count} [slow]`, async () => {
     await using cluster = new RealReplicas();
     await cluster.setRing(ringOf(3));
     await cluster.push(sent("a", 0, 10));
@@ -57,7 +57,7 @@ for (const count of [6, 9]) {
 }
 
 for (const isFlushed of [false, true]) {
-  test(`the new owners have only the last sample, and the others are ${isFlushed ? "in blocks" : "in heads"}`, async () => {
+  test(`the new owners have only the last sample, and the others are ${isFlushed ? "in blocks" : "in heads"} [slow]`, async () => {
     await using cluster = new RealReplicas();
     await cluster.setRing(ringOf(3));
     await cluster.push(sent("a", 0, 9));
@@ -112,7 +112,7 @@ test("a slow ingester is waited for if another has lost its disk", async (t) => 
   await assertNoOverlap(cluster);
 });
 
-test("only ingesters with the capability get intervals", async (t) => {
+test("only ingesters with the capability get intervals [slow]", async (t) => {
   await using cluster = new RealReplicas();
   const metadata = withState(
     {},

@@ -108,7 +108,7 @@ test("after a failover, a retry keeps the samples before two values at one time"
   await assertHolds(cluster, "i-001", [...OLD, ...rising(2, 5)]);
 });
 
-test("a sample that the first attempt has left on one ingester is no overlap on another", async (t) => {
+test("a sample that the first attempt has left on one ingester is no overlap on another [slow]", async (t) => {
   await using cluster = await StartCluster.of(3);
   const old = Array.from({ length: 9 }, (_, at): Sample => [60 * (at - 8), 50]);
   const stop = (id: string) => t.mock.method(cluster.ingester(id).ingester, "pushFrame", down);

@@ -147,7 +147,7 @@ for (const [chunk, first, from, last] of [
   ["a chunk that has just ended with its range", -60, -48, -43],
   ["a chunk that ended with its range ten minutes ago", -60, -55, -4],
 ] as const) {
-  test(`a replica that lags into ${chunk} is not refused`, async () => {
+  test(`a replica that lags into ${chunk} is not refused [slow]`, async () => {
     await using cluster = await afterOutage();
     await cluster.clock.advance(20 * 60_000);
     await cluster.push([sent("a", "long", scrapes("a", first, last))]);
@@ -200,7 +200,7 @@ async function afterMissedPush(oldIngesters = 0): Promise<RealReplicas> {
 const LAGGING = ["ahead", "behind", "unseen"].map((name) => sent("b", name, scrapes("b", 6, 12)));
 const CONTINUED = [...scrapes("a", 10, 10), ...scrapes("b", 11, 12)];
 
-test("an ingester that missed the old replica's last samples drops the overlap too", async () => {
+test("an ingester that missed the old replica's last samples drops the overlap too [slow]", async () => {
   await using cluster = await afterMissedPush();
   assert.equal((await cluster.push(LAGGING)).status, 200);
   assert.deepEqual(await stored(cluster, "behind"), [...scrapes("a", 0, 6), ...CONTINUED]);
@@ -287,7 +287,7 @@ for (const [shape, rows] of Object.entries({
   });
 }
 
-test("a retry of many series finds the old replica's last samples in closed chunks", async () => {
+test("a retry of many series finds the old replica's last samples in closed chunks [slow]", async () => {
   await using cluster = await afterOutage();
   const names = Array.from({ length: 600 }, (_, at) => `m${at}`);
   const all = (replica: "a" | "b", from: number, to: number) =>
@@ -401,7 +401,7 @@ test("an ingester that missed the old replica's last histogram is sent that hist
   await assertHistogramsContinued(cluster);
 });
 
-test("a retry of histograms leaves no overlap when the only peer has stored the push", async () => {
+test("a retry of histograms leaves no overlap when the only peer has stored the push [slow]", async () => {
   await using cluster = await afterOutage();
   await retryWithoutPeer(cluster, [histogramSeries("a", 7, 10)], [histogramSeries("b", 6, 12)]);
   await assertHistogramsContinued(cluster);
@@ -478,7 +478,7 @@ async function duringBacklog(old: TimeSeries): Promise<RealReplicas> {
 
 for (const isFlushed of [false, true]) {
   const when = `in a backlog of late samples${isFlushed ? ", after a flush" : ""}`;
-  test(`a failover ${when} leaves no overlap`, async () => {
+  test(`a failover ${when} leaves no overlap [slow]`, async () => {
     await using cluster = await duringBacklog(sent("a", "behind", scrapes("a", 7, 10)));
     if (isFlushed) await flushAll(cluster);
     assert.equal((await cluster.push([sent("b", "behind", scrapes("b", 6, 12))])).status, 200);
@@ -487,7 +487,7 @@ for (const isFlushed of [false, true]) {
     assert.deepEqual(await distinct(cluster, "behind", "i-000"), all);
   });
 
-  test(`a failover of histograms ${when} leaves no overlap`, async () => {
+  test(`a failover of histograms ${when} leaves no overlap [slow]`, async () => {
     await using cluster = await duringBacklog(histogramSeries("a", 6, 10));
     if (isFlushed) await flushAll(cluster);
     assert.equal((await cluster.push([histogramSeries("b", 6, 12)])).status, 200);

@@ -35,7 +35,7 @@ async function start(frameBytesMax: number) {
 const day = (value: number) =>
   Array.from({ length: 144 }, (_, i) => [NOW - (143 - i) * 600_000, value + i] as const);
 
-test("a push in pieces stores and answers what it does whole, a day of backfill included", async () => {
+test("a push in pieces stores and answers what it does whole, a day of backfill included [slow]", async () => {
   const body = writeBody(
     namedSeries("ha", { cluster: "c", __replica__: "elected" }, day(1)),
     namedSeries("ha", { cluster: "c", __replica__: "standby" }, day(2)),
@@ -54,7 +54,7 @@ test("a push in pieces stores and answers what it does whole, a day of backfill 
   }
 });
 
-test("a series that can never fit the log gets 413, and the others are stored", async () => {
+test("a series that can never fit the log gets 413, and the others are stored [slow]", async () => {
   const { distributor, fixture, setLimits } = await start(5000);
   setLimits({ maxLabelValueLength: 2 ** 32 });
   const huge = namedSeries("huge", { a: "x".repeat(2 ** 20) }, day(0));

@@ -55,7 +55,7 @@ function held() {
   return { clock, calls, joiner, push, sent: () => calls.map(({ times }) => times) };
 }
 
-test("a joined frame has the rows of its parts", () => {
+test("a joined frame has the rows of its parts [slow]", () => {
   const anyTime = fc.oneof(
     fc.integer({ min: -200, max: 200 }),
     fc.integer({ min: -(2 ** 49), max: 2 ** 49 }),
@@ -71,7 +71,7 @@ test("a joined frame has the rows of its parts", () => {
   assert.equal(asJoinable(frameOf([[0, 2 ** 60, 1]])), undefined);
 });
 
-test("each joined frame gets the answer that it gets alone, and the same samples are stored", async () => {
+test("each joined frame gets the answer that it gets alone, and the same samples are stored [slow]", async () => {
   const anyRow = fc.tuple(fc.nat(7), fc.constantFrom(-1e7, -2, -1, 0, 1, 2, 3), fc.nat(1));
   const anyPushes = fc.array(fc.array(anyRow, { minLength: 1 }), { minLength: 3 });
   const reasons = new Set<string>();

@@ -187,7 +187,7 @@ test("the retry of a failed push brings its metadata again", async () => {
   );
 });
 
-test("the counts are exact when real ingesters reject floats and histograms, however many share the series", async () => {
+test("the counts are exact when real ingesters reject floats and histograms, however many share the series [slow]", async () => {
   for (const count of [3, 7]) {
     await using replicas = new RealReplicas({ outOfOrderTimeWindowMs: 0 });
     const instances = grow({ count, tokenCount: 16 });
@@ -219,7 +219,7 @@ test("the counts are exact when real ingesters reject floats and histograms, how
   }
 });
 
-test("a small body with many exemplars is read in steps, and loses none", async (t) => {
+test("a small body with many exemplars is read in steps, and loses none [slow]", async (t) => {
   const count = 10_000;
   const { dependencies, setLimits, clock } = newFixture();
   setLimits({ ingestionBurstSize: 10 * count });

@@ -68,7 +68,7 @@ const CATCH_UPS: Record<string, Point[]> = {
 
 for (const [name, points] of Object.entries(CATCH_UPS)) {
   for (const protocol of ["remote write 2.0", "OTLP"]) {
-    test(`one request of ${protocol} keeps ${name}`, async () => {
+    test(`one request of ${protocol} keeps ${name} [slow]`, async () => {
       for (const limits of [{}, NO_WINDOW]) {
         await using cluster = await StartCluster.of(3, limits);
         const status = await (protocol === "OTLP"
@@ -203,7 +203,7 @@ test("a zero does not make the older samples of other series in its request too 
   assert.equal(await cluster.send(row("new", 10, 1, 0), row("old", -7_200_000, 1)), 200);
 });
 
-test("a row that is dropped or refused changes no later push", async (t) => {
+test("a row that is dropped or refused changes no later push [slow]", async (t) => {
   const pair = (replica: string) => ({ cluster: "c", __replica__: replica });
   const lost = (labels = {}): SentSeries => row("f", 30, 7, 20, { ...pair("a"), ...labels });
   const losses: Record<string, (cluster: StartCluster) => Promise<void>> = {

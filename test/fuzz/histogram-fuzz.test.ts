@@ -11,7 +11,7 @@ for (const [Target, runs] of [
   [HistogramMessageTarget, 1500],
   [HistogramWalTarget, 100],
 ] as const) {
-  test(`a short run of ${Target.name} from a fixed seed`, () => {
+  test(`a short run of ${Target.name} from a fixed seed [slow]`, () => {
     const target = new Target(42);
     const verdicts = Array.from({ length: runs }, (_, index) => target.run(index));
     assert.ok(verdicts.filter((verdict) => verdict === "accepted").length > runs / 10);

@@ -97,7 +97,7 @@ for (const [what, options] of [
   });
 }
 
-test("garbage at the port changes nothing", async () => {
+test("garbage at the port changes nothing [slow]", async () => {
   const one = await start("one");
   const two = await start("two");
   await two.join([addressOf(one)]);

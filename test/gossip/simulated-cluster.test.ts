@@ -16,7 +16,7 @@ for (const [count, seed] of [
   [10, 2],
   [30, 3],
 ] as const) {
-  test(`${count} nodes find each other, though a tenth of the packets is lost (seed ${seed})`, async () => {
+  test(`${count} nodes find each other, though a tenth of the packets is lost (seed ${seed}) [slow]`, async () => {
     const cluster = new SimCluster({ seed, network: LOSSY });
     await cluster.grow(count);
     const tookMs = await cluster.until(() => isConverged(cluster.nodes), 20_000);
@@ -92,7 +92,7 @@ test("a node that left stays left, though old news of it still goes round [slow]
   await cluster.stopAll();
 });
 
-test("both sides of a partition take the other for dead, and are one again when it heals", async () => {
+test("both sides of a partition take the other for dead, and are one again when it heals [slow]", async () => {
   const cluster = new SimCluster({ seed: 6 });
   await cluster.grow(10);
   assert.ok((await cluster.until(() => isConverged(cluster.nodes), 20_000)) !== undefined);
@@ -111,7 +111,7 @@ test("both sides of a partition take the other for dead, and are one again when 
   await cluster.stopAll();
 });
 
-test("a node that some cannot reach is vouched for by others", async () => {
+test("a node that some cannot reach is vouched for by others [slow]", async () => {
   const cluster = new SimCluster({ seed: 7 });
   await cluster.grow(6);
   assert.ok((await cluster.until(() => isConverged(cluster.nodes), 20_000)) !== undefined);

@@ -3,6 +3,7 @@
  * compiling the program. Each file becomes a parent test, which scopes its hooks.
  */
 import { globSync } from "node:fs";
+import { flushCompileCache } from "node:module";
 import { join, sep } from "node:path";
 import { before, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
@@ -18,6 +19,7 @@ const GROUPS = {
   browser: ["ui-browser"],
   ingest: ["distributor", "extras", "ingester", "kernel", "tsdb", "wire", "write"],
   query: ["api", "cache", "promql", "querier", "query", "query-frontend", "storage"],
+  ruler: ["ruler"],
   // These spawn processes and force collections, which is slow with the heap that other tests leave.
   sys: ["model", "sys"],
   wiring: ["app", "cli", "config"],
@@ -36,6 +38,8 @@ export function runGroup(group: keyof typeof GROUPS | "rest"): void {
       t.beforeEach(() => setImmediate());
       await import(pathToFileURL(join(ROOT, file)).href);
       hook?.disable();
+      // For the other groups, which in a fresh clone would each strip and compile the same sources.
+      flushCompileCache();
     });
   }
 }

@@ -127,7 +127,7 @@ for (const [what, isGone, afterHours, deletedAtMs, expected] of [
   });
 }
 
-test("golden bytes of the record of drops; a corrupt one counts once as a loss", async () => {
+test("golden bytes of the record of drops; a corrupt one counts once as a loss [slow]", async () => {
   const { files } = await withBlock(0);
   const write = (text: string) =>
     files.writeFileAtomic(`${TSDB}/~dropped-until`, new TextEncoder().encode(text));

@@ -175,7 +175,7 @@ for (const when of ["stopped", "flushed", "empty", "running"] as const)
     });
 
 for (const before of ["the upgrade", "the WAL was removed"])
-  test(`a snapshot of the blocks directory alone, from before ${before}, is one loss`, async () => {
+  test(`a snapshot of the blocks directory alone, from before ${before}, is one loss [slow]`, async () => {
     const [files, clock] = [new MemoryFileSystem(), new TestClock(NOW_MS)];
     let timeMs = NOW_MS;
     const run = async (checkpointBytes: number) => {

@@ -205,7 +205,7 @@ test("a block that lost a file is kept; one whose removal was interrupted is rem
   assert.deepEqual(await files.list(`${TSDB}/t/${noMeta}`), ["chunks", "index"]);
 });
 
-test("a clock that jumps a year ahead removes no block that queries still need", async () => {
+test("a clock that jumps a year ahead removes no block that queries still need [slow]", async () => {
   const clock = new TestClock(START);
   const fixture = await IngesterFixture.start({
     clock,

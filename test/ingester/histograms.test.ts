@@ -22,7 +22,7 @@ const counts = (...positiveBuckets: number[]): Histogram => histogram({ positive
 const restart = (fixture: IngesterFixture, options: FixtureOptions = {}) =>
   IngesterFixture.start({ ...options, files: fixture.files.copy(), seed: 2 });
 
-test("a repeated histogram is silent and a different one is refused: last, in the open chunk, or out of order", async () => {
+test("a repeated histogram is silent and a different one is refused: last, in the open chunk, or out of order [slow]", async () => {
   const fixture = await IngesterFixture.start();
   const h: MixedSample[] = [
     [1000, counts(1)],
@@ -203,7 +203,7 @@ test("a batch with an invalid histogram is refused as a whole", async () => {
   assert.deepEqual(await readMixed(fixture), {});
 });
 
-test("chunks larger than 64 KiB are read, replayed, checkpointed and written to a block", async () => {
+test("chunks larger than 64 KiB are read, replayed, checkpointed and written to a block [slow]", async () => {
   const ingester = { checkpointBytes: 1 };
   const fixture = await IngesterFixture.start({ ingester, clock: new TestClock(0) });
   const wide = (i: number): MixedSample => [
@@ -225,7 +225,7 @@ test("chunks larger than 64 KiB are read, replayed, checkpointed and written to 
   assert.deepEqual(await readMixed(restarted), expected);
 });
 
-test("a head that histograms fill refuses the push, and holds nothing that its WAL lacks", async () => {
+test("a head that histograms fill refuses the push, and holds nothing that its WAL lacks [slow]", async () => {
   const ingester = { headMemoryBytesMax: 2 * 2 ** 20 };
   const fixture = await IngesterFixture.start({ ingester });
   const wide = counts(...Array.from({ length: 500 }, () => 1));
@@ -270,7 +270,7 @@ test("active histogram series and their buckets are reported", async () => {
   assert.match(metrics, /^cortex_ingester_active_native_histogram_buckets\{user="t"\} 3$/m);
 });
 
-test("the head makes Prometheus' chunks bit for bit, also across checkpoints and restarts", async () => {
+test("the head makes Prometheus' chunks bit for bit, also across checkpoints and restarts [slow]", async () => {
   const fixtures = histogramFixtures();
   const options = { ingester: { checkpointBytes: 1 } };
   let fixture = await IngesterFixture.start(options);

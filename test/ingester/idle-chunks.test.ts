@@ -68,7 +68,7 @@ test("an import of old data keeps its chunks open while it goes on", async () =>
   await fixture.ingester.stop();
 });
 
-test("0 keeps open chunks for ever", async () => {
+test("0 keeps open chunks for ever [slow]", async () => {
   const fixture = await IngesterFixture.start({ ingester: { chunkIdleTimeoutMs: 0 } });
   await fixture.push("t", [series("m", [START, 1])]);
   await fixture.clock.advance(6 * 60 * MINUTE);

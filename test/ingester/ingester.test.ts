@@ -127,7 +127,7 @@ test("everything acknowledged under sync=commit is there after a power cut at an
   );
 });
 
-test("a checkpoint shortens the log, and the log alone still gives everything", async () => {
+test("a checkpoint shortens the log, and the log alone still gives everything [slow]", async () => {
   const fixture = await IngesterFixture.start({ ingester: { checkpointBytes: 1000 } });
   const names = Array.from({ length: 40 }, (_, i) => `m${i}`);
   for (let round = 0; round < 5; round++) {
@@ -177,7 +177,7 @@ test("a full disk refuses pushes, keeps what it took, and recovers by itself", a
   ]);
 });
 
-test("retention drops old chunks, their files and series, also in the log", async () => {
+test("retention drops old chunks, their files and series, also in the log [slow]", async () => {
   const fixture = await IngesterFixture.start({
     ingester: { retentionPeriodMs: 2 * HOUR, chunkRangeMs: 2 * HOUR },
   });

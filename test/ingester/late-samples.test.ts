@@ -10,7 +10,7 @@ import { IngesterFixture } from "./ingester-fixture.ts";
 const MINUTE_MS = 60_000;
 const START_MS = Date.UTC(2026, 0, 10);
 
-test("an hour is noted when an old sample of it is stored, and only then", async () => {
+test("an hour is noted when an old sample of it is stored, and only then [slow]", async () => {
   const clock = new TestClock(START_MS);
   const { ingester, ...fixture } = await IngesterFixture.start({ clock }).then((one) => ({
     ingester: one.ingester,

@@ -63,7 +63,7 @@ test("a folder that is named like a head chunk file does not stop the start", as
   assert.deepEqual(await (await start()).read("a"), before);
 });
 
-test("a corrupt owner frame costs nothing", async () => {
+test("a corrupt owner frame costs nothing [slow]", async () => {
   const { files, before, start } = await stopped(1);
   files.corrupt(chunksOf("a"), 16 + 24 + 3, 1);
   assert.deepEqual(await (await start()).read("a"), before);

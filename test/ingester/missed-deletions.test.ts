@@ -312,7 +312,7 @@ test("a tenant whose deletions cannot be read after a downtime is reported from 
   assert.deepEqual([await world.fixture.read("a"), unread()], [{}, []]);
 });
 
-test("tenants whose deletions cannot be read do not keep those of another from being applied", async () => {
+test("tenants whose deletions cannot be read do not keep those of another from being applied [slow]", async () => {
   const world = await new World().start({ watchesBucket: true });
   const series = [{ labels: { __name__: "m" }, samples: [[START, 1] as [number, number]] }];
   for (let at = 0; at < 20; at++) {

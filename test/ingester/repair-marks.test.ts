@@ -50,7 +50,7 @@ for (const [bucketId, open] of [
   ["ours", []],
   ["other", ["y"]],
 ] as const) {
-  test(`a loss is closed only beside a flush to our bucket: ${bucketId}`, async () => {
+  test(`a loss is closed only beside a flush to our bucket: ${bucketId} [slow]`, async () => {
     const cluster = await RepairCluster.start();
     await depart(cluster, ["x"], true);
     for (const [id, { metadata }] of cluster.ring.descriptor) {

@@ -37,13 +37,13 @@ async function assertThreeCopiesWhenSafe(cluster: RepairCluster): Promise<void> 
   assert.equal(Math.min(...copies.values().map(({ length }) => length)), 3);
 }
 
-test("ingesters that turn read-only during a repair leave it to the new owners", async () => {
+test("ingesters that turn read-only during a repair leave it to the new owners [slow]", async () => {
   const { cluster, slow } = await halfRepaired();
   for (const id of slow) cluster.change(id, { readOnly: true });
   await assertThreeCopiesWhenSafe(cluster);
 });
 
-test("so do those of a shard that grows", async () => {
+test("so do those of a shard that grows [slow]", async () => {
   const { cluster } = await halfRepaired();
   for (const id of IDS) cluster.setShardSize(id, 0);
   await assertThreeCopiesWhenSafe(cluster);
@@ -64,7 +64,7 @@ test("a loss stays open while only some ingesters have the new shard size [slow]
   await assertThreeCopiesWhenSafe(cluster);
 });
 
-test("a read-only mode that is taken back between two checks makes it skip nothing", async () => {
+test("a read-only mode that is taken back between two checks makes it skip nothing [slow]", async () => {
   const cluster = await RepairCluster.start();
   for (const tenant of ["s", "t"]) await cluster.push("ac", tenant, samples("m", SERIES, [NOW]));
   cluster.onWrite = () => {
@@ -102,7 +102,7 @@ test("an unverified ingester that has lost its keys meanwhile leaves them to the
   await assertThreeCopiesWhenSafe(cluster);
 });
 
-test("also if those were the owners at an earlier gap", async () => {
+test("also if those were the owners at an earlier gap [slow]", async () => {
   const cluster = await RepairCluster.start(SHARDED);
   for (const id of IDS) cluster.setShardSize(id, 0);
   await cluster.replaceDisk("a");
@@ -114,7 +114,7 @@ test("also if those were the owners at an earlier gap", async () => {
   await assertThreeCopiesWhenSafe(cluster);
 });
 
-test("it stays unverified while only some ingesters have the new shard size", async () => {
+test("it stays unverified while only some ingesters have the new shard size [slow]", async () => {
   const cluster = await RepairCluster.start(SHARDED);
   const cut = await cutPower(cluster, (down) => down);
   await cluster.clock.advance(120_000);
@@ -124,7 +124,7 @@ test("it stays unverified while only some ingesters have the new shard size", as
   await assertThreeCopiesWhenSafe(cluster);
 });
 
-test("and while a new owner has not noticed the gap", async () => {
+test("and while a new owner has not noticed the gap [slow]", async () => {
   const cluster = await RepairCluster.start(SHARDED);
   const { members } = cluster.ring.shard({ tenant: "t", size: 3 });
   const late = IDS.find((id) => !members.some(({ instance }) => instance.id === id)) ?? "";
@@ -150,7 +150,7 @@ test("and while too few ingesters own keys to hold a quorum of copies", async ()
   assert.equal(Object.keys(await cluster.read("a", "t")).length, SERIES);
 });
 
-test("the owners catch up with an unverified ingester's peers, wherever distributors wrote", async () => {
+test("the owners catch up with an unverified ingester's peers, wherever distributors wrote [slow]", async () => {
   const cluster = await RepairCluster.start({ count: 5 });
   await cluster.replaceDisk("e");
   await cluster.clock.advance(1000);

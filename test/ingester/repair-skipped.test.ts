@@ -40,7 +40,7 @@ for (const [place, batches] of [
   ["last", [OTHERS, [DELETION]]],
   ["first", [[DELETION], OTHERS]],
 ] as const) {
-  test(`a backfill after the ${place} of many deletions survives the replacement of each disk`, async () => {
+  test(`a backfill after the ${place} of many deletions survives the replacement of each disk [slow]`, async () => {
     const cluster = await RepairCluster.start();
     for (const batch of batches) await finishDeletions(cluster.bucket, "t", batch, NOW);
     await cluster.push("abc", "t", samples("m", 5, [NOW - 1000]));
@@ -50,7 +50,7 @@ for (const [place, batches] of [
   });
 }
 
-test("a backfill is copied from peers once they have read of the deletion's end", async () => {
+test("a backfill is copied from peers once they have read of the deletion's end [slow]", async () => {
   const cluster = await RepairCluster.start();
   await changeDeletions(cluster.bucket, "t", () => [DELETION]);
   await cluster.push("abc", "t", samples("other", 1, [NOW]));
@@ -106,7 +106,7 @@ for (const [ageMs, isShipped, verdict] of [
   });
 }
 
-test("what a peer has deleted by its own tombstones is not copied", async () => {
+test("what a peer has deleted by its own tombstones is not copied [slow]", async () => {
   const cluster = await RepairCluster.start();
   await cluster.push("c", "t", samples("m", 1, [NOW - 3000, NOW - 2000, NOW - 1000]));
   const middle = { ...DELETION, minTimeMs: NOW - 2500, maxTimeMs: NOW - 1500 };
@@ -124,7 +124,7 @@ test("what a peer has deleted by its own tombstones is not copied", async () => 
   );
 });
 
-test("nor what a peer could not prove to be deleted, if its block is older than the deletion", async () => {
+test("nor what a peer could not prove to be deleted, if its block is older than the deletion [slow]", async () => {
   const cluster = await RepairCluster.start();
   await cluster.push("c", "t", samples("m", 1, [NOW - 1000]));
   await cluster.node("c").fixture.flush();
@@ -180,7 +180,7 @@ test("and after its peers' clocks have, even if they have passed that time again
 });
 
 for (const isRestarted of [false, true]) {
-  test(`and after it was down for longer than the step, peers restarted ${isRestarted}`, async (t) => {
+  test(`and after it was down for longer than the step, peers restarted ${isRestarted} [slow]`, async (t) => {
     const cluster = await RepairCluster.start();
     const { clock } = cluster;
     const nowMs = clock.nowMs.bind(clock);
@@ -237,7 +237,7 @@ test("a deleted tenant that a peer still has does not hold up the repair of anot
   assert.deepEqual(await cluster.read("a", "u"), await cluster.read("b", "u"));
 });
 
-test("while a tenant waits on every peer, one that was copied before it is compared again", async () => {
+test("while a tenant waits on every peer, one that was copied before it is compared again [slow]", async () => {
   const cluster = await RepairCluster.start();
   await cluster.push("abc", "s", samples("m", 5, [NOW - 2000]));
   await cluster.bucket.put(`__mimir_cluster/muninn-deleted-tenants/t@${NOW}`, new Uint8Array(0));
@@ -277,7 +277,7 @@ test("exemplars that must wait do not hold up those of another tenant", async ()
   assert.ok(restored.has("a t"));
 });
 
-test("an ingester whose clock is hours ahead of a peer's closes no loss", async (t) => {
+test("an ingester whose clock is hours ahead of a peer's closes no loss [slow]", async (t) => {
   const cluster = await RepairCluster.start();
   await cluster.push("abc", "t", samples("m", 5, [NOW - 1000]));
   const update = cluster.ring.update.bind(cluster.ring);
@@ -314,7 +314,7 @@ test("a tenant that a peer holds is not left out by an ingester that listed its 
   assert.equal(Object.keys(await cluster.read("a", "t")).length, 2);
 });
 
-test("samples of a pending deletion wait for a peer's registration, and the others do not", async () => {
+test("samples of a pending deletion wait for a peer's registration, and the others do not [slow]", async () => {
   const cluster = await RepairCluster.start();
   await cluster.push("b", "t", samples("m", 2, [NOW]));
   await cluster.push("b", "t", samples("kept", 1, [NOW]));

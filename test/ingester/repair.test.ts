@@ -21,7 +21,7 @@ async function assertSame(cluster: RepairCluster, id: string, other: string, ten
   assert.deepEqual(await cluster.read(id, tenant), expected);
 }
 
-test("an ingester that was down copies exactly what it missed, with no out-of-order window", async () => {
+test("an ingester that was down copies exactly what it missed, with no out-of-order window [slow]", async () => {
   const cluster = await RepairCluster.start();
   await cluster.push("abc", "t", samples("m", 100, [NOW - 3000]));
   await cluster.crash("a");
@@ -80,7 +80,7 @@ test("missed histograms are copied from a block and from a head, and only once",
   }
 });
 
-test("a lost disk is refilled from heads and blocks past all limits, and then is no loss", async () => {
+test("a lost disk is refilled from heads and blocks past all limits, and then is no loss [slow]", async () => {
   const limits = { maxGlobalSeriesPerUser: 0, outOfOrderTimeWindowMs: 400 * 24 * HOUR_MS };
   let instanceLimits = {};
   const cluster = await RepairCluster.start({ limits, instanceLimits: () => instanceLimits });
@@ -169,7 +169,7 @@ for (const [copies, losses] of [
   });
 }
 
-test("only owned series are copied: each ends up on three of five ingesters", async () => {
+test("only owned series are copied: each ends up on three of five ingesters [slow]", async () => {
   const cluster = await RepairCluster.start({ count: 5 });
   await cluster.push("a", "t", samples("m", 200, [NOW - 3 * HOUR_MS]));
   await cluster.node("a").fixture.flush();
@@ -213,7 +213,7 @@ test("a crash at any page loses nothing, and finished tenants are not fetched ag
   }
 });
 
-test("a peer that cuts its head, or fails, between two pages hides nothing", async () => {
+test("a peer that cuts its head, or fails, between two pages hides nothing [slow]", async () => {
   const cluster = await RepairCluster.start();
   await cluster.crash("a");
   await cluster.push("b", "t", samples("m", 300, [NOW]));
@@ -280,7 +280,7 @@ test("series of a pending deletion are copied, since it may be abandoned", async
 });
 
 for (const when of ["while their block is written", "right after they are stored"]) {
-  test(`copies go if their deletion finishes ${when}`, async () => {
+  test(`copies go if their deletion finishes ${when} [slow]`, async () => {
     const cluster = await withPendingDeletion();
     const finish = (): Promise<void> =>
       finishDeletions(cluster.bucket, "t", [DELETION], cluster.clock.nowMs() + 1);
@@ -292,7 +292,7 @@ for (const when of ["while their block is written", "right after they are stored
   });
 }
 
-test("a tenant is copied once its deletion, which no peer has acted on, is taken back", async () => {
+test("a tenant is copied once its deletion, which no peer has acted on, is taken back [slow]", async () => {
   const cluster = await RepairCluster.start();
   const { bucket, clock } = cluster;
   await new DeletedTenants({ bucket, clock, logger: new MemoryLogger() }).record("t", 1);
@@ -337,7 +337,7 @@ test("nothing is stored while the bucket cannot say what is deleted", async () =
   await assertSame(cluster, "a", "b");
 });
 
-test("old samples that were missed are found by routine, and reported to the results cache", async () => {
+test("old samples that were missed are found by routine, and reported to the results cache [slow]", async () => {
   const cluster = await RepairCluster.start({ repair: { intervalMs: 10_000 } });
   await cluster.push("bc", "t", samples("import", 2, [NOW - 6 * HOUR_MS]));
   await cluster.clock.advance(12_000);
@@ -367,7 +367,7 @@ test("a block of copies does not delay the next cut of the head", async () => {
   );
 });
 
-test("the byte rate is kept", async () => {
+test("the byte rate is kept [slow]", async () => {
   const cluster = await RepairCluster.start({ repair: { bytesPerSecondMax: 5000 } });
   await cluster.crash("a");
   await cluster.push("bc", "t", samples("m", 400, [NOW]));
@@ -466,7 +466,7 @@ for (const [limit, tenant, id] of [
   [{ maxTenants: 1 }, "u", "ingester-max-tenants"],
   [{ maxIngestionRate: 0.001 }, "t", "ingester-max-ingestion-rate"],
 ] as const) {
-  test(`a restart is not safe while an ingester rejects pushes with ${id}`, async () => {
+  test(`a restart is not safe while an ingester rejects pushes with ${id} [slow]`, async () => {
     let instanceLimits = {};
     const cluster = await RepairCluster.start({ instanceLimits: () => instanceLimits });
     await cluster.push("abc", "t", samples("m", 3, [NOW]));

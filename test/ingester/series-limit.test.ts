@@ -14,7 +14,7 @@ async function push(cluster: RealReplicas, from: number, to: number): Promise<nu
   return (await cluster.push(series)).status;
 }
 
-test("after three ingesters become six, moved series do not count, and the limit still holds", async () => {
+test("after three ingesters become six, moved series do not count, and the limit still holds [slow]", async () => {
   await using cluster = new RealReplicas(LIMITS);
   const six = alive(...grow({ count: 6, tokenCount: 64 }));
   await cluster.setRing(viewOf(six.slice(0, 3)));

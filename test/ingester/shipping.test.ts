@@ -16,7 +16,7 @@ function hours(name: string) {
   return [{ labels: { __name__: name }, samples }];
 }
 
-test("a bucket that is down is asked less and less often, and has everything when it is back", async () => {
+test("a bucket that is down is asked less and less often, and has everything when it is back [slow]", async () => {
   const bucket = new MemoryBucket();
   let calls = 0;
   bucket.before = () => {
@@ -59,7 +59,7 @@ test("one tenant's trouble does not keep back the others' blocks", async () => {
   await fixture.ingester.stop();
 });
 
-test("what the bucket refuses one tenant, as a key of its own that is wrong, stops nobody else", async () => {
+test("what the bucket refuses one tenant, as a key of its own that is wrong, stops nobody else [slow]", async () => {
   const bucket = new MemoryBucket();
   const tenants = Array.from({ length: 30 }, (_, i) => `t${10 + i}`);
   bucket.before = ({ key }) => {
@@ -157,7 +157,7 @@ test("an ingester that was down throughout a deletion applies it, but not to lat
   await fixture.ingester.stop();
 });
 
-test("a missed deletion is applied when the bucket is back, even after another restart", async () => {
+test("a missed deletion is applied when the bucket is back, even after another restart [slow]", async () => {
   const bucket = new MemoryBucket();
   const clock = new TestClock(START + 4 * HOUR);
   const options = { clock, bucket, limits: { outOfOrderTimeWindowMs: 999 * HOUR } };
@@ -212,7 +212,7 @@ test("an ingester that was suspended throughout a deletion applies it before it 
   await fixture.ingester.stop();
 });
 
-test("blocks that could not be uploaded until a deletion had finished get tombstones", async () => {
+test("blocks that could not be uploaded until a deletion had finished get tombstones [slow]", async () => {
   const bucket = new MemoryBucket();
   bucket.before = ({ key }) => {
     if (key.includes("/chunks/")) throw new OpError("object-storage-refused", "access denied");

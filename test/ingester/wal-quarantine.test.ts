@@ -78,7 +78,7 @@ test("after a quarantine the ingester starts, keeps series apart and has all tha
   );
 });
 
-test("rows of a reopened tenant do not land in its old series when the reopening is quarantined", async () => {
+test("rows of a reopened tenant do not land in its old series when the reopening is quarantined [slow]", async () => {
   const clock = new TestClock(1_700_000_000_000);
   const options = {
     clock,
@@ -108,7 +108,7 @@ test("rows of a reopened tenant do not land in its old series when the reopening
   await third.during(third.ingester.stop());
 });
 
-test("a reopened tenant's chunks do not pass for its old ones when the closing is quarantined", async () => {
+test("a reopened tenant's chunks do not pass for its old ones when the closing is quarantined [slow]", async () => {
   const clock = new TestClock(1_700_000_000_000);
   const options = {
     clock,

@@ -63,7 +63,7 @@ for (const [what, place] of [
   ["stale marker", "head"],
   ["stale marker", "block"],
 ]) {
-  test(`repair replaces a ${what} in a ${place} with the sample that the replica missed`, async () => {
+  test(`repair replaces a ${what} in a ${place} with the sample that the replica missed [slow]`, async () => {
     const cluster = await RepairCluster.start();
     const fixtureOf = (id: string): IngesterFixture => cluster.node(id).fixture;
     for (const id of "bc") await pushMixed(fixtureOf(id), FIRST);
@@ -80,7 +80,7 @@ for (const [what, place] of [
   });
 }
 
-test("a new disk gets the real sample although one peer has a zero there", async () => {
+test("a new disk gets the real sample although one peer has a zero there [slow]", async () => {
   for (const [whole, behind] of ["bc", "cb"]) {
     const cluster = await RepairCluster.start({ repair: { blockBytes: 1 } });
     const fixtureOf = (id = ""): IngesterFixture => cluster.node(id).fixture;
@@ -312,7 +312,7 @@ for (const [type, valueOf] of [
   ["float", (count: number) => count],
   ["histogram", counted],
 ] as const) {
-  test(`a peer's ${type} in a closed out-of-order chunk rules out the zero`, async () => {
+  test(`a peer's ${type} in a closed out-of-order chunk rules out the zero [slow]`, async () => {
     const cluster = await RepairCluster.start({ limits: { outOfOrderTimeWindowMs: 10_800_000 } });
     // A backlog that fills whole chunks, and one older sample after it.
     const timesMs = [...Array.from({ length: 480 }, (_, at) => T + 14_521 + at), T + 1];

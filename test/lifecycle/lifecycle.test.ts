@@ -11,7 +11,12 @@ for (const [name, life] of Object.entries(KNOWN_LIVES)) {
     assert.equal((await runLife(life)).failure?.message, undefined));
 }
 
-test("drawn lives keep the invariants, and the model leaves little open", async () => {
+test("a drawn life keeps the invariants", async () => {
+  const { failure } = await runLife(drawLife(SEED));
+  assert.equal(failure, undefined, `npm run lifecycle -- --seed ${SEED} --shrink`);
+});
+
+test("drawn lives keep the invariants, and the model leaves little open [slow]", async () => {
   const sum = { decided: 0, open: 0 };
   for (let seed = SEED; seed < SEED + 4; seed++) {
     const { failure, tally } = await runLife(drawLife(seed));

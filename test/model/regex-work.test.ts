@@ -58,7 +58,7 @@ test("a pattern that is cheap for each value may be tried on any number of them 
   assert.equal(rejectedAt(request(".*[0-9].{20}", new PatternCache()), hashes), -1);
 });
 
-test("a long list of alternatives is cheap", () => {
+test("a long list of alternatives is cheap [slow]", () => {
   const hosts = words(1000, 12, "abcdefghijklmnopqrstuvwxyz");
   const matches = request(`(${hosts.join("|")}):\\d+`, new PatternCache());
   assert.ok(hosts.every((host) => matches(`${host}:9100`)));
@@ -75,13 +75,13 @@ test("requests that evict our states from the shared DFA do not get us rejected 
   }
 });
 
-test("a large pattern is not tried on a long value", () => {
+test("a large pattern is not tried on a long value [slow]", () => {
   const matches = request("a?".repeat(5000), new PatternCache());
   assert.ok(matches("aaa"));
   assert.throws(() => matches("a".repeat(2000)), /takes too long/);
 });
 
-test("counting changes no result", () => {
+test("counting changes no result [slow]", () => {
   const piece = fc.constantFrom(
     "a",
     "b+",

@@ -59,7 +59,7 @@ function changed(changes: Record<string, string> | undefined): object | undefine
   return changes && Object.fromEntries(all.filter(([, value]) => value !== ""));
 }
 
-test("every action", () => {
+test("every action [slow]", () => {
   for (const [rule, changes] of CASES) {
     assert.deepEqual(relabelProblems([rule], "legacy"), []);
     const labels = new Map(Object.entries(LABELS));

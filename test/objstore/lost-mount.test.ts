@@ -237,7 +237,7 @@ test("a bucket whose last object was deleted is empty", async () => {
   assert.deepEqual(await keysOf(bucket, ""), []);
 });
 
-test("rule files outlast their volume, and misplaced ones are logged once", async () => {
+test("rule files outlast their volume, and misplaced ones are logged once [slow]", async () => {
   const root = join(await mkdtemp(join(folder, "case-")), "rules");
   for (const path of ["t/sub", "my team"]) await mkdir(join(root, path), { recursive: true });
   for (const path of ["t/a", "top.yml"])

@@ -75,7 +75,7 @@ test("CRC32 goes to Amazon, MD5 to others, unless the environment says otherwise
   assert.equal(checksumOf({ ...S3_DEFAULTS, endpoint: "s3.eu-west-1.amazonaws.com" }), "crc32");
 });
 
-test("the region comes from AWS_REGION or the server, unless it is configured", async (context) => {
+test("the region comes from AWS_REGION or the server, unless it is configured [slow]", async (context) => {
   const { requests, client } = await startS3(context, { region: "garage" });
   await client({ AWS_REGION: "garage" }).put("a", BODY);
   assert.equal(requests.splice(0).length, 1);
@@ -122,7 +122,7 @@ test("the client is given the regional host for Amazon's global one", async () =
   }
 });
 
-test("small and large bodies go through HTTPS_PROXY, with our certificates", async (context) => {
+test("small and large bodies go through HTTPS_PROXY, with our certificates [slow]", async (context) => {
   const { client, endpoint, requests } = await startS3(context, { isTls: true });
   const tunnels = new Set<number | undefined>();
   const proxy = createServer().on("connect", (request: IncomingMessage, socket) => {

@@ -35,7 +35,7 @@ test("a listing follows its tokens, and retries a bad page without repeating key
   assert.deepEqual(await list([page("a", COMPLETE + token("1"))]), ["a"]);
 });
 
-test("a listing that cannot be completed fails", async () => {
+test("a listing that cannot be completed fails [slow]", async () => {
   const [one, two] = [page("a", TRUNCATED + token("1")), page("b", TRUNCATED + token("2"))];
   for (const [pages, message] of [
     [[page("a", TRUNCATED)], /no continuation token/],

@@ -26,7 +26,7 @@ function placesOf(query: string): {
   };
 }
 
-test("what is said about a part is said about it in another text, too", () => {
+test("what is said about a part is said about it in another text, too [slow]", () => {
   fc.assert(
     fc.property(GENERATED.vector, (node) => {
       const text = print(node);

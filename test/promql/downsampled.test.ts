@@ -57,7 +57,7 @@ for (const [range, stepMs, finest] of [
   ["6h", 6 * HOUR, "1h"],
   ["1d", HOUR, "5m"],
 ] as const) {
-  test(`over whole windows the answer from ${finest} data is that from samples: [${range}]`, async () => {
+  test(`over whole windows the answer from ${finest} data is that from samples: [${range}] [slow]`, async () => {
     const options = graph(10, stepMs);
     for (const name of EXACT) {
       const query = `${name}(m[${range}])`;

@@ -187,7 +187,7 @@ test("topk and bottomk give the same for few and for many", () => {
   }
 });
 
-test("limit_ratio takes a share of the series, and a negative ratio the others", () => {
+test("limit_ratio takes a share of the series, and a negative ratio the others [slow]", () => {
   const many = counters(200);
   const chosen = (query: string) => {
     const { data } = ask(query, many, INSTANT);
@@ -238,7 +238,7 @@ test("a comparison that drops every series keeps the errors and notes of its ope
   assert.match(infos.join(), /might not be a counter/);
 });
 
-test("long chains of operators do not pass the stack", () => {
+test("long chains of operators do not pass the stack [slow]", () => {
   const query = Array.from({ length: 900 }, () => "m_total").join(" + ");
   const result = ask(query, counters(1), INSTANT);
   assert.ok(result.data.kind === "vector");

@@ -71,7 +71,7 @@ function assertNear(found: Row, expected: Row, scale: number): void {
   }
 }
 
-test("groups of parts of the series come to those of all", () => {
+test("groups of parts of the series come to those of all [slow]", () => {
   fc.assert(
     fc.property(fc.constantFrom(...OPS), fc.array(rowsOf(value), { maxLength: 4 }), (op, parts) => {
       const expected = finished(op, gathered(op, parts.flat()));

@@ -180,7 +180,7 @@ test("a partial result of version 2 reads as it did when it was written", () => 
   );
 });
 
-test("a damaged partial result is refused or evaluated, and never traps the kernel", () => {
+test("a damaged partial result is refused or evaluated, and never traps the kernel [slow]", () => {
   const question = { ...over("histogram_quantile(0.5, sum(steady))"), endMs: 50_000 };
   const [{ json }, other] = shardsOf(question, 2) as [QuerySuccess, QuerySuccess];
   let refused = 0;

@@ -37,7 +37,7 @@ const CHAINS: Record<string, (inner: string) => string> = {
 };
 
 for (const [name, wrap] of Object.entries(CHAINS)) {
-  test(`a deep chain of ${name} frees its intermediate label sets`, () => {
+  test(`a deep chain of ${name} frees its intermediate label sets [slow]`, () => {
     const { answer, peakBytes } = evaluated(nested(20, wrap));
     assert.equal(textOf(answer), textOf(evaluated(wrap(relabelled("m", 19))).answer));
     assert.ok(peakBytes < 5_000_000, `${peakBytes} bytes`);

@@ -64,7 +64,7 @@ test("label sets have the same id if and only if they are equal, wherever they c
   );
 });
 
-test("operations give what they give on plain labels", () => {
+test("operations give what they give on plain labels [slow]", () => {
   fc.assert(
     fc.property(
       labelSets,
@@ -106,7 +106,7 @@ test("operations give what they give on plain labels", () => {
   );
 });
 
-test("the order is that of compareLabels, and equal sets keep theirs", () => {
+test("the order is that of compareLabels, and equal sets keep theirs [slow]", () => {
   fc.assert(
     fc.property(labelSets, hashMask, (all, mask) => {
       const table = new LabelTable({ hashMask: mask });

@@ -111,7 +111,7 @@ test("a grid of any values reads back", () => {
   );
 });
 
-test("a vector of any labels and values reads back", () => {
+test("a vector of any labels and values reads back [slow]", () => {
   const labelSet = fc.uniqueArray(
     fc.record({ name: fc.string({ unit: "binary" }), value: fc.string({ maxLength: 40 }) }),
     { selector: ({ name }) => name, maxLength: 4 },
@@ -128,7 +128,7 @@ test("a vector of any labels and values reads back", () => {
   );
 });
 
-test("a large grid reads back however its size is spread over its series", () => {
+test("a large grid reads back however its size is spread over its series [slow]", () => {
   const grid = { startMs: 0, stepMs: 1000, count: 200 };
   const steps = Uint32Array.from({ length: grid.count }, (_, step) => step);
   for (const isLong of [() => true, (i: number) => i < 60, (i: number) => i > 300]) {

@@ -40,7 +40,7 @@ const stamped = (index: BucketIndex): BucketIndex => ({
   blocks: index.blocks.map((block) => ({ ...block, source: "receive", isIngested: true })),
 });
 
-test("a bucket that nobody has indexed, and what ingesters have of the last hours, are one", async () => {
+test("a bucket that nobody has indexed, and what ingesters have of the last hours, are one [slow]", async () => {
   const { gateway, indexes, bucket, clock, registry } = newGateway();
   const nowMs = clock.nowMs();
   const startMs = nowMs - 48 * HOUR_MS;
@@ -308,7 +308,7 @@ test("a bucket that is down does not keep anybody from what ingesters have", asy
   assert.match(second.warnings?.[0] ?? "", /did not come by remote write may be missing/);
 });
 
-test("gateways of the ring: the same order for everybody, another one for each block; who does not answer comes last", async () => {
+test("gateways of the ring: the same order for everybody, another one for each block; who does not answer comes last [slow]", async () => {
   const ring = new Ring({
     replicas: REPLICA_RULES,
     replicationFactor: 3,

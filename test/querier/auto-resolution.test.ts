@@ -133,18 +133,18 @@ test("split, sharded and cached queries are as accurate, also after an explicit 
   }
 });
 
-test("a discarded attempt does not count towards the limits", async () => {
+test("a discarded attempt does not count towards the limits [slow]", async () => {
   fixture.setLimits({ maxFetchedSeriesPerQuery: 1 });
   assert.equal(await resolutionsOf(BURSTY), "raw");
 });
 
-test("late samples that only an ingester has are counted", async () => {
+test("late samples that only an ingester has are counted [slow]", async () => {
   const late = { times: Float64Array.of(START_MS + 2.2 * DAY_MS + 1), values: Float64Array.of(0) };
   ingested = () => seriesSet([encodedSeries(SERIES[0][0], late)]);
   assert.equal(await resolutionsOf(STEADY), "raw,1h");
 });
 
-test("raw blocks answer where the downsampled ones are foreign, outdated or unreadable", async () => {
+test("raw blocks answer where the downsampled ones are foreign, outdated or unreadable [slow]", async () => {
   const other = (ulid = ""): string => `${ulid.slice(0, -4)}ZZZZ`;
   for (const change of [
     (block: IndexedBlock) => {
@@ -159,7 +159,7 @@ test("raw blocks answer where the downsampled ones are foreign, outdated or unre
   }
 });
 
-test("results are annotated where raw data has expired, and only there", async () => {
+test("results are annotated where raw data has expired, and only there [slow]", async () => {
   edit = (block) => (block.resolutionMs === 0 && block.minTimeMs === START_MS ? [] : [block]);
   for (const query of [STEADY, BURSTY, "requests_total"]) {
     const { answer } = await ask(fixture.querier, { query, ...GRAPH });
@@ -169,7 +169,7 @@ test("results are annotated where raw data has expired, and only there", async (
   }
 });
 
-test("a backfill into a day whose raw data has expired neither hides that day nor is hidden", async () => {
+test("a backfill into a day whose raw data has expired neither hides that day nor is hidden [slow]", async () => {
   const times = Float64Array.from({ length: PER_DAY }, (_, i) => START_MS + i * SCRAPE_MS);
   const series = [{ __name__: "backfilled_total" }, SERIES[6][0]].map((labels) =>
     encodedSeries(labels, { times, values: times.map(() => -19) }),
@@ -197,7 +197,7 @@ test("a backfill into a day whose raw data has expired neither hides that day no
   }
 });
 
-test("a raw block wins the windows of a copy that is read beside it, wherever the query starts and ends", async () => {
+test("a raw block wins the windows of a copy that is read beside it, wherever the query starts and ends [slow]", async () => {
   const { blocks } = await index();
   const unrelated = blocks.filter(({ resolutionMs }) => resolutionMs === 0).map(({ ulid }) => ulid);
   const startMs = START_MS + DAY_MS + 67 * 60_000;

@@ -119,7 +119,7 @@ async function merged(copies: { samples: readonly MixedSample[]; samplesMax: num
   return { set, conflicts };
 }
 
-test("property: gaps, chunk bounds and bucket layouts are no conflict", async () => {
+test("property: gaps, chunk bounds and bucket layouts are no conflict [slow]", async () => {
   await fc.assert(
     fc.asyncProperty(mixedSeries, fc.tuple(replica, replica, replica), async (all, replicas) => {
       const copies = replicas.map((one) => ({ ...one, samples: withoutGaps(all, one.gaps) }));
@@ -128,7 +128,7 @@ test("property: gaps, chunk bounds and bucket layouts are no conflict", async ()
   );
 });
 
-test("property: two of three copies win, among floats and histograms with equal sums", async () => {
+test("property: two of three copies win, among floats and histograms with equal sums [slow]", async () => {
   const value = fc.constantFrom<MixedSample[1]>(
     1,
     2,

@@ -68,7 +68,7 @@ test("labels and series", async () => {
   ]);
 });
 
-test("a stored __tenant_id__ is kept as original___tenant_id__", async () => {
+test("a stored __tenant_id__ is kept as original___tenant_id__ [slow]", async () => {
   const up = { __name__: "up", job: "x" };
   const a = [
     series({ ...up, __tenant_id__: "p" }, 1),
@@ -217,7 +217,7 @@ function withTenant(labels: Labels, tenant: string): Labels {
   );
 }
 
-test("each tenant's series are deduplicated by its own replica labels", async () => {
+test("each tenant's series are deduplicated by its own replica labels [slow]", async () => {
   const pair = ["1", "2"].map((replica) => series({ __name__: "up", replica }, 1));
   await using api = queryFixture([new MemoryQueryable({ a: pair, b: pair })]);
   api.setLimits({ queryReplicaLabels: ["replica"] }, "a");

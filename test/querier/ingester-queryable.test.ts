@@ -379,7 +379,7 @@ test("abort ends all requests, and the reason is the answer", async () => {
   assert.deepEqual(ring.requestCounts(), [1, 1, 0]);
 });
 
-test("over HTTP: 500 with the text that names who is missing", async () => {
+test("over HTTP: 500 with the text that names who is missing [slow]", async () => {
   const ring = ringFixture(three([{ behaviour: FAILS }, { isAlive: false }]));
   await using api = queryFixture([ring.queryable], { workerFile: STAND_IN });
   const { status, body } = await api.get("query?query=up");
@@ -389,7 +389,7 @@ test("over HTTP: 500 with the text that names who is missing", async () => {
   assert.equal((await api.get("query?query=up")).status, 200);
 });
 
-test("after a loss all are asked and waited for; an answer without one of them says what it may lack", async () => {
+test("after a loss all are asked and waited for; an answer without one of them says what it may lack [slow]", async () => {
   const lost = { changes: { lostDataAtMs: 1_700_000_000_000 } };
   const whole = ringFixture(three([lost]));
   const answer = await whole.queryable.select("t", SELECT_ALL);

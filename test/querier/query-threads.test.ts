@@ -5,7 +5,7 @@ import { RuleLanes } from "../../src/querier/rule-lanes.ts";
 
 const file = new URL("../testkit/test-worker.ts", import.meta.url);
 
-test("a tenant whose queries never end does not keep another one's from being answered", async () => {
+test("a tenant whose queries never end does not keep another one's from being answered [slow]", async () => {
   const threads = new QueryThreads({ file, threads: 1, queueMax: 10 });
   const never = new AbortController().signal;
   const endless = new AbortController();

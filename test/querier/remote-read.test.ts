@@ -100,7 +100,7 @@ async function read(api: QueryFixture, question: ReadQuestion | Uint8Array): Pro
   return series;
 }
 
-test("series in the order of their labels, samples in the range that was asked for", async () => {
+test("series in the order of their labels, samples in the range that was asked for [slow]", async () => {
   const t = [
     testSeries({ __name__: "up", job: "b" }, 1000, 1000, [1, 0, 1, 0]),
     testSeries({ __name__: "up", job: "a" }, 1000, 1000, [1, -0.5, Infinity, 1e-9]),
@@ -169,7 +169,7 @@ test("replicas and late samples: each sample once, in order [slow]", async () =>
   );
 });
 
-test("a staleness marker stays one", async () => {
+test("a staleness marker stays one [slow]", async () => {
   const columns = columnsOf([
     [1000, 1],
     [2000, "stale"],
@@ -305,7 +305,7 @@ test("an answer may have more frames than a call may have arguments [slow]", () 
   assert.equal(answer.ok ? answer.samples : answer.message, 130_000);
 });
 
-test("the range of the hints replaces that of the query, bound by bound", async () => {
+test("the range of the hints replaces that of the query, bound by bound [slow]", async () => {
   const ReadRequest = protobuf
     .parse(
       `syntax = "proto3";

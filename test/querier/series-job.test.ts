@@ -34,7 +34,7 @@ test("label sets as a plain sort and JSON.stringify write them", () => {
   );
 });
 
-test("more series than fit in one text", () => {
+test("more series than fit in one text [slow]", () => {
   const sets = Array.from({ length: 25_000 }, (_, i) => [{ name: "n", value: `${i + 100_000}` }]);
   const expected = sets.map(([label]) => ({ n: label?.value }));
   assert.deepEqual(JSON.parse(jsonOf(sets)), expected);

@@ -26,7 +26,7 @@ const pair = (job: string) => [
   ),
 ];
 
-test("replicas of a pair are one series, by the tenant's limits or by the request's parameters", async () => {
+test("replicas of a pair are one series, by the tenant's limits or by the request's parameters [slow]", async () => {
   await using api = queryFixture([new MemoryQueryable({ t: [...pair("x"), ...pair("y")] })]);
   const rate = `query?query=rate(hits[10m])&time=${NOW_S - 300}`;
   assert.equal((await api.get(rate)).body.data.result.length, 4);

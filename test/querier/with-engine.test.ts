@@ -69,7 +69,7 @@ test("errors of the evaluation, limits on samples", async () => {
   assert.deepEqual([twice.status, twice.body.errorType], [422, "execution"]);
 });
 
-test("a truly heavy query is stopped by its client's timeout", async () => {
+test("a truly heavy query is stopped by its client's timeout [slow]", async () => {
   await using api = queryFixture([new MemoryQueryable({ t: stored })]);
   assert.equal((await api.get(`query?query=sum(hits)&time=${NOW_S}`)).status, 200);
   // Eleven million inner steps, and 600,000 of them sorted for each of 11,000 windows: hours.

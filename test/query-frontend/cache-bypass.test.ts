@@ -41,7 +41,7 @@ test("a query bypasses the cache when less than half of it could be cached, what
   assert.match(await fixture.registry.metrics(), /cache_skipped_total\{reason="small"\} 2$/m);
 });
 
-test("a query with an offset or @ uses the cache however short it is", async () => {
+test("a query with an offset or @ uses the cache however short it is [slow]", async () => {
   await using fixture = opened();
   for (const query of ["m or m offset 50m", "m @ end()"]) {
     const asked = { ...LAST_HOUR, query, startMs: NOW_MS - 15 * MINUTE_MS };
@@ -51,7 +51,7 @@ test("a query with an offset or @ uses the cache however short it is", async () 
   }
 });
 
-test("a query that keeps to a limit only in pieces is answered each time", async () => {
+test("a query that keeps to a limit only in pieces is answered each time [slow]", async () => {
   await using fixture = opened();
   const expected = await ask(fixture.querier, LAST_HOUR);
   fixture.setLimits({ maxFetchedSeriesPerQuery: 1 });

@@ -55,7 +55,7 @@ test("the second time nothing is asked, and half of it is at hand when more is w
   assert.equal(await askedSteps(fixture, more), 120);
 });
 
-test("the warning about an offset's arithmetic is cached, and only for the text that has it", async () => {
+test("the warning about an offset's arithmetic is cached, and only for the text that has it [slow]", async () => {
   await using fixture = opened();
   const warned = { ...QUESTION, query: "1 + m offset -(1m) * 2" };
   assert.equal((await ask(fixture.querier, warned)).answer?.warnings.length, 1);
@@ -66,7 +66,7 @@ test("the warning about an offset's arithmetic is cached, and only for the text 
   assert.equal(await askedSteps(fixture, plain), 0);
 });
 
-test("what was said about a query is at its place in another text of it", async () => {
+test("what was said about a query is at its place in another text of it [slow]", async () => {
   await using fixture = opened();
   const texts = ["rate(m[5m])", "# new\nrate(m[5m])", " rate( m[5m] )", "#\n\n  rate(\nm [5m])"];
   for (const text of [...texts, ...texts]) await askedSteps(fixture, { ...QUESTION, query: text });
@@ -107,14 +107,14 @@ test("the figures about repaired buckets are those of the whole query, split or 
   assert.equal(await askedSteps(fixture, question), 0);
 });
 
-test("a power of a negative number is not the negative of a power", async () => {
+test("a power of a negative number is not the negative of a power [slow]", async () => {
   await using fixture = opened();
   for (const query of ["(-2) ^ m", "-2 ^ m"]) {
     assert.equal(await askedSteps(fixture, { ...QUESTION, query }), STEPS);
   }
 });
 
-test("pieces may not be larger together than one answer, new or kept", async () => {
+test("pieces may not be larger together than one answer, new or kept [slow]", async () => {
   await using fixture = opened();
   await askedSteps(fixture);
   // Three pieces of some 1,000 characters.
@@ -125,7 +125,7 @@ test("pieces may not be larger together than one answer, new or kept", async () 
   assert.equal(await askedSteps(fixture), 0);
 });
 
-test("what is not kept: no-store, steps off the grid, other steps, other options", async () => {
+test("what is not kept: no-store, steps off the grid, other steps, other options [slow]", async () => {
   await using fixture = opened();
   assert.equal(await askedSteps(fixture, { ...QUESTION, noStore: true }), STEPS);
   assert.equal(await askedSteps(fixture), STEPS);
@@ -172,7 +172,7 @@ test("an info is told only if it is about the steps that are wanted", async () =
   assert.equal(await askedSteps(fixture, { ...hour, startMs: hour.startMs + 30 * MINUTE_MS }), 30);
 });
 
-test("tenants have nothing in common, whatever they call themselves", async () => {
+test("tenants have nothing in common, whatever they call themselves [slow]", async () => {
   await using fixture = opened();
   await askedSteps(fixture);
   const request = { ...QUESTION, lookbackMs: undefined, timeoutMs: undefined, limit: 0 };
@@ -211,7 +211,7 @@ test("steps that are added to an entry do not lengthen the life of those in the 
   assert.equal(await askedSteps(fixture, later), 21 + 5);
 });
 
-test("the short life goes by what steps read, and by the tenant's limits", async () => {
+test("the short life goes by what steps read, and by the tenant's limits [slow]", async () => {
   const cases = [
     { query: "m offset 15m", limits: {}, asked: [0, 6] },
     { query: "m @ end()", limits: {}, asked: [0, 60] },

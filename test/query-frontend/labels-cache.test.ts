@@ -178,7 +178,7 @@ test("series are kept when they are asked for again, whatever the limit", async 
   assert.equal(await hits(fixture), 2);
 });
 
-test("long lists of series come from a querier as they are", async () => {
+test("long lists of series come from a querier as they are [slow]", async () => {
   const stored = [seriesAt("old", 3 * DAY_MS)];
   await using fixture = opened(stored);
   const { frontend, ingester } = fixture;

@@ -139,7 +139,7 @@ test("series of histograms, and those that change type, are joined and clipped",
   );
 });
 
-test("a result with many series is read, joined, clipped and written in steps", () => {
+test("a result with many series is read, joined, clipped and written in steps [slow]", () => {
   const all = Array.from({ length: 3000 }, (_, i) => ({
     labels: labelsOf({ id: `${(i * 7919) % 3000}` }),
     values: i % 2 === 0 ? [i, null] : [null, i],
@@ -159,7 +159,7 @@ test("a result with many series is read, joined, clipped and written in steps", 
   assert.deepEqual(stepped(inSteps.clipMatrix(joined, { startMs: 0, endMs: 0 })), pieces[0]);
 });
 
-test("a few long series are read and written in steps too", async () => {
+test("a few long series are read and written in steps too [slow]", async () => {
   const values = Array.from({ length: 11_000 }, (_, at) => [at, "0.12345678901234567"]);
   const result = Array.from({ length: 40 }, (_, i) => ({ metric: { i: String(i) }, values }));
   const json = Buffer.from(JSON.stringify({ resultType: "matrix", result }));

@@ -37,7 +37,7 @@ const instant = (query: string): Question => ({
   stepMs: 0,
 });
 
-test("a query has shards as soon as it is known to read many series", async () => {
+test("a query has shards as soon as it is known to read many series [slow]", async () => {
   const service = fixture.inShardsOf(10);
   const shardsOf = async (query: string): Promise<number> => {
     const stats = newQueryStats();
@@ -73,7 +73,7 @@ function indexHas(seriesCount: number): void {
   index.statistics = { ...NO_STATISTICS, labels: [{ ...name, seriesCount }] };
 }
 
-test("a query that was not asked yet has shards if the index has many series for it", async () => {
+test("a query that was not asked yet has shards if the index has many series for it [slow]", async () => {
   const newFrontend = (): QueryService =>
     fixture.frontendWith({ splitIntervalMs: 2 * MINUTE_MS, seriesPerShard: 10 });
   const isSharded = async (service: QueryService, query: string): Promise<boolean> => {
@@ -152,7 +152,7 @@ test("groups that would fill the memory of whoever puts them together are left w
   assert.deepEqual(answers, [0]);
 });
 
-test("limits are those of the whole query", async () => {
+test("limits are those of the whole query [slow]", async () => {
   const service = fixture.inShardsOf(0);
   for (const [seriesMax, failure] of [
     [40, undefined],

@@ -26,7 +26,7 @@ import { ask, frontendFixture } from "./frontend-fixture.ts";
 const EMPTY: BucketIndex = { blocks: [], deletionMarks: [], updatedAtMs: 0 };
 const FIRST_DAY: BucketIndex = { ...EMPTY, blocks: [indexed(ulid(1), 0, 12 * HOUR_MS)] };
 
-test("only splits with the frontend's views are cached", async (t) => {
+test("only splits with the frontend's views are cached [slow]", async (t) => {
   const cases: [string, BucketIndex, BucketIndex, string[], number][] = [
     ["the same", FIRST_DAY, FIRST_DAY, [deletionsView("t", "")], 48],
     ["a block that only the querier has", EMPTY, FIRST_DAY, [], 24],

@@ -51,7 +51,7 @@ test("chunks are as long as those in memory, and there are none before the data 
   assert.equal(chunks(1, 2, 50), 0);
 });
 
-test("a query that would read too much is refused, with the selector that costs most", async () => {
+test("a query that would read too much is refused, with the selector that costs most [slow]", async () => {
   const ingester = await IngesterFixture.start();
   const pods = Array.from({ length: 30 }, (_, i) => ({ __name__: "busy", pod: `${i}` }));
   await ingester.push(
@@ -88,7 +88,7 @@ test("a query that would read too much is refused, with the selector that costs 
   assert.equal(line?.fields["estimated_series_count"], 1);
 });
 
-test("who cannot be estimated is asked: an ingester does not answer, or not in time", async () => {
+test("who cannot be estimated is asked: an ingester does not answer, or not in time [slow]", async () => {
   const failing: TenantStatistics = {
     userStats: () => Promise.reject(new Error("not asked")),
     labelStatistics: () => Promise.reject(new OpError("too-many-unhealthy-instances", "gone")),

@@ -340,7 +340,7 @@ for (const hasPush of [false, true]) {
   });
 }
 
-test("the record follows the newest ingester, also one without pushes, until it leaves", async () => {
+test("the record follows the newest ingester, also one without pushes, until it leaves [slow]", async () => {
   const { clock, newRing, outsideWarning } = newSite();
   const first = newRing();
   const members = await first.startAll();

@@ -17,7 +17,7 @@ async function outdated(site = newSite()) {
 }
 
 for (const end of ["meets the later ring", "is given up"]) {
-  test(`an outdated ring warns across restarts, until it ${end}`, async () => {
+  test(`an outdated ring warns across restarts, until it ${end} [slow]`, async () => {
     const { start, stale, later, bucket } = await outdated();
     const restored = await start(stale);
     await restored.push(15);
@@ -33,7 +33,7 @@ for (const end of ["meets the later ring", "is given up"]) {
   });
 }
 
-test("empty disks that start first do not make an outdated ring current", async () => {
+test("empty disks that start first do not make an outdated ring current [slow]", async () => {
   const { start, stale } = await outdated();
   const empty = await start();
   await empty.push(15);
@@ -60,14 +60,14 @@ test("tokens files keep a ring current that a crash has taken back", async () =>
   assert.equal((await start({ ...second.snapshot(), ring: first.snapshot().ring })).absent(), "");
 });
 
-test("another cluster's open record does not stop the generation", async () => {
+test("another cluster's open record does not stop the generation [slow]", async () => {
   const site = newSite();
   await site.start();
   const { start, stale } = await outdated(site);
   assert.match((await start(stale)).absent(), OUTDATED);
 });
 
-test("all members adopt the generation of the last start, so that it outlasts that member", async () => {
+test("all members adopt the generation of the last start, so that it outlasts that member [slow]", async () => {
   const { start } = newSite();
   const again = await start((await start()).snapshot(), { names: ["a", "b", "c", "d", "e"] });
   await again.push(30);
@@ -98,7 +98,7 @@ test("a generation is not taken along to another cluster's record", () => {
 });
 
 for (const how of ["is down", "has the record ended"]) {
-  test(`a member that was cut off keeps no warning if it catches up while the bucket ${how}`, async () => {
+  test(`a member that was cut off keeps no warning if it catches up while the bucket ${how} [slow]`, async () => {
     const { start, bucket } = newSite();
     const first = await start();
     await first.stop();

@@ -99,7 +99,7 @@ test("repair does not end the loss of only copies that were days old and not upl
   assert.match(warningOf([gone, member("b", { closed: [lossMark(gone)] })]), /fewer copies/);
 });
 
-test("an empty disk does not report a lost one's samples as uploaded within the retention", async () => {
+test("an empty disk does not report a lost one's samples as uploaded within the retention [slow]", async () => {
   const clock = new TestClock(NOW_MS);
   const own = {
     instance: member("a", { uploadedUntilMs: ago(44) }, { lostDataAtMs: ago(11.75) }),

@@ -10,7 +10,7 @@ import type { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 
 import { type Cluster, LOST, NAMES, newSite, OUTDATED } from "./site-fixture.ts";
 
-test("snapshots of all members from before their WALs were replaced are lost disks", async () => {
+test("snapshots of all members from before their WALs were replaced are lost disks [slow]", async () => {
   const { start } = newSite();
   const first = await start();
   await first.push(5);
@@ -28,7 +28,7 @@ for (const [since, happen] of Object.entries({
   "a push and a stop": (cluster: Cluster) => cluster.push(5).then(() => cluster.stop()),
   "a minute of pushes and a kill": (cluster: Cluster) => cluster.push(65),
 })) {
-  test(`snapshots of all members from before ${since} are lost disks`, async () => {
+  test(`snapshots of all members from before ${since} are lost disks [slow]`, async () => {
     const { start } = newSite();
     const first = await start();
     await first.push(5);
@@ -76,7 +76,7 @@ test("a start that cannot read the bucket does not hide the restore from the nex
   assert.match((await start(blind.snapshot())).warning(), LOST);
 });
 
-test("stops, kills and power cuts of all members are no loss, whatever the clock does", async () => {
+test("stops, kills and power cuts of all members are no loss, whatever the clock does [slow]", async () => {
   const { start } = newSite();
   const random = new SeededRandom(1);
   let cluster = await start();
@@ -96,7 +96,7 @@ for (const [last, isLost] of [
   ["a flush, a restart and a kill", true],
   ["a flush and a kill on other disks", true],
 ] as const) {
-  test(`empty disks that meet the old ring after ${last} ${isLost ? "warn" : "do not warn"}`, async () => {
+  test(`empty disks that meet the old ring after ${last} ${isLost ? "warn" : "do not warn"} [slow]`, async () => {
     const { start } = newSite();
     let old = await start();
     await old.stop({ flush: last !== "a stop" });
@@ -118,7 +118,7 @@ for (const [last, isLost] of [
 
 for (const isRelease of [false, true]) {
   for (const disks of ["the same", "other"]) {
-    test(`a flush does not cover a later run on ${disks} disks without the bucket${isRelease ? ", known to a release" : ""}`, async () => {
+    test(`a flush does not cover a later run on ${disks} disks without the bucket${isRelease ? ", known to a release" : ""} [slow]`, async () => {
       const { bucket, start } = newSite();
       const first = await start();
       await first.stop({ flush: true });
@@ -158,7 +158,7 @@ test("a flush counts if the bucket can be read only after the rings have met", a
   assert.equal(empty.warning(), "");
 });
 
-test("a flush does not hide a loss that the members learned of from the old ring", async () => {
+test("a flush does not hide a loss that the members learned of from the old ring [slow]", async () => {
   const { start } = newSite();
   const old = await start();
   const empty = await start();
@@ -227,7 +227,7 @@ for (const isGone of [false, true]) {
 
 for (const flush of [false, true]) {
   for (const how of ["empty disks", "a start without the bucket", "a forget", "older disks"]) {
-    test(`a stale flush ${flush ? "stands for a later one" : "hides no later run"} after ${how}`, async () => {
+    test(`a stale flush ${flush ? "stands for a later one" : "hides no later run"} after ${how} [slow]`, async () => {
       const { start, bucket } = newSite();
       const first = await start();
       await first.stop({ flush: true });
@@ -273,7 +273,7 @@ for (const hasTokens of [false, true]) {
   });
 }
 
-test("the later run of a departed name is a new loss, once", async () => {
+test("the later run of a departed name is a new loss, once [slow]", async () => {
   const { start } = newSite();
   const first = await start();
   await first.stop({ flush: true });
@@ -301,7 +301,7 @@ for (const names of ["bac", "bca", "cab", "xab", "cxb"]) {
 
 for (const flush of [false, true]) {
   for (const isBlind of [false, true]) {
-    test(`a restore under new names finds a later ${flush ? "flush" : "run"} of the old ones${isBlind ? ", after a start without the bucket" : ""}`, async () => {
+    test(`a restore under new names finds a later ${flush ? "flush" : "run"} of the old ones${isBlind ? ", after a start without the bucket" : ""} [slow]`, async () => {
       const { start, bucket } = newSite();
       const first = await start();
       await first.stop({ flush: true });
@@ -333,7 +333,7 @@ for (const pauseMs of [3_600_000, -3_600_000]) {
     assert.match((await start({ ...stale, disks: [] })).absent(), OUTDATED);
   });
 
-  test(`renames, restarts and the reuse of old names are no loss, ${pauseMs} ms apart`, async () => {
+  test(`renames, restarts and the reuse of old names are no loss, ${pauseMs} ms apart [slow]`, async () => {
     const { start } = newSite();
     let cluster = await start();
     for (const names of ["xyz", "xyz", "pqr", "xyz", "xyzab", "xyzab"]) {

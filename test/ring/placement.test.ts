@@ -26,7 +26,7 @@ test("each instance owns the same, at every size from 3 to 100 [slow]", () => {
   }
 });
 
-test("each instance of a zone owns the same of the zone", () => {
+test("each instance of a zone owns the same of the zone [slow]", () => {
   const all = grow({ count: 60, zones: ["a", "b", "c"] });
   for (let count = 6; count <= 60; count += 6) {
     const view = viewOf(alive(...all.slice(0, count)), { zoneAware: true });
@@ -85,7 +85,7 @@ test("so it is when some are there already, whatever the ids of those that come 
   }
 });
 
-test("those that join at once in three zones own the same of their zone, and hold the same of all", () => {
+test("those that join at once in three zones own the same of their zone, and hold the same of all [slow]", () => {
   for (const count of [3, 4, 5, 10, 30]) {
     const all = joinAtOnce(pendingOnes(count, ["a", "b", "c"]), true);
     const view = viewOf(alive(...all), { zoneAware: true });

@@ -64,7 +64,7 @@ function naivePush(groups: readonly QuorumGroup[], answers: readonly Answer[]): 
   return "stored";
 }
 
-test("the verdict after each answer is that of the plain rule, and the last one is one", () => {
+test("the verdict after each answer is that of the plain rule, and the last one is one [slow]", () => {
   fc.assert(
     fc.property(anyPush, ({ groups, answers }) => {
       const quorum = new WriteQuorum(groups);

@@ -51,7 +51,7 @@ for (const [since, happen] of Object.entries(SINCE)) {
   }
 }
 
-test("stops, kills and power cuts at any moment are no loss", async () => {
+test("stops, kills and power cuts at any moment are no loss [slow]", async () => {
   const scene = await Scene.start();
   const random = new SeededRandom(1);
   for (let round = 0; round < 18; round++) {

@@ -61,7 +61,7 @@ test("the tombstone takes the place of what was to be told of the head; tokens a
   assert.equal(a.metricsState.queue.length, 2);
 });
 
-test("members that hear of instances from two sides, some twice, hold the same ring", () => {
+test("members that hear of instances from two sides, some twice, hold the same ring [slow]", () => {
   fc.assert(
     fc.property(fc.array(anyInstance, { maxLength: 8 }), fc.nat(8), (said, cut) => {
       // Times of the test clock, so that no tombstone is old.

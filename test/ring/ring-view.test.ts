@@ -16,7 +16,7 @@ test("owners are those of a plain walk", () => {
   );
 });
 
-test("rows are written to the first of a plain walk that take writes, in distinct zones", () => {
+test("rows are written to the first of a plain walk that take writes, in distinct zones [slow]", () => {
   fc.assert(
     fc.property(anyView, (view) => {
       for (const key of keys(view)) {
@@ -72,7 +72,7 @@ test("three instances are a single set, whatever the order of the walk", () => {
   assert.deepEqual([...new Set(keys(view).map((key) => view.writeSetIndex(key)))], [0]);
 });
 
-test("the only write set is that of every key, and there is one while no more take writes than there are copies", () => {
+test("the only write set is that of every key, and there is one while no more take writes than there are copies [slow]", () => {
   const seen = { only: 0, several: 0 };
   fc.assert(
     fc.property(anyView, (view) => {

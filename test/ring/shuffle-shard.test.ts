@@ -257,7 +257,7 @@ class LivingRing {
   }
 }
 
-test("who was in the shard at any time within the look-back is read, as long as it is in the ring", () => {
+test("who was in the shard at any time within the look-back is read, as long as it is in the ring [slow]", () => {
   let replaced = 0;
   fc.assert(
     fc.property(

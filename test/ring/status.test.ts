@@ -66,7 +66,7 @@ test("a member of a zone that has no tokens yet owns nothing, and changes no oth
   for (const [id, part] of before) near(after.get(id), part);
 });
 
-test("what one holds is the ranges that it is an owner of", () => {
+test("what one holds is the ranges that it is an owner of [slow]", () => {
   fc.assert(
     fc.property(anyView, (view) => {
       const held = heldShares(view);
@@ -110,7 +110,7 @@ function naiveImpact(view: RingView, without: Member | undefined): Record<string
   return impact;
 }
 
-test("what would be below quorum is what plain walks find, with and without each instance", () => {
+test("what would be below quorum is what plain walks find, with and without each instance [slow]", () => {
   fc.assert(
     fc.property(anyView, (view) => {
       for (const without of [undefined, ...view.members]) {
@@ -205,7 +205,7 @@ test("the status shows each member as it is now, and sums by zone", () => {
   assert.equal(status.zoneAware, true);
 });
 
-test("a status survives JSON, whatever the ring", () => {
+test("a status survives JSON, whatever the ring [slow]", () => {
   fc.assert(
     fc.property(anyMembers, (members) => {
       const ring = new Ring(OPTIONS);

@@ -64,7 +64,7 @@ for (const how of ["in turn", "at once"] as const) {
     [1, 2, 0],
     [2, 0, 1],
   ]) {
-    test(`disks ${order.join()} under the names ${NAMES.join()}, started ${how}, have lost nothing`, async () => {
+    test(`disks ${order.join()} under the names ${NAMES.join()}, started ${how}, have lost nothing [slow]`, async () => {
       const scene = await Scene.start();
       const disks = await scene.stop();
       await scene.start(
@@ -78,14 +78,14 @@ for (const how of ["in turn", "at once"] as const) {
     });
   }
 
-  test(`a disk whose name was taken is lost if it does not return, started ${how}`, async () => {
+  test(`a disk whose name was taken is lost if it does not return, started ${how} [slow]`, async () => {
     const scene = await Scene.start();
     const [, b, c] = await scene.stop();
     await scene.start([b!, new MemoryFileSystem(), c!], how);
     assert.ok(scene.gone.includes("a"));
   });
 
-  test(`a disk whose name was taken is lost if it returns from a snapshot, started ${how}`, async () => {
+  test(`a disk whose name was taken is lost if it returns from a snapshot, started ${how} [slow]`, async () => {
     const scene = await Scene.start();
     const old = await scene.stop();
     await scene.start(old, how);

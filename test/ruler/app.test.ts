@@ -45,7 +45,7 @@ test("the page lists the tenant, and the rules whose selectors match no series [
   await stop();
 });
 
-test("groups are stored, read back unchanged and deleted, as Grafana and mimirtool expect", async () => {
+test("groups are stored, read back unchanged and deleted, as Grafana and mimirtool expect [slow]", async () => {
   const { call, data, stop } = await start();
   assert.equal((await data("status/buildinfo")).features.ruler_config_api, "true");
   const missing = await call("GET", `${CONFIG}/test/test`);
@@ -126,7 +126,7 @@ test("a large group is parsed in another thread, with the same result [slow]", a
   await parser.close();
 });
 
-test("limits and protected namespaces refuse a change; a replacement is allowed at the limit", async () => {
+test("limits and protected namespaces refuse a change; a replacement is allowed at the limit [slow]", async () => {
   const { call, stop } = await start([
     "-ruler.max-rules-per-rule-group=1",
     "-ruler.max-rule-groups-per-tenant=2",
@@ -158,7 +158,7 @@ test("limits and protected namespaces refuse a change; a replacement is allowed 
   await stop();
 });
 
-test("changing rules needs the scope `rules`, and source tenants must be readable", async () => {
+test("changing rules needs the scope `rules`, and source tenants must be readable [slow]", async () => {
   const disk = new MemoryFileSystem();
   const credentials = [
     { name: "others", tenants: ["*"], scopes: ["read", "write", "admin"] },
@@ -270,7 +270,7 @@ test("rules read and write floats, native histograms and other tenants, and aler
   await stop();
 });
 
-test("the rules API filters and pages", async () => {
+test("the rules API filters and pages [slow]", async () => {
   const { call, data, groups, stop } = await start(FEDERATION);
   const record = { record: "r", expr: "sum  by(a)(up)" };
   const alert = { alert: "A", expr: "up", labels: { team: "x" } };
@@ -376,7 +376,7 @@ test("an external URL that is not an absolute http(s) URL is reported at the sta
   }
 });
 
-test("a namespace's limits replace the tenant's, and count only its own groups", async () => {
+test("a namespace's limits replace the tenant's, and count only its own groups [slow]", async () => {
   const { call, stop } = await start([
     '-ruler.max-rule-groups-per-tenant-by-namespace={"small":1}',
     '-ruler.max-rules-per-rule-group-by-namespace={"small":1}',
@@ -408,7 +408,7 @@ test("the links of graphLink and tableLink open their query in Explore [slow]", 
   await stop();
 });
 
-test("listing all groups does not count as a poll of rule files", async () => {
+test("listing all groups does not count as a poll of rule files [slow]", async () => {
   const disk = new MemoryFileSystem();
   await disk.makeDirectory("/rules/t");
   const file = JSON.stringify({ groups: [{ ...GROUP, rules: [{ record: "r", expr: "1" }] }] });

@@ -170,7 +170,7 @@ class Rig {
   }
 }
 
-test("stale markers do not depend on where steps end, also after an evaluation over the limit", async () => {
+test("stale markers do not depend on where steps end, also after an evaluation over the limit [slow]", async () => {
   for (const [options, blocks] of [
     [{}, 1],
     [SMALL_STEPS, 4],
@@ -267,7 +267,7 @@ test("a source tenant's limits and the reach of a selector count", async () => {
   await rig.run(0, /Wrote 5 samples/);
 });
 
-test("series retention counts for inputs that it may select, and for results that it does", async () => {
+test("series retention counts for inputs that it may select, and for results that it does [slow]", async () => {
   for (const [expr, selector, status, text] of [
     ["up", '{job="debug"}', 1, /rule "r" .*compactor_series_retention for {job="debug"} of 1m/],
     ['up{job!="debug"}', '{job="debug"}', 0, /Wrote 5/],
@@ -356,7 +356,7 @@ test("a rule with a tiny interval that always fails is reported after few querie
   await rig.run(1, /exceeded limit of 1/);
 });
 
-test("in a cluster, a rule waits until the blocks of the rules that it reads are indexed", async () => {
+test("in a cluster, a rule waits until the blocks of the rules that it reads are indexed [slow]", async () => {
   const rig = new Rig({ isSingleProcess: false });
   await writeBucketIndex(rig.bucket, "t", await rig.index());
   const second = { record: "r", expr: 'r{kind="first"}', labels: { kind: "second" } };

@@ -43,7 +43,7 @@ test("the next owner does not repeat an alert that ended while another rule was 
   );
 });
 
-test("the next owner makes up an alerting rule that was behind the others", async () => {
+test("the next owner makes up an alerting rule that was behind the others [slow]", async () => {
   const world = new World();
   world.scripts.set("up", (second) => [sample({}), ...(second >= 420 ? [sample({ n: "2" })] : [])]);
   world.scripts.set("far", failing(world, 30, 440));
@@ -58,7 +58,7 @@ test("the next owner makes up an alerting rule that was behind the others", asyn
   assert.equal(sentOf(world)[0]?.[1], 360);
 });
 
-test("a rule waits for every earlier rule that its selectors may match, and for no other", async () => {
+test("a rule waits for every earlier rule that its selectors may match, and for no other [slow]", async () => {
   const world = new World();
   const byPattern = 'sum({__name__=~"job:.+"})';
   const otherKind = 'job:flaky{kind="b"} or up{from="job:flaky"}';
@@ -134,7 +134,7 @@ async function withTwoGroups(isDown: (now: number) => boolean): Promise<World> {
 }
 
 for (const outage of ["the ruler", "storage"]) {
-  test(`after an outage of ${outage}, a group does not overtake another that it reads`, async () => {
+  test(`after an outage of ${outage}, a group does not overtake another that it reads [slow]`, async () => {
     const world = await withTwoGroups((now) => outage === "storage" && now > 150 && now <= 750);
     await world.until(150);
     if (outage === "the ruler") await world.stop("a");
@@ -146,7 +146,7 @@ for (const outage of ["the ruler", "storage"]) {
   });
 }
 
-test("a rule that is late does not wait long for another group that keeps failing", async () => {
+test("a rule that is late does not wait long for another group that keeps failing [slow]", async () => {
   const world = new World();
   world.scripts.set("far", failing(world, 30, Infinity));
   world.scripts.set("first", () => [sample({})]);
@@ -166,7 +166,7 @@ test("a rule that is late does not wait long for another group that keeps failin
 });
 
 for (const outage of ["the ruler", "storage"]) {
-  test(`after an outage of ${outage} beyond the catch-up, a gap in recorded series ends no alert`, async () => {
+  test(`after an outage of ${outage} beyond the catch-up, a gap in recorded series ends no alert [slow]`, async () => {
     const world = new World();
     const options = { maxCatchUpMs: 300_000 };
     const check = outage === "storage" ? failing(world, 150, 750) : () => undefined;

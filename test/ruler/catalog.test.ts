@@ -21,13 +21,13 @@ for (const failing of ["get", "list"]) {
   });
 }
 
-test("an empty namespace is not an empty list of rules", async (t) => {
+test("an empty namespace is not an empty list of rules [slow]", async (t) => {
   const { call, stop } = await start();
   t.after(stop);
   assert.equal((await call("GET", "/prometheus/config/v1/rules/")).status, 404);
 });
 
-test("objects that do not respond delay other tenants for seconds only", async () => {
+test("objects that do not respond delay other tenants for seconds only [slow]", async () => {
   const world = new World();
   const rules = [{ record: "r", expr: "up" }];
   await world.put(rules);
@@ -45,7 +45,7 @@ test("objects that do not respond delay other tenants for seconds only", async (
   assert.equal((await world.status("bad")).length, 40);
 });
 
-test("nor do they keep their tenant's other groups from loading", async () => {
+test("nor do they keep their tenant's other groups from loading [slow]", async () => {
   const world = new World();
   for (let at = 0; at < 40; at++)
     await world.put([{ record: "r", expr: "up" }], { name: `g${at}` });

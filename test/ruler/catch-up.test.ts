@@ -38,7 +38,7 @@ test("nor does a restart while storage fails such a group [slow]", async () => {
   assert.deepEqual(times(world), [6000, 16_800]);
 });
 
-test("a bucket that hangs costs a group with a short interval no evaluation", async () => {
+test("a bucket that hangs costs a group with a short interval no evaluation [slow]", async () => {
   const world = new World();
   world.scripts.set("up", () => ONE);
   await world.start("a");
@@ -93,7 +93,7 @@ for (const [when, failsAt, gap] of [
   ["before", 150, [120, 360]],
   ["in", 575, [580, 600]],
 ] as const) {
-  test(`a new owner does not repeat a resolution from ${when} an outage of the bucket`, async () => {
+  test(`a new owner does not repeat a resolution from ${when} an outage of the bucket [slow]`, async () => {
     const world = new World();
     world.scripts.set("up", (at) => (at >= gap[0] && at < gap[1] ? [] : ONE));
     await world.start("a");
@@ -115,7 +115,7 @@ for (const [when, failsAt, gap] of [
   });
 }
 
-test("a group with a long interval stores its alerts once the bucket has recovered", async () => {
+test("a group with a long interval stores its alerts once the bucket has recovered [slow]", async () => {
   const world = new World();
   world.scripts.set("up", (at) => (at < 6000 ? ONE : []));
   await world.start("a");

@@ -41,7 +41,7 @@ for (const [interval, restart] of [
   });
 }
 
-test("a group with a long interval that is deleted and created again loses no sample", async () => {
+test("a group with a long interval that is deleted and created again loses no sample [slow]", async () => {
   const world = new World();
   world.scripts.set("up", () => ONE);
   await world.start("a");
@@ -61,7 +61,7 @@ test("a group with a long interval that is deleted and created again loses no sa
 });
 
 for (const end of ["lives", "is dead"]) {
-  test(`a group that is created again ignores the progress of an earlier owner that ${end}`, async () => {
+  test(`a group that is created again ignores the progress of an earlier owner that ${end} [slow]`, async () => {
     const world = new World();
     world.scripts.set("up", () => ONE);
     const put = () => world.put([{ record: "r", expr: "up" }]);
@@ -179,7 +179,7 @@ test("a deleted group's rule that is added to a busy group loses no sample", asy
   );
 });
 
-test("nor if that group is on another ruler, whose last report lacks the rule", async () => {
+test("nor if that group is on another ruler, whose last report lacks the rule [slow]", async () => {
   const world = new World();
   world.scripts.set("up", () => ONE);
   world.scripts.set("new", () => {
@@ -281,7 +281,7 @@ for (const [when, createdAt, restarts] of [
   ["as the bucket recovers", 201, false],
   ["after a restart", 300, true],
 ] as const) {
-  test(`a group that is deleted in a bucket outage starts anew if it is created ${when}`, async () => {
+  test(`a group that is deleted in a bucket outage starts anew if it is created ${when} [slow]`, async () => {
     const world = new World();
     const now = (): number => secondOf(world.clock.nowMs());
     world.scripts.set("up", () => [sample({})]);

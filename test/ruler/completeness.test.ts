@@ -64,7 +64,7 @@ test("two spikes during a hold do not add up to `for`", async () => {
   assert.deepEqual(starts(world), [240]);
 });
 
-test("a next owner waits for the senders that the last one was waiting for", async () => {
+test("a next owner waits for the senders that the last one was waiting for [slow]", async () => {
   const world = await withAlert((at, now) => (at < 240 || now > 880 ? ONE : []));
   world.writeFault = UNAVAILABLE;
   await world.until(770);
@@ -74,7 +74,7 @@ test("a next owner waits for the senders that the last one was waiting for", asy
   assert.deepEqual([starts(world), ends(world)], [[60], []]);
 });
 
-test("an outage is measured from its start if writes fail only after reads have recovered", async () => {
+test("an outage is measured from its start if writes fail only after reads have recovered [slow]", async () => {
   const world = new World();
   world.scripts.set("up", (at) => {
     if (now(world) > 150 && now(world) < 700) throw UNAVAILABLE;
@@ -101,7 +101,7 @@ test("a next owner keeps alerts whose rule has been unreadable for longer than t
   assert.deepEqual([starts(world), ends(world)], [[60], []]);
 });
 
-test("an alert that ended early in a long catch-up is sent as resolved", async () => {
+test("an alert that ended early in a long catch-up is sent as resolved [slow]", async () => {
   const world = await withAlert((at, now) => {
     if (now > 150 && now < 1500) throw UNAVAILABLE;
     return at < 240 ? ONE : [];
@@ -110,7 +110,7 @@ test("an alert that ended early in a long catch-up is sent as resolved", async (
   assert.deepEqual(ends(world), [240]);
 });
 
-test("a next owner knows of a gap, and which alerts it holds beyond the limit", async () => {
+test("a next owner knows of a gap, and which alerts it holds beyond the limit [slow]", async () => {
   const names = (at: number) => (at < 150 ? ["same", "old"] : at === 780 ? [] : ["same", "new"]);
   const world = await withAlert(
     (at) => names(at).map((i) => sample({ i })),
@@ -124,7 +124,7 @@ test("a next owner knows of a gap, and which alerts it holds beyond the limit", 
   assert.deepEqual([starts(world), ends(world)], [[60, 540], [960]]);
 });
 
-test("restarts do not renew the tolerance for an input that never recovers", async () => {
+test("restarts do not renew the tolerance for an input that never recovers [slow]", async () => {
   const world = new World();
   const options = { forOutageToleranceMs: 900_000 };
   world.scripts.set("up", () => Promise.reject(UNAVAILABLE));
@@ -137,7 +137,7 @@ test("restarts do not renew the tolerance for an input that never recovers", asy
   assert.deepEqual(ends(world), [1200]);
 });
 
-test("writes that fail every other time hold an alert for no longer than the tolerance", async () => {
+test("writes that fail every other time hold an alert for no longer than the tolerance [slow]", async () => {
   const world = await withAlert(() => ONE);
   world.scripts.set("up", (at) => {
     world.writeFault = at % 120 === 60 ? UNAVAILABLE : undefined;
@@ -149,7 +149,7 @@ test("writes that fail every other time hold an alert for no longer than the tol
   assert.ok(resolvedAt > 180 + 3600 && resolvedAt <= 180 + 3600 + 60 + 120, String(resolvedAt));
 });
 
-test("a rule with nothing to write learns from its group that an inherited outage is over", async () => {
+test("a rule with nothing to write learns from its group that an inherited outage is over [slow]", async () => {
   const world = new World();
   world.scripts.set("up", () => ONE);
   world.scripts.set("busy or idle", (at) => (at < 1200 ? ONE : []));
@@ -169,7 +169,7 @@ test("a rule with nothing to write learns from its group that an inherited outag
   assert.deepEqual(ends(world), [1200]);
 });
 
-test("a hold that an owner with a fast clock began lasts no longer than the tolerance", async () => {
+test("a hold that an owner with a fast clock began lasts no longer than the tolerance [slow]", async () => {
   const world = new World();
   const options = { forOutageToleranceMs: 600_000 };
   world.scripts.set("up", () => (now(world) < 150 ? ONE : []));

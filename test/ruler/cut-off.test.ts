@@ -63,7 +63,7 @@ test("its alerts do not expire while every read hangs", async () => {
   assert.ok(seconds.every((second, at) => second - (seconds[at - 1] ?? 0) < 120));
 });
 
-test("it learns that the limit has dropped the last alert", async () => {
+test("it learns that the limit has dropped the last alert [slow]", async () => {
   for (const overAt of [40, 100]) {
     const world = await cutOff((at) => (at < overAt ? ONE : TWO), { group: { limit: 1 } });
     await world.until(600);
@@ -71,7 +71,7 @@ test("it learns that the limit has dropped the last alert", async () => {
   }
 });
 
-test("it learns of a resolution that the other no longer lists", async () => {
+test("it learns of a resolution that the other no longer lists [slow]", async () => {
   const world = await cutOff((at) => (at < 100 ? ONE : []));
   await world.until(80);
   const get = world.bucket.get.bind(world.bucket);
@@ -93,7 +93,7 @@ test("it marks the series of the other's alerts stale", async () => {
   ]);
 });
 
-test("a late result over the limit does not drop the other's later alerts", async () => {
+test("a late result over the limit does not drop the other's later alerts [slow]", async () => {
   const world = await cutOff(() => ONE, { group: { limit: 1 } });
   world.scripts.set("A", async (at) => {
     if (!isB(world)) return at === 40 ? TWO : ONE;
@@ -107,7 +107,7 @@ test("a late result over the limit does not drop the other's later alerts", asyn
   assert.ok(lastFiring(world) > 800);
 });
 
-test("giving up old evaluations does not make its held alerts newer than the other's", async () => {
+test("giving up old evaluations does not make its held alerts newer than the other's [slow]", async () => {
   const world = new World();
   world.scripts.set("A", (at) => {
     if (isB(world) && now(world) > 125) throw UNAVAILABLE;
@@ -182,7 +182,7 @@ for (const kind of ["alert", "record"]) {
   }
 }
 
-test("it learns that a group was deleted and created again between two of its polls", async () => {
+test("it learns that a group was deleted and created again between two of its polls [slow]", async () => {
   const world = await cutOff((at) => (at < 100 ? ONE : []));
   await world.until(85);
   world.live.delete("b");
@@ -194,7 +194,7 @@ test("it learns that a group was deleted and created again between two of its po
   assert.ok(lastFiring(world) <= 100, `sent at ${lastFiring(world)}`);
 });
 
-test("it learns that a group was deleted and restored between two of its polls", async () => {
+test("it learns that a group was deleted and restored between two of its polls [slow]", async () => {
   const world = await cutOff((at) => (at < 100 ? ONE : []));
   await world.until(85);
   world.live.delete("b");
@@ -211,7 +211,7 @@ test("it learns that a group was deleted and restored between two of its polls",
 });
 
 for (const activeAt of [90, 200]) {
-  test(`a dead owner's older alerts do not restart one that fired later: active at ${activeAt}`, async () => {
+  test(`a dead owner's older alerts do not restart one that fired later: active at ${activeAt} [slow]`, async () => {
     const world = new World();
     world.scripts.set("A", (at) =>
       Object.entries({ steady: true, ended: at < 100, new: at >= activeAt }).flatMap(([i, is]) =>

@@ -46,7 +46,7 @@ for (const [name, isOn, expected] of [
   ["has ended and fired again", (at) => at < 60 || at >= 70, ["90-"]],
   ["has ended twice", (at) => at < 60 || (at >= 70 && at < 100), ["90-100"]],
 ] as [string, (at: number) => boolean, string[]][]) {
-  test(`a stored alert that ${name} is sent as such`, async () => {
+  test(`a stored alert that ${name} is sent as such [slow]`, async () => {
     const world = await afterUnstored(isOn);
     await world.start("b");
     await world.until(900);
@@ -64,7 +64,7 @@ test("an end whose time is not found ends no later alert", async () => {
   assert.deepEqual(sentFrom(world, 800), ["220-"]);
 });
 
-test("the stale marker of a deleted rule with the same name ends no alert", async () => {
+test("the stale marker of a deleted rule with the same name ends no alert [slow]", async () => {
   const world = newWorld();
   world.scripts.set("x", () => [sample({})]);
   world.scripts.set("y", (at) => (at >= 10 && at < 405 ? [sample({})] : []));

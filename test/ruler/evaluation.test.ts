@@ -69,7 +69,7 @@ test("a rule sees what earlier rules of its group wrote, and a failing one stops
   assert.match(rules[0]?.lastError ?? "", /same labelset after applying rule labels/);
 });
 
-test("an alert is pending for `for`, fires, is sent again after the resend delay, and resolves", async () => {
+test("an alert is pending for `for`, fires, is sent again after the resend delay, and resolves [slow]", async () => {
   const world = await started();
   world.scripts.set("up", during(10, 110));
   const texts = {

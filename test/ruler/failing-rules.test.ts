@@ -7,7 +7,7 @@ import { labelValue } from "../../src/model/labels.ts";
 import { everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
 for (const event of ["a restart", "a failure of storage"]) {
-  test(`${event} does not revive the expired alert of a rule that still fails`, async () => {
+  test(`${event} does not revive the expired alert of a rule that still fails [slow]`, async () => {
     const world = new World();
     world.scripts.set("up", (at) => {
       if (event !== "a restart" && at === 600) throw UNAVAILABLE;
@@ -79,7 +79,7 @@ for (const failure of [TIMEOUT, MISMATCH]) {
   });
 }
 
-test("timeouts keep an alert alive within the outage tolerance, and no longer", async () => {
+test("timeouts keep an alert alive within the outage tolerance, and no longer [slow]", async () => {
   const world = new World();
   world.scripts.set("up", (at) => (at < 100 ? [sample({})] : Promise.reject(TIMEOUT)));
   await world.start("a", { forOutageToleranceMs: 600_000 });
@@ -154,7 +154,7 @@ for (const [tenants, first] of [
   [20, "slow"],
   [20, "cheap, then slow"],
 ] as const) {
-  test(`quick rules are on time beside ${tenants} tenants with ${first} rules and one with all places`, async () => {
+  test(`quick rules are on time beside ${tenants} tenants with ${first} rules and one with all places [slow]`, async () => {
     const world = new World();
     world.scripts.set(
       "slow",
@@ -185,7 +185,7 @@ function startsOf({ sent }: World): number {
   return new Set(own.map(({ startsAtMs }) => startsAtMs)).size;
 }
 
-test("a restart just after a rule has recovered from long timeouts keeps its alert", async () => {
+test("a restart just after a rule has recovered from long timeouts keeps its alert [slow]", async () => {
   const world = new World();
   world.scripts.set("up", (at) =>
     at >= 900 && at < 4380 ? Promise.reject(TIMEOUT) : [sample({})],

@@ -43,7 +43,7 @@ test("the next owner makes up missed evaluations, with the stale markers", async
   assert.deepEqual(world.samples('r{n="early"}').at(-1), [50, "stale"]);
 });
 
-test("catching up is bounded, and begins once senders had time for their backlog", async () => {
+test("catching up is bounded, and begins once senders had time for their backlog [slow]", async () => {
   const world = await withRules([
     { record: "r", expr: "up" },
     { alert: "A", expr: "up", for: "40m" },
@@ -229,7 +229,7 @@ test("a stopped ruler leaves no timer", async () => {
 });
 
 for (const seed of [1, 2, 3]) {
-  test(`rulers come, go and die at random: no gap, and no alert is interrupted (seed ${seed})`, async () => {
+  test(`rulers come, go and die at random: no gap, and no alert is interrupted (seed ${seed}) [slow]`, async () => {
     const random = new SeededRandom(seed);
     const pick = (count: number): number => random.uint32() % count;
     const world = new World();
@@ -281,7 +281,7 @@ for (const [fault, endSecond] of [
   ["writes", 400],
   ["reads", 2400],
 ] as const) {
-  test(`after ${fault} failed for ${endSecond} s, catching up waits for senders' backlogs`, async () => {
+  test(`after ${fault} failed for ${endSecond} s, catching up waits for senders' backlogs [slow]`, async () => {
     const world = await withRules([{ record: "r", expr: "sent" }]);
     if (fault === "reads") await world.put([{ alert: "A", expr: "sent" }], { name: "h" });
     const isAfter = (second: number): boolean => secondOf(world.clock.nowMs()) > second;
@@ -404,7 +404,7 @@ test("what a failing rule cannot make up is counted once as missed", async () =>
   assert.deepEqual([missed, iterations], [11, 30]);
 });
 
-test("while only writes fail, and until senders have caught up, no alert resolves", async () => {
+test("while only writes fail, and until senders have caught up, no alert resolves [slow]", async () => {
   const world = await withRules([
     { record: "r", expr: "sent" },
     { alert: "A", expr: "sent" },

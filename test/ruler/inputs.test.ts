@@ -69,7 +69,7 @@ function assertUnbroken(world: World): void {
   assert.deepEqual(seconds(world, "total"), seconds(world, "r").slice(1));
 }
 
-test("a late group waits for its input on another ruler, and on time asks once an evaluation", async () => {
+test("a late group waits for its input on another ruler, and on time asks once an evaluation [slow]", async () => {
   const { world, input, reader } = await afterOutage();
   await startBoth(world, input, reader);
   await world.until(970);
@@ -79,7 +79,7 @@ test("a late group waits for its input on another ruler, and on time asks once a
   assert.equal(world.progressCalls - asked, 4);
 });
 
-test("it waits while the owner of its input dies and the next one waits for senders", async () => {
+test("it waits while the owner of its input dies and the next one waits for senders [slow]", async () => {
   const { world, input, reader } = await afterOutage();
   await startBoth(world, input, reader);
   await world.until(860);
@@ -116,7 +116,7 @@ test("a group with a long interval waits even if it has missed only its latest t
   assert.deepEqual(seconds(world, "total"), [600]);
 });
 
-test("no alert resolves over the evaluations that its input has given up", async () => {
+test("no alert resolves over the evaluations that its input has given up [slow]", async () => {
   const { world, reader } = await afterOutage({ queryMs: 25_000 });
   await world.start(reader);
   await world.until(1150);
@@ -303,7 +303,7 @@ test("a group with a long interval resolves no alert in its input's gap", async 
   assert.deepEqual(starts(world), [600]);
 });
 
-test("nor when it goes on without its input at the only time that it has missed", async () => {
+test("nor when it goes on without its input at the only time that it has missed [slow]", async () => {
   const { world, input, reader } = await afterOutage({ reader: { interval: "10m" } });
   await world.start(reader);
   await world.until(1350);

@@ -5,7 +5,7 @@ import { sample, UNAVAILABLE, World } from "./fixture.ts";
 
 const RECORDING = [{ record: "r", expr: "a" }];
 
-test("an alert keeps its start if the interval grows and is set back just before a restart", async () => {
+test("an alert keeps its start if the interval grows and is set back just before a restart [slow]", async () => {
   const world = new World();
   const rules = [{ alert: "A", expr: "up", for: "2m" }];
   world.scripts.set("up", () => [sample({})]);

@@ -96,7 +96,7 @@ for (const [change, edit] of [
   ["labels", { expr: "before", labels: { env: "x" } }],
   ["results", { expr: "after" }],
 ] as const) {
-  test(`old series end where new ones begin, whenever a catch-up meets new ${change}`, async () => {
+  test(`old series end where new ones begin, whenever a catch-up meets new ${change} [slow]`, async () => {
     for (let editAt = 135; editAt < 143; editAt += 0.5) {
       const world = await repeated("unstored", 95);
       world.scripts.set("after", () => [sample({ env: "x", i: "a" })]);

@@ -39,7 +39,7 @@ test("without a gap, an alert in keep_firing_for counts, and the limit drops all
   assert.deepEqual(startsOf(world, "new"), [240]);
 });
 
-test("while writes fail, a result over the limit neither drops an alert nor lets it expire", async () => {
+test("while writes fail, a result over the limit neither drops an alert nor lets it expire [slow]", async () => {
   const world = await withLimitOfTwo((at) => (at >= 240 && at <= 720 ? TOO_MANY : ["same"]));
   world.writeFault = UNAVAILABLE;
   await world.until(970);

@@ -48,7 +48,7 @@ async function afterDowntime(
   return { world, holes, missed };
 }
 
-test("a reader misses the times at which its window ends in the gap", async () => {
+test("a reader misses the times at which its window ends in the gap [slow]", async () => {
   const readers = {
     total: "sum(x)",
     before: "x offset 2m",
@@ -73,14 +73,14 @@ test("a reader misses the times at which its window ends in the gap", async () =
   assert.deepEqual(["day", "yesterday", "other"].flatMap(holes), []);
 });
 
-test("a reader that comes to the gap late records the times before it, and counts the others", async () => {
+test("a reader that comes to the gap late records the times before it, and counts the others [slow]", async () => {
   const groups = { input: { x: "slow" }, reader: { total: "sum(x)", other: "up" } };
   const { holes, missed } = await afterDowntime(groups, { slow: 5, up: 3 }, 1500);
   assert.equal(holes("total")[0], holes("x")[0]! + 60);
   assert.equal(missed("reader"), new Set([...holes("total"), ...holes("other")]).size);
 });
 
-test("rules that read each other resume after a gap", async () => {
+test("rules that read each other resume after a gap [slow]", async () => {
   const { holes } = await afterDowntime(
     { a: { a: "up or b" }, b: { b: "a" }, c: { c: "up" } },
     {},
@@ -89,7 +89,7 @@ test("rules that read each other resume after a gap", async () => {
   for (const name of ["a", "b"]) assert.ok(holes(name).length <= holes("c").length + 8, name);
 });
 
-test("a next owner knows which rules have missed which times", async () => {
+test("a next owner knows which rules have missed which times [slow]", async () => {
   const groups = {
     input: { x: "slow" },
     days: { day: "avg_over_time(x[1d])" },
@@ -107,7 +107,7 @@ test("a next owner knows which rules have missed which times", async () => {
   assert.equal(holes("ofX")[0], holes("x")[0]! + 1200);
 });
 
-test("no alert starts at a time that an input has missed, but at the present", async () => {
+test("no alert starts at a time that an input has missed, but at the present [slow]", async () => {
   const rules = [
     { alert: "Few", expr: "count(x) < 2" },
     { alert: "Live", expr: "up unless x offset 15m" },
@@ -125,7 +125,7 @@ test("no alert starts at a time that an input has missed, but at the present", a
   assert.deepEqual(holes("past"), []);
 });
 
-test("rules with one name and other labels do not share missed times", async () => {
+test("rules with one name and other labels do not share missed times [slow]", async () => {
   const exprs = { a: "x", b: "up", c: 'y{s="a"}' };
   const before = (world: World) => {
     for (const expr of Object.values(exprs)) world.scripts.set(expr, () => [sample({})]);
@@ -157,7 +157,7 @@ test("in a gap, a pending alert does not fire, a firing one goes on, and ALERTS 
   assert.ok(holes("alerts").includes(1800));
 });
 
-test("an alert that may read its own series does not start in a gap either", async () => {
+test("an alert that may read its own series does not start in a gap either [slow]", async () => {
   const expr = "count(x) < 2 unless on() ALERTS";
   const before = (world: World) => {
     world.scripts.set(expr, (time) => (time > 1700 && time < 2100 ? [sample({})] : []));

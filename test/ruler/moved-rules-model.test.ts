@@ -131,5 +131,6 @@ async function run(seed: number): Promise<void> {
 
 const [first = 1, last = 12] = process.env.RULER_SEEDS?.split("-").map(Number) ?? [];
 for (let seed = first; seed <= last; seed++) {
-  test(`a moved rule gets no stale marker, and a removed one does (seed ${seed})`, () => run(seed));
+  test(`a moved rule gets no stale marker, and a removed one does (seed ${seed}) [slow]`, () =>
+    run(seed));
 }

@@ -139,7 +139,7 @@ test("a next owner restores the `for` of a rule that has had no result yet", asy
   assert.deepEqual(starts(world), [500]);
 });
 
-test("`for` starts anew after failures beyond the outage tolerance", async () => {
+test("`for` starts anew after failures beyond the outage tolerance [slow]", async () => {
   const world = await adopting("up", TIMEOUT, 4000);
   await world.until(4700);
   assert.deepEqual(starts(world), [4600]);
@@ -176,7 +176,7 @@ test("the gap of a clock that jumped ahead does not hold an alert under the next
   assert.deepEqual([starts(world), ends(world)], [[10], [200]]);
 });
 
-test("the gap of a long outage is stored once for a group, is taken over, and expires", async () => {
+test("the gap of a long outage is stored once for a group, is taken over, and expires [slow]", async () => {
   const world = new World();
   const storedGaps = async () => {
     const bytes = await world.bucket.get("__mimir_cluster/muninn-ruler/progress/a.json", 1 << 20);

@@ -38,7 +38,7 @@ test("once the group has written, an alerting rule waits for senders before its 
   assert.ok(world.queries.some(({ query, second }) => query === "y unless z" && second === 600));
 });
 
-test("a repeat that waits for the group's catch-up does not revive what another owner has resolved", async () => {
+test("a repeat that waits for the group's catch-up does not revive what another owner has resolved [slow]", async () => {
   for (let joinsAt = 526; joinsAt < 534; joinsAt++) {
     const world = new World();
     let isOut = false;

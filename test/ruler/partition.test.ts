@@ -51,7 +51,7 @@ for (const [seconds, skewMs] of [
   [60, 0],
   [180, 0],
 ] as const) {
-  test(`a cut-off ruler leaves alerts to the other until that dies: every ${seconds} s, skew ${skewMs}`, async () => {
+  test(`a cut-off ruler leaves alerts to the other until that dies: every ${seconds} s, skew ${skewMs} [slow]`, async () => {
     const world = await worldOf((by, _, second) => by === "b" && second > 6.5 * seconds, {
       interval: `${seconds}s`,
       changeAt: seconds === 10 ? 200 : 9 * seconds,
@@ -149,7 +149,7 @@ for (const [name, how] of Object.entries<{
   resendDelayMs?: number;
   skewMs?: number;
 }>(CASES)) {
-  test(`no alert flaps, whenever it ends after the cut: ${name}`, async () => {
+  test(`no alert flaps, whenever it ends after the cut: ${name} [slow]`, async () => {
     const { isReadable = false, failing, resendDelayMs = 60_000, skewMs = 0 } = how;
     for (const endsAt of [50, 60, 80, 90]) {
       const world = await worldOf(

@@ -244,7 +244,7 @@ for (const [name, crashes, outageSeconds] of [
   ["in each of its episodes", [300, 520], 0],
   ["and again in an outage", [300], 100],
 ] as const) {
-  test(`a past alert is not sent after a crash ${name}`, async () => {
+  test(`a past alert is not sent after a crash ${name} [slow]`, async () => {
     const world = new World();
     world.readsForState = world.dropsOutOfOrder = true;
     world.scriptForState("A", [{ i: "steady" }, { i: "twice" }]);

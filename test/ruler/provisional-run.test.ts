@@ -251,7 +251,7 @@ test("an alert that a stored write outage has hidden beyond the hold gets its st
   assert.deepEqual(changesOf(world), ["start 40"]);
 });
 
-test("a rule with nothing to write in a stored outage reports a gap to its readers", async () => {
+test("a rule with nothing to write in a stored outage reports a gap to its readers [slow]", async () => {
   const world = new World();
   world.scripts.set("r", (at) =>
     world.samples("r").some(([second]) => second <= at && at - second < 300) ? [sample({})] : [],

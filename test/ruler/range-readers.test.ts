@@ -125,7 +125,7 @@ test("an input whose ruler's clock is behind holds no alert", async () => {
   await assertResolvesOnTime((await started({ skewMs: -100_000 })).world);
 });
 
-test("the check of an input on another ruler keeps the order of a group's rules", async () => {
+test("the check of an input on another ruler keeps the order of a group's rules [slow]", async () => {
   const { world } = await started();
   await world.until(600);
   const order = world.queries

@@ -224,7 +224,7 @@ test("an alert on a series that only the new group records is not resolved by th
   );
 });
 
-test("marks under a group's old id end once the state of the new one is too old", async () => {
+test("marks under a group's old id end once the state of the new one is too old [slow]", async () => {
   const world = worldWithAlertUntil(Infinity);
   await takeOverOldGroup(world, Infinity);
   await world.until(4000);

@@ -13,7 +13,7 @@ import { start } from "./whole-app.ts";
 const CONFIG = "/prometheus/config/v1/rules/ns";
 const GROUP = { name: "g", interval: "10s", align_evaluation_time_on_interval: true };
 
-test("evaluations that a longer offset repeats give the same results", async () => {
+test("evaluations that a longer offset repeats give the same results [slow]", async () => {
   const { call, data, groups, toNextTen, stop } = await start();
   const rules = [
     { alert: "Instant", expr: "vector(time()) - on() prev == 10" },
@@ -167,7 +167,7 @@ test("a next owner counts every sample time up to its takeover as written, and a
   assert.equal(ruler.groups[0]?.evaluator.writer.earlierUntilMs, START_MS + 25_000);
 });
 
-test("undisturbed rules that read themselves or later rules cost one query each", async () => {
+test("undisturbed rules that read themselves or later rules cost one query each [slow]", async () => {
   const { world, until, queries, stop } = await onRealStorage();
   await world.start("a");
   await world.put(READERS);
@@ -245,7 +245,7 @@ test("after a restart, a rule still sees a group with a shorter offset, though a
 });
 
 for (const flags of [[], ["-querier.replica-labels=replica"]])
-  test(`at hashed times, two owners do not show each other a series that begins, or begins again ${flags.join()}`, async () => {
+  test(`at hashed times, two owners do not show each other a series that begins, or begins again ${flags.join()} [slow]`, async () => {
     const { world, until, values, stop } = await onRealStorage(...flags);
     for (const id of ["a", "b"]) {
       world.views.set(id, [id]);
@@ -281,7 +281,7 @@ test("a sender's series at the group's hashed millisecond is read on time after 
   await stop();
 });
 
-test("a rule sees an earlier rule's sample and stale marker, even if a later rule has the same name", async () => {
+test("a rule sees an earlier rule's sample and stale marker, even if a later rule has the same name [slow]", async () => {
   const { world, until, values, stop } = await onRealStorage();
   await world.start("a");
   await world.put([
@@ -319,7 +319,7 @@ for (const [times, hasNamesake, isDoubtful] of [
   [HASHED, true, true],
   [{}, false, true],
 ] as const)
-  test(`a second owner ${isDoubtful ? "warns" : "is sure"} of a new series at ${times === HASHED ? "hashed" : "aligned"} times, ${hasNamesake ? "with" : "without"} a namesake`, async () => {
+  test(`a second owner ${isDoubtful ? "warns" : "is sure"} of a new series at ${times === HASHED ? "hashed" : "aligned"} times, ${hasNamesake ? "with" : "without"} a namesake [slow]`, async () => {
     const { world, until, stop } = await onRealStorage();
     for (const id of ["a", "b"]) {
       world.views.set(id, [id]);

@@ -106,7 +106,7 @@ for (const [what, start, recovery, outages] of [
   ["before two losses of quorum", 736, -20, ["quorum", "quorum"]],
   ["before two outages that the ring does not show", 736, -20, ["reads", "reads"]],
 ] as const) {
-  test(`a reader waits with its input for senders, if a rule beside that recovers ${what}`, async () => {
+  test(`a reader waits with its input for senders, if a rule beside that recovers ${what} [slow]`, async () => {
     const world = new World();
     world.dropsOutOfOrder = true;
     const now = () => secondOf(world.clock.nowMs());

@@ -59,7 +59,7 @@ for (const [interval, duration, at, down] of [
   [120, 70, 972, 150],
   [120, 100, 1044, 12],
 ] as const) {
-  test(`nothing is absent if a group that takes ${duration} of ${interval} s is down for ${down} s`, async () => {
+  test(`nothing is absent if a group that takes ${duration} of ${interval} s is down for ${down} s [slow]`, async () => {
     const world = await slowWorld(interval, () => duration);
     await takeOver(world, at, down);
     await world.until(2600);
@@ -68,7 +68,7 @@ for (const [interval, duration, at, down] of [
   });
 }
 
-test("a series that ends in the downtime is absent 5 minutes after its gap", async () => {
+test("a series that ends in the downtime is absent 5 minutes after its gap [slow]", async () => {
   const world = await slowWorld(60, () => 54, 1100);
   await takeOver(world, 1002, 300);
   await world.until(2100);
@@ -76,7 +76,7 @@ test("a series that ends in the downtime is absent 5 minutes after its gap", asy
   assert.deepEqual(startsOf(world), { second: 1710, copy: 1980, copy2: 1980, copy3: 1980 });
 });
 
-test("a default delays no alert once the input is back", async () => {
+test("a default delays no alert once the input is back [slow]", async () => {
   const world = await slowWorld(60, () => 6);
   const high = "(second or vector(0)) > 5";
   world.scripts.set(high, (time) => (time >= 2400 && time < 2500 ? ONE : []));
@@ -97,7 +97,7 @@ for (const [input, other, duration, down] of [
   ["copy", "vector(0)", 0, 2400],
 ] as const) {
   const expr = `${input} or ${other}`;
-  test(`${expr} misses the times that its input gave up after ${down} s`, async () => {
+  test(`${expr} misses the times that its input gave up after ${down} s [slow]`, async () => {
     const world = await slowWorld(60, () => duration);
     world.scripts.set(expr, async (time, tenant) => {
       const found = await world.scripts.get(input)!(time, tenant);
@@ -131,7 +131,7 @@ for (const [input, other, duration, down] of [
   });
 }
 
-test("a group with a long interval starts no alert at a time that its input gave up", async () => {
+test("a group with a long interval starts no alert at a time that its input gave up [slow]", async () => {
   const world = await slowWorld(60, () => 6);
   await world.put([{ alert: "Long", expr: "absent(second)" }], {
     name: "long",
@@ -143,7 +143,7 @@ test("a group with a long interval starts no alert at a time that its input gave
   assert.deepEqual(startsOf(world), {});
 });
 
-test("a default is recorded for an input that is always slow and empty", async () => {
+test("a default is recorded for an input that is always slow and empty [slow]", async () => {
   const world = await slowWorld(60, () => 140, 0);
   world.scripts.set("second or vector(0)", () => ONE);
   const group = { name: "defaults", interval: "1m", query_offset: "1m" };
@@ -164,7 +164,7 @@ for (const [why, script] of Object.entries({
   });
 }
 
-test("an input that gets its first series while it is slow is waited for from then on", async () => {
+test("an input that gets its first series while it is slow is waited for from then on [slow]", async () => {
   const world = await slowWorld(60, (time) => (time < 2400 ? 250 : 10_000));
   const slow = world.scripts.get("slow")!;
   world.scripts.set("slow", async (time, tenant) =>
@@ -184,7 +184,7 @@ test("an input that gets its first series while it is slow is waited for from th
   assert.ok(startsOf(world).Late);
 });
 
-test("a second owner knows of the gap too", async () => {
+test("a second owner knows of the gap too [slow]", async () => {
   const world = await slowWorld(60, () => 6);
   await takeOver(world, 1002, 1200);
   await world.until(2420);
@@ -198,7 +198,7 @@ test("a second owner knows of the gap too", async () => {
   assert.equal(await slowOf("c"), true);
 });
 
-test("groups that read each other do not renew a gap", async () => {
+test("groups that read each other do not renew a gap [slow]", async () => {
   const world = new World();
   const script = (isDown: () => boolean) => async () => {
     if (isDown()) throw UNAVAILABLE;

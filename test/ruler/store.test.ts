@@ -140,7 +140,7 @@ test("the stored formats are those of the fixtures", () => {
   assert.deepEqual(Buffer.from(encodeProgress(interval)), fixture("progress-v1-interval.txt"));
 });
 
-test("evaluation times and owners are spread, and a ruler that leaves moves only its own groups", () => {
+test("evaluation times and owners are spread, and a ruler that leaves moves only its own groups [slow]", () => {
   const groups = Array.from({ length: 600 }, (_, at) =>
     storedGroup("t", "ns", simple("up", `g${at}`)),
   );

@@ -148,7 +148,7 @@ for (const [before, edit] of [
     { interval: "2s", query_offset: "1s" },
   ],
 ]) {
-  test(`a crash soon after new labels and ${JSON.stringify(edit)} doubles no time`, async () => {
+  test(`a crash soon after new labels and ${JSON.stringify(edit)} doubles no time [slow]`, async () => {
     for (let second = 100; second < 115; second += 2) {
       const world = new World();
       world.scripts.set("up", () => [sample({})]);

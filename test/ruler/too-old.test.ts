@@ -68,7 +68,7 @@ for (const isApart of [false, true]) {
   }
 }
 
-test("so is the latest time of a long interval", async () => {
+test("so is the latest time of a long interval [slow]", async () => {
   const world = await started();
   await world.put([RECORD, ...READERS], { interval: "2h" });
   await world.until(2 * HOUR);

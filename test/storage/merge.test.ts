@@ -52,7 +52,7 @@ const source = fc
   .uniqueArray(series, { selector: (one) => JSON.stringify(one.labels), maxLength: 6 })
   .map((all) => mergedPlainly([all]));
 
-test("merging equals the plain twin", () => {
+test("merging equals the plain twin [slow]", () => {
   fc.assert(
     fc.property(fc.array(source, { maxLength: 4 }), (sources) => {
       const merged = decodeSeries(mergeSeriesSets(sources.map((one) => encodeSeries(one))));

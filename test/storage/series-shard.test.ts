@@ -32,7 +32,7 @@ function namesOf(set: EncodedSeriesSet): string[] {
   return Object.keys(readSeriesSet(set)).sort();
 }
 
-test("heads, blocks and whatever is filtered afterwards have the same series of a shard", async () => {
+test("heads, blocks and whatever is filtered afterwards have the same series of a shard [slow]", async () => {
   await fc.assert(
     fc.asyncProperty(seriesLists, shards, async (list, shard) => {
       const expected = list

@@ -162,7 +162,7 @@ test("headers that nobody uses leave memory and stay on disk", async () => {
   await component.stop();
 });
 
-test("when the ring changes, each block has its headers on three gateways again", async () => {
+test("when the ring changes, each block has its headers on three gateways again [slow]", async () => {
   const members = grow({ count: 5 });
   const ring = new Ring({
     replicationFactor: 3,

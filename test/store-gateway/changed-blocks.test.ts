@@ -76,7 +76,7 @@ for (const restarts of [false, true]) {
   });
 }
 
-test("no cache serves a block that was replaced under its ULID", async () => {
+test("no cache serves a block that was replaced under its ULID [slow]", async () => {
   const fixture = newGateway();
   await putBlock(fixture.bucket, BLOCK, fixtures(40));
   for (let round = 0; round < 3; round++) await query(fixture);

@@ -42,7 +42,7 @@ test("names, values and label sets", async () => {
   assert.equal(series.answer.seriesCount, 3);
 });
 
-test("what a query takes from the bucket is counted, and the second time it is nothing", async () => {
+test("what a query takes from the bucket is counted, and the second time it is nothing [slow]", async () => {
   const { gateway, bucket, calls } = newGateway();
   await putBlock(bucket, FIRST, fixtures(100));
   calls.length = 0;
@@ -55,7 +55,7 @@ test("what a query takes from the bucket is counted, and the second time it is n
   assert.deepEqual(readSeriesSet(warm.answer), readSeriesSet(cold.answer));
 });
 
-test("queries at the same time share what they read", async () => {
+test("queries at the same time share what they read [slow]", async () => {
   const { gateway, bucket, calls } = newGateway();
   await putBlock(bucket, FIRST, fixtures(100));
   const request = { ...EVERYTHING, matchers: UP, blocks: [FIRST.ulid] };
@@ -114,7 +114,7 @@ test("external labels are labels of each series", async () => {
   );
 });
 
-test("limits hold for each block and for all together", async () => {
+test("limits hold for each block and for all together [slow]", async () => {
   const { gateway, bucket } = newGateway();
   await putBlock(bucket, FIRST, fixtures(20));
   await putBlock(bucket, SECOND, fixtures(20), { minTimeMs: 1 });

@@ -6,7 +6,7 @@ import { fakeQueries } from "./queries-fixture.ts";
 
 const PROXY = "http://proxy.test/tools/muninn";
 
-test("behind a proxy that strips a path, every link of every page stays below it and leads somewhere", async () => {
+test("behind a proxy that strips a path, every link of every page stays below it and leads somewhere [slow]", async () => {
   const { app } = clusterPages({}, { blocks: fakeBlocksPages(), queries: fakeQueries() }).server;
   const paths = new Set(["/", "/ingester/ring?forget=ingester-0"]);
   for (const url of paths) {

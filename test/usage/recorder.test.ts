@@ -145,7 +145,7 @@ test("steady use is written a few times an hour, and keeps its time current", as
   assert.equal(nowMs - (metrics[0]?.last?.atMs ?? 0), 5 * MINUTE_MS);
 });
 
-test("a full record is a gap for that tenant only", async () => {
+test("a full record is a gap for that tenant only [slow]", async () => {
   const world = new World();
   const [one, two] = [await world.start("one"), await world.start("two")];
   const many = Array.from({ length: USES_MAX }, (_, i) => `m${i}`);

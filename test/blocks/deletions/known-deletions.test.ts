@@ -141,7 +141,7 @@ test("so do reads right after the clock that dated it is corrected", async (t) =
   assert.deepEqual(await read(), [0, 4]);
 });
 
-test("delete_series up to now is refused after both clocks have stepped back", async (t) => {
+test("delete_series up to now is refused after both clocks have stepped back [slow]", async (t) => {
   const { deps, deletions, bucket, clock } = querier(true);
   const later = t.mock.method(clock, "nowMs", () => 9e12);
   await bucket.put("t/bucket-index.json.gz", text(""));

@@ -77,7 +77,7 @@ test("a dry run shows what each kind of retention would take, and writes nothing
   assert.deepEqual(await saved(tenant, ""), before);
 });
 
-test("a dry run checks the time range of more blocks than one cleanup does", async () => {
+test("a dry run checks the time range of more blocks than one cleanup does [slow]", async () => {
   const { tenant, block, run } = await fixture();
   const times = { minTime: tenant.clock.nowMs() - 1000, maxTime: tenant.clock.nowMs() };
   for (let i = 0; i < 1024; i++) await putMeta(tenant.bucket, TENANT, ulid(i), times);
@@ -276,7 +276,7 @@ test("abandoning a series deletion still names its losses after a label was corr
   assert.match(err, /cannot be brought back/);
 });
 
-test("abandoning a series deletion fails if a block that it emptied is already deleted", async () => {
+test("abandoning a series deletion fails if a block that it emptied is already deleted [slow]", async () => {
   for (const [hours, code, counts] of [
     [1, 0, WHOLE],
     [13, 1, {}],

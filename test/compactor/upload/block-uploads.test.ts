@@ -158,7 +158,7 @@ test("a block is stored with its own history and the counts that were found", as
     assert.match(await call(path, path === "start" ? metaJson() : ""), /^409/);
 });
 
-test("what start refuses leaves nothing in the bucket", async () => {
+test("what start refuses leaves nothing in the bucket [slow]", async () => {
   const check = async (meta: string, expected: RegExp, limits: Partial<Limits> = {}) => {
     const { call, stored } = compactor({ limits });
     assert.match(await call("start", meta), expected);

@@ -53,7 +53,7 @@ test("tenants and clusters have nothing to do with each other", () => {
   assert.equal(decide("e", "b"), "accept");
 });
 
-test("a tenant without a limit has one after all", () => {
+test("a tenant without a limit has one after all [slow]", () => {
   const { decide, setLimits } = newTracker();
   setLimits({ haMaxClusters: 0 });
   for (let index = 0; index < 10_000; index++) decide(`c${index}`, "a");

@@ -57,7 +57,7 @@ for (const [name, compress] of [
   });
 }
 
-test("zstd: skippable frames are skipped, and the number of frames is limited", async () => {
+test("zstd: skippable frames are skipped, and the number of frames is limited [slow]", async () => {
   const bounds = { bytesMax: 2 ** 20, sliceBytes: SLICE_BYTES, pause: async () => {} };
   const [skippable, frame] = [Buffer.from("502a4d1801000000ff", "hex"), zstdCompressSync("a")];
   const plain = await decompress(Buffer.concat([skippable, frame, skippable]), "zstd", bounds);

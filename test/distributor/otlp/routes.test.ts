@@ -138,7 +138,7 @@ for (const type of ["application/x-protobuf", "application/json"]) {
     }
   });
 
-  test(`${type}: unreadable and oversized bodies name the cause and store nothing`, async (t) => {
+  test(`${type}: unreadable and oversized bodies name the cause and store nothing [slow]`, async (t) => {
     const { post, stored } = setUp(t, {
       maxOtlpRequestSizeBytes: 20_000,
       maxRecvMsgSizeBytes: 30_000,

@@ -169,7 +169,7 @@ test("target_info goes from the earliest to the latest point, but not across hou
   assert.deepEqual(targetRows([T, 1, T + 400_000, 2 * T]), [[1], steps, [2 * T]]);
 });
 
-test("every point has a target_info within half the lookback before it", () => {
+test("every point has a target_info within half the lookback before it [slow]", () => {
   const times = fc.array(fc.integer({ min: T, max: T + 36_000_000 }), { minLength: 1 });
   fc.assert(
     fc.property(fc.array(times, { minLength: 1, maxLength: 3 }), (resources) => {

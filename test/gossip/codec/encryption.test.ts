@@ -123,7 +123,7 @@ test("damage and garbage are refused, padding that lies too", () => {
   }
 });
 
-test("no nonce comes twice", () => {
+test("no nonce comes twice [slow]", () => {
   const key = new Uint8Array(32);
   const seen = new Set<string>();
   for (let count = 0; count < 2000; count++) {

@@ -44,7 +44,7 @@ test("a long form of an address is the same address", () => {
   assert.equal(tryHostToBytes("64:ff9b::1.2.3.4")?.length, 16);
 });
 
-test("what Node does not take for an address we do not either", () => {
+test("what Node does not take for an address we do not either [slow]", () => {
   const nearly = fc
     .array(fc.constantFrom("0", "1", "25", "256", "f", "::", ":", ".", "ffff", "g", " ", "%lo"), {
       maxLength: 12,

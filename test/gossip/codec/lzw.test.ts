@@ -25,7 +25,7 @@ function long(seed: number, different: number): Uint8Array {
   return Uint8Array.from({ length: 30_000 }, () => random.uint32() % different);
 }
 
-test("compresses to the very bytes of the twin, and back", () => {
+test("compresses to the very bytes of the twin, and back [slow]", () => {
   const check = (plain: Uint8Array): void => {
     const packed = lzwCompress(plain);
     assert.deepEqual(packed, twinCompress(plain));

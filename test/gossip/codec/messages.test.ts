@@ -31,7 +31,7 @@ test("every prefix of a message is incomplete, except of a user message, which h
   );
 });
 
-test("a damaged message is another one or a protocol error", () => {
+test("a damaged message is another one or a protocol error [slow]", () => {
   fc.assert(
     fc.property(message, damage, (said, spoil) => {
       decodesOrRefuses(() => decoded(spoil(encodeMessage(said))));

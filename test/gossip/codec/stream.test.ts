@@ -156,7 +156,7 @@ test("lengths beyond their limits are refused before their bytes come", () => {
   );
 });
 
-test("who sends without end is cut off: garbage that stays incomplete, and a compressed body without end", () => {
+test("who sends without end is cut off: garbage that stays incomplete, and a compressed body without end [slow]", () => {
   const piece = new Uint8Array(60_000);
   const bytesUntilRefused = (start: Uint8Array, agreed: Security): number => {
     const decoder = new StreamDecoder(agreed, { expectsLabel: true });

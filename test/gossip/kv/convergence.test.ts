@@ -57,7 +57,7 @@ const written = fc.record(
 );
 const writes = fc.array(fc.tuple(fc.constantFrom(...NAMES), written), { maxLength: 12 });
 
-test("what is passed on is just what was new", () => {
+test("what is passed on is just what was new [slow]", () => {
   const ageless = { tombstoneAgeMs: Number.MAX_SAFE_INTEGER };
   fc.assert(
     fc.property(writes, writes, (known, incoming) => {

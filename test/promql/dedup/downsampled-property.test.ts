@@ -161,7 +161,7 @@ test("with any holes, a pair counts no more than the counter grew and no less th
   await fc.assert(property, { numRuns: RUNS, endOnFailure: true });
 });
 
-test("the rate of a pair is as steady as that of a complete replica, also where ranges cut windows", async () => {
+test("the rate of a pair is as steady as that of a complete replica, also where ranges cut windows [slow]", async () => {
   const property = fc.asyncProperty(anyPair(anyTurns), async (drawn) => {
     const pair = { ...drawn, burstMs: Infinity, resetMs: Infinity };
     const row = await (await stored(pair))("rate(m[10m])", 7 * MINUTE);
@@ -184,7 +184,7 @@ test("the rate of a pair is as steady as that of a complete replica, also where 
   await fc.assert(property, { numRuns: RUNS, endOnFailure: true, examples });
 });
 
-test("without spans, a complete replica makes up for the holes of the other", async () => {
+test("without spans, a complete replica makes up for the holes of the other [slow]", async () => {
   const property = fc.asyncProperty(anyPair(anyHoles), fc.nat(1), async (drawn, complete) => {
     const replicas = drawn.replicas.map((one, i) => (i === complete ? { ...one, holes: [] } : one));
     const pair = {
@@ -203,7 +203,7 @@ test("without spans, a complete replica makes up for the holes of the other", as
   await fc.assert(property, { numRuns: RUNS / 2, endOnFailure: true });
 });
 
-test("sparse replicas give the rate of either", async () => {
+test("sparse replicas give the rate of either [slow]", async () => {
   const property = fc.asyncProperty(anyPair(fc.constant([[], []]), [240, 600]), async (drawn) => {
     const pair = { ...drawn, burstMs: Infinity, resetMs: Infinity };
     const row = await (await stored(pair))("rate(m[30m])", 7 * MINUTE);
@@ -213,7 +213,7 @@ test("sparse replicas give the rate of either", async () => {
   await fc.assert(property, { numRuns: RUNS / 2, endOnFailure: true });
 });
 
-test("replicas that count from different values are off by at most a scrape at each end of a range", async () => {
+test("replicas that count from different values are off by at most a scrape at each end of a range [slow]", async () => {
   const anyOffset = fc.oneof(fc.integer({ min: -100, max: 100 }), fc.nat(10_000));
   const property = fc.asyncProperty(anyPair(anyTurns), anyOffset, async (drawn, offset) => {
     const replicas = [drawn.replicas[0]!, { ...drawn.replicas[1]!, offset }];
@@ -227,7 +227,7 @@ test("replicas that count from different values are off by at most a scrape at e
   await fc.assert(property, { numRuns: RUNS / 2, endOnFailure: true });
 });
 
-test("a pair has a point wherever a replica alone has one, and a selector nowhere else", async () => {
+test("a pair has a point wherever a replica alone has one, and a selector nowhere else [slow]", async () => {
   const property = fc.asyncProperty(anyPair(anyHoles, [15, 60, 240, 600]), async (pair) => {
     const ask = await stored(pair);
     for (const query of ["m", "rate(m[20m])"]) {
@@ -242,7 +242,7 @@ test("a pair has a point wherever a replica alone has one, and a selector nowher
   await fc.assert(property, { numRuns: RUNS / 2, endOnFailure: true });
 });
 
-test("extremes of a pair include those in either replica's hole", async () => {
+test("extremes of a pair include those in either replica's hole [slow]", async () => {
   const property = fc.asyncProperty(anyPair(anyTurns), fc.nat(3), async (pair, which) => {
     const holes = pair.replicas.flatMap((replica) => replica.holes);
     const [fromMs, toMs] = holes[which % holes.length]!;

@@ -27,7 +27,7 @@ function scraped(offsetMs: number, kinds: string): AnySample[] {
   return samples;
 }
 
-test("floats fill holes in the histograms that are shorter than a window", async () => {
+test("floats fill holes in the histograms that are shorter than a window [slow]", async () => {
   const store = await DownsampledStore.of(
     [scraped(3000, "hhhhhh").filter(([ms]) => ms % HOUR < 36 * MINUTE), scraped(23_000, "ffffff")],
     (i) => ({ __name__: "m", replica: `${i}` }),
@@ -47,7 +47,7 @@ for (const kinds of [
   ["ffhhhh", "ffffhh"],
   ["ffffhh", "ffhhhh"],
 ]) {
-  test(`replicas ${kinds.join(" and ")} give the raw results`, async () => {
+  test(`replicas ${kinds.join(" and ")} give the raw results [slow]`, async () => {
     const store = await DownsampledStore.of(
       kinds.map((one, i) => scraped(3000 + i * 20_000, one)),
       (i) => ({ __name__: "m", replica: `${i}` }),

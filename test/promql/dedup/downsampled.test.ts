@@ -161,7 +161,7 @@ test("without spans, a hole inside a window is filled too", async () => {
 });
 
 for (const writer of [undefined, "earlier version"] as const) {
-  test(`a partial copy beside a whole one adds no growth (${writer ?? "with spans"})`, async () => {
+  test(`a partial copy beside a whole one adds no growth (${writer ?? "with spans"}) [slow]`, async () => {
     const store = await DownsampledStore.of([steady(MINUTE, 3000)]);
     const times = { startMs: START + 2 * HOUR, endMs: START + 46 * HOUR, stepMs: HOUR };
     const options = { ...OPTIONS, ...times, resolutionMaxMs: 0 };
@@ -180,7 +180,7 @@ for (const writer of [undefined, "earlier version"] as const) {
     await fc.assert(property, { numRuns: 15, endOnFailure: true });
   });
 
-  test(`irate has no spike where copies overlap (${writer ?? "with spans"})`, async () => {
+  test(`irate has no spike where copies overlap (${writer ?? "with spans"}) [slow]`, async () => {
     const times = { startMs: START + 2 * HOUR, endMs: START + 46 * HOUR, stepMs: 5 * MINUTE };
     const options = { ...OPTIONS, ...times, resolutionMaxMs: 0 };
     const property = fc.asyncProperty(

@@ -83,7 +83,7 @@ test("switches between replicas change no rate, wherever each one began to count
   );
 });
 
-test("a true reset counts once, before, at and after a switch", () => {
+test("a true reset counts once, before, at and after a switch [slow]", () => {
   for (let resetMs = 382_000; resetMs < 530_000; resetMs += 5000) {
     const valueAt = (timeMs: number) => counterAt(timeMs < resetMs ? timeMs : timeMs - resetMs);
     const replicas = [

@@ -177,7 +177,7 @@ const history = fc.array(
   { minLength: 30, maxLength: 80 },
 );
 
-test("what any replica has of a time is in the answer, in order, and not twice", () => {
+test("what any replica has of a time is in the answer, in order, and not twice [slow]", () => {
   fc.assert(
     fc.property(
       fc.array(history, { minLength: 1, maxLength: 3 }),

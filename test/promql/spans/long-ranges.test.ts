@@ -58,7 +58,7 @@ async function increases(
   return rowsOf(result)[0] ?? [];
 }
 
-test("the work for a step does not grow with the days in its range", async (t) => {
+test("the work for a step does not grow with the days in its range [slow]", async (t) => {
   const join = t.mock.method(JointIncrease, "of");
   await increases(await pairWith(0), { finestMs: 5 * MINUTE });
   const joined = join.mock.calls.flatMap(({ arguments: [sources] }) => sources);
@@ -68,7 +68,7 @@ test("the work for a step does not grow with the days in its range", async (t) =
 });
 
 for (const offset of [0, 777_000]) {
-  test(`counters ${offset} apart: all growth counts once, in any piece of the query`, async () => {
+  test(`counters ${offset} apart: all growth counts once, in any piece of the query [slow]`, async () => {
     const store = await pairWith(offset);
     for (const stored of [
       { finestMs: 5 * MINUTE },

@@ -39,7 +39,7 @@ const anyCase = fc.record({
 });
 
 for (const kind of ["overlapping blocks", "raw beside windows", "replicas", "replicas, then raw"]) {
-  test(`${kind}: pieces of a query have the rates of the whole`, async () => {
+  test(`${kind}: pieces of a query have the rates of the whole [slow]`, async () => {
     const property = fc.asyncProperty(fc.noBias(anyCase), async (drawn) => {
       const { finestMs, writer, pieceSteps } = drawn;
       const [first, second] = drawn.sources.map(samplesOf) as [Sample[], Sample[]];

@@ -50,7 +50,7 @@ function spend(stats: QueryStats): void {
   stats.resolutionsMs.add(300_000);
 }
 
-test("whatever can be asked arrives as it was asked", async () => {
+test("whatever can be asked arrives as it was asked [slow]", async () => {
   let asked: QueryRequest | undefined;
   await using querier = await served((_tenant, request) => {
     const given = request.given?.map((bytes) => new Uint8Array(bytes));

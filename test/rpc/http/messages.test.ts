@@ -82,7 +82,7 @@ const pushResponse: fc.Arbitrary<PushResponse> = fc.record(
   PLAIN,
 );
 
-test("requests come back as they were, with the signal of the other side", () => {
+test("requests come back as they were, with the signal of the other side [slow]", () => {
   fc.assert(
     fc.property(selectRequest, labelsRequest, text, count, (select, labels, name, seriesMax) => {
       assert.deepEqual(decodeSelectRequest(Buffer.from(encodeSelectRequest(select)), signal), {
@@ -117,7 +117,7 @@ test("answers come back as they were", () => {
   );
 });
 
-test("whatever the bytes, a decoder gives a value or an OpError", () => {
+test("whatever the bytes, a decoder gives a value or an OpError [slow]", () => {
   const decoders: ((body: Buffer) => unknown)[] = [
     (body) => decodeSelectRequest(body, signal),
     (body) => decodeLabelsRequest(body, signal),

@@ -21,7 +21,7 @@ test("label values beyond what a querier accepts are refused with advice [slow]"
   });
 });
 
-test("a long list is plain JSON, is read in steps, and is also read as older releases lay it out", () => {
+test("a long list is plain JSON, is read in steps, and is also read as older releases lay it out [slow]", () => {
   const items = Array.from({ length: 30_000 }, (_, i) => `"],"blocks":${i}`);
   const read = { blocks: ["a"], failures: [], cost: { requests: 1, bytes: 2 } };
   const ofBlocks = Buffer.concat(finish(encodeListResponse(encodeBlocksResponse(read, items))));
@@ -37,7 +37,7 @@ test("a long list is plain JSON, is read in steps, and is also read as older rel
   assert.deepEqual(finish(decodeListResult(ofQuerier)), list);
 });
 
-test("label statistics are plain JSON and are read in steps", () => {
+test("label statistics are plain JSON and are read in steps [slow]", () => {
   const labels = [30_000, 0, 1].map((length) => ({
     ...{ name: ',"values":[', seriesCount: 1, valueCount: 2, valueBytes: 3 },
     values: Array.from({ length }, (_, i) => `],"valueSeriesCounts":[${i}`),

@@ -135,7 +135,7 @@ test("a response without room is dropped, which frees its sender, and is asked f
   }
 });
 
-test("a response that can never fit is refused", async () => {
+test("a response that can never fit is refused [slow]", async () => {
   await using member = await largeMember();
   const { turns } = budgets(SIZE / 2);
   const querier = querierClient(member.rpc.port, turns);

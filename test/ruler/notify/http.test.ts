@@ -149,7 +149,7 @@ test("an OAuth2 token is kept until it expires or is refused", async (t) => {
   assert.match(String(wrong.logger.lines[0]?.fields["reason"]), /status 401 .*invalid_client/);
 });
 
-test("TLS with a private authority, a client certificate and a server name", async (t) => {
+test("TLS with a private authority, a client certificate and a server name [slow]", async (t) => {
   const pem = (name: string): Buffer => readFileSync(pemFile(name));
   const ciphers: string[] = [];
   const { address } = await serve(

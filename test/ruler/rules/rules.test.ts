@@ -174,7 +174,7 @@ test("line ends, byte order marks and encodings do not matter", () => {
   assert.match(problemsOf(parseRuleGroup(latin1)), /^19:\d+: the file is not valid UTF-8/);
 });
 
-test("what Go's parser accepts beyond the specification loads too", () => {
+test("what Go's parser accepts beyond the specification loads too [slow]", () => {
   const rule = (annotations: string): string =>
     `- alert: A\n  expr: |\n    up # "x\n  annotations: ${annotations}\n`;
   for (const [annotations, value] of [

@@ -83,7 +83,7 @@ test("steps, depth and sizes are bounded [slow]", async () => {
   assert.equal(await expanded(deepest), "1");
 });
 
-test("the public rule files load, print and expand", { skip: RULE_FILES.skip }, async () => {
+test("the public rule files load, print and expand [slow]", { skip: RULE_FILES.skip }, async () => {
   const namespaces = [{ name: "all", groups: corpusGroups() }].flatMap(({ groups }) =>
     groups.map((group, index) => ({ name: String(1000 + index), groups: [group] })),
   );
