@@ -2,9 +2,18 @@ import { Counter, Gauge, Histogram, type Registry } from "prom-client";
 import type { QueryGate } from "../base/query-gate.ts";
 
 /** Metrics of the query queue, in the querier or the scheduler. */
-export type QueryQueueMetrics = ReturnType<typeof queryQueueMetrics>;
+export type QueryQueueMetrics = ReturnType<typeof newQueueMetrics>;
 
-export function queryQueueMetrics(registry: Registry) {
+const BY_REGISTRY = new WeakMap<Registry, QueryQueueMetrics>();
+
+/** A query frontend with a ruler has both queues, and they share the metrics. */
+export function queryQueueMetrics(registry: Registry): QueryQueueMetrics {
+  const metrics = BY_REGISTRY.get(registry) ?? newQueueMetrics(registry);
+  BY_REGISTRY.set(registry, metrics);
+  return metrics;
+}
+
+function newQueueMetrics(registry: Registry) {
   const registers = [registry];
   const gates = new Set<QueryGate>();
   new Gauge({

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TARGETS } from "../../src/app/modules.ts";
 import { must } from "../../src/base/assert.ts";
-import { targetsKind } from "../../src/config/targets.ts";
+import { type Target, targetsKind } from "../../src/config/targets.ts";
 import { takesWrites } from "../../src/ring/ring-view.ts";
-import { during, get, push, until } from "./app-fixture.ts";
+import { during, get, newApp, push, until } from "./app-fixture.ts";
 import { member, newNetwork } from "./member-fixture.ts";
 
 interface Versioned {
@@ -123,4 +123,16 @@ test("write, read and backend make a cluster, and a target that starts nothing i
   assert.match(listed.warnings[0], /do not share ruler_storage/);
   assert.equal((await during(clock, get(ruler.server, "/prometheus/api/v1/alerts"))).status, 200);
   await during(clock, Promise.all(all.map(({ app }) => app.stop())));
+});
+
+test("any two targets can share a process [slow]", async () => {
+  const targets = Object.keys(TARGETS).filter((name) => name !== "all") as Target[];
+  for (const [at, first] of targets.entries()) {
+    for (const second of targets.slice(at + 1)) {
+      const { app, server } = newApp({ config: { target: [first, second] } });
+      // Fails if both register a metric or a route.
+      await assert.doesNotReject(async () => await server.app.ready(), `${first},${second}`);
+      await app.stop();
+    }
+  }
 });
