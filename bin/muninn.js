@@ -11,13 +11,15 @@ import { fileURLToPath, pathToFileURL } from "url";
 
 // An import of fs would also load its streams and promises, which `--version` does not need.
 const load = createRequire(import.meta.url);
-const { existsSync, readFileSync, statSync } = load("fs");
+const { closeSync, existsSync, openSync, readdirSync, readFileSync, statSync } = load("fs");
 
 const NODE_MAJOR_MIN = 24;
 /** Marks the process that an older Node has started. */
 const HANDED_OVER = "MUNINN_HANDED_OVER";
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const launcher = join(root, "bin", "muninn.js");
+const MODULES = join(root, "dist", "modules");
+const KEEP_OPEN_AFTER_MS = 1000;
 const OWN_MODULES = [
   { folder: pathToFileURL(join(root, "src/")).href, extension: ".ts", format: "module-typescript" },
   { folder: pathToFileURL(join(root, "dist/")).href, extension: ".js", format: "module" },
@@ -44,7 +46,40 @@ async function start() {
   setFlagsFromString("--heap-growing-percent=400");
   registerHooks({ resolve: resolveOwnModule });
   if (process.env[HANDED_OVER] !== undefined) endWithLauncher();
-  await import(hasNewerSources() ? "../src/cli/main.ts" : "../dist/modules/main.js");
+  if (hasNewerSources()) return await import("../src/cli/main.ts");
+  // The binary has no such folder.
+  if (existsSync(MODULES)) registerHooks({ load: keepModulesOpen() });
+  await import("../dist/modules/main.js");
+}
+
+/**
+ * An upgrade or a build deletes the bundle's files, and a running server may first need one of them days later. So those that
+ * its start has not loaded are opened, and stay readable. Returns the hook that reads them.
+ */
+function keepModulesOpen() {
+  const loaded = new Set();
+  const opened = new Map();
+  const openOthers = () => {
+    try {
+      for (const name of readdirSync(MODULES)) {
+        const url = pathToFileURL(join(MODULES, name)).href;
+        if (name.endsWith(".js") && !loaded.has(url))
+          opened.set(url, openSync(join(MODULES, name)));
+      }
+    } catch {
+      // Too late, or out of descriptors: the others are read by name.
+    }
+  };
+  setTimeout(openOthers, KEEP_OPEN_AFTER_MS).unref();
+  return (url, context, next) => {
+    loaded.add(url);
+    const descriptor = opened.get(url);
+    if (descriptor === undefined) return next(url, context);
+    opened.delete(url);
+    const source = readFileSync(descriptor);
+    closeSync(descriptor);
+    return { format: "module", source, shortCircuit: true };
+  };
 }
 
 /** A package has no src/. A new file needs no check: it counts only once another one imports it. */

@@ -38,7 +38,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   packages: {
     paths: ["bin/", "tools/", "Dockerfile", ".dockerignore", "deploy/helm/", "src/cli/"],
-    tests: "binary image install release",
+    tests: "binary image install release replaced-files",
   },
   tools: {
     paths: ["src/cli/", "docs/backup.md"],
