@@ -1,8 +1,6 @@
 /** `npm run test:e2e [-- --since COMMIT | FILE...]`. With `--areas` it only prints the areas that `--since` selects. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync } from "node:fs";
-import { parseArgs } from "node:util";
-import { runFiles } from "../test/testkit/run-files.ts";
+import { parseWords, refuse, runFiles } from "../test/testkit/run-files.ts";
 import { ALL_FILES, changedSince, filesOf, select } from "./areas.ts";
 
 /** Most of their time is spent waiting for heartbeats and timeouts. */
@@ -12,13 +10,14 @@ const LONGEST = filesOf(
   "cluster-completeness rolling-upgrade foreign-deletions cluster install look-back cluster-topology different-buckets",
 );
 
-const { values, positionals } = parseArgs({
-  options: { since: { type: "string" }, areas: { type: "boolean" } },
-  allowPositionals: true,
+const USAGE = "npm run test:e2e -- [--since COMMIT | FILE...] [--test-name-pattern=REGEXP]";
+
+const { values, positionals } = parseWords(USAGE, {
+  since: { type: "string" },
+  areas: { type: "boolean" },
+  "test-name-pattern": { type: "string" },
 });
-const { since } = values;
-const missing = positionals.find((path) => !existsSync(path));
-if (missing !== undefined) refuse(`there is no file ${missing}`);
+const { since, "test-name-pattern": pattern } = values;
 if (since !== undefined && spawnSync("git", ["cat-file", "-e", `${since}^{commit}`]).status !== 0) {
   refuse(`--since: "${since}" is not a commit of this repository`);
 }
@@ -33,10 +32,6 @@ else {
     files: [...new Set([...LONGEST.filter((file) => files.includes(file)), ...files])],
     concurrency: CONCURRENCY,
     timeout: 900_000,
+    ...(pattern !== undefined && { testNamePatterns: pattern }),
   });
-}
-
-function refuse(message: string): never {
-  console.error(message);
-  process.exit(2);
 }

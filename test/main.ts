@@ -1,20 +1,16 @@
 /** `npm test [-- FILE...]` and `npm run test:full`. Only a plain `npm test` leaves out the tests named "… [slow]". */
-import { existsSync, globSync } from "node:fs";
-import { parseArgs } from "node:util";
-import { runFiles } from "./testkit/run-files.ts";
+import { globSync } from "node:fs";
+import { parseWords, refuse, runFiles } from "./testkit/run-files.ts";
 
 const BUDGET_SECONDS = 120;
 
-const { values, positionals } = parseArgs({
-  options: { full: { type: "boolean" } },
-  allowPositionals: true,
+const { values, positionals } = parseWords("npm test -- [FILE... [--test-name-pattern=REGEXP]]", {
+  full: { type: "boolean" },
+  "test-name-pattern": { type: "string" },
 });
+const pattern = values["test-name-pattern"];
+if (pattern !== undefined && positionals.length === 0) refuse("--test-name-pattern needs a file");
 const isQuick = values.full !== true && positionals.length === 0;
-const missing = positionals.find((path) => !path.endsWith(".test.ts") || !existsSync(path));
-if (missing !== undefined) {
-  console.error(`${missing} is not a test file; usage: npm test -- [FILE.test.ts...]`);
-  process.exit(2);
-}
 
 await runFiles(
   {
@@ -22,6 +18,7 @@ await runFiles(
     execArgv: ["--import=./test/setup.ts"],
     concurrency: 4,
     timeout: 600_000,
+    ...(pattern !== undefined && { testNamePatterns: pattern }),
     ...(isQuick && { testSkipPatterns: /\[slow]/ }),
   },
   isQuick ? BUDGET_SECONDS : Infinity,

@@ -1,4 +1,4 @@
-/** Whether the files that state a version agree. */
+/** What stands against a release of a checkout. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
@@ -26,4 +26,19 @@ export function versionProblems(root: string): string[] {
     problems.push("the first section of CHANGELOG.md is empty");
   }
   return problems;
+}
+
+/** The bundle contains what is installed, which after a pull may be older than the lock file. */
+export function packageProblems(root: string): string[] {
+  type Packages = Record<string, { version?: string; optional?: boolean }>;
+  const read = (path: string): Packages =>
+    (JSON.parse(readFileSync(join(root, path), "utf8")) as { packages: Packages }).packages;
+  const installed = read("node_modules/.package-lock.json");
+  const [path] =
+    Object.entries(read("package-lock.json")).find(([name, { version, optional }]) =>
+      installed[name] === undefined
+        ? name !== "" && !optional
+        : installed[name].version !== version,
+    ) ?? [];
+  return path === undefined ? [] : [`${path} differs from package-lock.json; run npm ci`];
 }

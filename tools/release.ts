@@ -3,14 +3,15 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import manifest from "../package.json" with { type: "json" };
-import { CHART, versionProblems } from "./release-check.ts";
+import { CHART, packageProblems, versionProblems } from "./release-check.ts";
 
 const TARGET = "build/release";
 /** Renamed when it is complete, so that a failed build leaves no partial release. */
 const WORK = `${TARGET}.tmp`;
 const NAME = `muninn-${manifest.version}`;
 
-const problems = [...versionProblems("."), ...checkoutProblems()];
+const problems = [...versionProblems("."), ...packageProblems("."), ...checkoutProblems()];
+if (process.argv.length > 2) problems.push("npm run release takes no arguments");
 if (problems.length > 0) {
   console.error(["cannot build a release:", ...problems].join("\n  - "));
   process.exit(1);

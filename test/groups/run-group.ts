@@ -27,11 +27,18 @@ const GROUPS = {
 
 export function runGroup(group: keyof typeof GROUPS | "rest"): void {
   const hook = runnerHookOf(() => before(() => undefined));
+  let unfinished = 0;
+  // Otherwise a test that calls process.exit(0) would drop the remaining files unnoticed.
+  process.on("exit", () => {
+    if (unfinished > 0) process.exitCode = 1;
+  });
   for (const file of globSync("**/*.test.ts", { cwd: ROOT }).sort()) {
     const [folder = ""] = file.split(sep);
     const owner = Object.entries(GROUPS).find(([, folders]) => folders.includes(folder));
     if ((owner?.[0] ?? "rest") !== group) continue;
+    unfinished++;
     test(file, async (t) => {
+      t.after(() => unfinished--);
       // The file's `test()` calls need the hook to find their parent.
       t.after(() => hook?.enable());
       // Otherwise the first test starts before the rest of its file is evaluated.

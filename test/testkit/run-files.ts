@@ -1,14 +1,36 @@
 /** Runs test files in the given order, which `node --test` would sort, and says where the time went. */
+import { existsSync } from "node:fs";
 import { relative } from "node:path";
 import { finished } from "node:stream/promises";
 import { run } from "node:test";
 import { spec } from "node:test/reporters";
+import { type ParseArgsConfig, parseArgs } from "node:util";
 
 const SLOWEST_LISTED = 10;
 
 export interface FileTime {
   readonly path: string;
   readonly ms: number;
+}
+
+/** The command line of a runner. A mistake in it prints the usage and exits with 2. */
+export function parseWords<Options extends NonNullable<ParseArgsConfig["options"]>>(
+  usage: string,
+  options: Options,
+) {
+  try {
+    const parsed = parseArgs({ options, allowPositionals: true });
+    const wrong = parsed.positionals.find((path) => !path.endsWith(".ts") || !existsSync(path));
+    if (wrong !== undefined) throw new Error(`${wrong} is not a test file`);
+    return parsed;
+  } catch (error) {
+    return refuse(`${(error as Error).message.split(". ")[0]}\nusage: ${usage}`);
+  }
+}
+
+export function refuse(message: string): never {
+  console.error(message);
+  process.exit(2);
 }
 
 /** Sets the exit code. Going over the budget only warns: the machine may be slow. */

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { CHART, versionProblems } from "../../tools/release-check.ts";
+import { CHART, packageProblems, versionProblems } from "../../tools/release-check.ts";
 
 const AGREEING = {
   "package.json": '{"version": "1.2.0"}',
@@ -36,3 +36,21 @@ for (const [file, text, problem] of [
     assert.deepEqual(more, []);
   });
 }
+
+test("a release is refused if the installed packages are not those of the lock file", (t) => {
+  const root = mkdtempSync(join(tmpdir(), "muninn-release-"));
+  t.after(() => rmSync(root, { recursive: true }));
+  mkdirSync(join(root, "node_modules"));
+  const write = (path: string, packages: object) =>
+    writeFileSync(join(root, path), JSON.stringify({ packages }));
+  write("package-lock.json", { "": {}, a: { version: "2" }, b: { version: "1", optional: true } });
+  const refusal = ["a differs from package-lock.json; run npm ci"];
+  for (const [installed, problems] of [
+    [{ a: { version: "2" } }, []],
+    [{ a: { version: "1" } }, refusal],
+    [{}, refusal],
+  ] as const) {
+    write("node_modules/.package-lock.json", installed);
+    assert.deepEqual(packageProblems(root), problems);
+  }
+});
