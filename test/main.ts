@@ -17,7 +17,7 @@ await runFiles(
     files: positionals.length > 0 ? positionals : globSync("test/groups/*.group.ts").sort(),
     execArgv: ["--import=./test/setup.ts"],
     concurrency: 4,
-    timeout: 600_000,
+    timeout: isQuick ? BUDGET_SECONDS * 1000 : 600_000,
     ...(pattern !== undefined && { testNamePatterns: pattern }),
     ...(isQuick && { testSkipPatterns: /\[slow]/ }),
   },

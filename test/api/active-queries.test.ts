@@ -64,7 +64,7 @@ test("a query is listed from its first moment to its last, and ends when an oper
   );
 });
 
-test("other requests are not listed [slow]", async () => {
+test("other requests are not listed", async () => {
   const seen: number[] = [];
   await using api = queryFixture([
     new (class extends MemoryQueryable {

@@ -19,7 +19,7 @@ const PROBES = [
 
 const STABLE = ["duration_expr", "first_over_time", "</"];
 
-test("a feature is reported exactly if the tenant may use it [slow]", async () => {
+test("a feature is reported exactly if the tenant may use it", async () => {
   await using api = queryFixture([new MemoryQueryable({})]);
   for (const [functions, selectors, wanted] of [
     [[], [], []],

@@ -7,7 +7,7 @@ import { namedSeries } from "../testkit/remote-write.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { during, newApp, portOf, push } from "./app-fixture.ts";
 
-test("a plan counts the series of flushed blocks, which is no use of the metric [slow]", async (t) => {
+test("a plan counts the series of flushed blocks, which is no use of the metric", async (t) => {
   const clock = new TestClock();
   const bucket = new MemoryBucket(clock);
   const { app, server } = newApp({

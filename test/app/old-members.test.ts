@@ -7,7 +7,7 @@ import { namedSeries } from "../testkit/remote-write.ts";
 import { during, push } from "./app-fixture.ts";
 import { member, newNetwork } from "./member-fixture.ts";
 
-test("histograms are rejected while a compactor without the capability is in its ring [slow]", async (context) => {
+test("histograms are rejected while a compactor without the capability is in its ring", async (context) => {
   const shared = { ...newNetwork(), replicationFactor: 1 };
   const { clock } = shared;
   const current = member("10.0.0.1", ["ingester", "distributor"], shared);

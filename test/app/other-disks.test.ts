@@ -265,7 +265,7 @@ test("a running process writes its record again if a copy of its disk has ended 
   assert.match(await (await start()).warning(), UNFLUSHED);
 });
 
-test("a flush ends the record before it responds, also on a slow bucket [slow]", async () => {
+test("a flush ends the record before it responds, also on a slow bucket", async () => {
   const { clock, bucket, start } = newSite();
   const first = await start();
   await first.push();

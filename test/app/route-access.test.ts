@@ -104,7 +104,7 @@ async function startApp(hasCredentials: boolean) {
   return { routes, statusOf, stop: () => during(fixture.clock, fixture.app.stop()) };
 }
 
-test("every route lets in exactly the credentials with its scope and tenants [slow]", async () => {
+test("every route lets in exactly the credentials with its scope and tenants", async () => {
   const { routes, statusOf, stop } = await startApp(true);
   for (const path of [
     "/api/v1/push",

@@ -55,7 +55,7 @@ test("UTF-8 names are stored and found, in the head and in blocks [slow]", async
   }
 });
 
-test("an error shows such a series as a selector, and `legacy` rejects it [slow]", async () => {
+test("an error shows such a series as a selector, and `legacy` rejects it", async () => {
   const limits = { ...defaultConfig().limits, nameValidationScheme: "legacy" } as const;
   for (const [config, expected] of [
     [{}, String.raw`series: '{"${METRIC}", "a\"b\n"="1", "k8s.pod"="p", `],

@@ -56,7 +56,7 @@ async function keepsValues(
   }
 }
 
-test("over TLS, with certificates on both sides [slow]", {
+test("over TLS, with certificates on both sides", {
   skip: unlessInstalled("redis-server"),
 }, async () => {
   await using folder = await temporaryFolder("redis");

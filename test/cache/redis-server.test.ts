@@ -17,7 +17,7 @@ import { REDIS_OPTIONS } from "../testkit/redis-options.ts";
 
 const SECRET = "open sesame";
 
-test("a cache goes on without its Redis, and with it again [slow]", {
+test("a cache goes on without its Redis, and with it again", {
   skip: unlessInstalled("redis-server"),
 }, async () => {
   await using folder = await temporaryFolder("redis");

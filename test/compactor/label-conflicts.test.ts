@@ -64,7 +64,7 @@ for (const [what, isEdited] of Object.entries(EDITED)) {
   });
 }
 
-test("blocks of the same time with other labels and no common ancestor are not reported [slow]", async () => {
+test("blocks of the same time with other labels and no common ancestor are not reported", async () => {
   const tenant = await compacted();
   await uploadHours(tenant);
   await settle(tenant, 2);

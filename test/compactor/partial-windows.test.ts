@@ -356,7 +356,7 @@ test("without spans, windows with a deleted sample go and those that no cut touc
   await fc.assert(property, { numRuns: 10 });
 });
 
-test("the compactor cuts the only copy that is left, and comes to rest [slow]", async () => {
+test("the compactor cuts the only copy that is left, and comes to rest", async () => {
   const property = fc.asyncProperty(fc.noBias(anyCase), async ({ samples, resolutionMs, cuts }) => {
     const tenant = new TestTenant();
     tenant.options = { ...tenant.options, retentionChangeDelayMs: tenant.options.deletionDelayMs };

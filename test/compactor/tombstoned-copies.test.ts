@@ -110,7 +110,7 @@ test("with downsampling off, a block with tombstones is read in place of its cop
   await expect(180);
 });
 
-test("copies do not bring back a block of which tombstones and a deletion left nothing [slow]", async () => {
+test("copies do not bring back a block of which tombstones and a deletion left nothing", async () => {
   const { tenant, settleWith, putTombstones, expect } = await downsampledDay();
   await putTombstones(120);
   await deleteSeries(tenant, '{job="b"}', 0, DAY_MS);

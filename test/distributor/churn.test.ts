@@ -26,7 +26,7 @@ test("memory, tenants and metrics plateau under label and tenant churn [slow]", 
   distributor.stop();
 });
 
-test("an HA replica that gets a new name with each rollout is never refused [slow]", async () => {
+test("an HA replica that gets a new name with each rollout is never refused", async () => {
   const { distributor, clock, setLimits } = newFixture({}, { ha: true });
   setLimits({ haMaxClusters: 1 });
   distributor.start();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OtlpTarget } from "./otlp-target.ts";
 
-test("a short run of the fuzzer of OTLP from a fixed seed [slow]", () => {
+test("a short run of the fuzzer of OTLP from a fixed seed", () => {
   const target = new OtlpTarget(42);
   const verdicts = Array.from({ length: 750 }, (_, index) => target.run(index));
   assert.ok(verdicts.filter((verdict) => verdict === "accepted").length > 100);

@@ -22,7 +22,7 @@ function warningOf({ ring }: RepairCluster): string {
   return incompleteness(planReads(ring.view), []) ?? "";
 }
 
-test("later departures do not end the warning of two lost disks [slow]", async () => {
+test("later departures do not end the warning of two lost disks", async () => {
   const cluster = await RepairCluster.start();
   await depart(cluster, ["x", "y"], false);
   await depart(cluster, names(MARKS_MAX - 1), true);

@@ -8,7 +8,7 @@ import { IngesterFixture } from "./ingester-fixture.ts";
 const MIB = 2 ** 20;
 const VALUES = 10_000;
 
-test("label statistics wait for the budget and can be cancelled, also with a caller's share [slow]", async () => {
+test("label statistics wait for the budget and can be cancelled, also with a caller's share", async () => {
   const clock = new TestClock();
   const peers = new MemoryBudget({ limitBytes: 64 * MIB });
   const turns = new Turns(clock, { peers });

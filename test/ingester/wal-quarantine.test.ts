@@ -108,7 +108,7 @@ test("rows of a reopened tenant do not land in its old series when the reopening
   await third.during(third.ingester.stop());
 });
 
-test("a reopened tenant's chunks do not pass for its old ones when the closing is quarantined [slow]", async () => {
+test("a reopened tenant's chunks do not pass for its old ones when the closing is quarantined", async () => {
   const clock = new TestClock(1_700_000_000_000);
   const options = {
     clock,

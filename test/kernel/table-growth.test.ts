@@ -30,7 +30,7 @@ for (const ended of [3, 100]) {
   });
 }
 
-test("known series that are swept at any point of the table's growth leave their entries to others [slow]", () => {
+test("known series that are swept at any point of the table's growth leave their entries to others", () => {
   for (let count = 186; count < 218; count++) {
     const kernel = newKernel();
     const unknown = (keys: number[]): number => {

@@ -26,7 +26,7 @@ function seriesOf(one: number, i: number): Series {
   return { labels, dropName: false, values: Float64Array.of(one), present: Uint8Array.of(1) };
 }
 
-test("candidates of shards [slow]", () => {
+test("candidates of shards", () => {
   const seen = { decided: 0, tied: 0 };
   fc.assert(
     fc.property(

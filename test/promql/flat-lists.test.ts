@@ -47,7 +47,7 @@ test("a list of series gives back what was pushed [slow]", () => {
   }
 });
 
-test("groups in pages come to what groups of their own do [slow]", () => {
+test("groups in pages come to what groups of their own do", () => {
   for (const op of ["sum", "avg", "min", "max", "count", "group", "stddev"] as const) {
     for (const steps of [1, 55, 255, 256, 1500]) {
       const fold = must(FOLDS[op], "it has a fold");

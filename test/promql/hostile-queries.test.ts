@@ -7,7 +7,7 @@ import test from "node:test";
 import { alternation, HOSTILE_QUERIES, list } from "./hostile-queries.ts";
 import { refusal } from "./refusal.ts";
 
-test("what the parser refuses [slow]", () => {
+test("what the parser refuses", () => {
   for (const { name, query, refused } of HOSTILE_QUERIES) {
     if (refused?.by === "parser") assert.match(refusal(query) ?? "", refused.text, name);
     else assert.equal(refusal(query), undefined, name);

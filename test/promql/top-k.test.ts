@@ -11,7 +11,7 @@ function seriesOf(value: number): Series {
   return { labels: NO_LABELS, dropName: false, values, present };
 }
 
-test("without ties the best are the same in any order of the series [slow]", () => {
+test("without ties the best are the same in any order of the series", () => {
   const values = fc.array(
     fc.oneof(fc.double(), fc.integer({ min: -4, max: 4 }), fc.constantFrom(0, -0, NaN)),
     { minLength: 5, maxLength: 40 },

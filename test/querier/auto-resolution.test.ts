@@ -133,7 +133,7 @@ test("split, sharded and cached queries are as accurate, also after an explicit 
   }
 });
 
-test("a discarded attempt does not count towards the limits [slow]", async () => {
+test("a discarded attempt does not count towards the limits", async () => {
   fixture.setLimits({ maxFetchedSeriesPerQuery: 1 });
   assert.equal(await resolutionsOf(BURSTY), "raw");
 });

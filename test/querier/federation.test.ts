@@ -120,7 +120,7 @@ test("who may not be asked together", async () => {
   assert.match((await refused("a|..")) ?? "", /unsafe/);
 });
 
-test("the answer for several tenants is the union of theirs, each with its name [slow]", async () => {
+test("the answer for several tenants is the union of theirs, each with its name", async () => {
   const labels = fc
     .dictionary(
       fc.constantFrom("__name__", "job", "zone", "_a", "__tenant_id__", "original___tenant_id__"),

@@ -181,7 +181,7 @@ test("every acknowledged sample is in the answer while no more fails than may [s
   );
 });
 
-test("however much fails: all that was acknowledged, or an error, never less [slow]", async () => {
+test("however much fails: all that was acknowledged, or an error, never less", async () => {
   let refusals = 0;
   await fc.assert(
     fc.asyncProperty(

@@ -27,7 +27,7 @@ test("exploding subqueries are refused with the default limits, and nothing is r
   assert.equal(source.selects.length, 1);
 });
 
-test("chunks and held samples count against the memory of a query [slow]", async () => {
+test("chunks and held samples count against the memory of a query", async () => {
   const chunk = Array.from({ length: 100 }, (_, i) => [i * 1000, i] as const);
   const series = Array.from({ length: 20 }, (_, i) => ({
     labels: [

@@ -101,7 +101,7 @@ test("more large queries than fit at once all end [slow]", async () => {
   assert.equal(querier.budget.usedBytes, 0);
 });
 
-test("a query that waits for memory can be cancelled [slow]", async () => {
+test("a query that waits for memory can be cancelled", async () => {
   await using querier = open(64 * MIB);
   await querier.budget.open("other").reserve(63 * MIB);
   const client = new AbortController();

@@ -113,7 +113,7 @@ function storeOf(given: Scenario): TieredFixture {
   return store;
 }
 
-test("the answer is that of one store with everything in it, and each sample is in it once [slow]", async () => {
+test("the answer is that of one store with everything in it, and each sample is in it once", async () => {
   await fc.assert(
     fc.asyncProperty(scenario, async (given) => {
       const { from, resolutionMaxMs } = given;

@@ -51,7 +51,7 @@ test("a query with an offset or @ uses the cache however short it is [slow]", as
   }
 });
 
-test("a query that keeps to a limit only in pieces is answered each time [slow]", async () => {
+test("a query that keeps to a limit only in pieces is answered each time", async () => {
   await using fixture = opened();
   const expected = await ask(fixture.querier, LAST_HOUR);
   fixture.setLimits({ maxFetchedSeriesPerQuery: 1 });

@@ -172,7 +172,7 @@ test("an info is told only if it is about the steps that are wanted", async () =
   assert.equal(await askedSteps(fixture, { ...hour, startMs: hour.startMs + 30 * MINUTE_MS }), 30);
 });
 
-test("tenants have nothing in common, whatever they call themselves [slow]", async () => {
+test("tenants have nothing in common, whatever they call themselves", async () => {
   await using fixture = opened();
   await askedSteps(fixture);
   const request = { ...QUESTION, lookbackMs: undefined, timeoutMs: undefined, limit: 0 };

@@ -74,7 +74,7 @@ test("late samples in between [slow]", async () => {
   await store.ingester.stop();
 });
 
-test("what a late sample does not touch stays in the cache [slow]", async () => {
+test("what a late sample does not touch stays in the cache", async () => {
   const clock = new TestClock(START_MS);
   const store = await IngesterFixture.start({ clock });
   await using fixture = frontendFixture(store.ingester, { clock, splitIntervalMs: HOUR_MS });

@@ -28,7 +28,7 @@ function open(splitsBytes: number, queriesBytes = 64 * MIB) {
   return { ...frontendFixture(new MemoryIngester({ t }), options), splits, queries };
 }
 
-test("splits that fit one by one but not together are refused [slow]", async () => {
+test("splits that fit one by one but not together are refused", async () => {
   await using fixture = open(4 * MIB);
   assert.equal((await ask(fixture.frontend, QUESTION)).failure, "max-query-memory");
   assert.equal(fixture.splits.usedBytes, 0);

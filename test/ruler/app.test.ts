@@ -158,7 +158,7 @@ test("limits and protected namespaces refuse a change; a replacement is allowed 
   await stop();
 });
 
-test("changing rules needs the scope `rules`, and source tenants must be readable [slow]", async () => {
+test("changing rules needs the scope `rules`, and source tenants must be readable", async () => {
   const disk = new MemoryFileSystem();
   const credentials = [
     { name: "others", tenants: ["*"], scopes: ["read", "write", "admin"] },

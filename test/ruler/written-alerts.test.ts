@@ -36,7 +36,7 @@ const brief = (alerts: readonly StoredAlert[]) =>
     alerts.map((one) => [labelsKey(one.labels), one.annotations, one.activeAtMs, one.firedAtMs]),
   );
 
-test("each rule finds its own alerts, with their starts and ends, in the series that it wrote [slow]", async () => {
+test("each rule finds its own alerts, with their starts and ends, in the series that it wrote", async () => {
   const { app, server, clock, call, toNextTen, stop } = await start();
   const group = { name: "g", interval: "10s", query_offset: "25s", rules: RULES };
   const aligned = { ...group, align_evaluation_time_on_interval: true };

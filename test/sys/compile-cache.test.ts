@@ -26,7 +26,7 @@ async function filesAfterKill(folder: string, run: string): Promise<number> {
   return found.filter((one) => one.isFile()).length;
 }
 
-test("what was compiled is on disk when the program is killed [slow]", async () => {
+test("what was compiled is on disk when the program is killed", async () => {
   const folder = await mkdtemp(join(tmpdir(), "muninn-compile-cache-"));
   try {
     assert.equal(await filesAfterKill(folder, ""), 0);

@@ -141,7 +141,7 @@ test("with --restart it is started again [slow]", async (context) => {
   assert.equal(await code, 0, said.all.join("\n"));
 });
 
-test("a node that cannot start ends the cluster [slow]", async (context) => {
+test("a node that cannot start ends the cluster", async (context) => {
   const { said, code } = await start(context, { extraFlags: ["-stub.broken"] });
   assert.equal(await code, 1);
   const [, first] = / ?(\S+) exited before/.exec(said.all.join("\n")) ?? [];

@@ -203,7 +203,7 @@ test("without spans, a complete replica makes up for the holes of the other [slo
   await fc.assert(property, { numRuns: RUNS / 2, endOnFailure: true });
 });
 
-test("sparse replicas give the rate of either [slow]", async () => {
+test("sparse replicas give the rate of either", async () => {
   const property = fc.asyncProperty(anyPair(fc.constant([[], []]), [240, 600]), async (drawn) => {
     const pair = { ...drawn, burstMs: Infinity, resetMs: Infinity };
     const row = await (await stored(pair))("rate(m[30m])", 7 * MINUTE);

@@ -27,7 +27,7 @@ function scraped(offsetMs: number, kinds: string): AnySample[] {
   return samples;
 }
 
-test("floats fill holes in the histograms that are shorter than a window [slow]", async () => {
+test("floats fill holes in the histograms that are shorter than a window", async () => {
   const store = await DownsampledStore.of(
     [scraped(3000, "hhhhhh").filter(([ms]) => ms % HOUR < 36 * MINUTE), scraped(23_000, "ffffff")],
     (i) => ({ __name__: "m", replica: `${i}` }),

@@ -204,7 +204,7 @@ test("the raw increase lies within the bounds that spans give, for any range [sl
   }
 });
 
-test("without raw data or spans, rates are finite and a series' total increase is near the raw one [slow]", async () => {
+test("without raw data or spans, rates are finite and a series' total increase is near the raw one", async () => {
   const random = new SeededRandom(SEED);
   for (let round = 0; round < 2 * ROUNDS; round++) {
     const samples = generatedSeries(random, START, END, 0.4).filter(

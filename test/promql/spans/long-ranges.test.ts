@@ -58,7 +58,7 @@ async function increases(
   return rowsOf(result)[0] ?? [];
 }
 
-test("the work for a step does not grow with the days in its range [slow]", async (t) => {
+test("the work for a step does not grow with the days in its range", async (t) => {
   const join = t.mock.method(JointIncrease, "of");
   await increases(await pairWith(0), { finestMs: 5 * MINUTE });
   const joined = join.mock.calls.flatMap(({ arguments: [sources] }) => sources);

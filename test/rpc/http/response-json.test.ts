@@ -37,7 +37,7 @@ test("a long list is plain JSON, is read in steps, and is also read as older rel
   assert.deepEqual(finish(decodeListResult(ofQuerier)), list);
 });
 
-test("label statistics are plain JSON and are read in steps [slow]", () => {
+test("label statistics are plain JSON and are read in steps", () => {
   const labels = [30_000, 0, 1].map((length) => ({
     ...{ name: ',"values":[', seriesCount: 1, valueCount: 2, valueBytes: 3 },
     values: Array.from({ length }, (_, i) => `],"valueSeriesCounts":[${i}`),

@@ -40,7 +40,7 @@ test("label pairs keep their values past 2^21 label names [slow]", () => {
   );
 });
 
-test("a scan reads large chunks a few megabytes at a time, wherever they are in the block [slow]", async () => {
+test("a scan reads large chunks a few megabytes at a time, wherever they are in the block", async () => {
   const columns = columnsOf([[1, 7]]);
   const large = { columns, encoding: 3, bytes: new Uint8Array(100_000) };
   const ids = Array.from({ length: 1200 }, (_, i) => `${1000 + i}`);

@@ -192,7 +192,7 @@ for (const sync of ["interval", "commit"] as const) {
   });
 }
 
-test("killed while it moves records to a new segment: those acknowledged before are there [slow]", async () => {
+test("killed while it moves records to a new segment: those acknowledged before are there", async () => {
   for (let partialBytes = 0; partialBytes < 90; partialBytes++) {
     const machine = new WalMachine();
     const { wal } = await machine.start();
@@ -287,7 +287,7 @@ test("two syncs are never under way at once: the kernel tells only one of them o
   assert.equal(machine.files.syncsAtOnceMax, 1);
 });
 
-test("sync commit: whatever was acknowledged before a power cut is there after it, in order [slow]", async () => {
+test("sync commit: whatever was acknowledged before a power cut is there after it, in order", async () => {
   const run = async (seed: number, burst: number): Promise<void> => {
     const machine = new WalMachine();
     const { wal } = await machine.start({ sync: "commit", segmentBytes: 300 });
