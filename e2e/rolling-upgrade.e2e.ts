@@ -70,7 +70,9 @@ class Load {
   async replace(node: ClusterNode, checkout: string | undefined): Promise<void> {
     this.#drained = node;
     await this.#progress(1);
-    assert.equal((await node.stop()).code, 0);
+    const { code, signal } = await node.stop();
+    // Only 0.1.0 and 0.2.0 are killed, if they hang.
+    if (signal !== "SIGKILL" || node.checkout === undefined) assert.equal(code, 0);
     node.checkout = checkout;
     await node.start();
     // As docs/upgrading.md says: after a step of the clock, earlier releases are ready before they see the others as healthy.

@@ -14,6 +14,9 @@ const START_TIMEOUT_MS = 240_000;
 /** Polling takes CPU from the processes that are starting. */
 const READY_POLL_MS = 100;
 
+/** Under load these can hang at the very end of a stop, after their data is closed (docs/upgrading.md). */
+const MAY_HANG = /\/(?:06bb0de|2eccfe18)$/;
+
 export interface MuninnOptions {
   readonly dataDirectory: string;
   /** Beyond -data-dir and the address, e.g. "-ingester.out-of-order-time-window=5m". */
@@ -51,6 +54,7 @@ export class Muninn implements AsyncDisposable {
   readonly program: Program;
   readonly #agent: Agent;
   readonly #timeoutMs: number;
+  #mayHang = false;
 
   private constructor(program: Program, host: string, port: number, timeoutMs: number) {
     this.#agent = new Agent({ connections: 16, headersTimeout: timeoutMs, bodyTimeout: timeoutMs });
@@ -79,7 +83,9 @@ export class Muninn implements AsyncDisposable {
       ],
       ...(options.environment !== undefined && { environment: options.environment }),
     });
-    return new Muninn(program, host, port, options.timeoutMs ?? TIMEOUT_MS);
+    const muninn = new Muninn(program, host, port, options.timeoutMs ?? TIMEOUT_MS);
+    muninn.#mayHang = MAY_HANG.test(options.checkout ?? "");
+    return muninn;
   }
 
   /** Starts it and waits until it says that it is ready. */
@@ -162,8 +168,11 @@ export class Muninn implements AsyncDisposable {
     return lines.reduce((sum, [, value]) => sum + Number(value), 0);
   }
 
-  stop(signal: NodeJS.Signals = "SIGTERM"): Promise<Exit> {
-    return this.program.stop(signal);
+  /** Kills a release that hangs, as a supervisor does. */
+  async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<Exit> {
+    const kill = () => this.program.signal("SIGKILL");
+    using _deadline = this.#mayHang ? setTimeout(kill, TIMEOUT_MS) : undefined;
+    return await this.program.stop(signal);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
