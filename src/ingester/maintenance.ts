@@ -3,6 +3,7 @@ import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import { Serial } from "../base/serial.ts";
 import { pause } from "../base/turns.ts";
+import { ulidTimeMs } from "../base/ulid.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import type { BlockRemoval } from "../tsdb/data-remover.ts";
@@ -234,11 +235,16 @@ export class Maintenance {
     const { metas } = tenant.blocks;
     if (retentionPeriodMs === 0 || metas.length === 0) return [];
     const nowMs = this.#deps.clock.nowMs();
-    const isIdle = this.#restedMs(tenant) >= Math.min(retentionPeriodMs, IDLE_MS);
     const newestMs = Math.max(
       tenant.head.maxTimeMs ?? Number.NEGATIVE_INFINITY,
       maxOf(metas.map(({ maxTimeMs }) => maxTimeMs)),
     );
+    // The idle time before this start ends with the last sample or the last cut.
+    const idleMs =
+      tenant.lastPushMs > tenant.openSinceMs
+        ? 0
+        : nowMs - Math.max(newestMs, maxOf(metas.map(({ ulid }) => ulidTimeMs(ulid))));
+    const isIdle = Math.max(idleMs, this.#restedMs(tenant)) >= Math.min(retentionPeriodMs, IDLE_MS);
     const expiredBeforeMs = (isIdle ? nowMs : Math.min(nowMs, newestMs)) - retentionPeriodMs;
     const expired: Expiry[] = [];
     for (const meta of metas.filter(({ maxTimeMs }) => maxTimeMs <= expiredBeforeMs)) {
