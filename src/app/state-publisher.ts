@@ -94,6 +94,11 @@ export function bucketRecords(
     section: manifest.section("coverage", coverageSection),
     publish: (missingBlocks) => member.publishState({ missingBlocks }),
     localBlocks: (tenant) => ingester.localData.tenants.getLive(tenant)?.blocks.metas ?? [],
+    soleCopySinceMs: (tenant) => {
+      const local = isSingleProcess ? ingester.localData.tenants.getLive(tenant) : undefined;
+      const parts = local === undefined ? [] : [local.head.stats, ...local.blocks.metas];
+      return minOf(parts.map(({ minTimeMs = Infinity }) => minTimeMs));
+    },
     uploadAgain: async () => {
       // A block that cannot be uploaded is reported with each regular attempt.
       await ingester.localData.shipping?.ship().catch((error: unknown) => {

@@ -37,6 +37,18 @@ export async function inBucketSinceMs(
   return undefined;
 }
 
+/** By its meta.json; 0 if that is gone or corrupt. */
+export async function countSamples(
+  bucket: Bucket,
+  tenant: string,
+  ulid: string,
+  signal: AbortSignal,
+): Promise<number> {
+  const place = { ulid, folder: tenant };
+  const meta = await readListedMeta(bucket, tenant, place, signal).catch(unlessCorrupt);
+  return meta?.stats.numSamples ?? 0;
+}
+
 function unlessCorrupt(error: unknown): undefined {
   if (!(error instanceof CorruptionError)) throw error;
 }

@@ -10,9 +10,10 @@ import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import { listTenants } from "../blocks/tenants.ts";
-import { listBlocks } from "../blocks/upload-proof.ts";
+import { countSamples, listBlocks } from "../blocks/upload-proof.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { type Member, servesReads } from "../ring/ring-view.ts";
+import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import type { Section } from "../tsdb/manifest.ts";
 import { ADOPT, readAdoption } from "./adoption.ts";
 import { BucketTask, POLL_MS, RETRY_MS } from "./bucket-task.ts";
@@ -21,6 +22,7 @@ import { mayHoldTenant, tenantFilter } from "./tenant-filter.ts";
 import {
   type BlockTimes,
   boundsOf,
+  COUNTED_MAX,
   lacking,
   type Times,
   timesOf,
@@ -44,6 +46,8 @@ interface FoundBlock extends BlockTimes {
   readonly mergedAtMs?: number;
 }
 
+type LocalBlock = Pick<BlockMeta, "ulid" | "minTimeMs" | "maxTimeMs" | "stats">;
+
 export const coverageSection = z.object({
   known: z.array(z.tuple([z.string(), timesSchema])),
   /** When `known` was last read from the bucket, and last changed. */
@@ -59,7 +63,9 @@ export interface CoverageDependencies {
   readonly section: Section<z.infer<typeof coverageSection>>;
   readonly publish: (missing: ReplicaState["missingBlocks"]) => Promise<void>;
   /** The tenant's blocks on this disk, which queries read and which are uploaded again. */
-  readonly localBlocks: (tenant: string) => readonly BlockTimes[];
+  readonly localBlocks: (tenant: string) => readonly LocalBlock[];
+  /** The start of the tenant's local samples, if no replica could make up for an incomplete local block; otherwise Infinity. */
+  readonly soleCopySinceMs: (tenant: string) => number;
   readonly uploadAgain: () => Promise<void>;
   /** Whether the bucket is still the one that this disk has written to, by a look that begins now. */
   readonly isCurrent: () => Promise<boolean>;
@@ -168,7 +174,12 @@ export class Coverage {
     const periodMs = Math.min(POLL_MS, ageMs / 4);
     const isDue = isGivenUp || clock.monotonicMs() - this.#comparedAtMs >= periodMs;
     if (!isDue) return;
-    const found = await this.#read(isGivenUp ? [] : [...tenantsOf(state.missing)]);
+    const holesOf = Map.groupBy(isGivenUp ? [] : state.missing, ([tenant]) => tenant);
+    const found = await this.#read([...holesOf.keys()], (tenant, { minTimeMs, maxTimeMs }) =>
+      (holesOf.get(tenant) ?? []).some(([, { counted = [] }]) =>
+        counted.some(([fromMs, untilMs]) => minTimeMs < untilMs && fromMs < maxTimeMs),
+      ),
+    );
     if (suspicions !== this.#suspicions) return;
     state.missing = isGivenUp ? [] : this.#lacking((tenant) => found.get(tenant) ?? []);
     // From here on `missing` alone stands for what is gone.
@@ -182,36 +193,49 @@ export class Coverage {
   }
 
   async #readKnown(): Promise<void> {
-    const { bucket, clock, isCurrent } = this.#deps;
+    const { bucket, clock, isCurrent, soleCopySinceMs } = this.#deps;
     const [state, suspicions] = [this.#loaded, this.#suspicions];
     const tenants = new Set([
       ...(await listTenants(bucket, this.#stopped.signal)),
       ...state.known.keys(),
     ]);
-    const found = await this.#read([...tenants]);
+    const found = await this.#read(
+      [...tenants],
+      (tenant, { maxTimeMs }) => maxTimeMs > soleCopySinceMs(tenant),
+    );
     if (state.known.size > 0 && (!(await isCurrent()) || suspicions !== this.#suspicions)) return;
     const stored = [...found].filter(([, blocks]) => blocks.length > 0);
     state.known = new Map(stored.map(([tenant, blocks]) => [tenant, timesOf(blocks)]));
     state.read_ms = state.changed_ms = clock.nowMs();
   }
 
-  /** With the local blocks. */
-  async #read(tenants: readonly string[]): Promise<Map<string, FoundBlock[]>> {
+  /** With the local blocks. Counts the samples of the newest other blocks that `mustCount` selects. */
+  async #read(
+    tenants: readonly string[],
+    mustCount: (tenant: string, block: BlockTimes) => boolean,
+  ): Promise<Map<string, FoundBlock[]>> {
     const { bucket, clock, localBlocks } = this.#deps;
     const options = { nowMs: clock.nowMs(), signal: this.#stopped.signal };
     const found = new Map<string, FoundBlock[]>();
     await mapConcurrently(tenants, TENANTS_AT_ONCE, async (tenant) => {
-      const blocks = (await listBlocks(bucket, tenant, options).catch(noneIfRefused)).map(
-        ({ ulid, minTimeMs, maxTimeMs, compactionLevel, resolutionMs }): FoundBlock => {
-          const isMerged = compactionLevel > 1 || resolutionMs > 0;
-          return {
-            minTimeMs,
-            maxTimeMs,
-            ...(isMerged && { isMerged, mergedAtMs: ulidTimeMs(ulid) }),
-          };
-        },
-      );
-      found.set(tenant, [...blocks, ...localBlocks(tenant)]);
+      const listed = await listBlocks(bucket, tenant, options).catch(noneIfRefused);
+      const local = localBlocks(tenant);
+      const ulids = new Set(local.map(({ ulid }) => ulid));
+      const blocks: FoundBlock[] = local.map(withSamples);
+      let countsLeft = COUNTED_MAX;
+      for (const block of listed.toSorted((left, right) => right.maxTimeMs - left.maxTimeMs)) {
+        const { ulid, minTimeMs, maxTimeMs, compactionLevel, resolutionMs } = block;
+        if (ulids.has(ulid)) continue;
+        const isMerged = compactionLevel > 1 || resolutionMs > 0;
+        const isCounted = resolutionMs === 0 && mustCount(tenant, block) && countsLeft-- > 0;
+        blocks.push({
+          minTimeMs,
+          maxTimeMs,
+          ...(isMerged && { isMerged, mergedAtMs: ulidTimeMs(ulid) }),
+          ...(isCounted && { samples: await countSamples(bucket, tenant, ulid, options.signal) }),
+        });
+      }
+      found.set(tenant, blocks);
     });
     return found;
   }
@@ -227,7 +251,7 @@ export class Coverage {
   }
 
   #publish(): Promise<void> {
-    const rest = this.#lacking(this.#deps.localBlocks);
+    const rest = this.#lacking((tenant) => this.#deps.localBlocks(tenant).map(withSamples));
     return this.#deps.publish(rest.length === 0 ? undefined : hullOf(rest));
   }
 
@@ -235,6 +259,10 @@ export class Coverage {
     const { known, ...rest } = this.#loaded;
     return this.#deps.section.set({ ...rest, known: [...known] });
   }
+}
+
+function withSamples({ minTimeMs, maxTimeMs, stats }: LocalBlock): FoundBlock {
+  return { minTimeMs, maxTimeMs, samples: stats.numSamples, isLocal: true };
 }
 
 /** One tenant whose keys are refused must not hold up the others. */

@@ -7,6 +7,7 @@ const GAP_MS = 15 * 60_000;
 const HOUR_MS = 3_600_000;
 const RANGES_MAX = 256;
 const CUTS_MAX = 32;
+export const COUNTED_MAX = 32;
 
 /** Half-open, in milliseconds. */
 type Range = readonly [number, number];
@@ -16,6 +17,10 @@ export interface BlockTimes {
   readonly maxTimeMs: number;
   /** It was made of other blocks. */
   readonly isMerged?: boolean;
+  /** Absent: they were not counted. */
+  readonly samples?: number;
+  /** It can be uploaded again, so its count need not be remembered. */
+  readonly isLocal?: boolean;
 }
 
 const ranges = z.array(z.tuple([z.number(), z.number()]).readonly()).readonly();
@@ -24,18 +29,30 @@ export const timesSchema = z.object({
   ranges,
   /** Blocks that a flush has cut short. The next one begins at the same time, and has none of their samples. */
   cuts: ranges,
+  /** Ranges with a block's sample count. Another block of the same time may have fewer, as after a restore of the disk. */
+  counted: z
+    .array(z.tuple([z.number(), z.number(), z.number()]).readonly())
+    .readonly()
+    .optional(),
 });
 
 export type Times = z.infer<typeof timesSchema>;
 
 export function timesOf(blocks: readonly BlockTimes[]): Times {
   const cuts = blocks.filter(({ maxTimeMs, isMerged }) => !isMerged && maxTimeMs % HOUR_MS !== 0);
-  return union({ ranges: blocks.map(rangeOf), cuts: cuts.map(rangeOf) });
+  const counted = blocks.flatMap(({ minTimeMs, maxTimeMs, samples, isLocal }) =>
+    samples === undefined || isLocal ? [] : [[minTimeMs, maxTimeMs, samples] as const],
+  );
+  return union({ ranges: blocks.map(rangeOf), cuts: cuts.map(rangeOf), counted });
 }
 
 export function union(...all: readonly (Times | undefined)[]): Times {
   const cuts = new Map(all.flatMap((one) => one?.cuts ?? []).map((cut) => [cut[1], cut]));
+  const counted = all.flatMap((one) => one?.counted ?? []);
   return {
+    ...(counted.length > 0 && {
+      counted: counted.sort((left, right) => left[1] - right[1]).slice(-COUNTED_MAX),
+    }),
     ranges: joined(all.flatMap((one) => one?.ranges ?? [])),
     cuts: [...cuts.values()].sort((left, right) => left[1] - right[1]).slice(-CUTS_MAX),
   };
@@ -47,16 +64,27 @@ export function lacking(wanted: Times, blocks: readonly BlockTimes[], sinceMs: n
     blocks.some((one) =>
       one.isMerged ? one.minTimeMs < endMs && endMs <= one.maxTimeMs : one.maxTimeMs === endMs,
     );
+  const hasSamples = (fromMs: number, untilMs: number, count: number): boolean => {
+    const same = blocks.filter((one) => one.minTimeMs < untilMs && fromMs < one.maxTimeMs);
+    // A series deletion may have shrunk a merged block.
+    if (same.some((one) => one.isMerged && one.minTimeMs <= fromMs && untilMs <= one.maxTimeMs))
+      return true;
+    return same.reduce((sum, { samples = 0 }) => sum + samples, 0) >= count;
+  };
+  const counted = (wanted.counted ?? []).filter(
+    ([fromMs, untilMs, count]) => untilMs > sinceMs && !hasSamples(fromMs, untilMs, count),
+  );
   const covered: Range[] = [[-Infinity, sinceMs], ...joined(blocks.map(rangeOf))];
   return {
+    ...(counted.length > 0 && { counted }),
     ranges: covered.reduce(without, wanted.ranges),
     cuts: wanted.cuts.filter(([, endMs]) => endMs > sinceMs && !hasEnd(endMs)),
   };
 }
 
 /** Every start and end; empty if there are no times. */
-export function boundsOf({ ranges: whole, cuts }: Times): number[] {
-  return [...whole, ...cuts].flat();
+export function boundsOf({ ranges: whole, cuts, counted = [] }: Times): number[] {
+  return [...whole, ...cuts, ...counted].flatMap(([fromMs, untilMs]) => [fromMs, untilMs]);
 }
 
 function rangeOf({ minTimeMs, maxTimeMs }: BlockTimes): Range {

@@ -50,6 +50,23 @@ const HISTORIES: Readonly<Record<string, readonly Step[]>> = {
     { do: "run", hours: 22 },
     { do: "recover", by: "copy-blocks" },
   ],
+  "a restored disk's incomplete block does not hide the complete one that the bucket has lost": [
+    { do: "run", hours: 1 },
+    { do: "snapshot-disk" },
+    { do: "run", hours: 5 },
+    { do: "restored-disk", isKilled: false },
+    { do: "push", tenant: "busy" },
+    { do: "recover" },
+    { do: "wipe", isLive: true },
+    { do: "run", hours: 20 },
+    { do: "query" },
+  ],
+  "an idle tenant's expired local block goes soon after a start": [
+    { do: "push", tenant: "rare" },
+    { do: "flush" },
+    { do: "restart", downHours: 100 },
+    { do: "run", hours: 1 },
+  ],
 };
 
 for (const [name, steps] of Object.entries(HISTORIES)) {
