@@ -4,6 +4,7 @@ import test from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { FOLDS, finishGroup, newGroup } from "../../src/promql/engine/group.ts";
 import { GroupList } from "../../src/promql/engine/group-list.ts";
+import { labelOrder } from "../../src/promql/engine/label-order.ts";
 import { LabelTable } from "../../src/promql/engine/label-table.ts";
 import { copySeries, type Emit, type Series } from "../../src/promql/engine/series.ts";
 import { SeriesList } from "../../src/promql/engine/series-list.ts";
@@ -64,7 +65,7 @@ test("groups in pages come to what groups of their own do", () => {
       }
       for (const group of groups) finishGroup(op, group);
       assert.deepEqual(
-        received((emit) => list.finishTo(table, emit)),
+        received((emit) => list.finishTo(labelOrder(table, list.labels), emit)),
         groups.map(copySeries),
       );
     }

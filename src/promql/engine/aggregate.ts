@@ -11,6 +11,7 @@ import {
   type EvalContext,
   executionError,
   ignoringHistograms,
+  inputOrder,
   listed,
   notImplemented,
 } from "./eval-context.ts";
@@ -19,7 +20,7 @@ import { GroupList } from "./group-list.ts";
 import { grouped, groupKeys, groupLabels } from "./grouping.ts";
 import { IdIndex } from "./hash-index.ts";
 import { HistogramTotals } from "./histogram-totals.ts";
-import { byLabels, labelOrder } from "./label-order.ts";
+import { byLabels } from "./label-order.ts";
 import { newRow } from "./rows.ts";
 import { type Emit, hasValue, type Series } from "./series.ts";
 import type { SeriesList } from "./series-list.ts";
@@ -65,7 +66,7 @@ function foldGroups(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emi
         grid.count,
         context.groupsOf(expr, () => gather().toGroups()),
       );
-  groups.finishTo(context.labels, (series) => {
+  groups.finishTo(inputOrder(context, expr.expr, grid, groups), (series) => {
     if (hasValue(series.present)) emit(series);
     context.budget.releaseHistograms(series.histograms);
   });
@@ -157,9 +158,9 @@ function chooseK(
   emit: Emit,
 ): void {
   const table = context.labels;
-  // Ties are broken by the order of labels, so that the same query answers the same.
+  // Ties are broken by the order of the input, so that the same query answers the same.
   const idle = context.plan.isInstant ? groupsIfOrderIsIdle(context, expr, all, counts) : undefined;
-  const groups = idle ?? grouped(table, expr, all, labelOrder(table, all.labels));
+  const groups = idle ?? grouped(table, expr, all, inputOrder(context, expr.expr, grid, all));
   const chosen = new ChosenSeries(all);
   const active = all.presentSteps();
   for (let s = 0; s < grid.count; s++) {

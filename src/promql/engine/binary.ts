@@ -5,7 +5,7 @@ import { type Binary, type Expr, isComparison, isSetOp, isTrim } from "../syntax
 import { valueType } from "../syntax/signatures.ts";
 import { combineHistograms } from "./binary-histograms.ts";
 import { SeriesMerger } from "./duplicates.ts";
-import { droppingNames, type EvalContext } from "./eval-context.ts";
+import { droppingNames, type EvalContext, emitInOrder, keepsOrder } from "./eval-context.ts";
 import { IdIndex } from "./hash-index.ts";
 import { evaluateJoin } from "./join.ts";
 import type { LabelMapper } from "./label-table.ts";
@@ -118,13 +118,20 @@ function setOperation(context: EvalContext, expr: Binary, grid: Grid, emit: Emit
   const masks = new StepMasks(context.labels.signature(matching.labels, matching.on), grid.count);
   if (expr.op === "or") {
     const merger = new SeriesMerger(context.budget);
-    context.vector(expr.left, grid, (series) => {
+    const addLeft: Emit = (series) => {
       masks.mark(series);
       merger.add(series);
-    });
-    context.vector(expr.right, grid, (series) => {
+    };
+    const addRight: Emit = (series) => {
       if (masks.filter(series, false)) merger.add(series);
-    });
+    };
+    if (keepsOrder(context, expr, grid)) {
+      emitInOrder(context, expr.left, grid, addLeft);
+      emitInOrder(context, expr.right, grid, addRight);
+    } else {
+      context.vector(expr.left, grid, addLeft);
+      context.vector(expr.right, grid, addRight);
+    }
     merger.emitTo(emit);
     return;
   }

@@ -66,12 +66,14 @@ export class SeriesMerger {
     list.write(index, { values, present, histograms });
   }
 
-  /** Pushes what was gathered, and holds it no more. Call it once. */
-  emitTo(emit: Emit): void {
-    this.#list?.drainTo((series) => {
+  /** Pushes what was gathered, and holds it no more. Call it once. `order`: of places, if not that of arrival. */
+  emitTo(emit: Emit, order?: ArrayLike<number>): void {
+    const release: Emit = (series) => {
       this.#budget.releaseSeries(series);
       emit(series);
-    });
+    };
+    if (order === undefined) this.#list?.drainTo(release);
+    else this.#list?.emitTo(release, order);
   }
 }
 

@@ -6,10 +6,10 @@ import { overSamplesWithEdges } from "../functions/extended-ranges.ts";
 import { overColumns } from "../functions/range-functions.ts";
 import { MergedGroups, PartialGroups } from "../partial/partial-groups.ts";
 import { type Grid, windowEnds } from "../plan/grid.ts";
+import { isOrdered } from "../plan/order.ts";
 import { type QueryPlan, queryParts } from "../plan/plan.ts";
 import type { Expr, MatrixSelector, Subquery } from "../syntax/ast.ts";
 import { unwrapParens } from "../syntax/ast.ts";
-import { functionInfo } from "../syntax/functions.ts";
 import { valueType } from "../syntax/signatures.ts";
 import { Attempt } from "./attempt.ts";
 import type { EvaluateLimits, QueryBudget } from "./budget.ts";
@@ -288,14 +288,6 @@ function packed(series: Series, points: number): { steps: Uint32Array; values: F
     values[next++] = series.values[s]!;
   }
   return { steps, values };
-}
-
-/** Expressions whose order of series in an instant query means something. */
-function isOrdered(expr: Expr): boolean {
-  const inner = unwrapParens(expr);
-  if (inner.kind === "aggregate") return inner.op === "topk" || inner.op === "bottomk";
-  if (inner.kind === "call") return functionInfo(inner.name).sorts;
-  return false;
 }
 
 function storedSamples(evaluator: Evaluator, expr: Expr, grid: Grid): MatrixSeries[] {

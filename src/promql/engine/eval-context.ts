@@ -3,6 +3,7 @@ import type { QueryKernel } from "../../kernel/host/query-kernel.ts";
 import type { SelectHints } from "../../storage/queryable.ts";
 import { isDistinctWithoutNames } from "../plan/distinct.ts";
 import type { Grid } from "../plan/grid.ts";
+import { isOrdered } from "../plan/order.ts";
 import type { QueryPlan } from "../plan/plan.ts";
 import type { Aggregate, Call, Expr, VectorSelector } from "../syntax/ast.ts";
 import type { Annotations } from "./annotations.ts";
@@ -12,7 +13,8 @@ import { DuplicateGuard, HashedDuplicateGuard, SeriesMerger } from "./duplicates
 import type { Group } from "./group.ts";
 import { floatsOf } from "./histogram-steps.ts";
 import type { LabelLifetimes } from "./label-lifetimes.ts";
-import type { LabelTable } from "./label-table.ts";
+import { labelOrder } from "./label-order.ts";
+import type { LabelSet, LabelTable } from "./label-table.ts";
 import { copySeries, type Emit, relabelled, type Series } from "./series.ts";
 import { SeriesList } from "./series-list.ts";
 import type { SeriesReader } from "./set-reader.ts";
@@ -96,6 +98,43 @@ export function listed(
     list.push(series);
   };
   context.vector(expr, grid, filter(keep));
+  return list;
+}
+
+/** Whether the order in which `expr` emits its series is part of the result. Never in a range query or a subquery. */
+export function keepsOrder({ plan }: EvalContext, expr: Expr, grid: Grid): boolean {
+  return plan.isInstant && grid === plan.grid && isOrdered(expr);
+}
+
+/** Indexes of series that come from `expr`: in its own order if it has one, and else by labels, because storage has no fixed order. */
+export function inputOrder(
+  context: EvalContext,
+  expr: Expr,
+  grid: Grid,
+  all: { readonly labels: readonly LabelSet[] },
+): Int32Array {
+  if (!keepsOrder(context, expr, grid)) return labelOrder(context.labels, all.labels);
+  return Int32Array.from(all.labels.keys());
+}
+
+/** Pushes the series of `expr` in `inputOrder`. */
+export function emitInOrder(context: EvalContext, expr: Expr, grid: Grid, emit: Emit): void {
+  if (keepsOrder(context, expr, grid)) {
+    context.vector(expr, grid, emit);
+    return;
+  }
+  const all = listed(context, expr, grid);
+  all.emitTo(emit, labelOrder(context.labels, all.labels));
+  all.release(context.budget);
+}
+
+/** Like `listed`, in `inputOrder`. */
+export function listedInOrder(context: EvalContext, expr: Expr, grid: Grid): SeriesList {
+  const list = new SeriesList(grid.count);
+  emitInOrder(context, expr, grid, (series) => {
+    context.budget.holdSeries(series);
+    list.push(series);
+  });
   return list;
 }
 

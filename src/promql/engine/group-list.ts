@@ -6,8 +6,7 @@ import {
   KERNEL_STEPS_MIN,
   newGroupRows,
 } from "./group.ts";
-import { labelOrder } from "./label-order.ts";
-import type { LabelSet, LabelTable } from "./label-table.ts";
+import type { LabelSet } from "./label-table.ts";
 import { copyRow, newRow } from "./rows.ts";
 import type { Emit } from "./series.ts";
 
@@ -88,12 +87,11 @@ export class GroupList {
     return this.dropNames.map((dropName, index) => ({ ...this.group(index), dropName }));
   }
 
-  /** Finishes the groups and pushes them in the order of their labels, also those without a value. */
-  finishTo(table: LabelTable, emit: Emit): void {
+  /** Finishes the groups and pushes them in that order, also those without a value. */
+  finishTo(order: Int32Array, emit: Emit): void {
     for (const page of this.#pages) finishGroup(this.#op, page);
     const row = newRow(this.#steps);
     const { values, present } = row;
-    const order = labelOrder(table, this.labels);
     for (let i = 0; i < order.length; i++) {
       const index = order[i]!;
       copyRow(this.pageOf(index), this.offsetOf(index), row);

@@ -6,7 +6,13 @@ import { calculateRow, comparison } from "../plan/operators.ts";
 import { type Binary, isComparison, isTrim, type VectorMatching } from "../syntax/ast.ts";
 import { combineHistograms } from "./binary-histograms.ts";
 import { SeriesMerger } from "./duplicates.ts";
-import { type EvalContext, executionError, listed } from "./eval-context.ts";
+import {
+  type EvalContext,
+  executionError,
+  keepsOrder,
+  listed,
+  listedInOrder,
+} from "./eval-context.ts";
 import { fillMissing } from "./fill.ts";
 import { Members } from "./grouping.ts";
 import { IdIndex } from "./hash-index.ts";
@@ -20,13 +26,29 @@ import type { SeriesList } from "./series-list.ts";
 
 export function evaluateJoin(context: EvalContext, expr: Binary, grid: Grid, emit: Emit): void {
   const merger = new SeriesMerger(context.budget);
-  const left = listed(context, expr.left, grid);
-  const right = materializedRight(context, expr, grid, left);
-  fillMissing(context, must(expr.matching, "vectors are matched"), left, right);
-  new Join(context, expr, left, right, merger).run();
+  const matching = must(expr.matching, "vectors are matched");
+  const origins = keepsOrder(context, expr, grid) ? [] : undefined;
+  // Filled series follow in the order of their partners.
+  const ordersBoth = origins !== undefined && matching.fill !== undefined;
+  const left = (ordersBoth ? listedInOrder : listed)(context, expr.left, grid);
+  const right = ordersBoth
+    ? listedInOrder(context, expr.right, grid)
+    : materializedRight(context, expr, grid, left);
+  fillMissing(context, matching, left, right);
+  new Join(context, expr, left, right, { merger, origins }).run();
   right.release(context.budget);
   left.release(context.budget);
-  merger.emitTo(emit);
+  merger.emitTo(emit, origins && byOrigin(origins));
+}
+
+function byOrigin(origins: readonly number[]): Int32Array {
+  return Int32Array.from(origins.keys()).sort((a, b) => origins[a]! - origins[b]!);
+}
+
+interface Results {
+  readonly merger: SeriesMerger;
+  /** If their order matters: for each place in the merger, the index of its series on the "many" side. */
+  readonly origins: number[] | undefined;
 }
 
 class Join {
@@ -37,6 +59,7 @@ class Join {
   readonly #manys: SeriesList;
   readonly #ones: SeriesList;
   readonly #merger: SeriesMerger;
+  readonly #origins: Results["origins"];
   readonly #compare: ((a: number, b: number) => boolean) | undefined;
   readonly #resultLabels: (many: LabelSet, one: LabelSet) => LabelSet;
   readonly #manyRow: Row;
@@ -51,7 +74,7 @@ class Join {
     expr: Binary,
     left: SeriesList,
     right: SeriesList,
-    merger: SeriesMerger,
+    { merger, origins }: Results,
   ) {
     this.#context = context;
     this.#expr = expr;
@@ -60,6 +83,7 @@ class Join {
     this.#manys = this.#isSwapped ? right : left;
     this.#ones = this.#isSwapped ? left : right;
     this.#merger = merger;
+    this.#origins = origins;
     this.#compare = isComparison(expr.op) ? comparison(expr.op) : undefined;
     this.#resultLabels = resultLabels(context, expr, this.#matching);
     this.#manyRow = newRow(left.steps);
@@ -107,6 +131,7 @@ class Join {
         const result = relabelled(row, labels, this.#expr.returnBool);
         if (hasSeveral) this.#add(result, firstPlace);
         else this.#merger.add(result);
+        if (this.#origins !== undefined) this.#origins[this.#merger.size - 1] ??= manys.members[i]!;
       }
     }
     if (!hasSeveral || !canHideMatches(this.#expr)) return;

@@ -6,6 +6,7 @@ import {
   type EvalContext,
   executionError,
   ignoringHistograms,
+  inputOrder,
   listed,
   mergingEquals,
   notImplemented,
@@ -246,7 +247,7 @@ function sortByValue(context: EvalContext, call: Call, grid: Grid, emit: Emit): 
   const keys = Float64Array.from(all.labels, (_, series) => all.valueAt(series, 0) * sign);
   // NaN comes last in both directions, and before itself.
   const isBefore = (a: number, b: number): boolean => Number.isNaN(keys[b]!) || keys[a]! < keys[b]!;
-  all.emitTo(emit, sortGo(Array.from(labelOrder(context.labels, all.labels)), isBefore));
+  all.emitTo(emit, sortGo(Array.from(inputOrder(context, input, grid, all)), isBefore));
   all.release(context.budget);
 }
 

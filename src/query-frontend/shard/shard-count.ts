@@ -1,5 +1,6 @@
 /** Chooses the number of shards, or of time slices for an instant query. */
 import type { Limits } from "../../model/limits.ts";
+import { isOrdered } from "../../promql/plan/order.ts";
 import { shardableParts } from "../../promql/plan/shardable.ts";
 import { sliceableParts, sliceableRangeMs } from "../../promql/plan/sliceable.ts";
 import type { PlannedQuery } from "../../query/planned-query.ts";
@@ -43,7 +44,11 @@ export function isShardable(planned: PlannedQuery): boolean {
     matchers.some(({ type, value }) => type.endsWith("~") && value.length > regexpBytesMax),
   );
   if (!isDivisible(planned) || (regexpBytesMax > 0 && hasLongRegexp)) return false;
-  return shardableParts(plan.expr, plan.grid).length > 0;
+  const parts = shardableParts(plan.expr, plan.grid);
+  // Shards cannot tell in which order a sorted input would have given their groups.
+  const needsOrder =
+    plan.isInstant && parts.some(({ expr }) => expr.kind === "aggregate" && isOrdered(expr.expr));
+  return parts.length > 0 && !needsOrder;
 }
 
 /** 1: not sliced. */
