@@ -8,13 +8,13 @@ import type { JsonParts } from "./json.ts";
 
 export interface ApiRoute {
   readonly methods: readonly ("GET" | "POST")[];
-  /** Relative to `/prometheus/api/v1/`. */
+  /** Relative to `/prometheus/api/v1/`, or with a leading slash to `/prometheus`. */
   readonly path: string;
   /** Metric label. Operations that start with "query" are logged with their stats. */
   readonly op: string;
   /** Rejects federated requests (`X-Scope-OrgID: a|b`). */
   readonly isForOneTenant?: boolean;
-  /** Also served at `/api/v1/…`, as in Mimir. */
+  /** Also served without `/prometheus`. */
   readonly isAlsoAtRoot?: boolean;
   /** No cache or other request holds a large response of it, so that is freed once sent. */
   readonly ownsResponse?: boolean;
@@ -35,6 +35,8 @@ export interface Call {
   readonly body: Buffer;
   /** From the path. */
   readonly labelName: string;
+  /** The header. */
+  readonly accept: string;
   /** `Cache-Control: no-store`: neither read nor write caches. */
   readonly noStore: boolean;
   /** Aborts when the client disconnects or an operator cancels the query. */

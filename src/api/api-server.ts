@@ -69,6 +69,7 @@ export class ApiServer {
       parameters: requestParameters(request),
       body: Buffer.isBuffer(request.body) ? request.body : NO_BODY,
       labelName: (request.params as { name?: string }).name ?? "",
+      accept: request.headers.accept ?? "",
       noStore: /\bno-store\b/i.test(request.headers["cache-control"] ?? ""),
       signal: end.signal,
       // Without the signal: coalesced work may outlive the call that began it.

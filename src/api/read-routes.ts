@@ -2,6 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import snappy from "snappyjs";
+import { assert } from "../base/assert.ts";
 import { METRIC_NAME } from "../model/labels.ts";
 import type { Matcher } from "../model/matchers.ts";
 import { selectorText } from "../promql/syntax/printer.ts";
@@ -51,6 +52,7 @@ export function readRoutes({ reader, admission }: ReadRouteDependencies): readon
         }
         const { format, bytes } = await reader.read(tenant, request, signal, stats);
         const result = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+        assert(format !== "exposition", "a remote read request cannot ask for it");
         return { body: result, headers: HEADERS[format] };
       },
     },
@@ -58,7 +60,7 @@ export function readRoutes({ reader, admission }: ReadRouteDependencies): readon
 }
 
 /** Remote read carries only a selector, not the original query. */
-function asQuery({ matchers, minTimeMs, maxTimeMs }: ReadQuestion): WindowedQuery {
+export function asQuery({ matchers, minTimeMs, maxTimeMs }: ReadQuestion): WindowedQuery {
   const isMetric = ({ type, name, value }: Matcher): boolean =>
     name === METRIC_NAME && type === "=" && PLAIN_NAME.test(value);
   const metric = matchers.find(isMetric);

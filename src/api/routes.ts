@@ -15,6 +15,7 @@ import { emptyRoutes } from "./empty-routes.ts";
 import { expressionRoutes } from "./expression-routes.ts";
 import { extrasRoutes } from "./extras-routes.ts";
 import { featuresRoute } from "./features-route.ts";
+import { federateRoute } from "./federate-route.ts";
 import { QueryAdmission } from "./query-admission.ts";
 import { explainRoute, queryRoutes } from "./query-routes.ts";
 import { readRoutes } from "./read-routes.ts";
@@ -34,7 +35,7 @@ export interface QueryRouteDependencies
 }
 
 export interface QueryRouteOptions
-  extends Pick<QuerierOptions, "logLongerThanMs" | "delayedNameRemoval"> {
+  extends Pick<QuerierOptions, "logLongerThanMs" | "delayedNameRemoval" | "lookbackMs"> {
   /** "/prometheus" */
   readonly prometheusPrefix: string;
 }
@@ -57,6 +58,7 @@ export function registerQueryRoutes(
     featuresRoute(parts, options),
     ...extrasRoutes(parts),
     ...readRoutes(parts),
+    federateRoute(parts, options),
     ...cardinalityRoutes(unrecorded),
     ...statisticsRoutes(parts),
     ...rulesRoutes(dependencies.rules),
@@ -75,7 +77,7 @@ export function registerApiRoutes(
   for (const route of routes) {
     const prefixes = new Set([options.prometheusPrefix, ...(route.isAlsoAtRoot ? [""] : [])]);
     for (const prefix of prefixes) {
-      const url = `${prefix}/api/v1/${route.path}`;
+      const url = prefix + (route.path.startsWith("/") ? "" : "/api/v1/") + route.path;
       app.route({
         method: [...route.methods],
         url,

@@ -111,7 +111,7 @@ export interface Explanation {
 }
 
 export interface ReadResult {
-  readonly format: "samples" | "chunks";
+  readonly format: "samples" | "chunks" | "exposition";
   readonly bytes: Uint8Array;
 }
 

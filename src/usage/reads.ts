@@ -28,8 +28,19 @@ export function readOf(selector: readonly Matcher[]): Read {
   );
 }
 
-/** An invalid query reads nothing. */
-export function readsOfQuery(query: string, syntax: ParseOptions = ALL_SYNTAX): Read[] {
+/** Grafana's Metrics Drilldown previews every metric, and marks those selectors with `__ignore_usage__=""`. */
+export function isUse(selector: readonly Matcher[]): boolean {
+  return !selector.some(
+    ({ type, name, value }) => name === "__ignore_usage__" && type === "=" && value === "",
+  );
+}
+
+/** An invalid query reads nothing. `counts` tells which selectors do. */
+export function readsOfQuery(
+  query: string,
+  syntax: ParseOptions = ALL_SYNTAX,
+  counts: (selector: readonly Matcher[]) => boolean = () => true,
+): Read[] {
   const nodes: Expr[] = [];
   try {
     nodes.push(parseExpr(query, syntax));
@@ -39,7 +50,9 @@ export function readsOfQuery(query: string, syntax: ParseOptions = ALL_SYNTAX): 
   const reads: Read[] = [];
   for (const node of nodes) {
     const selector = node.kind === "matrix-selector" ? node.selector : node;
-    if (selector.kind === "vector-selector") reads.push(readOf(selector.matchers));
+    if (selector.kind === "vector-selector" && counts(selector.matchers)) {
+      reads.push(readOf(selector.matchers));
+    }
     const isInfo = node.kind === "call" && node.name === "info";
     if (isInfo) reads.push("target_info");
     for (const [index, input] of inputsOf(node).entries()) {

@@ -8,10 +8,11 @@ import type { ExtrasService } from "../query/extras-service.ts";
 import { parseOptions } from "../query/planning.ts";
 import type { QueryService, RemoteReadService } from "../query/service.ts";
 import type { VectorService } from "../query/vector-service.ts";
-import { readOf, readsOfQuery } from "./reads.ts";
+import { isUse, readOf, readsOfQuery } from "./reads.ts";
 import { REPEAT_MS } from "./recent-uses.ts";
 import type { UsageRecorder } from "./recorder.ts";
 import { readsOfRule } from "./rule-reads.ts";
+import type { Source } from "./tenant-record.ts";
 
 type Recorder = Pick<UsageRecorder, "record">;
 
@@ -27,14 +28,17 @@ export function recordedServices(
   usage: Recorder,
   limits: LimitsSource,
 ): ReadServices {
-  const record = (tenant: string, selectors: readonly (readonly Matcher[])[]): void =>
-    usage.record(tenant, selectors.map(readOf), "query");
+  const record = (
+    tenant: string,
+    selectors: readonly (readonly Matcher[])[],
+    source: Source = "query",
+  ): void => usage.record(tenant, selectors.filter(isUse).map(readOf), source);
   return {
     querier: {
       query: (tenant, request, signal, stats) => {
         // With the tenant's syntax, the query itself reuses the parsed tree.
         const syntax = parseOptions(limits.forTenant(tenant));
-        usage.record(tenant, readsOfQuery(request.query, syntax), "query");
+        usage.record(tenant, readsOfQuery(request.query, syntax, isUse), "query");
         return querier.query(tenant, request, signal, stats);
       },
       explain: (tenant, request) => querier.explain(tenant, request),
@@ -54,8 +58,8 @@ export function recordedServices(
     },
     reader: {
       read: (tenant, request, signal, stats) => {
-        const reads = request.questions.map(({ matchers }) => readOf(matchers));
-        usage.record(tenant, reads, "remote-read");
+        const selectors = request.questions.map(({ matchers }) => matchers);
+        record(tenant, selectors, request.exposition === undefined ? "remote-read" : "query");
         return reader.read(tenant, request, signal, stats);
       },
     },
@@ -69,6 +73,7 @@ export function recordedServices(
   };
 }
 
+/** A rule breaks without its metrics, so it uses them even if it says `__ignore_usage__`. */
 export function recordedRuleQueries(
   queries: VectorService,
   usage: Recorder,

@@ -12,6 +12,7 @@ import { crc32c } from "../kernel/host/crc32c.ts";
 import type { HistogramColumn } from "../model/histogram.ts";
 import type { Label } from "../model/labels.ts";
 import type { Matcher } from "../model/matchers.ts";
+import type { Exposition } from "./exposition.ts";
 
 export interface ReadQuestion {
   readonly minTimeMs: number;
@@ -37,6 +38,8 @@ export interface ReadRequest {
   readonly questions: readonly ReadQuestion[];
   /** In the order in which the client wants them; empty: SAMPLES. Others than those of RESPONSE_TYPES may be among them. */
   readonly acceptedTypes: readonly number[];
+  /** Not of the protocol: asks for the newest sample of each series, as `/federate` serves it. */
+  readonly exposition?: Exposition | undefined;
 }
 
 export const READ_CONTENT_TYPE = "application/x-streamed-protobuf";

@@ -87,6 +87,7 @@ test("every endpoint of the query API answers through a frontend as its querier 
     [200, `explain?query=up&time=${now}`],
     [200, `query_exemplars?query=up&start=${now - 60}&end=${now}`],
     [200, `status/buildinfo`],
+    [200, `../../federate?match[]=up`],
     [200, `metadata`],
     [200, `rules`],
     [400, `query?query=up{&time=${now}`],

@@ -40,6 +40,7 @@ export function fakeQueries(): FakeQueries {
         parameters: new URLSearchParams(),
         body: Buffer.alloc(0),
         labelName: "",
+        accept: "",
         noStore: false,
         signal: end.signal,
         stats: { ...newQueryStats(), stage: "query execution", pieces: 3, piecesWanted: 30 },

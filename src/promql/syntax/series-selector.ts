@@ -12,11 +12,16 @@ export function parseSeriesSelector(
   selector: string,
   refuse: (reason: string) => Error = (reason) => new OpError("bad-data", reason),
 ): Matcher[] {
-  const { matchers } = parsed(selector, refuse);
+  const matchers = parseAnySelector(selector, refuse);
   if (matchers.every((matcher) => compileMatcher(matcher).matchesEmpty)) {
     throw refuse("match[] must contain at least one non-empty matcher");
   }
-  return matchers.map(({ type, name, value }) => ({ type, name, value }));
+  return matchers;
+}
+
+/** Also one whose matchers all match the empty value. */
+export function parseAnySelector(selector: string, refuse: (reason: string) => Error): Matcher[] {
+  return parsed(selector, refuse).matchers.map(({ type, name, value }) => ({ type, name, value }));
 }
 
 function parsed(selector: string, refuse: (reason: string) => Error): VectorSelector {

@@ -7,26 +7,31 @@ import snappy from "snappyjs";
 import { concatBytes, joinBytes } from "../../base/concat-bytes.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { freeBytes } from "../../base/free-bytes.ts";
+import { tooManySamples, tooMuchMemory } from "../../promql/engine/budget.ts";
 import { SetReader } from "../../promql/engine/set-reader.ts";
 import { type EncodedSeriesSet, sizeBytesOf } from "../../storage/encoded-series.ts";
 import { chunkBytes, describeOpaqueChunk, findOpaqueChunk } from "../../storage/opaque-chunks.ts";
 import { ChunkMerger } from "../../tsdb/block/merge-chunks.ts";
 import { SampleCodec } from "../../tsdb/block/sample-codec.ts";
 import { chunksOf } from "../../tsdb/block/series-chunks.ts";
+import type { Exposition } from "../../wire/exposition.ts";
 import {
   encodeList,
   encodeReadFrame,
   encodeTimeSeries,
   type ReadChunk,
 } from "../../wire/remote-read.ts";
+import { exposeNewest } from "./newest-samples.ts";
 
 export interface ReadJob {
   readonly kind: "remote-read";
-  readonly format: "samples" | "chunks";
+  readonly format: "samples" | "chunks" | Exposition;
   /** One per query of the request. */
   readonly parts: readonly ReadPart[];
-  /** Applies to the "samples" format only. */
+  /** Does not apply to the "chunks" format. */
   readonly samplesMax: number;
+  /** The tenant's limit, for an exposition; 0 or absent: none. */
+  readonly memoryBytesMax?: number;
 }
 
 export interface ReadPart {
@@ -51,11 +56,13 @@ const COPIES_OF_SAMPLES = 4;
 
 /** `reserve` is told what the job needs in all, and may throw. */
 export function runReadJob(
-  { format, parts, samplesMax }: ReadJob,
+  job: ReadJob,
   reserve: (totalBytes: number) => void = () => {},
 ): ReadJobResult {
+  const { format, parts, samplesMax } = job;
   try {
     for (const part of parts) refuseOpaqueChunks(part);
+    if (typeof format === "object") return exposed(job, format, reserve);
     if (format === "chunks") {
       reserve(COPIES_OF_CHUNKS * parts.reduce((sum, { set }) => sum + sizeBytesOf(set), 0));
       const frames = new FrameList(reserve);
@@ -71,6 +78,23 @@ export function runReadJob(
     const code = error instanceof OpError ? error.code : "internal";
     return { ok: false, code, message: errorMessage(error) };
   }
+}
+
+function exposed(
+  { parts, samplesMax, memoryBytesMax = 0 }: ReadJob,
+  exposition: Exposition,
+  reserve: (totalBytes: number) => void,
+): ReadJobResult {
+  const fetchedBytes = parts.reduce((sum, { set }) => sum + set.data.length, 0);
+  let samples = 0;
+  const bytes = exposeNewest(parts, exposition, (sizeBytes, count) => {
+    samples = count;
+    if (count > samplesMax) throw tooManySamples();
+    const isOver = memoryBytesMax > 0 && fetchedBytes + sizeBytes > memoryBytesMax;
+    if (isOver) throw tooMuchMemory(memoryBytesMax);
+    reserve(COPIES_OF_SAMPLES * sizeBytes);
+  });
+  return { ok: true, bytes, samples };
 }
 
 /** The protocol has no warnings, and a chunk passed on undecoded could hold deleted or duplicate samples. */

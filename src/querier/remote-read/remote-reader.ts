@@ -1,9 +1,10 @@
-/** Serves remote read with the queue, limits, timeout and threads of queries. */
+/** Serves remote read and `/federate` with the queue, limits, timeout and threads of queries. */
 
 import { must } from "../../base/assert.ts";
 import { OpError } from "../../base/errors.ts";
 import type { Share } from "../../base/work.ts";
 import type { Limits } from "../../model/limits.ts";
+import { tooMuchMemory } from "../../promql/engine/budget.ts";
 import type { QueryDeadline } from "../../query/deadline.ts";
 import { badData } from "../../query/errors.ts";
 import { fetchAll, selectLimits } from "../../query/fetched.ts";
@@ -16,6 +17,7 @@ import {
   emptySeriesSet,
   transferList,
 } from "../../storage/encoded-series.ts";
+import type { SelectHints } from "../../storage/queryable.ts";
 import { isAboutStoredData } from "../../storage/warnings.ts";
 import { RESPONSE_TYPES, type ReadQuestion, type ReadRequest } from "../../wire/remote-read.ts";
 import type { QuerierDependencies } from "../querier.ts";
@@ -23,6 +25,8 @@ import type { ReadJob, ReadJobResult, ReadPart } from "./read-job.ts";
 
 /** A decoded sample takes about 20 bytes, against one or two in a chunk. */
 const SAMPLES_MAX = 10_000_000;
+
+const NEWEST_ONLY: SelectHints = { resolutionMaxMs: 0, aggregates: [], newestOnly: true };
 
 export class RemoteReader {
   readonly #options: QuerierOptions;
@@ -39,8 +43,8 @@ export class RemoteReader {
     signal: AbortSignal,
     stats: QueryStats,
   ): Promise<ReadResult> {
-    const format = formatOf(request.acceptedTypes);
-    const { questions } = request;
+    const { questions, exposition } = request;
+    const format = exposition ?? formatOf(request.acceptedTypes);
     const { clock, queue, limits: source } = this.#deps;
     const limits = source.forTenant(tenant);
     for (const { minTimeMs, maxTimeMs } of questions) {
@@ -48,16 +52,16 @@ export class RemoteReader {
     }
     return await queue.run({ tenant, signal, stats }, (deadline) =>
       this.#deps.turns.withShare(tenant, deadline.signal, async (share) => {
-        const parts = await this.#fetch(tenant, questions, limits, { deadline, share }, stats);
+        const parts = await this.#fetch(tenant, request, limits, { deadline, share }, stats);
         const bytes = await this.#encode(tenant, format, parts, { deadline, share }, stats);
-        return { format, bytes };
+        return { format: typeof format === "object" ? "exposition" : format, bytes };
       }),
     );
   }
 
   async #fetch(
     tenant: string,
-    questions: readonly ReadQuestion[],
+    { questions, exposition }: ReadRequest,
     limits: Limits,
     { deadline, share }: { readonly deadline: QueryDeadline; readonly share: Share },
     stats: QueryStats,
@@ -74,6 +78,7 @@ export class RemoteReader {
       const set = await queryable.select(tenant, {
         ...range,
         matchers,
+        ...(exposition !== undefined && { hints: NEWEST_ONLY }),
         limits: selectLimits(limits),
         // The protocol has no warnings.
         partial: "refused",
@@ -85,7 +90,7 @@ export class RemoteReader {
       if (warning === undefined) return set;
       throw new OpError(
         "unavailable",
-        `remote read cannot return a result with a warning: ${warning}`,
+        `${exposition === undefined ? "remote read" : "federation"} cannot return a result with a warning: ${warning}`,
       );
     };
     const sets = await deadline.race(fetchAll(ranges, select, { limits, stats, share }));
@@ -104,10 +109,11 @@ export class RemoteReader {
     { deadline, share }: { readonly deadline: QueryDeadline; readonly share: Share },
     stats: QueryStats,
   ): Promise<Uint8Array> {
-    const { clock, threads } = this.#deps;
+    const { clock, threads, limits } = this.#deps;
     const startMs = clock.monotonicMs();
-    const samplesMax = Math.min(SAMPLES_MAX, this.#options.samplesMax);
-    const job: ReadJob = { kind: "remote-read", format, parts, samplesMax };
+    const samplesMax = Math.min(SAMPLES_MAX, this.#options.samplesMax || SAMPLES_MAX);
+    const memoryBytesMax = limits.forTenant(tenant).maxEstimatedMemoryConsumptionPerQueryBytes;
+    const job: ReadJob = { kind: "remote-read", format, parts, samplesMax, memoryBytesMax };
     const transferOf = ({ parts }: ReadJob): ArrayBuffer[] =>
       parts.flatMap(({ set }) => transferList(set));
     const within = { share, signal: deadline.signal, transferOf };
@@ -116,6 +122,9 @@ export class RemoteReader {
     if (result.ok) {
       stats.decodedSamples = result.samples;
       return result.bytes;
+    }
+    if (result.code === "max-estimated-memory-consumption-per-query") {
+      throw tooMuchMemory(memoryBytesMax);
     }
     // A bug or corrupt data: logged, and hidden from the client.
     if (result.code !== "execution") throw new Error(result.message);

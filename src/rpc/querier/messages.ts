@@ -14,6 +14,7 @@ import type {
 } from "../../query/service.ts";
 import type { ChildStats, QueryStats } from "../../query/stats.ts";
 import { UNKNOWN_VIEW } from "../../storage/queryable.ts";
+import { ESCAPINGS } from "../../wire/exposition.ts";
 import type { ReadRequest } from "../../wire/remote-read.ts";
 import { listResponse, splitListResponse } from "../http/list-response.ts";
 import { matcher, parsed, queryShard, stringsOf } from "../http/messages.ts";
@@ -83,6 +84,9 @@ const readRequest = z.object({
     z.object({ minTimeMs: z.number(), maxTimeMs: z.number(), matchers: z.array(matcher) }),
   ),
   acceptedTypes: z.array(z.number()),
+  exposition: z
+    .object({ format: z.enum(["text", "protobuf"]), escaping: z.enum(ESCAPINGS) })
+    .optional(),
 } satisfies Record<keyof ReadRequest, z.ZodType>);
 
 /** Counters that another version does not send are 0. */
@@ -130,7 +134,10 @@ const SENT_STATS = queryStats.keyof().options;
 const queryPreamble = z.compile(z.object({ warnings: texts, infos: texts, stats: queryStats }), {
   strict: true,
 });
-const readPreamble = z.object({ format: z.enum(["samples", "chunks"]), stats: queryStats });
+const readPreamble = z.object({
+  format: z.enum(["samples", "chunks", "exposition"]),
+  stats: queryStats,
+});
 const listStatus = z.object({ truncated: z.boolean(), warnings: texts, views });
 const listResult = listStatus.extend({ items: z.unknown() });
 

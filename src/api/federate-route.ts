@@ -1,0 +1,65 @@
+/** `/federate`: the newest sample of each selected series, for another Prometheus to scrape. */
+import { Buffer } from "node:buffer";
+import { perform, type Work } from "../base/work.ts";
+import { compileMatcher } from "../model/compiled-matcher.ts";
+import { METRIC_NAME } from "../model/labels.ts";
+import type { Matcher } from "../model/matchers.ts";
+import { parseAnySelector } from "../promql/syntax/series-selector.ts";
+import { invalidParameter } from "../query/errors.ts";
+import type { RemoteReadService } from "../query/service.ts";
+import { expositionType, negotiateExposition } from "../wire/exposition.ts";
+import type { ApiRoute } from "./api-route.ts";
+import type { ApiDependencies } from "./dependencies.ts";
+import { asQuery } from "./read-routes.ts";
+
+export interface FederateDependencies extends Pick<ApiDependencies, "admission" | "clock"> {
+  readonly reader: RemoteReadService;
+}
+
+/** A querier of an earlier release ignores `exposition`. With this response type it refuses the request instead. */
+const NO_RESPONSE_TYPE = -1;
+
+const ANY_METRIC: Matcher = { type: "!=", name: METRIC_NAME, value: "" };
+
+export function federateRoute(
+  { reader, admission, clock }: FederateDependencies,
+  { lookbackMs }: { readonly lookbackMs: number },
+): ApiRoute {
+  return {
+    methods: ["GET"],
+    path: "/federate",
+    op: "query_federate",
+    isAlsoAtRoot: true,
+    ownsResponse: true,
+    handle: async (call) => {
+      const { tenant, parameters, signal, stats } = call;
+      const exposition = negotiateExposition(call.accept);
+      const headers = { "content-type": expositionType(exposition) };
+      const selectors = await perform(parseSelectors(parameters.getAll("match[]")), call.share);
+      if (selectors.length === 0) return { body: Buffer.alloc(0), headers };
+      const nowMs = clock.nowMs();
+      for (const matchers of selectors) {
+        const instant = asQuery({ matchers, minTimeMs: nowMs, maxTimeMs: nowMs });
+        call.request ??= instant;
+        await admission.admit(call, { ...instant, lookbackMs, timeoutMs: undefined, limit: 0 });
+      }
+      const times = { minTimeMs: nowMs - lookbackMs, maxTimeMs: nowMs };
+      const questions = selectors.map((matchers) => ({ matchers, ...times }));
+      const request = { questions, acceptedTypes: [NO_RESPONSE_TYPE], exposition };
+      const { bytes } = await reader.read(tenant, request, signal, stats);
+      return { body: Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), headers };
+    },
+  };
+}
+
+/** Unlike a query, federation may select everything, as with `{job=~".*"}`. */
+function* parseSelectors(texts: readonly string[]): Work<Matcher[][]> {
+  const selectors: Matcher[][] = [];
+  for (const text of new Set(texts)) {
+    const matchers = parseAnySelector(text, (reason) => invalidParameter("match[]", reason));
+    const isOpen = matchers.every((matcher) => compileMatcher(matcher).matchesEmpty);
+    selectors.push(isOpen ? [...matchers, ANY_METRIC] : matchers);
+    yield;
+  }
+  return selectors;
+}
