@@ -143,7 +143,7 @@ const lastModules: readonly Module<Parts>[] = [
         rulerFeatures: () => {
           const isOn = config.ruler.enabled && parts.rulers?.exist !== false;
           return {
-            configApi: isOn && config.ruler.enableApi,
+            configApi: isOn && config.ruler.enableApi && config.rulerStorage.backend !== "local",
             federation: isOn && isRuleFederationOn(config),
           };
         },

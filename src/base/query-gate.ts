@@ -88,7 +88,11 @@ export class QueryGate {
     const { waitingPerTenantMax, waitingMax } = this.#options;
     const own = this.#waiting.get(tenant)?.size ?? 0;
     if (own < waitingPerTenantMax && this.#waitingCount < waitingMax) return;
-    throw new OpError("too-many-requests", "too many outstanding requests", { tenant });
+    const cause =
+      own < waitingPerTenantMax
+        ? `${this.#waitingCount} queries of all tenants are waiting; retry later, or add queriers`
+        : `${own} queries of the tenant are waiting; retry later, or raise -querier.max-outstanding-requests-per-tenant`;
+    throw new OpError("too-many-requests", `too many outstanding requests: ${cause}`, { tenant });
   }
 
   #wait(tenant: string, signal: AbortSignal): Promise<void> {

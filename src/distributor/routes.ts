@@ -1,5 +1,5 @@
 /**
- * `POST /api/v1/push` and `POST /api/v1/write`: remote write 1.0 and 2.0, chosen by the Content-Type.
+ * `POST /api/v1/push`, and the paths of other stores: remote write 1.0 and 2.0, chosen by the Content-Type.
  *
  * Type, encoding, instance limits and request rate are checked when the head of the request is there, before a
  * byte of the body is read.
@@ -8,6 +8,8 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { must } from "../base/assert.ts";
 import { OpError } from "../base/errors.ts";
 import { reserveDecoded } from "../http/body.ts";
+import { requestParameters } from "../http/parameters.ts";
+import { THANOS_TENANT_HEADER } from "../http/tenancy.ts";
 import type { Admission } from "./admission.ts";
 import type { Distributor } from "./distributor.ts";
 import { declaredBytes } from "./large-bodies.ts";
@@ -21,6 +23,8 @@ declare module "fastify" {
 }
 
 const PATHS = ["/api/v1/push", "/api/v1/write"];
+/** Of Thanos, Cortex, and VictoriaMetrics or a Prometheus below its prefix. */
+const PEER_PATHS = ["/api/v1/receive", "/api/prom/push", "/prometheus/api/v1/write"];
 const SUPPORTED =
   "supported are Content-Encoding snappy and Content-Type application/x-protobuf with proto=prometheus.WriteRequest (remote write 1.0, the default) or proto=io.prometheus.write.v2.Request (2.0)";
 const FORMATS = new Map<string, "1.0" | "2.0">([
@@ -35,14 +39,15 @@ export function registerDistributorRoutes(
   { maxRecvMsgSizeBytes }: { readonly maxRecvMsgSizeBytes: number },
 ): void {
   const admit = admissionHook(app, distributor, maxRecvMsgSizeBytes, whyUnsupported);
-  for (const url of PATHS) {
+  for (const url of [...PATHS, ...PEER_PATHS]) {
+    const checks = PEER_PATHS.includes(url) ? [refusePeerOptions] : [];
     app.route({
       method: "POST",
       url,
       bodyLimit: maxRecvMsgSizeBytes,
       compress: false,
       config: { access: "write", isPush: true, bodyLimitFlag: "-distributor.max-recv-msg-size" },
-      onRequest: [announce, app.requireTenant, admit],
+      onRequest: [announce, app.requireTenant, ...checks, admit],
       handler: async (request, reply) => {
         const body = Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0);
         const format = formatOf(request) ?? "1.0";
@@ -101,6 +106,22 @@ export async function whileAdmitted<Result>(
   } finally {
     admission.release();
   }
+}
+
+/** What these stores' senders may ask for, and without which the samples would be stored as somebody else's. */
+function refusePeerOptions(
+  request: FastifyRequest,
+  _reply: FastifyReply,
+  done: (error?: Error) => void,
+): void {
+  const named = request.headers[THANOS_TENANT_HEADER]?.toString() ?? "";
+  if (named !== "" && named !== request.tenant) {
+    const message = `the header THANOS-TENANT names ${quoted(named)}, but the push is for the tenant ${quoted(request.tenant)}: only X-Scope-OrgID names a tenant, and only with -auth.multitenancy-enabled=true; make the two agree, or remove THANOS-TENANT`;
+    done(new OpError("invalid-tenant", message));
+  } else if (requestParameters(request).has("extra_label")) {
+    const message = "the parameter extra_label is not supported: use the sender's external_labels";
+    done(new OpError("push-invalid", message));
+  } else done();
 }
 
 /** Every response to a 2.0 request has the headers, also one that refuses it before its body is read. */

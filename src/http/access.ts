@@ -50,7 +50,7 @@ export const PUBLIC = { config: { access: "public" } } as const;
 
 export function changesState(request: FastifyRequest): boolean {
   const { access, changesStateOnGet } = request.routeOptions.config;
-  if (request.method === "GET" || request.method === "HEAD") {
+  if (request.method === "GET" || request.method === "HEAD" || request.method === "OPTIONS") {
     return changesStateOnGet?.(request) === true;
   }
   return access !== "read" && !request.is404;

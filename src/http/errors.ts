@@ -36,6 +36,8 @@ export interface ErrorAnswer {
   readonly retryAfterSeconds: number | undefined;
 }
 
+const INVALID_TYPE = ": the Content-Type header is not of the form type/subtype";
+
 /** What the client gets for anything that was thrown. Text of unknown errors stays inside: it may hold anything. */
 export function answerFor(error: unknown): ErrorAnswer {
   if (error instanceof OpError) return answerForOperational(error);
@@ -45,7 +47,7 @@ export function answerFor(error: unknown): ErrorAnswer {
       status,
       level: levelOfStatus(status),
       errorType: status === 413 ? "too_large_entry" : "bad_data",
-      message: (error as Error).message,
+      message: (error as Error).message + (status === 415 ? INVALID_TYPE : ""),
       retryAfterSeconds: undefined,
     };
   }

@@ -6,6 +6,7 @@ import { distance } from "fastest-levenshtein";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { OpError } from "../base/errors.ts";
 import { pathOf } from "./parameters.ts";
+import { peerAdvice } from "./peer-paths.ts";
 
 const HINT_DISTANCE_MAX = 4;
 
@@ -17,6 +18,11 @@ interface KnownPath {
 
 export class KnownPaths {
   readonly #paths = new Map<string, KnownPath>();
+  readonly #pathPrefix: string;
+
+  constructor(pathPrefix: string) {
+    this.#pathPrefix = pathPrefix;
+  }
 
   add(pattern: string, methods: readonly string[]): void {
     let path = this.#paths.get(pattern);
@@ -39,7 +45,7 @@ export class KnownPaths {
 
   nearest(path: string): string | undefined {
     // A client that was set up for Prometheus leaves out the prefix, or a part of it.
-    const apiPath = path.slice(Math.max(0, path.indexOf("/api/v1/")));
+    const apiPath = path.slice(Math.max(0, path.search(/\/api\/v1\/|\/federate$|\/-\//)));
     for (const { pattern } of this.#paths.values()) {
       const prefix = /^(.+?)\/api\/v1\/query$/.exec(pattern)?.[1];
       if (prefix !== undefined && this.methodsOf(prefix + apiPath).length > 0) {
@@ -66,10 +72,19 @@ export class KnownPaths {
         `${request.method} is not allowed on ${shown(path)}, use ${methods.join(", ")}`,
       );
     }
-    const hint = path.length < 200 ? this.nearest(path) : undefined;
-    const advice =
-      hint === undefined ? "the page /status lists the paths" : `did you mean ${hint}?`;
-    throw new OpError("not-found", `no such path: ${shown(path)}; ${advice}`);
+    const advice = path.length < 200 ? this.#adviceFor(path) : undefined;
+    throw new OpError(
+      "not-found",
+      `no such path: ${shown(path)}; ${advice ?? `the page ${this.#pathPrefix}/status lists the paths`}`,
+    );
+  }
+
+  #adviceFor(path: string): string | undefined {
+    const isServed = (own: string): boolean => this.methodsOf(own).length > 0;
+    const ofPeer = peerAdvice(path, { pathPrefix: this.#pathPrefix, isServed });
+    if (ofPeer !== undefined) return ofPeer;
+    const hint = this.nearest(path);
+    return hint === undefined ? undefined : `did you mean ${hint}?`;
   }
 }
 

@@ -2,10 +2,11 @@ import type { FastifyRequest } from "fastify";
 
 /**
  * Parameters of the query API: those of a form body first, then those of the URL, as Go's `FormValue` orders them.
- * Prometheus clients send long queries as POST with `application/x-www-form-urlencoded`.
+ * The fields of a multipart form come last, also as there.
  */
 export function requestParameters(request: FastifyRequest): URLSearchParams {
   const fromUrl = new URLSearchParams(queryOf(request.url));
+  for (const [name, value] of request.multipart ?? []) fromUrl.append(name, value);
   if (!isForm(request)) return fromUrl;
   const parameters = new URLSearchParams((request.body as Buffer).toString("utf8"));
   for (const [name, value] of fromUrl) parameters.append(name, value);

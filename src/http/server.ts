@@ -12,7 +12,6 @@ import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from "node:
 import type { Server as TlsServer } from "node:https";
 import compress from "@fastify/compress";
 import fastify, {
-  type FastifyContentTypeParser,
   type FastifyInstance,
   type FastifyReply,
   type FastifyRequest,
@@ -37,6 +36,7 @@ import { exposureWarning } from "./exposure.ts";
 import { FileWatcher } from "./file-watcher.ts";
 import { listenError } from "./listen-error.ts";
 import { HttpMetrics, newAuthMetrics, type RouteMetrics } from "./metrics.ts";
+import { type BodyParser, withMultipartFields } from "./multipart.ts";
 import { KnownPaths } from "./not-found.ts";
 import { HEADER_BYTES_MAX, type HttpOptions } from "./options.ts";
 import { pathOf } from "./parameters.ts";
@@ -56,6 +56,8 @@ declare module "fastify" {
     failure: RequestFailure | undefined;
     /** Set by `readBody` for a large body; held until the response has closed. */
     bodyMemory: MemoryAccount | undefined;
+    /** The fields of a `multipart/form-data` body. */
+    multipart: URLSearchParams | undefined;
   }
   interface FastifyInstance {
     readonly bodyBudget: MemoryBudget | undefined;
@@ -131,7 +133,7 @@ export class HttpServer {
   readonly #metrics: HttpMetrics;
   readonly #requestLog: RequestLog;
   readonly #readTimeouts: ReadTimeouts;
-  readonly #knownPaths = new KnownPaths();
+  readonly #knownPaths: KnownPaths;
   readonly #unfinished = new Bag<ServerResponse>();
   readonly #sockets = new Set<IncomingMessage["socket"]>();
   readonly #tlsSockets = new Set<IncomingMessage["socket"]>();
@@ -151,6 +153,7 @@ export class HttpServer {
       connectionsMax: options.connectionsMax,
       connections: () => this.#sockets.size,
     });
+    this.#knownPaths = new KnownPaths(options.pathPrefix);
     this.#requestLog = new RequestLog(logger);
     this.#readTimeouts = new ReadTimeouts(options.readTimeoutMs, clock);
     const http = { maxHeaderSize: HEADER_BYTES_MAX };
@@ -282,8 +285,9 @@ export class HttpServer {
     app.decorateRequest("caller", undefined);
     app.decorateRequest("failure", undefined);
     app.decorateRequest("bodyMemory", undefined);
+    app.decorateRequest("multipart", undefined);
     app.removeAllContentTypeParsers();
-    const parse: FastifyContentTypeParser = (request, _payload, done) =>
+    const parse: BodyParser = (request, _payload, done) =>
       readBody(request, bodyBudget, (error, body) => {
         if (body === undefined) return done(error);
         noteGarbage?.(body.length);
@@ -294,6 +298,7 @@ export class HttpServer {
     app.addContentTypeParser("*", parse);
     // Fastify caches the lookup of named types only.
     app.addContentTypeParser("application/x-protobuf", parse);
+    app.addContentTypeParser("multipart/form-data", withMultipartFields(parse));
     app.addHook("onRoute", (route) => this.#onRoute(route));
     app.addHook("onRequest", (request, reply, done) => {
       // Go's servers take an empty header for none, and Fastify for an invalid type.

@@ -7,6 +7,7 @@ import type { FastifyReply, FastifyRequest } from "fastify";
 import { OpError } from "../base/errors.ts";
 
 export const TENANT_HEADER = "x-scope-orgid";
+export const THANOS_TENANT_HEADER = "thanos-tenant";
 const TENANT_SIZE_MAX_BYTES = 150;
 const ALLOWED = /^[A-Za-z0-9!\-_.*'()]+$/;
 const NOT_ALLOWED = /[^A-Za-z0-9!\-_.*'()]/u;
@@ -55,9 +56,10 @@ function whyInvalid(value: string): string | undefined {
     return `tenant ID is too long: max ${TENANT_SIZE_MAX_BYTES} characters, got ${value.length}`;
   }
   if (!ALLOWED.test(value)) {
-    if (value.includes("|")) return `multiple org IDs present: ${quoted(value)}, one is expected`;
+    if (value.includes("|"))
+      return `multiple org IDs present: ${quoted(value)}, one is expected; only queries may name several, with -tenant-federation.enabled`;
     const character = NOT_ALLOWED.exec(value)?.[0] ?? "";
-    return `tenant ID ${quoted(value)} contains unsupported character ${quoted(character)}`;
+    return `tenant ID ${quoted(value)} contains unsupported character ${quoted(character)}; allowed are letters, digits and !-_.*'()`;
   }
   if (value === "." || value === "..") return `tenant ID is unsafe: ${quoted(value)}`;
   if (value === RESERVED) return `tenant ID ${quoted(value)} is reserved`;
@@ -98,11 +100,18 @@ export function tenantHook(
       request.tenant = parsed.tenant;
       done();
     } else if (parsed.kind === "missing") {
-      done(new OpError("no-org-id", "no org id"));
+      done(new OpError("no-org-id", noTenantText(request)));
     } else {
       done(new OpError("invalid-tenant", parsed.message));
     }
   };
+}
+
+/** Clients match on Mimir's first three words. */
+function noTenantText({ headers }: FastifyRequest): string {
+  return headers[THANOS_TENANT_HEADER] === undefined
+    ? "no org id: name the tenant in the header X-Scope-OrgID, or start the server with -auth.multitenancy-enabled=false"
+    : "no org id: name the tenant in the header X-Scope-OrgID; THANOS-TENANT is not read";
 }
 
 /** The same for reads, which may name several tenants; `tenantsMax` 0: any number. */

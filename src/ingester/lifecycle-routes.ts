@@ -64,7 +64,7 @@ export function registerLifecycleRoutes(app: FastifyInstance, lifecycler: Lifecy
     config: { access: "operator", changesStateOnGet: ({ query }) => "mode" in (query as object) },
     handler: async (request) => {
       const { mode } = request.query as { mode?: unknown };
-      const wanted = request.method === "POST" ? (mode ?? formField(request.body, "mode")) : mode;
+      const wanted = request.method === "POST" ? (mode ?? formField(request, "mode")) : mode;
       if (wanted !== undefined) lifecycler.setReadOnly(isReadOnlyMode(wanted));
       return { mode: lifecycler.readOnlySinceSeconds > 0 ? "READONLY" : "ACTIVE" };
     },
@@ -109,8 +109,8 @@ function unregisterOf(body: unknown): boolean {
   );
 }
 
-function formField(body: unknown, name: string): string | undefined {
-  return new URLSearchParams(textOf(body)).get(name) ?? undefined;
+function formField({ body, multipart }: FastifyRequest, name: string): string | undefined {
+  return (multipart ?? new URLSearchParams(textOf(body))).get(name) ?? undefined;
 }
 
 function textOf(body: unknown): string {

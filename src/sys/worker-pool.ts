@@ -163,7 +163,10 @@ class PiscinaPool implements WorkerPool {
 
   #wait(signal: AbortSignal): Promise<void> {
     if (this.#waiting.size >= this.#queueMax) {
-      throw new OpError("too-many-requests", "too many outstanding requests");
+      throw new OpError(
+        "too-many-requests",
+        `too many outstanding requests: ${this.#waiting.size} jobs are waiting for a thread; retry later`,
+      );
     }
     return new Promise((resolve, reject) => {
       const admit = (): void => {

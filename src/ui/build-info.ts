@@ -5,20 +5,24 @@ export interface RulerFeatures {
   readonly federation: boolean;
 }
 
+/** Whose PromQL is served. Clients of the query API, such as OpenCost, choose between the ranges of Prometheus 2 and 3 by `version`. */
+const PROMETHEUS_VERSION = "3.14.0";
+
 /**
  * Prometheus' build information, plus what Grafana looks for to tell a Mimir-like server from a plain Prometheus: the
  * presence of `features`. Values are the strings "true" and "false".
  */
 export function buildInfo(
   build: BuildView,
-  isSharding: boolean,
+  { isSharding, isQueryApi }: { readonly isSharding: boolean; readonly isQueryApi: boolean },
   ruler: RulerFeatures | undefined,
 ): object {
   return {
     status: "success",
     data: {
       application: "Muninn",
-      version: build.version,
+      version: isQueryApi ? PROMETHEUS_VERSION : build.version,
+      muninnVersion: build.version,
       revision: build.revision,
       branch: "",
       buildUser: "",

@@ -25,6 +25,7 @@ import {
   registerQueriesPages,
 } from "./page-routes.ts";
 import { CARDINALITY_PATH, TENANTS_PATH } from "./paths.ts";
+import { registerProbes } from "./probe-routes.ts";
 import type { QueriesPagesSource } from "./queries/queries-source.ts";
 import { ringPaths } from "./ring/ring-source.ts";
 import { RULES_PATH, type RulesPageSource } from "./rules/rules-source.ts";
@@ -98,6 +99,7 @@ export function registerPages(
     hasCardinality: sources.cardinality !== undefined,
   };
   registerAssets(app);
+  registerProbes(app, options.prometheusPrefix, sources);
   registerStatus(app, frame, sources);
   registerConfiguration(app, sources);
   const configuration = onFirstUse((code) => code.configurationHandler(frame, sources));
@@ -168,10 +170,12 @@ function registerPrometheusStatus(
   { prometheusPrefix, build, isSharding = false, rulerFeatures }: PagesOptions,
   sources: PagesSources,
 ): void {
-  const built = (): object => buildInfo(build, isSharding, rulerFeatures?.());
   const success = (data: unknown): object => ({ status: "success", data });
   for (const prefix of new Set(["", prometheusPrefix])) {
-    app.get(`${prefix}/api/v1/status/buildinfo`, PUBLIC, built);
+    const server = { isSharding, isQueryApi: prefix === prometheusPrefix };
+    app.get(`${prefix}/api/v1/status/buildinfo`, PUBLIC, () =>
+      buildInfo(build, server, rulerFeatures?.()),
+    );
     app.get(`${prefix}/api/v1/status/config`, OPERATOR, () =>
       success({ yaml: sources.configText("full") }),
     );
@@ -185,16 +189,6 @@ function registerPrometheusStatus(
 }
 
 function registerStatus(app: FastifyInstance, frame: PageFrame, sources: PagesSources): void {
-  app.get("/ready", PUBLIC, (_request, reply) => {
-    const { isReady, reasons } = sources.readiness();
-    void reply.type("text/plain; charset=utf-8").code(isReady ? 200 : 503);
-    const lines = [
-      isReady ? "ready" : "not ready",
-      ...reasons,
-      ...sources.notices().map((notice) => `note: ${notice}`),
-    ];
-    return `${lines.join("\n")}\n`;
-  });
   app.get("/metrics", { config: { access: "monitor" } }, async (_request, reply) => {
     void reply.type(sources.registry.contentType);
     return metricsText(sources.registry, sources.clock);

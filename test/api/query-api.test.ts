@@ -330,7 +330,10 @@ test("no tenant, no answer", async () => {
   await using api = fixture();
   const { statusCode, json } = await api.app.inject("/prometheus/api/v1/query?query=up");
   assert.equal(statusCode, 401);
-  assert.equal(json().error, "no org id");
+  assert.equal(
+    json().error,
+    "no org id: name the tenant in the header X-Scope-OrgID, or start the server with -auth.multitenancy-enabled=false",
+  );
   const other = await api.app.inject({
     url: "/prometheus/api/v1/labels",
     headers: { "x-scope-orgid": "other" },

@@ -111,7 +111,11 @@ test("a full queue: 429 [slow]", async () => {
   const third = await api.get("query?query=up");
   assert.deepEqual(
     [third.status, third.body.errorType, third.body.error],
-    [429, "too_many_requests", "too many outstanding requests"],
+    [
+      429,
+      "too_many_requests",
+      "too many outstanding requests: 1 queries of the tenant are waiting; retry later, or raise -querier.max-outstanding-requests-per-tenant",
+    ],
   );
   assert.match(await api.registry.metrics(), /^cortex_query_frontend_queue_length\{user="t"\} 1$/m);
   source.open();

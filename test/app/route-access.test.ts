@@ -17,15 +17,15 @@ import { during, newApp } from "./app-fixture.ts";
 
 /** What each path must ask for; the first match counts, and all other paths are the operator's. */
 const EXPECTED: readonly (readonly [RegExp, Access])[] = [
-  [/^\/ready$|^\/ui\/|\/status\/buildinfo$/, "public"],
+  [/^\/ready$|\/-\/(ready|healthy)$|^\/ui\/|\/status\/buildinfo$/, "public"],
   [/^\/(cardinality|graph)?$/, "page"],
   [/^\/metrics$/, "monitor"],
   [/\/status\/(config|flags|runtimeinfo)$/, "operator"],
-  [/^\/api\/v1\/(push|write)$|^\/api\/v1\/upload\//, "write"],
+  [/\/api\/(v1|prom)\/(push|write|receive)$|^\/api\/v1\/upload\//, "write"],
   [/\/otlp\/v1\/metrics$/, "write"],
   [/\/admin\/tsdb\/|^\/(compactor|ruler)\/delete_tenant/, "admin"],
   [/^\/prometheus\/config\/v1\/(rules|backfill)/, "rules"],
-  [/^(\/prometheus)?\/api\/v1\//, "read"],
+  [/^(\/prometheus)?\/(api\/v1\/|federate$)/, "read"],
 ];
 
 const CREDENTIALS: readonly TestCredential[] = [
@@ -121,7 +121,8 @@ test("every route lets in exactly the credentials with its scope and tenants", a
     const where = `${route.method} ${route.url}`;
     const ofPath = EXPECTED.find(([pattern]) => pattern.test(route.url))?.[1] ?? "operator";
     const isRead = ["GET", "HEAD"].includes(route.method);
-    const access = ofPath === "rules" && isRead ? "rules-read" : ofPath;
+    const isProbe = route.method === "OPTIONS" && route.url === "/";
+    const access = isProbe ? "public" : ofPath === "rules" && isRead ? "rules-read" : ofPath;
     assert.equal(route.access, access, `${where} must declare config.access (src/http/access.ts)`);
     for (const headers of [{}, bearer("nobody"), basic("read-a", tokenOf("admin-all"))]) {
       const status = await statusOf(route, { ...headers, "x-scope-orgid": "a" });
@@ -149,7 +150,7 @@ test("without credentials too, another site can change nothing, and can still se
   const { routes, statusOf, stop } = await startApp(false);
   const headers = { "sec-fetch-site": "cross-site", "x-scope-orgid": "a" };
   for (const route of routes) {
-    const isRead = ["GET", "HEAD"].includes(route.method) || route.access === "read";
+    const isRead = ["GET", "HEAD", "OPTIONS"].includes(route.method) || route.access === "read";
     const expected = isRead && route.url !== "/ingester/flush" ? PASSED : 403;
     assert.equal(await statusOf(route, headers), expected, `${route.method} ${route.url}`);
   }
@@ -166,9 +167,11 @@ test("the routes that only other targets have declare their access too", async (
   for (const target of ["sidecar", "distributor"] as const) {
     const { app, server } = newApp({ config: { target: [target] } });
     const declared = new Map<string, Access | undefined>();
-    server.app.addHook("onRoute", ({ url, config }) => void declared.set(url, config?.access));
+    server.app.addHook("onRoute", ({ method, url, config }) => {
+      declared.set(`${method.toString()} ${url}`, config?.access);
+    });
     await server.app.ready();
-    assert.equal(declared.get("/"), "operator", target);
+    assert.equal(declared.get("GET /"), "operator", target);
     assert.deepEqual(
       [...declared].filter(([, access]) => access === undefined),
       [],

@@ -65,7 +65,13 @@ test("a request that makes no sense is refused in Prometheus' words", async () =
   }
   tenant.limits = { ...tenant.limits, adminApiEnabled: false };
   const { status, body } = await ask("POST", DELETE, "match[]=up");
-  assert.deepEqual([status, JSON.parse(body).error], [503, "admin APIs disabled"]);
+  assert.deepEqual(
+    [status, JSON.parse(body).error],
+    [
+      503,
+      `admin APIs disabled for the tenant ${TENANT}: set its limit admin_api_enabled, or -admin-api.enabled=true for all tenants`,
+    ],
+  );
   tenant.limits = { ...tenant.limits, adminApiEnabled: true };
   assert.deepEqual(await readDeletions(tenant.bucket, TENANT), []);
 });

@@ -183,3 +183,15 @@ test("405 for a GET", async () => {
   const response = await server.app.inject({ method: "GET", url: "/api/v1/push" });
   assert.equal(response.statusCode, 405);
 });
+
+test("the paths of other stores take pushes, but never for another tenant than Thanos' header names", async () => {
+  for (const url of ["/api/v1/receive", "/api/prom/push", "/prometheus/api/v1/write"]) {
+    await check(good, { status: 200 }, {}, url);
+    await check(good, { status: 200 }, { "thanos-tenant": "t" }, url);
+    const conflict = /THANOS-TENANT names \\?"u\\?", but the push is for the tenant \\?"t/;
+    await check(good, { status: 400, text: conflict }, { "thanos-tenant": "u" }, url);
+    const alone = { "thanos-tenant": "u", "x-scope-orgid": undefined };
+    await check(good, { status: 401, text: /no org id.*X-Scope-OrgID.*THANOS-TENANT/ }, alone, url);
+    await check(good, { status: 400, text: /extra_label/ }, {}, `${url}?extra_label=a=b`);
+  }
+});

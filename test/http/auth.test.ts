@@ -67,7 +67,10 @@ test("a credential for one tenant need not name it; one for several must", async
   const { push } = await start(t);
   assert.equal(await push(bearer("writer")), "200 a");
   assert.equal(await push(basic("person", "pass:wörd")), "200 a");
-  assert.equal(await push(bearer("root")), "401 no org id");
+  assert.equal(
+    await push(bearer("root")),
+    "401 no org id: name the tenant in the header X-Scope-OrgID, or start the server with -auth.multitenancy-enabled=false",
+  );
   assert.equal(
     await push({ ...bearer("writer"), "x-scope-orgid": "*" }),
     '403 the credential "writer" is not for the tenant "*"',

@@ -123,7 +123,7 @@ test("Expect: 100-continue is answered when the body is wanted, and not before",
   assert.doesNotMatch(await refused.received(/max-recv-msg-size\n$/), /100 Continue/);
   await using noTenant = await RawClient.open(it.port);
   await noTenant.write(head("/private", "Content-Length: 5", "Expect: 100-continue"));
-  assert.doesNotMatch(await noTenant.received(/no org id\n$/), /100 Continue/);
+  assert.doesNotMatch(await noTenant.received(/no org id: .*\n$/), /100 Continue/);
 });
 
 test("a client that leaves in the middle of its body is not an error of ours", async () => {

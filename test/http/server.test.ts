@@ -47,6 +47,8 @@ function fixtureWithRoutes(options: Partial<HttpOptions> = {}): HttpFixture {
   return fixture;
 }
 
+const NO_TENANT =
+  "no org id: name the tenant in the header X-Scope-OrgID, or start the server with -auth.multitenancy-enabled=false";
 const TENANT = { "x-scope-orgid": "team-a" };
 
 test("a body arrives as bytes whatever its type", async () => {
@@ -77,7 +79,7 @@ test("a request without a tenant is refused", async () => {
   const { server } = fixtureWithRoutes();
   const answer = await server.app.inject({ method: "POST", url: "/api/v1/push", payload: "x" });
   assert.equal(answer.statusCode, 401);
-  assert.equal(answer.body, "no org id\n");
+  assert.equal(answer.body, `${NO_TENANT}\n`);
 });
 
 test("without multitenancy everybody is the default tenant", async () => {
@@ -102,7 +104,7 @@ test("the Prometheus API answers errors as JSON, other paths as text", async () 
   });
   const noTenant = await server.app.inject("/prometheus/api/v1/query");
   assert.equal(noTenant.statusCode, 401);
-  assert.equal(noTenant.json().error, "no org id");
+  assert.equal(noTenant.json().error, NO_TENANT);
   const text = await server.app.inject("/limited");
   assert.equal(text.statusCode, 529);
   assert.equal(text.headers["retry-after"], "2");
@@ -275,4 +277,75 @@ test("the request line and headers may take 1 MiB", async (t) => {
   assert.equal(await statusOf(2 ** 20, 1), 200);
   assert.equal(await statusOf(1, 2 ** 20), 200);
   assert.equal(await statusOf(2 ** 19, 2 ** 19 + 4096), 431);
+});
+
+test("a client of another store is told the right path", async () => {
+  const { server } = fixtureWithRoutes({ pathPrefix: "/m" });
+  const write = "send remote write to /m/api/v1/push";
+  const otlp = "send OTLP to /m/otlp/v1/metrics of a distributor (this process is none)";
+  const inHeader = ", and name the tenant in the header X-Scope-OrgID, not in the path";
+  for (const [url, advice] of [
+    ["/api/v1/push", write],
+    ["/m/api/v1/push/", write],
+    ["/m/prometheus/api/v1/push", write],
+    ["/m/api/prom/api/v1/write", write],
+    ["/m/insert/7/prometheus/api/v1/write", write + inHeader],
+    ["/m/insert/7:1/prometheus", write + inHeader],
+    ["/m/insert/7/opentelemetry/v1/metrics", otlp + inHeader],
+    ["/m/v1/metrics", otlp],
+    ["/m/otlp", otlp],
+    ["/m/api/v1/otlp", otlp],
+    ["/m/prometheus/api/v1/otlp/v1/metrics", otlp],
+    ["/m/otlp/v1/metrics/v1/metrics", otlp],
+    ["/m/opentelemetry/api/v1/push", otlp],
+    ["/m/otlp/v1/traces", "only metrics are stored, not traces or logs"],
+    [
+      "/m/api/v1/push/influx/write",
+      `this protocol is not supported: ${write}, or ${otlp.slice(5)}`,
+    ],
+    [
+      "/m/api/v1/import/prometheus",
+      `this protocol is not supported: ${write}, or ${otlp.slice(5)}`,
+    ],
+    ["/m/select/0/prometheus/api/v1/query", "did you mean /m/prometheus/api/v1/query?"],
+  ] as const) {
+    const answer = await server.app.inject({ method: "POST", url, payload: "x" });
+    const text = url.startsWith("/m/prometheus/") ? answer.json().error : answer.body.trimEnd();
+    assert.deepEqual([answer.statusCode, text], [404, `no such path: ${url}; ${advice}`]);
+  }
+});
+
+test("the fields of a multipart form are parameters, and a malformed one is refused", async () => {
+  const { server } = fixtureWithRoutes();
+  const post = (
+    payload: string,
+    boundary = "; boundary=Bb",
+    url = "/prometheus/api/v1/query?a=1",
+  ) => {
+    const headers = { ...TENANT, "content-type": `multipart/form-data${boundary}` };
+    return server.app.inject({ method: "POST", url, headers, payload });
+  };
+  const part = (disposition: string, value: string): string =>
+    `--Bb\r\nContent-Disposition: form-data; ${disposition}\r\n\r\n${value}\r\n`;
+  const fields =
+    part('name="match[]"', "a+b €") + part("name=bare", "") + part('name="match[]"', "%20");
+  const form = `${fields}${part('name="f"; filename="f.txt"', "file")}--Bb--\r\n`;
+  const wanted = [
+    ["a", "1"],
+    ["match[]", "a+b €"],
+    ["bare", ""],
+    ["match[]", "%20"],
+  ];
+  assert.deepEqual((await post(form)).json(), wanted);
+  assert.deepEqual((await post(form, '; charset=utf-8; boundary="Bb"')).json(), wanted);
+  assert.deepEqual((await post("")).json(), [["a", "1"]]);
+  for (const [answer, reason] of [
+    [await post(fields), /./],
+    [await post(form, ""), /no boundary/],
+    [await post(`${part('name="a"', "1").repeat(1001)}--Bb--`), /more than 1000 parts/],
+  ] as const) {
+    assert.equal(answer.statusCode, 400);
+    assert.match(answer.json().error, /^cannot read the multipart\/form-data body: /);
+    assert.match(answer.json().error, reason);
+  }
 });

@@ -312,6 +312,8 @@ test("rule files are served but cannot be changed", async () => {
   );
   const { data, warnings } = JSON.parse((await call("GET", "/prometheus/api/v1/rules")).text);
   assert.equal(data.groups[0].file, "a.yaml");
+  const built = await call("GET", "/prometheus/api/v1/status/buildinfo");
+  assert.equal(JSON.parse(built.text).data.features.ruler_config_api, "false");
   assert.match(warnings[0], /^\/rules\/t\/b\.yaml:1:9/);
   assert.equal((await call("DELETE", `${CONFIG}/a.yaml`)).status, 400);
   assert.equal((await call("GET", `${CONFIG}/a.yaml/${data.groups[0].name}`)).status, 200);

@@ -140,6 +140,24 @@ test("/ready says why not", async () => {
   assert.deepEqual([status, body], [503, "not ready\ningester is starting: replaying WAL\n"]);
 });
 
+test("Prometheus' probes and HAProxy's default follow readiness, and health does not", async () => {
+  for (const isReady of [true, false]) {
+    const { server, logger } = pages({ readiness: () => ({ isReady, reasons: [] }) });
+    const statusOf = async (method: "GET" | "HEAD" | "OPTIONS", url: string): Promise<number> =>
+      (await server.app.inject({ method, url })).statusCode;
+    assert.equal(await statusOf("OPTIONS", "/"), isReady ? 200 : 503);
+    for (const method of ["GET", "HEAD", "OPTIONS"] as const) {
+      for (const url of ["/ready", "/-/ready", "/prometheus/-/ready"]) {
+        assert.equal(await statusOf(method, url), isReady ? 200 : 503, `${method} ${url}`);
+      }
+      for (const url of ["/-/healthy", "/prometheus/-/healthy"]) {
+        assert.equal(await statusOf(method, url), 200, `${method} ${url}`);
+      }
+    }
+    assert.ok(logger.lines.every(({ level }) => level === "debug"));
+  }
+});
+
 test("status pages are JSON for programs", async () => {
   const json = { accept: "application/json" };
   const services = await get(pages(), "/services", json);
@@ -180,7 +198,9 @@ test("build information under both paths, with what Grafana looks for", async ()
     const { data, status } = JSON.parse((await get(pages(), url)).body);
     assert.equal(status, "success");
     assert.equal(data.application, "Muninn");
-    assert.equal(data.version, "1.2.3");
+    assert.equal(data.muninnVersion, "1.2.3");
+    // Clients of the query API take a major version of 3 for left-open ranges.
+    assert.equal(data.version, url.startsWith("/prometheus") ? "3.14.0" : "1.2.3");
     assert.equal(data.features.ruler_config_api, "false");
     assert.equal(data.features.query_sharding, "false");
     assert.match((await get(pages({}, { isSharding: true }), url)).body, /"query_sharding":"true"/);

@@ -49,7 +49,10 @@ export function registerDeletionRoutes(
       onRequest: [...onRequest],
       handler: async (request, reply) => {
         if (!deps.limits.forTenant(request.tenant).adminApiEnabled) {
-          throw new OpError("admin-api-disabled", "admin APIs disabled");
+          throw new OpError(
+            "admin-api-disabled",
+            `admin APIs disabled for the tenant ${request.tenant}: set its limit admin_api_enabled, or -admin-api.enabled=true for all tenants`,
+          );
         }
         await handle(request);
         return reply.code(204).send();
