@@ -11,7 +11,8 @@ FROM node:24-slim
 COPY --from=build /muninn/package.json /muninn/
 COPY --from=build /muninn/dist /muninn/dist
 COPY bin /muninn/bin
-RUN mkdir /data && chown node:node /data && ln -s /muninn/bin/muninn.js /usr/local/bin/muninn
+# OpenShift runs an arbitrary user in the group 0.
+RUN mkdir -m 0775 /data && chown node:0 /data && ln -s /muninn/bin/muninn.js /usr/local/bin/muninn
 WORKDIR /
 # The user "node", by number so that Kubernetes can check runAsNonRoot.
 USER 1000:1000

@@ -299,6 +299,40 @@ test("the chart", { skip: unlessInstalled("helm") }, async (t) => {
     );
   });
 
+  await t.test("lifts nginx' body limit, unless the values set one", async () => {
+    const ingress = { enabled: true, host: "metrics.example", allowUnauthenticated: true };
+    const size = "nginx.ingress.kubernetes.io/proxy-body-size";
+    for (const [annotations, expected] of [
+      [{}, "0"],
+      [{ [size]: "1g" }, "1g"],
+    ] as const) {
+      const objects = await render(folder.path, {
+        ...VALUES,
+        ingress: { ...ingress, annotations },
+      });
+      assert.partialDeepStrictEqual(find(objects, "Ingress").metadata.annotations, {
+        [size]: expected,
+        "nginx.ingress.kubernetes.io/proxy-request-buffering": "off",
+        "nginx.org/client-max-body-size": "0",
+      });
+    }
+  });
+
+  await t.test("leaves the user and group to OpenShift", async () => {
+    const idsOf = async (values: object, ...flags: string[]): Promise<string[]> => {
+      const text = JSON.stringify(
+        await render(folder.path, { ...VALUES, ...values }, CHART, flags),
+      );
+      assert.match(text, /"runAsNonRoot":true/);
+      const ids = text.matchAll(/"(?:runAsUser|runAsGroup|fsGroup)":([^,}]+)/g);
+      return [...new Set(ids.map(([, id = ""]) => id))];
+    };
+    assert.deepEqual(await idsOf({}), ["1000"]);
+    assert.deepEqual(await idsOf({}, "--api-versions=security.openshift.io/v1"), []);
+    assert.deepEqual(await idsOf({ userId: "none" }), []);
+    assert.deepEqual(await idsOf({ userId: 1_000_680_000 }), ["1000680000"]);
+  });
+
   await t.test("generates no secret that the next rendering would change", () => {
     assert.deepEqual(
       plain.filter(({ kind }) => kind === "Secret"),

@@ -41,7 +41,12 @@ interface StatefulSet {
   };
 }
 
-export async function render(folder: string, values: object, chart = CHART): Promise<Resource[]> {
+export async function render(
+  folder: string,
+  values: object,
+  chart = CHART,
+  flags: readonly string[] = [],
+): Promise<Resource[]> {
   const file = join(folder, "values.yaml");
   await writeFile(file, stringify(values));
   const text = await shell(
@@ -52,6 +57,7 @@ export async function render(folder: string, values: object, chart = CHART): Pro
     chart,
     `--namespace=${NAMESPACE}`,
     `--values=${file}`,
+    ...flags,
   );
   await shell(folder, "helm", "lint", "--strict", chart, `--values=${file}`);
   return parseAllDocuments(text).map((document) => {

@@ -94,6 +94,7 @@ ingress:
   enabled: false
   host: ""
   className: ""
+  # These add to or replace the chart's, which lift the limits of nginx and OpenShift's router.
   annotations: {}
   # The Secret with the host's certificate. Empty: no TLS.
   tlsSecret: ""
@@ -119,6 +120,10 @@ resources:
 # Without resources.limits.memory, the request is also the limit. A running StatefulSet that has no
 # limit keeps none.
 defaultMemoryLimit: true
+
+# The user and group of all pods: a number, or none to let the cluster assign them.
+# auto: none on OpenShift, and 1000 elsewhere.
+userId: auto
 
 serviceAccount:
   # For workload identity in place of access keys.

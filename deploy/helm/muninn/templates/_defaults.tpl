@@ -21,6 +21,7 @@ prometheusRule: {enabled: false, labels: {}}
 topologySpreadConstraints: []
 podLabels: {}
 priorityClassName: ""
+userId: auto
 {{- end -}}
 
 {{/* Adds those that are missing to .Values. A template that reads one includes this or the plan first. */}}

@@ -55,9 +55,14 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 
 {{- define "muninn.podSecurity" -}}
 runAsNonRoot: true
-runAsUser: 1000
-runAsGroup: 1000
-fsGroup: 1000
+{{- /* OpenShift assigns these from the namespace's range, and rejects others. */}}
+{{- $id := .Values.userId }}
+{{- if eq (toString $id) "auto" }}{{ $id = .Capabilities.APIVersions.Has "security.openshift.io/v1" | ternary "none" 1000 }}{{ end }}
+{{- if ne (toString $id) "none" }}
+runAsUser: {{ int64 $id }}
+runAsGroup: {{ int64 $id }}
+fsGroup: {{ int64 $id }}
+{{- end }}
 fsGroupChangePolicy: OnRootMismatch
 seccompProfile:
   type: RuntimeDefault

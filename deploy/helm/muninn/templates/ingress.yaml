@@ -21,12 +21,24 @@
     {{- range $list }}{{ $_ := set $routes (print $prefix .) $service }}{{ end }}
   {{- end }}
 {{- end }}
+{{- /*
+nginx takes 1 MiB by default, stores a body before it passes it on, and waits 60 s for a response; OpenShift's router waits 30 s.
+A block's index has no useful bound, and Muninn limits each route's body itself. A query may take 2 minutes.
+*/}}
+{{- $annotations := dict
+  "nginx.ingress.kubernetes.io/proxy-body-size" "0"
+  "nginx.ingress.kubernetes.io/proxy-request-buffering" "off"
+  "nginx.ingress.kubernetes.io/proxy-read-timeout" "300"
+  "nginx.org/client-max-body-size" "0"
+  "nginx.org/proxy-read-timeout" "300s"
+  "haproxy.router.openshift.io/timeout" "300s" }}
+{{- range $key, $value := $ingress.annotations | default dict }}{{ $_ := set $annotations $key $value }}{{ end }}
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
   name: {{ include "muninn.name" . }}
   labels: {{- include "muninn.labels" . | nindent 4 }}
-  annotations: {{- include "muninn.annotations" (list $ $ingress.annotations) | nindent 4 }}
+  annotations: {{- include "muninn.annotations" (list $ $annotations) | nindent 4 }}
 spec:
   {{- with $ingress.className }}
   ingressClassName: {{ quote . }}
