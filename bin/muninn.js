@@ -25,6 +25,16 @@ const OWN_MODULES = [
   { folder: pathToFileURL(join(root, "dist/")).href, extension: ".js", format: "module" },
 ];
 
+const ignore = () => undefined;
+/**
+ * For a server SIGHUP means "reload", also before it can. A tool ends with its terminal. Node undoes what `nohup` does to the
+ * signal, but its redirection of the output shows.
+ */
+const survivesHangUp = process.argv[2] !== "tool" || ![1, 2].some(load("tty").isatty);
+if (survivesHangUp) process.on("SIGHUP", ignore);
+// Node would open its debugger's port for the first, and end for the second.
+if (process.platform !== "win32") process.on("SIGUSR1", ignore).on("SIGUSR2", ignore);
+
 if (Number(process.versions.node.split(".")[0]) >= NODE_MAJOR_MIN) {
   start().catch(fail);
 } else {
@@ -112,6 +122,7 @@ function endWithLauncher() {
   const end = () => process.kill(process.pid, "SIGKILL");
   if (!process.connected) return end();
   process.on("disconnect", end);
+  process.send("booted", ignore);
   process.channel.unref();
 }
 
@@ -137,11 +148,10 @@ function startNewerNode() {
   });
   const forward = (signal) => child.kill(signal);
   // A terminal sends SIGINT to both; it is for the child alone to act on it.
-  const ignore = () => undefined;
-  process
-    .on("SIGTERM", forward)
-    .on("SIGHUP", forward)
-    .on("SIGINT", process.stdin.isTTY ? ignore : forward);
+  process.on("SIGTERM", forward).on("SIGINT", process.stdin.isTTY ? ignore : forward);
+  // A child that is still booting would die of SIGHUP, and has yet to read its files.
+  if (survivesHangUp) child.once("message", () => process.on("SIGHUP", forward));
+  else process.on("SIGHUP", forward);
   child.on("error", fail);
   child.on("exit", (code, signal) => {
     if (signal === null) {

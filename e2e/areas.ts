@@ -37,8 +37,8 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: "deploy kubernetes",
   },
   packages: {
-    paths: ["bin/", "tools/", "Dockerfile", ".dockerignore", "deploy/helm/", "src/cli/"],
-    tests: "binary image install release replaced-files",
+    paths: ["bin/", "tools/", "Dockerfile", ".dockerignore", "deploy/", "src/cli/"],
+    tests: "binary image install release replaced-files system-cas unix-process",
   },
   tools: {
     paths: ["src/cli/", "docs/backup.md"],

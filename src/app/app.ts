@@ -10,7 +10,7 @@ import { missingBlocksText } from "../replication/coverage.ts";
 import { BUILD } from "../sys/build.ts";
 import type { Readiness, ServiceView, TenantView } from "../ui/views.ts";
 import type { Machine } from "./machine.ts";
-import { newRegistry } from "./metrics.ts";
+import { logMetrics, newRegistry } from "./metrics.ts";
 import {
   type BuiltModule,
   buildModules,
@@ -54,6 +54,7 @@ export class App implements Overview {
     this.#warnings = warnings;
     this.#machine = machine;
     this.registry = newRegistry(BUILD, config.target.join(","));
+    logMetrics(this.registry, machine.lostLogLines);
     const { built, parts } = buildModules(inOrderOfNeed(modules, wanted), {
       config,
       explicit,
@@ -91,6 +92,18 @@ export class App implements Overview {
     }
     if (failures.length > 0) throw failures[0];
     await this.parts.ingester?.lifecycler.checkFlush();
+  }
+
+  /** Reads now what is otherwise polled. A file that cannot be used is reported as by a poll, and its last version stays. */
+  async reload(): Promise<void> {
+    if (this.#stopping) return;
+    const { limits, http, ruler } = this.parts;
+    this.#machine.logger.info(
+      {},
+      "reloading the runtime configuration, credentials, certificates and rules; a change of -config.file or of flags needs a restart",
+    );
+    await Promise.all([limits?.reloadOnRequest(), http?.files.reload()]);
+    ruler?.reload();
   }
 
   readonly services = (): readonly ServiceView[] =>

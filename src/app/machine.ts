@@ -41,6 +41,8 @@ export interface Machine {
   readonly volumeId?: (paths: VolumeFiles) => Promise<string | undefined>;
   readonly bootId?: string | undefined;
   readonly logger: Logger;
+  /** Absent: the log loses none. */
+  readonly lostLogLines?: () => number;
   /** Keeps other processes out of the data directory until it is released; rejects if one is in. */
   readonly lockDirectory: (path: string) => Promise<DataDirLock>;
   /** Starts no thread before there is a block to write. */

@@ -1,6 +1,6 @@
 /** Metrics of the process as such. Those of the components are made by the components. */
 
-import { collectDefaultMetrics, Gauge, Registry } from "prom-client";
+import { Counter, collectDefaultMetrics, Gauge, Registry } from "prom-client";
 import type { MemoryBudget } from "../base/memory-budget.ts";
 import type { BuildView } from "../ui/views.ts";
 
@@ -37,6 +37,18 @@ function subtractPeriod(gauge: Gauge): void {
   const set = gauge.set.bind(gauge);
   gauge.set = (_labels: unknown, seconds?: unknown): void =>
     set(Math.max(0, Number(seconds) - LAG_PERIOD_MS / 1000));
+}
+
+export function logMetrics(registry: Registry, lostLines = (): number => 0): void {
+  new Counter({
+    name: "muninn_log_lines_lost_total",
+    help: "Log lines that could not be written: the disk was full, or the reader had gone or stalled.",
+    registers: [registry],
+    collect() {
+      this.reset();
+      this.inc(lostLines());
+    },
+  });
 }
 
 export function budgetMetrics(

@@ -4,6 +4,8 @@
  *     0      SIGTERM or SIGINT, and everything was finished, flushed and closed
  *     1      it could not start, could not stop cleanly, or met a bug
  *     130    second SIGINT; 143: second SIGTERM: at once, as a crash would end it (the WAL has what was acknowledged)
+ *
+ * SIGHUP reloads files.
  */
 
 import { resolve as resolvePath } from "node:path";
@@ -20,14 +22,17 @@ import { saveCompiledModules } from "../sys/compile-cache.ts";
 import { lockDataDirectory } from "../sys/data-dir-lock.ts";
 import { diskSpace } from "../sys/disk-space.ts";
 import { UndiciClient } from "../sys/http-client.ts";
+import { standardErrorLog } from "../sys/log-output.ts";
 import { createLogger } from "../sys/logger.ts";
 import { NodeFileSystem } from "../sys/node-file-system.ts";
 import { NodeNetwork } from "../sys/node-network.ts";
 import { type EndSignal, ProcessHost, SIGNAL_EXIT_CODES } from "../sys/process-host.ts";
 import { memoryBytes, wasmInstancesMax } from "../sys/process-limits.ts";
+import { trustSystemCas } from "../sys/system-cas.ts";
 import { SystemClock } from "../sys/system-clock.ts";
 import { SystemRandom } from "../sys/system-random.ts";
 import { bootId, volumeId } from "../sys/volume-id.ts";
+import { leaveDeletedDirectory } from "../sys/working-directory.ts";
 import { App } from "./app.ts";
 import { loadModules } from "./modules.ts";
 
@@ -43,7 +48,8 @@ export async function runApp({
   readonly env: Environment;
 }): Promise<void> {
   const clock = new SystemClock();
-  const logger = createLogger(config.log, { clock });
+  const output = standardErrorLog(clock);
+  const logger = createLogger(config.log, { clock, output });
   const host = new ProcessHost();
   const endSignal = watch(host, logger);
   // A start may wait for timers alone. The end comes by `host.exit`.
@@ -60,6 +66,12 @@ export async function runApp({
     "starting Muninn",
   );
   for (const warning of warnings) logger.warn({}, warning);
+  const systemCas = trustSystemCas(env, (warning) => logger.warn({}, warning));
+  const ready = Promise.withResolvers<App>();
+  reloadOnSignal(host, ready.promise, async (running) => {
+    systemCas.forget();
+    await running.reload();
+  });
 
   const [random, fileSystem] = [new SystemRandom(), new NodeFileSystem()];
   let app: App;
@@ -70,6 +82,7 @@ export async function runApp({
       {
         clock,
         logger,
+        lostLogLines: () => output.lostLines,
         random,
         fileSystem,
         network: new NodeNetwork(),
@@ -112,6 +125,8 @@ export async function runApp({
       "ready",
     );
     saveCompiledModules();
+    leaveDeletedDirectory();
+    ready.resolve(app);
   }
   const signal = await endSignal;
   logger.info({ signal }, "shutting down; a second signal exits immediately");
@@ -135,6 +150,25 @@ function watch(host: ProcessHost, logger: Logger): Promise<EndSignal> {
       count++;
       if (count === 1) resolve(signal);
       else host.exit(SIGNAL_EXIT_CODES[signal]);
+    });
+  });
+}
+
+/** One reload at a time. Signals that arrive during the start or a reload lead to one more. */
+function reloadOnSignal(
+  host: ProcessHost,
+  ready: Promise<App>,
+  reload: (app: App) => Promise<void>,
+): void {
+  let last = ready;
+  let isWaiting = false;
+  host.onReloadSignal(() => {
+    if (isWaiting) return;
+    isWaiting = true;
+    last = last.then(async (app) => {
+      isWaiting = false;
+      await reload(app);
+      return app;
     });
   });
 }

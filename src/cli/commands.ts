@@ -37,23 +37,34 @@ async function runTool(argv: readonly string[]): Promise<ExitCode> {
 }
 
 async function runDevCluster(argv: readonly string[]): Promise<ExitCode> {
-  const [{ devCluster }, { NodeNetwork }, { ChildProcesses }] = await Promise.all([
-    import("./dev-cluster/dev-cluster.ts"),
-    import("../sys/node-network.ts"),
-    import("../sys/child-processes.ts"),
-  ]);
+  const [{ devCluster }, { NodeNetwork }, { ChildProcesses }, { standardErrorLog }] =
+    await Promise.all([
+      import("./dev-cluster/dev-cluster.ts"),
+      import("../sys/node-network.ts"),
+      import("../sys/child-processes.ts"),
+      import("../sys/log-output.ts"),
+    ]);
+  const [machine, host, processes] = [
+    await commandMachine(),
+    new ProcessHost(),
+    new ChildProcesses(),
+  ];
+  const log = standardErrorLog(machine.clock);
+  host.onReloadSignal(() => processes.reload());
   return await devCluster(argv, {
-    ...(await commandMachine()),
+    ...machine,
+    err: (line) => log.write(`${line}\n`),
     network: new NodeNetwork(),
-    processes: new ChildProcesses(),
+    processes,
     nodePath: process.execPath,
-    stopAsked: firstEndSignal(new ProcessHost()),
+    stopAsked: firstEndSignal(host),
   });
 }
 
 /** The second one ends this process, and all that it started, at once. */
 function firstEndSignal(host: ProcessHost): Promise<void> {
   return new Promise((resolve) => {
+    host.onTerminalClosed(resolve);
     let count = 0;
     host.onEndSignal((signal) => {
       count++;
@@ -64,11 +75,14 @@ function firstEndSignal(host: ProcessHost): Promise<void> {
 }
 
 async function commandMachine(): Promise<CommandMachine> {
-  const [{ SystemClock }, { UndiciClient }, { NodeFileSystem }] = await Promise.all([
-    import("../sys/system-clock.ts"),
-    import("../sys/http-client.ts"),
-    import("../sys/node-file-system.ts"),
-  ]);
+  const [{ SystemClock }, { UndiciClient }, { NodeFileSystem }, { trustSystemCas }] =
+    await Promise.all([
+      import("../sys/system-clock.ts"),
+      import("../sys/http-client.ts"),
+      import("../sys/node-file-system.ts"),
+      import("../sys/system-cas.ts"),
+    ]);
+  trustSystemCas(process.env, (warning) => process.stderr.write(`${warning}\n`));
   return {
     clock: new SystemClock(),
     http: new UndiciClient(),

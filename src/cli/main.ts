@@ -6,10 +6,7 @@ import { isCommand, runCommand } from "./commands.ts";
 import { versionText } from "./version.ts";
 
 async function main(): Promise<void> {
-  // A reader such as `head` may leave early. A command that changes data must still finish.
-  process.stdout.on("error", (error: NodeJS.ErrnoException) => {
-    if (error.code !== "EPIPE") throw error;
-  });
+  surviveOutputErrors();
   const argv = process.argv.slice(2);
   if (isCommand(argv)) {
     process.exitCode = await runCommand(argv);
@@ -21,6 +18,20 @@ async function main(): Promise<void> {
     return;
   }
   await (await import("./server.ts")).runWithFlags(argv);
+}
+
+/** A command that changes data must still finish. A reader such as `head` may leave early; any other loss of output is a failure. */
+function surviveOutputErrors(): void {
+  process.stderr.on("error", () => undefined);
+  let hasFailed = false;
+  process.stdout.on("error", (error: NodeJS.ErrnoException) => {
+    if (error.code === "EPIPE" || hasFailed) return;
+    hasFailed = true;
+    process.stderr.write(`cannot write to standard output: ${error.message}\n`);
+    process.once("exit", (code) => {
+      if (code === 0) process.exitCode = 1;
+    });
+  });
 }
 
 await main();

@@ -74,6 +74,7 @@ export class Overrides implements LimitsSource {
   #loadedAtMs: number | undefined;
   #errors: readonly string[] = [];
   #timer: Timer | undefined;
+  #settling: Timer | undefined;
   /** What the files in force had to say. */
   #loaded: Pick<RuntimeLoaded, "warnings" | "versions"> = { warnings: [], versions: [] };
   /** Files that may be truncated, and since when they have been like this. */
@@ -106,11 +107,17 @@ export class Overrides implements LimitsSource {
 
   stop(): Promise<void> {
     this.#timer?.cancel();
+    this.#settling?.cancel();
     return Promise.resolve();
   }
 
   forTenant(tenant: string): Limits {
     return this.#current.tenants.get(tenant) ?? this.#options.limits;
+  }
+
+  /** Of the tenants in the runtime files. */
+  get tenants(): ReadonlyMap<string, Limits> {
+    return this.#current.tenants;
   }
 
   get version(): number {
@@ -157,6 +164,16 @@ export class Overrides implements LimitsSource {
       this.#failed([errorMessage(error)]);
     }
     this.#metrics.reloaded(this.#errors.length === 0, this.#sha256);
+  }
+
+  /** A change that is held back is read again as soon as it has settled, however long the reload period is. */
+  async reloadOnRequest(): Promise<void> {
+    if (this.#options.runtimeConfig.files.length === 0) return;
+    await this.reload();
+    this.#settling?.cancel();
+    if (this.#held === undefined) return;
+    // A timer may fire a moment early.
+    this.#settling = this.#clock.after(SETTLE_MS + 100, () => void this.reload());
   }
 
   status(): OverridesStatus {

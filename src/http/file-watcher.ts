@@ -35,6 +35,7 @@ export interface FileWatcherDependencies {
 export class FileWatcher {
   readonly #deps: FileWatcherDependencies;
   readonly #timers: Timer[] = [];
+  readonly #polls: (() => Promise<void>)[] = [];
   readonly #failures = new Map<string, string>();
 
   constructor(deps: FileWatcherDependencies) {
@@ -63,6 +64,12 @@ export class FileWatcher {
       }
     };
     this.#timers.push(every(this.#deps.clock, POLL_PERIOD_MS, poll));
+    this.#polls.push(poll);
+  }
+
+  /** Applies changes now: whoever asks for it has finished writing. */
+  async reload(): Promise<void> {
+    for (const poll of this.#polls) await poll().then(poll);
   }
 
   stop(): void {

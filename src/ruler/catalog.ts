@@ -34,6 +34,7 @@ export class Catalog {
   readonly #tenants = new Map<string, TenantRules>();
   readonly #reloadedMs = new Map<string, number>();
   #isReloadWaiting = false;
+  #isRequestWaiting = false;
   #pollsBegun = 0;
   #outdated:
     | { readonly absences: number; readonly untilPoll: number; readonly timer: Timer }
@@ -99,6 +100,19 @@ export class Catalog {
       });
     this.#waiting.set(tenant, read);
     return read;
+  }
+
+  /** Reads all groups now. A changed file applies at its second poll. */
+  reloadOnRequest(): void {
+    if (this.#isRequestWaiting) return;
+    this.#isRequestWaiting = true;
+    const { source } = this.#deps;
+    void this.#reads.run(async () => {
+      this.#isRequestWaiting = false;
+      source.readFullyNext?.();
+    });
+    void this.#poll("periodic");
+    if (source.writer === undefined) void this.#poll("periodic");
   }
 
   /** Like `reloadAfterAbsence`, for changes through the API, whose announcement may not have reached this ruler. */

@@ -188,6 +188,10 @@ export class Ruler implements RulerClient {
     await this.#deps.state.flush();
   }
 
+  reload(): void {
+    this.#catalog.reloadOnRequest();
+  }
+
   sync(tenant: string): Promise<void> {
     return this.#catalog.refresh(tenant);
   }

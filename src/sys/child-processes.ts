@@ -24,11 +24,18 @@ export interface ChildEnd {
 /** Children get no signals from the terminal: Ctrl-C is for us alone, who pass it on. None outlives our exit. */
 export class ChildProcesses {
   readonly #running = new Set<NodeChild>();
+  /** Those that have written something, and so have their signal handlers. */
+  readonly #booted = new WeakSet<NodeChild>();
 
   constructor() {
     process.once("exit", () => {
       for (const child of this.#running) child.kill("SIGKILL");
     });
+  }
+
+  /** Sends SIGHUP, but not to a child that is still booting: it would die, and has yet to read its files. */
+  reload(): void {
+    for (const child of this.#running) if (this.#booted.has(child)) child.kill("SIGHUP");
   }
 
   /** Lines of both output streams go to `onLine`. Rejects if the program cannot be started. */
@@ -39,6 +46,7 @@ export class ChildProcesses {
     });
     const closed = once(child, "close") as Promise<[number | null, string | null]>;
     const told = [child.stdout, child.stderr].map((stream) => tellLines(stream, onLine));
+    child.stderr.once("data", () => this.#booted.add(child));
     const ended = Promise.all([closed, ...told]).then(([[code, signal]]) => endOf(code, signal));
     // A program that cannot be started never closes: that is what the next line rejects with.
     ended.catch(() => undefined);

@@ -4,7 +4,7 @@
  *     logfmt   ts=2026-01-02T03:04:05.678Z level=info msg="HTTP server listening" port=8080
  *     json     {"level":"info","ts":"2026-01-02T03:04:05.678Z","port":8080,"msg":"HTTP server listening"}
  */
-import { type DestinationStream, destination, type Logger as PinoLogger, pino } from "pino";
+import { type DestinationStream, type Logger as PinoLogger, pino } from "pino";
 import type { Clock } from "../base/clock.ts";
 import type { LogFields, Logger } from "../base/logger.ts";
 
@@ -13,15 +13,12 @@ export interface LoggerOptions {
   readonly format: "logfmt" | "json";
 }
 
-/** Lines go to standard error (as Mimir's do) unless `output` says otherwise. */
 export function createLogger(
   options: LoggerOptions,
-  { clock, output }: { readonly clock: Clock; readonly output?: DestinationStream },
+  { clock, output }: { readonly clock: Clock; readonly output: DestinationStream },
 ): Logger {
-  // Synchronous, so that the last lines before an exit are not lost.
-  const lines = output ?? destination({ dest: 2, sync: true });
   const stream: DestinationStream =
-    options.format === "json" ? lines : { write: (line) => lines.write(logfmtOfJson(line)) };
+    options.format === "json" ? output : { write: (line) => output.write(logfmtOfJson(line)) };
   return new PinoBackedLogger(
     pino(
       {

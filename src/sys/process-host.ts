@@ -11,6 +11,20 @@ export class ProcessHost {
     for (const signal of ["SIGTERM", "SIGINT"] as const) process.on(signal, () => run(signal));
   }
 
+  /** SIGHUP. Until this is called, bin/muninn.js ignores it. */
+  onReloadSignal(run: () => void): void {
+    process.on("SIGHUP", run);
+  }
+
+  /** SIGHUP because the terminal was closed. */
+  onTerminalClosed(run: () => void): void {
+    const { isatty } = process.getBuiltinModule("node:tty");
+    if (!isatty(process.stderr.fd)) return;
+    process.on("SIGHUP", () => {
+      if (!isatty(process.stderr.fd)) run();
+    });
+  }
+
   /** What nobody caught: a bug. */
   onUncaught(run: (error: unknown) => void): void {
     process.on("uncaughtException", run);

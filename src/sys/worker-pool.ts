@@ -15,6 +15,7 @@ import { Piscina } from "piscina";
 import { OpError } from "../base/errors.ts";
 import { raiseStop, type StopFlag } from "../base/stop-flag.ts";
 import { heapIsFull } from "./thread-heap.ts";
+import { leaveDeletedDirectory } from "./working-directory.ts";
 
 export interface WorkerPool {
   /** Rejects with the signal's reason when it aborts, and with what the worker threw when it throws. */
@@ -89,6 +90,7 @@ class PiscinaPool implements WorkerPool {
 
   #open(): Piscina {
     const options = this.#options;
+    leaveDeletedDirectory();
     const pool = new Piscina({
       filename: new URL("./pool-thread.ts", import.meta.url).href,
       workerData: options.file.href,
@@ -113,6 +115,8 @@ class PiscinaPool implements WorkerPool {
     stop?: StopFlag,
   ): Promise<unknown> {
     signal.throwIfAborted();
+    // Any job may start a thread.
+    leaveDeletedDirectory();
     if (this.#running < this.#jobsMax) this.#running++;
     else await this.#wait(signal);
     const { promise: aborted, reject } = Promise.withResolvers<never>();

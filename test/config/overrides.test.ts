@@ -433,3 +433,17 @@ test("accept_ha_samples in an override warns where a distributor has no HA track
   assert.equal(await warned("-distributor.ha-tracker.enable"), "");
   assert.equal(await warned("-target=ingester"), "");
 });
+
+test("a requested reload that removes a setting applies once the file has settled, long before the period", async () => {
+  const { overrides, clock, write } = await setUp(
+    { "r.yaml": `${teamA}    ingestion_burst_size: 7\n` },
+    ["-runtime-config.reload-period=1h"],
+  );
+  await overrides.start();
+  await write("r.yaml", teamA);
+  await overrides.reloadOnRequest();
+  assert.equal(overrides.forTenant("team-a").ingestionBurstSize, 7);
+  await clock.advance(6000);
+  assert.equal(overrides.forTenant("team-a").ingestionBurstSize, 200_000);
+  await overrides.stop();
+});

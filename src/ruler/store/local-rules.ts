@@ -83,6 +83,10 @@ export class LocalRules implements RuleSource {
     return this.lastPoll;
   }
 
+  readFullyNext(): void {
+    this.#polls = POLLS_PER_FULL_READ - 1;
+  }
+
   /** As of the last poll. */
   async load(tenant: string): Promise<TenantRules> {
     if (this.lastPoll === undefined)

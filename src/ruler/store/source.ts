@@ -33,6 +33,8 @@ export interface RuleProblem {
 /** A listing that fails rejects: it is never taken for an empty one. */
 export interface RuleSource {
   loadAll(signal: AbortSignal): Promise<ReadonlyMap<string, TenantRules>>;
+  /** The next `loadAll` does not rely on modification times. */
+  readFullyNext?(): void;
   load(tenant: string, signal: AbortSignal): Promise<TenantRules>;
   /** Of a source whose `loadAll` is a poll, which only the catalog may make. Undefined before the first. */
   readonly lastPoll?: ReadonlyMap<string, TenantRules> | undefined;
