@@ -32,7 +32,7 @@ ingester:
 
 blocks_storage:
   tsdb:
-    retention_period: 13h # older samples are removed from local disk
+    retention_period: 13h # of the local copy only; older data is read from the bucket
 
 querier:
   max_concurrent: 20
@@ -48,6 +48,7 @@ ruler:
 
 # Default per-tenant limits; runtime-overrides.yaml overrides them per tenant, without a restart.
 limits:
+  compactor_blocks_retention_period: 0 # how long data is kept, such as 1y; 0 is forever
   ingestion_rate: 10000 # samples per second
   ingestion_burst_size: 200000 # samples
   max_global_series_per_user: 150000

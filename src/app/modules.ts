@@ -162,6 +162,11 @@ const lastModules: readonly Module<Parts>[] = [
           flags: () => flagTexts(config),
           runtimeConfigText: (mode) => limits.page(mode),
           userLimits: (tenant) => userLimits(limits.forTenant(tenant)),
+          retention: () => ({
+            defaults: config.limits,
+            tenants: limits.tenants,
+            localMs: parts.ingester && config.tsdb.retentionPeriodMs,
+          }),
           health,
           usage,
           cluster: clusterSources(context, parts),

@@ -27,6 +27,7 @@ import {
 import { CARDINALITY_PATH, TENANTS_PATH } from "./paths.ts";
 import { registerProbes } from "./probe-routes.ts";
 import type { QueriesPagesSource } from "./queries/queries-source.ts";
+import type { RetentionView } from "./retention.ts";
 import { ringPaths } from "./ring/ring-source.ts";
 import { RULES_PATH, type RulesPageSource } from "./rules/rules-source.ts";
 import { servicesPage } from "./services-page.ts";
@@ -67,6 +68,7 @@ export interface PagesSources extends ConfigurationSources {
   flags(): Readonly<Record<string, string>>;
   /** Limits of one tenant by their YAML names. */
   userLimits(tenant: string): Readonly<Record<string, unknown>>;
+  retention?(): RetentionView;
   /** Absent: the pages show no rates, health or rejections. */
   readonly health?: HealthSource;
   /** Absent: the tenants page shows no limits. */
@@ -142,6 +144,7 @@ export function registerPages(
       tenants: await sources.tenants(),
       cluster: sources.cluster,
       blocks: sources.blocks,
+      retention: sources.retention?.(),
       hasIngester: isAlso("ingester"),
     })),
   );

@@ -14,6 +14,7 @@ import { type PageFrame, sendPage } from "./layout.ts";
 import type { PageHandler } from "./page-handler.ts";
 import { TENANTS_PATH } from "./paths.ts";
 import { ACTIVE_PATH, STATISTICS_PATH } from "./queries/tabs.ts";
+import { type RetentionView, retentionJson, retentionSection } from "./retention.ts";
 import { ringKind } from "./ring/ring-kind.ts";
 import { ringPaths } from "./ring/ring-source.ts";
 import { ringVerdict } from "./ring/ring-verdict.ts";
@@ -29,6 +30,7 @@ export interface StatusPageData extends ConnectHelpData {
   readonly tenants: readonly TenantView[];
   readonly cluster: ClusterSources | undefined;
   readonly blocks: BlocksPagesSources | undefined;
+  readonly retention?: RetentionView | undefined;
   readonly hasIngester: boolean;
 }
 
@@ -56,6 +58,7 @@ ${health && browserClockNotice(health)}
 ${data.notices.filter((notice) => !problems.includes(notice)).map((notice) => html`<section class="notice">${notice}</section>`)}
 ${checks.length === 0 ? undefined : html`<div class="grid checks" data-key="checks">${checks.map(checkTile)}</div>`}
 ${data.hasIngester ? headFigures(data.tenants) : undefined}
+${data.retention && retentionSection(data.retention)}
 ${ringLines(data)}
 ${health?.exposure && html`<section class="notice" data-key="exposure">Security: ${health.exposure}</section>`}
 ${connectHelp(data)}
@@ -98,6 +101,7 @@ export function statusJson(data: StatusPageData): object {
     health: tone,
     problems: [...data.readiness.reasons, ...problems],
     notices: data.notices,
+    retention: data.retention && retentionJson(data.retention),
     checks: checks.map(({ title, tone, figure, note }) => ({ title, health: tone, figure, note })),
   };
 }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { defaultConfig } from "../../src/config/defaults.ts";
 import { type PagesOptions, type PagesSources, registerPages } from "../../src/ui/pages.ts";
 import type { TenantView } from "../../src/ui/views.ts";
 import { type HttpFixture, newHttpFixture } from "../http/http-fixture.ts";
@@ -225,4 +226,29 @@ test("Prometheus' status API: configuration and flags", async () => {
     const flags = await get(pages(), `${prefix}/api/v1/status/flags`);
     assert.deepEqual(JSON.parse(flags.body), { status: "success", data: { target: "all" } });
   }
+});
+
+test("the status page says how long data is kept, and for which tenants that differs", async () => {
+  const DAY_MS = 86_400_000;
+  const defaults = defaultConfig().limits;
+  const tenants = new Map([
+    ["usual", defaults],
+    [
+      HOSTILE,
+      {
+        ...defaults,
+        compactorBlocksRetentionPeriodMs: 365 * DAY_MS,
+        compactorRetentionRawMs: 30 * DAY_MS,
+      },
+    ],
+  ]);
+  const fixture = pages({ retention: () => ({ defaults, tenants, localMs: 13 * 3_600_000 }) });
+  const { body } = await get(fixture, "/status");
+  assert.match(body, /Data is kept <b>forever<\/b>\. <code>-compactor\.blocks-retention-period/);
+  assert.match(body, /own retention: &lt;script.*: for 365d \(raw blocks for 30d\)\./);
+  assert.match(body, /local copy of the last 13h/);
+  const json = await get(fixture, "/status", { accept: "application/json" });
+  assert.partialDeepStrictEqual(JSON.parse(json.body), {
+    retention: { period_ms: 0, summary: "forever" },
+  });
 });

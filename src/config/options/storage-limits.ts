@@ -37,7 +37,8 @@ export const storageLimits = {
     yaml: "limits.compactor_blocks_retention_period",
     flag: "compactor.blocks-retention-period",
     default: "0",
-    doc: "Blocks older than this are deleted. 0 disables it.",
+    basic: true,
+    doc: "How long data is kept, such as 1y: older blocks are deleted from the bucket. 0 keeps data forever.",
   }),
   compactorRetentionRawMs: duration({
     yaml: "limits.compactor_retention_raw",

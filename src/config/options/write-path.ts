@@ -174,7 +174,7 @@ export const tsdbOptions = {
     yaml: "blocks_storage.tsdb.retention_period",
     default: "13h",
     basic: true,
-    doc: "Samples older than this are removed from the head and from local disk.",
+    doc: "How long an ingester keeps its local copy of uploaded data. Older data is read from the bucket, whose retention is -compactor.blocks-retention-period.",
   }),
   closeIdleTsdbTimeoutMs: duration({
     yaml: "blocks_storage.tsdb.close_idle_tsdb_timeout",
