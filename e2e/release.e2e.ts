@@ -5,15 +5,16 @@ import { appendFile, readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import manifest from "../package.json" with { type: "json" };
+import { checkDebianPackage } from "./deploy/debian.ts";
 import { temporaryFolder } from "./harness/folder.ts";
 import { copyCheckout, shell } from "./harness/installed.ts";
-import { unlessInstalled } from "./harness/requirements.ts";
+import { unlessInstalled, unlessNamespaces } from "./harness/requirements.ts";
 
 const { version } = manifest;
 
 test("a release has every form, of one version and revision, and their checksums", {
-  skip: unlessInstalled("helm"),
-}, async () => {
+  skip: unlessInstalled("helm", "dpkg-deb"),
+}, async (t) => {
   await using folder = await temporaryFolder("release");
   const clone = join(folder.path, "clone");
   const revision = await copyCheckout(clone);
@@ -31,9 +32,10 @@ test("a release has every form, of one version and revision, and their checksums
   const release = join(clone, "build/release");
   const binary = `muninn-${version}-linux-${process.arch}.tar.gz`;
   const [pack, chart] = [`muninn-${version}.tgz`, `muninn-chart-${version}.tgz`];
-  assert.deepEqual((await readdir(release)).sort(), ["SHA256SUMS", binary, pack, chart]);
+  const deb = `muninn_${version}_${(await shell(release, "dpkg", "--print-architecture")).trim()}.deb`;
+  assert.deepEqual((await readdir(release)).sort(), ["SHA256SUMS", binary, pack, chart, deb]);
   const checked = await shell(release, "sha256sum", "--check", "--strict", "SHA256SUMS");
-  assert.equal(checked.trim().split("\n").length, 3);
+  assert.equal(checked.trim().split("\n").length, 4);
 
   for (const name of [binary, pack]) await shell(folder.path, "tar", "-xzf", join(release, name));
   for (const printed of [
@@ -46,4 +48,10 @@ test("a release has every form, of one version and revision, and their checksums
   assert.ok((await shell(release, "helm", "show", "chart", chart)).includes(`version: ${version}`));
   const stamp = await shell(release, "tar", "-xzOf", chart, "muninn/files/revision");
   assert.equal(stamp.trim(), revision);
+
+  await t.test(
+    "the Debian package runs under systemd, and keeps configuration and data in an upgrade and a removal",
+    { skip: unlessInstalled("systemd-analyze", "curl", "pgrep") || unlessNamespaces() },
+    () => checkDebianPackage(join(release, deb)),
+  );
 });

@@ -1,8 +1,9 @@
-/** `npm run release`: builds the package, the binary, the chart and their checksums into build/release. It publishes nothing. */
+/** `npm run release`: builds the packages, the binary, the chart and their checksums into build/release. It publishes nothing. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import manifest from "../package.json" with { type: "json" };
+import { buildDeb } from "./build-deb.ts";
 import { CHART, packageProblems, versionProblems } from "./release-check.ts";
 
 const TARGET = "build/release";
@@ -23,6 +24,7 @@ run("npm", "run", "build:binary");
 const owner = ["--owner=0", "--group=0", "--numeric-owner"];
 const archive = `${WORK}/${NAME}-${process.platform}-${process.arch}.tar.gz`;
 run("tar", ...owner, "-czf", archive, "-C", "build", "muninn", "muninn-licenses.txt");
+buildDeb(WORK);
 // Helm and npm give their archives the same name.
 run("helm", "package", CHART, "--destination", WORK);
 renameSync(`${WORK}/${NAME}.tgz`, `${WORK}/muninn-chart-${manifest.version}.tgz`);
@@ -41,6 +43,9 @@ function checkoutProblems(): string[] {
   if (process.platform !== "linux") found.push("the binary can be built only on Linux");
   if (spawnSync("helm", ["version"]).status !== 0) {
     found.push("helm is not on PATH; it packages the chart");
+  }
+  if (spawnSync("dpkg-deb", ["--version"]).status !== 0) {
+    found.push("dpkg-deb is not on PATH; it builds the Debian package");
   }
   // Every form reports the commit as its revision.
   const status = spawnSync("git", ["status", "--porcelain"], { encoding: "utf8" });

@@ -1,0 +1,126 @@
+/** The Debian package under a real systemd, in namespaces that leave the machine unchanged. */
+import assert from "node:assert/strict";
+import { copyFile, cp, mkdir, readFile, writeFile } from "node:fs/promises";
+import { basename, join } from "node:path";
+import { temporaryFolder } from "../harness/folder.ts";
+import { ROOT, shell } from "../harness/installed.ts";
+import { pollUntil } from "../harness/poll.ts";
+import { Program } from "../harness/program.ts";
+import { encodeBody, WRITE_HEADERS } from "../harness/remote-write.ts";
+
+const WAIT_MS = 120_000;
+const FILES = "/run/host-files";
+const CURL = "curl -sS --fail-with-body --noproxy '*' -H 'X-Scope-OrgID: team-a'";
+const URL = "http://127.0.0.1:8080";
+
+/** Runs a shell script on the booted system, and returns what it printed. */
+type Run = (script: string) => Promise<string>;
+
+export async function checkDebianPackage(deb: string): Promise<void> {
+  await using folder = await temporaryFolder("debian");
+  await copyFile(deb, join(folder.path, "muninn.deb"));
+  await cp(join(ROOT, "test/testkit/tls"), join(folder.path, "tls"), { recursive: true });
+  const samples = [{ timestampMs: Date.now(), value: 42 }];
+  await writeFile(
+    join(folder.path, "push"),
+    encodeBody([{ labels: { __name__: "kept" }, samples }]),
+  );
+  await using stack = new AsyncDisposableStack();
+  const run = await boot(folder.path, stack);
+  try {
+    await checkLife(run);
+  } catch (cause) {
+    throw new Error(await run("journalctl --no-pager --lines=60"), { cause });
+  }
+}
+
+async function checkLife(run: Run): Promise<void> {
+  const property = (name: string): Promise<string> =>
+    run(`systemctl show muninn --value -p ${name}`);
+  const ready = (): Promise<string> =>
+    pollUntil("/ready", WAIT_MS, () => run(`${CURL} ${URL}/ready`), 250);
+  const assertKept = async (): Promise<void> => {
+    await ready();
+    assert.match(await run(`${CURL} -g '${URL}/prometheus/api/v1/query?query=kept[1h]'`), /"42"/);
+    assert.match(await run(`${CURL} ${URL}/status`), /Data is kept <b>for 730d<\/b>/);
+  };
+
+  await run(`dpkg -i ${FILES}/muninn.deb`);
+  assert.equal(await run("systemd-analyze verify --man=no muninn.service 2>&1"), "");
+  // Fails above an exposure of 2.0 in 10.
+  await run("systemd-analyze security --threshold=20 muninn.service");
+  assert.equal(await run("systemctl is-enabled muninn"), "enabled");
+  await ready();
+  const pid = await property("MainPID");
+  assert.equal(await run(`stat -c %U /proc/${pid}`), "muninn");
+  assert.match(await run(`cat /proc/${pid}/status`), /^Seccomp:\s+2$/m);
+  const headers = Object.entries(WRITE_HEADERS).map(([name, value]) => `-H '${name}: ${value}'`);
+  await run(`${CURL} ${headers.join(" ")} --data-binary @${FILES}/push ${URL}/api/v1/push`);
+  await run(`${CURL} -X POST '${URL}/ingester/flush?wait=true'`);
+  assert.match(await run("ls /var/lib/muninn/blocks/team-a/*/"), /meta\.json/);
+
+  await run("systemctl reload muninn");
+  await pollUntil("the reload", WAIT_MS, () => run("journalctl -u muninn | grep reloading"), 250);
+  assert.equal(await property("MainPID"), pid);
+
+  await run(`sed -i 's/retention_period: 0/retention_period: 2y/' /etc/muninn/muninn.yaml
+    dpkg-deb --raw-extract ${FILES}/muninn.deb /next
+    sed -i 's/^Version: .*/&+1/' /next/DEBIAN/control
+    dpkg-deb -Znone --build /next /next.deb
+    rm -r /next
+    dpkg -i /next.deb`);
+  assert.notEqual(await property("MainPID"), pid);
+  await assertKept();
+
+  await run("dpkg --remove muninn && test ! -e /usr/bin/muninn");
+  assert.equal(await property("ActiveState"), "inactive");
+  await run("dpkg -i /next.deb");
+  await assertKept();
+
+  await run(`cp ${FILES}/tls/server*.pem /etc/muninn/ && chmod a+r /etc/muninn/*.pem
+    cat ${FILES}/tls/ca.pem >> /etc/ssl/certs/ca-certificates.crt
+    echo 'ARGS="-server.http-tls-cert-path=/etc/muninn/server.pem -server.http-tls-key-path=/etc/muninn/server.key.pem"' >> /etc/default/muninn
+    systemctl restart muninn`);
+  const status = "env -i /usr/bin/muninn tool ring status --url=https://127.0.0.1:8080";
+  await pollUntil("the binary to trust the system's CA", WAIT_MS, () => run(status), 250);
+  await run("rm /etc/muninn/*.pem");
+
+  await run("dpkg --purge muninn && test ! -e /etc/muninn");
+  assert.match(await run("ls /var/lib/muninn/blocks/team-a/*/"), /meta\.json/);
+  const log = await run("journalctl -u muninn --output=cat");
+  assert.equal(log.match(/msg=stopped clean=true/g)?.length, 4);
+  assert.doesNotMatch(log, /level=(warn|error)/);
+}
+
+async function boot(folder: string, stack: AsyncDisposableStack): Promise<Run> {
+  const [hierarchy] = (await shell(folder, "findmnt", "-nt", "cgroup2", "-o", "TARGET")).split(
+    "\n",
+  );
+  const own = /^0::(.*)$/m.exec(await readFile("/proc/self/cgroup", "utf8"))?.[1];
+  assert.ok(hierarchy && own, "systemd needs a cgroup2 hierarchy");
+  const cgroup = join(hierarchy, own, basename(folder));
+  await mkdir(cgroup);
+  stack.defer(async () => {
+    const remove = (): Promise<string> =>
+      shell(folder, "find", cgroup, "-depth", "-type", "d", "-delete");
+    await pollUntil("the processes to end", WAIT_MS, remove);
+  });
+  const namespaces = ["--mount", "--pid", "--net", "--ipc", "--uts"];
+  const script = join(import.meta.dirname, "boot-systemd.sh");
+  const system = new Program({
+    name: "systemd",
+    command: "unshare",
+    arguments: [...namespaces, "--kill-child", script, folder, cgroup],
+  });
+  stack.defer(async () => void (await system.stop("SIGKILL")));
+  const init = await pollUntil("systemd to start", WAIT_MS, async () => {
+    if (system.exit !== undefined) return "";
+    const pid = (await shell(folder, "pgrep", "-x", "-P", String(system.pid), "systemd")).trim();
+    return pid;
+  });
+  assert.notEqual(init, "", system.output);
+  const run: Run = async (commands) =>
+    (await shell(folder, "nsenter", "--all", `--target=${init}`, "sh", "-ec", commands)).trim();
+  await pollUntil("systemd to boot", WAIT_MS, () => run("systemctl is-active basic.target"));
+  return run;
+}
