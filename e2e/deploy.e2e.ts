@@ -371,11 +371,12 @@ test("the chart", { skip: unlessInstalled("helm") }, async (t) => {
       assert.deepEqual(
         [
           "/m/otlp/v1/metrics",
+          "/m/api/v1/receive",
           "/m/p/api/v1/query",
           "/m/p/config/v1/rules",
           "/m/api/v1/upload/block",
         ].map(roleOf),
-        ["write", "read", "ruler", "backend"].map((role) => `prod-muninn-${role}`),
+        ["write", "write", "read", "ruler", "backend"].map((role) => `prod-muninn-${role}`),
       );
       assert.partialDeepStrictEqual(find(split, "ServiceMonitor").spec, {
         endpoints: [

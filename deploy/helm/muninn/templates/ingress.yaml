@@ -9,7 +9,7 @@
 {{- $queries := get $services "query-frontend" | default $services.querier }}
 {{- $prometheus := dig "api" "prometheus_http_prefix" "/prometheus" .Values.config | trimSuffix "/" }}
 {{- $paths := dict
-  "distributor" (list "/api/v1/push" "/api/v1/write" "/otlp" "/api/v1/otlp")
+  "distributor" (list "/api/v1/push" "/api/v1/write" "/otlp" "/api/v1/otlp" "/api/v1/receive" "/api/prom/push" "/prometheus/api/v1/write")
   "compactor" (list "/api/v1/upload" "/compactor")
   "store-gateway" (list "/store-gateway")
   "ruler" (list "/ruler" (print $prometheus "/config")) }}
