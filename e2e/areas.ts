@@ -13,7 +13,7 @@ export interface Area {
 
 /** These always run: one scenario with real processes for each main feature. */
 export const CORE = `readme config bad-input shutdown kill security cluster-repair cluster-prometheus ruler prometheus
-  prometheus-api peer-clients promql-scripts otlp histograms query-frontend block-upload cardinality sidecar s3-life upgrade`;
+  prometheus-api peer-clients promql-scripts otlp histograms query-frontend block-upload import cardinality sidecar s3-life upgrade`;
 
 /** A change below one of these selects every area. */
 export const SHARED = [

@@ -9,7 +9,7 @@ const CHANCE_DIGITS = 16;
  * A name for something made at `timeMs`: 48 bits of time and 80 of chance in 26 characters, which sort by time.
  * https://github.com/ulid/spec
  */
-export function newUlid(timeMs: number, random: Random): string {
+export function newUlid(timeMs: number, random: Pick<Random, "uint32">): string {
   let text = "";
   for (let time = timeMs, i = 0; i < TIME_DIGITS; i++, time = Math.floor(time / 32)) {
     text = `${DIGITS[time % 32]}${text}`;

@@ -22,6 +22,7 @@ export interface HttpRequest {
   readonly encodedForm?: string;
   /** In place of a form; its type goes in `headers`. */
   readonly text?: string;
+  readonly bytes?: Uint8Array;
   readonly headers?: Readonly<Record<string, string>>;
   /** PEM texts; `ca` replaces the authorities that Node knows. */
   readonly tls?: Readonly<Record<"ca" | "cert" | "key", string | undefined>>;
@@ -59,6 +60,7 @@ export class UndiciClient implements HttpClient, HttpByteClient {
     form,
     encodedForm,
     text,
+    bytes,
     headers,
     tls,
     timeoutMs,
@@ -76,7 +78,7 @@ export class UndiciClient implements HttpClient, HttpByteClient {
           ...(sent === undefined ? {} : { "content-type": FORM_TYPE }),
         },
         ...(dispatcher && { dispatcher }),
-        body: sent ?? text ?? null,
+        body: sent ?? text ?? bytes ?? null,
         signal: AbortSignal.timeout(timeoutMs),
       });
       return { status: statusCode, body: (await readBytes(body)).toString("utf8") };

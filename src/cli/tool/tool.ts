@@ -3,6 +3,7 @@ import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../comma
 
 const TOOL_HELP = `Usage: muninn tool <name> [flags]
 
+  import    upload the history of a Prometheus to a tenant
   ring      inspect and repair the rings of a cluster
   block     inspect, dump or rewrite a block on this machine
   bucket    list, verify and mark the blocks in object storage
@@ -18,6 +19,10 @@ interface Tool {
 }
 
 const TOOLS = new Map<string, () => Promise<Tool>>([
+  [
+    "import",
+    () => import("./import/import.ts").then((m) => ({ help: m.IMPORT_HELP, run: m.importTool })),
+  ],
   ["ring", () => import("./ring/ring.ts").then((m) => ({ help: m.RING_HELP, run: m.ringTool }))],
   [
     "bucket",

@@ -25,13 +25,18 @@ import {
 import type { LimitsSource } from "../../model/limits.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import { missing } from "../../objstore/errors.ts";
-import type { BlockFile, BlockMeta } from "../../tsdb/block/block-meta.ts";
+import type { BlockFile, BlockMeta, BlockStats } from "../../tsdb/block/block-meta.ts";
 import { formatBlockMeta } from "../../tsdb/block/format-block-meta.ts";
 import { Executor } from "../deletion/executor.ts";
 import { readTenantDeletion } from "../deletion/tenant-mark.ts";
 import { downloadBlock } from "../jobs/download-block.ts";
 import type { Workshop } from "../jobs/workshop.ts";
-import { checkExistingBlock, checkExistingFile, checkUnmarked } from "./existing-block.ts";
+import {
+  checkExistingBlock,
+  checkExistingFile,
+  checkUnmarked,
+  storedStats,
+} from "./existing-block.ts";
 import type { UploadMetrics } from "./metrics.ts";
 import { Scratch, spool } from "./scratch.ts";
 import {
@@ -181,6 +186,11 @@ export class BlockUploads {
       await this.#beginValidation(id, state.meta);
     }
     return { result: "validating" };
+  }
+
+  /** Of a complete block, as its validation counted them. */
+  async stats(id: UploadId): Promise<BlockStats> {
+    return await storedStats(this.#deps.bucket, id);
   }
 
   async #state(id: UploadId): Promise<UploadState> {

@@ -7,7 +7,7 @@ import { readDeletionMark } from "../../blocks/deletion-mark.ts";
 import { isDataFile, NO_COMPACT_MARK_FILE } from "../../blocks/layout.ts";
 import { type NoCompactReason, whyNotToCompact } from "../../blocks/marks.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
-import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
+import type { BlockMeta, BlockStats } from "../../tsdb/block/block-meta.ts";
 import { missingFile } from "../inventory.ts";
 import { invalidUpload, quoted } from "./upload-meta.ts";
 import type { UploadId } from "./upload-state.ts";
@@ -67,6 +67,13 @@ export async function checkExistingFile(
   const block = await listBlock(bucket, tenant, ulid);
   if (block === undefined) throw justDeleted();
   return checkSize(await storedSizes(bucket, tenant, block), path, sizeBytes);
+}
+
+export async function storedStats(bucket: Bucket, { tenant, ulid }: UploadId): Promise<BlockStats> {
+  const block = await listBlock(bucket, tenant, ulid);
+  const meta = block && (await readListedMeta(bucket, tenant, block));
+  if (!meta) throw justDeleted();
+  return meta.stats;
 }
 
 type Sizes = ReadonlyMap<string, number | undefined>;

@@ -45,9 +45,12 @@ export function registerUploadRoutes(app: FastifyInstance, uploads: BlockUploads
     return reply.send();
   });
 
-  app.get("/api/v1/upload/block/:block/check", options, (request) =>
-    uploads.progress(idOf(request)),
-  );
+  app.get("/api/v1/upload/block/:block/check", options, async (request) => {
+    const progress = await uploads.progress(idOf(request));
+    const wantsStats = requestParameters(request).get("stats") === "true";
+    if (!wantsStats || progress.result !== "complete") return progress;
+    return { ...progress, stats: await uploads.stats(idOf(request)) };
+  });
 }
 
 function idOf({ tenant, params }: FastifyRequest): UploadId {

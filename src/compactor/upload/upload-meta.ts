@@ -125,8 +125,18 @@ export function sizeBytesOf(meta: BlockMeta): number {
   return filesToUpload(meta).reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
 }
 
+export type RetentionLimits = Pick<
+  Limits,
+  | "compactorBlocksRetentionPeriodMs"
+  | "compactorRetentionRawMs"
+  | "compactorRetention5mMs"
+  | "compactorRetention1hMs"
+  | "compactorDownsamplingEnabled"
+  | "compactorSeriesRetention"
+>;
+
 /** After this the compactor keeps nothing of a block, at any resolution. */
-function longestRetentionMs(limits: Limits): number {
+export function longestRetentionMs(limits: RetentionLimits): number {
   const downsampled = [limits.compactorRetention5mMs, limits.compactorRetention1hMs];
   const periodsMs = [
     ...[

@@ -266,9 +266,15 @@ export class Block implements SeriesSource {
     }
   }
 
-  /** As `batches`, with chunks of samples as stored: a tombstone only narrows their time range. */
-  async *scan(): AsyncGenerator<ClippedSet & { readonly refs: Uint32Array }> {
-    const texts: Texts = await this.header.allTexts();
+  /**
+   * As `batches`, with chunks of samples as stored: a tombstone only narrows their time range. With "per-batch", the block's symbol
+   * table is not loaded.
+   */
+  async *scan(
+    symbols: "shared" | "per-batch" = "shared",
+  ): AsyncGenerator<ClippedSet & { readonly refs: Uint32Array }> {
+    const texts: Texts | undefined =
+      symbols === "shared" ? await this.header.allTexts() : undefined;
     const refs = await selectSeries(this, []);
     const { numChunks, numSeries } = this.meta.stats;
     // Others may not say how many there are.
@@ -284,12 +290,13 @@ export class Block implements SeriesSource {
       }
       from += slice.length;
       size = Math.min(batchSize, 2 * slice.length);
-      const batch = await this.#withChunks(entries, {
-        symbolBytes: texts.bytes,
-        symbolOffsets: texts.offsets,
-        labels: entries.labels,
-        labelOffsets: entries.labelOffsets,
-      });
+      const { labels, labelOffsets } = entries;
+      const batch = await this.#withChunks(
+        entries,
+        texts === undefined
+          ? await readLabelTexts(this.header, entries)
+          : { symbolBytes: texts.bytes, symbolOffsets: texts.offsets, labels, labelOffsets },
+      );
       yield { ...batch, refs: entries.refs };
     }
   }

@@ -1,0 +1,120 @@
+/** `muninn tool import`: uploads the history of a Prometheus. */
+import { errorMessage } from "../../../base/errors.ts";
+import { randomId } from "../../../base/random.ts";
+import { realPath } from "../../../sys/real-path.ts";
+import { SystemRandom } from "../../../sys/system-random.ts";
+import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
+import { ACCESS_FLAGS, checkedUrl, DEFAULT_URL, memberClient } from "../member-access.ts";
+import { parseFlags } from "../words.ts";
+import { readExternalLabels } from "./external-labels.ts";
+import { Importer } from "./importer.ts";
+import { explained } from "./report.ts";
+import { openSource, type Source } from "./source.ts";
+import { Refusal, UploadClient } from "./upload-client.ts";
+
+export const IMPORT_HELP: string = `Usage: muninn tool import DIRECTORY... --tenant=ID [flags]
+
+Uploads a Prometheus data directory, a snapshot or single blocks, with the samples in the WAL and without deleted ones.
+It only reads the source, and Prometheus may keep running. Run it again to resume; repeating it does no harm.
+The server needs -compactor.block-upload-enabled=true.
+
+  --tenant=ID          the tenant, if multi-tenancy is on
+  --url=URL            HTTP address of a compactor, or of a proxy in front (or MUNINN_URL; default ${DEFAULT_URL})
+  --prometheus-config=PATH      add the external_labels of this prometheus.yml, as remote_write does
+  --external-label=NAME=VALUE   add or replace an external label; an empty value removes it; may be repeated
+  --dry-run            check the source and the server, and list what would be imported
+  --skip-corrupt       leave out corrupt blocks instead of stopping before the upload
+  --work-dir=PATH      for temporary files (or TMPDIR; default /var/tmp)
+  --token-file=PATH    a token with the scopes write and read (or MUNINN_TOKEN, the token itself)
+  --user=NAME          send it as this user's password (or MUNINN_USER)
+  --ca-file=PATH, --cert-file=PATH, --key-file=PATH   for TLS
+
+Exit status: 0 everything within retention was imported; 1 something was refused, corrupt or left out;
+2 wrong usage or no usable response.`;
+
+const FLAGS = {
+  ...ACCESS_FLAGS,
+  tenant: { type: "string" },
+  url: { type: "string" },
+  "prometheus-config": { type: "string" },
+  "external-label": { type: "string", multiple: true },
+  "dry-run": { type: "boolean", default: false },
+  "skip-corrupt": { type: "boolean", default: false },
+  "work-dir": { type: "string" },
+} as const;
+
+export async function importTool(
+  argv: readonly string[],
+  machine: CommandMachine,
+  { partBytesMax }: { readonly partBytesMax?: number } = {},
+): Promise<ExitCode> {
+  const { values, positionals } = parseFlags({
+    args: [...argv],
+    options: FLAGS,
+    allowPositionals: true,
+  });
+  if (positionals.length === 0) {
+    throw new CommandError(`name the directory to import\n\n${IMPORT_HELP}`);
+  }
+  const { fileSystem: files, env } = machine;
+  const tenant = tenantOf(values.tenant);
+  const url = urlOf(values.url ?? (env["MUNINN_URL"]?.split(",")[0] || DEFAULT_URL));
+  const http = await memberClient(values, machine);
+  const flags = values["external-label"] ?? [];
+  const labels = await readExternalLabels(values["prometheus-config"], flags, machine);
+  // Not /tmp, which may be in memory.
+  const workDirectory = values["work-dir"] ?? (env["TMPDIR"] || "/var/tmp");
+  const sources: Source[] = [];
+  try {
+    for (const path of positionals) sources.push(await openSource(files, path));
+    const paths = await Promise.all(positionals.map((path) => realPath(path)));
+    await checkWorkDirectory(workDirectory, paths, machine);
+    const random = new SystemRandom();
+    const job = {
+      sources,
+      identity: [paths, tenant],
+      labels,
+      client: new UploadClient({ url, tenant, http }, machine),
+      scratch: { files, newPath: () => `${workDirectory}/muninn-import-${randomId(random)}` },
+      workDirectory,
+      isDryRun: values["dry-run"],
+      skipsCorrupt: values["skip-corrupt"],
+      partBytesMax,
+    };
+    return await new Importer(job, machine).run();
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw explained(error, workDirectory);
+    machine.err(error.message);
+    return EXIT.refused;
+  } finally {
+    for (const source of sources) await source.close();
+  }
+}
+
+function tenantOf(flag: string | undefined): string | undefined {
+  const tenant = flag?.trim();
+  if (tenant === undefined || /^[!-~]+$/.test(tenant)) return tenant;
+  throw new CommandError(`--tenant=${JSON.stringify(flag)} is not a tenant ID`);
+}
+
+function urlOf(flag: string): string {
+  const text = flag.trim();
+  const url = checkedUrl(text.includes("://") ? text : `http://${text}`);
+  if (new URL(url).username === "") return url;
+  throw new CommandError("--url cannot hold credentials; pass --user and --token-file");
+}
+
+async function checkWorkDirectory(
+  directory: string,
+  sources: readonly string[],
+  { fileSystem }: CommandMachine,
+): Promise<void> {
+  await fileSystem.list(directory).catch((error: unknown) => {
+    throw new CommandError(`--work-dir: ${errorMessage(error)}`);
+  });
+  const path = `${await realPath(directory)}/`;
+  if (!sources.some((source) => path.startsWith(`${source}/`))) return;
+  throw new CommandError(
+    `--work-dir: ${directory} is inside the source, which is never written to`,
+  );
+}

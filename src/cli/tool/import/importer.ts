@@ -1,0 +1,295 @@
+/** Takes an import through its phases: check the server, verify the source, upload, compare. */
+import { minOf } from "../../../base/arrays.ts";
+import { OpError } from "../../../base/errors.ts";
+import { withoutOwnLabels } from "../../../blocks/own-labels.ts";
+import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
+import { harmless, tableLines } from "../table.ts";
+import { type Counts, sizeBytesOf, splitBlock, verifyBlock } from "./block-series.ts";
+import type { ExternalLabels } from "./external-labels.ts";
+import { Progress, timeText } from "./progress.ts";
+import { compareCounts, damageText } from "./report.ts";
+import { addTally, emptyTally, ResumeFile } from "./resume-file.ts";
+import { Sender } from "./sender.ts";
+import type { Source, SourceBlock, SourceHead } from "./source.ts";
+import { type Scratch, Spill } from "./spill.ts";
+import {
+  expiryMs,
+  limitWarnings,
+  replicaLabel,
+  TENANT_LIMITS,
+  type TenantLimits,
+} from "./tenant-limits.ts";
+import { Refusal, type UploadClient } from "./upload-client.ts";
+import { logBytesOf, WalPartitions } from "./wal-partitions.ts";
+import { replayPartition } from "./wal-series.ts";
+
+const COLUMNS = [
+  { title: "SOURCE" },
+  { title: "FROM" },
+  { title: "TO" },
+  { title: "SERIES", align: "right" },
+  { title: "SAMPLES", align: "right" },
+] as const;
+
+export interface ImportJob {
+  readonly sources: readonly Source[];
+  /** Tells this import from others, whose progress it must not resume. */
+  readonly identity: unknown;
+  readonly labels: ExternalLabels;
+  readonly client: UploadClient;
+  readonly scratch: Scratch;
+  readonly workDirectory: string;
+  readonly isDryRun: boolean;
+  readonly skipsCorrupt: boolean;
+  /** For tests: smaller blocks. */
+  readonly partBytesMax?: number | undefined;
+}
+
+interface ReadHead {
+  readonly head: SourceHead;
+  readonly spill: Spill;
+  readonly log: WalPartitions;
+}
+
+export class Importer {
+  readonly #job: ImportJob;
+  readonly #machine: CommandMachine;
+  readonly #nowMs: number;
+  readonly #labels: Map<string, string>;
+  readonly #tally = emptyTally();
+  readonly #verified = new Map<SourceBlock, Counts>();
+  readonly #heads: ReadHead[] = [];
+  /** Why the import is incomplete. Printed when found, and again at the end. */
+  readonly #omissions: string[] = [];
+  #limits: TenantLimits | undefined;
+
+  constructor(job: ImportJob, machine: CommandMachine) {
+    this.#job = job;
+    this.#machine = machine;
+    this.#labels = new Map(job.labels);
+    // The sizes of the source's files are fixed by now, so no sample in them should be later.
+    this.#nowMs = machine.clock.nowMs() + 1;
+  }
+
+  async run(): Promise<ExitCode> {
+    try {
+      return await (this.#job.isDryRun ? this.#dryRun() : this.#import());
+    } finally {
+      for (const { spill } of this.#heads) await spill.clear();
+    }
+  }
+
+  async #import(): Promise<ExitCode> {
+    const { client, workDirectory, identity } = this.#job;
+    const { fileSystem, err } = this.#machine;
+    await this.#connect();
+    const job = [identity, client.url, [...this.#labels]];
+    const resume = new ResumeFile(fileSystem, workDirectory, job);
+    await this.#verify(await this.#unfinished(this.#wantedBlocks(), resume));
+    try {
+      await this.#upload(resume);
+    } catch (error) {
+      err("The import has stopped. Once the cause is fixed, the same command resumes it.");
+      throw error;
+    }
+    await resume.discard();
+    const isValidated = this.#limits?.compactor_block_upload_validation_enabled ?? true;
+    const isEqual = compareCounts(this.#tally, isValidated, this.#machine);
+    const { misdated } = this.#tally;
+    if (misdated > 0) {
+      this.#omissions.push(
+        `Left out ${misdated} samples that are before 1970 or after ${timeText(this.#nowMs)}. Import again when their time has come.`,
+      );
+    }
+    for (const { log } of this.#heads.filter(({ log }) => log.maxTimeMs > -Infinity)) {
+      err(
+        `The WAL ended at ${timeText(log.maxTimeMs)}. If remote_write begins after that, import again to close the gap.`,
+      );
+    }
+    return this.#end(isEqual);
+  }
+
+  async #dryRun(): Promise<ExitCode> {
+    const { out } = this.#machine;
+    await this.#connect().catch((error: unknown) => {
+      if (!(error instanceof CommandError)) throw error;
+      this.#omissions.push(`The import would fail: ${error.message}`);
+    });
+    await this.#verify(this.#wantedBlocks());
+    const rows: [string, number, number, Counts][] = [...this.#verified]
+      .toReversed()
+      .map(([{ meta }, counts]) => [meta.ulid, meta.minTimeMs, meta.maxTimeMs, counts]);
+    for (const { spill, log } of this.#heads) {
+      const counts = { series: 0, samples: 0 };
+      for (const key of spill.keys) {
+        for (const { samples } of replayPartition(await spill.read(key))) {
+          counts.series++;
+          counts.samples += samples.times.length;
+        }
+      }
+      if (counts.series > 0) rows.push(["WAL", log.minTimeMs, log.maxTimeMs, counts]);
+    }
+    const cells = rows.map(([name, fromMs, toMs, { series, samples }]) => [
+      name,
+      timeText(fromMs),
+      timeText(toMs),
+      String(series),
+      String(samples),
+    ]);
+    for (const line of tableLines(COLUMNS, cells)) out(line);
+    const samples = rows.reduce((sum, row) => sum + row[3].samples, 0);
+    out(`Would import ${samples} samples. Nothing was uploaded.`);
+    return this.#end(true);
+  }
+
+  #end(isEqual: boolean): ExitCode {
+    for (const omission of this.#omissions) this.#machine.err(omission);
+    return isEqual && this.#omissions.length === 0 ? EXIT.ok : EXIT.refused;
+  }
+
+  #omit(text: string): void {
+    this.#omissions.push(text);
+    this.#machine.err(`warning: ${text.split("\n")[0]}`);
+  }
+
+  async #connect(): Promise<void> {
+    const { err } = this.#machine;
+    await this.#job.client.connect();
+    const answer = await this.#job.client.limits();
+    this.#limits = "json" in answer ? TENANT_LIMITS.safeParse(answer.json).data : undefined;
+    if (this.#limits === undefined) {
+      const reason = "problem" in answer ? answer.problem : "they are not Muninn's";
+      err(
+        `warning: cannot read the tenant's limits at /api/v1/user_limits (${reason}), so check yourself that its retention keeps this history`,
+      );
+      return;
+    }
+    const replica = replicaLabel(this.#limits, this.#labels);
+    if (replica === undefined) return;
+    this.#labels.delete(replica);
+    err(`The label ${harmless(replica)} is left out, as the server removes it from pushes.`);
+  }
+
+  /** Newest first, so that recent dashboards work early. */
+  #wantedBlocks(): SourceBlock[] {
+    const { err } = this.#machine;
+    const labels = [...this.#labels].map(([name, value]) => `${name}=${JSON.stringify(value)}`);
+    err(
+      labels.length > 0
+        ? harmless(`External labels: ${labels.join(", ")}`)
+        : "No external labels are added. If Prometheus has some, pass --prometheus-config, or this history will not join its live series.",
+    );
+    const all = this.#job.sources.flatMap(({ blocks }) => blocks);
+    const endMs = this.#limits === undefined ? -Infinity : expiryMs(this.#limits, this.#nowMs);
+    const wanted = all.filter(({ directory, meta }) => {
+      const isRaw = (meta.thanos?.resolutionMs ?? 0) === 0;
+      if (!isRaw) this.#omit(`${directory} is left out: downsampled blocks cannot be uploaded.`);
+      if (!isRaw || meta.maxTimeMs >= endMs) return isRaw;
+      this.#tally.source += meta.stats.numSamples;
+      this.#tally.expired += meta.stats.numSamples;
+      return false;
+    });
+    return wanted.sort((a, b) => b.meta.maxTimeMs - a.meta.maxTimeMs);
+  }
+
+  async #unfinished(blocks: readonly SourceBlock[], resume: ResumeFile): Promise<SourceBlock[]> {
+    await resume.load();
+    const left: SourceBlock[] = [];
+    for (const block of blocks) {
+      const finished = resume.get(block);
+      // The server may have been set up anew since.
+      if (finished !== undefined && (await this.#job.client.has(finished.lastUlid))) {
+        const { uploaded, present } = finished.tally;
+        addTally(this.#tally, { ...finished.tally, uploaded: 0, present: uploaded + present });
+      } else left.push(block);
+    }
+    const count = blocks.length - left.length;
+    if (count > 0) this.#machine.err(`Resuming: ${count} of ${blocks.length} blocks are done.`);
+    return left;
+  }
+
+  async #verify(blocks: readonly SourceBlock[]): Promise<void> {
+    const { sources, scratch, skipsCorrupt } = this.#job;
+    const heads = sources.flatMap(({ head }) => head ?? []);
+    const progress = new Progress("Verifying", totalBytes(blocks, heads), this.#machine);
+    const corrupt = sources.flatMap(({ damaged }) => damaged);
+    for (const block of blocks) {
+      try {
+        this.#verified.set(block, await verifyBlock(block, progress.next(sizeBytesOf(block))));
+      } catch (error) {
+        if (!(error instanceof OpError)) throw error;
+        const { minTimeMs, maxTimeMs } = block.meta;
+        const range = `${timeText(minTimeMs)} to ${timeText(maxTimeMs)}`;
+        corrupt.push(`${block.directory} (${range}): ${error.message}`);
+      }
+    }
+    if (corrupt.length > 0 && !skipsCorrupt) {
+      const lines = corrupt.map((text) => `corrupt block ${harmless(text)}\n`).join("");
+      throw new Refusal(`${lines}Nothing was uploaded. To import the rest, pass --skip-corrupt.`);
+    }
+    for (const text of corrupt) this.#omit(`Left out the corrupt block ${harmless(text)}`);
+    for (const head of heads) {
+      const spill = new Spill(scratch);
+      const log = new WalPartitions(head, spill);
+      this.#heads.push({ head, spill, log });
+      await log.read(progress.next(logBytesOf(head)));
+      if (log.damage !== undefined) this.#omit(damageText(head, log.damage, this.#nowMs));
+      else if (log.orphans > 0) {
+        this.#machine.err(
+          `warning: ${log.orphans} samples of the WAL belong to no series; Prometheus drops them too when it starts`,
+        );
+      }
+    }
+    this.#warnOfLimits();
+  }
+
+  #warnOfLimits(): void {
+    const oldestMs = minOf([
+      ...this.#job.sources.flatMap(({ blocks }) => blocks.map(({ meta }) => meta.minTimeMs)),
+      ...this.#heads.map(({ log }) => log.minTimeMs),
+    ]);
+    const warnings = this.#limits ? limitWarnings(this.#limits, oldestMs, this.#nowMs) : [];
+    for (const warning of warnings) this.#machine.err(`warning: ${warning}`);
+  }
+
+  async #upload(resume: ResumeFile): Promise<void> {
+    const { client, scratch, partBytesMax } = this.#job;
+    const sender = new Sender({ nowMs: this.#nowMs, partBytesMax }, scratch, client);
+    const heads = this.#heads.map(({ head }) => head);
+    const sizeBytes = totalBytes([...this.#verified.keys()], heads);
+    const progress = new Progress("Uploading", sizeBytes, this.#machine);
+    for (const { head, spill } of this.#heads) {
+      const onProgress = progress.next(logBytesOf(head));
+      const { tally } = await sender.send(this.#labels, async (splitter) => {
+        const { keys } = spill;
+        for (const [index, key] of keys.entries()) {
+          for (const { labels, samples } of replayPartition(await spill.read(key))) {
+            this.#tally.source += samples.times.length;
+            splitter.addSamples(labels, samples);
+            if (splitter.needsFlush) await splitter.flush();
+          }
+          onProgress((index + 1) / keys.length);
+        }
+      });
+      addTally(this.#tally, tally);
+      await spill.clear();
+    }
+    for (const [block, { samples }] of this.#verified) {
+      const onProgress = progress.next(sizeBytesOf(block));
+      // The API does not carry the external labels that Thanos gives a block.
+      const own = Object.entries(withoutOwnLabels(block.meta.thanos?.labels ?? {}));
+      const labels = new Map([...own.filter(([, value]) => value !== ""), ...this.#labels]);
+      const sent = await sender.send(labels, (splitter) => splitBlock(block, splitter, onProgress));
+      const tally = { ...sent.tally, source: samples };
+      addTally(this.#tally, tally);
+      // A changed retention or a later run may let the others in.
+      if (sent.lastUlid !== undefined && tally.expired + tally.misdated === 0) {
+        await resume.add(block, { lastUlid: sent.lastUlid, tally });
+      }
+    }
+  }
+}
+
+function totalBytes(blocks: readonly SourceBlock[], heads: readonly SourceHead[]): number {
+  return [...blocks.map(sizeBytesOf), ...heads.map(logBytesOf)].reduce((sum, it) => sum + it, 0);
+}
