@@ -100,6 +100,7 @@ test("a running Prometheus is imported through HAProxy and nginx, and its remote
 
   const push = `${haproxy.url}/api/v1/push`;
   const words = [`${source}/`, `--url=${push}`, `--prometheus-config=${configuration}`];
+  assert.match((await runImport(configuration)).output, /prometheus.yml is not a directory/);
   await imported(...words);
 
   const remoteWrite = {
