@@ -29,6 +29,7 @@ import { frontend } from "./programs/frontend.ts";
 import { frontendHop } from "./programs/frontend-hop.ts";
 import { gossipConvergence } from "./programs/gossip-convergence.ts";
 import { histogramIngest, histogramQuery } from "./programs/histograms.ts";
+import { importBlock } from "./programs/import.ts";
 import { ingest } from "./programs/ingest.ts";
 import { isolation, tenantIsolation } from "./programs/isolation.ts";
 import { manySeries, manySeriesMillion, manySeriesReplicas } from "./programs/many-series.ts";
@@ -95,6 +96,7 @@ const PROGRAMS = [
   noRules,
   blocks,
   compaction,
+  importBlock,
 ];
 const PAGE = join(import.meta.dirname, "../docs/performance.md");
 const SMOKE_SCALE = 0.01;

@@ -55,6 +55,7 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   "rule-groups": ["rule-groups-missed", "rule-groups-late", "rule-groups-p99-ratio"],
   "no-rules": ["no-rules-cpu", "no-rules-memory"],
   compaction: ["merge-speed", "merge-memory"],
+  import: ["import-time", "import-memory"],
 };
 
 for (const [program, rows] of Object.entries(ROWS)) {
