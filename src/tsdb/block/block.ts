@@ -54,6 +54,8 @@ export interface BlockOptions {
 
 const ALL_TIME = { minTimeMs: Number.NEGATIVE_INFINITY, maxTimeMs: Number.POSITIVE_INFINITY };
 const SERIES_PER_BATCH = 4096;
+/** Each symbol that is looked up holds tens of kilobytes of its neighbours until the batch is read. */
+const SERIES_PER_SYMBOL_LOOKUP = 128;
 /** So that a batch of a long block takes no more memory than one of a short block: some megabytes. */
 const CHUNKS_PER_BATCH = 16_384;
 /** A chunk of native histograms can be a hundred times the size of one of floats. */
@@ -279,7 +281,8 @@ export class Block implements SeriesSource {
     const { numChunks, numSeries } = this.meta.stats;
     // Others may not say how many there are.
     const chunksPerSeries = Math.max(1, numChunks / Math.max(1, numSeries));
-    const batchSize = Math.min(SERIES_PER_BATCH, Math.ceil(CHUNKS_PER_BATCH / chunksPerSeries));
+    const seriesMax = texts === undefined ? SERIES_PER_SYMBOL_LOOKUP : SERIES_PER_BATCH;
+    const batchSize = Math.min(seriesMax, Math.ceil(CHUNKS_PER_BATCH / chunksPerSeries));
     for (let from = 0, size = batchSize; from < refs.length; ) {
       let slice = refs.subarray(from, from + size);
       let entries = await this.#entries(slice, ALL_TIME);
