@@ -89,8 +89,8 @@ export class QueryGate {
     const own = this.#waiting.get(tenant)?.size ?? 0;
     if (own < waitingPerTenantMax && this.#waitingCount < waitingMax) return;
     const cause =
-      own < waitingPerTenantMax
-        ? `${this.#waitingCount} queries of all tenants are waiting; retry later, or add queriers`
+      this.#waitingCount >= waitingMax
+        ? `${this.#waitingCount} queries of all tenants are waiting; retry later`
         : `${own} queries of the tenant are waiting; retry later, or raise -querier.max-outstanding-requests-per-tenant`;
     throw new OpError("too-many-requests", `too many outstanding requests: ${cause}`, { tenant });
   }
