@@ -97,7 +97,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       "e2e/soak/",
     ],
     tests: `block cluster-corrupt-reads cut-kill data-dir-lock disk-full exemplars-metadata foreign-files histogram-blocks
-      large-requests late-backlog many-tenants otlp-catch-up ring-changes ruler-backlog senders`,
+      large-requests late-backlog many-tenants otlp-catch-up otlp-deltas ring-changes ruler-backlog senders`,
   },
   blocks: {
     paths: [

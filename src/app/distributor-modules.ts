@@ -1,5 +1,4 @@
 /** The distributor, and what only a process with one has. */
-import { pause } from "../base/turns.ts";
 import { Distributor } from "../distributor/distributor.ts";
 import { HaTracker } from "../distributor/ha-tracker/ha-tracker.ts";
 import { HA_TRACKER_DEFAULTS } from "../distributor/ha-tracker/options.ts";
@@ -8,6 +7,7 @@ import { registerDistributorRoutes } from "../distributor/routes.ts";
 import { membership } from "./membership.ts";
 import { type Module, moduleOf } from "./module.ts";
 import { distributorOptions } from "./options.ts";
+import { wireOtlp } from "./otlp.ts";
 import type { Parts } from "./parts.ts";
 import { healthyMembers } from "./ring-shares.ts";
 
@@ -34,10 +34,10 @@ export const distributorRingModules: readonly Module<Parts>[] = [
 
 export const distributorModule = module(
   "distributor",
-  ["http", "gate", "limits", "rings", "appender", "distributorRing", "haTracker", "extrasWriter"],
-  ({ config, machine, registry }, parts) => {
+  ["http", "gate", "limits", "cluster", "rings", "rpc", "appender", "distributorRing", "haTracker", "extrasWriter"],
+  (context, parts) => {
+    const { config, machine, registry } = context;
     const { http, gate, limits, rings, appender, haTracker } = parts;
-    const { clock } = machine;
     const options = distributorOptions(config, rings.ingester.view.options.replicationFactor);
     const part = new Distributor(options, {
       ...machine,
@@ -51,16 +51,22 @@ export const distributorModule = module(
       healthyDistributors: () => healthyMembers(rings.distributor),
       ...(haTracker === undefined ? {} : { haTracker }),
     });
+    const otlp = wireOtlp(context, parts, part, options);
     http.routes((app) => {
       app.addHook("onRequest", gate.hook);
       registerDistributorRoutes(app, part, options);
-      registerOtlpRoutes(app, options, {
-        distributor: part,
-        limits,
-        pause: () => pause(clock),
-        noteGarbage: machine.noteGarbage,
-      });
+      registerOtlpRoutes(app, options, part, otlp.handler);
     });
-    return { part, start: async () => part.start(), stop: async () => part.stop() };
+    return {
+      part,
+      start: async () => {
+        part.start();
+        otlp.start();
+      },
+      stop: async () => {
+        await otlp.stop();
+        part.stop();
+      },
+    };
   },
 );

@@ -4,7 +4,7 @@ import { OpError } from "../base/errors.ts";
 import { EwmaRate } from "../base/ewma-rate.ts";
 import { answerFor } from "../http/errors.ts";
 import type { IntakeFormat } from "../kernel/host/intake-layout.ts";
-import type { RejectedSamples } from "../rpc/ingester.ts";
+import type { RejectedSamples, SeriesBatch } from "../rpc/ingester.ts";
 import { type Appender, FINAL_REFUSALS } from "../write/appender.ts";
 import { renumbered, selectRows } from "../write/batch.ts";
 import { withLaterSamples } from "../write/later-samples.ts";
@@ -24,7 +24,7 @@ import {
 } from "./metrics.ts";
 import type { DistributorOptions, InstanceLimits } from "./options.ts";
 import { NO_EXTRAS, storeExtras } from "./push-extras.ts";
-import { invalid, type PushOutcome, type Refuse } from "./push-outcome.ts";
+import { invalid, type PushOutcome, type Refuse, STORED } from "./push-outcome.ts";
 import { countsOf, type DecodedPush, type Intake, outcomeOf, type Stored } from "./push-result.ts";
 import { RateLimits, type RateLimitsDependencies } from "./rate-limits.ts";
 import { retryAfterSeconds } from "./retry-after.ts";
@@ -76,19 +76,40 @@ export class Distributor {
 
   /** Runs before the body is read. Returns a refusal, or an admission that the caller releases after the response. */
   admit(tenant: string, sizeBytes: number, retryAttempt?: string): Admission | PushOutcome {
-    const { instanceLimits, limits: source } = this.#deps;
-    const limit = this.#inflight.exceeded(instanceLimits(), this.#ingestionRate.perSecond);
-    if (limit !== undefined) {
-      this.#metrics.instanceRejectedRequests.inc({ reason: `distributor_${limit.name}` });
-      const message = instanceLimitText(limit.name, limit.limit);
-      return this.#refuse("instance-limit", 500, message, retryAttempt);
-    }
-    const limits = source.forTenant(tenant);
+    const overload = this.#overload(retryAttempt);
+    if (overload !== undefined) return overload;
+    const limits = this.#deps.limits.forTenant(tenant);
     const refusal =
       limits.requestRate > 0
         ? this.#rateLimits.checkRequest(this.#stateOf(tenant), limits, retryAttempt)
         : undefined;
     return refusal ?? this.#inflight.enter(sizeBytes);
+  }
+
+  /** The same for a request that another distributor has admitted for its tenant. */
+  admitForwarded(sizeBytes: number): Admission | PushOutcome {
+    return this.#overload(undefined) ?? this.#inflight.enter(sizeBytes);
+  }
+
+  #overload(retryAttempt: string | undefined): PushOutcome | undefined {
+    const limits = this.#deps.instanceLimits();
+    const limit = this.#inflight.exceeded(limits, this.#ingestionRate.perSecond);
+    if (limit === undefined) return undefined;
+    this.#metrics.instanceRejectedRequests.inc({ reason: `distributor_${limit.name}` });
+    const message = instanceLimitText(limit.name, limit.limit);
+    return this.#refuse("instance-limit", 500, message, retryAttempt);
+  }
+
+  /** The valid series of an uncompressed body, after relabelling. Nothing is stored or counted. */
+  async rowsOf(tenant: string, body: Uint8Array): Promise<SeriesBatch> {
+    let rows: SeriesBatch | undefined;
+    const request = { tenant, body, format: "1.0-uncompressed" } as const;
+    const { message } = await this.#decoder.decode(request, this.#stateOf(tenant), async (push) => {
+      rows = push.batch;
+      return STORED;
+    });
+    if (rows === undefined) throw new OpError("push-invalid", message);
+    return rows;
   }
 
   /** `body` must not change afterwards: a slow replica may still need its labels. Never rejects for what a sender or an ingester does. */

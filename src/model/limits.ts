@@ -69,6 +69,7 @@ export interface OtlpLimits {
   readonly otelKeepIdentifyingResourceAttributes: boolean;
   readonly otelPromoteScopeMetadata: boolean;
   readonly otelConvertHistogramsToNhcb: boolean;
+  readonly otelConvertDeltasToCumulative: boolean;
   readonly otelNativeDeltaIngestion: boolean;
   readonly otelMetricSuffixesEnabled: boolean;
   readonly otelCreatedTimestampZeroIngestionEnabled: boolean;

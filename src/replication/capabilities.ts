@@ -14,6 +14,8 @@ import { type Metadata, stateOf, withState } from "./state.ts";
 export const CAPABILITIES = [
   // As a compactor, announces tenant deletions in its ring entry.
   "announces",
+  // As a distributor, adds up the OTLP deltas that others forward.
+  "deltas",
   // Reads and maintains downsampled blocks in `downsampled/`, with spans, and checks the error of `auto` resolution.
   "downsampled-v2",
   // Stores and serves exemplars and metric metadata.

@@ -5,12 +5,11 @@ import { gzipSync } from "node:zlib";
 import { encodeOtlp, nanos, resourceMetrics } from "../../e2e/harness/otlp.ts";
 import { MemoryBudget } from "../../src/base/memory-budget.ts";
 import { DISTRIBUTOR_DEFAULTS } from "../../src/distributor/options.ts";
-import { registerOtlpRoutes } from "../../src/distributor/otlp/routes.ts";
 import { registerDistributorRoutes } from "../../src/distributor/routes.ts";
 import { newHttpFixture } from "../http/http-fixture.ts";
 import { namedSeries, writeBody } from "../testkit/remote-write.ts";
 import { settle } from "../testkit/test-clock.ts";
-import { newFixture } from "./fixture.ts";
+import { newFixture, serveOtlp } from "./fixture.ts";
 
 const MIB = 2 ** 20;
 const NOW = 1_700_000_000_000;
@@ -51,11 +50,7 @@ for (const [url, { encoding, payload }] of Object.entries(PUSHES)) {
     );
     server.routes((app) => {
       registerDistributorRoutes(app, distributor, DISTRIBUTOR_DEFAULTS);
-      registerOtlpRoutes(app, DISTRIBUTOR_DEFAULTS, {
-        ...dependencies,
-        distributor,
-        pause: settle,
-      });
+      serveOtlp(app, { distributor, dependencies }, settle);
     });
     t.after(() => server.app.close());
     const headers = {

@@ -1,3 +1,4 @@
+import type { FastifyInstance } from "fastify";
 import { Registry } from "prom-client";
 import { SeededRandom } from "../../src/base/random.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
@@ -10,6 +11,8 @@ import {
   INSTANCE_LIMITS_DEFAULTS,
   type InstanceLimits,
 } from "../../src/distributor/options.ts";
+import { OtlpHandler } from "../../src/distributor/otlp/handler.ts";
+import { registerOtlpRoutes } from "../../src/distributor/otlp/routes.ts";
 import type { Limits } from "../../src/model/limits.ts";
 import { LocalAppender } from "../../src/write/local-appender.ts";
 import { newAppenderMetrics } from "../../src/write/metrics.ts";
@@ -29,6 +32,24 @@ export interface DistributorFixture {
   readonly setInstanceLimits: (changes: Partial<InstanceLimits>) => void;
   /** Value of a metric's series as /metrics has it; undefined when there is none. */
   readonly metric: (name: string, labels?: Record<string, string>) => Promise<number | undefined>;
+}
+
+/** Without the conversion of deltas, which needs a real ingester. */
+export function serveOtlp(
+  app: FastifyInstance,
+  { distributor, dependencies }: Pick<DistributorFixture, "distributor" | "dependencies">,
+  pause: () => Promise<void>,
+  changes: Partial<DistributorOptions> = {},
+): void {
+  const options = { ...DISTRIBUTOR_DEFAULTS, ...changes };
+  const handler = new OtlpHandler(options, {
+    distributor,
+    limits: dependencies.limits,
+    pause,
+    converter: { convert: () => Promise.reject(new Error("the fixture converts no deltas")) },
+    forward: async () => undefined,
+  });
+  registerOtlpRoutes(app, options, distributor, handler);
 }
 
 /** With `ha` it follows pairs, for all tenants. */

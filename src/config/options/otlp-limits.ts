@@ -65,6 +65,12 @@ export const OTLP_LIMITS = {
     default: false,
     doc: "Store OTLP histograms with explicit bounds as native histograms with custom buckets, instead of one series per bucket.",
   }),
+  otelConvertDeltasToCumulative: bool({
+    yaml: "limits.otel_convert_deltas_to_cumulative",
+    flag: "distributor.otel-convert-deltas-to-cumulative",
+    default: false,
+    doc: "Add up OTLP sums and histograms with delta temporality and store their totals, instead of rejecting them ([otlp.md](otlp.md#deltas)). Takes precedence over `otel_native_delta_ingestion`.",
+  }),
   otelNativeDeltaIngestion: bool({
     yaml: "limits.otel_native_delta_ingestion",
     flag: "distributor.otel-native-delta-ingestion",

@@ -14,6 +14,12 @@ export const distributorOptions = {
     min: 1,
     doc: "Maximum body size of an OTLP request, both before and after decompression. Capped at 1GiB. Its translation must fit `max_recv_msg_size`.",
   }),
+  otlpDeltaStateSizeBytes: size({
+    yaml: "distributor.otlp_delta_state_size",
+    default: "128MiB",
+    min: 2 ** 20,
+    doc: "Memory for the totals of OTLP delta streams, across all tenants. Beyond it the least recently used are forgotten, with the effect of a restart ([otlp.md](otlp.md#deltas)).",
+  }),
   remoteTimeoutMs: duration({
     yaml: "distributor.remote_timeout",
     default: "2s",

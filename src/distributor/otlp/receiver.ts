@@ -63,7 +63,7 @@ export class OtlpReceiver {
       for (;;) {
         const step = steps.next();
         if (step.done === true) {
-          if (plain !== body.bytes) free(plain);
+          if (plain !== body.bytes && step.value.deltas === undefined) free(plain);
           return step.value;
         }
         await pause();
@@ -91,7 +91,7 @@ export class OtlpReceiver {
       sliceBytes: SLICE_BYTES,
       tooLarge: () => tooLarge("as Prometheus series", bytesMax, "-distributor.max-recv-msg-size"),
     });
-    if (request !== plain) free(request);
+    if (request !== plain && translation.deltas === undefined) free(request);
     return translation;
   }
 }

@@ -2,7 +2,6 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { reserveDecoded } from "../../http/body.ts";
 import type { ErrorFormat } from "../../http/server.ts";
-import type { LimitsSource } from "../../model/limits.ts";
 import {
   CONTENT_TYPES,
   encodeExportResponse,
@@ -11,29 +10,21 @@ import {
 } from "../../wire/otlp/responses.ts";
 import type { Admission } from "../admission.ts";
 import type { Distributor } from "../distributor.ts";
-import { admissionHook, errorOf, quoted, whileAdmitted } from "../routes.ts";
+import { admissionHook, quoted, whileAdmitted } from "../routes.ts";
 import { type Compression, expectedBytes, isCompression, SIZE_FLAG } from "./decompress.ts";
-import { lossOf } from "./loss.ts";
-import type { OtlpOptions, OtlpReceiver } from "./receiver.ts";
+import type { OtlpHandler } from "./handler.ts";
+import type { OtlpOptions } from "./receiver.ts";
 
 const PATHS = ["/otlp/v1/metrics", "/api/v1/otlp/v1/metrics"];
 const SUPPORTED =
   "OTLP needs the Content-Type application/x-protobuf or application/json, and the Content-Encoding gzip, zstd, lz4 or none";
 
-export interface OtlpDependencies {
-  readonly distributor: Distributor;
-  readonly limits: LimitsSource;
-  /** Lets the event loop turn. */
-  readonly pause: () => Promise<void>;
-  readonly noteGarbage?: ((bytes: number) => void) | undefined;
-}
-
 export function registerOtlpRoutes(
   app: FastifyInstance,
   options: OtlpOptions,
-  { distributor, limits, pause, noteGarbage }: OtlpDependencies,
+  distributor: Distributor,
+  otlp: OtlpHandler,
 ): void {
-  let receiver: OtlpReceiver | undefined;
   const admit = admissionHook(app, distributor, options.maxOtlpRequestSizeBytes, whyUnsupported);
   const handler = async (
     request: FastifyRequest,
@@ -49,24 +40,10 @@ export function registerOtlpRoutes(
     const isAbandoned = (): boolean => reply.raw.destroyed;
     const plainBytes = expectedBytes(bytes, compression);
     await reserveDecoded(request, Math.min(plainBytes, options.maxOtlpRequestSizeBytes));
-    if (receiver === undefined) {
-      const code = await import("./receiver.ts");
-      receiver ??= new code.OtlpReceiver(options, pause);
-    }
-    const translation = await receiver.translate(
+    const loss = await otlp.store(
       { tenant, bytes, encoding, compression, isAbandoned },
-      { limits: limits.forTenant(tenant), validTimes: distributor.validTimesOf(tenant) },
+      { admission, reserve: (sizeBytes) => reserveDecoded(request, sizeBytes) },
     );
-    noteGarbage?.(translation.body.buffer.byteLength);
-    admission.resize(bytes.length + translation.body.length);
-    await reserveDecoded(request, translation.body.length);
-    const outcome = await distributor.push(tenant, translation.body, {
-      admission,
-      format: "1.0-uncompressed",
-    });
-    if (outcome.counts === undefined || outcome.status > 400) throw errorOf(outcome);
-    const loss = lossOf(translation, outcome, distributor.countsOf(tenant));
-    if (loss?.isTotal === true) throw loss.error;
     // For the request log and the tenants page, since the status will not show it.
     if (loss !== undefined) request.failure = { error: loss.error, level: "debug" };
     const partial = loss && { rejectedDataPoints: loss.points, errorMessage: loss.error.message };

@@ -18,6 +18,7 @@ const NO_EXEMPLARS: readonly Exemplar[] = [];
 export interface Family {
   readonly kind: MetricKind;
   readonly name: string;
+  /** Its deltas are stored as they are. */
   readonly isDelta: boolean;
   /** It counts from a start time, when it was zero. */
   readonly isCounter: boolean;
@@ -28,12 +29,17 @@ export interface Family {
 type Suffix = "" | "_sum" | "_count" | "_bucket";
 type BoundName = "le" | "quantile";
 
+export type PointLabels = Pick<
+  LabelTranslator,
+  "encoded" | "writePoint" | "writePointWithout" | "hasBoundName"
+>;
+
 export class SeriesWriter {
   /** Floats and histograms written for points. */
   samples = 0;
   readonly #reader: ProtoReader;
   readonly #out: ProtoWriter;
-  readonly #labels: LabelTranslator;
+  readonly #labels: PointLabels;
   readonly #limits: OtlpLimits;
   readonly #boundLabels = {
     le: new Map<number, Uint8Array>(),
@@ -43,7 +49,7 @@ export class SeriesWriter {
   #labelsStart = -1;
   #labelsEnd = 0;
 
-  constructor(reader: ProtoReader, out: ProtoWriter, labels: LabelTranslator, limits: OtlpLimits) {
+  constructor(reader: ProtoReader, out: ProtoWriter, labels: PointLabels, limits: OtlpLimits) {
     this.#reader = reader;
     this.#out = out;
     this.#labels = labels;
@@ -73,6 +79,12 @@ export class SeriesWriter {
       this.#sample(point, point.value ?? 0);
       this.#close(opened, family, point, exemplars);
     }
+  }
+
+  /** The point's value alone, whatever its kind. */
+  writeFloat(family: Family, point: DataPoint, suffix: Suffix): void {
+    this.#labelsStart = -1;
+    this.#total(family, point, suffix, point.value ?? 0);
   }
 
   writeTargetInfo(labels: Uint8Array, timesMs: Iterable<number>): void {

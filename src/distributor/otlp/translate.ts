@@ -1,5 +1,6 @@
 /** An OTLP request in protobuf becomes an uncompressed remote write 1.0 request, by Prometheus' rules (docs/otlp.md). */
 import type { OtlpLimits } from "../../model/limits.ts";
+import type { Attribute } from "../../wire/otlp/attributes.ts";
 import { type DataPoint, readDataPoint } from "../../wire/otlp/data-point.ts";
 import { ProtoReader, type Span, VARINT } from "../../wire/otlp/proto-reader.ts";
 import { ProtoWriter } from "../../wire/otlp/proto-writer.ts";
@@ -10,9 +11,12 @@ import {
   readResource,
   readScope,
   resourcesOf,
+  type Scope,
   TEMPORALITY,
 } from "../../wire/otlp/request.ts";
 import type { ValidTimes } from "../intake-limits.ts";
+import { RequestDeltas } from "./deltas/request-deltas.ts";
+import { deltaProblem } from "./deltas/totals.ts";
 import { explicitProblem, nativeProblem } from "./histograms.ts";
 import { CACHE_ENTRIES_MAX, LabelTranslator } from "./labels.ts";
 import { metricName, type NameRules, nameRules, unitName } from "./names.ts";
@@ -21,7 +25,9 @@ import { joinedRuns, PointTimes, sampleTimes, type TimeSpan } from "./target-tim
 
 export interface Translation {
   readonly body: Buffer;
-  /** Data points in `body`, and the samples that they became. */
+  /** Points to be converted to cumulative, which `body` lacks. They refer to the request's bytes. */
+  readonly deltas: RequestDeltas | undefined;
+  /** Data points in `body` and `deltas`, and the samples in `body`. */
   readonly points: number;
   readonly samples: number;
   /** In `body`, no series of a point follows a `target_info` or has its name. */
@@ -61,9 +67,14 @@ const METADATA_TYPES = { unknown: 0, counter: 1, gauge: 2, histogram: 3, summary
 
 const TOO_LONG = `is longer than ${ITEM_BYTES_MAX} bytes`;
 const DELTA =
-  "it has delta temporality. Export cumulative metrics (OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE=cumulative, or the Collector's deltatocumulative processor), or store the deltas as they are with -distributor.otel-native-delta-ingestion";
+  "it has delta temporality. Have it converted to cumulative with -distributor.otel-convert-deltas-to-cumulative (otel_convert_deltas_to_cumulative for one tenant), export cumulative metrics (OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE=cumulative, or the Collector's deltatocumulative processor), or store the deltas as they are with -distributor.otel-native-delta-ingestion";
 
 type Problem = readonly [reason: string, text: string];
+
+interface Source {
+  readonly resource: readonly Attribute[];
+  readonly scope: Scope;
+}
 
 class Translator {
   readonly #options: TranslationOptions;
@@ -77,6 +88,7 @@ class Translator {
   /** A resource may occur several times, in any order of time. The keys are its encoded labels. */
   readonly #targets = new Map<string, TimeSpan[]>();
   readonly #pointTimes = new PointTimes();
+  #deltas: RequestDeltas | undefined;
   #points = 0;
   #endsWithTargets = true;
   #readBytes = 0;
@@ -105,6 +117,7 @@ class Translator {
     this.#writeTargets();
     return {
       body: this.#out.written,
+      deltas: this.#deltas,
       points: this.#points,
       samples: this.#series.samples,
       endsWithTargets: this.#endsWithTargets,
@@ -123,8 +136,9 @@ class Translator {
       const problem: Problem | undefined = isTooLong
         ? ["size", `its resource or scope ${TOO_LONG}`]
         : undefined;
+      const source = { resource: attributes ?? [], scope };
       for (let one = scope.metrics.next(); one !== undefined; one = scope.metrics.next()) {
-        yield* this.#metric(readMetric(reader, one), problem);
+        yield* this.#metric(readMetric(reader, one), source, problem);
         if (this.#isSliceOver(0)) yield;
       }
       if (this.#isSliceOver(MESSAGE_COST_BYTES * (scope.attributes?.length ?? 0))) yield;
@@ -133,7 +147,7 @@ class Translator {
     if (this.#isSliceOver(MESSAGE_COST_BYTES * (attributes?.length ?? 0))) yield;
   }
 
-  *#metric(metric: Metric, inherited: Problem | undefined): Generator<void, void> {
+  *#metric(metric: Metric, source: Source, inherited: Problem | undefined): Generator<void, void> {
     if (metric.kind === undefined) {
       this.#omit(metric, 0, ["kind", "it has no data of a known type"]);
       return;
@@ -145,13 +159,17 @@ class Translator {
       if (family === undefined) this.#omit(metric, 1, problem as Problem);
       else if (sizeBytes > ITEM_BYTES_MAX)
         this.#omit(metric, 1, ["size", `the data point ${TOO_LONG}`]);
-      else this.#point(metric, family, readDataPoint(this.#reader, span, family.kind));
+      else this.#point(metric, family, span, source);
       if (this.#isSliceOver(sizeBytes)) yield;
     }
   }
 
-  #point(metric: Metric, family: Family, point: DataPoint): void {
-    const problem = this.#pointProblem(family, point);
+  #point(metric: Metric, family: Family, span: Span, source: Source): void {
+    const point = readDataPoint(this.#reader, span, family.kind);
+    const isConverted = metric.temporality === TEMPORALITY.delta && !family.isDelta;
+    const problem =
+      this.#pointProblem(family, point) ??
+      (isConverted ? this.#deltaProblem(family, point) : undefined);
     if (problem !== undefined) {
       this.#omit(metric, 1, problem);
       return;
@@ -159,13 +177,27 @@ class Translator {
     for (const { value } of point.exemplars) {
       if (value === undefined) this.#omit(metric, 0, ["exemplar", "an exemplar has no value"]);
     }
-    this.#series.write(family, point);
+    if (isConverted) {
+      this.#deltas ??= new RequestDeltas(this.#reader, this.#labels, this.#options);
+      this.#deltas.add(family, point, { span, ...source });
+    } else this.#series.write(family, point);
     this.#points++;
-    const { timeMs } = point;
+    if (this.#isValidTime(point.timeMs)) this.#pointTimes.add(point.timeMs);
+  }
+
+  #isValidTime(timeMs: number): boolean {
     const valid = this.#options.validTimes;
-    if (valid === undefined || (timeMs >= valid.minTimeMs && timeMs <= valid.maxTimeMs)) {
-      this.#pointTimes.add(timeMs);
+    return valid === undefined || (timeMs >= valid.minTimeMs && timeMs <= valid.maxTimeMs);
+  }
+
+  /** What the distributor would reject must not enter a total. */
+  #deltaProblem({ kind, isCounter }: Family, point: DataPoint): Problem | undefined {
+    if (!this.#isValidTime(point.timeMs)) {
+      const text = `the data point's time, ${point.timeMs} ms, is too far in the future or the past; check the sender's clock, -validation.create-grace-period and -validation.past-grace-period`;
+      return ["delta time", text];
     }
+    const text = point.isStale ? undefined : deltaProblem(kind, isCounter, point);
+    return text === undefined ? undefined : ["delta value", text];
   }
 
   #metricProblem({ name, unit, description, temporality }: Metric): Problem | undefined {
@@ -177,7 +209,8 @@ class Translator {
     if (temporality === undefined || temporality === TEMPORALITY.cumulative) return undefined;
     if (temporality !== TEMPORALITY.delta)
       return ["temporality", "its aggregation temporality is not set"];
-    return this.#options.limits.otelNativeDeltaIngestion ? undefined : ["delta", DELTA];
+    const { otelConvertDeltasToCumulative, otelNativeDeltaIngestion } = this.#options.limits;
+    return otelConvertDeltasToCumulative || otelNativeDeltaIngestion ? undefined : ["delta", DELTA];
   }
 
   #pointProblem(family: Family, point: DataPoint): Problem | undefined {
@@ -197,7 +230,7 @@ class Translator {
   #familyOf(metric: Metric, kind: Family["kind"]): Family {
     const reader = this.#reader;
     const { isMonotonic } = metric;
-    const isDelta = metric.temporality === TEMPORALITY.delta;
+    const isDelta = metric.temporality === TEMPORALITY.delta && !this.#options.limits.otelConvertDeltasToCumulative;
     const [name, unit] = [reader.text(metric.name), reader.text(metric.unit)];
     const help = reader.text(metric.description);
     const key = `${kind} ${isMonotonic} ${isDelta} ${name.length} ${unit.length} ${name}${unit}${help}`;

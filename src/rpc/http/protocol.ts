@@ -134,6 +134,8 @@ export const RULER_PATHS = {
   outputs: `/rpc/v${PROTOCOL_VERSION}/ruler/outputs`,
 } as const;
 
+export const OTLP_PATH: string = `/rpc/v${PROTOCOL_VERSION}/distributor/otlp`;
+
 export const STATUS_PATHS = {
   rejections: `/rpc/v${PROTOCOL_VERSION}/distributor/rejections`,
   clock: `/rpc/v${PROTOCOL_VERSION}/clock`,

@@ -12,11 +12,10 @@ import {
   resourceMetrics,
 } from "../../../e2e/harness/otlp.ts";
 import { OpError } from "../../../src/base/errors.ts";
-import { DISTRIBUTOR_DEFAULTS, type DistributorOptions } from "../../../src/distributor/options.ts";
-import { registerOtlpRoutes } from "../../../src/distributor/otlp/routes.ts";
+import { type DistributorOptions } from "../../../src/distributor/options.ts";
 import { newHttpFixture } from "../../http/http-fixture.ts";
 import { storedLz4 } from "../../testkit/lz4.ts";
-import { newFixture } from "../fixture.ts";
+import { newFixture, serveOtlp } from "../fixture.ts";
 
 const NOW = 1_700_000_000_000;
 
@@ -57,13 +56,8 @@ for (const type of ["application/x-protobuf", "application/json"]) {
       pauses.count++;
       return setImmediate();
     };
-    const dependencies = {
-      distributor: fixture.distributor,
-      limits: fixture.dependencies.limits,
-      pause,
-    };
     server.routes((app) =>
-      registerOtlpRoutes(app, { ...DISTRIBUTOR_DEFAULTS, ...changes }, dependencies),
+      serveOtlp(app, fixture, pause, changes),
     );
     t.after(() => server.app.close());
     const post = async (
@@ -246,8 +240,7 @@ test("a push whose client hangs up stays in flight until its work ends", async (
     return await push(tenant, body, { format: "1.0-uncompressed" });
   });
   const { server } = newHttpFixture();
-  const parts = { distributor, limits: dependencies.limits, pause: setImmediate };
-  server.routes((app) => registerOtlpRoutes(app, DISTRIBUTOR_DEFAULTS, parts));
+  server.routes((app) => serveOtlp(app, { distributor, dependencies }, setImmediate));
   const closed = new Promise<void>((resolve) => server.onAnswer(() => resolve()));
   const { port } = await server.listen();
   t.after(() => server.shutdown());

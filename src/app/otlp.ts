@@ -1,0 +1,77 @@
+/** A distributor's OTLP handler, with what it needs of the cluster to convert deltas. */
+import { OpError } from "../base/errors.ts";
+import { pause } from "../base/turns.ts";
+import { instanceId } from "../cluster/ring-names.ts";
+import type { Distributor } from "../distributor/distributor.ts";
+import type { DistributorOptions } from "../distributor/options.ts";
+import { DeltaConverter, WAIT_MAX_MS } from "../distributor/otlp/deltas/converter.ts";
+import { forwardToOwner } from "../distributor/otlp/deltas/owner.ts";
+import { OtlpHandler } from "../distributor/otlp/handler.ts";
+import { newestSamples } from "../replication/newest-samples.ts";
+import { OtlpPool, otlpRoute } from "../rpc/http/otlp-calls.ts";
+import type { Context } from "./module.ts";
+import type { Parts } from "./parts.ts";
+
+interface Otlp {
+  readonly handler: OtlpHandler;
+  start(): void;
+  stop(): Promise<void>;
+}
+
+export function wireOtlp(
+  { config, machine, registry }: Context,
+  { limits, cluster, rings, rpc }: Pick<Parts, "limits" | "cluster" | "rings" | "rpc">,
+  distributor: Distributor,
+  options: DistributorOptions,
+): Otlp {
+  const { clock, noteGarbage } = machine;
+  const common = { distributor, pause: () => pause(clock) };
+  const reads = {
+    ring: rings.ingester,
+    clientFor: rpc.ingesterFor,
+    shardSize: (tenant: string) => limits.forTenant(tenant).ingestionTenantShardSize,
+    timeoutMs: options.remoteTimeoutMs,
+    clock,
+  };
+  const converter = new DeltaConverter(config.distributor.otlpDeltaStateSizeBytes, {
+    ...common,
+    clock,
+    registry,
+    lastSamples: (tenant, batch) => newestSamples(tenant, batch, reads),
+  });
+  // The owner waits for its turn, reads and writes.
+  const pool = new OtlpPool(rpc.clientOptions, clock, WAIT_MAX_MS + 2 * options.remoteTimeoutMs);
+  rings.distributor.onChange(() =>
+    pool.retain(new Set(rings.distributor.view.members.map(({ instance }) => instance.id))),
+  );
+  const owners = {
+    ownId: instanceId("distributor", config, machine.hostName),
+    distributors: () => (cluster.isSingleProcess ? [] : rings.distributor.view.members),
+    isDead: (id: string) => cluster.reachability?.failing().get(id) === "dead",
+    pool,
+  };
+  const handler = new OtlpHandler(options, {
+    ...common,
+    limits,
+    noteGarbage,
+    converter,
+    forward: (request) => forwardToOwner(request, owners),
+  });
+  let isRunning = false;
+  rpc.serve([
+    otlpRoute(async (request, signal) => {
+      if (!isRunning) throw new OpError("stopping", "the distributor is not running");
+      return await handler.storeForwarded(request, signal);
+    }),
+  ]);
+  return {
+    handler,
+    start: () => {
+      isRunning = true;
+    },
+    stop: () => {
+      isRunning = false;
+      return pool.close();
+    },
+  };
+}

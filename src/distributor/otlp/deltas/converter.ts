@@ -1,0 +1,158 @@
+/** Keeps the totals of the delta streams that this distributor owns, and stores each request's new ones. */
+import { LRUCache } from "lru-cache";
+import type { Registry } from "prom-client";
+import type { Clock } from "../../../base/clock.ts";
+import { OpError } from "../../../base/errors.ts";
+import type { SeriesBatch } from "../../../rpc/ingester.ts";
+import type { LastSample } from "../../../rpc/last-samples.ts";
+import type { Distributor } from "../../distributor.ts";
+import { newDeltaMetrics } from "../../metrics.ts";
+import type { PushOutcome } from "../../push-outcome.ts";
+import type { Omission } from "../translate.ts";
+import type { RequestDeltas, RequestStream } from "./request-deltas.ts";
+import {
+  advance,
+  LOOK_BACK_MS,
+  type StoredSample,
+  type StreamState,
+  sizeBytesOf,
+} from "./stream.ts";
+
+export interface ConverterDependencies {
+  readonly clock: Clock;
+  readonly registry: Registry;
+  readonly distributor: Pick<Distributor, "rowsOf" | "validTimesOf">;
+  /** By row, from a quorum of ingesters. Rejects with an OpError that makes the sender retry. */
+  readonly lastSamples: (
+    tenant: string,
+    batch: SeriesBatch,
+  ) => Promise<readonly (LastSample | undefined)[]>;
+  /** Lets the event loop turn. */
+  readonly pause: () => Promise<void>;
+}
+
+export interface Converted {
+  readonly outcome: PushOutcome;
+  readonly omission: Omission | undefined;
+}
+
+/** Behind earlier requests for the same streams. */
+export const WAIT_MAX_MS = 5_000;
+const STREAMS_PER_TURN = 1_000;
+/** Ingesters skip a stored sample that equals the probe's, so its value is one that no counter has. */
+const PROBE_FRACTION = 1 / Math.PI;
+const UNDECIDABLE =
+  "the delta is older than the series' stored total, and it is no longer known whether that includes it. This happens to a late retry after a restart, a change of distributors or more than 64 later points, or when -distributor.otlp-delta-state-size is too small";
+
+export class DeltaConverter {
+  readonly #deps: ConverterDependencies;
+  readonly #states: LRUCache<string, StreamState>;
+  /** By stream: the end of the last request that has it. */
+  readonly #turns = new Map<string, Promise<void>>();
+
+  constructor(stateBytesMax: number, deps: ConverterDependencies) {
+    this.#deps = deps;
+    const { evictions } = newDeltaMetrics(deps.registry, () => this.#states);
+    this.#states = new LRUCache({
+      maxSize: stateBytesMax,
+      sizeCalculation: sizeBytesOf,
+      dispose: (_state, _key, reason) => {
+        if (reason === "evict") evictions.inc();
+      },
+    });
+  }
+
+  /** `push` stores the totals, given as a remote write request. Requests that share a stream run one after the other. */
+  async convert(
+    tenant: string,
+    deltas: RequestDeltas,
+    push: (body: Buffer) => Promise<PushOutcome>,
+  ): Promise<Converted> {
+    const { clock } = this.#deps;
+    const keys = deltas.streams.map(({ key }) => `${key}${tenant}`);
+    const earlier = new Set(keys.map((key) => this.#turns.get(key)));
+    const end = Promise.withResolvers<void>();
+    for (const key of keys) this.#turns.set(key, end.promise);
+    try {
+      const sinceMs = clock.monotonicMs();
+      await Promise.all(earlier);
+      if (clock.monotonicMs() - sinceMs > WAIT_MAX_MS) {
+        const text = `earlier requests for the same delta streams took more than ${WAIT_MAX_MS} ms`;
+        throw new OpError("unavailable", text);
+      }
+      return await this.#convert(tenant, deltas, keys, push);
+    } finally {
+      for (const key of keys) if (this.#turns.get(key) === end.promise) this.#turns.delete(key);
+      end.resolve();
+    }
+  }
+
+  async #convert(
+    tenant: string,
+    deltas: RequestDeltas,
+    keys: readonly string[],
+    push: (body: Buffer) => Promise<PushOutcome>,
+  ): Promise<Converted> {
+    const stored = await this.#storedSamples(tenant, deltas);
+    const writer = deltas.newWriter();
+    const states = new Map<string, StreamState>();
+    let omission: Omission | undefined;
+    for (const [at, stream] of deltas.streams.entries()) {
+      const key = keys[at] as string;
+      const { state, samples, undecidable } = advance(this.#states.get(key), stored[at], stream);
+      states.set(key, state);
+      writer.write(stream, samples);
+      if (undecidable > 0) {
+        omission ??= { points: 0, text: `metric ${shownName(stream)}: ${UNDECIDABLE}` };
+        omission.points += undecidable;
+      }
+      if ((at + 1) % STREAMS_PER_TURN === 0) await this.#deps.pause();
+    }
+    const outcome = await push(writer.body());
+    const isUnsent =
+      outcome.kind === "rate-limited" || (outcome.kind === "invalid" && !outcome.counts);
+    if (isUnsent) return { outcome, omission };
+    // A failed push may have reached a replica, so its totals stand, and its retry only repeats them.
+    const hasFailed = outcome.status >= 500;
+    for (const [key, state] of states) {
+      const unconfirmed = outcome.status < 300 ? [] : state.unconfirmed;
+      this.#states.set(key, { ...state, unconfirmed, hasFailed });
+    }
+    return { outcome, omission };
+  }
+
+  /** By stream. Only the decoder knows a series after relabelling, so each probe carries its stream's number through it. */
+  async #storedSamples(
+    tenant: string,
+    deltas: RequestDeltas,
+  ): Promise<(StoredSample | undefined)[]> {
+    const { distributor, lastSamples } = this.#deps;
+    const { streams } = deltas;
+    // With a margin, since time passes until it is checked.
+    const validFromMs = Math.max(1, distributor.validTimesOf(tenant).minTimeMs + WAIT_MAX_MS);
+    const writer = deltas.newWriter();
+    for (const [at, stream] of streams.entries()) {
+      const firstMs = stream.points.reduce((ms, { point }) => Math.min(ms, point.timeMs), Infinity);
+      const timeMs = Math.max(firstMs - LOOK_BACK_MS, validFromMs);
+      writer.writeProbe(stream, timeMs, at + PROBE_FRACTION);
+    }
+    const batch = await distributor.rowsOf(tenant, writer.body());
+    const found: (StoredSample | undefined)[] = streams.map(() => undefined);
+    if (batch.seriesCount === 0) return found;
+    for (const [row, last] of (await lastSamples(tenant, batch)).entries()) {
+      if (last === undefined) continue;
+      const [value = Number.NaN] = last.message
+        ? []
+        : new Float64Array(BigInt64Array.of(last.bits).buffer);
+      const [from, to] = [batch.sampleOffsets[row], batch.sampleOffsets[row + 1]];
+      for (const probe of batch.values.subarray(from, to)) {
+        found[Math.floor(probe)] = { timeMs: Number(last.time), value };
+      }
+    }
+    return found;
+  }
+}
+
+function shownName({ family }: RequestStream): string {
+  return JSON.stringify(family.name.slice(0, 200));
+}

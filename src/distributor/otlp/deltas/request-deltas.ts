@@ -1,0 +1,178 @@
+/** The delta points of one request, by stream. They are written as series once their totals are known. */
+import { hash } from "node:crypto";
+import { OpError } from "../../../base/errors.ts";
+import type { OtlpLimits } from "../../../model/limits.ts";
+import { type Attribute, valueOf } from "../../../wire/otlp/attributes.ts";
+import type { DataPoint } from "../../../wire/otlp/data-point.ts";
+import { ProtoReader, type Span } from "../../../wire/otlp/proto-reader.ts";
+import { ProtoWriter } from "../../../wire/otlp/proto-writer.ts";
+import type { Scope } from "../../../wire/otlp/request.ts";
+import type { LabelTranslator } from "../labels.ts";
+import { type Family, type PointLabels, SeriesWriter } from "../series.ts";
+import type { DeltaPoint, DeltaStream, Sample } from "./stream.ts";
+import { sumTotal } from "./totals.ts";
+
+export interface RequestStream extends DeltaStream {
+  /** Equal for the same series of a tenant. */
+  readonly key: string;
+  readonly family: Family;
+  readonly points: DeltaPoint[];
+  /** Encoded, without the metric name. */
+  readonly labels: Uint8Array;
+  /** The same without `le`, where there is one. */
+  readonly bucketLabels: Uint8Array | undefined;
+}
+
+export interface StreamWriter {
+  write(stream: RequestStream, samples: readonly Sample[]): void;
+  /** One float in a series that the stream always has. */
+  writeProbe(stream: RequestStream, timeMs: number, value: number): void;
+  /** A remote write request. */
+  body(): Buffer;
+}
+
+interface Options {
+  readonly limits: OtlpLimits;
+  readonly bytesMax: number;
+  readonly tooLarge: () => Error;
+}
+
+/** Unlike other points, these are all in memory at once. */
+const HELD_BYTES_MAX = 64 * 2 ** 20;
+const POINT_BYTES = 512;
+
+export class RequestDeltas {
+  readonly #reader: ProtoReader;
+  readonly #labels: LabelTranslator;
+  readonly #options: Options;
+  readonly #scratch: ProtoWriter;
+  readonly #streams = new Map<string, RequestStream>();
+  #source: { readonly scope: Scope; readonly digest: Buffer } | undefined;
+  #heldBytes = 0;
+
+  constructor(reader: ProtoReader, labels: LabelTranslator, options: Options) {
+    this.#reader = reader;
+    this.#labels = labels;
+    this.#options = options;
+    this.#scratch = new ProtoWriter(512, options.bytesMax, options.tooLarge);
+  }
+
+  get streams(): RequestStream[] {
+    return [...this.#streams.values()];
+  }
+
+  /** The label translator must be at the point's resource and scope. */
+  add(
+    family: Family,
+    point: DataPoint,
+    origin: { readonly span: Span; readonly resource: readonly Attribute[]; readonly scope: Scope },
+  ): void {
+    const { span, resource, scope } = origin;
+    const labels = this.#written((out) => this.#labels.writePoint(out, point.attributes));
+    const { positive, negative } = point.distribution;
+    const buckets = positive.counts.length + negative.counts.length;
+    this.#heldBytes += POINT_BYTES + labels.length + span.end - span.start + 8 * buckets;
+    if (this.#heldBytes > HELD_BYTES_MAX) {
+      const text = `the request's delta points need more than ${HELD_BYTES_MAX} bytes of memory; send smaller batches`;
+      throw new OpError("otlp-too-large", text);
+    }
+    const identity = JSON.stringify([family.name, this.#formOf(family), sortedLabels(labels)]);
+    const key = hash("sha256", identity, "base64");
+    let stream = this.#streams.get(key);
+    if (stream === undefined) {
+      const bucketLabels = this.#labels.hasBoundName
+        ? this.#written((out) => this.#labels.writePointWithout(out, point.attributes, "le"))
+        : undefined;
+      stream = { key, family, points: [], labels, bucketLabels };
+      this.#streams.set(key, stream);
+    }
+    // Senders that differ only in attributes that are no labels add to one stream.
+    const bytes = Buffer.concat([this.#digestOf(resource, scope), this.#reader.slice(span)]);
+    stream.points.push({ point, fingerprint: hash("sha256", bytes, "buffer").readUIntLE(0, 6) });
+  }
+
+  newWriter(): StreamWriter {
+    const { limits, bytesMax, tooLarge } = this.#options;
+    const out = new ProtoWriter(4096, bytesMax, tooLarge);
+    let current: RequestStream;
+    const labels: PointLabels = {
+      encoded: (name, value) => this.#labels.encoded(name, value),
+      writePoint: () => out.raw(current.labels),
+      writePointWithout: () => out.raw(current.bucketLabels ?? current.labels),
+      get hasBoundName() {
+        return current.bucketLabels !== undefined;
+      },
+    };
+    const series = new SeriesWriter(this.#reader, out, labels, limits);
+    const pointOf = ({ timeMs, total, isStale = false }: Sample): DataPoint => ({
+      ...total,
+      attributes: [],
+      exemplars: [],
+      startMs: 0,
+      timeMs,
+      isStale,
+    });
+    return {
+      write: (stream, samples) => {
+        current = stream;
+        for (const sample of samples) {
+          const exemplars =
+            sample === samples.at(-1) ? stream.points.flatMap(({ point }) => point.exemplars) : [];
+          series.write(stream.family, { ...pointOf(sample), exemplars });
+        }
+      },
+      writeProbe: (stream, timeMs, value) => {
+        current = stream;
+        const suffix = this.#formOf(stream.family) === "classic" ? "_count" : "";
+        series.writeFloat(stream.family, pointOf({ timeMs, total: sumTotal(value) }), suffix);
+      },
+      body: () => out.written,
+    };
+  }
+
+  #formOf({ kind }: Family): string {
+    return kind === "histogram" && !this.#options.limits.otelConvertHistogramsToNhcb
+      ? "classic"
+      : kind;
+  }
+
+  #written(write: (out: ProtoWriter) => void): Buffer {
+    this.#scratch.length = 0;
+    write(this.#scratch);
+    return Buffer.from(this.#scratch.written);
+  }
+
+  #digestOf(resource: readonly Attribute[], scope: Scope): Buffer {
+    if (this.#source?.scope !== scope) {
+      const reader = this.#reader;
+      const bytes = this.#written((out) => {
+        out.field(1, reader.slice(scope.name));
+        out.field(1, reader.slice(scope.version));
+        for (const one of [...resource, ...(scope.attributes ?? [])]) {
+          out.field(2, reader.slice(one.key));
+          out.field(3, valueOf(one));
+        }
+      });
+      this.#source = { scope, digest: hash("sha256", bytes, "buffer") };
+    }
+    return this.#source.digest;
+  }
+}
+
+/** Neither the order of attributes nor an empty one makes another series. */
+function sortedLabels(encoded: Buffer): string[] {
+  const reader = new ProtoReader(encoded);
+  const labels: string[] = [];
+  for (reader.enter({ start: 0, end: encoded.length }); reader.hasMore; ) {
+    reader.int32();
+    const start = reader.position;
+    const outerEnd = reader.descend();
+    reader.int32();
+    reader.span();
+    reader.int32();
+    const value = reader.span();
+    if (value.end > value.start) labels.push(encoded.toString("latin1", start, value.end));
+    reader.end = outerEnd;
+  }
+  return labels.sort();
+}

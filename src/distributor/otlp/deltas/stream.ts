@@ -1,0 +1,183 @@
+/** Turns the delta points of one stream into cumulative samples (docs/decisions/0028-otlp-deltas.md). Pure. */
+import type { DataPoint } from "../../../wire/otlp/data-point.ts";
+import type { MetricKind } from "../../../wire/otlp/request.ts";
+import { add, bucketCount, haveSameBounds, sumTotal, type Total, zeroFor } from "./totals.ts";
+
+export interface DeltaPoint {
+  readonly point: DataPoint;
+  /** Equal for a point and its retry. */
+  readonly fingerprint: number;
+}
+
+/** What one request has for one series, or for the series of one classic histogram. */
+export interface DeltaStream {
+  readonly family: { readonly kind: MetricKind; readonly isCounter: boolean };
+  readonly points: readonly DeltaPoint[];
+}
+
+export interface Sample {
+  readonly timeMs: number;
+  readonly total: Total;
+  readonly isStale?: boolean;
+  /** A zero, from which the following samples count. */
+  readonly isStart?: boolean;
+}
+
+/** The last sample that the ingesters have. The value of a native histogram is NaN. */
+export interface StoredSample {
+  readonly timeMs: number;
+  readonly value: number;
+}
+
+export interface StreamState {
+  readonly kind: MetricKind;
+  /** Undefined: the next point starts from zero. */
+  readonly total: Total | undefined;
+  /** Of the newest sample. */
+  readonly lastMs: number;
+  /** The time of the stored sample from which this state took over. */
+  readonly resumedMs: number;
+  /** Whether a point up to this time was counted is no longer known. */
+  readonly forgottenMs: number;
+  /** The latest points counted, in the order of arrival. */
+  readonly fingerprints: readonly number[];
+  readonly timesMs: readonly number[];
+  /** Samples that may not be stored. They go with the stream's next request, unchanged. */
+  readonly unconfirmed: readonly Sample[];
+  /** The last push had no quorum, so a sample that is found in storage may have only one copy. */
+  readonly hasFailed: boolean;
+}
+
+export interface Step {
+  /** As it is until the samples are known to be stored. */
+  readonly state: StreamState;
+  readonly samples: readonly Sample[];
+  /** Points that are too old to tell whether they were counted. */
+  readonly undecidable: number;
+}
+
+/** How far before a stream's points its last stored sample is looked for. */
+export const LOOK_BACK_MS = 3_600_000;
+/** The Collector retries for 5 minutes: these are twice that, at an interval of 10 s. */
+const REMEMBERED_POINTS = 64;
+/** After such a pause the old total is repeated, since `increase` needs a sample before the new one. */
+const PAUSE_MS = 30_000;
+const INTERVAL_MAX_MS = 5 * 60_000;
+/** For a point without a plausible start. The SDKs' default. */
+const USUAL_INTERVAL_MS = 60_000;
+
+export function advance(
+  before: StreamState | undefined,
+  stored: StoredSample | undefined,
+  stream: DeltaStream,
+): Step {
+  const { kind, isCounter } = stream.family;
+  const points = stream.points.toSorted((a, b) => a.point.timeMs - b.point.timeMs);
+  const state = resume(before, stored, stream.family, points[0]?.point.timeMs ?? 0);
+  const samples = [...state.unconfirmed];
+  const [fingerprints, timesMs] = [[...state.fingerprints], [...state.timesMs]];
+  const counted = new Set(fingerprints);
+  // The request that wrote the stored sample has come again.
+  const isRepeated = points.some(({ point }) => point.timeMs === state.resumedMs);
+  let { total, lastMs } = state;
+  let undecidable = 0;
+  if (isRepeated && lastMs === state.resumedMs && total !== undefined) {
+    samples.push({ timeMs: lastMs, total });
+  }
+  for (const { point, fingerprint } of points) {
+    if (counted.has(fingerprint) || (isRepeated && point.timeMs <= state.resumedMs)) continue;
+    if (point.timeMs <= state.forgottenMs) {
+      undecidable++;
+      continue;
+    }
+    counted.add(fingerprint);
+    fingerprints.push(fingerprint);
+    timesMs.push(point.timeMs);
+    if (point.isStale) {
+      if (point.timeMs <= lastMs) continue;
+      lastMs = point.timeMs;
+      samples.push({ timeMs: lastMs, total: total ?? zeroFor(point), isStale: true });
+      continue;
+    }
+    const base = total !== undefined && haveSameBounds(total, point) ? total : zeroFor(point);
+    const [isStart, startMs] = [base !== total, startOf(point)];
+    if (isCounter && (isStart || startMs - lastMs >= PAUSE_MS)) {
+      lastMs = Math.max(startMs, lastMs + 1);
+      samples.push({ timeMs: lastMs, total: base, isStart });
+    }
+    total = add(kind, base, point);
+    // Stored totals cannot be changed, so a late delta counts just after them.
+    lastMs = Math.max(point.timeMs, lastMs + 1);
+    samples.push({ timeMs: lastMs, total });
+  }
+  const dropped = Math.max(0, timesMs.length - REMEMBERED_POINTS);
+  const next: StreamState = {
+    ...state,
+    total,
+    lastMs,
+    forgottenMs: timesMs.slice(0, dropped).reduce((a, b) => Math.max(a, b), state.forgottenMs),
+    fingerprints: fingerprints.slice(dropped),
+    timesMs: timesMs.slice(dropped),
+    unconfirmed: endsOfRuns(samples),
+  };
+  return { state: next, samples, undecidable };
+}
+
+/** `before` holds only if nobody else has written the series since. */
+function resume(
+  before: StreamState | undefined,
+  stored: StoredSample | undefined,
+  { kind, isCounter }: DeltaStream["family"],
+  firstMs: number,
+): StreamState {
+  const storedMs = stored?.timeMs ?? -Infinity;
+  if (before !== undefined && storedMs <= before.lastMs) {
+    // Another writer's samples may have left the ingesters' memory. A reset is right either way.
+    const isUnsure = isCounter && stored === undefined && firstMs - before.lastMs > LOOK_BACK_MS;
+    return {
+      ...before,
+      kind,
+      total: isUnsure || kind !== before.kind ? undefined : before.total,
+      unconfirmed: before.unconfirmed.filter(
+        ({ timeMs }) => kind === before.kind && (before.hasFailed || timeMs > storedMs),
+      ),
+    };
+  }
+  const value = stored?.value ?? Number.NaN;
+  return {
+    kind,
+    total: kind === "sum" && Number.isFinite(value) ? sumTotal(value) : undefined,
+    lastMs: storedMs,
+    resumedMs: storedMs,
+    forgottenMs: storedMs,
+    fingerprints: [],
+    timesMs: [],
+    unconfirmed: [],
+    hasFailed: false,
+  };
+}
+
+function startOf({ startMs, timeMs }: DataPoint): number {
+  const intervalMs = timeMs - startMs;
+  const isPlausible = intervalMs > 0 && intervalMs <= INTERVAL_MAX_MS;
+  return isPlausible ? startMs : Math.max(1, timeMs - USUAL_INTERVAL_MS);
+}
+
+/** A total includes those before it, so only the first and last sample since each reset are needed. */
+function endsOfRuns(samples: readonly Sample[]): Sample[] {
+  return samples.filter((sample, at) => {
+    const next = samples[at + 1];
+    if (at === 0 || next === undefined || sample.isStart === true) return true;
+    return next.isStart === true || (next.isStale === true && sample.isStale !== true);
+  });
+}
+
+/** An estimate, with the stream's key and its place in the cache. */
+export function sizeBytesOf({ total, timesMs, unconfirmed }: StreamState): number {
+  const totalBytes = (one: Total | undefined): number => {
+    const buckets = one === undefined ? 0 : bucketCount(one);
+    return 100 + (buckets === 0 ? 0 : 300 + 8 * buckets);
+  };
+  const ownBytes = 400 + 16 * timesMs.length + totalBytes(total);
+  return unconfirmed.reduce((sum, sample) => sum + totalBytes(sample.total), ownBytes);
+}

@@ -1,0 +1,110 @@
+/** Stores an OTLP request that a client or another distributor has sent. */
+import { OpError } from "../../base/errors.ts";
+import type { LimitsSource } from "../../model/limits.ts";
+import type { ExportResult, ForwardedExport } from "../../rpc/http/otlp-calls.ts";
+import type { Admission } from "../admission.ts";
+import type { Distributor } from "../distributor.ts";
+import type { PushOutcome } from "../push-outcome.ts";
+import type { Refusal } from "../refusals.ts";
+import { errorOf } from "../routes.ts";
+import type { DeltaConverter } from "./deltas/converter.ts";
+import { lossOf } from "./loss.ts";
+import type { OtlpBody, OtlpOptions, OtlpReceiver } from "./receiver.ts";
+
+export interface OtlpDependencies {
+  readonly distributor: Distributor;
+  readonly limits: LimitsSource;
+  readonly converter: Pick<DeltaConverter, "convert">;
+  /** Resolves to undefined if this distributor adds up the tenant's deltas. */
+  readonly forward: (request: ForwardedExport) => Promise<ExportResult | undefined>;
+  /** Lets the event loop turn. */
+  readonly pause: () => Promise<void>;
+  readonly noteGarbage?: ((bytes: number) => void) | undefined;
+}
+
+/** What a request lost, if the rest of it is stored. */
+export interface PartialLoss {
+  readonly points: number;
+  readonly error: OpError;
+}
+
+interface Context {
+  readonly admission: Admission;
+  /** Waits for memory. Absent: the request is forwarded, and goes no further. */
+  readonly reserve?: (sizeBytes: number) => Promise<void> | undefined;
+}
+
+export class OtlpHandler {
+  readonly #options: OtlpOptions;
+  readonly #deps: OtlpDependencies;
+  #receiver: OtlpReceiver | undefined;
+
+  constructor(options: OtlpOptions, deps: OtlpDependencies) {
+    this.#options = options;
+    this.#deps = deps;
+  }
+
+  /** Throws if nothing is stored. */
+  async store(body: OtlpBody, { admission, reserve }: Context): Promise<PartialLoss | undefined> {
+    const { distributor, limits, converter, forward, pause, noteGarbage } = this.#deps;
+    const { tenant, bytes } = body;
+    if (this.#receiver === undefined) {
+      const code = await import("./receiver.ts");
+      this.#receiver ??= new code.OtlpReceiver(this.#options, pause);
+    }
+    const translation = await this.#receiver.translate(body, {
+      limits: limits.forTenant(tenant),
+      validTimes: distributor.validTimesOf(tenant),
+    });
+    noteGarbage?.(translation.body.buffer.byteLength);
+    const push = async (series: Buffer): Promise<PushOutcome> => {
+      admission.resize(bytes.length + series.length);
+      return await distributor.push(tenant, series, { admission, format: "1.0-uncompressed" });
+    };
+    const { deltas } = translation;
+    const forwarded = deltas && reserve && (await forward(body));
+    if (forwarded !== undefined) return forwarded.loss && partialLoss(forwarded.loss);
+    // Not while it holds its streams: those that wait for them hold memory.
+    await reserve?.(translation.body.length);
+    const { outcome, omission } = deltas
+      ? await converter.convert(tenant, deltas, (totals) =>
+          push(Buffer.concat([totals, translation.body])),
+        )
+      : { outcome: await push(translation.body), omission: undefined };
+    if (outcome.counts === undefined || outcome.status > 400) throw errorOf(outcome);
+    const omissions = [...translation.omissions, ...(omission ? [omission] : [])];
+    const loss = lossOf({ ...translation, omissions }, outcome, distributor.countsOf(tenant));
+    if (loss?.isTotal === true) throw loss.error;
+    return loss;
+  }
+
+  /** The distributor that forwarded it has applied the request rate limit. */
+  async storeForwarded(request: ForwardedExport, signal: AbortSignal): Promise<ExportResult> {
+    const admission = this.#deps.distributor.admitForwarded(request.bytes.length);
+    if ("status" in admission) throw errorOf(admission);
+    try {
+      const body = { ...request, isAbandoned: () => signal.aborted };
+      const loss = await this.store(body, { admission });
+      if (loss === undefined) return {};
+      const { message, data } = withExamples(loss.error);
+      return { loss: { points: loss.points, message, data: { ...data } } };
+    } catch (error) {
+      throw error instanceof OpError ? withExamples(error) : error;
+    } finally {
+      admission.release();
+    }
+  }
+}
+
+function partialLoss({ points, message, data }: NonNullable<ExportResult["loss"]>): PartialLoss {
+  return { points, error: new OpError("push-invalid", message, data) };
+}
+
+/** JSON has no place for an example that is a function. */
+function withExamples(error: OpError): OpError {
+  const refusals = (error.data["refusals"] as readonly Refusal[] | undefined)?.map((one) => ({
+    ...one,
+    example: typeof one.example === "string" ? one.example : one.example(),
+  }));
+  return refusals ? new OpError(error.code, error.message, { ...error.data, refusals }) : error;
+}
