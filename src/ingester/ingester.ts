@@ -176,7 +176,7 @@ export class Ingester implements LocalIngester {
   #tick(): void {
     this.#failover.dropIdle();
     this.#admission.tick(RATE_TICK_MS);
-    for (const { rate } of this.#tenants.all()) rate.tick(RATE_TICK_MS);
+    for (const { rate } of this.#tenants.all()) rate.tick();
   }
 
   /** Refuses pushes from now on, also those that still wait, writes the log out; with `flush` everything goes to the bucket first. */

@@ -1,9 +1,9 @@
 import type { Clock } from "../base/clock.ts";
 import { CorruptionError, OpError } from "../base/errors.ts";
-import { EwmaRate } from "../base/ewma-rate.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import type { Random } from "../base/random.ts";
+import { SmoothRate } from "../base/smooth-rate.ts";
 import { sparseLru } from "../base/sparse-lru.ts";
 import type { BucketTrust } from "../blocks/bucket-trust.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
@@ -74,7 +74,7 @@ export interface Tenant {
   /** `lastPushMs` until the first push. */
   readonly openSinceMs: number;
   /** Samples stored, a second. */
-  readonly rate: EwmaRate;
+  readonly rate: SmoothRate;
 }
 
 /** Makes the tenant's deletion apply to this data. */
@@ -332,7 +332,7 @@ export class Tenants {
       undatedSinceMs: isUndated ? sinceMs : undefined,
       lastPushMs: openSinceMs,
       openSinceMs,
-      rate: new EwmaRate(),
+      rate: new SmoothRate(),
     };
     this.#open.set(name, tenant);
     return tenant;
