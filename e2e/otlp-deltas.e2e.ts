@@ -1,6 +1,7 @@
 /** The OpenTelemetry SDK exports deltas to each member of a cluster in turn. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { gzipSync } from "node:zlib";
 import { AggregationTemporalityPreference } from "@opentelemetry/exporter-metrics-otlp-http";
 import { OTLPMetricExporter } from "@opentelemetry/exporter-metrics-otlp-proto";
 import { resourceFromAttributes } from "@opentelemetry/resources";
@@ -13,6 +14,7 @@ import {
 } from "@opentelemetry/sdk-metrics";
 import { Cluster, PATIENT_WRITES } from "./harness/cluster.ts";
 import type { Muninn } from "./harness/muninn.ts";
+import { DELTA, nanos, resourceMetrics } from "./harness/otlp.ts";
 import { delay } from "./harness/poll.ts";
 import { Api } from "./harness/query.ts";
 
@@ -41,7 +43,10 @@ interface Series {
 }
 
 async function valuesOf(muninn: Muninn, selector: string): Promise<number[]> {
-  const { result } = await new Api(`${muninn.url}/prometheus`, TENANT).instant(`${selector}[10m]`, Date.now() + 1000);
+  const { result } = await new Api(`${muninn.url}/prometheus`, TENANT).instant(
+    `${selector}[10m]`,
+    Date.now() + 1000,
+  );
   const [{ values = [], histograms = [] } = {}, ...others] = result as readonly Series[];
   assert.deepEqual(others, []);
   return [...values.map(([, value]) => +value), ...histograms.map(([, { count }]) => +count)];
@@ -60,11 +65,15 @@ test("deltas count once through any member, with retries, and when their owner i
     all: 3,
     flags: ["-distributor.otel-convert-deltas-to-cumulative", PATIENT_WRITES],
   });
-  const reader = new ManualReader({ aggregationTemporalitySelector: () => AggregationTemporality.DELTA });
+  const reader = new ManualReader({
+    aggregationTemporalitySelector: () => AggregationTemporality.DELTA,
+  });
   const meter = new MeterProvider({
     resource: resourceFromAttributes({ "service.name": "shop" }),
     readers: [reader],
-    views: [{ instrumentName: "native", aggregation: { type: AggregationType.EXPONENTIAL_HISTOGRAM } }],
+    views: [
+      { instrumentName: "native", aggregation: { type: AggregationType.EXPONENTIAL_HISTOGRAM } },
+    ],
   }).getMeter("test");
   const [orders, queued] = [meter.createCounter("orders"), meter.createUpDownCounter("queued")];
   const histograms = ["classic", "native"].map((name) => meter.createHistogram(name));
@@ -99,10 +108,32 @@ test("deltas count once through any member, with retries, and when their owner i
   await send(members[0] as Muninn, last);
   await check(members);
 
-  const streams = await Promise.all(members.map((muninn) => muninn.metric("muninn_distributor_otlp_delta_streams")));
+  const streams = await Promise.all(
+    members.map((muninn) => muninn.metric("muninn_distributor_otlp_delta_streams")),
+  );
   assert.deepEqual(streams.toSorted(), [0, 0, 4]);
   const owner = members[streams.indexOf(4)] as Muninn;
   const others = members.filter((muninn) => muninn !== owner);
+  const dataPoints = [1, -1].map((asInt) => ({ timeUnixNano: nanos(Date.now()), asInt }));
+  const refunds = {
+    name: "refunds",
+    sum: { aggregationTemporality: DELTA, isMonotonic: true, dataPoints },
+  };
+  for (const muninn of members) {
+    const answer = await fetch(`${muninn.url}/otlp/v1/metrics`, {
+      method: "POST",
+      headers: {
+        "x-scope-orgid": TENANT,
+        "content-type": "application/json",
+        "content-encoding": "gzip",
+      },
+      body: gzipSync(JSON.stringify({ resourceMetrics: [resourceMetrics({}, [refunds])] })),
+    });
+    assert.equal(answer.status, 200);
+    assert.match(await answer.text(), /"rejectedDataPoints":"1".*negative delta/);
+  }
+  assert.deepEqual(await valuesOf(owner, "refunds"), [0, 1]);
+
   await owner.stop("SIGKILL");
   for (const muninn of others) await send(muninn, last);
   for (const muninn of others) await send(muninn, await collect());

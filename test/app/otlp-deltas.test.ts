@@ -56,6 +56,11 @@ async function setUp(changes: Partial<Limits> = {}, stateBytes?: number) {
     query,
     app: () => running.app,
     metrics: async () => (await get(running.server, "/metrics")).body,
+    exemplars: async (selector: string): Promise<string> => {
+      const url = `/prometheus/api/v1/query_exemplars?query=${selector}`;
+      const headers = { "x-scope-orgid": "t" };
+      return (await during(clock, running.server.app.inject({ url, headers }))).body;
+    },
     /** The status, and the text of what was rejected. */
     send: async (...metrics: object[]): Promise<string> => {
       const { statusCode, body } = await during(clock, post(metrics));
@@ -77,6 +82,14 @@ async function setUp(changes: Partial<Limits> = {}, stateBytes?: number) {
         .map(([time, value]) => `${(Math.round(time * 1000) - firstMs) / 1000}=${value}`)
         .join(" ");
     },
+    flush: async () => {
+      const url = "/ingester/flush?wait=true";
+      const { statusCode } = await during(
+        clock,
+        running.server.app.inject({ method: "POST", url }),
+      );
+      assert.equal(statusCode, 204);
+    },
     restart: async () => {
       await during(clock, running.app.stop());
       running = await start();
@@ -86,11 +99,22 @@ async function setUp(changes: Partial<Limits> = {}, stateBytes?: number) {
 
 test("deltas add up from a zero, and a retry counts once: at once, concurrently and after later ones", async () => {
   const { send, sum, samples, post, clock, query } = await setUp();
-  for (const [step, value] of [[1, 5], [1, 5], [2, 3], [1, 5], [4, 1], [3, 10], [3, 10]] as const) {
+  for (const [step, value] of [
+    [1, 5],
+    [1, 5],
+    [2, 3],
+    [1, 5],
+    [4, 1],
+    [3, 10],
+    [3, 10],
+  ] as const) {
     assert.equal(await send(sum(step, value)), "200");
   }
   const same = await during(clock, Promise.all([5, 5, 5].map((step) => post([sum(step, 2)]))));
-  assert.deepEqual(same.map(({ statusCode }) => statusCode), [200, 200, 200]);
+  assert.deepEqual(
+    same.map(({ statusCode }) => statusCode),
+    [200, 200, 200],
+  );
   assert.equal(await samples("c"), "0=0 10=5 20=8 40=9 40.001=19 50=21");
   assert.deepEqual(await query("resets(c[1h]) > 0"), []);
 });
@@ -112,7 +136,10 @@ test("a stream is its labels, in any order, and senders with the same labels add
 });
 
 test("a request that failed or was rate limited counts once when it comes again [slow]", async (t) => {
-  const { send, sum, samples, app, clock } = await setUp({ ingestionRate: 1, ingestionBurstSize: 8 });
+  const { send, sum, samples, app, clock } = await setUp({
+    ingestionRate: 1,
+    ingestionBurstSize: 8,
+  });
   const appender = must(app().parts.appender, "it takes pushes");
   const append = appender.append.bind(appender);
   const { mock } = t.mock.method(appender, "append");
@@ -121,7 +148,10 @@ test("a request that failed or was rate limited counts once when it comes again 
       if (isStored) await append(batch, limits);
       throw new OpError("ingester-timeout", "late");
     });
-  for (const [step, isStored] of [[1, false], [3, true]] as const) {
+  for (const [step, isStored] of [
+    [1, false],
+    [3, true],
+  ] as const) {
     await clock.advance(STEP_MS);
     fail(isStored);
     assert.match(await send(sum(step, 1)), /^503/);
@@ -130,7 +160,9 @@ test("a request that failed or was rate limited counts once when it comes again 
     assert.equal(await send(sum(step, 1)), "200");
   }
   await clock.advance(STEP_MS);
-  const others = Array.from({ length: 7 }, (_, n) => sum(5, 1, { attributes: attributes({ n: `${n}` }) }, "level"));
+  const others = Array.from({ length: 7 }, (_, n) =>
+    sum(5, 1, { attributes: attributes({ n: `${n}` }) }, "level"),
+  );
   assert.equal(await send(...others), "200");
   assert.match(await send(sum(5, 100)), /^429/);
   await clock.advance(STEP_MS);
@@ -167,9 +199,32 @@ test("after a restart sums continue, histograms start from zero, and retries do 
   assert.equal(await samples('h_bucket{le="1"}'), "0=0 10=1 20=2 20.001=0 30=1 40=2");
   assert.equal(await samples("h_sum"), "0=0 10=6 20=12 20.001=0 30=6 40=12");
   const [native] = await query("e[1h]");
-  const counts = (native?.["histograms"] as [number, { count: string }][]).map(([, one]) => one.count);
+  const counts = (native?.["histograms"] as [number, { count: string }][]).map(
+    ([, one]) => one.count,
+  );
   assert.deepEqual(counts, ["0", "3", "6", "0", "3", "6"]);
   assert.deepEqual(await query("resets(e[1h]) != 1"), []);
+});
+
+test("a flush before the restart changes nothing [slow]", async () => {
+  const { send, sum, samples, flush, restart } = await setUp();
+  await send(sum(1, 5));
+  await flush();
+  await restart();
+  for (const step of [1, 2]) assert.equal(await send(sum(step, 5)), "200");
+  await flush();
+  assert.equal(await send(sum(90, 5)), "200");
+  assert.equal(await samples("c"), "0=0 10=5 20=10 890=10 900=15");
+});
+
+test("an exemplar goes with its total, and no recorded value ends the series [slow]", async () => {
+  const { send, sum, at, samples, query, exemplars } = await setUp();
+  const { timeUnixNano } = at(99) as { timeUnixNano: string };
+  await send(sum(99, 5, { exemplars: [{ timeUnixNano, asDouble: 2, traceId: "ab".repeat(16) }] }));
+  assert.match(await exemplars("c"), /"trace_id":"(ab){16}"/);
+  assert.equal(await send(sum(100, 0, { flags: 1 })), "200");
+  assert.deepEqual(await query("c"), []);
+  assert.equal(await samples("c"), "980=0 990=5");
 });
 
 test("a delta that would spoil its total is rejected, and the stream goes on [slow]", async () => {

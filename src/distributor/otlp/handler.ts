@@ -7,7 +7,7 @@ import type { Distributor } from "../distributor.ts";
 import type { PushOutcome } from "../push-outcome.ts";
 import type { Refusal } from "../refusals.ts";
 import { errorOf } from "../routes.ts";
-import type { DeltaConverter } from "./deltas/converter.ts";
+import type { Converted, DeltaConverter } from "./deltas/converter.ts";
 import { lossOf } from "./loss.ts";
 import type { OtlpBody, OtlpOptions, OtlpReceiver } from "./receiver.ts";
 
@@ -66,14 +66,19 @@ export class OtlpHandler {
     if (forwarded !== undefined) return forwarded.loss && partialLoss(forwarded.loss);
     // Not while it holds its streams: those that wait for them hold memory.
     await reserve?.(translation.body.length);
-    const { outcome, omission } = deltas
+    const { outcome, omission, hasStoredBefore }: Converted = deltas
       ? await converter.convert(tenant, deltas, (totals) =>
           push(Buffer.concat([totals, translation.body])),
         )
-      : { outcome: await push(translation.body), omission: undefined };
+      : { outcome: await push(translation.body) };
     if (outcome.counts === undefined || outcome.status > 400) throw errorOf(outcome);
     const omissions = [...translation.omissions, ...(omission ? [omission] : [])];
-    const loss = lossOf({ ...translation, omissions }, outcome, distributor.countsOf(tenant));
+    const loss = lossOf(
+      { ...translation, omissions },
+      outcome,
+      distributor.countsOf(tenant),
+      hasStoredBefore,
+    );
     if (loss?.isTotal === true) throw loss.error;
     return loss;
   }

@@ -13,11 +13,12 @@ export interface Loss {
   readonly error: OpError;
 }
 
-/** Also counts what was not translated. */
+/** Also counts what was not translated. `hasStoredBefore`: it has deltas that an earlier attempt has stored. */
 export function lossOf(
   translation: Translation,
   outcome: PushOutcome,
   counts: TenantCounts,
+  hasStoredBefore = false,
 ): Loss | undefined {
   const { omissions, points } = translation;
   if (omissions.length === 0 && outcome.status < 300) return undefined;
@@ -35,7 +36,7 @@ export function lossOf(
   const refusals = [...ours, ...(outcome.refusals ?? [])];
   return {
     points: omitted + Math.min(refused, points),
-    isTotal: omitted + refused > 0 && storedSamples === 0,
+    isTotal: omitted + refused > 0 && storedSamples === 0 && !hasStoredBefore,
     error: new OpError("push-invalid", message, { refusals, storedSamples }),
   };
 }

@@ -230,7 +230,9 @@ class Translator {
   #familyOf(metric: Metric, kind: Family["kind"]): Family {
     const reader = this.#reader;
     const { isMonotonic } = metric;
-    const isDelta = metric.temporality === TEMPORALITY.delta && !this.#options.limits.otelConvertDeltasToCumulative;
+    const isDelta =
+      metric.temporality === TEMPORALITY.delta &&
+      !this.#options.limits.otelConvertDeltasToCumulative;
     const [name, unit] = [reader.text(metric.name), reader.text(metric.unit)];
     const help = reader.text(metric.description);
     const key = `${kind} ${isMonotonic} ${isDelta} ${name.length} ${unit.length} ${name}${unit}${help}`;

@@ -56,9 +56,7 @@ for (const type of ["application/x-protobuf", "application/json"]) {
       pauses.count++;
       return setImmediate();
     };
-    server.routes((app) =>
-      serveOtlp(app, fixture, pause, changes),
-    );
+    server.routes((app) => serveOtlp(app, fixture, pause, changes));
     t.after(() => server.app.close());
     const post = async (
       body: object,

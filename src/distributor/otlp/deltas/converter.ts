@@ -33,7 +33,9 @@ export interface ConverterDependencies {
 
 export interface Converted {
   readonly outcome: PushOutcome;
-  readonly omission: Omission | undefined;
+  readonly omission?: Omission | undefined;
+  /** Some stream's points are all retries. */
+  readonly hasStoredBefore?: boolean;
 }
 
 /** Behind earlier requests for the same streams. */
@@ -97,11 +99,13 @@ export class DeltaConverter {
     const writer = deltas.newWriter();
     const states = new Map<string, StreamState>();
     let omission: Omission | undefined;
+    let hasStoredBefore = false;
     for (const [at, stream] of deltas.streams.entries()) {
       const key = keys[at] as string;
       const { state, samples, undecidable } = advance(this.#states.get(key), stored[at], stream);
       states.set(key, state);
       writer.write(stream, samples);
+      hasStoredBefore ||= samples.length === 0 && undecidable < stream.points.length;
       if (undecidable > 0) {
         omission ??= { points: 0, text: `metric ${shownName(stream)}: ${UNDECIDABLE}` };
         omission.points += undecidable;
@@ -118,7 +122,7 @@ export class DeltaConverter {
       const unconfirmed = outcome.status < 300 ? [] : state.unconfirmed;
       this.#states.set(key, { ...state, unconfirmed, hasFailed });
     }
-    return { outcome, omission };
+    return { outcome, omission, hasStoredBefore };
   }
 
   /** By stream. Only the decoder knows a series after relabelling, so each probe carries its stream's number through it. */

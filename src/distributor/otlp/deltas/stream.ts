@@ -178,6 +178,6 @@ export function sizeBytesOf({ total, timesMs, unconfirmed }: StreamState): numbe
     const buckets = one === undefined ? 0 : bucketCount(one);
     return 100 + (buckets === 0 ? 0 : 300 + 8 * buckets);
   };
-  const ownBytes = 400 + 16 * timesMs.length + totalBytes(total);
+  const ownBytes = 500 + 16 * timesMs.length + totalBytes(total);
   return unconfirmed.reduce((sum, sample) => sum + totalBytes(sample.total), ownBytes);
 }
