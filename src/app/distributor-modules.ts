@@ -1,4 +1,5 @@
 /** The distributor, and what only a process with one has. */
+import { instanceId } from "../cluster/ring-names.ts";
 import { Distributor } from "../distributor/distributor.ts";
 import { HaTracker } from "../distributor/ha-tracker/ha-tracker.ts";
 import { HA_TRACKER_DEFAULTS } from "../distributor/ha-tracker/options.ts";
@@ -9,7 +10,7 @@ import { type Module, moduleOf } from "./module.ts";
 import { distributorOptions } from "./options.ts";
 import { wireOtlp } from "./otlp.ts";
 import type { Parts } from "./parts.ts";
-import { healthyMembers } from "./ring-shares.ts";
+import { healthyMembers, sharedUse } from "./ring-shares.ts";
 
 const module = moduleOf<Parts>();
 
@@ -34,7 +35,18 @@ export const distributorRingModules: readonly Module<Parts>[] = [
 
 export const distributorModule = module(
   "distributor",
-  ["http", "gate", "limits", "cluster", "rings", "rpc", "appender", "distributorRing", "haTracker", "extrasWriter"],
+  [
+    "http",
+    "gate",
+    "limits",
+    "cluster",
+    "rings",
+    "rpc",
+    "appender",
+    "distributorRing",
+    "haTracker",
+    "extrasWriter",
+  ],
   (context, parts) => {
     const { config, machine, registry } = context;
     const { http, gate, limits, rings, appender, haTracker } = parts;
@@ -49,6 +61,13 @@ export const distributorModule = module(
       oldMembers: () => rings.lackingHistograms,
       extras: parts.extrasWriter,
       healthyDistributors: () => healthyMembers(rings.distributor),
+      sharedUse: parts.cluster.isSingleProcess
+        ? undefined
+        : sharedUse(
+            rings.distributor,
+            parts.distributorRing,
+            instanceId("distributor", config, machine.hostName),
+          ),
       ...(haTracker === undefined ? {} : { haTracker }),
     });
     const otlp = wireOtlp(context, parts, part, options);

@@ -2,9 +2,13 @@
 import type { Clock } from "../base/clock.ts";
 import type { Rings } from "../cluster/rings.ts";
 import type { Config } from "../config/config.ts";
+import type { SharedUse } from "../distributor/rate-shares.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import type { IngesterRing } from "../querier/sources/ingesters/every-ingester.ts";
 import { allLosses } from "../replication/losses.ts";
+import type { RingMember } from "../replication/ring-member.ts";
+import { stateOf } from "../replication/state.ts";
+import { ANY_TENANT, mayHoldTenant, tenantFilter } from "../replication/tenant-filter.ts";
 import { type RingView, takesWrites } from "../ring/ring-view.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
 import type { AppendLimits } from "../tsdb/head/head.ts";
@@ -60,6 +64,22 @@ export function localMetricLimit(
   if (globalMax === 0) return undefined;
   const seriesMax = localShare(globalMax, limits, ring, tenant);
   return { seriesMax, exempt };
+}
+
+/** Every heartbeat carries it. A false positive only lowers another distributor's share. */
+const USED_LIMITS_BYTES_MAX = 256;
+
+/** Through the distributors' ring entries. One that publishes nothing, as earlier releases, counts as using every limit. */
+export function sharedUse(ring: RingWatch, member: RingMember, ownId: string): SharedUse {
+  return {
+    publish: (names) => member.setState({ usedLimits: tenantFilter(names, USED_LIMITS_BYTES_MAX) }),
+    otherUsers: (name) =>
+      ring.view.members.filter((other) => {
+        if (other.instance.id === ownId || !takesWrites(other)) return false;
+        const { usedLimits = ANY_TENANT } = stateOf(other.instance);
+        return mayHoldTenant(usedLimits, name);
+      }).length,
+  };
 }
 
 /** Members that share a limit, this process included. */

@@ -19,6 +19,7 @@ import {
   unhonouredWarnings,
 } from "./classify.ts";
 import { closest, KeyTable } from "./key-table.ts";
+import { limitWarnings } from "./limit-warnings.ts";
 import { classOfKey } from "./mimir/classes.ts";
 import { type Option, whyInert } from "./option.ts";
 import type { FileVersion } from "./partial-write.ts";
@@ -225,6 +226,9 @@ class RuntimeReader {
       tenants.set(tenant, limits);
       for (const { key, message } of limitFaults(limits)) {
         errors.push(`${where}: overrides.${tenant}.${key}: ${message}`);
+      }
+      for (const { key, message } of limitWarnings(limits, defaults.limits)) {
+        this.#warnings.push(`overrides.${tenant}.${key}: ${message}`);
       }
       // Inherited rules were checked with the main file.
       const isOwn = limits.metricRelabelConfigs !== defaults.limits.metricRelabelConfigs;

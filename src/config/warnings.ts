@@ -4,6 +4,7 @@ import type { Limits } from "../model/limits.ts";
 import { relabelFaults } from "./checks.ts";
 import { clusterWarnings } from "./cluster-checks.ts";
 import type { Fault } from "./fault.ts";
+import { limitWarnings } from "./limit-warnings.ts";
 import type { Config } from "./schema.ts";
 
 type IsSet = (yaml: string) => boolean;
@@ -14,7 +15,11 @@ export function configWarnings(config: Config, isSet: IsSet): Fault[] {
     ...walWarnings(config, isSet),
     ...departureWarnings(config),
     ...switchedOff(config),
-    ...[...relabelFaults(config.limits), ...retentionWarnings(config.limits)].map((fault) => ({
+    ...[
+      ...relabelFaults(config.limits),
+      ...retentionWarnings(config.limits),
+      ...limitWarnings(config.limits),
+    ].map((fault) => ({
       ...fault,
       key: `limits.${fault.key}`,
     })),

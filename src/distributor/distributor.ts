@@ -81,7 +81,7 @@ export class Distributor {
     const limits = this.#deps.limits.forTenant(tenant);
     const refusal =
       limits.requestRate > 0
-        ? this.#rateLimits.checkRequest(this.#stateOf(tenant), limits, retryAttempt)
+        ? this.#rateLimits.checkRequest(tenant, this.#stateOf(tenant), limits, retryAttempt)
         : undefined;
     return refusal ?? this.#inflight.enter(sizeBytes);
   }
@@ -223,6 +223,10 @@ export class Distributor {
 
   validTimesOf(tenant: string): ValidTimes {
     return validTimes(this.#deps.limits.forTenant(tenant), this.#deps.clock.nowMs());
+  }
+
+  requestRateShare(tenant: string): number {
+    return this.#rateLimits.requestShare(tenant, this.#deps.limits.forTenant(tenant));
   }
 
   /** For what is counted outside a push. */

@@ -116,12 +116,15 @@ const PROBLEM_TEXTS: Readonly<Record<Exclude<RejectCode, HistogramCode>, Problem
       `received a series with the label '${cut(problem.labelName)}' more than once, series: '${problemSeriesText(problem)}'`,
       problem.code,
     ),
-  "too-far-in-future": (problem) =>
+  "too-far-in-future": (problem, limits) =>
     withLimit(
       `received a sample too far in the future, timestamp: ${timeText(problem.timestampMs)}, metric: '${problemMetricText(problem)}'`,
       problem.code,
       "validation.create-grace-period",
-    ),
+    ) +
+    (limits.creationGracePeriodMs === 0
+      ? " A grace period of 0 does not mean unlimited: it allows no sample after the present."
+      : ""),
   "too-far-in-past": (problem) =>
     withLimit(
       `received a sample too far in the past, timestamp: ${timeText(problem.timestampMs)}, metric: '${problemMetricText(problem)}'`,
@@ -230,28 +233,49 @@ function windowText(windowMs: number | undefined): string {
     : `, the out-of-order time window is ${windowMs / 1000}s`;
 }
 
-export function requestRateText(limits: Limits): string {
-  return withLimit(
+/** `users`: the distributors that divide the limit. */
+export function requestRateText(limits: Limits, users: number): string {
+  const text = withLimit(
     `the request was rejected because the tenant sends more than ${limits.requestRate} requests per second (burst ${requestBurst(limits)})`,
     "tenant-max-request-rate",
     "distributor.request-rate-limit",
     "distributor.request-burst-size",
   );
+  return text + shareText(limits.requestRate, users, "distributor.request-rate-limit");
 }
 
-export function ingestionRateText(limits: Limits, burst: number, samples: number): string {
-  const advice =
-    samples > burst
-      ? ` This request has ${samples} samples and can never fit the burst: send smaller batches.`
-      : "";
-  return (
-    withLimit(
-      `the request was rejected because the tenant sends more than ${limits.ingestionRate} samples per second across all distributors (burst ${burst})`,
-      "tenant-max-ingestion-rate",
-      "distributor.ingestion-rate-limit",
-      "distributor.ingestion-burst-size",
-    ) + advice
+/** `items`: the request's samples, exemplars and metadata. */
+export function ingestionRateText(
+  { ingestionRate, ingestionBurstFactor }: Limits,
+  {
+    burst,
+    items,
+    users,
+  }: { readonly burst: number; readonly items: number; readonly users: number },
+): string {
+  const rateFlag = "distributor.ingestion-rate-limit";
+  const burstFlag = `distributor.ingestion-burst-${ingestionBurstFactor >= 1 ? "factor" : "size"}`;
+  let text = withLimit(
+    `the request was rejected because the tenant sends more than ${ingestionRate} samples per second across all distributors (burst ${burst})`,
+    "tenant-max-ingestion-rate",
+    rateFlag,
+    burstFlag,
   );
+  if (ingestionRate === 0) {
+    text += ` A rate of 0 does not mean unlimited: it allows nothing beyond the burst. For no limit, set -${rateFlag} to a high rate such as 1000000000.`;
+  }
+  if (items <= burst) return text + shareText(ingestionRate, users, rateFlag);
+  if (burst > 0) {
+    return `${text} This request has ${items} samples and can never fit the burst: send smaller batches, or raise -${burstFlag}.`;
+  }
+  if (ingestionBurstFactor >= 1) return text;
+  return `${text} A burst of 0 does not mean unlimited: no request fits it. This one needs -${burstFlag} to be at least ${items}.`;
+}
+
+function shareText(limit: number, users: number, flag: string): string {
+  if (users === 1 || limit === 0) return "";
+  const share = Number((limit / users).toPrecision(6));
+  return ` This distributor enforces a share of the limit, ${share} per second, because ${users} distributors divide it equally: spread the requests evenly over them, or raise -${flag}.`;
 }
 
 export function haClustersText(clustersMax: number): string {

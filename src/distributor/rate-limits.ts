@@ -1,4 +1,4 @@
-/** A tenant's limits on requests and samples per second, of which each distributor enforces its share. */
+/** A tenant's limits on requests and samples per second, of which each distributor that uses them enforces a share. */
 import type { Clock } from "../base/clock.ts";
 import type { Limits } from "../model/limits.ts";
 import { ingestionRateText, requestRateText } from "./messages.ts";
@@ -6,12 +6,15 @@ import { addTo } from "./metrics.ts";
 import { invalid, type PushOutcome, type Refuse } from "./push-outcome.ts";
 import { type Intake, rowText } from "./push-result.ts";
 import { CatchUp, requestBurst } from "./rate-limiter.ts";
+import { RateShares, type SharedUse } from "./rate-shares.ts";
 import type { TenantState } from "./tenants.ts";
 
 export interface RateLimitsDependencies {
   readonly clock: Clock;
   /** Distributors that share the tenants' rate limits, this one included; 1 when absent. */
   readonly healthyDistributors?: () => number;
+  /** Absent: all of them get equal shares. */
+  readonly sharedUse?: SharedUse | undefined;
 }
 
 /** Each check returns the refusal, or undefined if the push may go on. */
@@ -19,38 +22,56 @@ export class RateLimits {
   readonly #deps: RateLimitsDependencies;
   readonly #refuse: Refuse;
   readonly #catchUp: CatchUp;
+  readonly #tickMs: number;
+  readonly #shares: RateShares | undefined;
 
   constructor(deps: RateLimitsDependencies, refuse: Refuse, tickMs: number) {
     this.#deps = deps;
     this.#refuse = refuse;
     this.#catchUp = new CatchUp(tickMs);
+    this.#tickMs = tickMs;
+    this.#shares = deps.sharedUse && new RateShares(deps.sharedUse);
   }
 
   tick(): void {
-    this.#catchUp.tick(this.#deps.clock.monotonicMs());
+    const nowMs = this.#deps.clock.monotonicMs();
+    this.#catchUp.tick(nowMs);
+    this.#shares?.tick(this.#tickMs, nowMs);
   }
 
-  checkRequest(state: TenantState, limits: Limits, retryAttempt?: string): PushOutcome | undefined {
+  /** This distributor's part of the request rate limit. */
+  requestShare(tenant: string, { requestRate }: Limits): number {
+    return requestRate / (this.#shares?.users(requestsOf(tenant)) ?? this.#distributors());
+  }
+
+  checkRequest(
+    tenant: string,
+    state: TenantState,
+    limits: Limits,
+    retryAttempt?: string,
+  ): PushOutcome | undefined {
     const nowMs = this.#deps.clock.monotonicMs();
-    const ratePerSecond = limits.requestRate / this.#distributors();
+    const users = this.#users(requestsOf(tenant), 1, limits.requestRate, nowMs);
+    const ratePerSecond = limits.requestRate / users;
     const rate = { ratePerSecond, burst: requestBurst(limits) };
     if (state.requestLimiter.tryTake(1, rate, nowMs, this.#catchUp.leftMs(nowMs))) return undefined;
     addTo(state.counts.discardedRequests, "rate_limited", 1);
-    return this.#limited(limits, requestRateText(limits), retryAttempt);
+    return this.#limited(limits, requestRateText(limits, users), retryAttempt);
   }
 
   /** Accepts all of the push or none. */
   checkSamples(intake: Intake, state: TenantState, retryAttempt?: string): PushOutcome | undefined {
-    const { limits, samples, extras } = intake;
+    const { tenant, limits, samples, extras } = intake;
     const [exemplars, metadata] = [extras?.exemplars.length ?? 0, extras?.metadata.length ?? 0];
     const items = samples + exemplars + metadata;
-    const ratePerSecond = limits.ingestionRate / this.#distributors();
+    const nowMs = this.#deps.clock.monotonicMs();
+    const users = this.#users(tenant, items, limits.ingestionRate, nowMs);
+    const ratePerSecond = limits.ingestionRate / users;
     const factor = limits.ingestionBurstFactor;
     const burst =
       factor >= 1
         ? (factor * limits.ingestionRate) / this.#distributors()
         : limits.ingestionBurstSize;
-    const nowMs = this.#deps.clock.monotonicMs();
     const catchUpMs = this.#catchUp.leftMs(nowMs);
     if (state.ingestionLimiter.tryTake(items, { ratePerSecond, burst }, nowMs, catchUpMs)) {
       return undefined;
@@ -58,12 +79,17 @@ export class RateLimits {
     addTo(state.counts.discardedSamples, "rate_limited", samples);
     if (exemplars > 0) addTo(state.counts.discardedExemplars, "rate_limited", exemplars);
     if (metadata > 0) addTo(state.counts.discardedMetadata, "rate_limited", metadata);
-    const text = ingestionRateText(limits, burst, items);
+    const text = ingestionRateText(limits, { burst, items, users });
     // No wait makes this push fit. It gets 429 as in Mimir, and a sender that retries it is stopped.
     const isHopeless = burst > 0 && items > burst && Number(retryAttempt) > 0;
     const outcome = isHopeless ? invalid(text, 413) : this.#limited(limits, text, retryAttempt);
     const example = (): string => (samples === 0 ? "" : rowText(intake, 0));
     return { ...outcome, refusals: [{ id: "tenant-max-ingestion-rate", samples, text, example }] };
+  }
+
+  #users(name: string, count: number, limit: number, nowMs: number): number {
+    const all = this.#distributors();
+    return this.#shares?.demand(name, count, limit / all, nowMs) ?? all;
   }
 
   #distributors(): number {
@@ -74,4 +100,9 @@ export class RateLimits {
     const status = limits.serviceOverloadStatusCodeOnRateLimitEnabled ? 529 : 429;
     return this.#refuse("rate-limited", status, message, retryAttempt);
   }
+}
+
+/** No tenant has a slash in its name. */
+function requestsOf(tenant: string): string {
+  return `${tenant}/requests`;
 }

@@ -38,6 +38,8 @@ interface Fields {
   querySlots: number;
   /** The quorum that a distributor waits for. */
   writeQuorum: Quorum;
+  /** A filter of the tenants' rate limits that a distributor uses. */
+  usedLimits: string;
 
   /** The quorums under which an ingester accepted samples. */
   quorums: readonly PastQuorum[];
@@ -166,6 +168,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   retentionSeconds: number("retention_seconds"),
   querySlots: number("query_places"),
   writeQuorum: { key: "write_quorum", parse: parseQuorum, format: quorumText },
+  usedLimits: text("used_limits"),
   quorums: { key: "write_quorums", parse: parseQuorums, format: quorumsText },
   tenantFilter: text("tenant_filter"),
   localBlocks: {

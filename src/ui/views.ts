@@ -139,8 +139,9 @@ export interface HealthSource {
 export interface Usage {
   /** Undefined: not known. */
   readonly used: number | undefined;
-  /** 0: no limit. */
+  /** 0: no limit, unless `isZeroStrict`. */
   readonly limit: number;
+  readonly isZeroStrict?: boolean;
 }
 
 export interface LimitUsage extends Usage {

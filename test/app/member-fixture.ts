@@ -14,6 +14,7 @@ export interface MemberOptions {
   readonly join?: string[];
   readonly replicationFactor?: number;
   readonly explicit?: readonly string[];
+  readonly limits?: Config["limits"];
   readonly multitenancy?: boolean;
   readonly queryFrontend?: Partial<Config["queryFrontend"]>;
 }
@@ -24,6 +25,7 @@ export function member(id: string, target: Config["target"], options: MemberOpti
   const { server, memberlist, ring, auth, queryFrontend } = defaultConfig();
   const config: Partial<Config> = {
     target,
+    ...(options.limits && { limits: options.limits }),
     server: {
       ...server,
       httpListenAddress: HOST,

@@ -445,5 +445,26 @@ test("a requested reload that removes a setting applies once the file has settle
   assert.equal(overrides.forTenant("team-a").ingestionBurstSize, 7);
   await clock.advance(6000);
   assert.equal(overrides.forTenant("team-a").ingestionBurstSize, 200_000);
+});
+
+test("a 0 that does not mean unlimited takes effect, with a warning wherever it is set", async () => {
+  const { overrides, write, logger } = await setUp({ "r.yaml": teamA });
+  await overrides.start();
+  const keys =
+    "ingestion_rate ingestion_burst_size creation_grace_period max_global_exemplars_per_user".split(
+      " ",
+    );
+  const zeros = `{${keys.map((key) => `${key}: 0`).join(", ")}}`;
+  await write("r.yaml", `overrides: {team-a: ${zeros}}\n`);
+  await overrides.reload();
+  assert.equal(overrides.forTenant("team-a").ingestionRate, 0);
+  const load = async (...argv: string[]): Promise<string> => {
+    const loaded = await loadConfig({ argv, readFile: async () => `limits: ${zeros}`, env: {} });
+    return "config" in loaded ? loaded.warnings.join("\n") : assert.fail(loaded.errors.join());
+  };
+  for (const text of [JSON.stringify(logger.lines), await load("-config.file=m.yaml")]) {
+    for (const key of keys) assert.match(text, new RegExp(`${key}: 0 does not mean unlimited`));
+  }
+  assert.match(await load("-distributor.ingestion-rate-limit=0"), /0 does not mean unlimited/);
   await overrides.stop();
 });

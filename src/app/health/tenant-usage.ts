@@ -10,7 +10,7 @@ import { valueCounts } from "../../storage/label-statistics.ts";
 import type { ClusterUsage, LimitUsage, UsageSource } from "../../ui/views.ts";
 import type { ClusterParts } from "../cluster-pages.ts";
 import type { Context } from "../module.ts";
-import { healthyMembers, localSeriesMax, statisticsRing } from "../ring-shares.ts";
+import { localSeriesMax, statisticsRing } from "../ring-shares.ts";
 
 const REQUEST_RATE_PERIOD_MS = 30_000;
 /** Each ingester names its largest metrics, so that the sum is right at the top. */
@@ -54,7 +54,11 @@ export class TenantUsage implements UsageSource {
         const { seriesCount = 0, samplesPerSecond = 0 } = tenants.get(tenant) ?? {};
         return {
           series: { used: isKnown ? seriesCount : undefined, limit: maxGlobalSeriesPerUser },
-          samplesPerSecond: { used: isKnown ? samplesPerSecond : undefined, limit: ingestionRate },
+          samplesPerSecond: {
+            used: isKnown ? samplesPerSecond : undefined,
+            limit: ingestionRate,
+            isZeroStrict: true,
+          },
         };
       },
     };
@@ -78,7 +82,7 @@ export class TenantUsage implements UsageSource {
         title: "Pushes per second accepted by this distributor, against its share",
         setting: "request_rate",
         used: this.#requests.get(tenant)?.perSecond,
-        limit: limits.requestRate / healthyMembers(rings.distributor),
+        limit: distributor.requestRateShare(tenant),
       });
     }
     if (haTracker !== undefined && limits.acceptHaSamples) {

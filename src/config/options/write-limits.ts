@@ -27,7 +27,7 @@ export const writeLimits = {
     default: 10_000,
     basic: true,
     aliases: ["distributor.config.ingress_rate_limit_per_tenant"],
-    doc: "Ingestion rate limit in samples per second, across all distributors.",
+    doc: "Ingestion rate limit in samples per second, across all distributors. 0 is not unlimited: it rejects every push once the burst is used up.",
   }),
   ingestionBurstSize: int({
     yaml: "limits.ingestion_burst_size",
@@ -35,7 +35,7 @@ export const writeLimits = {
     default: 200_000,
     basic: true,
     aliases: ["distributor.config.ingress_burst_size_per_tenant"],
-    doc: "Burst size in samples, per distributor. A push with more samples is rejected entirely.",
+    doc: "Burst size in samples, per distributor. A push with more samples is rejected entirely, so 0 rejects all.",
   }),
   ingestionBurstFactor: float({
     yaml: "limits.ingestion_burst_factor",
@@ -185,7 +185,7 @@ export const writeLimits = {
     yaml: "limits.creation_grace_period",
     flag: "validation.create-grace-period",
     default: "10m",
-    doc: "Samples further in the future than this are rejected.",
+    doc: "Samples further in the future than this are rejected, also with 0.",
   }),
   pastGracePeriodMs: duration({
     yaml: "limits.past_grace_period",

@@ -135,6 +135,8 @@ function fullness({ used = 0, limit }: Usage): number {
 function meter(usage: Usage): Html {
   const { used, limit } = usage;
   const usedText = used === undefined ? "unknown" : formatRate(used);
+  if (limit <= 0 && usage.isZeroStrict === true)
+    return html`${usedText} <span class="bad">of 0 (0 is not unlimited)</span>`;
   if (limit <= 0) return html`${usedText} <span class="soft">(no limit)</span>`;
   if (used === undefined)
     return html`${usedText} <span class="soft">of ${formatRate(limit)}</span>`;

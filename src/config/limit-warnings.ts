@@ -1,0 +1,40 @@
+/** Limits whose value does not do what it seems to. Most take 0 for "no limit", and these do not. */
+import type { Limits } from "../model/limits.ts";
+import type { Fault } from "./fault.ts";
+
+const NOT_UNLIMITED = "0 does not mean unlimited";
+
+/** Without those that `inherited` has too: they were reported with it. */
+export function limitWarnings(limits: Limits, inherited?: Limits): Fault[] {
+  const known = new Set(inherited && limitWarnings(inherited).map(({ key }) => key));
+  const faults: Fault[] = [];
+  const add = (key: string, isSo: boolean, message: string): void => {
+    if (isSo && !known.has(key)) faults.push({ key, message });
+  };
+  add(
+    "ingestion_rate",
+    limits.ingestionRate === 0,
+    `${NOT_UNLIMITED}: once the burst is used up, every push is rejected. For no limit, set a high rate such as 1000000000`,
+  );
+  add(
+    "ingestion_burst_size",
+    limits.ingestionBurstSize === 0 && limits.ingestionBurstFactor === 0,
+    `${NOT_UNLIMITED}: every push is rejected. Set it to at least the samples of the largest push`,
+  );
+  add(
+    "creation_grace_period",
+    limits.creationGracePeriodMs === 0,
+    `${NOT_UNLIMITED}: samples are rejected as soon as a sender's clock is ahead. For no limit, set a long time such as 365d`,
+  );
+  add(
+    "max_global_exemplars_per_user",
+    limits.maxGlobalExemplarsPerUser === 0,
+    `${NOT_UNLIMITED}: all exemplars are discarded. To keep them, set their number`,
+  );
+  add(
+    "otel_native_delta_ingestion",
+    limits.otelNativeDeltaIngestion && limits.otelConvertDeltasToCumulative,
+    "has no effect while otel_convert_deltas_to_cumulative is true",
+  );
+  return faults;
+}
