@@ -111,7 +111,10 @@ test("deltas count once through any member, with retries, and when their owner i
   const streams = await Promise.all(
     members.map((muninn) => muninn.metric("muninn_distributor_otlp_delta_streams")),
   );
-  assert.deepEqual(streams.toSorted(), [0, 0, 4]);
+  assert.deepEqual(
+    streams.toSorted((a, b) => a - b),
+    [0, 0, 4],
+  );
   const owner = members[streams.indexOf(4)] as Muninn;
   const others = members.filter((muninn) => muninn !== owner);
   const dataPoints = [1, -1].map((asInt) => ({ timeUnixNano: nanos(Date.now()), asInt }));

@@ -199,7 +199,7 @@ test("after a restart sums continue, histograms start from zero, and retries do 
   assert.equal(await samples('h_bucket{le="1"}'), "0=0 10=1 20=2 20.001=0 30=1 40=2");
   assert.equal(await samples("h_sum"), "0=0 10=6 20=12 20.001=0 30=6 40=12");
   const [native] = await query("e[1h]");
-  const counts = (native?.["histograms"] as [number, { count: string }][]).map(
+  const counts = ((native?.["histograms"] ?? []) as [number, { count: string }][]).map(
     ([, one]) => one.count,
   );
   assert.deepEqual(counts, ["0", "3", "6", "0", "3", "6"]);

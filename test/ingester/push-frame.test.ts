@@ -123,10 +123,9 @@ test("statistics of all tenants: series and samples a second", async () => {
   await fixture.clock.advance(1000);
   await fixture.push("b", [series("m", [T0 + 1, 1])]);
   await fixture.clock.advance(1000);
-  // The first second counts in full, then a fifth of each.
   assert.deepEqual(await fixture.ingester.allUserStats(), [
-    { tenant: "a", seriesCount: 1, samplesPerSecond: 2 - 0.2 * 2 },
-    { tenant: "b", seriesCount: 2, samplesPerSecond: 2 - 0.2 * 1 },
+    { tenant: "a", seriesCount: 1, samplesPerSecond: 2 / 2 },
+    { tenant: "b", seriesCount: 2, samplesPerSecond: 3 / 2 },
   ]);
   await fixture.ingester.stop();
   await assert.rejects(fixture.ingester.allUserStats(), { code: "stopping" });

@@ -5,7 +5,6 @@ import type { ExportResult, ForwardedExport } from "../../rpc/http/otlp-calls.ts
 import type { Admission } from "../admission.ts";
 import type { Distributor } from "../distributor.ts";
 import type { PushOutcome } from "../push-outcome.ts";
-import type { Refusal } from "../refusals.ts";
 import { errorOf } from "../routes.ts";
 import type { Converted, DeltaConverter } from "./deltas/converter.ts";
 import { lossOf } from "./loss.ts";
@@ -30,7 +29,9 @@ export interface PartialLoss {
 
 interface Context {
   readonly admission: Admission;
-  /** Waits for memory. Absent: the request is forwarded, and goes no further. */
+  /** It comes from another distributor, and goes no further. */
+  readonly isForwarded?: boolean;
+  /** Waits for memory. */
   readonly reserve?: (sizeBytes: number) => Promise<void> | undefined;
 }
 
@@ -45,7 +46,10 @@ export class OtlpHandler {
   }
 
   /** Throws if nothing is stored. */
-  async store(body: OtlpBody, { admission, reserve }: Context): Promise<PartialLoss | undefined> {
+  async store(
+    body: OtlpBody,
+    { admission, isForwarded = false, reserve }: Context,
+  ): Promise<PartialLoss | undefined> {
     const { distributor, limits, converter, forward, pause, noteGarbage } = this.#deps;
     const { tenant, bytes } = body;
     if (this.#receiver === undefined) {
@@ -59,10 +63,12 @@ export class OtlpHandler {
     noteGarbage?.(translation.body.buffer.byteLength);
     const push = async (series: Buffer): Promise<PushOutcome> => {
       admission.resize(bytes.length + series.length);
-      return await distributor.push(tenant, series, { admission, format: "1.0-uncompressed" });
+      const context = { admission, format: "1.0-uncompressed" } as const;
+      const outcome = await distributor.push(tenant, series, context);
+      return isForwarded ? withExamples(outcome) : outcome;
     };
     const { deltas } = translation;
-    const forwarded = deltas && reserve && (await forward(body));
+    const forwarded = deltas && !isForwarded ? await forward(body) : undefined;
     if (forwarded !== undefined) return forwarded.loss && partialLoss(forwarded.loss);
     // Not while it holds its streams: those that wait for them hold memory.
     await reserve?.(translation.body.length);
@@ -89,12 +95,10 @@ export class OtlpHandler {
     if ("status" in admission) throw errorOf(admission);
     try {
       const body = { ...request, isAbandoned: () => signal.aborted };
-      const loss = await this.store(body, { admission });
+      const loss = await this.store(body, { admission, isForwarded: true });
       if (loss === undefined) return {};
-      const { message, data } = withExamples(loss.error);
+      const { message, data } = loss.error;
       return { loss: { points: loss.points, message, data: { ...data } } };
-    } catch (error) {
-      throw error instanceof OpError ? withExamples(error) : error;
     } finally {
       admission.release();
     }
@@ -106,10 +110,10 @@ function partialLoss({ points, message, data }: NonNullable<ExportResult["loss"]
 }
 
 /** JSON has no place for an example that is a function. */
-function withExamples(error: OpError): OpError {
-  const refusals = (error.data["refusals"] as readonly Refusal[] | undefined)?.map((one) => ({
-    ...one,
-    example: typeof one.example === "string" ? one.example : one.example(),
+function withExamples(outcome: PushOutcome): PushOutcome {
+  const refusals = outcome.refusals?.map(({ example, ...rest }) => ({
+    ...rest,
+    example: typeof example === "string" ? example : example(),
   }));
-  return refusals ? new OpError(error.code, error.message, { ...error.data, refusals }) : error;
+  return refusals ? { ...outcome, refusals } : outcome;
 }

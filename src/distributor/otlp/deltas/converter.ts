@@ -72,7 +72,7 @@ export class DeltaConverter {
   ): Promise<Converted> {
     const { clock } = this.#deps;
     const keys = deltas.streams.map(({ key }) => `${key}${tenant}`);
-    const earlier = new Set(keys.map((key) => this.#turns.get(key)));
+    const earlier = new Set(keys.flatMap((key) => this.#turns.get(key) ?? []));
     const end = Promise.withResolvers<void>();
     for (const key of keys) this.#turns.set(key, end.promise);
     try {
