@@ -445,6 +445,7 @@ test("a requested reload that removes a setting applies once the file has settle
   assert.equal(overrides.forTenant("team-a").ingestionBurstSize, 7);
   await clock.advance(6000);
   assert.equal(overrides.forTenant("team-a").ingestionBurstSize, 200_000);
+  await overrides.stop();
 });
 
 test("a 0 that does not mean unlimited takes effect, with a warning wherever it is set", async () => {
