@@ -15,6 +15,7 @@ export async function runWithFlags(argv: readonly string[]): Promise<void> {
     env: process.env,
     realPath,
     linksIn,
+    disk: fileSystem,
   });
   if ("errors" in loaded) {
     process.stderr.write(lines(loaded.errors));

@@ -1,4 +1,4 @@
-/** What the storage settings name, and whether those of Azure and GCS are usable. */
+/** What the storage settings name, and whether they are usable. */
 import { accountOf } from "../objstore/azure/account.ts";
 import { serviceAccountOf } from "../objstore/gcs/service-account.ts";
 import type { Fault } from "./fault.ts";
@@ -30,6 +30,37 @@ export function bucketPlace(storage: Config["storage"], isDirectoryShared: boole
   return ["problem" in account ? "" : account.url, name];
 }
 
+/** The cure for a bucket's name that was given as a URL or with a folder. */
+function nameAdvice(section: string, name: string): string | undefined {
+  if (!name.includes("/")) return undefined;
+  const [bucket = "", ...folders] = name
+    .replace(/^(?:https?:\/\/[^/]*|\w+:\/\/)/, "")
+    .split("/")
+    .filter((part) => part !== "");
+  const example = /^[\w.-]+$/.test(bucket) && !/^https?:/.test(name) ? `: write ${bucket}` : "";
+  const prefix = folders.length === 0 ? "" : `; a folder goes in ${section}.storage_prefix`;
+  return `must be only a name, without a scheme or a slash${example}${prefix}`;
+}
+
+/** Only what no request can be made with. A path in the endpoint may be a gateway's, so the server decides on that. */
+export function s3Faults(section: string, { backend, s3 }: Storage): Fault[] {
+  if (backend !== "s3") return [];
+  const faults: Fault[] = [];
+  const add = (key: string, message: string): void =>
+    void faults.push({ key: `${section}.s3.${key}`, other: `${section}.backend`, message });
+  const advice = nameAdvice(section, s3.bucketName);
+  // The ARN of an access point has a slash.
+  if (advice !== undefined && !s3.bucketName.startsWith("arn:")) add("bucket_name", advice);
+  const address = s3.endpoint.replace(/^https?:\/\//, "");
+  if (s3.endpoint !== "" && (address.includes("://") || !URL.canParse(`http://${address}`))) {
+    add(
+      "endpoint",
+      `must be the host or host:port of the service, with http://, https:// or no scheme; the bucket goes in ${section}.s3.bucket_name`,
+    );
+  }
+  return faults;
+}
+
 export function cloudFaults(section: string, { backend, azure, gcs }: Storage): Fault[] {
   const faults: Fault[] = [];
   const add = (key: string, message: string): void =>
@@ -40,20 +71,36 @@ export function cloudFaults(section: string, { backend, azure, gcs }: Storage): 
         key,
         `must be set when the storage backend is ${backend} (common.storage.${backend} also works)`,
       );
-    } else if (!pattern.test(name)) add(key, `must consist of ${rule}`);
+    } else if (!pattern.test(name))
+      add(key, nameAdvice(section, name) ?? `must consist of ${rule}`);
   };
   if (backend === "azure") {
     const rule = "3 to 63 lower-case letters, digits and hyphens";
     checkName("container_name", azure.containerName, /^[a-z0-9-]{3,63}$/, rule);
     const account = accountOf(azure);
     if ("problem" in account) add(account.key, account.problem);
+    else if (/^https:\/\/([^.]+)\.\1\.blob\./.test(account.url)) {
+      const key = azure.connectionString === "" ? "endpoint_suffix" : "connection_string";
+      add(
+        key,
+        "has the account's name in the endpoint suffix, which would double it; leave it out",
+      );
+    } else if (/\.blob\.core\.[a-z.]+\//.test(account.url)) {
+      add(
+        "connection_string",
+        `has a path in BlobEndpoint; the container goes in ${section}.azure.container_name`,
+      );
+    }
   }
   if (backend === "gcs") {
     const rule =
       "3 to 222 lower-case letters, digits, hyphens, underscores and dots, without gs://";
     checkName("bucket_name", gcs.bucketName, /^[a-z0-9][a-z0-9._-]{2,221}$/, rule);
     if (!/^https?:\/\/[^/?#@]+\/?$/.test(gcs.endpoint) || !URL.canParse(gcs.endpoint)) {
-      add("endpoint", "must be an http:// or https:// URL without a path");
+      add(
+        "endpoint",
+        `must be an http:// or https:// URL without a path; the bucket goes in ${section}.gcs.bucket_name`,
+      );
     }
     if (gcs.serviceAccount !== "" && serviceAccountOf(gcs.serviceAccount) === undefined) {
       add("service_account", 'must be the JSON of a key file, with its "type", and not a path');

@@ -8,19 +8,22 @@ import { addressesProblem } from "../cache/memcached-servers.ts";
 import { parseEndpoints } from "../cache/redis-client.ts";
 import type { Limits } from "../model/limits.ts";
 import { relabelProblems } from "../model/relabel.ts";
-import { cloudFaults } from "./bucket-settings.ts";
-import { clusterFaults } from "./cluster-checks.ts";
+import { cloudFaults, s3Faults } from "./bucket-settings.ts";
+import { clusterFaults, isClusterMember } from "./cluster-checks.ts";
 import { inside } from "./defaults.ts";
 import type { Fault } from "./fault.ts";
 import type { Config } from "./schema.ts";
+import { listenFaults } from "./value-checks.ts";
 
 /** `isSet`: the operator gave this YAML path a value (in the file or by flag). */
 export function configFaults(config: Config, isSet: (yaml: string) => boolean): Fault[] {
   return [
     ...timeFaults(config),
     ...clusterFaults(config, isSet),
+    ...listenFaults(config, isClusterMember(config, isSet)),
     ...directoryFaults(config),
     ...bucketFaults(config),
+    ...s3Faults("blocks_storage", config.storage),
     ...cloudFaults("blocks_storage", config.storage),
     ...sidecarFaults(config),
     ...cacheFaults("blocks_storage.bucket_store.index_cache", config.storeGateway.indexCache),

@@ -23,6 +23,7 @@ export interface CommandLine extends Settings {
   readonly configFile: string | undefined;
   readonly expandEnv: boolean;
   readonly problems: readonly string[];
+  readonly warnings: readonly string[];
 }
 
 interface CommandFlag {
@@ -42,7 +43,7 @@ export const commandFlags: readonly CommandFlag[] = [
   {
     name: "config.expand-env",
     value: "",
-    doc: "Replace `${NAME}` and `${NAME:default}` in values of the file with environment variables.",
+    doc: "Replace `${NAME}`, `${NAME:-default}` and the like in values of the file with environment variables.",
   },
   {
     name: "print.config",
@@ -71,6 +72,7 @@ class CommandLineParser {
   readonly #settings: Setting[] = [];
   readonly #unhonoured: Unhonoured[] = [];
   readonly #problems: string[] = [];
+  readonly #warnings: string[] = [];
   #command: Command = { kind: "run" };
   #configFile: string | undefined;
   #expandEnv = false;
@@ -94,6 +96,7 @@ class CommandLineParser {
       settings: this.#settings,
       unhonoured: this.#unhonoured,
       problems: this.#problems,
+      warnings: this.#warnings,
     };
   }
 
@@ -136,8 +139,7 @@ class CommandLineParser {
   #commandFlag(flag: Flag): void {
     switch (flag.name) {
       case "config.file":
-        this.#configFile = this.#valueOf(flag) ?? this.#configFile;
-        return;
+        return this.#setConfigFile(this.#valueOf(flag));
       case "config.expand-env":
         this.#expandEnv = this.#switch(flag);
         return;
@@ -153,6 +155,13 @@ class CommandLineParser {
       default:
         return this.#mimirFlag(flag);
     }
+  }
+
+  #setConfigFile(path: string | undefined): void {
+    const before = this.#configFile;
+    this.#configFile = path ?? before;
+    if (before === undefined || before === this.#configFile) return;
+    this.#warnings.push(`${WHERE}: -config.file: only the last file is read, so ${before} is not`);
   }
 
   #printConfig(flag: Flag): void {

@@ -55,7 +55,7 @@ export function booleanKind(): Kind<boolean> {
     bareFlag: "true",
     print: (value) => value,
     parse(text) {
-      const value = texts.get(text.toLowerCase());
+      const value = texts.get(text.trim().toLowerCase());
       return value === undefined ? bad(`"${text}" is not a boolean (true or false)`) : good(value);
     },
   };
@@ -122,11 +122,16 @@ export function stringKind(
     print: (value) => value,
     parse(text) {
       if (pattern !== undefined && !pattern.matches.test(text)) {
-        return bad(`"${text}" ${pattern.say}`);
+        return bad(`${JSON.stringify(text)} ${pattern.say}`);
       }
       return good(text);
     },
   };
+}
+
+/** For names and keys in which white space cannot occur: a value from a file often ends with a line break. */
+export function trimmedKind(kind: Kind<string>): Kind<string> {
+  return { ...kind, parse: (text) => kind.parse(text.trim()) };
 }
 
 export function secretKind(): Kind<string> {
@@ -163,7 +168,7 @@ export function enumKind<const T extends string>(values: readonly T[]): Kind<T> 
     form: "scalar",
     print: (value) => value,
     parse(text) {
-      const value = values.find((known) => known === text);
+      const value = values.find((known) => known === text.replace(/\r?\n$/, ""));
       return value === undefined ? bad(notOneOf(text, values)) : good(value);
     },
   };
@@ -209,7 +214,7 @@ export function rangesKind(): Kind<readonly number[]> {
 }
 
 function notOneOf(text: string, values: readonly string[]): string {
-  return `"${text}" is not one of ${values.map((value) => value || '""').join(", ")}`;
+  return `${JSON.stringify(text)} is not one of ${values.map((value) => value || '""').join(", ")}`;
 }
 
 /** `print` is needed where `structure` changes what it reads. */

@@ -14,16 +14,18 @@ import {
 } from "./classify.ts";
 import { buildConfig, defaultConfig } from "./defaults.ts";
 import { realDirectoryFaults } from "./directory-checks.ts";
-import { type Environment, expandEnv, refersToEnv } from "./expand-env.ts";
+import { EnvExpansion, type Environment } from "./expand-env.ts";
 import type { Fault } from "./fault.ts";
 import { type Command, type CommandLine, parseCommandLine } from "./flags.ts";
 import { configKeys } from "./key-table.ts";
 import { reconcile } from "./mimir/reconcile.ts";
 import type { Option } from "./option.ts";
+import { type Disk, keepFormerPaths, pathFaults, pathMistake } from "./path-checks.ts";
 import { readMapping } from "./read-yaml.ts";
 import { inheritedByRuler, rulerFaults, turnsRulerOff } from "./ruler-settings.ts";
 import { type Config, placedOptions, schema } from "./schema.ts";
 import { type Setting, type Settings, settle } from "./setting.ts";
+import { environmentWarnings, valueWarnings } from "./value-checks.ts";
 import { configWarnings } from "./warnings.ts";
 import { YamlFile } from "./yaml-file.ts";
 
@@ -35,6 +37,8 @@ export interface LoadInput {
   /** Resolves a path on the machine that will run the configuration. Absent: directories are compared as text. */
   readonly realPath?: (path: string) => Promise<string>;
   readonly linksIn?: (directory: string) => Promise<readonly string[]>;
+  /** Of the machine that will run the configuration. Absent: paths are not looked up. */
+  readonly disk?: Disk;
 }
 
 export interface Loaded {
@@ -83,18 +87,33 @@ export async function loadConfig(input: LoadInput): Promise<LoadResult> {
     ...invalidCloudValues("blocks_storage", config.storage.backend, given),
   ];
   // The checks below compare values; with values missing they would find faults that are not there.
-  if (found.length > 0) return { errors: found, classified, partial: config };
+  if (found.length > 0) {
+    // A warning about a value, such as an unset variable, is often the cause of its error.
+    const causes = file.warnings.filter((text) => {
+      const place = text.slice(0, text.indexOf(": ") + 1);
+      return found.some((error) => error.startsWith(place));
+    });
+    return { errors: [...found, ...causes], classified, partial: config };
+  }
   const byYaml = new Map([...winners].map(([option, setting]) => [option.yaml, setting]));
   const isSet = (yaml: string): boolean => byYaml.has(yaml);
-  let faults = configFaults(config, isSet);
+  const ofPaths = input.disk && (await pathFaults(config, byYaml, input.disk));
+  let faults = [...configFaults(config, isSet), ...(ofPaths?.errors ?? [])];
   if (faults.length === 0 && input.realPath !== undefined) {
     faults = await realDirectoryFaults(config, input.realPath, input.linksIn);
   }
   const errors = faults.map((fault) => faultText(fault, byYaml));
   if (errors.length > 0) return { errors, classified, partial: config };
   const warnings = [
+    ...commandLine.warnings,
     ...file.warnings,
-    ...[...configWarnings(config, isSet), ...ofRuler].map((fault) => faultText(fault, byYaml)),
+    ...[
+      ...configWarnings(config, isSet),
+      ...valueWarnings(winners.values()),
+      ...(ofPaths?.warnings ?? []),
+      ...ofRuler,
+    ].map((fault) => faultText(fault, byYaml)),
+    ...environmentWarnings(config, input.env),
     ...inertWarnings(placedOptions.flatMap(({ option }) => winners.get(option) ?? [])),
     ...unhonouredWarnings(given),
   ];
@@ -111,11 +130,12 @@ const NOTHING: FileSettings = { settings: [], unhonoured: [], problems: [], warn
 async function readSettings(commandLine: CommandLine, input: LoadInput): Promise<FileSettings> {
   const path = commandLine.configFile;
   if (path === undefined) return NOTHING;
+  if (path === "") return { ...NOTHING, problems: ["command line: -config.file: is empty"] };
   let text: string;
   try {
     text = await input.readFile(path);
   } catch (error) {
-    return { ...NOTHING, problems: [`${path}: ${errorMessage(error)}`] };
+    return { ...NOTHING, problems: [pathMistake(path) ?? `${path}: ${errorMessage(error)}`] };
   }
   const file = new YamlFile(path, text);
   const root = file.root();
@@ -124,40 +144,12 @@ async function readSettings(commandLine: CommandLine, input: LoadInput): Promise
     root === undefined
       ? NOTHING
       : readMapping(file, root, { keys: configKeys, expand: env.expand });
-  return { ...read, problems: file.problems, warnings: [...file.warnings, ...env.warnings] };
-}
-
-/** Expands when asked to; else keeps the text, as Mimir does, but says so: a literal "${KEY}" is hardly what was meant. */
-class EnvExpansion {
-  readonly warnings: string[] = [];
-  readonly #isOn: boolean;
-  readonly #env: Environment;
-
-  constructor(isOn: boolean, env: Environment) {
-    this.#isOn = isOn;
-    this.#env = env;
-  }
-
-  readonly expand = (text: string, where: string, name: string): string => {
-    if (this.#isOn && /^\$[A-Z_][A-Z0-9_]*$/.test(text)) {
-      this.warnings.push(
-        `${where}: ${name}: $NAME is not expanded, unlike in Mimir; write \${NAME}`,
-      );
-    }
-    if (!refersToEnv(text)) return text;
-    if (!this.#isOn) {
-      this.warnings.push(
-        `${where}: ${name}: refers to an environment variable, which is not expanded: start with -config.expand-env to expand it`,
-      );
-      return text;
-    }
-    const expanded = expandEnv(text, this.#env);
-    for (const variable of expanded.unset) {
-      this.warnings.push(
-        `${where}: ${name}: the environment variable ${variable} is not set: it expands to an empty string`,
-      );
-    }
-    return expanded.text;
+  const kept = input.disk && (await keepFormerPaths(read.settings, env.formerPaths, input.disk));
+  return {
+    settings: kept?.settings ?? read.settings,
+    unhonoured: read.unhonoured,
+    problems: [...env.problems, ...file.problems],
+    warnings: [...file.warnings, ...env.warnings, ...(kept?.warnings ?? [])],
   };
 }
 

@@ -19,6 +19,7 @@ import {
   sizeKind,
   stringKind,
   structureKind,
+  trimmedKind,
 } from "./kinds.ts";
 import { bad, good, type Parsed } from "./parsed.ts";
 import { formatSize } from "./size.ts";
@@ -146,6 +147,10 @@ export function path(texts: Texts<string>): Option<string> {
 
 export function secret(texts: Texts<string>): Option<string> {
   return option(secretKind(), texts, texts.default);
+}
+
+export function trimmed(plain: Option<string>): Option<string> {
+  return { ...plain, kind: trimmedKind(plain.kind) };
 }
 
 /** A list of secrets. `check` says what is wrong with one, without saying the secret. */

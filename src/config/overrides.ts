@@ -98,7 +98,10 @@ export class Overrides implements LimitsSource {
     if (this.#options.runtimeConfig.files.length === 0) return;
     await this.reload();
     if (this.#errors.length > 0) {
-      throw new OpError("runtime-config-invalid", this.#errors.join("; "));
+      throw new OpError(
+        "runtime-config-invalid",
+        `runtime_config.file cannot be used: ${this.#errors.join("; ")}`,
+      );
     }
     this.#timer = every(this.#clock, this.#options.runtimeConfig.reloadPeriodMs, () =>
       this.reload(),
@@ -280,7 +283,8 @@ export class Overrides implements LimitsSource {
   #failed(errors: readonly string[]): void {
     const isPending = errors.join("\n") !== this.#errors.join("\n");
     this.#errors = errors;
-    if (!isPending) return;
+    // Without previous limits, `start` reports it.
+    if (!isPending || this.#sha256 === undefined) return;
     this.#logger.warn(
       { err: errors.join("; ") },
       "failed to reload the runtime configuration: the previous limits stay in effect",

@@ -14,7 +14,7 @@ export interface ReadOptions {
   /** In front of the keys in messages: "overrides.team-a." */
   readonly prefix?: string;
   /** Applied to each text before it is parsed. */
-  readonly expand?: (text: string, where: string, name: string) => string;
+  readonly expand?: (text: string, where: string, name: string, option?: Option) => string;
 }
 
 export function readMapping(file: YamlFile, map: YAMLMap, options: ReadOptions): Settings {
@@ -90,7 +90,7 @@ class MappingReader {
     };
     if (option.kind.form === "structure") {
       // The ruler's structures hold URLs and passwords; the others hold patterns, where "${1}" is no variable.
-      if (/alertmanager_client|external_labels/.test(key)) this.#expandInside(node, name);
+      if (/alertmanager_client|external_labels/.test(key)) this.#expandInside(node, name, option);
       const checked = this.#structure(option.kind, node, reject) ?? standInFor(key);
       if (checked !== undefined) this.settings.push({ ...given, option, text: "", ...checked });
       return;
@@ -109,22 +109,23 @@ class MappingReader {
   }
 
   /** The value as a flag would have it. */
-  #valueText({ kind, acceptsListOfOne }: Option, node: Node, name: string): Parsed<string> {
-    if (isScalar(node)) return good(this.#text(node, name));
+  #valueText(option: Option, node: Node, name: string): Parsed<string> {
+    const { kind, acceptsListOfOne } = option;
+    if (isScalar(node)) return good(this.#text(node, name, option));
     if (!isSeq(node)) return bad(`must be of type ${kind.name}, not a mapping`);
     const nodes = node.items.map((item) => this.#file.resolve(item));
     if (!nodes.every((item) => isScalar(item))) return bad(`must be of type ${kind.name}`);
     if (kind.form === "list" || (acceptsListOfOne && nodes.length === 1)) {
-      return good(nodes.map((item) => this.#text(item, name)).join(","));
+      return good(nodes.map((item) => this.#text(item, name, option)).join(","));
     }
     return bad(
       acceptsListOfOne ? `must be one ${kind.name}` : `must be of type ${kind.name}, not a list`,
     );
   }
 
-  #text(node: Node, name: string): string {
+  #text(node: Node, name: string, option?: Option): string {
     const text = isScalar(node) ? scalarText(node) : "";
-    return this.#options.expand?.(text, this.#file.where(node), name) ?? text;
+    return this.#options.expand?.(text, this.#file.where(node), name, option) ?? text;
   }
 
   /** Undefined: the problems have been reported, each at its own place inside the value. */
@@ -143,11 +144,11 @@ class MappingReader {
     return undefined;
   }
 
-  #expandInside(node: Node, name: string): void {
+  #expandInside(node: Node, name: string, option: Option): void {
     visit(node, {
       Scalar: (role, scalar) => {
         if (role !== "key" && typeof scalar.value === "string") {
-          scalar.value = this.#text(scalar, name);
+          scalar.value = this.#text(scalar, name, option);
         }
       },
     });

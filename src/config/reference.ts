@@ -27,7 +27,10 @@ as noted below.
 - Durations: \`500ms\`, \`30s\`, \`1h30m\`, \`2d\`, \`1w\`. Sizes: bytes as a number, or \`64KiB\`, \`100MiB\`,
   \`1GB\`. Lists: YAML lists, or comma-separated strings.
 - \`\${NAME}\` and \`\${NAME:default}\` in values are replaced by environment variables with
-  \`-config.expand-env\`; without it they are left unexpanded, with a warning.
+  \`-config.expand-env\`; without it they are left unexpanded, with a warning. The shell's
+  \`\${NAME:-default}\`, \`\${NAME:=default}\` and \`\${NAME:?message}\` work too, also without the colon.
+  For a number, \`\${NAME:-1}\` is -1. A default keeps its dash, with a warning, where the negative number is valid,
+  in the name of a tenant, member, zone or cluster, in \`rpc_secret\` and \`external_labels\`, and if a directory of that name exists.
 - Aliases are other names for the same key. A key and its alias with different values are an error.
 - **Not implemented**: the key is parsed and validated, but has no effect until this version has
   that feature; setting it logs a warning.

@@ -8,6 +8,7 @@ import {
   cloudFaults,
   INVALID,
   invalidCloudValues,
+  s3Faults,
 } from "./bucket-settings.ts";
 import type { Fault } from "./fault.ts";
 import { configKeys } from "./key-table.ts";
@@ -67,6 +68,11 @@ export function rulerFaults(
   }
   if (backend === "s3" && s3.bucketName !== "" && s3.endpoint === "") {
     add("ruler_storage.s3.bucket_name", "ruler_storage.s3.endpoint is not set");
+  }
+  for (const { key, message } of s3.bucketName === ""
+    ? []
+    : s3Faults("ruler_storage", rulerStorage)) {
+    add("ruler_storage.backend", `${key} ${message}`);
   }
   if (backend === "azure" || backend === "gcs") {
     const isOfBlocks = backend === storage.backend && bucketNameOf(rulerStorage) === "";

@@ -1,11 +1,13 @@
 /** Configurations that work, but are unlikely to do what was meant. */
 
 import type { Limits } from "../model/limits.ts";
+import { bucketNameOf } from "./bucket-settings.ts";
 import { relabelFaults } from "./checks.ts";
 import { clusterWarnings } from "./cluster-checks.ts";
 import type { Fault } from "./fault.ts";
 import { limitWarnings } from "./limit-warnings.ts";
 import type { Config } from "./schema.ts";
+import { joinWarnings } from "./value-checks.ts";
 
 type IsSet = (yaml: string) => boolean;
 
@@ -14,7 +16,9 @@ export function configWarnings(config: Config, isSet: IsSet): Fault[] {
     ...clusterWarnings(config, isSet),
     ...walWarnings(config, isSet),
     ...departureWarnings(config),
+    ...joinWarnings(config),
     ...switchedOff(config),
+    ...unusedSettings(config, isSet),
     ...[
       ...relabelFaults(config.limits),
       ...retentionWarnings(config.limits),
@@ -121,4 +125,54 @@ function switchedOff(config: Config): Fault[] {
     }
   }
   return faults;
+}
+
+/** Settings for a mode that this process is not in. */
+function unusedSettings(config: Config, isSet: IsSet): Fault[] {
+  const { storage, rulerStorage: rules, auth, target } = config;
+  const { s3 } = storage;
+  const cases: (readonly [key: string, isUnused: boolean, needed: string])[] = [
+    [
+      "blocks_storage.s3.endpoint",
+      storage.backend !== "s3" && s3.endpoint !== "" && s3.bucketName === "",
+      "blocks_storage.backend is s3",
+    ],
+    [
+      "blocks_storage.s3.secret_access_key",
+      storage.backend === "s3" && s3.secretAccessKey !== "" && s3.accessKeyId === "",
+      "blocks_storage.s3.access_key_id is set",
+    ],
+    [
+      "blocks_storage.s3.insecure",
+      storage.backend === "s3" && s3.insecure && s3.endpoint.startsWith("https://"),
+      "the endpoint is written without https://",
+    ],
+    [
+      "ruler_storage.local.directory",
+      rules.backend !== "local" && rules.local.directory !== "",
+      "ruler_storage.backend is local",
+    ],
+    ...(["s3", "azure", "gcs"] as const).map((backend) => {
+      const name = bucketNameOf({ ...rules, backend });
+      const isOwn = name !== "" && name !== bucketNameOf({ ...storage, backend });
+      return [
+        `ruler_storage.${backend}.${backend === "azure" ? "container" : "bucket"}_name`,
+        isOwn && rules.backend === "filesystem",
+        `ruler_storage.backend is ${backend}`,
+      ] as const;
+    }),
+    [
+      "no_auth_tenant",
+      auth.multitenancyEnabled && auth.noAuthTenant !== "anonymous",
+      "multitenancy_enabled is false",
+    ],
+    [
+      "sidecar.tsdb_path",
+      target.join() === "all" && config.sidecar.tsdbPath !== "",
+      "target includes sidecar",
+    ],
+  ];
+  return cases
+    .filter(([key, isUnused]) => isUnused && isSet(key))
+    .map(([key, , needed]) => ({ key, message: `has no effect unless ${needed}` }));
 }

@@ -13,6 +13,7 @@ import {
   secret,
   size,
   text,
+  trimmed,
 } from "../option.ts";
 
 const common = (key: string) => ({
@@ -85,27 +86,35 @@ export const storageOptions = {
       default: "",
       doc: "Host, or host:port, of the S3 service: `s3.eu-west-1.amazonaws.com`, `minio:9000`.",
     }),
-    region: text({
-      ...common("s3.region"),
-      default: "",
-      doc: "Region. Empty: the one that the endpoint or `AWS_REGION` specifies, until the server reports another.",
-    }),
-    bucketName: text({ ...common("s3.bucket_name"), default: "", doc: "Name of the bucket." }),
+    region: trimmed(
+      text({
+        ...common("s3.region"),
+        default: "",
+        doc: "Region. Empty: the one that the endpoint or `AWS_REGION` specifies, until the server reports another.",
+      }),
+    ),
+    bucketName: trimmed(
+      text({ ...common("s3.bucket_name"), default: "", doc: "Name of the bucket." }),
+    ),
     bucketLookupType: choice(["auto", "path", "virtual-hosted"], {
       ...common("s3.bucket_lookup_type"),
       default: "auto",
       doc: "Bucket addressing style. `auto`: virtual-hosted style for Amazon S3, path style elsewhere.",
     }),
-    accessKeyId: secret({
-      ...common("s3.access_key_id"),
-      default: "",
-      doc: "Access key. Empty: the AWS SDK looks for credentials, in `AWS_ACCESS_KEY_ID` and related variables, the shared AWS files, a web identity, and the role of the container or instance.",
-    }),
-    secretAccessKey: secret({
-      ...common("s3.secret_access_key"),
-      default: "",
-      doc: "Secret access key.",
-    }),
+    accessKeyId: trimmed(
+      secret({
+        ...common("s3.access_key_id"),
+        default: "",
+        doc: "Access key. Empty: the AWS SDK looks for credentials, in `AWS_ACCESS_KEY_ID` and related variables, the shared AWS files, a web identity, and the role of the container or instance.",
+      }),
+    ),
+    secretAccessKey: trimmed(
+      secret({
+        ...common("s3.secret_access_key"),
+        default: "",
+        doc: "Secret access key.",
+      }),
+    ),
     nativeAwsAuthEnabled: bool({
       ...common("s3.native_aws_auth_enabled"),
       default: false,
@@ -151,11 +160,13 @@ export const storageOptions = {
     }),
   },
   azure: {
-    accountName: text({
-      ...common("azure.account_name"),
-      default: "",
-      doc: "Name of the storage account.",
-    }),
+    accountName: trimmed(
+      text({
+        ...common("azure.account_name"),
+        default: "",
+        doc: "Name of the storage account.",
+      }),
+    ),
     accountKey: secret({
       ...common("azure.account_key"),
       default: "",
@@ -166,11 +177,13 @@ export const storageOptions = {
       default: "",
       doc: "Connection string with an account key or a shared access signature. It replaces `account_name`, `account_key` and `endpoint_suffix`.",
     }),
-    containerName: text({
-      ...common("azure.container_name"),
-      default: "",
-      doc: "Name of the container, which must exist.",
-    }),
+    containerName: trimmed(
+      text({
+        ...common("azure.container_name"),
+        default: "",
+        doc: "Name of the container, which must exist.",
+      }),
+    ),
     endpointSuffix: text({
       ...common("azure.endpoint_suffix"),
       default: "",
@@ -190,11 +203,13 @@ export const storageOptions = {
     http: httpOptions("azure"),
   },
   gcs: {
-    bucketName: text({
-      ...common("gcs.bucket_name"),
-      default: "",
-      doc: "Name of the bucket, which must exist.",
-    }),
+    bucketName: trimmed(
+      text({
+        ...common("gcs.bucket_name"),
+        default: "",
+        doc: "Name of the bucket, which must exist.",
+      }),
+    ),
     serviceAccount: secret({
       ...common("gcs.service_account"),
       default: "",

@@ -41,7 +41,14 @@ export async function configTool(
   const argv = first.startsWith("-") ? words : [`-config.file=${first}`, ...flags];
   const readFile = async (path: string): Promise<string> =>
     decodeText(await machine.fileSystem.readFile(path));
-  const loaded = await loadConfig({ argv, readFile, env: machine.env, realPath, linksIn });
+  const loaded = await loadConfig({
+    argv,
+    readFile,
+    env: machine.env,
+    realPath,
+    linksIn,
+    disk: machine.fileSystem,
+  });
   const isLoaded = "config" in loaded;
   if (isLoaded && loaded.command.kind !== "run") {
     throw new CommandError(`-version, -help-all and -print.config check nothing\n\n${CONFIG_HELP}`);

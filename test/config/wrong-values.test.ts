@@ -1,0 +1,154 @@
+/** Plausible mistakes in the server's flags and file: each works, or is named by a warning or an error. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Config } from "../../src/config/config.ts";
+import { type LoadResult, loadConfig } from "../../src/config/load.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+
+const ENV = { SET: "set", EMPTY: "", LINE: "key\n" };
+
+async function load(argv: readonly string[], file = "", env = {}): Promise<LoadResult> {
+  const disk = new MemoryFileSystem();
+  await disk.writeFileAtomic("/file", new Uint8Array());
+  for (const path of ["~/old", "-/disk/old"]) await disk.makeDirectory(path);
+  const ofFile = file === "" ? [] : ["-config.file=m.yaml", "-config.expand-env"];
+  const readFile = async (): Promise<string> => file;
+  return await loadConfig({ argv: [...ofFile, ...argv], readFile, env: { ...ENV, ...env }, disk });
+}
+
+function outcome(loaded: LoadResult): string {
+  return "errors" in loaded
+    ? `error: ${loaded.errors.join("\n")}`
+    : loaded.warnings.map((text) => `warning: ${text}`).join("\n");
+}
+
+function storage(backend: string, usual: readonly string[]) {
+  return (...flags: readonly string[]): string[] => [
+    `-blocks-storage.backend=${backend}`,
+    ...[...usual, ...flags].map((flag) => `-blocks-storage.${backend}.${flag}`),
+  ];
+}
+
+const s3 = storage("s3", ["endpoint=s3.test", "bucket-name=metrics"]);
+const gcs = storage("gcs", ["bucket-name=metrics"]);
+const azure = storage("azure", ["account-name=ours", "container-name=metrics"]);
+const rulesInS3 = ["-ruler-storage.backend=s3", "-ruler-storage.s3.endpoint=s3.test"];
+const QUIET = /^$/;
+
+const FLAGS: readonly (readonly [argv: readonly string[], outcome: RegExp])[] = [
+  [["-config.file="], /^error: .*-config\.file: is empty/],
+  [["-config.file=a", "-config.file=b"], /^warning: .*only the last file is read, so a is not/],
+  [["-data-dir=/new/"], QUIET],
+  [["-data-dir="], /^error: .*-data-dir: is empty/],
+  [["-data-dir=/file"], /^error: .*-data-dir: \/file is a file/],
+  [["-data-dir=~/data"], /^error: .*"~" is not expanded/],
+  [["-data-dir=~/old"], /^warning: .*"~" is not expanded.*stays in use/],
+  [["-data-dir=$HOME/data"], /^error: .*the variable is not expanded/],
+  [["-data-dir=/data\n"], /^error: .*"\/data\\n": .*line break/],
+  [['-data-dir="/data"'], /^error: .*quotes/],
+  [["-data-dir", "-log.level=debug"], /^error: .*begins with a dash/],
+  [["-blocks-storage.filesystem.dir=s3://metrics"], /^error: .*is a URL/],
+  [["-blocks-storage.filesystem.dir=/file"], /^error: .*is a file/],
+  [["-compactor.data-dir=/file"], /^error: .*-compactor\.data-dir: .*is a file/],
+  [["-compactor.data-dir=/file", "-target=ruler"], QUIET],
+  [["-ruler.alertmanager-client.bearer-token-file=/no"], /^warning: .*\/no did not exist/],
+  [["-target=sidecar", "-sidecar.tsdb-path=/no"], /^warning: .*\/no did not exist/],
+  [["-log.level=debug\n", "-auth.multitenancy-enabled=false\n"], QUIET],
+  [["-server.http-listen-address=::1"], QUIET],
+  [["-server.http-listen-address=:8080"], /^error: .*set by server\.http_listen_port/],
+  [["-server.http-listen-address=http://localhost"], /^error: .*only an IP address/],
+  [["-memberlist.bind-addr=0.0.0.0:7946"], /^error: .*set by memberlist\.bind_port/],
+  [[...s3(), "-memberlist.join=http://a:7946"], /^warning: .*without a scheme/],
+  [["-server.rpc-secret=hidden\n"], /^warning: (?!.*hidden).*rpc-secret: .*line break/],
+  [["-compactor.blocks-retention-period=30"], /^error: .*is not a duration/],
+  [["-distributor.max-recv-msg-size=100"], /^warning: .*means 100 bytes; write 100MiB/],
+  [["-distributor.max-recv-msg-size=100B"], QUIET],
+  [["-auth.no-auth-tenant=a"], /^warning: .*unless multitenancy_enabled is false/],
+  [["-sidecar.tsdb-path=/p"], /^warning: .*unless target includes sidecar/],
+  [["-ruler-storage.local.directory=/r"], /^warning: .*unless ruler_storage\.backend is local/],
+  [["-ruler-storage.s3.bucket-name=r"], /^warning: .*unless ruler_storage\.backend is s3/],
+  [["-blocks-storage.s3.endpoint=s3.test"], /^warning: .*unless blocks_storage\.backend is s3/],
+  [s3("secret-access-key=x"), /^warning: .*unless .*access_key_id is set/],
+  [s3("endpoint=https://s3.test", "insecure"), /^warning: .*insecure: has no effect/],
+  [s3("endpoint=https://metrics.test/metrics/"), QUIET],
+  [s3("bucket-name=arn:aws:s3:eu-west-1:1:accesspoint/metrics"), QUIET],
+  [s3("endpoint=s3://metrics"), /^error: .*the bucket goes in blocks_storage\.s3\.bucket_name/],
+  [s3("endpoint=s3.test:port"), /^error: .*host:port/],
+  [s3("bucket-name=s3://metrics"), /^error: .*: write metrics$/],
+  [s3("bucket-name=metrics/"), /^error: .*: write metrics$/],
+  [s3("bucket-name=metrics/a"), /^error: .*a folder goes in blocks_storage\.storage_prefix/],
+  [gcs("bucket-name=gs://metrics/a"), /^error: .*write metrics; a folder goes in/],
+  [gcs("endpoint=https://gcs.test/metrics"), /^error: .*the bucket goes in/],
+  [azure("container-name=metrics/a"), /^error: .*write metrics; a folder goes in/],
+  [azure("endpoint-suffix=ours.blob.core.windows.net"), /^error: .*would double it/],
+  [azure("endpoint-suffix=blob.core.windows.net/metrics"), /^error: .*or container/],
+  [
+    azure(
+      "connection-string=BlobEndpoint=https://a.blob.core.windows.net/c;SharedAccessSignature=s",
+    ),
+    /^error: .*the container goes in/,
+  ],
+  [azure("connection-string=BlobEndpoint=http://azurite/a;SharedAccessSignature=s"), QUIET],
+  [[...rulesInS3, "-ruler-storage.s3.bucket-name=s3://rules"], /^warning: .*ruler.*write rules$/],
+];
+
+for (const [argv, expected] of FLAGS) {
+  test(`flags ${JSON.stringify(argv.slice(-2))}`, async () => {
+    assert.match(outcome(await load(argv)), expected);
+  });
+}
+
+type Value = (config: Config) => unknown;
+const dataDir: Value = (config) => config.dataDir;
+const port: Value = (config) => config.server.httpListenPort;
+const slowMs: Value = (config) => config.queryFrontend.logQueriesLongerThanMs;
+const retention = "blocks_storage: {tsdb: {retention_period: ${NO:-24h}}}";
+
+const FILES: readonly (readonly [file: string, outcome: RegExp, value?: Value, is?: unknown])[] = [
+  ["data_dir: ${NO:-/disk/metrics}", QUIET, dataDir, "/disk/metrics"],
+  ["data_dir: ${EMPTY:-/disk}/a", QUIET, dataDir, "/disk/a"],
+  ["data_dir: ${SET:-/disk}", QUIET, dataDir, "set"],
+  ["data_dir: ${NO:-/disk/old}", /^warning: .*"-\/disk\/old".*stays in use/, dataDir, "-/disk/old"],
+  ["data_dir: ${NO-/disk}", QUIET, dataDir, "/disk"],
+  ["data_dir: /a${EMPTY-/disk}", QUIET, dataDir, "/a"],
+  ["data_dir: ${NO:=/disk}", QUIET, dataDir, "/disk"],
+  ["{data_dir: ${NO:-${SET}/a}}", QUIET, dataDir, "set/a"],
+  ["data_dir: ${SET:?name it}", QUIET, dataDir, "set"],
+  ["data_dir: ${NO:?name it}", /^error: m\.yaml:1:11: data_dir: .*NO is not set: name it$/],
+  ["data_dir: ${EMPTY:?}", /^error: .*EMPTY is empty$/],
+  ["data_dir: /a${SET%t}", /^warning: .*expansion is not supported/],
+  ["data_dir: ${SET:+/a}", /^warning: .*expansion is not supported/],
+  ["server: {http_listen_port: ${NO:-9009}}", QUIET, port, 9009],
+  ["server: {http_listen_port: ${NO:-0}}", QUIET, port, 0],
+  [retention, QUIET, (config) => config.tsdb.retentionPeriodMs, 86_400_000],
+  ["server: {log_level: ${NO:-warn}}", QUIET, (config) => config.log.level, "warn"],
+  ["ingester: {ring: {replication_factor: ${NO:-1}}}", /^error: .*for 1 write \$\{NAME:1\}/s],
+  ["frontend: {log_queries_longer_than: ${NO:-1s}}", /^warning: .*keeps its dash/, slowMs, -1000],
+  ["limits: {ingestion_rate: ${NO:-1}}", /^error: .*-1 must not be negative/],
+  [
+    "multitenancy_enabled: false\nno_auth_tenant: ${NO:-team}",
+    /^warning: .*keeps its dash/,
+    (config) => config.auth.noAuthTenant,
+    "-team",
+  ],
+  [
+    "common: {storage: {s3: {secret_access_key: ${LINE}}}}",
+    QUIET,
+    (config) => config.storage.s3.secretAccessKey,
+    "key",
+  ],
+];
+
+for (const [file, expected, value, is] of FILES) {
+  test(`file ${JSON.stringify(file)}`, async () => {
+    const loaded = await load([], file);
+    assert.match(outcome(loaded), expected);
+    if (value !== undefined) assert.equal("config" in loaded && value(loaded.config), is);
+  });
+}
+
+test("a line break in a variable that an SDK reads is named, if that SDK is used", async () => {
+  const env = { AWS_SECRET_ACCESS_KEY: "hidden\n" };
+  assert.match(outcome(await load(s3(), "", env)), /^warning: (?!.*hidden).*AWS_SECRET_ACCESS_KEY/);
+  assert.equal(outcome(await load([], "", env)), "");
+});
