@@ -1,5 +1,6 @@
 /** Buckets of a real S3 server, Ceph's object gateway: they do what every bucket must do, and a start says what is wrong with one. */
 import assert from "node:assert/strict";
+import { readdir } from "node:fs/promises";
 import { after, before, describe, test } from "node:test";
 import { bucketConformance, keysOf, noise, text } from "../test/objstore/conformance.ts";
 import { s3Client } from "../test/objstore/s3-client.ts";
@@ -71,6 +72,7 @@ describe("S3", { skip: unlessInstalled(...S3_PROGRAMS) }, () => {
     elsewhere.faultOf = () => redirect;
     for (const [flag, expected] of [
       ["bucket-name=missing", /the bucket does not exist; check blocks_storage\.s3\.bucket_name/],
+      [`endpoint=${server.endpoint}/exists`, /endpoint includes the bucket, write only http:/],
       ["access-key-id=XX", /unknown access key; check \S+\.access_key_id/],
       ["secret-access-key=XX", /secret does not match the access key; check \S+\.secret_/],
       [`endpoint=${elsewhere.endpoint}`, /in another region; check blocks_storage\.s3\.region/],
@@ -81,7 +83,9 @@ describe("S3", { skip: unlessInstalled(...S3_PROGRAMS) }, () => {
       const { code } = await pollUntil("muninn to end", 60_000, () => muninn.program.exit);
       assert.equal(code, 1, muninn.program.output);
       assert.match(muninn.program.output, expected);
+      assert.deepEqual(await readdir(folder.path), []);
     }
+    assert.deepEqual([...(await server.encryptionKeys("exists")).keys()], []);
   });
 
   test("the bucket tool reads blocks there, and writes lifecycle rules", async () => {

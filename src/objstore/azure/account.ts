@@ -48,7 +48,8 @@ export function accountOf(settings: AccountSettings): Account | AccountProblem {
   if (!BASE64.test(key)) return { key: "account_key", problem: "must be base64" };
   const url = `https://${name}.${endpointSuffix || "blob.core.windows.net"}`;
   if (!/^[\w.:-]*$/.test(endpointSuffix) || !URL.canParse(url)) {
-    const problem = "must be a host name without a scheme, such as blob.core.windows.net";
+    const problem =
+      "must be a host name without a scheme, account or container, such as blob.core.windows.net";
     return { key: "endpoint_suffix", problem };
   }
   return { url, name, key, signature: "" };

@@ -35,6 +35,10 @@ const REASONS: ReadonlyMap<string, string> = new Map([
     "CredentialsProviderError",
     `there are no credentials; set ${KEYS}.access_key_id and ${KEYS}.secret_access_key, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give the instance a role`,
   ],
+  [
+    "ERR_INVALID_CHAR",
+    "a header has a line break in it; check AWS_ACCESS_KEY_ID and AWS_SESSION_TOKEN",
+  ],
   ["ERR_PROXY_INVALID_CONFIG", "HTTPS_PROXY or HTTP_PROXY is not an http:// or https:// URL"],
   [
     "EPROTO",

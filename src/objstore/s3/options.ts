@@ -63,6 +63,19 @@ export function inRegion(options: S3Options, region: string): S3Options {
   return { ...options, region, endpoint };
 }
 
+/**
+ * For a failed request: how the endpoint may name the bucket a second time. The endpoint is never corrected, because
+ * its path may be a gateway's, and its host may begin with the bucket's name by chance.
+ */
+export function bucketInEndpoint(options: S3Options): string | undefined {
+  const url = URL.parse(endpointUrl(options));
+  if (url === null) return undefined;
+  const prefix = `${options.bucketName}.`;
+  const host = url.host.startsWith(prefix) ? url.host.slice(prefix.length) : url.host;
+  if (url.pathname === "/" && host === url.host) return undefined;
+  return `if blocks_storage.s3.endpoint includes the bucket, write only ${url.protocol}//${host}`;
+}
+
 export type Checksum = "crc32" | "md5" | "none";
 
 /**

@@ -5,7 +5,9 @@ import { refused, unavailable } from "../errors.ts";
 import { type Retrier, withRetries } from "../retry.ts";
 import { type ConnectionDeps, connect, type S3Connection } from "./connection.ts";
 import { type Failure, failureOf, failureText, regionNamedIn } from "./failures.ts";
-import { inRegion, regionOf, type S3Options } from "./options.ts";
+import { bucketInEndpoint, inRegion, isPathStyle, regionOf, type S3Options } from "./options.ts";
+
+export const NOT_A_LISTING: string = "the response does not say whether the listing is complete";
 
 export interface Attempt {
   readonly sdk: S3Connection["sdk"];
@@ -87,15 +89,42 @@ export class S3Requests {
   explained(doing: string, error: unknown): unknown {
     if (!isForeign(error)) return error;
     const failure = failureOf(error);
+    const text = failureText(error);
     if (failure.kind === "refused") {
-      const { section = "blocks_storage" } = this.#options;
-      const reason = failure.reason.replaceAll("blocks_storage.", `${section}.`);
-      return refused(this.#bucket, doing, reason, error);
+      const isOfAddress = /does not exist|certificate|access is denied/.test(failure.reason);
+      return refused(this.#bucket, doing, this.#advised(failure.reason, isOfAddress), error);
     }
     if (failure.kind === "transient") {
-      return unavailable(this.#bucket, doing, new Error(failureText(error), { cause: error }));
+      const isOfAddress = text.includes("ENOTFOUND")
+        ? !isPathStyle(this.#options)
+        : text.includes(NOT_A_LISTING);
+      const cause = new Error(this.#advised(text, isOfAddress), { cause: error });
+      return unavailable(this.#bucket, doing, cause);
     }
     return new S3Failure(failure.kind, error);
+  }
+
+  /** A listing has no 404 of its own: the server took it for the read of an object, or is no S3 server. */
+  unlisted(doing: string, failure: S3Failure): OpError {
+    const text = failureText(failure.cause);
+    // A proxy whose backend is away may answer 404 too, and that must not stop a start.
+    if (!text.includes("NoSuchKey")) {
+      const reason = `${text}; no S3 service answers at blocks_storage.s3.endpoint`;
+      return unavailable(this.#bucket, doing, this.#advised(reason, true));
+    }
+    const { bucketName } = this.#options;
+    const cure =
+      bucketInEndpoint(this.#options) ?? "blocks_storage.s3.endpoint must not include a bucket";
+    const reason = `the server takes the bucket's name for that of an object (NoSuchKey); ${cure}. Objects written with this endpoint are in the folder ${bucketName}/: move them up, or keep them there with blocks_storage.storage_prefix`;
+    return refused(this.#bucket, doing, this.#advised(reason, false), failure.cause);
+  }
+
+  /** With the keys of this bucket's section. `isOfAddress`: a bucket in the endpoint would fail like this. */
+  #advised(reason: string, isOfAddress: boolean): string {
+    const { section = "blocks_storage" } = this.#options;
+    const advice = isOfAddress ? bucketInEndpoint(this.#options) : undefined;
+    const text = advice === undefined ? reason : `${reason}; ${advice}`;
+    return text.replaceAll("blocks_storage.", `${section}.`);
   }
 
   /** For answers that make no sense where they come: an upload that the server has forgotten. */

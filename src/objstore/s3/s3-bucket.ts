@@ -16,7 +16,7 @@ import { pause, type RetryOptions } from "../retry.ts";
 import { ConditionalWrites, type InputOf } from "./conditional-writes.ts";
 import type { ConnectionDeps } from "./connection.ts";
 import { type Checksum, checksumOf, endpointUrl, type S3Options } from "./options.ts";
-import { S3Failure, S3Requests } from "./requests.ts";
+import { NOT_A_LISTING, S3Failure, S3Requests } from "./requests.ts";
 import { md5Of, partSizeOf, uploadInParts } from "./upload.ts";
 
 export interface S3BucketDeps extends ConnectionDeps {
@@ -252,12 +252,16 @@ export class S3Bucket implements Bucket {
         ...(token !== undefined && { ContinuationToken: token }),
       };
       const doing = `listing ${prefix || "it"}`;
-      const page = await this.#requests.send(doing, signal, async ({ sdk, client }) => {
+      const sent = this.#requests.send(doing, signal, async ({ sdk, client }) => {
         const found = await client.send(new sdk.ListObjectsV2Command(input), abortable(signal));
         const [next, ends] = [nextToken(found, tokens), endsOf(found)];
         // Tokens are opaque: a server that ignores ours may give a new one each time, for ever.
         if (ends !== "" && ends === lastEnds) throw new Error("the server repeats a page");
         return { ...found, next, ends };
+      });
+      const page = await sent.catch((error: unknown) => {
+        const isMissing = error instanceof S3Failure && error.kind === "missing";
+        throw isMissing ? this.#requests.unlisted(doing, error) : error;
       });
       const objects = (page.Contents ?? []).map(({ Key = "", Size = 0, LastModified }) => ({
         key: Key,
@@ -346,7 +350,7 @@ function nextToken(
   const count = (page.Contents?.length ?? 0) + (page.CommonPrefixes?.length ?? 0);
   const isListing = count > 0 || page.Name !== undefined || page.KeyCount !== undefined;
   if (isListing && count < (page.MaxKeys || PAGE_KEYS)) return undefined;
-  throw new Error("the response does not say whether the listing is complete");
+  throw new Error(NOT_A_LISTING);
 }
 
 /** The first and last entries of a page; empty if it has none. */
