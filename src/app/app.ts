@@ -156,8 +156,8 @@ export class App implements Overview {
   };
 
   readonly whyStarting = (): string => {
-    const starting = this.#built.find(({ service }) => service.state === "starting");
-    return starting === undefined ? "the process is starting" : describe(starting);
+    const cause = this.#built.find(({ service }) => ["starting", "failed"].includes(service.state));
+    return cause === undefined ? "the process is starting" : describe(cause);
   };
 }
 

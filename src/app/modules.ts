@@ -9,6 +9,7 @@ import { Cluster } from "../cluster/cluster.ts";
 import { Rings } from "../cluster/rings.ts";
 import type { Config } from "../config/config.ts";
 import { Overrides } from "../config/overrides.ts";
+import { missingDirectories } from "../config/path-checks.ts";
 import { flagTexts, printConfig, userLimits } from "../config/print.ts";
 import type { Target } from "../config/targets.ts";
 import { REPLICA_VALUE } from "../distributor/ha-tracker/replica-value.ts";
@@ -16,6 +17,7 @@ import { HttpServer } from "../http/server.ts";
 import { REPLICA_RING_VALUE } from "../replication/rules.ts";
 import { BUILD } from "../sys/build.ts";
 import type { DataDirLock } from "../sys/data-dir-lock.ts";
+import { discardEmptyDirectory } from "../tsdb/data-remover.ts";
 import { registerPages } from "../ui/pages.ts";
 import { appenderModule } from "./appender-module.ts";
 import { blocksSources } from "./blocks-pages.ts";
@@ -38,24 +40,30 @@ import { usageModule } from "./usage-module.ts";
 const module = moduleOf<Parts>();
 
 const firstModules: readonly Module<Parts>[] = [
-  module("dataDir", [], ({ config, machine }) => {
+  module("dataDir", [], ({ config, machine, overview }) => {
     // Each by itself: any of them may lie elsewhere, or inside of what another process calls its data directory.
     const directories = [config.dataDir, config.tsdb.dir, config.ingester.wal.dir];
     const locks: DataDirLock[] = [];
-    const release = async (): Promise<void> => {
+    let created: string[] = [];
+    const release = async (hasFailed: boolean): Promise<void> => {
       for (const lock of locks.splice(0).reverse()) await lock.release();
+      // A refused start leaves nothing behind.
+      for (const path of hasFailed ? created : []) {
+        await discardEmptyDirectory(machine.fileSystem, path).catch(() => undefined);
+      }
     };
     return {
       part: undefined,
       start: async () => {
+        created = await missingDirectories(machine.fileSystem, directories);
         try {
           for (const path of directories) locks.push(await machine.lockDirectory(path));
         } catch (error) {
-          await release();
+          await release(true);
           throw error;
         }
       },
-      stop: release,
+      stop: () => release(overview.services().some(({ state }) => state === "failed")),
     };
   }),
 

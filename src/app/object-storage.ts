@@ -122,13 +122,26 @@ export class ObjectStorage {
     }
   }
 
+  get #suspects(): string {
+    const { backend } = this.#storage;
+    if (backend === "filesystem") return "the volume and blocks_storage.filesystem.dir";
+    return `the service and blocks_storage.${backend}${backend === "azure" ? "" : ".endpoint"}`;
+  }
+
+  /** For /ready, while a part of the start waits for the bucket. */
+  get progress(): string {
+    return (
+      this.#notice ?? `waiting for ${this.#bucket.name}; if this lasts, check ${this.#suspects}`
+    );
+  }
+
   /** A change is logged once. */
   noteHealth(problem: string | undefined): void {
     const cause = problem?.replace(`${this.#bucket.name} is unavailable: `, "");
     const notice =
       problem === undefined
         ? undefined
-        : `object storage (${this.#bucket.name}) cannot be used: ${cause}. Samples are accepted and stored locally until it recovers`;
+        : `object storage (${this.#bucket.name}) cannot be used: ${cause}. Samples are accepted and stored locally until it recovers. If this lasts, check ${this.#suspects}`;
     if (notice === this.#notice) return;
     this.#notice = notice;
     if (notice === undefined) this.#logger.info({}, `${this.#bucket.name} can be used again`);

@@ -31,7 +31,12 @@ const module = moduleOf<Parts>();
 export const bucketModules: readonly Module<Parts>[] = [
   module("bucket", ["limits"], ({ config, machine, registry }, { limits }) => {
     const part = new ObjectStorage(config, limits, machine, bucketMetrics(registry));
-    return { part, start: () => part.start(), stop: () => part.stop() };
+    return {
+      part,
+      start: () => part.start(),
+      stop: () => part.stop(),
+      progress: () => part.progress,
+    };
   }),
 
   module("manifest", ["dataDir"], ({ config, machine }) => {
@@ -77,7 +82,7 @@ export const identityModules: readonly Module<Parts>[] = [
       if (disk) await importBucketFiles(files, dir, disk.section);
       await part.start(bucket.notice === undefined);
     };
-    return { part, start, stop: async () => part.stop() };
+    return { part, start, stop: async () => part.stop(), progress: () => bucket.progress };
   }),
 
   module(
@@ -94,7 +99,7 @@ export const identityModules: readonly Module<Parts>[] = [
         await part.start();
         rings.compactor.onChange(() => void part.poll());
       };
-      return { part, start, stop: async () => part.stop() };
+      return { part, start, stop: async () => part.stop(), progress: () => bucket.progress };
     },
   ),
 ];

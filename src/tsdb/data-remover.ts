@@ -189,6 +189,11 @@ export async function discardBlockOutput(files: FileSystem, directory: string): 
   await files.removeEmptyDirectory(directory);
 }
 
+/** For a directory that a failed start has created. It stays if anything is in it. */
+export async function discardEmptyDirectory(files: FileSystem, path: string): Promise<void> {
+  await files.removeEmptyDirectory(path);
+}
+
 /** For a marker or a temporary file, named by its writer, that is the only copy of no sample. */
 export async function discardFile(files: FileSystem, path: string): Promise<void> {
   await files.remove(path);

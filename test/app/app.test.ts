@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { OpError } from "../../src/base/errors.ts";
 import type { FileSystem } from "../../src/base/file-system.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
@@ -197,6 +198,49 @@ test("a bucket that hangs does not hold up the start for long", async () => {
   await during(clock, app.start(), 10_000);
   assert.match((await get(server, "/ready")).body, /cannot be used: it has not responded yet/);
   await app.stop();
+});
+
+test("while the start waits for the bucket, /ready names the bucket and the setting", async () => {
+  const { app, clock } = withS3(() => new Promise(() => undefined));
+  const started = app.start();
+  while (!app.whyStarting().startsWith("bucket is starting")) await setImmediate();
+  const cure = /if this lasts, check the service and blocks_storage\.s3\.endpoint/i;
+  assert.match(app.readiness().reasons[0] ?? "", /^bucket is starting: waiting for /);
+  assert.match(app.readiness().reasons[0] ?? "", cure);
+  await during(clock, started, 10_000);
+  assert.match(app.notices().join(), cure);
+  await app.stop();
+});
+
+test("a failed start tells its cause to requests, and removes only the directories that it made", async () => {
+  const disk = new MemoryFileSystem();
+  await disk.makeDirectory("/disk");
+  const { storage, tsdb, ingester } = defaultConfig();
+  const bucket = new MemoryBucket();
+  bucket.before = () => {
+    throw refused("bucket", "listing", "wrong key");
+  };
+  const { app } = newApp({
+    disk,
+    config: {
+      storage: { ...storage, backend: "gcs" },
+      dataDir: "/disk/new/data",
+      tsdb: { ...tsdb, dir: "/disk/new/data/tsdb" },
+      ingester: { ...ingester, wal: { ...ingester.wal, dir: "/disk/wal" } },
+    },
+    machine: {
+      openCloud: () => bucket,
+      lockDirectory: async (path) => {
+        await disk.makeDirectory(path);
+        return { release: async () => undefined };
+      },
+    },
+  });
+  await assert.rejects(app.start(), /wrong key/);
+  assert.match(app.whyStarting(), /^bucket has failed: .*wrong key/);
+  assert.deepEqual(await disk.list("/disk"), ["new", "wal"]);
+  await app.stop();
+  assert.deepEqual(await disk.list("/disk"), []);
 });
 
 for (const backend of ["azure", "gcs"] as const) {
