@@ -11,7 +11,7 @@ export function isCommand([first]: readonly string[]): boolean {
 }
 
 export async function runCommand([name = "", ...argv]: readonly string[]): Promise<ExitCode> {
-  const run = COMMANDS[name];
+  const run = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
   if (run === undefined) {
     const known = Object.keys(COMMANDS).join(", ");
     process.stderr.write(

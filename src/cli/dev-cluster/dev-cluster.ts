@@ -1,12 +1,12 @@
 /** `muninn dev-cluster`: a whole cluster of processes on this machine, for trying and for tests. */
 import { join, resolve } from "node:path";
 import { isSea } from "node:sea";
-import { parseArgs } from "node:util";
-import { errorMessage } from "../../base/errors.ts";
+import { kindOfPath, pathMistake } from "../../config/path-checks.ts";
 import { ROOT } from "../../sys/build.ts";
 import type { ChildProcesses } from "../../sys/child-processes.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../command.ts";
-import { freePorts, type Listening } from "./free-ports.ts";
+import { parseFlags } from "../tool/words.ts";
+import { busyPortNote, freePorts, type Listening } from "./free-ports.ts";
 import { type ClusterShape, nodesOf, planCluster } from "./plan.ts";
 import { runCluster } from "./run-cluster.ts";
 
@@ -59,7 +59,19 @@ export async function devCluster(
     return EXIT.ok;
   }
   const { shape, portOffset, restart } = parseDevCluster(argv);
+  const kind = await kindOfPath(machine.fileSystem, shape.dataDir);
+  if (kind === "file" || kind === "below a file") {
+    throw new CommandError(`--data-dir: ${shape.dataDir} is not a directory`);
+  }
+  const given = valuesOf(argv)["data-dir"];
+  const mistake = given === "" ? "the path is empty" : pathMistake(given ?? "");
+  if (mistake !== undefined && (kind === "missing" || given === "")) {
+    throw new CommandError(`--data-dir: ${mistake}`);
+  }
   const ports = await freePorts(nodesOf(shape).length, machine.network, portOffset);
+  for (const note of [busyPortNote(ports, portOffset), ...shapeWarnings(shape)]) {
+    if (note !== undefined) machine.err(`warning: ${note}`);
+  }
   const plans = planCluster(shape, ports);
   const launcher = join(ROOT, "bin/muninn.js");
   const saveStartLog = async (text: string): Promise<string> => {
@@ -80,7 +92,7 @@ export async function devCluster(
 /** Throws a CommandError about words that make no sense. */
 export function parseDevCluster(argv: readonly string[]): DevClusterOptions {
   const end = argv.indexOf("--");
-  const values = valuesOf(end < 0 ? argv : argv.slice(0, end));
+  const values = valuesOf(argv);
   const factor = values["replication-factor"];
   const shape: ClusterShape = {
     ingesters: countOf("ingesters", values.ingesters ?? "3"),
@@ -108,9 +120,26 @@ export function parseDevCluster(argv: readonly string[]): DevClusterOptions {
   if (nodesOf(shape).length > NODES_MAX) {
     throw new CommandError(`more than ${NODES_MAX} processes are too many for one machine`);
   }
+  if (shape.replicationFactor === 0)
+    throw new CommandError("--replication-factor must be at least 1");
+  for (const flag of shape.extraFlags) {
+    const cure = OWN_FLAGS.find(([pattern]) => pattern.test(flag))?.[1];
+    if (cure !== undefined)
+      throw new CommandError(`${flag} cannot be given to every node: ${cure}`);
+  }
   const portOffset = countOf("port-offset", values["port-offset"] ?? "0", PORT_OFFSET_MAX);
   return { shape, portOffset, restart: values.restart ?? false };
 }
+
+/** With these the nodes would collide, or never be found ready. */
+const OWN_FLAGS: readonly (readonly [RegExp, string])[] = [
+  [/^--?(?:server\.(?:http|g?rpc)-listen-port|memberlist\.bind-port)(?:=|$)/, "use --port-offset"],
+  [/^--?data-dir(?:=|$)/, "put --data-dir before --"],
+  [
+    /^--?server\.(?:path-prefix|http-tls-cert-path)(?:=.|$)/,
+    "dev-cluster reaches them by plain HTTP, without a prefix",
+  ],
+];
 
 const PARTS = [
   "ingesters",
@@ -139,11 +168,26 @@ const OPTIONS = {
 } as const;
 
 function valuesOf(argv: readonly string[]) {
-  try {
-    return parseArgs({ args: [...argv], options: OPTIONS, strict: true }).values;
-  } catch (error) {
-    throw new CommandError(`${errorMessage(error)} (muninn dev-cluster --help)`);
+  const args = argv.includes("--") ? argv.slice(0, argv.indexOf("--")) : [...argv];
+  const ofNodes = args.find((word) => /^--?[a-z-]+\./.test(word));
+  if (ofNodes !== undefined) {
+    throw new CommandError(`${ofNodes}: flags for the nodes go after --, at the end`);
   }
+  return parseFlags({ args, options: OPTIONS }).values;
+}
+
+function shapeWarnings({ all, ingesters, zones, replicationFactor = 0 }: ClusterShape): string[] {
+  const count = all || ingesters;
+  return [
+    ...(replicationFactor > count
+      ? [
+          `--replication-factor=${replicationFactor} is more than the ingesters (${count}): pushes may fail`,
+        ]
+      : []),
+    ...(zones > count
+      ? [`--zones=${zones} is more than the ingesters (${count}): some stay empty`]
+      : []),
+  ];
 }
 
 function countOf(name: string, text: string, max = 999): number {

@@ -29,6 +29,13 @@ export async function freePorts(
   return { http, rpc, gossip };
 }
 
+/** For a user who expects the first node at the usual port, where something else then answers. */
+export function busyPortNote({ http: [first] }: ClusterPorts, offset: number): string | undefined {
+  const usual = USUAL.http + offset;
+  if (first === usual) return undefined;
+  return `port ${usual} is in use by another process, so the cluster's HTTP ports begin at ${first}; stop that process, or choose other ports with --port-offset`;
+}
+
 interface Choice {
   readonly from: number;
   readonly count: number;
@@ -40,7 +47,9 @@ async function choose({ from, count, isFree, taken }: Choice): Promise<number[]>
   const found: number[] = [];
   for (let port = from; found.length < count; port++) {
     if (port >= from + TRIED_MAX) {
-      throw new CommandError(`no ${count} free ports between ${from} and ${port}`);
+      throw new CommandError(
+        `no ${count} free ports between ${from} and ${port}: choose other ports with --port-offset`,
+      );
     }
     if (!taken.includes(port) && (await isFree(port))) found.push(port);
   }

@@ -38,6 +38,7 @@ export class NodeProcess {
   #child: ChildProcess | undefined;
   #end: ChildEnd | undefined;
   #isStopping = false;
+  #listenFailure: string | undefined;
 
   constructor(plan: NodePlan, machine: NodeMachine, options: NodeOptions) {
     this.plan = plan;
@@ -54,6 +55,11 @@ export class NodeProcess {
     return this.#end;
   }
 
+  /** A port that was free a moment ago has been taken, perhaps by a second cluster. */
+  get listenFailure(): string | undefined {
+    return this.#listenFailure;
+  }
+
   get url(): string {
     return `http://${HOST}:${this.plan.httpPort}`;
   }
@@ -61,11 +67,15 @@ export class NodeProcess {
   async start(): Promise<void> {
     const { processes, launcher } = this.#machine;
     const { log } = this.#options;
+    this.#listenFailure = undefined;
     const command = {
       program: launcher.program,
       arguments: [...launcher.arguments, ...this.plan.flags],
     };
-    const child = await processes.start(command, (line) => log(`${this.plan.name} | ${line}`));
+    const child = await processes.start(command, (line) => {
+      this.#listenFailure = /cannot listen [^;"]*/.exec(line)?.[0] ?? this.#listenFailure;
+      log(`${this.plan.name} | ${line}`);
+    });
     this.#child = child;
     this.#end = undefined;
     void child.ended.then((end) => this.#onEnd(end));

@@ -54,6 +54,11 @@ export async function runCluster(run: ClusterRun, machine: NodeMachine): Promise
     machine.say("stopping the cluster; a second signal kills it");
     const isClean = await stopAll(nodes);
     machine.say(isClean ? "stopped" : "stopped, but not every node shut down cleanly");
+    if (first instanceof NodeProcess && first.listenFailure !== undefined) {
+      machine.say(
+        `${first.plan.name} ${first.listenFailure}; start again, or choose other ports with --port-offset`,
+      );
+    }
     return isClean && !(first instanceof NodeProcess) ? EXIT.ok : EXIT.refused;
   } finally {
     for (const node of nodes) node.kill();

@@ -7,7 +7,7 @@ import { parseCredentials } from "../../http/auth/credentials-file.ts";
 import { hashPassword, newToken } from "../../http/auth/secret-hash.ts";
 import { SystemRandom } from "../../sys/system-random.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../command.ts";
-import { parseFlags, readFlagFile } from "./words.ts";
+import { fileProblem, parseFlags, readFlagFile } from "./words.ts";
 
 export const CREDENTIAL_HELP = `Usage: muninn tool credential --name=NAME --tenants=A,B --scopes=write,read [flags]
 
@@ -61,7 +61,7 @@ export async function credentialTool(
     await overwrite(file, after, machine);
   } catch (error) {
     await overwrite(file, before, machine).catch(() => undefined);
-    throw new CommandError(`--file: ${errorMessage(error)}`);
+    throw new CommandError(`--file: ${fileProblem(file, error)}`);
   }
   machine.err(
     `Added "${name}" to ${file}.${token === undefined ? "" : " Its token, shown only now:"}`,
@@ -117,12 +117,17 @@ async function readOrEmpty(path: string, { fileSystem }: CommandMachine): Promis
     return decodeText(await fileSystem.readFile(path));
   } catch (error) {
     if ((error as { code?: unknown }).code === "ENOENT") return "";
-    throw new CommandError(`--file: ${errorMessage(error)}`);
+    throw new CommandError(`--file: ${fileProblem(path, error)}`);
   }
 }
 
 async function readPassword(path: string, machine: CommandMachine): Promise<string> {
   const password = (await readFlagFile("--password-file", path, machine)).replace(/\r?\n$/, "");
+  if (/^\s|\s$|\n/.test(password)) {
+    machine.err(
+      "warning: --password-file: the password has a line break, or a space at one end, which clients must send too",
+    );
+  }
   if (password !== "" && Buffer.byteLength(password) <= PASSWORD_BYTES_MAX) return password;
   throw new CommandError(`--password-file: a password has 1 to ${PASSWORD_BYTES_MAX} bytes`);
 }

@@ -1,4 +1,5 @@
 /** How a tool gets into a member that has authentication or TLS. No flag takes a secret: `ps` would show it. */
+import { errorMessage } from "../../base/errors.ts";
 import type { HttpClient } from "../../sys/http-client.ts";
 import { CommandError, type CommandMachine } from "../command.ts";
 import { readFlagFile } from "./words.ts";
@@ -26,7 +27,7 @@ export function checkedUrl(text: string): string {
       `--url=${text}: write it like ${DEFAULT_URL}: the HTTP address of a member, with its path prefix if it has one`,
     );
   }
-  return text;
+  return text.trim();
 }
 
 export type AccessValues = { readonly [Name in keyof typeof ACCESS_FLAGS]?: string | undefined };
@@ -34,7 +35,7 @@ export type AccessValues = { readonly [Name in keyof typeof ACCESS_FLAGS]?: stri
 /** The machine's client, with the credential and the certificates on every request. */
 export async function memberClient(
   values: AccessValues,
-  machine: Pick<CommandMachine, "env" | "http" | "fileSystem">,
+  machine: Pick<CommandMachine, "env" | "http" | "fileSystem" | "err">,
 ): Promise<HttpClient> {
   const [fromFile, ca, cert, key] = await Promise.all(
     (["token-file", "ca-file", "cert-file", "key-file"] as const).map(async (name) => {
@@ -45,16 +46,83 @@ export async function memberClient(
   if ((cert === undefined) !== (key === undefined)) {
     throw new CommandError("--cert-file and --key-file must be used together");
   }
-  const token = (fromFile ?? machine.env["MUNINN_TOKEN"] ?? "").replace(/\r?\n$/, "");
-  const user = values.user ?? machine.env["MUNINN_USER"] ?? "";
-  const authorization =
-    user === "" ? `Bearer ${token}` : `Basic ${Buffer.from(`${user}:${token}`).toString("base64")}`;
+  const warn = (text: string): void => machine.err(`warning: ${text}`);
+  const authorization = authorizationOf(values, fromFile, machine.env, warn);
+  const tls = ca === undefined && cert === undefined ? undefined : { ca, cert, key };
+  const pemFiles = [
+    ["ca-file", ca],
+    ["cert-file", cert],
+    ["key-file", key],
+  ] as const;
+  const notPem = pemFiles.find(([, text]) => text?.includes("-----BEGIN ") === false)?.[0];
+  const seen = new Set<string>();
   return {
-    request: (request) =>
-      machine.http.request({
-        ...request,
-        ...(token === "" ? {} : { headers: { ...request.headers, authorization } }),
-        ...(ca === undefined && cert === undefined ? {} : { tls: { ca, cert, key } }),
-      }),
+    async request(request) {
+      const { origin, protocol, username } = new URL(request.url);
+      if (!seen.has(origin)) {
+        seen.add(origin);
+        if (tls !== undefined && protocol === "http:") {
+          warn(`certificates have no effect on ${origin}: write https://`);
+        }
+        if (username !== "") warn("a user in the URL is not sent: give --user and --token-file");
+      }
+      try {
+        return await machine.http.request({
+          ...request,
+          ...(authorization && { headers: { ...request.headers, authorization } }),
+          ...(tls && { tls }),
+        });
+      } catch (error) {
+        const isTls = protocol === "https:";
+        if (isTls && notPem !== undefined) throw new Error(`--${notPem} is not a PEM file`);
+        throw withAdvice(error, isTls);
+      }
+    },
   };
+}
+
+function authorizationOf(
+  values: AccessValues,
+  fromFile: string | undefined,
+  env: CommandMachine["env"],
+  warn: (text: string) => void,
+): string | undefined {
+  const source = fromFile === undefined ? "MUNINN_TOKEN" : "--token-file";
+  const secret = (fromFile ?? env["MUNINN_TOKEN"] ?? "").replace(/\r?\n$/, "");
+  const user = (values.user ?? env["MUNINN_USER"] ?? "").trim();
+  if (secret.trim() === "") {
+    if (fromFile !== undefined) warn("--token-file is empty: no credential is sent");
+    else if (user !== "") warn("the user is not sent without --token-file or MUNINN_TOKEN");
+    return undefined;
+  }
+  if (user !== "") {
+    // A password may end with a space.
+    if (/\s$/.test(secret)) warn(`${source}: the password ends with a space or a line break`);
+    return `Basic ${Buffer.from(`${user}:${secret}`).toString("base64")}`;
+  }
+  if (/\p{Cc}/u.test(secret.trim())) {
+    throw new CommandError(`${source}: must hold only the token, on one line`);
+  }
+  return `Bearer ${secret.trim()}`;
+}
+
+function withAdvice(error: unknown, isTls: boolean): unknown {
+  const text = errorMessage(error);
+  if (/wrong version number|packet length too long/.test(text)) {
+    return new Error("the server does not speak TLS on that port: write http://", { cause: error });
+  }
+  if (!isTls && /other side closed/.test(text)) {
+    return new Error(`${text}; if the port has TLS, write https://`, { cause: error });
+  }
+  if (/self.signed certificate|unable to (?:verify|get local issuer)/.test(text)) {
+    return new Error(`${text}; give the CA's certificate with --ca-file`, { cause: error });
+  }
+  return error;
+}
+
+/** For a 404 from `url`, which begins with what --url names. */
+export function prefixAdvice(url: string): string {
+  return /\/prometheus\/(?:prometheus\/|[\w-]+\/ring)/.test(url)
+    ? "; give --url without /prometheus"
+    : "";
 }

@@ -147,3 +147,12 @@ test("a node that cannot start ends the cluster", async (context) => {
   const [, first] = / ?(\S+) exited before/.exec(said.all.join("\n")) ?? [];
   assert.ok(said.all.includes(`${first} | cannot start`), "its last words come before its end");
 });
+
+test("a node that loses its port to another process is named last, with the cure [slow]", async (context) => {
+  const { said, code } = await start(context, { extraFlags: ["-stub.busy=true"] });
+  assert.equal(await code, 1);
+  assert.match(
+    said.all.at(-1) ?? "",
+    /^\S+ cannot listen on 127\.0\.0\.1:1: port in use; start again, or .*--port-offset$/,
+  );
+});

@@ -8,6 +8,10 @@ if (flags.has("stub.broken")) {
   process.stderr.write("cannot start\n");
   process.exit(4);
 }
+if (flags.has("stub.busy")) {
+  process.stderr.write(`reason="cannot listen on 127.0.0.1:1: port in use; see -flag"\n`);
+  process.exit(1);
+}
 process.stderr.write("starting\n");
 const server = createServer((request, response) => {
   response.end(request.url === "/ready" ? "ready" : "");

@@ -5,7 +5,7 @@ import type { Block } from "../../../tsdb/block/block.ts";
 import { META_FILE } from "../../../tsdb/block/block-files.ts";
 import { type LocalBlock, openLocalBlock } from "../../../tsdb/block/local-block.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
-import { parseFlags, verbOf } from "../words.ts";
+import { parseFlags, topOf, verbOf } from "../words.ts";
 import type { BlockArguments } from "./block-arguments.ts";
 import { dump } from "./dump.ts";
 import { inspect } from "./inspect.ts";
@@ -49,7 +49,7 @@ export async function blockTool(
 ): Promise<ExitCode> {
   const [verb = "", ...rest] = argv;
   const run = verbOf(VERBS, verb, BLOCK_HELP);
-  const { directory, ...blockArguments } = parseBlockArguments(rest);
+  const { directory, ...blockArguments } = parseBlockArguments(verb, rest, machine);
   let local: LocalBlock | undefined;
   try {
     local = await openLocalBlock(machine.fileSystem, directory);
@@ -61,6 +61,7 @@ export async function blockTool(
         `${directory} does not contain a complete block: ${errorMessage(error)}`,
       );
     }
+    if (error instanceof Error && "syscall" in error) throw new CommandError(error.message);
     if (!(error instanceof OpError)) throw error;
     machine.err(
       `${error.code === "corruption" ? "the block is corrupt" : error.code}: ${error.message}`,
@@ -76,12 +77,18 @@ function isMissing(error: unknown): boolean {
   return code === "ENOENT" || code === "ENOTDIR";
 }
 
-function parseBlockArguments(argv: readonly string[]): BlockArguments & { directory: string } {
+const VERB_OF_FLAG = { top: "inspect", match: "dump", "min-time": "dump", "max-time": "dump" };
+
+function parseBlockArguments(
+  verb: string,
+  argv: readonly string[],
+  { err }: CommandMachine,
+): BlockArguments & { directory: string } {
   const { values, positionals } = parseFlags({
     args: [...argv],
     allowPositionals: true,
     options: {
-      top: { type: "string", default: "10" },
+      top: { type: "string" },
       match: { type: "string" },
       "min-time": { type: "string" },
       "max-time": { type: "string" },
@@ -91,11 +98,17 @@ function parseBlockArguments(argv: readonly string[]): BlockArguments & { direct
   if (directory === undefined || positionals.length > 2) {
     throw new CommandError(`name the directory of one block: the one that has its ${META_FILE}`);
   }
+  for (const [flag, owner] of Object.entries(VERB_OF_FLAG)) {
+    if (flag in values && owner !== verb) err(`warning: --${flag} has an effect only on ${owner}`);
+  }
+  if (target !== undefined && verb !== "rewrite") {
+    err(`warning: ${verb} reads one block, so ${target} is left out`);
+  }
   return {
     directory: directory.replace(/(?<=.)\/+$/, ""),
     target,
     match: values.match,
-    top: numberOf("top", values.top),
+    top: topOf(values.top),
     minTimeMs: numberOf("min-time", values["min-time"] ?? "-Infinity"),
     maxTimeMs: numberOf("max-time", values["max-time"] ?? "Infinity"),
   };
@@ -104,7 +117,7 @@ function parseBlockArguments(argv: readonly string[]): BlockArguments & { direct
 function numberOf(flag: string, text: string): number {
   const value = Number(text);
   if (text.trim() === "" || Number.isNaN(value)) {
-    throw new CommandError(`--${flag}=${text}: a number is expected`);
+    throw new CommandError(`--${flag}=${text}: a number is expected, in Unix milliseconds`);
   }
   return value;
 }

@@ -20,10 +20,16 @@ const NO_LIMITS = { seriesMax: 0, chunksMax: 0, chunkBytesMax: 0 };
 export async function dump(
   block: Block,
   range: BlockArguments,
-  { out }: CommandMachine,
+  { out, err }: CommandMachine,
 ): Promise<void> {
   if ((block.meta.thanos?.resolutionMs ?? 0) > 0) {
     throw new CommandError("a downsampled block has aggregates, not samples: dump the raw block");
+  }
+  const { minTimeMs, maxTimeMs } = block.meta;
+  if (Math.max(minTimeMs, range.minTimeMs) > Math.min(maxTimeMs, range.maxTimeMs)) {
+    err(
+      `warning: --min-time and --max-time select nothing of the block, which is from ${minTimeMs} to ${maxTimeMs} in Unix milliseconds`,
+    );
   }
   const codec = new SampleCodec();
   let skipped: string | undefined;

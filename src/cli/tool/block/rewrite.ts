@@ -1,5 +1,7 @@
 /** `muninn tool block rewrite`: reads all of a block, checks it on the way, and writes it again. */
+import { dirname } from "node:path";
 import { expectedDigests } from "../../../compactor/merge/expected-digests.ts";
+import { kindOfPath } from "../../../config/path-checks.ts";
 import type { Block } from "../../../tsdb/block/block.ts";
 import { type BlockDigest, verifyWrittenBlock } from "../../../tsdb/block/block-digest.ts";
 import { writeBlock } from "../../../tsdb/block/block-writer.ts";
@@ -11,8 +13,14 @@ export async function rewrite(
   { target }: BlockArguments,
   { fileSystem, out }: CommandMachine,
 ): Promise<void> {
-  if (target === undefined) {
+  if (target === undefined || target === "") {
     throw new CommandError("name the directory for the new block as the second argument");
+  }
+  const kind = await kindOfPath(fileSystem, target);
+  if (kind === "file" || kind === "below a file")
+    throw new CommandError(`${target} is not a directory`);
+  if (kind === "missing" && (await kindOfPath(fileSystem, dirname(target))) === "missing") {
+    throw new CommandError(`${dirname(target)} does not exist: nothing was written`);
   }
   const { meta } = block;
   const directory = `${target}/${meta.ulid}`;

@@ -1,9 +1,10 @@
-/** The words after `muninn tool bucket <verb>`. Flags with two dashes are the tool's; those with one are the server's and name the bucket. */
+/** The words after `muninn tool bucket <verb>`. The tool's flags have two dashes; the server's name the bucket. */
 import type { ParseArgsOptionsConfig } from "node:util";
 import { isUlid } from "../../../blocks/layout.ts";
+import { configFlags } from "../../../config/key-table.ts";
 import { parseTenant } from "../../../http/tenancy.ts";
 import { CommandError } from "../../command.ts";
-import { parseFlags } from "../words.ts";
+import { parseFlags, topOf } from "../words.ts";
 
 export interface BucketArguments {
   readonly tenant: string | undefined;
@@ -36,27 +37,46 @@ const FLAGS: Readonly<Record<string, ParseArgsOptionsConfig>> = {
   adopt: { from: text, "forget-disk": text, "dry-run": flag },
 };
 
+function takesValue(flag: string): boolean {
+  const name = flag.replace(/^-+/, "");
+  const known = configFlags.get(name);
+  return (
+    name === "config.file" || (known !== undefined && known.option.kind.bareFlag === undefined)
+  );
+}
+
 /** Throws a CommandError about words that make no sense. */
 export function parseBucketArguments(
   verb: string,
   argv: readonly string[],
 ): BucketArguments & { readonly serverWords: readonly string[] } {
-  const isServers = (word: string): boolean => /^-[^-]/.test(word);
+  const options = FLAGS[verb] ?? {};
+  const isServers = (word: string): boolean => {
+    const [, dashes, name = ""] = /^(--?)([^-=][^=]*)/.exec(word) ?? [];
+    if (dashes === "-") return !Object.hasOwn(options, name);
+    return name.includes(".") || configFlags.has(name);
+  };
   const serverWords = argv.filter(isServers);
   const { values, positionals } = parseFlags({
     args: argv.filter((word) => !isServers(word)),
     allowPositionals: true,
-    options: FLAGS[verb] ?? {},
+    options,
   });
-  const [tenant, ...blocks] = positionals;
+  const apart = argv.find(
+    (word, at) =>
+      isServers(word) && !word.includes("=") && takesValue(word) && at + 1 < argv.length,
+  );
+  if (apart !== undefined)
+    throw new CommandError(`${apart}: write its value after "=": ${apart}=VALUE`);
+  // A shell's completion and the listing of a bucket put a slash after a folder.
+  const [tenant, ...blocks] = positionals.map((word) => word.trim().replace(/(?<=.)\/$/, ""));
   if (tenant !== undefined && parseTenant(tenant).kind !== "tenant") {
     throw new CommandError(`"${tenant}" is not a valid tenant ID`);
   }
   for (const block of blocks) {
     if (!isUlid(block)) throw new CommandError(`"${block}" is not a block ID (a ULID)`);
   }
-  const top = Number(values["top"] ?? 10);
-  if (!Number.isInteger(top)) throw new CommandError("--top: a whole number is expected");
+  const top = topOf(values["top"] as string | undefined);
   const from = values["from"] as string | undefined;
   if (from !== undefined && !/^[0-9a-f]{16}$/.test(from))
     throw new CommandError("--from: the ID of a bucket has 16 hexadecimal digits");

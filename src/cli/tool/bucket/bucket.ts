@@ -5,6 +5,8 @@ import { decodeText } from "../../../base/file-text.ts";
 import type { Logger } from "../../../base/logger.ts";
 import type { Config } from "../../../config/config.ts";
 import { loadConfig } from "../../../config/load.ts";
+import { kindOfPath } from "../../../config/path-checks.ts";
+import type { Bucket } from "../../../objstore/bucket.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { verbOf } from "../words.ts";
 import { type BucketArguments, parseBucketArguments } from "./bucket-arguments.ts";
@@ -103,6 +105,8 @@ export async function bucketTool(
   const run = verbOf(VERBS, verb, BUCKET_HELP);
   const { serverWords, ...bucketArguments } = parseBucketArguments(verb, rest);
   const config = await configOf(serverWords, machine);
+  for (const warning of unusedWords(verb, bucketArguments)) machine.err(`warning: ${warning}`);
+  if (!bucketArguments.print) await mustHaveDirectory(config, machine);
   const logger = messagesTo(machine.err);
   // The program that answers --help needs none of this.
   const [{ openBlocksBucket }, { systemBucketMachine }, { Overrides }, { Registry }] =
@@ -118,6 +122,9 @@ export async function bucketTool(
   const opened = openBlocksBucket(config, limits, bucketMachine);
   try {
     await limits.start();
+    if (["ls", "verify", "dry-run"].includes(verb)) {
+      await warnIfEmpty(opened.bucket, bucketArguments.tenant, machine);
+    }
     return await run({ bucket: opened.bucket, config, limits, logger }, bucketArguments, machine);
   } catch (error) {
     if (!(error instanceof OpError) || error.code === "corruption") throw error;
@@ -134,9 +141,57 @@ async function configOf(argv: readonly string[], machine: CommandMachine): Promi
     argv,
     readFile: async (path) => decodeText(await machine.fileSystem.readFile(path)),
     env: machine.env,
+    disk: machine.fileSystem,
   });
   if ("errors" in loaded) throw new CommandError(loaded.errors.join("\n"));
+  for (const warning of loaded.warnings) {
+    if (ABOUT_BUCKET.test(warning)) machine.err(`warning: ${warning}`);
+  }
   return loaded.config;
+}
+
+/** The other warnings concern only a server. */
+const ABOUT_BUCKET =
+  /^\S+(?: line)?: -?(?:(?:blocks.storage|common\.storage)\.(?:s3|gcs|azure|filesystem)\.|data.dir|config\.file)|^the environment variable/;
+
+function unusedWords(verb: string, { tenant, blocks, print, apply }: BucketArguments): string[] {
+  return [
+    ...((verb === "ls" || verb === "dry-run") && blocks.length > 0
+      ? [`${verb} takes no blocks: it shows the whole tenant`]
+      : []),
+    ...(verb === "lifecycle" && tenant !== undefined
+      ? ["lifecycle takes no tenant: it applies to the whole bucket"]
+      : []),
+    ...(print && apply ? ["--apply has no effect with --print: nothing is written"] : []),
+  ];
+}
+
+/** A mistyped directory would read as an empty bucket, and a write would create it. */
+async function mustHaveDirectory(
+  { storage }: Config,
+  { fileSystem }: CommandMachine,
+): Promise<void> {
+  if (storage.backend !== "filesystem") return;
+  const { dir } = storage.filesystem;
+  const kind = await kindOfPath(fileSystem, dir);
+  if (kind === "directory" || kind === "unknown") return;
+  throw new CommandError(
+    `no server uses directory ${dir}, which ${kind === "missing" ? "does not exist" : "is not a directory"}: add the server's storage flags or its -config.file, or create the directory of a new bucket; nothing was changed`,
+  );
+}
+
+async function warnIfEmpty(
+  bucket: Bucket,
+  tenant: string | undefined,
+  { err }: CommandMachine,
+): Promise<void> {
+  for await (const _ of bucket.list(tenant === undefined ? "" : `${tenant}/`, { delimiter: "/" }))
+    return;
+  err(
+    tenant === undefined
+      ? `warning: ${bucket.name} is empty; check the storage flags and the storage prefix`
+      : `warning: ${bucket.name} has nothing of the tenant ${tenant}`,
+  );
 }
 
 /** What a bucket has to say to an operator. */

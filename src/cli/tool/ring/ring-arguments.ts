@@ -43,7 +43,7 @@ const EVICT = {
 export async function parseRingArguments(
   verb: string,
   argv: readonly string[],
-  machine: Pick<CommandMachine, "env" | "http" | "fileSystem">,
+  machine: Pick<CommandMachine, "env" | "http" | "fileSystem" | "err">,
 ): Promise<RingArguments> {
   const options = verb === "evict" ? EVICT : COMMON;
   const values = parseFlags({ args: [...argv], options }).values as unknown as Values;
@@ -81,5 +81,6 @@ interface Values extends AccessValues {
 function timeoutOf(text: string): number {
   const parsed = parseDuration(text);
   if ("problem" in parsed) throw new CommandError(`--timeout: ${parsed.problem}`);
+  if (parsed.value < 0) throw new CommandError(`--timeout: ${text} must not be negative`);
   return parsed.value;
 }

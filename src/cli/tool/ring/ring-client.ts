@@ -2,6 +2,7 @@
 import { errorMessage } from "../../../base/errors.ts";
 import type { HttpClient } from "../../../sys/http-client.ts";
 import { CommandError } from "../../command.ts";
+import { prefixAdvice } from "../member-access.ts";
 import { type RingPage, readRingPage } from "./ring-page.ts";
 
 export const RING_NAMES = [
@@ -53,7 +54,9 @@ export class RingClient {
     const url = query.size === 0 ? this.#endpoint : `${this.#endpoint}?${query.toString()}`;
     const { status, body } = await this.#request("GET", url);
     if (status === 404) {
-      throw new CommandError(`${url}: 404: ${firstLine(body)} (does the member have this ring?)`);
+      throw new CommandError(
+        `${url}: 404: ${firstLine(body)} (does the member have this ring?)${prefixAdvice(url)}`,
+      );
     }
     if (status === 401 || status === 403) {
       const advice =

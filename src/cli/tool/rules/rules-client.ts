@@ -4,6 +4,7 @@ import { parseNamespaces } from "../../../ruler/rules/parse.ts";
 import { printRuleGroup } from "../../../ruler/rules/print.ts";
 import type { HttpAnswer, HttpClient, HttpRequest } from "../../../sys/http-client.ts";
 import { CommandError } from "../../command.ts";
+import { prefixAdvice } from "../member-access.ts";
 import type { PlacedGroup } from "./rule-files.ts";
 
 const TIMEOUT_MS = 60_000;
@@ -31,7 +32,7 @@ export class RulesClient {
         groups.map((group) => ({ namespace: name, group })),
       );
     }
-    const reason = parsed?.problems.join("\n") ?? refusal(answer);
+    const reason = parsed?.problems.join("\n") ?? refusal(answer) + prefixAdvice(this.#url);
     throw new CommandError(`cannot read the rules at ${this.#url}; nothing was changed: ${reason}`);
   }
 
@@ -79,5 +80,5 @@ export function refusal({ status, body }: HttpAnswer): string {
     .slice(0, BODY_SHOWN_MAX)
     .trim()
     .replaceAll(/(?!\n)\p{Cc}/gu, " ");
-  return `status ${status}: ${text}`;
+  return `status ${status}: ${text}${text.includes("no org id") ? " (give --tenant)" : ""}`;
 }

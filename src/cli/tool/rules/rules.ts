@@ -219,6 +219,17 @@ async function backfill(args: string[], machine: CommandMachine): Promise<ExitCo
   const { values, positionals } = parseFlags(flags);
   const { namespace, group, start, end, tenant } = values;
   if (start === undefined) throw new CommandError(`backfill needs --start\n\n${RULES_HELP}`);
+  for (const [flag, time = ""] of [
+    ["--start", start],
+    ["--end", end],
+  ]) {
+    // As Unix seconds it would be before 1974.
+    if (/^[1-9]\d{0,7}$/.test(time)) {
+      throw new CommandError(
+        `${flag}=${time} has no unit: write a duration such as 7d, or a time such as 2026-01-31T00:00:00Z`,
+      );
+    }
+  }
   let subject: Pick<BackfillRequest, "namespace" | "group" | "definition">;
   if (positionals.length > 0) {
     const found = await readRuleFiles(positionals, machine.fileSystem, validationOptions(values));
@@ -259,6 +270,9 @@ function chosenGroup({ groups }: RuleFiles, namespace?: string, name?: string): 
 function apiUrl(values: ServerValues, { env }: CommandMachine): string {
   // An unset shell variable must not select another tenant.
   if (values.tenant === "") throw new CommandError("--tenant is empty");
+  if (/\p{Cc}/u.test(values.tenant ?? "")) {
+    throw new CommandError(`--tenant: ${JSON.stringify(values.tenant)} is not a valid tenant ID`);
+  }
   const url = checkedUrl(values.url ?? env["MUNINN_URL"]?.split(",")[0]?.trim() ?? DEFAULT_URL);
   return `${url.replace(/\/+$/, "")}/${values["prometheus-prefix"].replace(/^\/+/, "")}`;
 }

@@ -96,6 +96,7 @@ async function testFile(
   const chosen = [...file.tests.entries()].filter(
     ([, { name }]) => options.run?.test(name) ?? true,
   );
+  if (chosen.length === 0 && options.run !== undefined) warn(`${path}: no test matches --run`);
   // As in promtool, faulty rules fail only a file that has a test to run.
   if (chosen.length === 0) return result;
   const groups: RuleGroup[] = [];
