@@ -6,6 +6,7 @@
  */
 import { type DestinationStream, type Logger as PinoLogger, pino } from "pino";
 import type { Clock } from "../base/clock.ts";
+import { OpError } from "../base/errors.ts";
 import type { LogFields, Logger } from "../base/logger.ts";
 
 export interface LoggerOptions {
@@ -77,6 +78,11 @@ function withRoundDurations(fields: Record<string, unknown>): Record<string, unk
 /** The stack holds type and message; causes follow, since they usually hold the system's own error. */
 function describeError(error: unknown): unknown {
   if (!(error instanceof Error)) return error;
+  // A stack would make a wrong setting or an outage look like a bug.
+  if ((error instanceof OpError || "syscall" in error) && !mayBeBug(error.cause)) {
+    const cause = error.cause instanceof Error ? error.cause.message : "";
+    return String(error) + (error.message.includes(cause) ? "" : `\ncaused by: ${cause}`);
+  }
   const cause = error.cause instanceof Error ? `\ncaused by: ${String(error.cause.stack)}` : "";
   return `${error.stack ?? error.message}${cause}`;
 }
@@ -94,4 +100,8 @@ export function logfmtOfJson(line: string): string {
 function logfmtValue(value: unknown): string {
   const text = typeof value === "string" ? value : JSON.stringify(value);
   return text === "" || /[\s="\\\p{Cc}]/u.test(text) ? JSON.stringify(text) : text;
+}
+
+function mayBeBug(cause: unknown): boolean {
+  return cause instanceof Error && /^(?:Type|Range|Reference|Bug)Error$/.test(cause.name);
 }

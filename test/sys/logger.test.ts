@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { OpError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/logger.ts";
 import { createLogger, type LoggerOptions, logfmtOfJson } from "../../src/sys/logger.ts";
 import { TestClock } from "../testkit/test-clock.ts";
@@ -62,6 +63,20 @@ test("an error comes with its stack and its cause, on one line", () => {
   });
   assert.equal(line.split("\n").length, 2, "one line and its end");
   assert.match(line, /err="Error: outer\\n.*logger\.test\.ts.*caused by: Error: inner/);
+});
+
+test("an operational error comes without a stack, unless a bug caused it", () => {
+  const errors = [
+    new OpError("unavailable", "outer", {}, { cause: new Error("inner") }),
+    Object.assign(new Error("ENOENT: open 'a'"), { syscall: "open" }),
+    new OpError("unavailable", "outer", {}, { cause: new TypeError("inner") }),
+  ];
+  const [operational, system, bug] = lines({ level: "info", format: "json" }, (logger) => {
+    for (const err of errors) logger.warn({ err }, "failed");
+  }).map((line) => (JSON.parse(line) as { err: string }).err);
+  assert.equal(operational, "OpError: outer\ncaused by: inner");
+  assert.equal(system, "Error: ENOENT: open 'a'");
+  assert.match(bug ?? "", /caused by: TypeError: inner\n +at /);
 });
 
 test("logfmt of any text is one line that can be taken apart again [slow]", () => {
