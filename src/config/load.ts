@@ -129,7 +129,10 @@ const NOTHING: FileSettings = { settings: [], unhonoured: [], problems: [], warn
 
 async function readSettings(commandLine: CommandLine, input: LoadInput): Promise<FileSettings> {
   const path = commandLine.configFile;
-  if (path === undefined) return NOTHING;
+  if (path === undefined) {
+    const warning = "command line: -config.expand-env: has no effect without -config.file";
+    return { ...NOTHING, warnings: commandLine.expandEnv ? [warning] : [] };
+  }
   if (path === "") return { ...NOTHING, problems: ["command line: -config.file: is empty"] };
   let text: string;
   try {

@@ -38,6 +38,7 @@ const QUIET = /^$/;
 const FLAGS: readonly (readonly [argv: readonly string[], outcome: RegExp])[] = [
   [["-config.file="], /^error: .*-config\.file: is empty/],
   [["-config.file=a", "-config.file=b"], /^warning: .*only the last file is read, so a is not/],
+  [["-config.expand-env"], /^warning: .*no effect without -config\.file/],
   [["-data-dir=/new/"], QUIET],
   [["-data-dir="], /^error: .*-data-dir: is empty/],
   [["-data-dir=/file"], /^error: .*-data-dir: \/file is a file/],

@@ -112,10 +112,13 @@ export class S3Requests {
       const reason = `${text}; no S3 service answers at blocks_storage.s3.endpoint`;
       return unavailable(this.#bucket, doing, this.#advised(reason, true));
     }
-    const { bucketName } = this.#options;
     const cure =
       bucketInEndpoint(this.#options) ?? "blocks_storage.s3.endpoint must not include a bucket";
-    const reason = `the server takes the bucket's name for that of an object (NoSuchKey); ${cure}. Objects written with this endpoint are in the folder ${bucketName}/: move them up, or keep them there with blocks_storage.storage_prefix`;
+    const { bucketName: folder } = this.#options;
+    const keep = /^[a-z0-9]+$/.test(folder)
+      ? ", or keep them there with blocks_storage.storage_prefix"
+      : "";
+    const reason = `the server takes the bucket's name for that of an object (NoSuchKey); ${cure}. Objects written with this endpoint are in the folder ${folder}/: move them up${keep}`;
     return refused(this.#bucket, doing, this.#advised(reason, false), failure.cause);
   }
 
