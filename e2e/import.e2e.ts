@@ -6,13 +6,14 @@ import { test } from "node:test";
 import { Writer } from "protobufjs";
 import { request } from "undici";
 import { parse, stringify } from "yaml";
+import { compactAtOnce, compacted, listBlocks } from "./harness/compaction.ts";
 import { temporaryFolder } from "./harness/folder.ts";
 import { LAUNCHER } from "./harness/launcher.ts";
 import { Muninn } from "./harness/muninn.ts";
 import { pollUntil } from "./harness/poll.ts";
 import { Program } from "./harness/program.ts";
 import { Prometheus } from "./harness/prometheus.ts";
-import { HOUR_S, writeBlocks } from "./harness/promtool-blocks.ts";
+import { HOUR_S, INSTANCES, writeBlocks } from "./harness/promtool-blocks.ts";
 import { startHaproxy, startNginx, unlessProxies } from "./harness/proxies.ts";
 import { Api, type Labels, labelKey, type MatrixResult } from "./harness/query.ts";
 import { encodeBody, type Series, WRITE_HEADERS } from "./harness/remote-write.ts";
@@ -130,6 +131,31 @@ test("a running Prometheus is imported through HAProxy and nginx, and its remote
   assert.deepEqual(result, [
     { metric: { ...externalLabels, ...own?.metric }, values: own?.values },
   ]);
+});
+
+test("what is imported again after the compactor has replaced it is stored once", {
+  skip,
+}, async () => {
+  await using folder = await temporaryFolder("import");
+  const source = join(folder.path, "source");
+  await writeBlocks(folder.path, source, { hours: 12, stepS: 60 });
+  const start = (...flags: string[]): Promise<Muninn> =>
+    Muninn.start({ dataDirectory: join(folder.path, "data"), flags });
+  for (let round = 0; round < 2; round++) {
+    await using receiver = await start(UPLOADS, "-compactor.compaction-interval=1h");
+    assert.match(await imported(source, `--url=${receiver.url}`), /Uploaded [1-9]/);
+    await receiver.stop();
+    await using compactor = await start(...compactAtOnce());
+    await compacted(compactor);
+    await pollUntil("the merged blocks to be deleted", 30_000, async () => {
+      const blocks = await listBlocks(compactor, TENANT);
+      const samples = blocks.reduce((sum, { stats }) => sum + stats.numSamples, 0);
+      assert.equal(samples, 2 * INSTANCES * 12 * 60);
+      const names = await readdir(join(folder.path, "data/blocks", TENANT));
+      return names.filter((name) => name.length === 26).length <= 2 || undefined;
+    });
+    await compactor.stop();
+  }
 });
 
 /** Integer histograms in even series, float histograms in odd ones. */

@@ -29,6 +29,12 @@ export function collectLargeGarbage(): void {
   leastBytes = Infinity;
 }
 
+/** For a tool with a memory budget: keeps the young generation from growing to 128 MB. The result collects between its steps. */
+export function frugalCollector(): () => void {
+  setFlagsFromString("--semi-space-growth-factor=1");
+  return collectLargeGarbage;
+}
+
 export function collectGarbage(flavor: "regular" | "last-resort"): void {
   collector()({ type: "major", execution: "sync", flavor });
 }

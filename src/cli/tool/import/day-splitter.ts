@@ -12,7 +12,7 @@ import { type Scratch, Spill } from "./spill.ts";
 
 const DAY_MS = 86_400_000;
 const PART_BYTES_MAX = 48 << 20;
-/** What a label costs while a block is built, beyond its text. */
+/** While a block is built, a label costs this beyond its text, which counts twice. */
 const LABEL_BYTES = 24;
 
 export interface SplitterOptions {
@@ -124,7 +124,8 @@ export class DaySplitter {
         entry.appendPart(data, offset, offset + length);
       }
       this.#spill.append(day, entry);
-      const size = (this.#sizes.get(day) ?? 0) + entry.length + LABEL_BYTES * (labels[0] as number);
+      const labelBytes = labels.length + LABEL_BYTES * (labels[0] as number);
+      const size = (this.#sizes.get(day) ?? 0) + entry.length + labelBytes;
       this.#sizes.set(day, size);
       if (size >= (this.#options.partBytesMax ?? PART_BYTES_MAX)) this.#isFull = true;
     }

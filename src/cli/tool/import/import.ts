@@ -1,6 +1,7 @@
 /** `muninn tool import`: uploads the history of a Prometheus. */
 import { errorMessage } from "../../../base/errors.ts";
 import { randomId } from "../../../base/random.ts";
+import { frugalCollector } from "../../../sys/collect-garbage.ts";
 import { realPath } from "../../../sys/real-path.ts";
 import { SystemRandom } from "../../../sys/system-random.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
@@ -43,10 +44,15 @@ const FLAGS = {
   "work-dir": { type: "string" },
 } as const;
 
+interface TestOptions {
+  readonly partBytesMax?: number;
+  readonly collectGarbage?: () => void;
+}
+
 export async function importTool(
   argv: readonly string[],
   machine: CommandMachine,
-  { partBytesMax }: { readonly partBytesMax?: number } = {},
+  { partBytesMax, collectGarbage = frugalCollector() }: TestOptions = {},
 ): Promise<ExitCode> {
   const { values, positionals } = parseFlags({
     args: [...argv],
@@ -70,12 +76,13 @@ export async function importTool(
     const paths = await Promise.all(positionals.map((path) => realPath(path)));
     await checkWorkDirectory(workDirectory, paths, machine);
     const random = new SystemRandom();
+    const newPath = (): string => `${workDirectory}/muninn-import-${randomId(random)}`;
     const job = {
       sources,
       identity: [paths, tenant],
       labels,
       client: new UploadClient({ url, tenant, http }, machine),
-      scratch: { files, newPath: () => `${workDirectory}/muninn-import-${randomId(random)}` },
+      scratch: { files, newPath, collectGarbage },
       workDirectory,
       isDryRun: values["dry-run"],
       skipsCorrupt: values["skip-corrupt"],

@@ -4,7 +4,13 @@ import { OpError } from "../../../base/errors.ts";
 import { withoutOwnLabels } from "../../../blocks/own-labels.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { harmless, tableLines } from "../table.ts";
-import { type Counts, sizeBytesOf, splitBlock, verifyBlock } from "./block-series.ts";
+import {
+  type Counts,
+  type OnProgress,
+  sizeBytesOf,
+  splitBlock,
+  verifyBlock,
+} from "./block-series.ts";
 import type { ExternalLabels } from "./external-labels.ts";
 import { Progress, timeText } from "./progress.ts";
 import { compareCounts, damageText } from "./report.ts";
@@ -122,6 +128,7 @@ export class Importer {
     for (const { spill, log } of this.#heads) {
       const counts = { series: 0, samples: 0 };
       for (const key of spill.keys) {
+        this.#job.scratch.collectGarbage();
         for (const { samples } of replayPartition(await spill.read(key))) {
           counts.series++;
           counts.samples += samples.times.length;
@@ -215,7 +222,10 @@ export class Importer {
     const corrupt = sources.flatMap(({ damaged }) => damaged);
     for (const block of blocks) {
       try {
-        this.#verified.set(block, await verifyBlock(block, progress.next(sizeBytesOf(block))));
+        this.#verified.set(
+          block,
+          await verifyBlock(block, this.#next(progress, sizeBytesOf(block))),
+        );
       } catch (error) {
         if (!(error instanceof OpError)) throw error;
         const { minTimeMs, maxTimeMs } = block.meta;
@@ -232,7 +242,7 @@ export class Importer {
       const spill = new Spill(scratch);
       const log = new WalPartitions(head, spill);
       this.#heads.push({ head, spill, log });
-      await log.read(progress.next(logBytesOf(head)));
+      await log.read(this.#next(progress, logBytesOf(head)));
       if (log.damage !== undefined) this.#omit(damageText(head, log.damage, this.#nowMs));
       else if (log.orphans > 0) {
         this.#machine.err(
@@ -240,14 +250,27 @@ export class Importer {
         );
       }
     }
-    this.#warnOfLimits();
+    this.#checkOldest();
   }
 
-  #warnOfLimits(): void {
+  #next(progress: Progress, sizeBytes: number): OnProgress {
+    const report = progress.next(sizeBytes);
+    return (share) => {
+      this.#job.scratch.collectGarbage();
+      report(share);
+    };
+  }
+
+  #checkOldest(): void {
     const oldestMs = minOf([
       ...this.#job.sources.flatMap(({ blocks }) => blocks.map(({ meta }) => meta.minTimeMs)),
       ...this.#heads.map(({ log }) => log.minTimeMs),
     ]);
+    if (oldestMs === Infinity && this.#omissions.length === 0) {
+      throw new CommandError(
+        "the source has no Prometheus blocks and no samples in a Prometheus WAL; name Prometheus' --storage.tsdb.path",
+      );
+    }
     const warnings = this.#limits ? limitWarnings(this.#limits, oldestMs, this.#nowMs) : [];
     for (const warning of warnings) this.#machine.err(`warning: ${warning}`);
   }
@@ -259,7 +282,7 @@ export class Importer {
     const sizeBytes = totalBytes([...this.#verified.keys()], heads);
     const progress = new Progress("Uploading", sizeBytes, this.#machine);
     for (const { head, spill } of this.#heads) {
-      const onProgress = progress.next(logBytesOf(head));
+      const onProgress = this.#next(progress, logBytesOf(head));
       const { tally } = await sender.send(this.#labels, async (splitter) => {
         const { keys } = spill;
         for (const [index, key] of keys.entries()) {
@@ -275,7 +298,7 @@ export class Importer {
       await spill.clear();
     }
     for (const [block, { samples }] of this.#verified) {
-      const onProgress = progress.next(sizeBytesOf(block));
+      const onProgress = this.#next(progress, sizeBytesOf(block));
       // The API does not carry the external labels that Thanos gives a block.
       const own = Object.entries(withoutOwnLabels(block.meta.thanos?.labels ?? {}));
       const labels = new Map([...own.filter(([, value]) => value !== ""), ...this.#labels]);

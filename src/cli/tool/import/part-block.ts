@@ -39,7 +39,9 @@ export class PartBlocks {
   }
 
   async build(part: Uint8Array, external: ExternalLabels): Promise<PartBlock> {
+    this.#scratch.collectGarbage();
     const series = new PartSeries(part, external);
+    this.#scratch.collectGarbage();
     const directory = this.#scratch.newPath();
     const writer = await BlockWriter.create(this.#scratch.files, directory, {
       segmentBytesMax: SEGMENT_BYTES_MAX,
@@ -56,6 +58,7 @@ export class PartBlocks {
         minTimeMs = Math.min(minTimeMs, minOf(set.chunkMinTimesMs));
         maxTimeMs = Math.max(maxTimeMs, maxOf(set.chunkMaxTimesMs) + 1);
         await writer.add(merged);
+        this.#scratch.collectGarbage();
       }
       const meta = await writer.finish({
         ulid: "",

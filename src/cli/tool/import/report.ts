@@ -54,8 +54,7 @@ export function compareCounts(
 export function explained(error: unknown, workDirectory: string): unknown {
   const { code, syscall, message } = error as NodeJS.ErrnoException;
   if (error instanceof CommandError || typeof code !== "string") return error;
-  const isWrite = ["ENOSPC", "EDQUOT", "EROFS", "EACCES"].includes(code);
-  if (isWrite) {
+  if (code === "ENOSPC" || code === "EDQUOT" || message.includes("/muninn-import-")) {
     return new CommandError(
       `cannot write to ${workDirectory}: ${message}; pass another --work-dir`,
     );

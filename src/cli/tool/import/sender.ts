@@ -1,14 +1,10 @@
 /** Sends the series of one block or WAL. It builds the next block while the server takes the last. */
-import { collectGarbage } from "../../../sys/collect-garbage.ts";
 import { DaySplitter, type SplitterOptions } from "./day-splitter.ts";
 import type { ExternalLabels } from "./external-labels.ts";
 import { type PartBlock, PartBlocks } from "./part-block.ts";
 import { emptyTally, type Tally } from "./resume-file.ts";
 import type { Scratch } from "./spill.ts";
 import type { UploadClient } from "./upload-client.ts";
-
-/** V8 would keep the buffers of several such parts. */
-const COLLECTED_PART_BYTES_MIN = 4 << 20;
 
 export interface Sent {
   readonly tally: Tally;
@@ -39,11 +35,8 @@ export class Sender {
     };
     let upload: Promise<void> = Promise.resolve();
     const splitter = new DaySplitter(this.#options, this.#scratch, async (part) => {
-      const isLarge = part.length >= COLLECTED_PART_BYTES_MIN;
-      if (isLarge) collectGarbage("regular");
       const block = await this.#blocks.build(part, labels);
       await upload;
-      if (isLarge) collectGarbage("regular");
       upload = this.#upload(block, sent.tally).then((isStored) => {
         if (isStored) sent.lastUlid = block.meta.ulid;
       });

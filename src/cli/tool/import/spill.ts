@@ -4,16 +4,20 @@ import type { FileHandle, FileSystem } from "../../../base/file-system.ts";
 import { discardFile } from "../../../tsdb/data-remover.ts";
 
 const BUFFERED_BYTES_MAX = 8 << 20;
+const LINK_BYTES = 16;
 
 export interface Scratch {
   readonly files: FileSystem;
   /** An unused path in the work directory. */
   newPath(): string;
+  /** To be called between steps. Left to itself, V8 keeps several times the memory that is in use. */
+  collectGarbage(): void;
 }
 
 interface Group {
-  /** Offset and length of each part in the file. */
-  readonly extents: number[];
+  /** Offset and length of its last extent in the file. Each extent follows those two numbers of the one before. */
+  link: Float64Array;
+  storedBytes: number;
   tail: ByteWriter;
 }
 
@@ -39,7 +43,7 @@ export class Spill {
   append(key: number, entry: ByteWriter): void {
     let group = this.#groups.get(key);
     if (group === undefined) {
-      group = { extents: [], tail: new ByteWriter() };
+      group = { link: new Float64Array(2), storedBytes: 0, tail: new ByteWriter() };
       this.#groups.set(key, group);
     }
     group.tail.appendPart(entry.buffer, 0, entry.length);
@@ -48,28 +52,33 @@ export class Spill {
 
   async flush(): Promise<void> {
     const file = (this.#file ??= await this.#create());
+    const offset = this.#fileBytes;
+    const buffers: Uint8Array[] = [];
     for (const group of this.#groups.values()) {
-      if (group.tail.length === 0) continue;
-      await file.write(group.tail.written, this.#fileBytes);
-      group.extents.push(this.#fileBytes, group.tail.length);
-      this.#fileBytes += group.tail.length;
+      const { link, tail } = group;
+      if (tail.length === 0) continue;
+      buffers.push(new Uint8Array(link.buffer), tail.written);
+      group.link = Float64Array.of(this.#fileBytes, tail.length);
+      group.storedBytes += tail.length;
       group.tail = new ByteWriter();
+      this.#fileBytes += LINK_BYTES + tail.length;
     }
     this.#bufferedBytes = 0;
+    await file.write(buffers, offset);
   }
 
   /** A group's entries in the order of their arrival. */
   async read(key: number): Promise<Uint8Array> {
-    const { extents, tail } = this.#groups.get(key) as Group;
-    const storedBytes = extents.reduce((sum, value, i) => sum + (i % 2) * value, 0);
-    const bytes = new Uint8Array(storedBytes + tail.length);
-    for (let i = 0, at = 0; i < extents.length; i += 2) {
-      const part = bytes.subarray(at, at + (extents[i + 1] as number));
-      await this.#file?.read(part, extents[i] as number);
-      at += part.length;
+    const { link, storedBytes, tail } = this.#groups.get(key) as Group;
+    const bytes = new Uint8Array(LINK_BYTES + storedBytes + tail.length);
+    bytes.set(tail.written, LINK_BYTES + storedBytes);
+    // Backwards, so that each extent overwrites the link that led to it.
+    for (let end = storedBytes, [offset = 0, length = 0] = link; end > 0; ) {
+      end -= length;
+      await this.#file?.read(bytes.subarray(end, end + LINK_BYTES + length), offset);
+      [offset = 0, length = 0] = new Float64Array(bytes.slice(end, end + LINK_BYTES).buffer);
     }
-    bytes.set(tail.written, storedBytes);
-    return bytes;
+    return bytes.subarray(LINK_BYTES);
   }
 
   /** Frees the disk space. The spill can be used again. */

@@ -172,7 +172,10 @@ export class UploadClient {
   #failure(call: Call, answer: HttpAnswer): CommandError {
     const { status } = answer;
     const cure = this.#cure(call, answer);
-    const message = `${call.method} ${this.#url}/api/v1/${call.path}: ${reasonOf(answer)}${cure && `\n${cure}`}`;
+    const request = call.path.includes(UNUSED_ULID)
+      ? `cannot upload to ${this.#url}`
+      : `${call.method} ${this.#url}/api/v1/${call.path}`;
+    const message = `${request}: ${reasonOf(answer)}${cure && `\n${cure}`}`;
     const isRefused = status >= 400 && status < 500 && status !== 404 && status !== 405;
     return isRefused ? new Refusal(message) : new CommandError(message);
   }

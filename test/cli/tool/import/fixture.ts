@@ -117,8 +117,9 @@ export class Rig {
       out: print,
       err: print,
     };
+    const options = { partBytesMax: this.partBytesMax, collectGarbage: () => undefined };
     const all = ["--tenant=t", "--work-dir=work", ...words];
-    const code = await importTool(all, machine, this).catch((error: unknown) => {
+    const code = await importTool(all, machine, options).catch((error: unknown) => {
       if (!(error instanceof CommandError)) throw error;
       print(error.message);
       return 2;

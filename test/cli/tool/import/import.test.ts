@@ -215,6 +215,7 @@ test("a server's default refusal prints its cure, also in a dry run", async () =
 test("plausible arguments work or name their cause", async () => {
   const rig = await rigWithBlocks();
   await rig.write("data/wal/00000000", "");
+  await rig.write("muninn/wal/~wal-id", "");
   await rig.disk.makeDirectory("lib/prometheus");
   await rig.disk.rename("data", "lib/prometheus/data");
   const data = "lib/prometheus/data";
@@ -237,6 +238,7 @@ test("plausible arguments work or name their cause", async () => {
     [[data, `--work-dir=${data}/wal`], 2, /inside the source/],
     [[data, "--work-dir=none"], 2, /--work-dir: .*none/],
     [["lib/promethues"], 2, /lib\/promethues does not exist/],
+    [["muninn"], 2, /no Prometheus blocks and no samples/],
     [["lib"], 2, /did you mean lib\/prometheus\/data\?/],
     [[`${data}/wal`], 2, /did you mean lib\/prometheus\/data\?/],
   ];
