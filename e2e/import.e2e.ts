@@ -125,6 +125,12 @@ test("a running Prometheus is imported through HAProxy and nginx, and its remote
   assert.ok([...expected.values()].some((series) => "histograms" in series));
   assert.deepEqual(await samplesOf(ours, everything, endMs), expected);
 
+  const snapshot = await post(`${prometheus.url}/api/v1/admin/tsdb/snapshot`);
+  const { name } = (JSON.parse(snapshot) as { data: { name: string } }).data;
+  await imported(join(source, "snapshots", name), ...words.slice(1), "--tenant=snapshot");
+  const copy = new Api(`${haproxy.url}/prometheus`, "snapshot");
+  assert.deepEqual(await samplesOf(copy, everything, endMs), expected);
+
   const seam = { startMs: seamMs - 1000, endMs, stepMs: 250 };
   const { result } = await ours.range("count_over_time(up[2s])", seam);
   const [own] = (await theirs.range("count_over_time(up[2s])", seam)).result;

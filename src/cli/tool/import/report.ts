@@ -18,10 +18,10 @@ export function damageText({ directory }: SourceHead, damage: WalDamage, nowMs: 
   return `Samples ${from} to ${to} are left out, in part or whole, because the WAL cannot be read: ${harmless(reason)}
 A running Prometheus still has them. With its --web.enable-admin-api, take a snapshot:
   curl -X POST http://localhost:9090/api/v1/admin/tsdb/snapshot
-and import ${directory}/snapshots/NAME, with the name that it prints.`;
+and import ${directory}/snapshots/NAME, with the name that it prints. Or import again in three hours, when they are in a block.`;
 }
 
-/** Prints the totals. Returns whether the server's counts are those of the source. */
+/** Prints the totals. Returns whether the server has samples, and as many as the source. */
 export function compareCounts(
   tally: Tally,
   isValidated: boolean,
@@ -34,6 +34,10 @@ export function compareCounts(
     out(`Merged ${duplicate} samples of series that the external labels made equal.`);
   }
   const samples = source - duplicate - misdated - expired;
+  if (samples === 0) {
+    err("Nothing was imported.");
+    return false;
+  }
   const isCounted = isValidated && tally.uncounted === 0;
   out(`Source: ${tally.sentSeries} series (counted in each block), ${samples} samples.`);
   if (isCounted) out(`Server: ${tally.storedSeries} series, ${tally.storedSamples} samples.`);

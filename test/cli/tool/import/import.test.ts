@@ -181,6 +181,10 @@ test("what retention would delete is named before the first upload", async () =>
   const firstPost = rig.events.findIndex((line) => line.startsWith("POST"));
   assert.match(rig.events.slice(0, firstPost).join("\n"), warning);
   assert.match(text, /Left out 7 samples that are older.*Server: 2 series, 4 samples/s);
+
+  const expired = await rig.run("data/01HZZZZZZZZZZZZZZZZZZZZZZ3");
+  assert.equal(expired.code, 1);
+  assert.match(expired.text, /Nothing was imported/);
 });
 
 test("samples in the future are left out, and said to be", async () => {
