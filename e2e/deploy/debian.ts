@@ -63,13 +63,20 @@ async function checkLife(run: Run): Promise<void> {
   await pollUntil("the reload", WAIT_MS, () => run("journalctl -u muninn | grep reloading"), 250);
   assert.equal(await property("MainPID"), pid);
 
+  // Unlike a reload, this is quick enough to come before the process can handle it.
+  await run("systemctl restart muninn && systemctl kill --signal=HUP muninn");
+  const restartedPid = await pollUntil("/ready", 30_000, async () => {
+    await run(`${CURL} ${URL}/ready`);
+    return await property("MainPID");
+  });
+
   await run(`sed -i 's/retention_period: 0/retention_period: 2y/' /etc/muninn/muninn.yaml
     dpkg-deb --raw-extract ${FILES}/muninn.deb /next
     sed -i 's/^Version: .*/&+1/' /next/DEBIAN/control
     dpkg-deb -Znone --build /next /next.deb
     rm -r /next
     dpkg -i /next.deb`);
-  assert.notEqual(await property("MainPID"), pid);
+  assert.notEqual(await property("MainPID"), restartedPid);
   await assertKept();
 
   await run("dpkg --remove muninn && test ! -e /usr/bin/muninn");
@@ -88,7 +95,7 @@ async function checkLife(run: Run): Promise<void> {
   await run("dpkg --purge muninn && test ! -e /etc/muninn");
   assert.match(await run("ls /var/lib/muninn/blocks/team-a/*/"), /meta\.json/);
   const log = await run("journalctl -u muninn --output=cat");
-  assert.equal(log.match(/msg=stopped clean=true/g)?.length, 4);
+  assert.equal(log.match(/msg=stopped clean=true/g)?.length, 5);
   assert.doesNotMatch(log, /level=(warn|error)/);
 }
 
