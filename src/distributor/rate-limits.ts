@@ -68,10 +68,7 @@ export class RateLimits {
     const users = this.#users(tenant, items, limits.ingestionRate, nowMs);
     const ratePerSecond = limits.ingestionRate / users;
     const factor = limits.ingestionBurstFactor;
-    const burst =
-      factor >= 1
-        ? (factor * limits.ingestionRate) / this.#distributors()
-        : limits.ingestionBurstSize;
+    const burst = factor >= 1 ? (factor * limits.ingestionRate) / users : limits.ingestionBurstSize;
     const catchUpMs = this.#catchUp.leftMs(nowMs);
     if (state.ingestionLimiter.tryTake(items, { ratePerSecond, burst }, nowMs, catchUpMs)) {
       return undefined;

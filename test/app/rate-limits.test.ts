@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import type { Limits } from "../../src/model/limits.ts";
@@ -55,27 +55,46 @@ test("the rate in the statistics is steady while a batch comes every 15 s [slow]
   }
 });
 
+/** Three, whose appends succeed. */
+async function distributorsWith(t: TestContext, changes: Partial<Limits>) {
+  const { clock, network } = newNetwork();
+  const limits = { ...defaultConfig().limits, ...changes };
+  const members = ["10.0.0.1", "10.0.0.2", "10.0.0.3"].map((id) =>
+    member(id, ["distributor"], {
+      clock,
+      network,
+      join: ["10.0.0.1:7946", "10.0.0.2:7946"],
+      limits,
+    }),
+  );
+  await during(clock, Promise.all(members.map(({ app }) => app.start())));
+  await clock.advance(5_000);
+  const distributors = members.map(({ app }) => {
+    t.mock.method(must(app.parts.appender, "it takes pushes"), "append", async () => []);
+    return must(app.parts.distributor, "it is one");
+  });
+  return { clock, distributors };
+}
+
+test("with a burst factor, the only distributor in use has the whole burst [slow]", async (t) => {
+  const limits = { ingestionRate: 10, ingestionBurstFactor: 2 };
+  const { clock, distributors } = await distributorsWith(t, limits);
+  for (const [samples, status] of [
+    [14, 200],
+    [21, 429],
+  ] as const) {
+    const outcome = await distributors[0]?.push("t", writeBody(...series(samples, clock.nowMs())));
+    assert.equal(outcome?.status, status, outcome?.message);
+    await clock.advance(3_000);
+  }
+});
+
 for (const [kind, changes, requests, samples] of [
   ["ingestion", { ingestionRate: 10, ingestionBurstSize: 20 }, 1, 7],
   ["request", { requestRate: 10, requestBurstSize: 20 }, 7, 1],
 ] as const) {
   test(`the ${kind} rate limit is divided among the distributors that use it [slow]`, async (t) => {
-    const { clock, network } = newNetwork();
-    const limits = { ...defaultConfig().limits, ...changes };
-    const members = ["10.0.0.1", "10.0.0.2", "10.0.0.3"].map((id) =>
-      member(id, ["distributor"], {
-        clock,
-        network,
-        join: ["10.0.0.1:7946", "10.0.0.2:7946"],
-        limits,
-      }),
-    );
-    await during(clock, Promise.all(members.map(({ app }) => app.start())));
-    await clock.advance(5_000);
-    const distributors = members.map(({ app }) => {
-      t.mock.method(must(app.parts.appender, "it takes pushes"), "append", async () => []);
-      return must(app.parts.distributor, "it is one");
-    });
+    const { clock, distributors } = await distributorsWith(t, changes);
     /** Each of these gets 70 % of the limit. Returns the rejections. */
     const load = async (seconds: number, ...used: number[]): Promise<string[]> => {
       const rejections: string[] = [];
