@@ -48,7 +48,7 @@ export class KnownPaths {
     const apiPath = path.slice(Math.max(0, path.search(/\/api\/v1\/|\/federate$|\/-\//)));
     for (const { pattern } of this.#paths.values()) {
       const prefix = /^(.+?)\/api\/v1\/query$/.exec(pattern)?.[1];
-      if (prefix !== undefined && this.methodsOf(prefix + apiPath).length > 0) {
+      if (prefix !== undefined && apiPath !== "/" && this.methodsOf(prefix + apiPath).length > 0) {
         return prefix + apiPath;
       }
     }

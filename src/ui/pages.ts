@@ -101,7 +101,7 @@ export function registerPages(
     hasCardinality: sources.cardinality !== undefined,
   };
   registerAssets(app);
-  registerProbes(app, options.prometheusPrefix, sources);
+  registerProbes(app, options, sources);
   registerStatus(app, frame, sources);
   registerConfiguration(app, sources);
   const configuration = onFirstUse((code) => code.configurationHandler(frame, sources));

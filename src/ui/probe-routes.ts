@@ -12,7 +12,7 @@ const TEXT = "text/plain; charset=utf-8";
 
 export function registerProbes(
   app: FastifyInstance,
-  prometheusPrefix: string,
+  { pathPrefix, prometheusPrefix }: Record<"pathPrefix" | "prometheusPrefix", string>,
   sources: ProbeSources,
 ): void {
   const ready = (reply: FastifyReply, yes: string, notes: readonly string[] = []): string => {
@@ -26,6 +26,11 @@ export function registerProbes(
     app.route({ ...PUBLIC, method: ["GET", "OPTIONS"], url, handler });
   };
   app.options("/", PUBLIC, (_request, reply) => ready(reply, "ready"));
+  if (prometheusPrefix !== "") {
+    // What a Prometheus has at "/".
+    app.options(`${prometheusPrefix}/`, PUBLIC, (_request, reply) => ready(reply, "ready"));
+    app.get(`${prometheusPrefix}/`, PUBLIC, (_request, reply) => reply.redirect(`${pathPrefix}/`));
+  }
   add("/ready", (reply) =>
     ready(
       reply,

@@ -17,7 +17,7 @@ import { during, newApp } from "./app-fixture.ts";
 
 /** What each path must ask for; the first match counts, and all other paths are the operator's. */
 const EXPECTED: readonly (readonly [RegExp, Access])[] = [
-  [/^\/ready$|\/-\/(ready|healthy)$|^\/ui\/|\/status\/buildinfo$/, "public"],
+  [/^\/ready$|^\/prometheus\/$|\/-\/(ready|healthy)$|^\/ui\/|\/status\/buildinfo$/, "public"],
   [/^\/(cardinality|graph)?$/, "page"],
   [/^\/metrics$/, "monitor"],
   [/\/status\/(config|flags|runtimeinfo)$/, "operator"],

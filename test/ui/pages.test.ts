@@ -146,7 +146,11 @@ test("Prometheus' probes and HAProxy's default follow readiness, and health does
     const { server, logger } = pages({ readiness: () => ({ isReady, reasons: [] }) });
     const statusOf = async (method: "GET" | "HEAD" | "OPTIONS", url: string): Promise<number> =>
       (await server.app.inject({ method, url })).statusCode;
-    assert.equal(await statusOf("OPTIONS", "/"), isReady ? 200 : 503);
+    for (const url of ["/", "/prometheus/"]) {
+      assert.equal(await statusOf("OPTIONS", url), isReady ? 200 : 503, url);
+    }
+    const { statusCode, headers } = await server.app.inject("/prometheus/");
+    assert.deepEqual([statusCode, headers.location], [302, "/"]);
     for (const method of ["GET", "HEAD", "OPTIONS"] as const) {
       for (const url of ["/ready", "/-/ready", "/prometheus/-/ready"]) {
         assert.equal(await statusOf(method, url), isReady ? 200 : 503, `${method} ${url}`);
