@@ -48,6 +48,11 @@ export interface PushContext {
   readonly format?: IntakeFormat;
 }
 
+interface Rows {
+  readonly batch: SeriesBatch;
+  readonly standbyRows: ReadonlySet<number>;
+}
+
 const TICK_MS = 1_000;
 /** Idle tenants and oversized buffers are looked for once a minute. */
 const TICKS_PER_CLEANUP = 60;
@@ -101,11 +106,11 @@ export class Distributor {
   }
 
   /** The valid series of an uncompressed body, after relabelling. Nothing is stored or counted. */
-  async rowsOf(tenant: string, body: Uint8Array): Promise<SeriesBatch> {
-    let rows: SeriesBatch | undefined;
+  async rowsOf(tenant: string, body: Uint8Array): Promise<Rows> {
+    let rows: Rows | undefined;
     const request = { tenant, body, format: "1.0-uncompressed" } as const;
     const { message } = await this.#decoder.decode(request, this.#stateOf(tenant), async (push) => {
-      rows = push.batch;
+      rows = { batch: push.batch, standbyRows: this.#haDedup.standbyRows(push) };
       return STORED;
     });
     if (rows === undefined) throw new OpError("push-invalid", message);

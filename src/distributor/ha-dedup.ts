@@ -90,6 +90,19 @@ export class HaDedup {
     };
   }
 
+  /** The rows of replicas that are not elected. Nothing is counted. */
+  standbyRows({ tenant, limits, report: { ha } }: DecodedPush): Set<number> {
+    const rows = new Set<number>();
+    const verdicts = new Map<HaPair, HaVerdict | undefined>();
+    ha?.numbers.forEach((number, row) => {
+      const pair = ha.pairs[number - 1];
+      if (pair === undefined) return;
+      if (!verdicts.has(pair)) verdicts.set(pair, this.#tracker?.decide(tenant, pair, limits));
+      if (verdicts.get(pair) === "drop") rows.add(row);
+    });
+    return rows;
+  }
+
   /** Once a minute: counts of clusters that are followed no more go, and pairs, where they have become too many over time. */
   cleanUp(tenants: Tenants): void {
     this.#cleanups++;

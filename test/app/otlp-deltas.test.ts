@@ -18,6 +18,7 @@ async function setUp(changes: Partial<Limits> = {}, stateBytes?: number) {
   const limits = { ...defaults.limits, otelConvertDeltasToCumulative: true, ...changes };
   const distributor = {
     ...defaults.distributor,
+    haTracker: { ...defaults.distributor.haTracker, enable: limits.acceptHaSamples },
     ...(stateBytes && { otlpDeltaStateSizeBytes: stateBytes }),
   };
   const start = async () => {
@@ -135,6 +136,35 @@ test("a stream is its labels, in any order, and senders with the same labels add
   assert.equal(await samples("c"), "0=0 10=1 20=2 20.001=3");
 });
 
+test("equal points of one request all count, and its retry does not [slow]", async () => {
+  const { send, sum, samples } = await setUp();
+  for (let attempt = 0; attempt < 2; attempt++) {
+    assert.equal(await send(sum(1, 1), sum(1, 1), sum(1, 1)), "200");
+  }
+  assert.equal(await samples("c"), "0=0 10=1 10.001=2 10.002=3");
+});
+
+test("the backlogs of many senders of one series all count, and once [slow]", async () => {
+  const { post, sum, query, clock } = await setUp();
+  const backlog = Array.from({ length: 30 }, (_, step) => sum(70 + step, 1));
+  for (const host of ["a", "b", "c", "d", "e", "a"]) {
+    const { statusCode, body } = await during(clock, post(backlog, { host }));
+    assert.equal(`${statusCode}${body}`, "200", host);
+  }
+  assert.equal((await query("c == 150")).length, 1);
+});
+
+test("the standby of an HA pair is not rejected for lagging behind [slow]", async () => {
+  const { send, sum, samples } = await setUp({ acceptHaSamples: true });
+  const from = (replica: string, step: number): Promise<string> =>
+    send(sum(step, 1, { attributes: attributes({ cluster: "x", __replica__: replica }) }));
+  for (const step of [97, 99]) {
+    assert.equal(await from("a", step), "200");
+    assert.equal(await from("b", step - 1), "200");
+  }
+  assert.equal(await samples("c"), "960=0 970=1 990=2");
+});
+
 test("a request that failed or was rate limited counts once when it comes again [slow]", async (t) => {
   const { send, sum, samples, app, clock } = await setUp({
     ingestionRate: 1,
@@ -205,6 +235,25 @@ test("after a restart sums continue, histograms start from zero, and retries do 
   assert.deepEqual(counts, ["0", "3", "6", "0", "3", "6"]);
   assert.deepEqual(await query("resets(e[1h]) != 1"), []);
 });
+
+for (const kept of ["h_bucket", "h_sum"]) {
+  test(`a retry after a restart counts once if relabelling keeps only ${kept} [slow]`, async () => {
+    const { send, at, samples, restart } = await setUp({
+      metricRelabelConfigs: [{ source_labels: ["__name__"], regex: kept, action: "keep" }],
+    });
+    const histogram = (step: number): object => ({
+      name: "h",
+      histogram: {
+        aggregationTemporality: DELTA,
+        dataPoints: [{ ...at(step), count: 3, sum: 3, explicitBounds: [1], bucketCounts: [3, 0] }],
+      },
+    });
+    for (const step of [1, 2]) assert.equal(await send(histogram(step)), "200");
+    await restart();
+    for (const step of [2, 3]) assert.equal(await send(histogram(step)), "200");
+    assert.equal(await samples(`${kept}{le!="1"}`), "0=0 10=3 20=6 20.001=0 30=3");
+  });
+}
 
 test("a flush before the restart changes nothing [slow]", async () => {
   const { send, sum, samples, flush, restart } = await setUp();

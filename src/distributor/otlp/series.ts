@@ -82,9 +82,9 @@ export class SeriesWriter {
   }
 
   /** The point's value alone, whatever its kind. */
-  writeFloat(family: Family, point: DataPoint, suffix: Suffix): void {
+  writeFloat(family: Family, point: DataPoint): void {
     this.#labelsStart = -1;
-    this.#total(family, point, suffix, point.value ?? 0);
+    this.#total(family, point, "", point.value ?? 0);
   }
 
   writeTargetInfo(labels: Uint8Array, timesMs: Iterable<number>): void {

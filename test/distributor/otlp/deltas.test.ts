@@ -91,6 +91,16 @@ test("a retry from before the remembered points is rejected, not counted", () =>
   assert.deepEqual([again.undecidable, again.samples, again.state.total?.value], [6, [], 70]);
 });
 
+test("a stream remembers at most 1,024 points, however recent", () => {
+  const points = Array.from({ length: 1100 }, (_, fingerprint) => ({
+    point: pointAt(0, sumTotal(1)),
+    fingerprint,
+  }));
+  const family = { kind: "sum", isCounter: true } as const;
+  const { state } = advance(undefined, undefined, { family, points });
+  assert.deepEqual([state.fingerprints.length, state.total?.value], [1024, 1100]);
+});
+
 test("exponential histograms of any scales add up to at most 160 buckets, and the scale never rises", () => {
   const indexOf = (value: number, scale: number): number =>
     Math.ceil(Math.log2(value) * 2 ** scale) - 1;

@@ -38,13 +38,20 @@ export interface Converted {
   readonly hasStoredBefore?: boolean;
 }
 
+/** By the streams' numbers. */
+interface Probed {
+  readonly stored: readonly (StoredSample | undefined)[];
+  /** Those with a stored sample whose sender is not the elected one of its HA pair. */
+  readonly ofStandby: ReadonlySet<number>;
+}
+
 /** Behind earlier requests for the same streams. */
 export const WAIT_MAX_MS = 5_000;
 const STREAMS_PER_TURN = 1_000;
 /** Ingesters skip a stored sample that equals the probe's, so its value is one that no counter has. */
 const PROBE_FRACTION = 1 / Math.PI;
 const UNDECIDABLE =
-  "the delta is older than the series' stored total, and it is no longer known whether that includes it. This happens to a late retry after a restart, a change of distributors or more than 64 later points, or when -distributor.otlp-delta-state-size is too small";
+  "the delta is older than the series' stored total, and it is no longer known whether that includes it. This happens to a late retry after a restart, a change of distributors or 10 minutes of later points, or when -distributor.otlp-delta-state-size is too small";
 
 export class DeltaConverter {
   readonly #deps: ConverterDependencies;
@@ -95,7 +102,7 @@ export class DeltaConverter {
     keys: readonly string[],
     push: (body: Buffer) => Promise<PushOutcome>,
   ): Promise<Converted> {
-    const stored = await this.#storedSamples(tenant, deltas);
+    const { stored, ofStandby } = await this.#probe(tenant, deltas);
     const writer = deltas.newWriter();
     const states = new Map<string, StreamState>();
     let omission: Omission | undefined;
@@ -105,10 +112,12 @@ export class DeltaConverter {
       const { state, samples, undecidable } = advance(this.#states.get(key), stored[at], stream);
       states.set(key, state);
       writer.write(stream, samples);
-      hasStoredBefore ||= samples.length === 0 && undecidable < stream.points.length;
-      if (undecidable > 0) {
+      // What the standby of an HA pair sends is dropped anyway.
+      const rejected = ofStandby.has(at) ? 0 : undecidable;
+      hasStoredBefore ||= samples.length === 0 && rejected < stream.points.length;
+      if (rejected > 0) {
         omission ??= { points: 0, text: `metric ${shownName(stream)}: ${UNDECIDABLE}` };
-        omission.points += undecidable;
+        omission.points += rejected;
       }
       if ((at + 1) % STREAMS_PER_TURN === 0) await this.#deps.pause();
     }
@@ -125,11 +134,8 @@ export class DeltaConverter {
     return { outcome, omission, hasStoredBefore };
   }
 
-  /** By stream. Only the decoder knows a series after relabelling, so each probe carries its stream's number through it. */
-  async #storedSamples(
-    tenant: string,
-    deltas: RequestDeltas,
-  ): Promise<(StoredSample | undefined)[]> {
+  /** Only the decoder knows a series after relabelling, so each probe carries its stream's number through it. */
+  async #probe(tenant: string, deltas: RequestDeltas): Promise<Probed> {
     const { distributor, lastSamples } = this.#deps;
     const { streams } = deltas;
     // With a margin, since time passes until it is checked.
@@ -140,9 +146,10 @@ export class DeltaConverter {
       const timeMs = Math.max(firstMs - LOOK_BACK_MS, validFromMs);
       writer.writeProbe(stream, timeMs, at + PROBE_FRACTION);
     }
-    const batch = await distributor.rowsOf(tenant, writer.body());
-    const found: (StoredSample | undefined)[] = streams.map(() => undefined);
-    if (batch.seriesCount === 0) return found;
+    const { batch, standbyRows } = await distributor.rowsOf(tenant, writer.body());
+    const stored: (StoredSample | undefined)[] = streams.map(() => undefined);
+    const ofStandby = new Set<number>();
+    if (batch.seriesCount === 0) return { stored, ofStandby };
     for (const [row, last] of (await lastSamples(tenant, batch)).entries()) {
       if (last === undefined) continue;
       const [value = Number.NaN] = last.message
@@ -150,10 +157,12 @@ export class DeltaConverter {
         : new Float64Array(BigInt64Array.of(last.bits).buffer);
       const [from, to] = [batch.sampleOffsets[row], batch.sampleOffsets[row + 1]];
       for (const probe of batch.values.subarray(from, to)) {
-        found[Math.floor(probe)] = { timeMs: Number(last.time), value };
+        const [at, timeMs] = [Math.floor(probe), Number(last.time)];
+        if (timeMs > (stored[at]?.timeMs ?? -Infinity)) stored[at] = { timeMs, value };
+        if (standbyRows.has(row)) ofStandby.add(at);
       }
     }
-    return found;
+    return { stored, ofStandby };
   }
 }
 

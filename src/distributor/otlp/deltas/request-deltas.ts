@@ -25,7 +25,7 @@ export interface RequestStream extends DeltaStream {
 
 export interface StreamWriter {
   write(stream: RequestStream, samples: readonly Sample[]): void;
-  /** One float in a series that the stream always has. */
+  /** One float in its series. Of a classic histogram: in `_sum`, `_count` and the last bucket, since relabelling may keep only one. */
   writeProbe(stream: RequestStream, timeMs: number, value: number): void;
   /** A remote write request. */
   body(): Buffer;
@@ -47,6 +47,8 @@ export class RequestDeltas {
   readonly #options: Options;
   readonly #scratch: ProtoWriter;
   readonly #streams = new Map<string, RequestStream>();
+  /** By hash of a point: how often it has occurred. */
+  readonly #occurrences = new Map<number, number>();
   #source: { readonly scope: Scope; readonly digest: Buffer } | undefined;
   #heldBytes = 0;
 
@@ -87,8 +89,12 @@ export class RequestDeltas {
       this.#streams.set(key, stream);
     }
     // Senders that differ only in attributes that are no labels add to one stream.
-    const bytes = Buffer.concat([this.#digestOf(resource, scope), this.#reader.slice(span)]);
-    stream.points.push({ point, fingerprint: hash("sha256", bytes, "buffer").readUIntLE(0, 6) });
+    const bytes = [this.#digestOf(resource, scope), Buffer.from(key), this.#reader.slice(span)];
+    const own = hash("sha256", Buffer.concat(bytes), "buffer").readUIntLE(0, 6);
+    // Equal points in one request are no retry: a processor has removed the attribute in which they differed.
+    const earlier = this.#occurrences.get(own) ?? 0;
+    this.#occurrences.set(own, earlier + 1);
+    stream.points.push({ point, fingerprint: own + earlier });
   }
 
   newWriter(): StreamWriter {
@@ -123,8 +129,12 @@ export class RequestDeltas {
       },
       writeProbe: (stream, timeMs, value) => {
         current = stream;
-        const suffix = this.#formOf(stream.family) === "classic" ? "_count" : "";
-        series.writeFloat(stream.family, pointOf({ timeMs, total: sumTotal(value) }), suffix);
+        const point = pointOf({ timeMs, total: sumTotal(value) });
+        if (this.#formOf(stream.family) !== "classic") series.writeFloat(stream.family, point);
+        else {
+          const distribution = { ...point.distribution, count: value };
+          series.write(stream.family, { ...point, distribution });
+        }
       },
       body: () => out.written,
     };

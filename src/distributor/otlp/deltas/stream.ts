@@ -58,8 +58,10 @@ export interface Step {
 
 /** How far before a stream's points its last stored sample is looked for. */
 export const LOOK_BACK_MS = 3_600_000;
-/** The Collector retries for 5 minutes: these are twice that, at an interval of 10 s. */
-const REMEMBERED_POINTS = 64;
+/** The Collector retries for 5 minutes. A series with many senders gets many points in that time. */
+const REMEMBERED_MS = 10 * 60_000;
+const REMEMBERED_POINTS_MIN = 64;
+const REMEMBERED_POINTS_MAX = 1_024;
 /** After such a pause the old total is repeated, since `increase` needs a sample before the new one. */
 const PAUSE_MS = 30_000;
 const INTERVAL_MAX_MS = 5 * 60_000;
@@ -110,7 +112,9 @@ export function advance(
     lastMs = Math.max(point.timeMs, lastMs + 1);
     samples.push({ timeMs: lastMs, total });
   }
-  const dropped = Math.max(0, timesMs.length - REMEMBERED_POINTS);
+  let dropped = Math.max(0, timesMs.length - REMEMBERED_POINTS_MAX);
+  const droppedMax = timesMs.length - REMEMBERED_POINTS_MIN;
+  while (dropped < droppedMax && (timesMs[dropped] as number) < lastMs - REMEMBERED_MS) dropped++;
   const next: StreamState = {
     ...state,
     total,
