@@ -13,7 +13,7 @@ import { countExtras, countIntake, countRejected } from "./accounting.ts";
 import { type Admission, Inflight } from "./admission.ts";
 import { Decoder, type DecoderDependencies } from "./decoder.ts";
 import type { ExtrasStore } from "./extras-store.ts";
-import { HaDedup } from "./ha-dedup.ts";
+import { HaDedup, type Replica } from "./ha-dedup.ts";
 import type { RowGroup } from "./ha-tracker/failover-rows.ts";
 import { type ValidTimes, validTimes } from "./intake-limits.ts";
 import { instanceLimitText } from "./messages.ts";
@@ -48,9 +48,10 @@ export interface PushContext {
   readonly format?: IntakeFormat;
 }
 
-interface Rows {
+export interface Rows {
   readonly batch: SeriesBatch;
-  readonly standbyRows: ReadonlySet<number>;
+  /** By row, for those of HA pairs. */
+  readonly replicas: ReadonlyMap<number, Replica>;
 }
 
 const TICK_MS = 1_000;
@@ -110,7 +111,7 @@ export class Distributor {
     let rows: Rows | undefined;
     const request = { tenant, body, format: "1.0-uncompressed" } as const;
     const { message } = await this.#decoder.decode(request, this.#stateOf(tenant), async (push) => {
-      rows = { batch: push.batch, standbyRows: this.#haDedup.standbyRows(push) };
+      rows = { batch: push.batch, replicas: this.#haDedup.replicasOf(push) };
       return STORED;
     });
     if (rows === undefined) throw new OpError("push-invalid", message);

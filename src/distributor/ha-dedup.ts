@@ -15,6 +15,11 @@ const CLEANUPS_PER_NEW_PAIRS = 30;
 
 const ALL_ROWS: readonly RowGroup[] = [{ kept: undefined, isFailover: false }];
 
+export interface Replica {
+  readonly name: string;
+  readonly isStandby: boolean;
+}
+
 export class HaDedup {
   readonly #tracker: HaTracker | undefined;
   readonly #kernel: IntakeKernel;
@@ -90,17 +95,21 @@ export class HaDedup {
     };
   }
 
-  /** The rows of replicas that are not elected. Nothing is counted. */
-  standbyRows({ tenant, limits, report: { ha } }: DecodedPush): Set<number> {
-    const rows = new Set<number>();
-    const verdicts = new Map<HaPair, HaVerdict | undefined>();
+  /** By row, for those of HA pairs. Nothing is counted. */
+  replicasOf({ tenant, limits, report: { ha } }: DecodedPush): Map<number, Replica> {
+    const byRow = new Map<number, Replica>();
+    const byPair = new Map<HaPair, Replica>();
     ha?.numbers.forEach((number, row) => {
       const pair = ha.pairs[number - 1];
       if (pair === undefined) return;
-      if (!verdicts.has(pair)) verdicts.set(pair, this.#tracker?.decide(tenant, pair, limits));
-      if (verdicts.get(pair) === "drop") rows.add(row);
+      const replica = byPair.get(pair) ?? {
+        name: pair.replica,
+        isStandby: this.#tracker?.decide(tenant, pair, limits) === "drop",
+      };
+      byPair.set(pair, replica);
+      byRow.set(row, replica);
     });
-    return rows;
+    return byRow;
   }
 
   /** Once a minute: counts of clusters that are followed no more go, and pairs, where they have become too many over time. */

@@ -136,6 +136,31 @@ test("a stream is its labels, in any order, and senders with the same labels add
   assert.equal(await samples("c"), "0=0 10=1 20=2 20.001=3");
 });
 
+test("streams that relabelling merges add up, in one request or in concurrent ones [slow]", async () => {
+  const { send, sum, at, samples, post, clock, query } = await setUp({ dropLabels: ["pod"] });
+  const of = (pod: string, step: number, value: number): object[] => {
+    const fields = { attributes: attributes({ pod }) };
+    const counts = { count: value, explicitBounds: [1], bucketCounts: [value, 0] };
+    const dataPoints = [{ ...at(step), ...fields, ...counts }];
+    const histogram = { aggregationTemporality: DELTA, dataPoints };
+    return [sum(step, value, fields), { name: "h", histogram }];
+  };
+  for (let attempt = 0; attempt < 2; attempt++) {
+    assert.equal(await send(...of("a", 1, 5), ...of("b", 1, 5), ...of("c", 2, 1)), "200");
+  }
+  assert.equal(await samples("c"), "0=0 10=5 10.001=10 20=11");
+  const requests = [of("a", 4, 100), of("b", 3, 10), of("a", 4, 100), of("c", 4, 1000)];
+  const answers = await during(clock, Promise.all(requests.map((one) => post(one))));
+  assert.deepEqual(
+    new Set(answers.map(({ statusCode, body }) => statusCode + body)),
+    new Set(["200"]),
+  );
+  for (const series of ["c", 'h_bucket{le="1"}']) {
+    assert.match(await samples(series), /=1121$/);
+    assert.deepEqual(await query(`resets(${series}[1h]) > 0`), []);
+  }
+});
+
 test("equal points of one request all count, and its retry does not [slow]", async () => {
   const { send, sum, samples } = await setUp();
   for (let attempt = 0; attempt < 2; attempt++) {

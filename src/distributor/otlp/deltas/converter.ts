@@ -9,14 +9,9 @@ import type { Distributor } from "../../distributor.ts";
 import { newDeltaMetrics } from "../../metrics.ts";
 import type { PushOutcome } from "../../push-outcome.ts";
 import type { Omission } from "../translate.ts";
+import { type Probed, probeBody, probedStreams, storedSampleOf } from "./probe.ts";
 import type { RequestDeltas, RequestStream } from "./request-deltas.ts";
-import {
-  advance,
-  LOOK_BACK_MS,
-  type StoredSample,
-  type StreamState,
-  sizeBytesOf,
-} from "./stream.ts";
+import { advance, type StreamState, sizeBytesOf } from "./stream.ts";
 
 export interface ConverterDependencies {
   readonly clock: Clock;
@@ -38,18 +33,9 @@ export interface Converted {
   readonly hasStoredBefore?: boolean;
 }
 
-/** By the streams' numbers. */
-interface Probed {
-  readonly stored: readonly (StoredSample | undefined)[];
-  /** Those with a stored sample whose sender is not the elected one of its HA pair. */
-  readonly ofStandby: ReadonlySet<number>;
-}
-
 /** Behind earlier requests for the same streams. */
 export const WAIT_MAX_MS = 5_000;
 const STREAMS_PER_TURN = 1_000;
-/** Ingesters skip a stored sample that equals the probe's, so its value is one that no counter has. */
-const PROBE_FRACTION = 1 / Math.PI;
 const UNDECIDABLE =
   "the delta is older than the series' stored total, and it is no longer known whether that includes it. This happens to a late retry after a restart, a change of distributors or 10 minutes of later points, or when -distributor.otlp-delta-state-size is too small";
 
@@ -77,8 +63,12 @@ export class DeltaConverter {
     deltas: RequestDeltas,
     push: (body: Buffer) => Promise<PushOutcome>,
   ): Promise<Converted> {
-    const { clock } = this.#deps;
-    const keys = deltas.streams.map(({ key }) => `${key}${tenant}`);
+    const { clock, distributor } = this.#deps;
+    // With a margin, since time passes until it is checked.
+    const validFromMs = Math.max(1, distributor.validTimesOf(tenant).minTimeMs + WAIT_MAX_MS);
+    const rows = await distributor.rowsOf(tenant, probeBody(deltas, validFromMs));
+    const probed = probedStreams(deltas, rows);
+    const keys = probed.streams.map(({ key }) => `${key}${tenant}`);
     const earlier = new Set(keys.flatMap((key) => this.#turns.get(key) ?? []));
     const end = Promise.withResolvers<void>();
     for (const key of keys) this.#turns.set(key, end.promise);
@@ -89,7 +79,7 @@ export class DeltaConverter {
         const text = `earlier requests for the same delta streams took more than ${WAIT_MAX_MS} ms`;
         throw new OpError("unavailable", text);
       }
-      return await this.#convert(tenant, deltas, keys, push);
+      return await this.#convert(tenant, deltas, { ...probed, keys }, push);
     } finally {
       for (const key of keys) if (this.#turns.get(key) === end.promise) this.#turns.delete(key);
       end.resolve();
@@ -99,21 +89,22 @@ export class DeltaConverter {
   async #convert(
     tenant: string,
     deltas: RequestDeltas,
-    keys: readonly string[],
+    { batch, streams, keys }: Probed & { readonly keys: readonly string[] },
     push: (body: Buffer) => Promise<PushOutcome>,
   ): Promise<Converted> {
-    const { stored, ofStandby } = await this.#probe(tenant, deltas);
+    const last = batch.seriesCount === 0 ? [] : await this.#deps.lastSamples(tenant, batch);
     const writer = deltas.newWriter();
     const states = new Map<string, StreamState>();
     let omission: Omission | undefined;
     let hasStoredBefore = false;
-    for (const [at, stream] of deltas.streams.entries()) {
+    for (const [at, stream] of streams.entries()) {
       const key = keys[at] as string;
-      const { state, samples, undecidable } = advance(this.#states.get(key), stored[at], stream);
+      const stored = storedSampleOf(stream, last);
+      const { state, samples, undecidable } = advance(this.#states.get(key), stored, stream);
       states.set(key, state);
       writer.write(stream, samples);
       // What the standby of an HA pair sends is dropped anyway.
-      const rejected = ofStandby.has(at) ? 0 : undecidable;
+      const rejected = stream.isStandby ? 0 : undecidable;
       hasStoredBefore ||= samples.length === 0 && rejected < stream.points.length;
       if (rejected > 0) {
         omission ??= { points: 0, text: `metric ${shownName(stream)}: ${UNDECIDABLE}` };
@@ -132,37 +123,6 @@ export class DeltaConverter {
       this.#states.set(key, { ...state, unconfirmed, hasFailed });
     }
     return { outcome, omission, hasStoredBefore };
-  }
-
-  /** Only the decoder knows a series after relabelling, so each probe carries its stream's number through it. */
-  async #probe(tenant: string, deltas: RequestDeltas): Promise<Probed> {
-    const { distributor, lastSamples } = this.#deps;
-    const { streams } = deltas;
-    // With a margin, since time passes until it is checked.
-    const validFromMs = Math.max(1, distributor.validTimesOf(tenant).minTimeMs + WAIT_MAX_MS);
-    const writer = deltas.newWriter();
-    for (const [at, stream] of streams.entries()) {
-      const firstMs = stream.points.reduce((ms, { point }) => Math.min(ms, point.timeMs), Infinity);
-      const timeMs = Math.max(firstMs - LOOK_BACK_MS, validFromMs);
-      writer.writeProbe(stream, timeMs, at + PROBE_FRACTION);
-    }
-    const { batch, standbyRows } = await distributor.rowsOf(tenant, writer.body());
-    const stored: (StoredSample | undefined)[] = streams.map(() => undefined);
-    const ofStandby = new Set<number>();
-    if (batch.seriesCount === 0) return { stored, ofStandby };
-    for (const [row, last] of (await lastSamples(tenant, batch)).entries()) {
-      if (last === undefined) continue;
-      const [value = Number.NaN] = last.message
-        ? []
-        : new Float64Array(BigInt64Array.of(last.bits).buffer);
-      const [from, to] = [batch.sampleOffsets[row], batch.sampleOffsets[row + 1]];
-      for (const probe of batch.values.subarray(from, to)) {
-        const [at, timeMs] = [Math.floor(probe), Number(last.time)];
-        if (timeMs > (stored[at]?.timeMs ?? -Infinity)) stored[at] = { timeMs, value };
-        if (standbyRows.has(row)) ofStandby.add(at);
-      }
-    }
-    return { stored, ofStandby };
   }
 }
 

@@ -13,7 +13,7 @@ import type { DeltaPoint, DeltaStream, Sample } from "./stream.ts";
 import { sumTotal } from "./totals.ts";
 
 export interface RequestStream extends DeltaStream {
-  /** Equal for the same series of a tenant. */
+  /** Equal for the same labels of a tenant. */
   readonly key: string;
   readonly family: Family;
   readonly points: DeltaPoint[];
