@@ -2,7 +2,6 @@ import { randomUUID } from "node:crypto";
 import {
   type FileHandle,
   link,
-  mkdir,
   open,
   readdir,
   readFile,
@@ -17,6 +16,7 @@ import { dirname, join } from "node:path";
 import { OpError } from "../base/errors.ts";
 import { withPath } from "./error-path.ts";
 import { isFileLocked, lockEmptyFile } from "./file-lock.ts";
+import { makeDirectory } from "./make-directory.ts";
 
 /**
  * A lock file that keeps two processes from one data folder. It names its holder, who keeps a kernel lock on it (file-lock.ts);
@@ -56,7 +56,7 @@ const held = new Map<string, Promise<AsyncDisposable>>();
 
 /** Throws OpError "data-dir-locked" if a living process has the folder. Makes the folder if it is missing. */
 export async function lockDataDirectory(directory: string): Promise<DataDirLock> {
-  await mkdir(directory, { recursive: true });
+  await makeDirectory(directory);
   const path = join(directory, NAME);
   const key = await realpath(directory);
   if (held.has(key)) throw lockedError(path, { pid: process.pid, host: hostname() });

@@ -1,7 +1,6 @@
 import { constants } from "node:fs";
 import {
   lstat,
-  mkdir,
   open,
   readdir,
   readFile,
@@ -23,6 +22,7 @@ import type {
 } from "../base/file-system.ts";
 import { type Descriptor, DescriptorPool } from "./descriptor-pool.ts";
 import { withPath } from "./error-path.ts";
+import { makeDirectory } from "./make-directory.ts";
 import { openFilesMax } from "./process-limits.ts";
 
 /** Leaves most of the process's descriptors to sockets and to the pools of other threads. */
@@ -52,7 +52,7 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async makeDirectory(path: string): Promise<void> {
-    await mkdir(path, { recursive: true });
+    await makeDirectory(path);
   }
 
   async list(path: string): Promise<string[]> {

@@ -187,3 +187,7 @@ test("memory: a full disk takes what fits", async () => {
   await file.write(bytes("defg"), 3);
   assert.equal(text(await files.readFile("/f")), "XYZdefg");
 });
+
+test("node: a directory that cannot be made below an existing one is an error, not a wait", async () => {
+  await assert.rejects(new NodeFileSystem().makeDirectory("/proc/muninn/a"), { code: "ENOENT" });
+});
