@@ -169,12 +169,19 @@ export class Importer {
       err(
         `warning: cannot read the tenant's limits at /api/v1/user_limits (${reason}), so check yourself that its retention keeps this history`,
       );
+      if (this.#labels.has("__replica__")) {
+        err(
+          "warning: without the limits, the label __replica__ is kept. If the tenant has accept_ha_samples, pass --external-label=__replica__=, or this history will not join its live series",
+        );
+      }
       return;
     }
     const replica = replicaLabel(this.#limits, this.#labels);
     if (replica === undefined) return;
     this.#labels.delete(replica);
-    err(`The label ${harmless(replica)} is left out, as the server removes it from pushes.`);
+    err(
+      `The label ${harmless(replica)} is left out, as the server removes it from pushes. Import only one replica of the pair: the samples of both would be stored, and counted twice.`,
+    );
   }
 
   /** Newest first, so that recent dashboards work early. */
@@ -186,6 +193,12 @@ export class Importer {
         ? harmless(`External labels: ${labels.join(", ")}`)
         : "No external labels are added. If Prometheus has some, pass --prometheus-config, or this history will not join its live series.",
     );
+    const servers = this.#job.sources.flatMap(({ head }) => head?.directory ?? []);
+    if (servers.length > 1) {
+      err(
+        `warning: ${harmless(servers.join(", "))} are of different Prometheus servers and get the same external labels, so the samples of series that they share are mixed. Import each by itself, with its own labels`,
+      );
+    }
     const all = this.#job.sources.flatMap(({ blocks }) => blocks);
     const endMs = this.#limits === undefined ? -Infinity : expiryMs(this.#limits, this.#nowMs);
     const wanted = all.filter(({ directory, meta }) => {

@@ -14,6 +14,7 @@ const PROBE_TIMEOUT_MS = 30_000;
 const RETRIES_MS = [1_000, 2_000, 4_000, 8_000, 15_000, 30_000, 60_000];
 /** For a turn to be validated, and for the validation. One that was interrupted resumes after five minutes. */
 const WAIT_MS_MAX = 30 * 60_000;
+const SILENT_WAIT_MS_MAX = 30_000;
 const POLL_MS_MAX = 1_000;
 const CLOCK_LAG_MS_MAX = 60_000;
 const UNUSED_ULID = "0".repeat(26);
@@ -117,8 +118,9 @@ export class UploadClient {
   }
 
   async #validated(ulid: string): Promise<Counts | undefined> {
-    const { clock } = this.#machine;
+    const { clock, err } = this.#machine;
     const beganMs = clock.monotonicMs();
+    let isExplained = false;
     for (let waitedMs = 0; waitedMs < WAIT_MS_MAX; waitedMs = clock.monotonicMs() - beganMs) {
       const answer = await this.#retrying(checkOf(ulid));
       const check = answer.status === 200 ? CHECK.safeParse(jsonOf(answer.body)).data : undefined;
@@ -129,6 +131,12 @@ export class UploadClient {
       }
       if (result === "failed") {
         throw new Refusal(`the server rejected block ${ulid}: ${harmless(error ?? "")}`);
+      }
+      if (waitedMs > SILENT_WAIT_MS_MAX && !isExplained) {
+        isExplained = true;
+        err(
+          `Waiting for the server to validate block ${ulid}. After a crash it resumes within 5m.`,
+        );
       }
       await this.#sleep(Math.min(POLL_MS_MAX, 10 + waitedMs / 8));
     }

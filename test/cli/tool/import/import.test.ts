@@ -252,3 +252,33 @@ test("plausible arguments work or name their cause", async () => {
     assert.equal(code, expected, text);
   }
 });
+
+test("what would double the samples or series of an HA pair is named before the first upload", async () => {
+  const rig = await rigWithBlocks({ acceptHaSamples: true });
+  const pair = ["--external-label=cluster=c", "--external-label=__replica__=a", "--dry-run"];
+  assert.match((await rig.run("data", ...pair)).text, /Import only one replica of the pair/);
+
+  await rig.write("data/wal/00000000", "");
+  assert.doesNotMatch((await rig.run("data", "--dry-run")).text, /same external labels/);
+  await rig.write("other/wal/00000000", "");
+  const both = await rig.run("data", "other", "--dry-run");
+  assert.match(both.text, /warning: data, other .* same external labels/);
+
+  rig.proxy = async ({ url }, pass) =>
+    url.endsWith("/user_limits") ? { status: 403, body: "no scope read" } : await pass();
+  const blind = await rig.run("data", ...pair);
+  assert.match(blind.text, /warning: .*__replica__ is kept.*--external-label=__replica__=/);
+});
+
+test("a long wait for a validation is explained, once", async () => {
+  const rig = await rigWithBlocks();
+  let polls = 0;
+  rig.proxy = async (_request, pass) => {
+    const answer = await pass();
+    const isStuck = answer.body.includes('"complete"') && ++polls < 300;
+    return isStuck ? { status: 200, body: '{"result":"validating"}' } : answer;
+  };
+  const { code, text } = await rig.run("data");
+  assert.equal(code, 0, text);
+  assert.equal(text.match(/Waiting for the server to validate .*within 5m/g)?.length, 1);
+});
