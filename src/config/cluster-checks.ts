@@ -43,7 +43,7 @@ export function clusterFaults(config: Config, isSet: IsSet): Fault[] {
 /** What works, and is hardly what was meant. */
 export function clusterWarnings(config: Config, isSet: IsSet): Fault[] {
   return [
-    ...factorWarnings(config, isSet),
+    ...(isClusterMember(config, isSet) ? factorWarnings : lonerWarnings)(config, isSet),
     ...bucketWarnings(config, isSet),
     ...heartbeatsOf(config).flatMap(heartbeatWarnings),
     ...tlsWarnings(config),
@@ -213,6 +213,16 @@ function tlsWarnings({ server, ingesterClient }: Config): Fault[] {
     });
   }
   return warnings;
+}
+
+/** Settings that promise copies which one process does not make. */
+function lonerWarnings({ ring }: Config, isSet: IsSet): Fault[] {
+  const message =
+    "has no effect in a single process, which keeps one copy of each sample; for a cluster, set memberlist.join_members";
+  return Object.entries({
+    "ingester.ring.replication_factor": ring.replicationFactor > 1,
+    "ingester.ring.zone_awareness_enabled": ring.zoneAwarenessEnabled,
+  }).flatMap(([key, isOn]) => (isOn && isSet(key) ? [{ key, message }] : []));
 }
 
 function factorWarnings({ ring }: Config, isSet: IsSet): Fault[] {

@@ -1,15 +1,19 @@
 /** Limits whose value does not do what it seems to. Most take 0 for "no limit", and these do not. */
 import type { Limits } from "../model/limits.ts";
+import { EXPERIMENT_NAMES, SELECTOR_NAMES } from "../query/experiments.ts";
 import type { Fault } from "./fault.ts";
+import { closest } from "./key-table.ts";
 
 const NOT_UNLIMITED = "0 does not mean unlimited";
 
 /** Without those that `inherited` has too: they were reported with it. */
 export function limitWarnings(limits: Limits, inherited?: Limits): Fault[] {
-  const known = new Set(inherited && limitWarnings(inherited).map(({ key }) => key));
+  const known = new Set(
+    inherited && limitWarnings(inherited).map(({ key, message }) => key + message),
+  );
   const faults: Fault[] = [];
   const add = (key: string, isSo: boolean, message: string): void => {
-    if (isSo && !known.has(key)) faults.push({ key, message });
+    if (isSo && !known.has(key + message)) faults.push({ key, message });
   };
   add(
     "ingestion_rate",
@@ -36,5 +40,23 @@ export function limitWarnings(limits: Limits, inherited?: Limits): Fault[] {
     limits.otelNativeDeltaIngestion && limits.otelConvertDeltasToCumulative,
     "has no effect while otel_convert_deltas_to_cumulative is true",
   );
+  for (const [key, names, valid] of [
+    [
+      "enabled_promql_experimental_functions",
+      limits.enabledPromqlExperimentalFunctions,
+      EXPERIMENT_NAMES,
+    ],
+    [
+      "enabled_promql_extended_range_selectors",
+      limits.enabledPromqlExtendedRangeSelectors,
+      SELECTOR_NAMES,
+    ],
+  ] as const) {
+    for (const name of names.filter((given) => !valid.includes(given))) {
+      const meant = closest(name, valid);
+      const cure = meant === undefined ? "write names, or all" : `did you mean ${meant}?`;
+      add(key, true, `${JSON.stringify(name)} enables nothing; ${cure}`);
+    }
+  }
   return faults;
 }

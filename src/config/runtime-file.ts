@@ -27,6 +27,7 @@ import { limitOptions } from "./print.ts";
 import { readMapping } from "./read-yaml.ts";
 import { type Config, placedOptions } from "./schema.ts";
 import { ranks, type Setting, type Unhonoured } from "./setting.ts";
+import { valueWarnings } from "./value-checks.ts";
 import { lacksHaTracker, NO_HA_TRACKER, retentionWarnings } from "./warnings.ts";
 import { isEmpty, scalarText, YamlFile } from "./yaml-file.ts";
 
@@ -240,6 +241,11 @@ class RuntimeReader {
       }
     }
     if (errors.length > 0) return { errors, classified };
+    for (const setting of this.#settings) {
+      for (const { message } of valueWarnings([setting])) {
+        this.#warnings.push(`${setting.where}: ${setting.name}: ${message}`);
+      }
+    }
     const ha = this.#settings.find(
       ({ key, value }) => key === "limits.accept_ha_samples" && value === true,
     );

@@ -120,11 +120,12 @@ test("TLS on one side only is doubtful", async () => {
 });
 
 test("an even replication factor tolerates no more than the odd one below it", async () => {
+  const member = ["-memberlist.join=127.0.0.1", "-blocks-storage.filesystem.dir=/shared"];
   await assertWarnings(
-    ["-ingester.ring.replication-factor=2"],
+    [...member, "-ingester.ring.replication-factor=2"],
     "command line: -ingester.ring.replication-factor: with 2 each write needs 2 of 2 ingesters, so 0 may be down, as many as with 1: an odd number is better",
   );
-  await assertWarnings(["-ingester.ring.replication-factor=3"]);
+  await assertWarnings([...member, "-ingester.ring.replication-factor=3"]);
 });
 
 test("join backoff goes up", async () => {

@@ -469,3 +469,16 @@ test("a 0 that does not mean unlimited takes effect, with a warning wherever it 
   assert.match(await load("-distributor.ingestion-rate-limit=0"), /0 does not mean unlimited/);
   await overrides.stop();
 });
+
+test("a size without a unit and a misspelt function in an override are warned of", async () => {
+  const { overrides, logger } = await setUp({
+    "r.yaml": `${teamA}    max_fetched_chunk_bytes_per_query: 512
+    enabled_promql_experimental_functions: limitK
+`,
+  });
+  await overrides.start();
+  const text = JSON.stringify(logger.lines);
+  assert.match(text, /team-a.max_fetched_chunk_bytes_per_query: 512 has no unit/);
+  assert.match(text, /team-a.enabled_promql_experimental_functions: .*did you mean limitk/);
+  await overrides.stop();
+});

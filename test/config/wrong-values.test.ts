@@ -33,6 +33,7 @@ const s3 = storage("s3", ["endpoint=s3.test", "bucket-name=metrics"]);
 const gcs = storage("gcs", ["bucket-name=metrics"]);
 const azure = storage("azure", ["account-name=ours", "container-name=metrics"]);
 const rulesInS3 = ["-ruler-storage.backend=s3", "-ruler-storage.s3.endpoint=s3.test"];
+const EXPERIMENTS = "-query-frontend.enabled-promql-experimental-functions";
 const QUIET = /^$/;
 
 const FLAGS: readonly (readonly [argv: readonly string[], outcome: RegExp])[] = [
@@ -64,6 +65,16 @@ const FLAGS: readonly (readonly [argv: readonly string[], outcome: RegExp])[] = 
   [["-compactor.blocks-retention-period=30"], /^error: .*is not a duration/],
   [["-distributor.max-recv-msg-size=100"], /^warning: .*means 100 bytes; write 100MiB/],
   [["-distributor.max-recv-msg-size=100B"], QUIET],
+  [[`${EXPERIMENTS}=sort_by_lable`], /^warning: .*"sort_by_lable" .*did you mean sort_by_label\?/],
+  [[`${EXPERIMENTS}=true`], /^warning: .*"true" enables nothing; .*all/],
+  [[`${EXPERIMENTS}=all,info,limitk,fill_left,rate,promql-extended-range-selectors`], QUIET],
+  [["-query-frontend.enabled-promql-extended-range-selectors=smooth"], /^warning: .*"smooth"/],
+  [["-ingester.ring.replication-factor=3"], /^warning: .*no effect in a single process/],
+  [["-ingester.ring.replication-factor=1"], QUIET],
+  [
+    ["-ingester.ring.zone-awareness-enabled", "-ingester.ring.instance-availability-zone=a"],
+    /^warning: .*no effect in a single process/,
+  ],
   [["-auth.no-auth-tenant=a"], /^warning: .*unless multitenancy_enabled is false/],
   [["-sidecar.tsdb-path=/p"], /^warning: .*unless target includes sidecar/],
   [["-ruler-storage.local.directory=/r"], /^warning: .*unless ruler_storage\.backend is local/],
