@@ -100,13 +100,14 @@ export class Importer {
     }
     await resume.discard();
     const isValidated = this.#limits?.compactor_block_upload_validation_enabled ?? true;
-    const isEqual = compareCounts(this.#tally, isValidated, this.#machine);
     const { misdated } = this.#tally;
     if (misdated > 0) {
       this.#omissions.push(
         `Left out ${misdated} samples that are before 1970 or after ${timeText(this.#nowMs)}. Import again when their time has come.`,
       );
     }
+    const isWhole = this.#omissions.length === 0;
+    const isEqual = compareCounts(this.#tally, { isValidated, isWhole }, this.#machine);
     for (const { log } of this.#heads.filter(({ log }) => log.maxTimeMs > -Infinity)) {
       err(
         `The WAL ended at ${timeText(log.maxTimeMs)}. If remote_write begins after that, import again to close the gap.`,

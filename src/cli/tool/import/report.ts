@@ -24,7 +24,7 @@ and import ${directory}/snapshots/NAME, with the name that it prints. Or import 
 /** Prints the totals. Returns whether the server has samples, and as many as the source. */
 export function compareCounts(
   tally: Tally,
-  isValidated: boolean,
+  { isValidated, isWhole }: { readonly isValidated: boolean; readonly isWhole: boolean },
   { out, err }: Pick<CommandMachine, "out" | "err">,
 ): boolean {
   const { source, duplicate, misdated, expired, uploaded, present } = tally;
@@ -45,8 +45,11 @@ export function compareCounts(
     err("The counts differ. Keep the source, and look for the cause in the compactor's log.");
     return false;
   }
-  if (isCounted) out("The counts match. Queries see the samples now, or in a cluster within 20m.");
-  else {
+  if (!isWhole) out("The import is incomplete: some samples were left out.");
+  else if (isCounted) {
+    out("The counts match. Queries see the samples now, or in a cluster within 20m.");
+  }
+  if (!isCounted) {
     err(
       `warning: the counts were not compared, because ${isValidated ? "the server is older than this tool" : "compactor_block_upload_validation_enabled is off"}`,
     );

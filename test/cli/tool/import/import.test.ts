@@ -166,6 +166,7 @@ test("a corrupt block stops the import before any upload", async () => {
   const { code, text } = await rig.run("data", "--skip-corrupt");
   assert.equal(code, 1);
   assert.match(text, /Server: 1 series, 3 samples.*Left out the corrupt block/s);
+  assert.doesNotMatch(text, /The counts match/);
 });
 
 test("what retention would delete is named before the first upload", async () => {
@@ -194,6 +195,7 @@ test("samples in the future are left out, and said to be", async () => {
   const { code, text } = await rig.run("data");
   assert.equal(code, 1);
   assert.match(text, /Server: 1 series, 1 samples.*Left out 2 samples .* after 2024-10-04T12/s);
+  assert.doesNotMatch(text, /The counts match/);
 });
 
 test("counts that differ from the server's fail the import", async () => {
