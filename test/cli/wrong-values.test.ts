@@ -69,6 +69,11 @@ async function run(line: string): Promise<string> {
     nodePath: "node",
     stopAsked: new Promise(() => undefined),
   };
+  const makeDirectory = disk.makeDirectory.bind(disk);
+  disk.makeDirectory = (path) =>
+    path.startsWith("/proc")
+      ? Promise.reject(Object.assign(new Error(`ENOENT: mkdir ${path}`), { code: "ENOENT" }))
+      : makeDirectory(path);
   const before = await pathsOn(disk);
   const [command, ...words] = line.split(" ");
   const code = await (command === "tool" ? tool : devCluster)(words, machine).catch(
@@ -108,6 +113,7 @@ const CASES: readonly (readonly [line: string, outcome: RegExp])[] = [
   [`tool block dump ${BLOCK} --max-time=2026-01-01`, /^2: .*Unix milliseconds$/],
   [`tool block rewrite ${BLOCK} /file`, /^2: \/file is not a directory/],
   [`tool block rewrite ${BLOCK} /no/such`, /^2: \/no does not exist/],
+  [`tool block rewrite ${BLOCK} /proc`, /^2: cannot write to \/proc: ENOENT/],
   [`tool block rewrite ${BLOCK} `, /^2: name the directory/],
   ["tool config check ~/a.yaml", /^1: .*"~" is not expanded/s],
   ["tool config check -data-dir=/file", /^1: .*\/file is a file/s],

@@ -1,5 +1,6 @@
 /** `muninn tool block rewrite`: reads all of a block, checks it on the way, and writes it again. */
 import { dirname } from "node:path";
+import { errorMessage } from "../../../base/errors.ts";
 import { expectedDigests } from "../../../compactor/merge/expected-digests.ts";
 import { kindOfPath } from "../../../config/path-checks.ts";
 import type { Block } from "../../../tsdb/block/block.ts";
@@ -29,8 +30,12 @@ export async function rewrite(
     () => false,
   );
   if (isThere) throw new CommandError(`${directory} exists: nothing was written`);
-  const { labels = {}, resolutionMs = 0, source = "" } = meta.thanos ?? {};
   const [digest] = await expectedDigests([block]);
+  // Otherwise its ENOENT would read as a missing file of the source.
+  await fileSystem.makeDirectory(directory).catch((error: unknown) => {
+    throw new CommandError(`cannot write to ${target}: ${errorMessage(error)}`);
+  });
+  const { labels = {}, resolutionMs = 0, source = "" } = meta.thanos ?? {};
   const { stats } = await writeBlock(fileSystem, directory, block, {
     ...meta,
     thanos: { labels, resolutionMs, source },
