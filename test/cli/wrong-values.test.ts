@@ -42,7 +42,7 @@ async function pathsOn(disk: MemoryFileSystem, path = ""): Promise<string[]> {
   return [path, ...(await Promise.all(inside)).flat()];
 }
 
-async function run(line: string): Promise<string> {
+async function run(line: string, created?: string): Promise<string> {
   const [disk, clock] = [new MemoryFileSystem(), new TestClock()];
   for (const path of ["/rules", "/new-bucket"]) await disk.makeDirectory(path);
   for (const [path, text] of Object.entries(FILES)) {
@@ -83,7 +83,8 @@ async function run(line: string): Promise<string> {
       return 2;
     },
   );
-  assert.deepEqual(await pathsOn(disk), before);
+  if (created === undefined) assert.deepEqual(await pathsOn(disk), before);
+  else await disk.stat(created);
   return `${code}: ${said.join("\n")}`;
 }
 
@@ -112,7 +113,6 @@ const CASES: readonly (readonly [line: string, outcome: RegExp])[] = [
   [`tool block dump ${BLOCK} --min-time=1700000000`, /^0: warning: .*Unix milliseconds$/],
   [`tool block dump ${BLOCK} --max-time=2026-01-01`, /^2: .*Unix milliseconds$/],
   [`tool block rewrite ${BLOCK} /file`, /^2: \/file is not a directory/],
-  [`tool block rewrite ${BLOCK} /no/such`, /^2: \/no does not exist/],
   [`tool block rewrite ${BLOCK} /proc`, /^2: cannot write to \/proc: ENOENT/],
   [`tool block rewrite ${BLOCK} `, /^2: name the directory/],
   ["tool config check ~/a.yaml", /^1: .*"~" is not expanded/s],
@@ -153,3 +153,8 @@ const CASES: readonly (readonly [line: string, outcome: RegExp])[] = [
 for (const [line, outcome] of CASES) {
   test(JSON.stringify(line), async () => assert.match(await run(line), outcome));
 }
+
+test("tool block rewrite creates the missing parents of its target", async () => {
+  const outcome = await run(`tool block rewrite ${BLOCK} /no/such`, `/no/such/${ULID}/meta.json`);
+  assert.match(outcome, /^0: /);
+});

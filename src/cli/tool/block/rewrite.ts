@@ -1,5 +1,4 @@
 /** `muninn tool block rewrite`: reads all of a block, checks it on the way, and writes it again. */
-import { dirname } from "node:path";
 import { errorMessage } from "../../../base/errors.ts";
 import { expectedDigests } from "../../../compactor/merge/expected-digests.ts";
 import { kindOfPath } from "../../../config/path-checks.ts";
@@ -20,9 +19,6 @@ export async function rewrite(
   const kind = await kindOfPath(fileSystem, target);
   if (kind === "file" || kind === "below a file")
     throw new CommandError(`${target} is not a directory`);
-  if (kind === "missing" && (await kindOfPath(fileSystem, dirname(target))) === "missing") {
-    throw new CommandError(`${dirname(target)} does not exist: nothing was written`);
-  }
   const { meta } = block;
   const directory = `${target}/${meta.ulid}`;
   const isThere = await fileSystem.stat(directory).then(
