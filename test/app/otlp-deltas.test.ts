@@ -11,6 +11,7 @@ import { TestClock } from "../testkit/test-clock.ts";
 import { during, get, newApp } from "./app-fixture.ts";
 
 const STEP_MS = 10_000;
+const UNDECIDED = /^200 .*no longer known/s;
 
 async function setUp(changes: Partial<Limits> = {}, stateBytes?: number) {
   const [clock, disk] = [new TestClock(), new MemoryFileSystem()];
@@ -247,7 +248,10 @@ test("after a restart sums continue, histograms start from zero, and retries do 
   ];
   for (const step of [1, 2]) assert.equal(await send(...all(step)), "200");
   await restart();
-  for (const step of [2, 3, 2, 4]) assert.equal(await send(...all(step)), "200");
+  for (const step of [3, 4]) {
+    assert.match(await send(...all(2)), /^200 .*4 data points rejected.*no longer known/s);
+    assert.equal(await send(...all(step)), "200");
+  }
   assert.match(await send(...all(1)), /^400 .*4 data points rejected.*no longer known/s);
   assert.equal(await samples("c"), "0=0 10=2 20=4 30=6 40=8");
   assert.equal(await samples("level"), "10=-2 20=-4 30=-6 40=-8");
@@ -275,17 +279,28 @@ for (const kept of ["h_bucket", "h_sum"]) {
     });
     for (const step of [1, 2]) assert.equal(await send(histogram(step)), "200");
     await restart();
-    for (const step of [2, 3]) assert.equal(await send(histogram(step)), "200");
+    assert.match(await send(histogram(2)), UNDECIDED);
+    assert.equal(await send(histogram(3)), "200");
     assert.equal(await samples(`${kept}{le!="1"}`), "0=0 10=3 20=6 20.001=0 30=3");
   });
 }
+
+test("after a restart, another sender's delta at the stored time is not dropped in silence [slow]", async () => {
+  const { send, sum, samples, restart, post, clock } = await setUp();
+  await send(sum(1, 5));
+  await restart();
+  const { statusCode, body } = await during(clock, post([sum(1, 7)], { host: "other" }));
+  assert.match(`${statusCode} ${body}`, UNDECIDED);
+  assert.equal(await samples("c"), "0=0 10=5");
+});
 
 test("a flush before the restart changes nothing [slow]", async () => {
   const { send, sum, samples, flush, restart } = await setUp();
   await send(sum(1, 5));
   await flush();
   await restart();
-  for (const step of [1, 2]) assert.equal(await send(sum(step, 5)), "200");
+  assert.match(await send(sum(1, 5)), UNDECIDED);
+  assert.equal(await send(sum(2, 5)), "200");
   await flush();
   assert.equal(await send(sum(90, 5)), "200");
   assert.equal(await samples("c"), "0=0 10=5 20=10 890=10 900=15");
@@ -315,7 +330,9 @@ test("the state has a limit, beyond which sums still add up [slow]", async () =>
   const { send, sum, samples, metrics } = await setUp({}, 2000);
   const step = (n: number): object[] =>
     Array.from({ length: 10 }, (_, id) => sum(n, 1, { attributes: attributes({ id: `${id}` }) }));
-  for (const n of [1, 2, 2, 3]) assert.equal(await send(...step(n)), "200");
+  for (const n of [1, 2]) assert.equal(await send(...step(n)), "200");
+  assert.match(await send(...step(2)), UNDECIDED);
+  assert.equal(await send(...step(3)), "200");
   assert.equal(await samples('c{id="0"}'), "0=0 10=1 20=2 30=3");
   const text = await metrics();
   assert.match(text, /^muninn_distributor_otlp_delta_streams 3$/m);

@@ -153,3 +153,22 @@ test("a histogram whose counts disagree, or whose buckets no float can reach, is
   assert.match(problem(2, 0), /hold 1 observations, and its count is 2/);
   assert.match(problem(1, 2 ** 29), /beyond the range/);
 });
+
+test("a total whose push failed does not replace what another owner has stored since", () => {
+  const family = { kind: "sum", isCounter: true } as const;
+  const delta = (step: number, value: number) => ({
+    family,
+    points: [{ point: pointAt(step, sumTotal(value)), fingerprint: value }],
+  });
+  const first = { ...advance(undefined, undefined, delta(1, 1)).state, unconfirmed: [] };
+  // The other owner's 100 is earlier than the failed 10, or at the same time.
+  for (const step of [2, 3]) {
+    const failed = advance(first, { timeMs: first.lastMs, value: 1 }, delta(3, 10)).state;
+    const stored = { timeMs: T + 10_000 * step, value: 101 };
+    const next = advance({ ...failed, hasFailed: true }, stored, delta(4, 1000));
+    assert.deepEqual(
+      next.samples.map(({ total }) => total.value),
+      [1101],
+    );
+  }
+});

@@ -29,7 +29,7 @@ export interface ConverterDependencies {
 export interface Converted {
   readonly outcome: PushOutcome;
   readonly omission?: Omission | undefined;
-  /** Some stream's points are all retries. */
+  /** Some stream's points are all retries, or probably so. */
   readonly hasStoredBefore?: boolean;
 }
 
@@ -37,7 +37,7 @@ export interface Converted {
 export const WAIT_MAX_MS = 5_000;
 const STREAMS_PER_TURN = 1_000;
 const UNDECIDABLE =
-  "the delta is older than the series' stored total, and it is no longer known whether that includes it. This happens to a late retry after a restart, a change of distributors or 10 minutes of later points, or when -distributor.otlp-delta-state-size is too small";
+  "the delta is not newer than the series' stored total, and it is no longer known whether that includes it. This happens to a late retry after a restart, a change of distributors or 10 minutes of later points, or when -distributor.otlp-delta-state-size is too small";
 
 export class DeltaConverter {
   readonly #deps: ConverterDependencies;
@@ -100,12 +100,16 @@ export class DeltaConverter {
     for (const [at, stream] of streams.entries()) {
       const key = keys[at] as string;
       const stored = storedSampleOf(stream, last);
-      const { state, samples, undecidable } = advance(this.#states.get(key), stored, stream);
+      const { state, samples, undecidable, isRepeated } = advance(
+        this.#states.get(key),
+        stored,
+        stream,
+      );
       states.set(key, state);
       writer.write(stream, samples);
       // What the standby of an HA pair sends is dropped anyway.
       const rejected = stream.isStandby ? 0 : undecidable;
-      hasStoredBefore ||= samples.length === 0 && rejected < stream.points.length;
+      hasStoredBefore ||= isRepeated || (samples.length === 0 && rejected < stream.points.length);
       if (rejected > 0) {
         omission ??= { points: 0, text: `metric ${shownName(stream)}: ${UNDECIDABLE}` };
         omission.points += rejected;

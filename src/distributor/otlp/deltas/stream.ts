@@ -35,6 +35,8 @@ export interface StreamState {
   readonly total: Total | undefined;
   /** Of the newest sample. */
   readonly lastMs: number;
+  /** The stored sample's time as last read, then the ends of the pushes since. Any other later sample is another owner's. */
+  readonly ownMs: readonly number[];
   /** The time of the stored sample from which this state took over. */
   readonly resumedMs: number;
   /** Whether a point up to this time was counted is no longer known. */
@@ -54,6 +56,8 @@ export interface Step {
   readonly samples: readonly Sample[];
   /** Points that are too old to tell whether they were counted. */
   readonly undecidable: number;
+  /** A point has the time of the sample from which the state took over: probably its retry. */
+  readonly isRepeated: boolean;
 }
 
 /** How far before a stream's points its last stored sample is looked for. */
@@ -62,6 +66,7 @@ export const LOOK_BACK_MS = 3_600_000;
 const REMEMBERED_MS = 10 * 60_000;
 const REMEMBERED_POINTS_MIN = 64;
 const REMEMBERED_POINTS_MAX = 1_024;
+const REMEMBERED_PUSHES_MAX = 64;
 /** After such a pause the old total is repeated, since `increase` needs a sample before the new one. */
 const PAUSE_MS = 30_000;
 const INTERVAL_MAX_MS = 5 * 60_000;
@@ -79,7 +84,7 @@ export function advance(
   const samples = [...state.unconfirmed];
   const [fingerprints, timesMs] = [[...state.fingerprints], [...state.timesMs]];
   const counted = new Set(fingerprints);
-  // The request that wrote the stored sample has come again.
+  // This may be the retry of a failed push that left only one copy of the stored sample.
   const isRepeated = points.some(({ point }) => point.timeMs === state.resumedMs);
   let { total, lastMs } = state;
   let undecidable = 0;
@@ -87,7 +92,7 @@ export function advance(
     samples.push({ timeMs: lastMs, total });
   }
   for (const { point, fingerprint } of points) {
-    if (counted.has(fingerprint) || (isRepeated && point.timeMs <= state.resumedMs)) continue;
+    if (counted.has(fingerprint)) continue;
     if (point.timeMs <= state.forgottenMs) {
       undecidable++;
       continue;
@@ -115,16 +120,19 @@ export function advance(
   let dropped = Math.max(0, timesMs.length - REMEMBERED_POINTS_MAX);
   const droppedMax = timesMs.length - REMEMBERED_POINTS_MIN;
   while (dropped < droppedMax && (timesMs[dropped] as number) < lastMs - REMEMBERED_MS) dropped++;
+  const readMs = Math.max(state.ownMs[0] as number, stored?.timeMs ?? -Infinity);
+  const pushedMs = [...new Set([...state.ownMs, lastMs])].filter((timeMs) => timeMs > readMs);
   const next: StreamState = {
     ...state,
     total,
     lastMs,
+    ownMs: [readMs, ...pushedMs.slice(-REMEMBERED_PUSHES_MAX)],
     forgottenMs: timesMs.slice(0, dropped).reduce((a, b) => Math.max(a, b), state.forgottenMs),
     fingerprints: fingerprints.slice(dropped),
     timesMs: timesMs.slice(dropped),
     unconfirmed: endsOfRuns(samples),
   };
-  return { state: next, samples, undecidable };
+  return { state: next, samples, undecidable, isRepeated };
 }
 
 /** `before` holds only if nobody else has written the series since. */
@@ -135,7 +143,7 @@ function resume(
   firstMs: number,
 ): StreamState {
   const storedMs = stored?.timeMs ?? -Infinity;
-  if (before !== undefined && storedMs <= before.lastMs) {
+  if (before !== undefined && (stored === undefined || isOwn(before, stored))) {
     // Another writer's samples may have left the ingesters' memory. A reset is right either way.
     const isUnsure = isCounter && stored === undefined && firstMs - before.lastMs > LOOK_BACK_MS;
     return {
@@ -152,6 +160,7 @@ function resume(
     kind,
     total: kind === "sum" && Number.isFinite(value) ? sumTotal(value) : undefined,
     lastMs: storedMs,
+    ownMs: [storedMs],
     resumedMs: storedMs,
     forgottenMs: storedMs,
     fingerprints: [],
@@ -159,6 +168,16 @@ function resume(
     unconfirmed: [],
     hasFailed: false,
   };
+}
+
+/** After a failed push `lastMs` is ahead of storage, so another owner's sample can be older than it. */
+function isOwn(
+  { kind, ownMs, unconfirmed }: StreamState,
+  { timeMs, value }: StoredSample,
+): boolean {
+  const sent = unconfirmed.find((sample) => sample.timeMs === timeMs);
+  if (sent === undefined) return timeMs <= (ownMs[0] as number) || ownMs.includes(timeMs);
+  return kind !== "sum" || sent.isStale === true || sent.total.value === value;
 }
 
 function startOf({ startMs, timeMs }: DataPoint): number {
@@ -177,11 +196,11 @@ function endsOfRuns(samples: readonly Sample[]): Sample[] {
 }
 
 /** An estimate, with the stream's key and its place in the cache. */
-export function sizeBytesOf({ total, timesMs, unconfirmed }: StreamState): number {
+export function sizeBytesOf({ total, timesMs, ownMs, unconfirmed }: StreamState): number {
   const totalBytes = (one: Total | undefined): number => {
     const buckets = one === undefined ? 0 : bucketCount(one);
     return 100 + (buckets === 0 ? 0 : 300 + 8 * buckets);
   };
-  const ownBytes = 500 + 16 * timesMs.length + totalBytes(total);
+  const ownBytes = 500 + 16 * timesMs.length + 8 * ownMs.length + totalBytes(total);
   return unconfirmed.reduce((sum, sample) => sum + totalBytes(sample.total), ownBytes);
 }
