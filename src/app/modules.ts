@@ -12,6 +12,7 @@ import { Overrides } from "../config/overrides.ts";
 import { missingDirectories } from "../config/path-checks.ts";
 import { flagTexts, printConfig, userLimits } from "../config/print.ts";
 import type { Target } from "../config/targets.ts";
+import { lacksHaTracker } from "../config/warnings.ts";
 import { REPLICA_VALUE } from "../distributor/ha-tracker/replica-value.ts";
 import { HttpServer } from "../http/server.ts";
 import { REPLICA_RING_VALUE } from "../replication/rules.ts";
@@ -169,7 +170,7 @@ const lastModules: readonly Module<Parts>[] = [
           configText: (mode) => printConfig(config, mode),
           flags: () => flagTexts(config),
           runtimeConfigText: (mode) => limits.page(mode),
-          userLimits: (tenant) => userLimits(limits.forTenant(tenant)),
+          userLimits: (tenant) => userLimits(limits.forTenant(tenant), lacksHaTracker(config)),
           retention: () => ({
             defaults: config.limits,
             tenants: limits.tenants,

@@ -81,8 +81,12 @@ const inertLimits: readonly string[] = limitOptions
   .filter((key) => inertKeys.has(key));
 
 /** The answer of /api/v1/user_limits. */
-export function userLimits(limits: Limits): Record<string, unknown> {
-  return { ...limitsTree(limits), limits_without_effect: inertLimits };
+export function userLimits(limits: Limits, lacksHaTracker = false): Record<string, unknown> {
+  return {
+    ...limitsTree(limits),
+    ...(limits.acceptHaSamples && lacksHaTracker && { ha_tracker_disabled: true }),
+    limits_without_effect: inertLimits,
+  };
 }
 
 /** A directory under data_dir is compared with the one that this data_dir gives, so that moving it alone shows one line. */

@@ -13,7 +13,7 @@ import {
 } from "./block-series.ts";
 import type { ExternalLabels } from "./external-labels.ts";
 import { Progress, timeText } from "./progress.ts";
-import { compareCounts, damageText } from "./report.ts";
+import { compareCounts, damageText, overlapText } from "./report.ts";
 import { addTally, emptyTally, ResumeFile } from "./resume-file.ts";
 import { Sender } from "./sender.ts";
 import type { Source, SourceBlock, SourceHead } from "./source.ts";
@@ -181,7 +181,7 @@ export class Importer {
     if (replica === undefined) return;
     this.#labels.delete(replica);
     err(
-      `The label ${harmless(replica)} is left out, as the server removes it from pushes. Import only one replica of the pair: the samples of both would be stored, and counted twice.`,
+      `The label ${harmless(replica)} is left out, as distributors with -distributor.ha-tracker.enable remove it from pushes. Import only one replica of the pair: the samples of both would be stored, and counted twice.`,
     );
   }
 
@@ -257,6 +257,7 @@ export class Importer {
       const log = new WalPartitions(head, spill);
       this.#heads.push({ head, spill, log });
       await log.read(this.#next(progress, logBytesOf(head)));
+      if (log.doubtful > 0) this.#omit(overlapText(head, log.doubtful));
       if (log.damage !== undefined) this.#omit(damageText(head, log.damage, this.#nowMs));
       else if (log.orphans > 0) {
         this.#machine.err(

@@ -16,7 +16,16 @@ export function damageText({ directory }: SourceHead, damage: WalDamage, nowMs: 
     : "from the start of the logs";
   const to = timeText(Math.min(nowMs, Math.ceil(maxTimeMs / HOUR_MS) * HOUR_MS));
   return `Samples ${from} to ${to} are left out, in part or whole, because the WAL cannot be read: ${harmless(reason)}
-A running Prometheus still has them. With its --web.enable-admin-api, take a snapshot:
+${snapshotCure(directory)}`;
+}
+
+export function overlapText({ directory, minTimeMs }: SourceHead, samples: number): string {
+  return `Left out ${samples} samples of the WAL up to ${timeText(minTimeMs)}: a block with backfilled data overlaps them, so they cannot be told from deleted ones.
+${snapshotCure(directory)}`;
+}
+
+function snapshotCure(directory: string): string {
+  return `A running Prometheus still has them. With its --web.enable-admin-api, take a snapshot:
   curl -X POST http://localhost:9090/api/v1/admin/tsdb/snapshot
 and import ${directory}/snapshots/NAME, with the name that it prints. Or import again in three hours, when they are in a block.`;
 }
@@ -46,9 +55,8 @@ export function compareCounts(
     return false;
   }
   if (!isWhole) out("The import is incomplete: some samples were left out.");
-  else if (isCounted) {
-    out("The counts match. Queries see the samples now, or in a cluster within 20m.");
-  }
+  else if (isCounted) out("The counts match.");
+  out("Queries see the imported samples now, or in a cluster within 20m.");
   if (!isCounted) {
     err(
       `warning: the counts were not compared, because ${isValidated ? "the server is older than this tool" : "compactor_block_upload_validation_enabled is off"}`,

@@ -21,6 +21,8 @@ import { some } from "../table.ts";
 
 const ATTEMPTS = 3;
 const SEARCHED_ENTRIES_MAX = 200;
+/** Divides any usual --storage.tsdb.min-block-duration. */
+const CUT_UNIT_MS = 60_000;
 
 export interface SourceBlock extends BlockFiles {
   readonly directory: string;
@@ -36,6 +38,8 @@ export interface SourceHead {
   readonly wbl: LogSegments;
   /** Earlier samples of the WAL are in blocks, where they may have been deleted since. */
   readonly minTimeMs: number;
+  /** From here to `minTimeMs` they may as well be in no block. */
+  readonly doubtfulFromMs: number;
 }
 
 export interface Source {
@@ -123,11 +127,7 @@ class Opener {
         replaced.delete(meta.ulid);
     }
     const blocks = all.filter(({ meta }) => !replaced.has(meta.ulid));
-    // Blocks with hints hold out-of-order samples or only some series, and do not end the head.
-    const minTimeMs = all
-      .filter(({ meta }) => !meta.compaction.hints?.some((hint) => hint.startsWith("from-")))
-      .reduce((endMs, { meta }) => Math.max(endMs, meta.maxTimeMs), -Infinity);
-    const head = wal.length > 0 ? { directory, wal, wbl, minTimeMs } : undefined;
+    const head = wal.length > 0 ? { directory, wal, wbl, ...headStart(all) } : undefined;
     return { blocks, damaged, head, close: () => this.close() };
   }
 
@@ -190,6 +190,25 @@ class Opener {
         : "name Prometheus' --storage.tsdb.path, a snapshot or a block";
     return `${directory} has neither blocks nor a WAL; ${hint}`;
   }
+}
+
+/** Prometheus cuts blocks from its head at round times. A backfilled block ends just after its last sample, and takes nothing from the head. */
+function headStart(
+  blocks: readonly SourceBlock[],
+): Pick<SourceHead, "minTimeMs" | "doubtfulFromMs"> {
+  let [cutMs, unknownMs] = [-Infinity, -Infinity];
+  for (const { meta } of blocks) {
+    const { hints = [], parents = [], sources } = meta.compaction;
+    // These hold out-of-order samples or only some series.
+    if (hints.some((hint) => hint.startsWith("from-"))) continue;
+    for (const { maxTimeMs } of [meta, ...parents]) {
+      if (maxTimeMs % CUT_UNIT_MS === 0) cutMs = Math.max(cutMs, maxTimeMs);
+    }
+    // Merged more than once: the ends of its first blocks are no longer recorded.
+    if (sources.length > Math.max(1, parents.length))
+      unknownMs = Math.max(unknownMs, meta.maxTimeMs);
+  }
+  return { minTimeMs: Math.max(cutMs, unknownMs), doubtfulFromMs: cutMs };
 }
 
 function hasData(names: readonly string[]): boolean {

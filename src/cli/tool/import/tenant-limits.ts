@@ -17,6 +17,7 @@ export const TENANT_LIMITS = z.object({
   compactor_series_retention: z.array(z.object({ selector: z.string(), period: duration })),
   compactor_block_upload_validation_enabled: z.boolean(),
   accept_ha_samples: z.boolean(),
+  ha_tracker_disabled: z.boolean().default(false),
   ha_cluster_label: z.string(),
   ha_replica_label: z.string(),
   metric_relabeling_enabled: z.boolean(),
@@ -69,5 +70,6 @@ export function limitWarnings(limits: TenantLimits, oldestMs: number, nowMs: num
 /** The external label that the server removes from the pushes of an HA pair, if it is among these. */
 export function replicaLabel(limits: TenantLimits, labels: ExternalLabels): string | undefined {
   const isPair = labels.has(limits.ha_cluster_label) && labels.has(limits.ha_replica_label);
-  return limits.accept_ha_samples && isPair ? limits.ha_replica_label : undefined;
+  const isDeduplicated = limits.accept_ha_samples && !limits.ha_tracker_disabled;
+  return isDeduplicated && isPair ? limits.ha_replica_label : undefined;
 }

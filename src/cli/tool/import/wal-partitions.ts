@@ -55,6 +55,8 @@ export class WalPartitions implements RecordVisitor {
   damage: WalDamage | undefined;
   /** Samples of series that the log does not define. Prometheus drops them too when it starts. */
   orphans = 0;
+  /** Samples that are left out although no block may have them. */
+  doubtful = 0;
   minTimeMs = Infinity;
   maxTimeMs = -Infinity;
 
@@ -153,7 +155,10 @@ export class WalPartitions implements RecordVisitor {
   /** Returns the partition, or -1 if the sample is not wanted. */
   #beginSample(kind: number, ref: number, timeMs: number): number {
     if (!this.#isOutOfOrder) {
-      if (timeMs < this.#head.minTimeMs) return -1;
+      if (timeMs < this.#head.minTimeMs) {
+        if (timeMs >= this.#head.doubtfulFromMs) this.doubtful++;
+        return -1;
+      }
       this.#lastMs = timeMs;
       this.#endDamage(timeMs);
     }

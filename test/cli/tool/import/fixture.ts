@@ -39,6 +39,7 @@ export class Rig {
   events: string[] = [];
   env: Record<string, string> = {};
   partBytesMax = 1 << 20;
+  lacksHaTracker = false;
   /** Stands between the tool and the server. */
   proxy: (request: HttpRequest, pass: () => Promise<HttpAnswer>) => Promise<HttpAnswer> = (
     _request,
@@ -64,7 +65,9 @@ export class Rig {
     this.#server = new HttpServer(HTTP_DEFAULTS, deps);
     this.#server.routes((app) => {
       registerUploadRoutes(app, uploads);
-      app.get("/api/v1/user_limits", { config: { access: "read" } }, () => userLimits(this.limits));
+      app.get("/api/v1/user_limits", { config: { access: "read" } }, () =>
+        userLimits(this.limits, this.lacksHaTracker),
+      );
     });
   }
 
@@ -73,6 +76,7 @@ export class Rig {
     number: number,
     series: readonly (readonly [Record<string, string>, readonly AnySample[]])[],
     compaction: Partial<BlockMeta["compaction"]> = {},
+    maxTimeMs?: number,
   ): Promise<string> {
     const ulid = `01HZZZZZZZZZZZZZZZZZZZZZZ${number}`;
     const times = series.flatMap(([, samples]) => samples.map(([timeMs]) => timeMs));
@@ -80,7 +84,7 @@ export class Rig {
     await writeBlock(this.disk, `data/${ulid}`, seriesSource(fixtures), {
       ulid,
       minTimeMs: Math.min(...times),
-      maxTimeMs: Math.max(...times) + 1,
+      maxTimeMs: maxTimeMs ?? Math.max(...times) + 1,
       compaction: { level: 1, sources: [ulid], ...compaction },
       thanos: { labels: {}, resolutionMs: 0, source: "" },
     });

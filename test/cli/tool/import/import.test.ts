@@ -284,3 +284,16 @@ test("a long wait for a validation is explained, once", async () => {
   assert.equal(code, 0, text);
   assert.equal(text.match(/Waiting for the server to validate .*within 5m/g)?.length, 1);
 });
+
+test("without the HA tracker the replica label stays, as it does in pushes", async () => {
+  const rig = await rigWithBlocks({ acceptHaSamples: true });
+  rig.lacksHaTracker = true;
+  await rig.run("data", "--external-label=cluster=c", "--external-label=__replica__=a");
+  const names = Object.keys((await rig.stored()).series);
+  assert.deepEqual(new Set(names.map((name) => name.includes("__replica__=a"))), new Set([true]));
+});
+
+test("an import whose counts were not compared also says when queries see it", async () => {
+  const rig = await rigWithBlocks({ compactorBlockUploadValidationEnabled: false });
+  assert.match((await rig.run("data")).text, /in a cluster within 20m/);
+});

@@ -82,13 +82,13 @@ const at = (hours: number, value = hours): [number, number] => [START_MS + hours
 
 test("the WAL is replayed as Prometheus does, up to a record that is still being written", async () => {
   const rig = new Rig();
-  await rig.block(1, [[{ __name__: "a" }, [at(0, 7)]]]);
+  await rig.block(1, [[{ __name__: "a" }, [at(-0.5, 7)]]], {}, START_MS);
   await rig.block(2, [[{ __name__: "late" }, [at(5)]]], { hints: ["from-out-of-order"] });
   const long = Array.from({ length: 7000 }, (_, i): [number, number] => [START_MS + 1 + i, i]);
   const bytes = segment(
     ...[series(1, "a"), series(2, "long"), series(3, "moved")],
     // In a block, then accepted, refused for its time, and accepted.
-    floats(1, [at(0), at(2), at(1), at(3)]),
+    floats(1, [at(-0.5), at(2), at(1), at(3)]),
     floats(2, long),
     ...[series(4, "a"), floats(4, [at(4), at(5)]), tombstone(1, at(3)[0], at(4)[0])],
     ...[floats(3, [at(1)]), tombstone(3, -(2 ** 63), 2 ** 63)],
@@ -100,11 +100,49 @@ test("the WAL is replayed as Prometheus does, up to a record that is still being
   const { code, text } = await rig.run("data");
   assert.equal(code, 0, text);
   assert.deepEqual((await rig.stored()).series, {
-    "__name__=a": asText([at(-1), at(0, 7), at(1.5), at(2), at(5)]),
+    "__name__=a": asText([at(-1), at(-0.5, 7), at(1.5), at(2), at(5)]),
     "__name__=late": asText([at(5)]),
     "__name__=long": asText(long),
     "__name__=moved": asText([at(2)]),
   });
+});
+
+const parent = (name: string, maxTimeMs: number) => ({
+  ulid: name.repeat(26),
+  minTimeMs: 0,
+  maxTimeMs,
+});
+const [CUT, BACKFILLED] = [parent("1", at(2)[0]), parent("2", at(3.5)[0] + 1)];
+
+/** The sample at 1 h was in the head's last block, and was deleted there. */
+async function rigWithDeletedSample(): Promise<Rig> {
+  const rig = new Rig();
+  await rig.write("data/wal/00000000", segment(series(1, "a"), floats(1, [at(1), at(3), at(4)])));
+  return rig;
+}
+
+test("a backfilled block hides no samples of the head, and deleted ones stay deleted", async () => {
+  for (const isMerged of [false, true]) {
+    const rig = await rigWithDeletedSample();
+    const parents = [CUT, BACKFILLED];
+    const merged = { level: 2, parents, sources: parents.map(({ ulid }) => ulid) };
+    if (!isMerged) await rig.block(1, [[{ __name__: "b" }, [at(0)]]], {}, CUT.maxTimeMs);
+    await rig.block(2, [[{ __name__: "rule" }, [at(3.5)]]], isMerged ? merged : {});
+    const { code, text } = await rig.run("data");
+    assert.equal(code, 0, text);
+    assert.deepEqual((await rig.stored()).series["__name__=a"], asText([at(3), at(4)]));
+  }
+});
+
+test("samples that a block of unknown origin hides are named as left out", async () => {
+  const rig = await rigWithDeletedSample();
+  const sources = ["3", "4", "5"].map((name) => name.repeat(26));
+  const compaction = { level: 3, parents: [CUT, BACKFILLED], sources };
+  await rig.block(2, [[{ __name__: "rule" }, [at(3.5)]]], compaction);
+  const { code, text } = await rig.run("data");
+  assert.equal(code, 1, text);
+  assert.match(text, /Left out 1 samples of the WAL up to 2024-10-04T09:30:00Z.*snapshot/s);
+  assert.deepEqual((await rig.stored()).series["__name__=a"], asText([at(4)]));
 });
 
 for (const [name, middle, reason] of [
