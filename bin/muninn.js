@@ -20,6 +20,7 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const launcher = join(root, "bin", "muninn.js");
 const MODULES = join(root, "dist", "modules");
 const KEEP_OPEN_AFTER_MS = 1000;
+const SMALL_MEMORY_BYTES = 2 ** 30;
 const OWN_MODULES = [
   { folder: pathToFileURL(join(root, "src/")).href, extension: ".ts", format: "module-typescript" },
   { folder: pathToFileURL(join(root, "dist/")).href, extension: ".js", format: "module" },
@@ -48,18 +49,39 @@ if (Number(process.versions.node.split(".")[0]) >= NODE_MAJOR_MIN) {
  * would mark it anew for every query that brings some megabytes of chunks (a fifth of a large query's CPU).
  */
 async function start() {
+  const allocator = allocatorSettings();
+  if (allocator !== undefined && !process.connected) restartWith(allocator);
   const { enableCompileCache, getCompileCacheDir, registerHooks } = await import("module");
   const { setFlagsFromString } = await import("v8");
   enableCompileCache();
   const directory = getCompileCacheDir();
   if (directory !== undefined) process.env.NODE_COMPILE_CACHE = dirname(directory);
-  setFlagsFromString("--heap-growing-percent=400");
+  if (!isMemorySmall()) setFlagsFromString("--heap-growing-percent=400");
   registerHooks({ resolve: resolveOwnModule });
   if (process.env[HANDED_OVER] !== undefined) endWithLauncher();
   if (hasNewerSources()) return await import("../src/cli/main.ts");
   // The binary has no such folder.
   if (existsSync(MODULES)) registerHooks({ load: keepModulesOpen() });
   await import("../dist/modules/main.js");
+}
+
+function isMemorySmall() {
+  const limitBytes = (process.constrainedMemory && process.constrainedMemory()) || Infinity;
+  return Math.min(limitBytes, load("os").totalmem()) < SMALL_MEMORY_BYTES;
+}
+
+/** With these glibc returns what queries have freed, for a fifth more of their CPU. Undefined: they are not needed, or are set. */
+function allocatorSettings() {
+  const isServer = process.platform === "linux" && process.argv[2] !== "tool";
+  if (!isServer || process.env.MALLOC_ARENA_MAX !== undefined || !isMemorySmall()) return undefined;
+  return { MALLOC_ARENA_MAX: "2", MALLOC_MMAP_THRESHOLD_: "131072" };
+}
+
+/** glibc reads them only when a program starts. The process keeps its ID. */
+function restartWith(settings) {
+  const before = load("node:sea").isSea() ? [] : process.execArgv.concat(process.argv[1]);
+  const words = [process.execPath].concat(before, process.argv.slice(2));
+  process.execve(process.execPath, words, Object.assign({}, settings, process.env));
 }
 
 /**
@@ -144,7 +166,7 @@ function startNewerNode() {
   }
   const child = load("child_process").spawn(node, [launcher].concat(process.argv.slice(2)), {
     stdio: ["inherit", "inherit", "inherit", "ipc"],
-    env: Object.assign({}, process.env, { [HANDED_OVER]: "1" }),
+    env: Object.assign({}, allocatorSettings(), process.env, { [HANDED_OVER]: "1" }),
   });
   const forward = (signal) => child.kill(signal);
   // A terminal sends SIGINT to both; it is for the child alone to act on it.

@@ -9,6 +9,7 @@ import { absentDisksWarning } from "../replication/absent-disks.ts";
 import { missingBlocksText } from "../replication/coverage.ts";
 import { BUILD } from "../sys/build.ts";
 import type { Readiness, ServiceView, TenantView } from "../ui/views.ts";
+import { withCacheSizes } from "./cache-sizes.ts";
 import type { Machine } from "./machine.ts";
 import { logMetrics, newRegistry } from "./metrics.ts";
 import {
@@ -56,7 +57,7 @@ export class App implements Overview {
     this.registry = newRegistry(BUILD, config.target.join(","));
     logMetrics(this.registry, machine.lostLogLines);
     const { built, parts } = buildModules(inOrderOfNeed(modules, wanted), {
-      config,
+      config: withCacheSizes(config, explicit, machine.memoryBytes),
       explicit,
       machine: { ...machine, ...requestResources(config, machine, this.registry) },
       registry: this.registry,

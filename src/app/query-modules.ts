@@ -50,8 +50,6 @@ import { changesHook } from "./storage-modules.ts";
 
 const module = moduleOf<Parts>();
 
-const RULER_THREAD_IDLE_MS = 15 * 60_000;
-
 function isQuerier({ target }: Config): boolean {
   return target.includes("all") || target.includes("querier");
 }
@@ -143,19 +141,14 @@ export const queryModules: readonly Module<Parts>[] = [
         indexes: bucketIndexes,
         clock: machine.clock,
       });
-      // A querier that only the ruler uses has no threads while there are no rules.
-      const onDemand = isQuerier(config) ? {} : { threadIdleMs: RULER_THREAD_IDLE_MS };
-      const part = new QuerierComponent(
-        { ...querierOptions(config), ...onDemand },
-        {
-          sources: [new WithoutDeleted(withSidecars, deletions)],
-          turns: machine.turns,
-          openPool: machine.openQueryPool,
-          limits,
-          clock: machine.clock,
-          registry,
-        },
-      );
+      const part = new QuerierComponent(querierOptions(config), {
+        sources: [new WithoutDeleted(withSidecars, deletions)],
+        turns: machine.turns,
+        openPool: machine.openQueryPool,
+        limits,
+        clock: machine.clock,
+        registry,
+      });
       return { part, stop: () => part.close(), discard: () => part.close() };
     },
   ),

@@ -22,6 +22,7 @@ import { saveCompiledModules } from "../sys/compile-cache.ts";
 import { lockDataDirectory } from "../sys/data-dir-lock.ts";
 import { diskSpace } from "../sys/disk-space.ts";
 import { UndiciClient } from "../sys/http-client.ts";
+import { releaseMemoryWhenIdle } from "../sys/idle-memory.ts";
 import { standardErrorLog } from "../sys/log-output.ts";
 import { createLogger } from "../sys/logger.ts";
 import { NodeFileSystem } from "../sys/node-file-system.ts";
@@ -127,6 +128,7 @@ export async function runApp({
     saveCompiledModules();
     leaveDeletedDirectory();
     ready.resolve(app);
+    releaseMemoryWhenIdle();
   }
   const signal = await endSignal;
   logger.info({ signal }, "shutting down; a second signal exits immediately");

@@ -20,8 +20,6 @@ import { mergedQueryable } from "./sources/merged-queryable.ts";
 export interface QuerierComponentOptions extends Partial<QuerierOptions> {
   /** Worker threads; the default depends on the number of cores. */
   readonly threads?: number;
-  /** Threads start with the first query, and end when they were idle for so long. */
-  readonly threadIdleMs?: number;
   /** Defaults to the PromQL engine. */
   readonly workerFile?: URL;
 }
@@ -46,9 +44,8 @@ export class QuerierComponent {
   readonly #metrics: QuerierMetrics;
   readonly #threads: QueryThreads;
 
-  /** By default it starts the threads at once, so they are warm for the first query. */
   constructor(options: QuerierComponentOptions, dependencies: QuerierComponentDependencies) {
-    const { threads, threadIdleMs, workerFile, ...others } = options;
+    const { threads, workerFile, ...others } = options;
     const { sources, limits, clock, registry } = dependencies;
     this.#options = { ...QUERIER_DEFAULTS, ...others };
     this.#clock = clock;
@@ -56,7 +53,6 @@ export class QuerierComponent {
       {
         file: workerFile ?? ENGINE_FILE,
         threads: threads ?? defaultQueryThreads(),
-        ...(threadIdleMs !== undefined && { idleMs: threadIdleMs }),
         // Every admitted query may wait for a thread, and so may `series` requests, which take no slot.
         queueMax: this.#options.concurrentMax + this.#options.waitingPerTenantMax,
       },

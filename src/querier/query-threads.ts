@@ -1,7 +1,6 @@
 /**
  * Worker threads, scheduled round-robin across tenants. If one tenant occupies them all, another
  * tenant's first query gets a reserve thread. One more is kept for each lane of rules (rule-lanes.ts).
- * Reserve threads start on demand.
  */
 import { QueryGate } from "../base/query-gate.ts";
 import { retryForMemory } from "../base/retry-for-memory.ts";
@@ -25,8 +24,6 @@ export interface QueryThreadsOptions {
   readonly file: URL;
   readonly threads: number;
   readonly queueMax: number;
-  /** See WorkerPoolOptions. */
-  readonly idleMs?: number;
 }
 
 interface Within<Job> {

@@ -1,8 +1,7 @@
 /**
  * Worker threads for work that takes milliseconds, on piscina.
  *
- * The first job starts the threads. As a rule they stay: the first query after a quiet night is as fast as the next, and a
- * thread that had to be killed is replaced before its work is missed.
+ * Threads start when there is work, and end when they are idle: only that frees their heap and their Wasm memory.
  *
  * JavaScript cannot be interrupted, so an aborted job takes its thread with it, and a new one needs hundreds of milliseconds to be
  * as fast. A job that looks at its stop flag now and then has a moment to end by itself.
@@ -14,6 +13,7 @@ import { availableParallelism } from "node:os";
 import { Piscina } from "piscina";
 import { OpError } from "../base/errors.ts";
 import { raiseStop, type StopFlag } from "../base/stop-flag.ts";
+import { memoryBytes } from "./process-limits.ts";
 import { heapIsFull } from "./thread-heap.ts";
 import { leaveDeletedDirectory } from "./working-directory.ts";
 
@@ -37,28 +37,38 @@ export interface WorkerPool {
 export interface WorkerPoolOptions {
   readonly file: URL;
   readonly threads: number;
-  /** More of them, which are started when all others are busy and end when they were idle for a minute. */
+  /** More of them if the memory allows, which `threadCount` does not report. */
   readonly spareThreads?: number;
   /** Jobs that may wait; more are refused with OpError "too-many-requests". */
   readonly queueMax: number;
-  /** Threads are started when there is work, and end when there was none for so long. Absent: the first job starts all, and they stay. */
+  /** A thread ends when it has had no job for so long. */
   readonly idleMs?: number;
   /** What a job with a stop flag has to end by itself. */
   readonly stopGraceMs?: number;
 }
 
 const STOP_GRACE_MS = 50;
-const SPARE_IDLE_MS = 60_000;
-/** Of threads that stay: an idle one never shrinks its heap. With less, the labels of 10,000 series reach the old generation. */
-const YOUNG_MAX_MIB = 48;
+/** Longer than the usual interval of rules and dashboards. */
+const IDLE_MS = 90_000;
+/** A thread takes 50 MiB before its query does. */
+const MEMORY_PER_THREAD_BYTES = 256 * 2 ** 20;
+
+/** Below 48 MiB, the labels of 10,000 series reach the old generation, which costs CPU. */
+function youngMaxMib(): number {
+  return Math.min(48, Math.max(3, Math.floor(memoryBytes() / 2 ** 20 / 64)));
+}
 
 /**
- * One core is left to the main thread, which serves the writes. Never fewer than two threads, so that one heavy
+ * One core is left to the main thread, which serves the writes. Two threads if the memory allows, so that one heavy
  * query cannot hold up everybody's light ones; at most eight, because one main thread cannot feed more
  * (to use more cores, run more processes).
  */
-export function defaultQueryThreads(): number {
-  return Math.min(8, Math.max(2, availableParallelism() - 1));
+export function defaultQueryThreads(cores = availableParallelism(), bytes = memoryBytes()): number {
+  return Math.min(8, threadsInMemory(bytes), Math.max(2, cores - 1));
+}
+
+function threadsInMemory(bytes: number): number {
+  return Math.max(1, Math.floor(bytes / MEMORY_PER_THREAD_BYTES));
 }
 
 export function openWorkerPool(options: WorkerPoolOptions): WorkerPool {
@@ -83,7 +93,10 @@ class PiscinaPool implements WorkerPool {
   constructor(options: WorkerPoolOptions) {
     this.#options = options;
     this.threadCount = options.threads;
-    this.#jobsMax = options.threads + (options.spareThreads ?? 0);
+    this.#jobsMax = Math.max(
+      options.threads,
+      Math.min(options.threads + (options.spareThreads ?? 0), threadsInMemory(memoryBytes())),
+    );
     this.#queueMax = options.queueMax;
     this.#stopGraceMs = options.stopGraceMs ?? STOP_GRACE_MS;
   }
@@ -94,11 +107,10 @@ class PiscinaPool implements WorkerPool {
     const pool = new Piscina({
       filename: new URL("./pool-thread.ts", import.meta.url).href,
       workerData: options.file.href,
-      minThreads: options.idleMs === undefined ? options.threads : 0,
+      minThreads: 0,
       maxThreads: this.#jobsMax,
-      idleTimeout: options.idleMs ?? SPARE_IDLE_MS,
-      resourceLimits:
-        options.idleMs === undefined ? { maxYoungGenerationSizeMb: YOUNG_MAX_MIB } : {},
+      idleTimeout: options.idleMs ?? IDLE_MS,
+      resourceLimits: { maxYoungGenerationSizeMb: youngMaxMib() },
       // One job a thread: an abort kills the thread, and may not take a neighbour along.
       concurrentTasksPerWorker: 1,
     });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setImmediate } from "node:timers/promises";
+import { setImmediate, setTimeout } from "node:timers/promises";
 import { newStopFlag } from "../../src/base/stop-flag.ts";
 import { defaultQueryThreads, openWorkerPool, type WorkerPool } from "../../src/sys/worker-pool.ts";
 import type { TestJob } from "../testkit/test-worker.ts";
@@ -113,6 +113,28 @@ test("a worker that exits fails its job and is replaced", async () => {
 });
 
 test("default thread count", () => {
-  const threads = defaultQueryThreads();
-  assert.ok(Number.isInteger(threads) && threads >= 2 && threads <= 8);
+  const GIB = 2 ** 30;
+  assert.deepEqual(
+    [1, 4, 64].map((cores) => defaultQueryThreads(cores, 16 * GIB)),
+    [2, 3, 8],
+  );
+  assert.deepEqual(
+    [0.125, 0.375, 0.5, 1].map((gib) => defaultQueryThreads(64, gib * GIB)),
+    [1, 1, 2, 4],
+  );
+});
+
+test("jobs in turn need one thread, which ends when it is idle [slow]", async () => {
+  const ids = async (idleMs: number): Promise<number> => {
+    const pool = openWorkerPool({ file, threads: 4, queueMax: 1, idleMs });
+    const seen = new Set<unknown>();
+    for (let i = 0; i < 3; i++) {
+      seen.add(await pool.run({ do: "thread-id" }, [], new AbortController().signal));
+      // Timers fire in order, so this one follows the pool's.
+      await setTimeout(5);
+    }
+    await pool.close();
+    return seen.size;
+  };
+  assert.deepEqual([await ids(600_000), await ids(1)], [1, 3]);
 });

@@ -33,7 +33,7 @@ export function cacheOptions(yaml: string, { what, sizeMax, flag = yaml }: Cache
     inmemorySizeMaxBytes: size({
       ...at("inmemory.max_size_bytes"),
       default: sizeMax,
-      doc: `Memory for caching ${what}. 0 disables the cache.`,
+      doc: `Memory for caching ${what}. 0 disables the cache. With less than 4 GiB of memory, the default shrinks in proportion.`,
     }),
     redis: redisOptions((name) => at(`redis.${name}`)),
     memcached: memcachedOptions((name) => at(`memcached.${name}`)),

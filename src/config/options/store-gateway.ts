@@ -62,7 +62,7 @@ export const storeGatewayOptions = {
   selectionCacheBytes: size({
     yaml: `${store}.selection_cache.max_size_bytes`,
     default: "64MiB",
-    doc: "Memory for the decoded series and verified chunks of selectors that are queried repeatedly. 0 disables the cache.",
+    doc: "Memory for the decoded series and verified chunks of selectors that are queried repeatedly. 0 disables the cache. With less than 4 GiB of memory, the default shrinks in proportion.",
   }),
   indexCache: cacheOptions(`${store}.index_cache`, {
     what: "block index entries",
