@@ -5,7 +5,7 @@
  *   --scale=N     size of the load, 1 = the size of the budgets (default)
  *   --smoke       a size of seconds, to see that everything works; the figures mean nothing
  *   --no-peers    Muninn only; by default each peer that is installed is measured in the same run
- *   --baseline=D  a built checkout of another revision, which `start` and the isolation programs measure too
+ *   --baseline=D  a built checkout of another revision, which `start`, `memory` and the isolation programs measure too
  *   --write       put the figures into docs/performance.md
  *
  * Every figure is CPU, memory or time of the server's process as the kernel counts it; the sender runs here, on the
@@ -33,6 +33,7 @@ import { importBlock } from "./programs/import.ts";
 import { ingest } from "./programs/ingest.ts";
 import { isolation, tenantIsolation } from "./programs/isolation.ts";
 import { manySeries, manySeriesMillion, manySeriesReplicas } from "./programs/many-series.ts";
+import { memory } from "./programs/memory.ts";
 import { newSeries } from "./programs/new-series.ts";
 import { noRules } from "./programs/no-rules.ts";
 import { ordinaryLoad } from "./programs/ordinary-load.ts";
@@ -50,6 +51,7 @@ import { ruleGroups } from "./programs/rule-groups.ts";
 import { rules } from "./programs/rules.ts";
 import { senders } from "./programs/senders.ts";
 import { shards } from "./programs/shards.ts";
+import { smallDay } from "./programs/small-day.ts";
 import { start } from "./programs/start.ts";
 import { storeGateway } from "./programs/store-gateway.ts";
 import { writeLatencyUnderQuery } from "./programs/write-latency.ts";
@@ -68,6 +70,8 @@ const PROGRAMS = [
   newSeries,
   cut,
   start,
+  memory,
+  smallDay,
   restart,
   query24h,
   queries,

@@ -28,6 +28,8 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   paced: ["paced-cpu", "paced-p99"],
   "new-series": ["new-series-cpu", "memory-per-series"],
   start: ["start-cpu", "start-query-cpu", "version-cpu"],
+  memory: ["memory-empty", "memory-burst", "memory-after"],
+  "small-day": ["small-day-memory"],
   restart: ["restart"],
   "query-24h": ["query-24h-cpu", "query-24h-p50"],
   "write-latency-under-query": ["push-p99", "push-p99-under-query"],

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { type Row, timesPeers } from "../figure.ts";
 import { quantile } from "../loadgen/sender.ts";
 import { ownCpuSeconds } from "../process-usage.ts";
-import { MUNINN, MUNINN_LAUNCHER } from "../servers/kinds.ts";
-import { Server, type ServerKind } from "../servers/server.ts";
+import { baselineOf, MUNINN, MUNINN_LAUNCHER } from "../servers/kinds.ts";
+import { Server } from "../servers/server.ts";
 import { type BenchContext, type BenchProgram, scaled } from "./program.ts";
 
 const BASELINE = "Baseline";
@@ -36,11 +36,8 @@ export const start: BenchProgram = {
     const launchers = new Map([[MUNINN.name, MUNINN_LAUNCHER]]);
     const kinds = [...servers];
     if (baseline !== undefined) {
-      const launcher = join(baseline, "bin/muninn.js");
-      launchers.set(BASELINE, launcher);
-      const words: ServerKind["arguments"] = async (folder, port) =>
-        (await MUNINN.arguments(folder, port)).with(0, launcher);
-      kinds.push({ ...MUNINN, name: BASELINE, arguments: words });
+      launchers.set(BASELINE, join(baseline, "bin/muninn.js"));
+      kinds.push(baselineOf(baseline));
     }
     const runs = kinds.map((kind) => ({ kind, ready: [] as number[], queried: [] as number[] }));
     for (let round = 0; round <= rounds; round++) {

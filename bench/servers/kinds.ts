@@ -33,6 +33,16 @@ export const MUNINN: ServerKind = {
   },
 };
 
+/** The Muninn of another built checkout. */
+export function baselineOf(checkout: string): ServerKind {
+  const launcher = join(checkout, "bin/muninn.js");
+  return {
+    ...MUNINN,
+    name: "Baseline",
+    arguments: async (folder, port) => (await MUNINN.arguments(folder, port)).with(0, launcher),
+  };
+}
+
 const PROMETHEUS: ServerKind = {
   name: "Prometheus",
   program: "prometheus",
