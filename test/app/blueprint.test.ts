@@ -219,7 +219,10 @@ effect(
     const { body } = await alone.read("/config");
     assert.match(body, /kvstore:\n\s+store: memberlist\n/);
     assert.match(body, /replication_factor: 3\n/);
-    assert.doesNotMatch((await alone.read("/ready")).body, /lifecycler/, "they wait for nothing");
+    const notes = (await alone.read("/ready")).body.match(/lifecycler.*/g);
+    assert.deepEqual(notes, [
+      "lifecycler.ring.replication_factor: has no effect in a single process, which keeps one copy of each sample; for a cluster, set memberlist.join_members",
+    ]);
     assert.equal(await alone.send(now), 200);
 
     // The same file where a cluster is meant: three must have a sample, and two are asked for.
