@@ -22,12 +22,12 @@ export function buildInfo(
     data: {
       application: "Muninn",
       version: isQueryApi ? PROMETHEUS_VERSION : build.version,
-      muninnVersion: build.version,
       revision: build.revision,
       branch: "",
       buildUser: "",
       buildDate: "",
       goVersion: "",
+      muninnVersion: build.version,
       nodeVersion: process.version,
       features: {
         ruler_config_api: String(ruler?.configApi === true),
