@@ -93,6 +93,10 @@ const CASES: readonly (readonly [line: string, outcome: RegExp])[] = [
   ["tool bucket verify -blocks-storage.filesystem.dir=/no", /^2: .*\/no, which does not exist/],
   ["tool bucket dry-run -blocks-storage.filesystem.dir=/file", /^2: .*\/file is a file/],
   ["tool bucket adopt --from=0123456789abcdef -data-dir=/no", /^2: .*nothing was changed/],
+  [
+    "tool bucket adopt --from=0123456789abcdef --dry-run -blocks-storage.filesystem.dir=/new-bucket/sub",
+    /^0: warning: .*taken for a new bucket/,
+  ],
   ["tool bucket ls -blocks-storage.filesystem.dir=/new-bucket", /^0: warning: .* is empty/],
   [`tool bucket verify ${BUCKET} -blocks-storage.storage-prefix=x`, /^0: warning: .* is empty/],
   [`tool bucket verify tema ${BUCKET}`, /^0: warning: .*nothing of the tenant tema/],

@@ -1,5 +1,6 @@
 /** `muninn tool bucket`: looks at blocks in object storage and marks them, without a server. */
 
+import { dirname } from "node:path";
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import { decodeText } from "../../../base/file-text.ts";
 import type { Logger } from "../../../base/logger.ts";
@@ -106,7 +107,7 @@ export async function bucketTool(
   const { serverWords, ...bucketArguments } = parseBucketArguments(verb, rest);
   const config = await configOf(serverWords, machine);
   for (const warning of unusedWords(verb, bucketArguments)) machine.err(`warning: ${warning}`);
-  if (!bucketArguments.print) await mustHaveDirectory(config, machine);
+  if (!bucketArguments.print) await mustHaveDirectory(config, bucketArguments, machine);
   const logger = messagesTo(machine.err);
   // The program that answers --help needs none of this.
   const [{ openBlocksBucket }, { systemBucketMachine }, { Overrides }, { Registry }] =
@@ -169,12 +170,17 @@ function unusedWords(verb: string, { tenant, blocks, print, apply }: BucketArgum
 /** A mistyped directory would read as an empty bucket, and a write would create it. */
 async function mustHaveDirectory(
   { storage }: Config,
-  { fileSystem }: CommandMachine,
+  { from }: BucketArguments,
+  { fileSystem, err }: CommandMachine,
 ): Promise<void> {
   if (storage.backend !== "filesystem") return;
   const { dir } = storage.filesystem;
   const kind = await kindOfPath(fileSystem, dir);
   if (kind === "directory" || kind === "unknown") return;
+  // A server that waits for the adoption has not created its new bucket.
+  const isNew = from !== undefined && kind === "missing";
+  if (isNew && (await kindOfPath(fileSystem, dirname(dir))) === "directory")
+    return err(`warning: directory ${dir} does not exist yet, and is taken for a new bucket`);
   throw new CommandError(
     `no server uses directory ${dir}, which ${kind === "missing" ? "does not exist" : "is not a directory"}: add the server's storage flags or its -config.file, or create the directory of a new bucket; nothing was changed`,
   );
