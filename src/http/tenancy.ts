@@ -56,8 +56,7 @@ function whyInvalid(value: string): string | undefined {
     return `tenant ID is too long: max ${TENANT_SIZE_MAX_BYTES} characters, got ${value.length}`;
   }
   if (!ALLOWED.test(value)) {
-    if (value.includes("|"))
-      return `multiple org IDs present: ${quoted(value)}, one is expected; only queries may name several, with -tenant-federation.enabled`;
+    if (value.includes("|")) return `multiple org IDs present: ${quoted(value)}, one is expected`;
     const character = NOT_ALLOWED.exec(value)?.[0] ?? "";
     return `tenant ID ${quoted(value)} contains unsupported character ${quoted(character)}; allowed are letters, digits and !-_.*'()`;
   }
