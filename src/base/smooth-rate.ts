@@ -1,6 +1,17 @@
 /** Two periods of the slowest usual sender. */
 const WINDOW_TICKS = 120;
 
+/** By length. A page reads the rates of thousands of tenants at once. */
+const windows = new Map<number, Float64Array>();
+
+function hannWindow(length: number): Float64Array {
+  const window =
+    windows.get(length) ??
+    Float64Array.from({ length }, (_, age) => Math.sin((Math.PI * (age + 0.5)) / length) ** 2);
+  windows.set(length, window);
+  return window;
+}
+
 /**
  * A rate for people to read, with one `tick` a second. Counts come in batches, so a plain window jumps whenever one enters or
  * leaves. This one weighs them by a Hann window, which cancels any period up to half its length.
@@ -25,9 +36,10 @@ export class SmoothRate {
 
   get perSecond(): number {
     const length = Math.min(this.#ticks, WINDOW_TICKS);
+    const window = hannWindow(length);
     let [sum, weights] = [0, 0];
     for (let age = 0; age < length; age++) {
-      const weight = Math.sin((Math.PI * (age + 0.5)) / length) ** 2;
+      const weight = window[age] as number;
       sum += weight * (this.#counts[(this.#ticks - 1 - age) % WINDOW_TICKS] as number);
       weights += weight;
     }
