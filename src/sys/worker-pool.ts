@@ -103,7 +103,6 @@ class PiscinaPool implements WorkerPool {
 
   #open(): Piscina {
     const options = this.#options;
-    leaveDeletedDirectory();
     const pool = new Piscina({
       filename: new URL("./pool-thread.ts", import.meta.url).href,
       workerData: options.file.href,
