@@ -34,7 +34,7 @@ export function peerAdvice(asked: string, { pathPrefix, isServed }: OwnPaths): s
   if (OTHER_SIGNAL.test(path)) return "only metrics are stored, not traces or logs";
   if (WRITE_PATH.test(path)) return `send remote write to ${at(REMOTE_WRITE)}${tenant}`;
   if (path.endsWith("/-/reload")) {
-    return "the runtime configuration, credentials and certificates are reloaded when their files change";
+    return "the runtime configuration, credentials and certificates are reloaded when their files change, or at once on SIGHUP";
   }
   if (path.endsWith("/-/quit")) return "stop the process with SIGTERM";
   return undefined;
