@@ -1,5 +1,5 @@
 /** The HTTP server, the log and who may call: options of the process as a whole. */
-import { bool, choice, duration, int, path, secret, size, targets, text } from "../option.ts";
+import { bool, choice, duration, int, list, path, secret, size, targets, text } from "../option.ts";
 
 export const port = { min: 0, max: 65_535 };
 
@@ -34,6 +34,11 @@ export const serverOptions = {
     default: "",
     basic: true,
     doc: "Address the HTTP server listens on. Empty is all addresses.",
+  }),
+  httpAllowedHosts: list({
+    yaml: "server.http_allowed_hosts",
+    default: [],
+    doc: "Host names under which browsers may use a server without credentials, besides `localhost` and IP addresses. `*.example.com` is every name below it, and `*` is any. Empty: no others on loopback, and any on other addresses.",
   }),
   httpListenPort: int({
     yaml: "server.http_listen_port",
