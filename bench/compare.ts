@@ -1,13 +1,12 @@
 /**
- * npm run bench:compare -- [NAME…] [--with=RELEASE|FOLDER] [--rounds=3] [--scale=1]
+ * npm run bench:compare -- [NAME…] [--with=FOLDER] [--rounds=3] [--scale=1]
  *
  * Runs programs in turns on this checkout and on the last release, or on a built checkout, and names the figures that got worse.
  */
-import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { buildRelease, RELEASES, type Release } from "../e2e/upgrade/release.ts";
+import { buildRelease, PREVIOUS } from "../e2e/upgrade/release.ts";
 import { type Figure, FigureTable, format } from "./figure.ts";
 import { compare, LOSS_MAX } from "./losses.ts";
 import { ingest } from "./programs/ingest.ts";
@@ -20,7 +19,7 @@ const PROGRAMS = [ingest, restart, queries];
 const { positionals, values } = parseArgs({
   allowPositionals: true,
   options: {
-    with: { type: "string", default: Object.keys(RELEASES).at(-1) as string },
+    with: { type: "string", default: PREVIOUS.version },
     rounds: { type: "string", default: "3" },
     scale: { type: "string", default: "1" },
   },
@@ -29,21 +28,17 @@ const [rounds, scale] = [Number(values.rounds), Number(values.scale)];
 const chosen = PROGRAMS.filter(
   ({ name }) => positionals.length === 0 || positionals.includes(name),
 );
-const isRelease = values.with in RELEASES;
+const isRelease = values.with === PREVIOUS.version;
 const isKnown = isRelease || existsSync(join(values.with, "bin/muninn.js"));
 if (!isKnown || chosen.length < positionals.length || !(rounds >= 1 && scale > 0)) {
-  const [names, releases] = [PROGRAMS.map(({ name }) => name), Object.keys(RELEASES)];
+  const names = PROGRAMS.map(({ name }) => name);
   console.error(
-    `usage: npm run bench:compare -- [${names.join("|")}]… [--with=${releases.join("|")}|FOLDER] [--rounds=N] [--scale=N]`,
+    `usage: npm run bench:compare -- [${names.join("|")}]… [--with=FOLDER] [--rounds=N] [--scale=N]`,
   );
   process.exit(2);
 }
 
-const folder = isRelease ? await buildRelease(values.with as Release) : resolve(values.with);
-// A release runs its bundle, if it has one.
-if (isRelease && existsSync(join(folder, "tools/build-dist.ts")))
-  execFileSync(process.execPath, ["tools/build-dist.ts"], { cwd: folder });
-const baseline = baselineOf(folder);
+const baseline = baselineOf(isRelease ? await buildRelease() : resolve(values.with));
 
 const figures: Figure[] = [];
 for (const program of chosen) {

@@ -16,10 +16,10 @@ import {
   zonesTakeTurns,
 } from "./kubernetes/rollouts.ts";
 import { fillCompileCache } from "./kubernetes/runtime.ts";
-import { RELEASES, unlessHistory } from "./upgrade/release.ts";
+import { PREVIOUS, unlessHistory } from "./upgrade/release.ts";
 
 const SCENARIOS: Record<string, (release: Release, oldChart: string) => Promise<void>> = {
-  "an upgrade from 0.2.0 while pod 0 is not ready stops no other pod": upgradeBesideUnreadyPod,
+  "an upgrade while pod 0 is not ready stops no other pod": upgradeBesideUnreadyPod,
   "pods keep their settings when their StatefulSet is created again": orphanedPods,
   "a pod that fails during a rollout holds it up": failureInMidRollout,
   "a bad image takes one pod down, and its fix replaces that pod first": badImageAndFix,
@@ -39,7 +39,7 @@ test("the chart on Kubernetes", {
 }, async (t) => {
   await using plane = new ControlPlane();
   await Promise.all([plane.start(), fillCompileCache()]);
-  const oldChart = await releasedChart(plane.folder, RELEASES["0.2.0"]);
+  const oldChart = await releasedChart(plane.folder, PREVIOUS.commit);
   await Promise.all(
     Object.entries(SCENARIOS).map(([name, scenario], at) =>
       t.test(name, async () => {

@@ -1,9 +1,9 @@
-/** Each earlier release beside this checkout: the steps of docs/operate/upgrade.md, there and back. */
+/** The previous release beside this checkout: the steps of docs/operate/upgrade.md, there and back. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { globSync } from "node:fs";
-import { cp, rm } from "node:fs/promises";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Cluster, PATIENT_WRITES } from "./harness/cluster.ts";
@@ -13,10 +13,10 @@ import { compacted } from "./harness/compaction.ts";
 import { temporaryFolder } from "./harness/folder.ts";
 import { Muninn } from "./harness/muninn.ts";
 import { delay, pollUntil } from "./harness/poll.ts";
-import { Api, seconds } from "./harness/query.ts";
+import { Api } from "./harness/query.ts";
 import { checkWindows } from "./upgrade/check.ts";
-import { BATCHES, DOWNSAMPLED_ONLY, HOUR_MS, TENANTS } from "./upgrade/model.ts";
-import { buildRelease, RELEASES, type Release, unlessHistory } from "./upgrade/release.ts";
+import { BATCHES, DOWNSAMPLED_ONLY } from "./upgrade/model.ts";
+import { buildRelease, PREVIOUS, unlessHistory } from "./upgrade/release.ts";
 import { checkRulesContinued, RULED_TENANT, startRules } from "./upgrade/ruled-tenant.ts";
 
 const skip = unlessHistory();
@@ -70,16 +70,9 @@ class Load {
   async replace(node: ClusterNode, checkout: string | undefined): Promise<void> {
     this.#drained = node;
     await this.#progress(1);
-    const { code, signal } = await node.stop();
-    // Only 0.1.0 and 0.2.0 are killed, if they hang.
-    if (signal !== "SIGKILL" || node.checkout === undefined) assert.equal(code, 0);
+    assert.equal((await node.stop()).code, 0);
     node.checkout = checkout;
     await node.start();
-    // As docs/reference/older-releases.md says: after a step of the clock, earlier releases are ready before they see the others as healthy.
-    if (checkout !== undefined) {
-      const isHealthy = async () => (await node.unhealthyMembers()).length === 0 || undefined;
-      await pollUntil(`healthy rings at ${node.name}`, WAIT_MS, isHealthy);
-    }
     this.#drained = undefined;
     await this.#progress(2);
     await this.check(`${node.name} is ${checkout === undefined ? "new" : "old"}`);
@@ -129,11 +122,8 @@ class Load {
 }
 
 /** Every role of the release, on the bucket that it once wrote. */
-async function startCluster(from: Release, checkout: string, folder: string): Promise<Cluster> {
-  // Fills the compile cache. Otherwise every process compiles the sources, which doubles the time of the start.
-  await using first = await Muninn.start({ dataDirectory: join(folder, "warm-up"), checkout });
-  await first.stop();
-  const fixture = join(import.meta.dirname, `upgrade/${RELEASES[from]}.tar.gz`);
+async function startCluster(folder: string): Promise<Cluster> {
+  const fixture = join(import.meta.dirname, `upgrade/${PREVIOUS.commit}.tar.gz`);
   execFileSync("tar", ["-xzf", fixture, "-C", folder]);
   const bucket = join(folder, "blocks");
   // The test starts the same group anew.
@@ -141,12 +131,12 @@ async function startCluster(from: Release, checkout: string, folder: string): Pr
     await rm(join(bucket, path), { recursive: true, force: true });
   }
   return await Cluster.start({
-    checkout,
+    checkout: OLD,
     queriers: 2,
     frontends: 1,
     storeGateways: 2,
     compactors: 1,
-    rulers: from === "0.3.0" ? 2 : 0,
+    rulers: 2,
     flags: [
       PATIENT_WRITES,
       `-blocks-storage.filesystem.dir=${bucket}`,
@@ -182,94 +172,31 @@ async function assertNoWarnings(cluster: Cluster, stage: string): Promise<void> 
   }
 }
 
-for (const release of ["0.3.0", "0.2.0"] as const) {
-  test(`a cluster of ${release} under load is upgraded and rolled back, and no write or query fails`, {
-    skip,
-  }, async () => {
-    const old = await buildRelease(release);
-    await using folder = await temporaryFolder("rolling");
-    await using cluster = await startCluster(release, old, folder.path);
-    await compacted(cluster.node("compactor-1").muninn);
-    await using load = new Load(cluster);
-    const [ruler] = cluster.targets("ruler");
-    const alerts = ruler && (await startRules(ruler.muninn, Date.now));
-
-    for (const node of inOrder(cluster)) await load.replace(node, undefined);
-    if (release === "0.3.0") await assertNoWarnings(cluster, "upgraded");
-    await cluster.node("ingester-1").muninn.flush();
-    await compacted(cluster.node("compactor-1").muninn);
-    await load.check("upgraded");
-
-    for (const node of inOrder(cluster)) await load.replace(node, old);
-    if (release === "0.3.0") await assertNoWarnings(cluster, "rolled back");
-    await load[Symbol.asyncDispose]();
-    const frontend = cluster.node("query-frontend-1");
-    assert.equal(await load.writer.verify(frontend.api(TENANT)), load.writer.acknowledgedSamples);
-    await checkWindows(cluster.api("team-b"), "team-b", BATCHES.rewritten);
-    if (alerts) await checkRulesContinued(frontend.muninn, alerts, Date.now());
-  });
-}
-
-test("a cluster of 0.1.0 under load is upgraded and rolled back, and no write or query fails", {
+test("a cluster under load is upgraded and rolled back, and no write or query fails", {
   skip,
 }, async () => {
   await using folder = await temporaryFolder("rolling");
-  await using cluster = await startCluster("0.1.0", OLD, folder.path);
-  const bucket = join(folder.path, "blocks");
-  const compactor = cluster.node("compactor-1");
-  await compacted(compactor.muninn);
+  await using cluster = await startCluster(folder.path);
+  await compacted(cluster.node("compactor-1").muninn);
   await using load = new Load(cluster);
-  const inNewLayout = (): string[] => globSync("*/downsampled/*/meta.json", { cwd: bucket });
-  /** 06bb0de answers this with the means of windows, this version with samples. */
-  const graph = (node: ClusterNode, more = {}): Promise<unknown> =>
-    node.api("team-b").get("query_range", {
-      query: "load",
-      start: seconds(BATCHES.rewritten.fromMs - 1000 + HOUR_MS),
-      end: seconds(BATCHES.rewritten.toMs),
-      step: "3600",
-      ...more,
-    });
-  const frontend = cluster.node("query-frontend-1");
-  const exact = await graph(frontend, { max_source_resolution: "0s" });
-  assert.notDeepEqual(await graph(frontend), exact);
+  const alerts = await startRules(cluster.node("ruler-1").muninn, Date.now);
 
-  for (const node of inOrder(cluster)) {
-    assert.deepEqual(inNewLayout(), [], `before ${node.name} is upgraded`);
-    await graph(frontend);
-    await load.replace(node, undefined);
-  }
-  assert.deepEqual(await graph(frontend), exact, "no old querier's answer is cached");
-  await pollUntil(
-    "the migration",
-    WAIT_MS,
-    () => {
-      const moved = inNewLayout().filter((path) => path.startsWith("team-b/"));
-      const left = moved.flatMap((path) =>
-        globSync(path.replace("downsampled/", ""), { cwd: bucket }),
-      );
-      return (moved.length >= 6 && left.length === 0) || undefined;
-    },
-    500,
-  );
+  for (const node of inOrder(cluster)) await load.replace(node, undefined);
+  await assertNoWarnings(cluster, "upgraded");
   await cluster.node("ingester-1").muninn.flush();
-  await load.check("migrated");
+  await compacted(cluster.node("compactor-1").muninn);
+  await load.check("upgraded");
 
-  await compactor.stop();
-  for (const tenant of TENANTS) {
-    const downsampled = join(bucket, tenant, "downsampled");
-    await cp(downsampled, join(bucket, tenant), { recursive: true });
-    await rm(downsampled, { recursive: true });
-    await rm(join(bucket, tenant, "bucket-index.json.gz"));
-  }
-  compactor.checkout = OLD;
-  await compactor.start();
-  for (const node of inOrder(cluster)) if (node !== compactor) await load.replace(node, OLD);
+  for (const node of inOrder(cluster)) await load.replace(node, OLD);
+  await assertNoWarnings(cluster, "rolled back");
   await load[Symbol.asyncDispose]();
+  const frontend = cluster.node("query-frontend-1");
   assert.equal(await load.writer.verify(frontend.api(TENANT)), load.writer.acknowledgedSamples);
   await checkWindows(cluster.api("team-b"), "team-b", BATCHES.rewritten);
+  await checkRulesContinued(frontend.muninn, alerts, Date.now());
 });
 
-test("06bb0de replays this version's log, also of a tenant that was empty at a restart", {
+test("the previous release replays this version's log, also of a tenant that was empty at a restart", {
   skip,
 }, async () => {
   await using folder = await temporaryFolder("rollback");

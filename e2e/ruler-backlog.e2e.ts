@@ -74,8 +74,8 @@ test("rule results do not make a backlog too old, across a kill, a flush and a r
   await deliver(restarted, 21, 30);
   await restarted.stop("SIGKILL");
 
-  await t.test("0.3.0 replays that WAL", { skip: unlessHistory() }, async () => {
-    await using older = await start({ checkout: await buildRelease("0.3.0") });
+  await t.test("the previous release replays that WAL", { skip: unlessHistory() }, async () => {
+    await using older = await start({ checkout: await buildRelease() });
     await hasUntil(older, 30);
     await older.stop();
   });

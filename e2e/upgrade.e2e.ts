@@ -29,6 +29,8 @@ for (const [fixture, when] of [
   ["2eccfe18", "years later"],
   ["a5362bc3", "a minute later"],
   ["a5362bc3", "years later"],
+  ["875eef48", "a minute later"],
+  ["875eef48", "years later"],
 ]) {
   test(`data of ${fixture}, opened ${when}`, async () => {
     await using folder = await temporaryFolder("upgrade");
@@ -38,7 +40,7 @@ for (const [fixture, when] of [
       "-C",
       folder.path,
     ]);
-    const hasRuler = fixture === "a5362bc3";
+    const hasRuler = fixture === "a5362bc3" || fixture === "875eef48";
     const hasMixed = hasRuler || fixture === "2eccfe18";
     const checkAll = async (muninn: Muninn, stage: string): Promise<void> => {
       await check(muninn, stage, AFTER_UPGRADE);
@@ -108,10 +110,12 @@ for (const [fixture, when] of [
       volume_id: _volume,
       wal_end: _end,
       wal_id: earlierWalId,
+      disk_id: earlierDiskId,
       ring_generation: _generation,
       ...earlier
     } = tokens;
     if (earlierWalId !== undefined) assert.equal(walId, earlierWalId);
+    if (earlierDiskId !== undefined) assert.equal(diskId, earlierDiskId);
     assert.deepEqual(identity, earlier);
     assert.ok(progressMs > (earlierProgressMs ?? tokens.registered_at_ms));
     assert.match(quorums, /^1\/1@\d+$/);

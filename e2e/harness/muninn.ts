@@ -14,9 +14,6 @@ const START_TIMEOUT_MS = 240_000;
 /** Polling takes CPU from the processes that are starting. */
 const READY_POLL_MS = 100;
 
-/** Under load these can hang at the very end of a stop, after their data is closed (docs/reference/older-releases.md). */
-const MAY_HANG = /\/(?:06bb0de|2eccfe18)$/;
-
 export interface MuninnOptions {
   readonly dataDirectory: string;
   /** Beyond -data-dir and the address, e.g. "-ingester.out-of-order-time-window=5m". */
@@ -54,7 +51,6 @@ export class Muninn implements AsyncDisposable {
   readonly program: Program;
   readonly #agent: Agent;
   readonly #timeoutMs: number;
-  #mayHang = false;
 
   private constructor(program: Program, host: string, port: number, timeoutMs: number) {
     this.#agent = new Agent({ connections: 16, headersTimeout: timeoutMs, bodyTimeout: timeoutMs });
@@ -83,9 +79,7 @@ export class Muninn implements AsyncDisposable {
       ],
       ...(options.environment !== undefined && { environment: options.environment }),
     });
-    const muninn = new Muninn(program, host, port, options.timeoutMs ?? TIMEOUT_MS);
-    muninn.#mayHang = MAY_HANG.test(options.checkout ?? "");
-    return muninn;
+    return new Muninn(program, host, port, options.timeoutMs ?? TIMEOUT_MS);
   }
 
   /** Starts it and waits until it says that it is ready. */
@@ -168,10 +162,7 @@ export class Muninn implements AsyncDisposable {
     return lines.reduce((sum, [, value]) => sum + Number(value), 0);
   }
 
-  /** Kills a release that hangs, as a supervisor does. */
   async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<Exit> {
-    const kill = () => this.program.signal("SIGKILL");
-    using _deadline = this.#mayHang ? setTimeout(kill, TIMEOUT_MS) : undefined;
     return await this.program.stop(signal);
   }
 

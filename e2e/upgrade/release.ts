@@ -1,4 +1,4 @@
-/** An earlier release, built from the git history with this checkout's packages. piscina is installed only for these. */
+/** The previous release, built from the git history with this checkout's packages. */
 import { execFile, spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, rename, rm } from "node:fs/promises";
@@ -6,24 +6,21 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { skipUnless } from "../harness/requirements.ts";
 
-export const RELEASES = { "0.1.0": "06bb0de", "0.2.0": "2eccfe18", "0.3.0": "a5362bc3" } as const;
-export type Release = keyof typeof RELEASES;
+export const PREVIOUS = { version: "0.4.0", commit: "875eef48" } as const;
 
 const CHECKOUT = join(import.meta.dirname, "../..");
 const run = promisify(execFile);
 
 /** For the `skip` option of a test. */
 export function unlessHistory(): string | false {
-  const absent = Object.values(RELEASES).filter(
-    (commit) =>
-      spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: CHECKOUT }).status !== 0,
-  );
-  return skipUnless(absent.length === 0, `commit ${absent[0]} is not in the git history`);
+  const { commit } = PREVIOUS;
+  const { status } = spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: CHECKOUT });
+  return skipUnless(status === 0, `commit ${commit} is not in the git history`);
 }
 
 /** Returns the release's folder. It is built once and kept in tmp/, from where Node finds this checkout's packages. */
-export async function buildRelease(release: Release = "0.1.0"): Promise<string> {
-  const commit = RELEASES[release];
+export async function buildRelease(): Promise<string> {
+  const { commit } = PREVIOUS;
   const folder = join(CHECKOUT, "tmp/releases", commit);
   if (existsSync(folder)) return folder;
   await mkdir(dirname(folder), { recursive: true });
@@ -33,8 +30,8 @@ export async function buildRelease(release: Release = "0.1.0"): Promise<string> 
     await run("git", ["archive", "--output", archive, commit], { cwd: CHECKOUT });
     await run("tar", ["-xf", archive], { cwd });
     await rm(archive);
-    for (const tool of ["tools/build-kernel.ts", "tools/build-explore.ts"]) {
-      await run(process.execPath, [tool], { cwd });
+    for (const part of ["kernel", "explore", "dist"]) {
+      await run(process.execPath, [`tools/build-${part}.ts`], { cwd });
     }
     await rename(cwd, folder).catch((error: unknown) => {
       // Another test file may have built it meanwhile.
