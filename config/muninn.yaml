@@ -44,7 +44,6 @@ frontend:
 
 ruler:
   alertmanager_url: "" # such as http://localhost:9093
-  alertmanager_tenant_label: "" # set it if tenants share an Alertmanager, as in alerting.yaml
 
 # Default per-tenant limits; runtime-overrides.yaml overrides them per tenant, without a restart.
 limits:

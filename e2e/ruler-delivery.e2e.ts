@@ -11,14 +11,13 @@ import { temporaryFolder } from "./harness/folder.ts";
 import { freePort } from "./harness/free-port.ts";
 import { blocksOf, runBlock } from "./harness/manual.ts";
 import { Muninn } from "./harness/muninn.ts";
-import { delay, pollUntil } from "./harness/poll.ts";
+import { pollUntil } from "./harness/poll.ts";
 import { Program } from "./harness/program.ts";
 import { unlessFound, unlessInstalled } from "./harness/requirements.ts";
 
 const skip = unlessInstalled("prometheus-alertmanager");
 const NGINX = "/usr/sbin/nginx";
 const QUICK = ["-ruler.evaluation-delay-duration=0s", "-ruler.evaluation-interval=1s"];
-const LABELLED = "-ruler.alertmanager-tenant-label=tenant";
 const TARGET_DOWN = { name: "g", rules: [{ alert: "TargetDown", expr: "up == 0" }] };
 
 async function putGroup(muninn: Muninn, tenant: string, group: object): Promise<void> {
@@ -37,7 +36,7 @@ test("one tenant's recovery does not resolve another's alert", { skip }, async (
   await using alertmanager = await startAlertmanager(folder.path);
   await using muninn = await Muninn.start({
     dataDirectory: join(folder.path, "data"),
-    flags: [...QUICK, `-ruler.alertmanager-url=${alertmanager.url}`, LABELLED],
+    flags: [...QUICK, `-ruler.alertmanager-url=${alertmanager.url}`],
   });
   const untilFiring = (count: number) =>
     pollUntil(`${count} alerts`, 30_000, async () => {
@@ -53,26 +52,6 @@ test("one tenant's recovery does not resolve another's alert", { skip }, async (
   assert.deepEqual(await untilFiring(1), [
     { alertname: "TargetDown", tenant: "b", exported_tenant: "own" },
   ]);
-  assert.doesNotMatch(muninn.program.output, /alertmanager_tenant_label/);
-});
-
-test("without the label, a warning names it once two tenants alert", { skip }, async () => {
-  await using folder = await temporaryFolder("delivery");
-  await using alertmanager = await startAlertmanager(folder.path);
-  await using muninn = await Muninn.start({
-    dataDirectory: join(folder.path, "data"),
-    flags: [...QUICK, `-ruler.alertmanager-url=${alertmanager.url}`, "-ruler.resend-delay=1s"],
-  });
-  const warnings = () => muninn.program.output.match(/^.*alertmanager_tenant_label.*$/gm) ?? [];
-  for (const tenant of ["a", "b", "records"]) await muninn.deliver(tenant, [up(0)]);
-  await putGroup(muninn, "records", { name: "g", rules: [{ record: "r", expr: "up" }] });
-  await putGroup(muninn, "a", TARGET_DOWN);
-  const labels = await pollUntil("an alert", 30_000, async () => (await alertmanager.firing())[0]);
-  assert.deepEqual([labels, warnings()], [{ alertname: "TargetDown" }, []]);
-  await putGroup(muninn, "b", TARGET_DOWN);
-  await pollUntil("the warning", 30_000, () => warnings()[0]);
-  await delay(3000);
-  assert.equal(warnings().length, 1);
 });
 
 test("the documented rules report a silent sender while its targets' alerts last", {
@@ -86,7 +65,7 @@ test("the documented rules report a silent sender while its targets' alerts last
   await using alertmanager = await startAlertmanager(folder.path);
   await using muninn = await Muninn.start({
     dataDirectory: join(folder.path, "data"),
-    flags: [...QUICK, `-ruler.alertmanager-url=${alertmanager.url}`, LABELLED],
+    flags: [...QUICK, `-ruler.alertmanager-url=${alertmanager.url}`],
   });
   // The dead senders stopped two minutes ago.
   await muninn.deliver("dead", [up(0, {}, 120_000)]);
@@ -167,7 +146,6 @@ test("alerts pass nginx's redirects, password, prefix, size limit and idle timeo
     dataDirectory: file("data"),
     flags: [
       ...QUICK,
-      LABELLED,
       `-runtime-config.file=${file("runtime")}`,
       "-ruler.resend-delay=2s",
       "-ruler.alertmanager-client.proxy-from-environment",

@@ -161,6 +161,7 @@ test("rules give the same series, alerts and notifications as in Prometheus", {
       "-ruler-storage.backend=local",
       `-ruler-storage.local.directory=${join(folder.path, "rules")}`,
       `-ruler.alertmanager-url=${alertmanager}`,
+      "-ruler.alertmanager-tenant-label=",
     ],
   });
   const theirs = new Api(prometheus.url);

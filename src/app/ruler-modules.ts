@@ -163,7 +163,7 @@ export const rulerModules: readonly Module<Parts>[] = [
       });
       const http = machine.httpPoster ?? new UndiciPoster();
       const notifierParts = { clock, random, logger, dns, http, fileSystem, registry };
-      const notifying = notifierOptions(config, limits);
+      const notifying = notifierOptions(config, limits, explicit);
       const notifier = new AlertNotifier(notifying, {
         ...notifierParts,
         environment: machine.environment,

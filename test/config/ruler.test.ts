@@ -113,7 +113,7 @@ test("the limit overrides the Alertmanager settings of the process, and secrets 
   const { alertmanagerUrl, client } = notifierOptions(config, limits).tenantConfig("t");
   assert.deepEqual(
     [alertmanagerUrl, client.basicAuthUsername, client.basicAuthPassword],
-    ["http://b", "me", "hunter2"],
+    ["http://b", "", "hunter2"],
   );
   assert.doesNotMatch(printConfig(config, "full"), /hunter2/);
 });
@@ -168,8 +168,19 @@ test("a tenant's way to authenticate replaces the password in the process's URLs
   assert.deepEqual(notifierConfigProblems(found), []);
 });
 
-test("the tenant label of alerts is a label name, or empty by default", async () => {
-  assert.equal((await load("{}")).config.ruler.alertmanagerTenantLabel, "");
+test("the tenant label of alerts is a label name, and is on by default with multi-tenancy", async () => {
+  const [single, flag] = ["-auth.multitenancy-enabled=false", "-ruler.alertmanager-tenant-label"];
+  for (const [expected, file, ...flags] of [
+    ["tenant", "{}"],
+    ["", "{}", `${flag}=`],
+    ["", 'ruler: {alertmanager_tenant_label: ""}'],
+    ["", "{}", single],
+    ["tenant", "{}", single, `${flag}=tenant`],
+  ] as const) {
+    const { config, explicit } = await load(file, ...flags);
+    const limits = { forTenant: () => config.limits, version: 1 };
+    assert.equal(notifierOptions(config, limits, explicit).tenantLabel, expected, flags.join());
+  }
   for (const name of ["tenant-id", "1st", "__tenant__", "alertname"]) {
     const argv = [`-ruler.alertmanager-tenant-label=${name}`];
     const loaded = await loadConfig({ argv, readFile: async () => "", env: {} });

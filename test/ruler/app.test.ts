@@ -260,7 +260,7 @@ test("rules read and write floats, native histograms and other tenants, and aler
   const [alert] = JSON.parse(posts[0]?.body ?? "[]");
   assert.deepEqual(
     [alert.labels, alert.annotations],
-    [{ alertname: "High", job: "é" }, { text: "42" }],
+    [{ alertname: "High", job: "é", tenant: "t" }, { text: "42" }],
   );
   assert.equal(alert.generatorURL, "http://muninn.test/?query=double+%3E+3&tenant=t");
 

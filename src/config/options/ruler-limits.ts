@@ -131,7 +131,7 @@ export const rulerLimits = {
     ...limit("alertmanager_client_config"),
     default: {},
     print: masked,
-    doc: "Overrides `ruler.alertmanager_url` (as `alertmanager_url`) and the keys of `ruler.alertmanager_client`.",
+    doc: "Overrides `ruler.alertmanager_url` (as `alertmanager_url`) and the keys of `ruler.alertmanager_client`. Credentials are not inherited for another URL or proxy.",
   }),
   rulerExternalLabels: structure("map of labels", texts, {
     ...limit("external_labels"),

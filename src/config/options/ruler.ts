@@ -102,11 +102,11 @@ export const rulerOptions = {
   }),
   alertmanagerTenantLabel: text({
     yaml: "ruler.alertmanager_tenant_label",
-    default: "",
+    default: "tenant",
     matches: /^(?:(?!__|alertname$)[a-zA-Z_]\w*)?$/,
     say: "is not a label name such as tenant: use letters, digits and _, and neither alertname nor a leading __",
     scope: "cluster",
-    doc: "Label that names the tenant in each alert sent, such as `tenant`. Without one, tenants that share an Alertmanager can resolve each other's alerts. Empty: none.",
+    doc: "Label that names the tenant in each alert sent, so that tenants which share an Alertmanager cannot resolve each other's alerts. Empty: none. Without multi-tenancy, it is added only if you set it.",
   }),
   alertmanagerRefreshIntervalMs: duration({
     yaml: "ruler.alertmanager_refresh_interval",

@@ -35,6 +35,7 @@ export class AlertmanagerClient {
   async post({ url, credentials, tenant, body, signal }: AlertsRequest): Promise<PostResponse> {
     const authorization = await untilAborted(this.#authorization(credentials, signal), signal);
     const tls = await untilAborted(this.#tls(), signal);
+    const { cert: _cert, key: _key, ...anonymous } = tls;
     const response = await postFollowing(url, (target, isTrusted) =>
       this.#dependencies.http.post({
         url: target.href,
@@ -45,7 +46,7 @@ export class AlertmanagerClient {
           ...(isTrusted && authorization !== undefined && { authorization }),
         },
         body,
-        transport: { ...this.#proxy(target), tls },
+        transport: { ...this.#proxy(target), tls: isTrusted ? tls : anonymous },
         signal,
       }),
     );

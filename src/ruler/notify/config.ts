@@ -33,10 +33,13 @@ export function notifierConfigProblems(config: TenantNotifierConfig): string[] {
     typeof entry === "string" ? [`alertmanager_url: URL ${index + 1} ${entry}`] : [],
   );
   const hasCredentials = entries.some((entry) => typeof entry !== "string" && entry.credentials);
+  const ofClients = [config.client, ...Object.values(config.clientAt ?? {})].flatMap((client) =>
+    clientProblems(client, hasCredentials),
+  );
   return [
     ...(config.hasInvalidOverrides ? ["ruler_alertmanager_client_config: it is invalid"] : []),
     ...urlProblems,
-    ...clientProblems(config.client, hasCredentials).map((text) => `alertmanager_client: ${text}`),
+    ...Array.from(new Set(ofClients), (text) => `alertmanager_client: ${text}`),
     ...relabelProblems(config.alertRelabelConfigs, config.nameValidationScheme).map(
       (problem) => `alert_relabel_configs: ${problem}`,
     ),
@@ -47,6 +50,12 @@ export function targetsOf(alertmanagerUrl: string): Target[] {
   return listOf(alertmanagerUrl)
     .map(readTarget)
     .filter((target) => typeof target !== "string");
+}
+
+/** Equal for two entries that name the same Alertmanagers, whatever their credentials. */
+export function placeOf({ lookup, protocol, host, port, path }: Target): string {
+  const usualPort = protocol === "https:" ? 443 : 80;
+  return JSON.stringify([lookup, protocol, host, port ?? usualPort, path]);
 }
 
 function listOf(text: string): string[] {

@@ -6,7 +6,6 @@ import { AlertmanagerClient } from "./client.ts";
 import { targetsOf } from "./config.ts";
 import { Discovery, urlOf } from "./discovery.ts";
 import { newNotifierMetrics } from "./metrics.ts";
-import { SharedAlertmanagers } from "./shared-alertmanagers.ts";
 import { type SharedParts, TenantNotifier } from "./tenant-notifier.ts";
 import type { Notification, Notifier, NotifierDependencies, NotifierOptions } from "./types.ts";
 import { ValidSettings } from "./valid-settings.ts";
@@ -17,8 +16,6 @@ export class AlertNotifier implements Notifier {
   readonly #dependencies: NotifierDependencies;
   readonly #shared: SharedParts;
   readonly #settings: ValidSettings;
-  /** Undefined if alerts name their tenant. */
-  readonly #sharing: SharedAlertmanagers | undefined;
   readonly #tenants = new Map<string, TenantNotifier>();
   /** The latest `removeTenant` of each tenant that has not sent since. */
   readonly #removals = new Map<string, Promise<void>>();
@@ -28,7 +25,6 @@ export class AlertNotifier implements Notifier {
     const { clock, random, logger, registry } = dependencies;
     this.#dependencies = dependencies;
     this.#settings = new ValidSettings((tenant) => options.tenantConfig(tenant), logger, clock);
-    this.#sharing = options.tenantLabel ? undefined : new SharedAlertmanagers(logger);
     // Tenants with the same settings share an OAuth2 token.
     const clients = new LRUCache<string, AlertmanagerClient>({ max: CLIENTS_MAX });
     this.#shared = {
@@ -57,19 +53,12 @@ export class AlertNotifier implements Notifier {
     const notifier = this.#tenants.get(tenant) ?? new TenantNotifier(tenant, this.#shared);
     this.#tenants.set(tenant, notifier);
     this.#removals.delete(tenant);
-    const { valid } = this.#settings.of(tenant);
-    this.#sharing?.note(tenant, valid);
-    notifier.send(alerts, valid, withdrawn);
+    notifier.send(alerts, this.#settings.of(tenant).valid, withdrawn);
   }
 
   noteSettings(tenant: string, hasRules: boolean): void {
-    this.#sharing?.forget(tenant);
     if (hasRules) this.#settings.of(tenant);
     else this.#settings.forgetLater(tenant);
-  }
-
-  noteAlertingRules(tenant: string): void {
-    this.#sharing?.note(tenant, this.#settings.of(tenant).valid);
   }
 
   async alertmanagers(tenant: string): Promise<Alertmanagers> {

@@ -20,9 +20,9 @@ export async function postFollowing(
       throw new Error(`redirected to ${shown(url)}, which is a web page and no Alertmanager`);
     }
     const next = destination(url, response);
+    // Another port or a subdomain may be another party's.
     isTrusted &&=
-      `.${next.hostname}`.endsWith(`.${first.hostname}`) &&
-      (next.protocol === "https:" || url.protocol === "http:");
+      next.host === first.host && (next.protocol === "https:" || url.protocol === "http:");
     url = next;
   }
   throw new Error(`more than ${REDIRECTS_MAX} redirects, the last to ${shown(url)}`);

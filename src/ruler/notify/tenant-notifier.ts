@@ -1,7 +1,7 @@
 /** One tenant's Alertmanagers, following the tenant's current settings. */
 import { compileRelabel } from "../../model/relabel.ts";
 import type { AlertmanagerClient } from "./client.ts";
-import { targetsOf } from "./config.ts";
+import { placeOf, targetsOf } from "./config.ts";
 import { Destination, distinct } from "./destination.ts";
 import type { Discovery } from "./discovery.ts";
 import { encodeAlert, type Labelling } from "./payload.ts";
@@ -19,7 +19,7 @@ const DROP_LOG_INTERVAL_MS = 60_000;
 
 export class TenantNotifier {
   readonly #shared: SharedParts;
-  readonly #context: SenderContext;
+  readonly #context: Omit<SenderContext, "client">;
   readonly #user: { readonly user: string };
   /** By the JSON of their targets. */
   readonly #destinations = new Map<string, Destination>();
@@ -28,7 +28,6 @@ export class TenantNotifier {
   #config: TenantNotifierConfig | undefined;
   /** Of the last valid settings. */
   #labelling: Labelling | undefined;
-  #clientConfig: AlertmanagerClientConfig = {};
 
   constructor(tenant: string, shared: SharedParts) {
     this.#shared = shared;
@@ -37,7 +36,6 @@ export class TenantNotifier {
       ...shared,
       tenant,
       logger: shared.logger.child({ tenant }),
-      client: () => shared.clientFor(this.#clientConfig),
       onDrop: (reason, count) => this.#dropped(reason, count),
       onProgress: () => this.#progress(),
     };
@@ -96,7 +94,6 @@ export class TenantNotifier {
   #configure(config: TenantNotifierConfig): void {
     this.#config = config;
     const { logger, options, tenant } = this.#context;
-    this.#clientConfig = config.client;
     this.#labelling = {
       externalLabels: config.externalLabels,
       relabel: compileRelabel(config.alertRelabelConfigs, config.nameValidationScheme),
@@ -111,7 +108,12 @@ export class TenantNotifier {
     for (const [key] of removed) this.#destinations.delete(key);
     const added = [...targets].filter(([key]) => !this.#destinations.has(key));
     for (const [key, target] of added) {
-      const destination = new Destination(target, this.#shared.discovery, this.#context);
+      const client = (): AlertmanagerClient => {
+        const latest = this.#config ?? config;
+        return this.#shared.clientFor(latest.clientAt?.[placeOf(target)] ?? latest.client);
+      };
+      const context = { ...this.#context, client };
+      const destination = new Destination(target, this.#shared.discovery, context);
       this.#destinations.set(key, destination);
       destination.add(left);
     }

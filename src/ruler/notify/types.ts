@@ -31,8 +31,6 @@ export interface Notifier {
   send(tenant: string, alerts: readonly Notification[], withdrawn?: AbortSignal): void;
   /** Remembers them if they are valid. For every tenant with rules, which may have its first alert here much later. */
   noteSettings?(tenant: string, hasRules: boolean): void;
-  /** After `noteSettings`, for a tenant with alerting rules on any ruler. Otherwise only its alerts here show that it has some. */
-  noteAlertingRules?(tenant: string): void;
   /** By the tenant's last valid settings, whether or not it has sent alerts. */
   alertmanagers(tenant: string): Promise<Alertmanagers>;
   /** The tenant has no groups here any more: drains its queues, then forgets it and its metrics. */
@@ -61,6 +59,8 @@ export interface TenantNotifierConfig {
   /** Comma-separated URLs, each with an optional dns+, dnssrv+ or dnssrvnoa+. Empty: none. */
   readonly alertmanagerUrl: string;
   readonly client: AlertmanagerClientConfig;
+  /** Replaces `client` for some of the URLs, by their `placeOf`. */
+  readonly clientAt?: Readonly<Record<string, AlertmanagerClientConfig>>;
   /** The tenant's own URL and client could not be read. */
   readonly hasInvalidOverrides?: boolean;
   /** Added to alerts that lack them, before relabelling. */

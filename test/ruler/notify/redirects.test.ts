@@ -13,8 +13,12 @@ async function follow(responses: Record<string, Partial<PostResponse>>) {
     if (request.body !== "[]") requests.push(request);
     return { status: 200, body: "", ...responses[request.url] };
   };
-  const config = { alertmanagerUrl: "https://u:p@am.test" };
+  const config = {
+    alertmanagerUrl: "https://u:p@am.test",
+    client: { tlsCertPath: "/c", tlsKeyPath: "/c" },
+  };
   const rig = new Rig({ post, close: async () => {} }, config);
+  rig.fileSystem.readFile = async () => Buffer.from("PEM");
   rig.send("1");
   await rig.clock.advance(0);
   const reason = rig.logger.lines[0]?.fields["reason"] ?? "";
@@ -37,10 +41,11 @@ for (const status of [301, 302, 307, 308]) {
   });
 }
 
-test("credentials follow a redirect only within their domain, and not out of TLS", async () => {
+test("credentials follow a redirect only to their host and port, and not out of TLS", async () => {
   for (const [origin, isSent] of [
-    ["https://am.test:8443", true],
-    ["https://eu.am.test", true],
+    ["https://am.test", true],
+    ["https://am.test:8443", false],
+    ["https://eu.am.test", false],
     ["https://spam.test", false],
     ["http://am.test", false],
   ] as const) {
@@ -50,6 +55,10 @@ test("credentials follow a redirect only within their domain, and not out of TLS
     });
     const sent = requests.map(({ headers }) => "authorization" in headers);
     assert.deepEqual([sent, queued], [[true, isSent, isSent], 0], origin);
+    assert.deepEqual(
+      requests.map(({ transport }) => transport.tls?.key === "PEM"),
+      sent,
+    );
     assert.equal(requests[2]?.headers["x-scope-orgid"], "t");
   }
 });
