@@ -51,7 +51,6 @@ export const backfillModule: Module<Parts> = moduleOf<Parts>()(
       bucket: parts.bucket.bucketFor("ruler"),
       indexes: parts.bucketIndexes,
       deletedTenants: parts.deletedTenants,
-      oldMembers: () => parts.rings.lackingHistograms,
       updateIndex: async (tenant) => await parts.compactor?.compactor.cleanNow(tenant),
     });
     parts.http.routes((app) => {

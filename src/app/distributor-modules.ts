@@ -59,7 +59,6 @@ export const distributorModule = module(
       instanceLimits: () => limits.instanceLimits.distributor,
       ingesterLimits: () => limits.instanceLimits.ingester,
       appender,
-      oldMembers: () => rings.lackingHistograms,
       extras: parts.extrasWriter,
       healthyDistributors: () => healthyMembers(rings.distributor),
       sharedUse: parts.cluster.isSingleProcess

@@ -151,7 +151,6 @@ export const rulerModules: readonly Module<Parts>[] = [
           limits,
           clock,
           metrics,
-          oldMembers: () => rings.lackingHistograms,
         },
       );
       const keptMs = Math.max(options.forOutageToleranceMs, options.maxCatchUpMs) + HOUR_MS;

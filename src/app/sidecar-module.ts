@@ -1,7 +1,6 @@
 /** The sidecar of this process, and how its querier reads all sidecars. */
 import { instanceAddress } from "../cluster/rings.ts";
 import { SidecarRing } from "../querier/sources/sidecars/sidecar-ring.ts";
-import { membersLacking } from "../replication/capabilities.ts";
 import { exemplarMetadataReadRoutes } from "../rpc/http/exemplar-metadata-calls.ts";
 import { SidecarPool } from "../rpc/http/sidecar-pool.ts";
 import { sidecarRoutes } from "../rpc/http/sidecar-routes.ts";
@@ -23,7 +22,6 @@ export const sidecarModules: readonly Module<Parts>[] = [
       logger: machine.logger.child({ component: "sidecar" }),
       registry,
       bucket: bucket.bucketFor("sidecar"),
-      oldQueriers: () => membersLacking([rings.querier], "sidecars"),
       entry: new RingEntry({
         ring: rings.sidecar,
         newMember: (id, state) => rings.serviceMember("sidecar", { id, state }),

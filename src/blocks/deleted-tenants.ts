@@ -15,7 +15,7 @@ import { tenantDeletionMark } from "./layout.ts";
 const PREFIX = "__mimir_cluster/muninn-deleted-tenants/";
 /** How often deletions are listed. Compactors also announce them in their ring, so a listing is rarely the first to tell. */
 const POLL_MS = 5 * 60_000;
-/** The period after a failed listing, and while a compactor of an earlier release runs, which announces nothing. */
+/** The period after a failed listing. */
 const RETRY_MS = 5_000;
 /** A slow bucket delays a start or an upload by no more than this. */
 const REFRESH_WAIT_MS = 2_000;
@@ -26,8 +26,8 @@ const CUT_OFF_AFTER_MS = 60_000;
 export interface DeletedTenantsDependencies {
   readonly bucket: Bucket;
   readonly trust?: BucketTrust;
-  /** Returns a value that changes with each announced deletion, or undefined if some members do not announce them. */
-  readonly announced?: () => string | undefined;
+  /** Returns a value that changes with each announced deletion. */
+  readonly announced?: () => string;
   readonly clock: Clock;
   readonly logger: Logger;
 }

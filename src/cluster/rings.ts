@@ -5,7 +5,7 @@ import type { Logger } from "../base/logger.ts";
 import { addressText, type NetworkAddress } from "../base/network.ts";
 import type { Config } from "../config/config.ts";
 import type { LimitsSource } from "../model/limits.ts";
-import { membersLacking, OWN_CAPABILITIES } from "../replication/capabilities.ts";
+import { OWN_CAPABILITIES } from "../replication/capabilities.ts";
 import {
   type PeerSamples,
   type PeerSamplesDependencies,
@@ -56,7 +56,6 @@ export class Rings {
   readonly #cluster: Cluster;
   readonly #logger: Logger;
   readonly #metrics: RingMetrics;
-  #lacking: { readonly version: number; readonly members: readonly string[] } | undefined;
   #seedWatch: SeedWatch | undefined;
   #weakest: { readonly version: number; readonly quorum: Quorum } | undefined;
 
@@ -129,19 +128,6 @@ export class Rings {
       this.ruler,
       this.sidecar,
     ];
-  }
-
-  /**
-   * Members without native histogram support: an old compactor loses them, and an old ingester
-   * cannot open a WAL that has them. Cached, because every push reads it.
-   */
-  get lackingHistograms(): readonly string[] {
-    const rings = this.all.filter((ring) => ring !== this.sidecar);
-    const version = rings.reduce((sum, ring) => sum + ring.version, 0);
-    if (this.#lacking?.version !== version) {
-      this.#lacking = { version, members: membersLacking(rings, "histograms") };
-    }
-    return this.#lacking.members;
   }
 
   /**

@@ -28,8 +28,6 @@ export interface DecoderDependencies {
   readonly random: Random;
   readonly logger: Logger;
   readonly limits: LimitsSource;
-  /** Members of the cluster that cannot handle native histograms. Read on every push. */
-  readonly oldMembers?: () => readonly string[];
   /** Absent: HA pairs are not deduplicated, whatever the tenants' limits say. */
   readonly haTracker?: HaTracker;
   readonly turns?: Turns;
@@ -73,7 +71,6 @@ export class Decoder {
     const { tenant, body, format } = request;
     const limits = this.#deps.limits.forTenant(tenant);
     this.#forgetSeriesOnNewRules(tenant, state, limits);
-    const oldMembers = this.#deps.oldMembers?.() ?? [];
     const decodedBytesMax = this.#options.maxRecvMsgSizeBytes;
     const forKernel = intakeLimits(limits, {
       nowMs: this.#deps.clock.nowMs(),
@@ -81,13 +78,12 @@ export class Decoder {
       hasHaTracker: this.#deps.haTracker !== undefined,
       relabel: this.#relabelling.of(tenant, limits),
       format,
-      hasOldMembers: oldMembers.length > 0,
     });
     const decoded = (rows: IntakeRows, batch: WriteBatch, share?: Share): Promise<PushOutcome> => {
       const { counts, problems, rejections, extras, latestTimeMs } = rows;
       const ha = rows.ha && { numbers: rows.ha.numbers.slice(), pairs: rows.ha.pairs };
       const report = { counts, problems, rejections, extras, latestTimeMs, ha };
-      return next({ tenant, format, limits, oldMembers, batch, report, share });
+      return next({ tenant, format, limits, batch, report, share });
     };
     const isLarge = this.#largeBodies.includes(body, format);
     let rows = isLarge ? undefined : this.kernel.decodeIfQuick(tenant, body, forKernel);

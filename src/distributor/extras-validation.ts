@@ -55,11 +55,6 @@ const PROBLEMS = {
       `the series has more than ${limits.maxExemplarsPerSeriesPerRequest} exemplars in one request`,
     flag: "distributor.max-exemplars-per-series-per-request",
   },
-  "exemplars-not-supported": {
-    kind: "exemplars",
-    reason: "exemplars_not_supported",
-    text: () => "no ingester of the series has been upgraded to a release that stores exemplars",
-  },
   "metadata-missing-metric-name": {
     kind: "metadata",
     reason: "missing_metric_name",

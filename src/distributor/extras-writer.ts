@@ -61,7 +61,7 @@ export class ExtrasWriter implements ExtrasStore {
     const share = this.#turns.shareOf(tenant, undefined);
     const push = { tenant, limits, rejections: new Rejections(), share };
     const areDisabled = limits.maxGlobalExemplarsPerUser === 0;
-    const [exemplarsWritten, metadata] = await Promise.all([
+    const [exemplarsWritten, metadataWritten] = await Promise.all([
       this.#storeExemplars(push, areDisabled ? [] : extras.exemplars),
       this.#storeMetadata(push, extras.metadata),
     ]);
@@ -70,12 +70,8 @@ export class ExtrasWriter implements ExtrasStore {
       const count = extras.exemplars.length;
       discarded.push({ kind: "exemplars", reason: "exemplars_disabled", count });
     }
-    if (metadata.unsupported > 0) {
-      const count = metadata.unsupported;
-      discarded.push({ kind: "metadata", reason: "metadata_not_supported", count });
-    }
     const refusals = push.rejections.refusals(limits);
-    return { exemplarsWritten, metadataWritten: metadata.written, refusals, discarded };
+    return { exemplarsWritten, metadataWritten, refusals, discarded };
   }
 
   async #storeExemplars(push: Push, pushed: readonly PushedExemplar[]): Promise<number> {
@@ -87,19 +83,13 @@ export class ExtrasWriter implements ExtrasStore {
     };
     let written = 0;
     await inBatches(push.share, pushed, check, async (batch) => {
-      const { unsupported } = await this.#send(push, "exemplars", batch, (writer, item) =>
-        writer.exemplar(item),
-      );
-      for (const at of unsupported) rejections.add("exemplars-not-supported", batch[at]!.item);
-      written += batch.length - unsupported.size;
+      await this.#send(push, "exemplars", batch, (writer, item) => writer.exemplar(item));
+      written += batch.length;
     });
     return written;
   }
 
-  async #storeMetadata(
-    push: Push,
-    pushed: readonly MetricMetadata[],
-  ): Promise<{ written: number; unsupported: number }> {
+  async #storeMetadata(push: Push, pushed: readonly MetricMetadata[]): Promise<number> {
     const { tenant, limits, rejections } = push;
     const check = (
       entry: MetricMetadata,
@@ -110,27 +100,26 @@ export class ExtrasWriter implements ExtrasStore {
       const sizeBytes = item.metricFamily.length + item.help.length + item.unit.length;
       return { item, entry, token: hashText(item.metricFamily, hashText(tenant)), sizeBytes };
     };
-    const counts = { written: 0, unsupported: 0 };
+    let written = 0;
     for (let from = 0; from < pushed.length; from += BATCH_ITEMS_MAX) {
       const entries = pushed.slice(from, from + BATCH_ITEMS_MAX);
       const misses = await push.share.run(this.#misses(tenant, entries));
-      counts.written += entries.length - misses.length;
+      written += entries.length - misses.length;
       await inBatches(push.share, misses, check, async (batch) => {
         const outcome = await this.#send(push, "metadata", batch, (writer, item) =>
           writer.metadata(item),
         );
         for (const [at, { entry }] of batch.entries()) {
-          const reason = outcome.rejected.get(at);
+          const reason = outcome.get(at);
           if (reason !== undefined) rejections.add(reason, entry);
-          else if (outcome.unsupported.has(at)) counts.unsupported++;
           else {
             this.#recent.add(tenant, entry);
-            counts.written++;
+            written++;
           }
         }
       });
     }
-    return counts;
+    return written;
   }
 
   *#misses(tenant: string, entries: readonly MetricMetadata[]): Work<MetricMetadata[]> {
@@ -147,11 +136,10 @@ export class ExtrasWriter implements ExtrasStore {
     batch: readonly Valid<Item>[],
     write: (writer: BatchWriter, item: Item) => void,
   ): Promise<BatchOutcome> {
-    const outcome = await this.#deps.send({
+    return await this.#deps.send({
       tenant,
       shardSize: limits.ingestionTenantShardSize,
       tokens: Uint32Array.from(batch, ({ token }) => token),
-      isOptional: kind === "metadata",
       encode: (items) => {
         const writer = new BatchWriter();
         writer.byte(BATCH_TYPE[kind]);
@@ -159,8 +147,6 @@ export class ExtrasWriter implements ExtrasStore {
         return writer.written;
       },
     });
-    if (outcome.skippedCopies > 0) this.#metrics.skipped.inc({ kind }, outcome.skippedCopies);
-    return outcome;
   }
 }
 

@@ -3,7 +3,7 @@ import type { RejectCode } from "../kernel/host/intake-layout.ts";
 
 export type HistogramCode = Exclude<
   Extract<RejectCode, `${string}native-histogram${string}`>,
-  "native-histograms-disabled" | "native-histograms-await-upgrade"
+  "native-histograms-disabled"
 >;
 
 /** By the number that kernel/assembly/intake/histograms.ts gives. */

@@ -23,18 +23,9 @@ export function intakeLimits(
     readonly hasHaTracker: boolean;
     readonly relabel: Relabel | undefined;
     readonly format?: IntakeFormat;
-    /** The cluster has members that cannot handle native histograms. */
-    readonly hasOldMembers?: boolean;
   },
 ): IntakeLimits {
-  const {
-    nowMs,
-    decodedBytesMax,
-    hasHaTracker,
-    relabel,
-    format = "1.0",
-    hasOldMembers = false,
-  } = request;
+  const { nowMs, decodedBytesMax, hasHaTracker, relabel, format = "1.0" } = request;
   const { minTimeMs, maxTimeMs } = validTimes(limits, nowMs);
   return {
     decodedBytesMax,
@@ -47,12 +38,12 @@ export function intakeLimits(
     minTimeMs,
     format,
     histograms: {
-      mode: histogramMode(limits, format, hasOldMembers),
+      mode: histogramMode(limits, format),
       bucketsMax: asUint32(limits.maxNativeHistogramBuckets),
       reduces: limits.reduceNativeHistogramOverMaxBuckets,
     },
     // A translated body has created timestamps only if its own protocol's option asks for them.
-    wantsZeros: !hasOldMembers && (format !== "2.0" || limits.createdTimestampZeroIngestionEnabled),
+    wantsZeros: format !== "2.0" || limits.createdTimestampZeroIngestionEnabled,
     minute: Math.floor(nowMs / 60_000) % 2 ** 16,
     ha: hasHaTracker && limits.acceptHaSamples ? haLabels(limits) : undefined,
     relabel,
@@ -73,16 +64,12 @@ export function validTimes(limits: Limits, nowMs: number): ValidTimes {
   };
 }
 
-function histogramMode(
-  limits: Limits,
-  format: IntakeFormat,
-  hasOldMembers: boolean,
-): HistogramLimits["mode"] {
+function histogramMode(limits: Limits, format: IntakeFormat): HistogramLimits["mode"] {
   // Mimir drops them with a 200, which remote write 2.0 forbids.
   if (!limits.nativeHistogramsIngestionEnabled) {
     return format === "2.0" ? "native-histograms-disabled" : "ignore";
   }
-  return hasOldMembers ? "native-histograms-await-upgrade" : "accept";
+  return "accept";
 }
 
 /** The limits on which the table of known series depends, as one text to compare. */

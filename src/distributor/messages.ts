@@ -60,11 +60,7 @@ function onlyAscii(text: string): string {
   return text.replace(/[^\x20-\x7e]/g, "");
 }
 
-type ProblemText = (
-  problem: SeriesProblem,
-  limits: Limits,
-  oldMembers: readonly string[],
-) => string;
+type ProblemText = (problem: SeriesProblem, limits: Limits) => string;
 
 const PROBLEM_TEXTS: Readonly<Record<Exclude<RejectCode, HistogramCode>, ProblemText>> = {
   "missing-metric-name": (problem) =>
@@ -147,11 +143,6 @@ const PROBLEM_TEXTS: Readonly<Record<Exclude<RejectCode, HistogramCode>, Problem
       problem.code,
       "ingester.native-histograms-ingestion-enabled",
     ),
-  "native-histograms-await-upgrade": (problem, _, oldMembers) =>
-    withId(
-      `received a native histogram, but these members of the cluster must be upgraded or forgotten first: ${cut(oldMembers.join(", "))}; series: '${problemSeriesText(problem)}'`,
-      problem.code,
-    ),
   "symbol-reference-invalid": (problem) => {
     const [ref, count] = problem.details;
     const cause =
@@ -165,14 +156,10 @@ const PROBLEM_TEXTS: Readonly<Record<Exclude<RejectCode, HistogramCode>, Problem
   },
 };
 
-export function problemText(
-  problem: SeriesProblem,
-  limits: Limits,
-  oldMembers: readonly string[] = [],
-): string {
+export function problemText(problem: SeriesProblem, limits: Limits): string {
   const { code, details } = problem;
   const [first, second] = details;
-  if (!isHistogramCode(code)) return PROBLEM_TEXTS[code](problem, limits, oldMembers);
+  if (!isHistogramCode(code)) return PROBLEM_TEXTS[code](problem, limits);
   const text = `received a native histogram ${HISTOGRAM_CAUSES[code](first, second)}, timestamp: ${timeText(problem.timestampMs)}, series: '${problemSeriesText(problem)}'`;
   return code.startsWith("max-") || code.includes("not-reducible")
     ? withLimit(text, code, "validation.max-native-histogram-buckets")

@@ -356,19 +356,12 @@ export function newDeltaMetrics(
 }
 
 export interface ExtrasWriterMetrics {
-  readonly skipped: Counter<"kind">;
   readonly truncated: Counter;
 }
 
 export function newExtrasWriterMetrics(registry: Registry): ExtrasWriterMetrics {
   const registers = [registry];
   return {
-    skipped: new Counter({
-      name: "muninn_distributor_copies_skipped_total",
-      help: "Copies of exemplars or metadata that were not sent because the ingester is too old to store them.",
-      labelNames: ["kind"],
-      registers,
-    }),
     truncated: new Counter({
       name: "muninn_distributor_metadata_help_truncated_total",
       help: "Metadata entries whose help was cut to max_metadata_length.",

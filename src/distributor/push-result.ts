@@ -29,8 +29,6 @@ export interface DecodedPush {
   readonly tenant: string;
   readonly format: IntakeFormat;
   readonly limits: Limits;
-  /** Members of the cluster that cannot handle native histograms. */
-  readonly oldMembers: readonly string[];
   /** The valid series. */
   readonly batch: WriteBatch;
   readonly report: IntakeReport;
@@ -91,7 +89,7 @@ export function outcomeOf(intake: Intake, { rejected, extras }: Stored): PushOut
   const full = ofSamples.find(({ id }) => id === "ingester-max-series");
   const text =
     rejected.length === 0 && problem !== undefined
-      ? problemText(problem, intake.limits, intake.oldMembers)
+      ? problemText(problem, intake.limits)
       : (full ?? ofSamples[0])?.text;
   const sentences = [text, extras.refusals[0]?.text].flatMap((one) =>
     one === undefined ? [] : `${one.replace(/\.$/, "")}. `,

@@ -22,12 +22,11 @@ interface Checked extends Pick<IntakeRows, "problems" | "rejections"> {
   /** Of HA clusters beyond the limit. */
   readonly refusedSamples: number;
   readonly refusedExemplars: number;
-  readonly oldMembers: readonly string[];
 }
 
 /** Those of the ingesters first, in the order of `rejected`. */
 export function refusalsOf(
-  { tenant, limits, problems, rejections, refusedSamples, refusedExemplars, oldMembers }: Checked,
+  { tenant, limits, problems, rejections, refusedSamples, refusedExemplars }: Checked,
   rejected: readonly RejectedSamples[],
   rowText: (row: number) => string,
 ): Refusal[] {
@@ -40,7 +39,7 @@ export function refusalsOf(
   }
   for (const { code: id, samples, series } of rejections) {
     const problem = problems.find(({ code }) => code === id);
-    const text = problem === undefined ? "" : problemText(problem, limits, oldMembers);
+    const text = problem === undefined ? "" : problemText(problem, limits);
     refusals.push({
       id,
       samples,

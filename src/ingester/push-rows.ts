@@ -8,7 +8,6 @@ import {
   hasStarts,
   intervalsOf,
   isFailoverFrame,
-  isInOrderFrame,
   isRuleResultFrame,
   type PushFrameHeader,
   type PushFrameMalformed,
@@ -66,7 +65,7 @@ export function frameRows(frame: Uint8Array): PushRows {
   if ("malformed" in size) throw malformedError(size);
   const otherBytes = 16 * size.seriesCount + 9 * size.sampleCount + size.labelBytes;
   const [isFailover, replicaHashes] = [isFailoverFrame(frame), replicaHashesOf(frame)];
-  const rows: PushRows = {
+  return {
     size: {
       ...size,
       messageBytes: hasHistograms(frame) ? frame.length - otherBytes : 0,
@@ -91,7 +90,6 @@ export function frameRows(frame: Uint8Array): PushRows {
     intervalsMs: intervalsOf(frame, size),
     batch: () => ({ ...decodeRows(frame), isFailover, replicaHashes }),
   };
-  return isInOrderFrame(frame) ? inOrderOnly(rows) : rows;
 }
 
 /** Throws "push-frame-malformed". */
@@ -99,17 +97,6 @@ function decodeRows(frame: Uint8Array): SeriesBatch {
   const decoded = decodePushFrame(frame);
   if ("malformed" in decoded) throw malformedError(decoded);
   return decoded;
-}
-
-/** Older distributors send zeros in frames of their own. One that cannot be appended in order is dropped without an error. */
-function inOrderOnly(rows: PushRows): PushRows {
-  return {
-    ...rows,
-    append: (head, limits) => ({
-      ...rows.append(head, { ...limits, outOfOrderWindowMs: 0 }),
-      refused: [],
-    }),
-  };
 }
 
 function malformedError({ malformed, offsetBytes }: PushFrameMalformed): OpError {

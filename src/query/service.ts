@@ -45,8 +45,6 @@ export interface QueryRequest extends QueryWindow {
   readonly resolutionMaxMs?: number | "auto" | undefined;
   /** Neither read nor write caches. */
   readonly noStore?: boolean;
-  /** Between processes: the frontend can split and cache results with native histograms, which that of 06bb0de cannot. */
-  readonly readsHistograms?: boolean;
   /** The parent query, if this is a split, shard or slice. */
   readonly whole?: ParentQuery;
   /** Return the partial result of this shard or time slice (promql/plan/shardable.ts). */

@@ -5,7 +5,6 @@ import { hashText } from "../ring/hash-text.ts";
 import { isMember } from "../ring/instance.ts";
 import { type Loss, type Member, type RingView, servesReads } from "../ring/ring-view.ts";
 import { ADOPT } from "./adoption.ts";
-import { hasCapability } from "./capabilities.ts";
 import { type DiskRecord, isLegacyId, RECORDS_PREFIX, type RecordContent } from "./disk-record.ts";
 import { allLosses, isRepaired } from "./losses.ts";
 import { namesText, type ReplicaState, stateOf } from "./state.ts";
@@ -91,7 +90,7 @@ function isInRing({ diskId, content }: DiskRecord, { view, descriptor }: Ring): 
     if (isLegacyId(diskId))
       return [state.clusterEpochMs, entry.registeredAtMs].some((ms) => diskId === `cluster-${ms}`);
     if (!isMember(entry)) return false;
-    // An earlier release publishes no disk ID, and neither does an ingester that is still replaying its WAL.
+    // An ingester that is still replaying its WAL publishes no disk ID.
     if (state.diskId === undefined) return entry.id === content?.id;
     const isCurrent =
       serving.has(entry.id) || (state.progressMs ?? 0) >= (content?.progress_ms ?? 0);
@@ -104,12 +103,7 @@ export function absentDisksWarning(
   minTimeMs: number,
 ): string | undefined {
   const live = members.filter(servesReads).map(({ instance }) => instance);
-  const unread = live.filter((one) => stateOf(one).recordsUnreadSinceMs !== undefined);
-  // Members without this capability never read disk records, so they cannot vouch for them.
-  if (
-    unread.length > 0 &&
-    live.every((one) => unread.includes(one) || !hasCapability(one, "repair-v2"))
-  ) {
+  if (live.length > 0 && live.every((one) => stateOf(one).recordsUnreadSinceMs !== undefined)) {
     return `samples may be missing: no ingester has been able to read ${RECORDS_PREFIX} in the bucket, which tells whether another disk has samples that it has not uploaded; see the ingesters' logs`;
   }
   // Prefer running members, whose entries are current. After a pause all members briefly look stopped.

@@ -1,7 +1,6 @@
 /** What ingesters say in the ring about deletions, so that queries warn while a process cannot read them from the bucket. */
 
 import { type RingView, servesReads } from "../ring/ring-view.ts";
-import { hasCapability } from "./capabilities.ts";
 import { type ReplicaState, stateOf } from "./state.ts";
 import { mayHoldTenant, tenantFilter } from "./tenant-filter.ts";
 
@@ -53,10 +52,8 @@ export function missingDeletions(view: RingView, tenant: string): string[] {
     .map(({ instance }) => instance.id);
 }
 
-/** Changes when a member has learned of a tenant's deletion. Undefined while a compactor would not tell. */
-export function announcedDeletions(compactors: RingView, ingesters: RingView): string | undefined {
-  if (compactors.members.some(({ instance }) => !hasCapability(instance, "announces")))
-    return undefined;
+/** Changes when a member has learned of a tenant's deletion. */
+export function announcedDeletions(compactors: RingView, ingesters: RingView): string {
   const known = [...compactors.members, ...ingesters.members].flatMap(({ instance }) => {
     const { deletedTenants } = stateOf(instance);
     return deletedTenants ? `${deletedTenants.latestMs} ${deletedTenants.tenantFilter}` : [];

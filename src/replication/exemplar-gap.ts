@@ -1,18 +1,14 @@
 /**
- * Repair cannot bring back the exemplars and metadata of which a name had the only copies: beside release 06bb0de, which stores
- * none, or because another replica was lost too. A name states only its latest loss, so it carries that time along. Pure.
+ * Repair cannot bring back the exemplars and metadata of which a name had the only copies, because another replica was lost too.
+ * A name states only its latest loss, so it carries that time along. Pure.
  */
 import { maxOf } from "../base/arrays.ts";
 import type { RingDescriptor } from "../ring/descriptor.ts";
 import type { Instance } from "../ring/instance.ts";
 import { holdersOf } from "../ring/ring-view.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
-import { hasCapability } from "./capabilities.ts";
 import { exemplarLosses, isRepaired } from "./losses.ts";
 import { stateOf } from "./state.ts";
-
-/** So that the ring does not change with every tick. */
-const STEP_MS = 3_600_000;
 
 /** What these entries state, or the time of a loss that repair has closed for samples only; 0: none. */
 export function knownExemplarGapMs(
@@ -30,17 +26,13 @@ export function knownExemplarGapMs(
 export function exemplarGapMs(
   own: Instance,
   { view, descriptor }: Pick<RingWatch, "view" | "descriptor">,
-  nowMs: number,
   retainedFromMs: number,
 ): number | undefined {
   const holders = holdersOf(view.members);
   const untilMs = knownExemplarGapMs([own], descriptor);
-  if (holders.some((one) => !hasCapability(one, "exemplars")))
-    return Math.max(untilMs, Math.ceil(nowMs / STEP_MS) * STEP_MS);
   if (untilMs <= Math.max(0, retainedFromMs)) return undefined;
   const areCopied =
-    holders.every(
-      (one) => hasCapability(one, "repair-v2") && stateOf(one).repair?.phase === "done",
-    ) && !exemplarLosses(descriptor).some(({ id }) => id === own.id);
+    holders.every((one) => stateOf(one).repair?.phase === "done") &&
+    !exemplarLosses(descriptor).some(({ id }) => id === own.id);
   return areCopied ? undefined : untilMs;
 }

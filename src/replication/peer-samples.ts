@@ -6,7 +6,6 @@ import type { ShardRequest } from "../ring/shuffle-shard.ts";
 import type { IngesterClient, SeriesBatch } from "../rpc/ingester.ts";
 import { decodeLastSamples } from "../rpc/last-samples.ts";
 import { encodePushFrame } from "../wire/push-frame.ts";
-import { hasCapability } from "./capabilities.ts";
 import { planReads, type ReadPlan, ReadQuorum } from "./completeness.ts";
 
 /**
@@ -67,7 +66,7 @@ export function peerSamples(deps: PeerSamplesDependencies): PeerSamples {
       const { instance } = member;
       // The head checks its own samples when it appends.
       if (instance.id === ownId) return true;
-      if (isUnreachable(instance.id) || !hasCapability(instance, "starts")) return false;
+      if (isUnreachable(instance.id)) return false;
       const response = await clientFor(member).lastSamples(tenant, frame, late.signal);
       const samples = decodeLastSamples(response, batch.seriesCount);
       samples?.forEach((sample, row) => {

@@ -15,8 +15,6 @@ export interface ReadRequest<Result> {
   readonly plan: () => ReadPlan;
   /** May stop as soon as the signal aborts. `isAlone`: no other ingester gets the request. */
   readonly call: (member: Member, signal: AbortSignal, isAlone: boolean) => Promise<Result>;
-  /** Members that it rejects cannot have any such data, and count as read. */
-  readonly mayHaveData?: (member: Member) => boolean;
   readonly signal: AbortSignal | undefined;
 }
 
@@ -183,8 +181,7 @@ class QuorumRead<Result> {
     // At least one unit must respond, even if the ring has fewer members than a write needs.
     const mayFail = Math.max(0, Math.min(plan.mayFail, units.length - 1));
     this.#quorum = new ReadQuorum({ ...plan, mayFail });
-    for (const member of plan.ask) if (!this.#mayHaveData(member)) this.#quorum.answered(member);
-    this.#unsent = units.filter(({ members }) => members.some((one) => this.#mayHaveData(one)));
+    this.#unsent = [...units];
     this.#isAlone = units.length === 1 && units[0]?.members.length === 1;
     const needsAll =
       plan.gaps.length + plan.underReplicated.length > 0 || hedging?.minimizeRequests !== true;
@@ -213,13 +210,9 @@ class QuorumRead<Result> {
       plan: this.#plan,
       results: new Map(responders.map((member) => [member, this.#results.get(member) as Result])),
       isAlone: this.#isAlone,
-      absent: this.#absent(this.#plan.missing.filter((one) => this.#mayHaveData(one))),
+      absent: this.#absent(this.#plan.missing),
       incomplete: this.#quorum.warning,
     };
-  }
-
-  #mayHaveData(member: Member): boolean {
-    return this.#request.mayHaveData?.(member) ?? true;
   }
 
   #sendWanted(reason: RequestReason): void {

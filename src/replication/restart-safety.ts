@@ -1,7 +1,6 @@
 /** Whether one more ingester may be restarted, or lose its disk, without putting an acknowledged sample at risk. */
 import { type Member, type RingView, shownState, takesWrites } from "../ring/ring-view.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
-import { hasCapability } from "./capabilities.ts";
 import { incompleteness, planReads, uncheckedIds } from "./completeness.ts";
 import { lossMark } from "./losses.ts";
 import { hasCopied, openLosses } from "./repair/marks.ts";
@@ -41,9 +40,7 @@ export function restartSafety(ring: SafetyRing, unreachable: ReadonlySet<string>
   if (limited.length > 0) return { verdict: "wait", reasons: limited };
   const waiting = members.flatMap((member) => whyBehind("waiting", member));
   const unrepairing = members.flatMap(whyNoRepair);
-  // Peers of a release without repair wait for it for ever.
-  const isOldRelease = members.some(({ instance }) => !hasCapability(instance, "repair"));
-  if (waiting.length > 0 && !isOldRelease) return { verdict: "wait", reasons: waiting };
+  if (waiting.length > 0) return { verdict: "wait", reasons: waiting };
   if (unrepairing.length > 0) return { verdict: "unknown", reasons: unrepairing };
   const uncopied = [
     ...openLosses(view, descriptor)
@@ -90,7 +87,6 @@ function whyBehind(phase: "running" | "waiting", { instance }: Member): string[]
 }
 
 function whyNoRepair({ instance }: Member): string[] {
-  if (!hasCapability(instance, "repair")) return [`${instance.id} runs a release without repair`];
   const phase = stateOf(instance).repair?.phase ?? "off";
   return phase === "off" ? [`${instance.id} has repair turned off`] : [];
 }

@@ -3,7 +3,6 @@ import { LRUCache } from "lru-cache";
 import type { LimitsSource } from "../model/limits.ts";
 import { type Member, type RingView, takesWrites } from "../ring/ring-view.ts";
 import { shuffleShard } from "../ring/shuffle-shard.ts";
-import { hasCapability } from "./capabilities.ts";
 import { REPLICA_RULES } from "./rules.ts";
 import { stateOf } from "./state.ts";
 
@@ -16,11 +15,7 @@ const VERDICTS = new WeakMap<RingView, { unfit: string; byShard: LRUCache<string
 
 /** An ingester keeps its keys while its WAL is blocked, and after its death until its heartbeat times out. */
 function isFailing({ instance }: Member, responding: Responding): boolean {
-  return (
-    stateOf(instance).isWalBlocked === true ||
-    // Release 06bb0de does not tell gossip its id.
-    (responding?.has(instance.id) === false && hasCapability(instance, "repair"))
-  );
+  return stateOf(instance).isWalBlocked === true || responding?.has(instance.id) === false;
 }
 
 /** The most replicas of one key that can be on these members. */

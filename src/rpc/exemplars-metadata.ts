@@ -1,5 +1,5 @@
 /**
- * Exemplar and metadata calls, for peers with the capability "exemplars". Payloads are batches
+ * Exemplar and metadata calls. Payloads are batches
  * (wire/extras-batch.ts).
  */
 import { OpError } from "../base/errors.ts";

@@ -8,42 +8,16 @@ export interface RulerClient {
   alertmanagers(tenant: string): Promise<Alertmanagers>;
   /** Of the tenant's groups that this ruler evaluates and has restored. */
   progress(tenant: string): Promise<readonly GroupProgress[]>;
-  /** Of the rules with these names in the tenant's groups that this ruler evaluates. */
-  outputs(tenant: string, names: readonly string[]): Promise<readonly GroupOutput[]>;
-}
-
-export interface GroupOutput {
-  readonly id: string;
-  /** A digest of the definition that it runs. */
-  readonly version: string;
-  /** In the group's order. */
-  readonly rules: readonly {
-    /** Of its last evaluation. 0: this ruler has not evaluated it as it is now defined. */
-    readonly lastSampleMs: number;
-    /** Hashes of the series that it has written and not ended. */
-    readonly series: readonly number[];
-  }[];
 }
 
 export interface GroupProgress {
   readonly id: string;
-  readonly rules: readonly RuleProgress[];
-}
-
-export interface RuleProgress {
-  readonly name: string;
+  /** Of the definition that it runs, in order. */
+  readonly ruleNames: readonly string[];
   /** The first evaluation time that is not done. */
   readonly owedMs: number;
-  /** The last time that it gave up, or evaluated without an input. 0: none. */
-  readonly missedMs: number;
-  /** The last runs of times that it has missed, except short ones that the lookback bridges. */
-  readonly missed?: readonly MissedSpan[] | undefined;
-  /** How much longer it waits for senders' backlogs. */
-  readonly pauseMs: number;
-  /** Release 0.3.0 does not wait for such a rule. */
-  readonly isStuck: boolean;
-  /** A failure, wait, pause or takeover has held it up, and it has not caught up since. Being slow does not count. */
-  readonly isDelayed: boolean;
+  /** The last run of times that it has missed, except short ones that the lookback bridges. */
+  readonly gap: MissedSpan | undefined;
 }
 
 /** The configuration API without HTTP. Refusals are OpErrors. */

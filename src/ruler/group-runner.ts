@@ -155,20 +155,16 @@ export class GroupRunner {
     return this.stop();
   }
 
-  /** Returns how far the group has come, for groups that read it. Release 0.3.0 needs an entry for each rule. */
+  /** Returns how far the group has come, for groups that read it. */
   progress(): GroupProgress | undefined {
     if (this.#cursorMs === undefined) return undefined;
     const { plan } = this.evaluator;
-    const { gap } = this.#catchUp;
-    const all = {
+    return {
+      id: plan.stored.id,
+      ruleNames: plan.rules.map(({ name }) => name),
       owedMs: nextTimeMs(plan, this.#cursorMs),
-      missedMs: gap === undefined ? 0 : gap.toMs - plan.intervalMs,
-      missed: gap && [gap],
-      pauseMs: Math.max(0, this.#senderWaitMs()),
-      isStuck: false,
-      isDelayed: this.wait !== undefined,
+      gap: this.#catchUp.gap,
     };
-    return { id: plan.stored.id, rules: plan.rules.map(({ name }) => ({ name, ...all })) };
   }
 
   async #run(progress: Promise<Progress | undefined>): Promise<void> {

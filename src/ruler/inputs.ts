@@ -105,9 +105,7 @@ export class Inputs {
 
   async #inputOf(plan: GroupPlan): Promise<Input> {
     const progress = await this.progressOf(plan);
-    // Release 0.3.0 has a time for each rule.
-    const owedMs = progress?.rules.reduce((least, one) => Math.min(least, one.owedMs), Infinity);
-    return { plan, owedMs: owedMs ?? -Infinity, gap: progress?.rules[0]?.missed?.at(-1) };
+    return { plan, owedMs: progress?.owedMs ?? -Infinity, gap: progress?.gap };
   }
 
   #ask(ruler: string, tenant: string): Promise<ReadonlyMap<string, GroupProgress>> {

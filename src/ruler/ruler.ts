@@ -5,14 +5,7 @@ import { errorMessage, OpError } from "../base/errors.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { LimitsSource } from "../model/limits.ts";
 import type { Alertmanagers } from "../query/rules-service.ts";
-import { hashText } from "../ring/hash-text.ts";
-import type {
-  GroupOutput,
-  GroupProgress,
-  RulerClient,
-  StatusRequest,
-  StatusResponse,
-} from "../rpc/ruler.ts";
+import type { GroupProgress, RulerClient, StatusRequest, StatusResponse } from "../rpc/ruler.ts";
 import { Catalog, type CatalogDependencies } from "./catalog.ts";
 import { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { GroupRunner, type RunnerDependencies, type RunnerOptions } from "./group-runner.ts";
@@ -25,7 +18,7 @@ import { type GroupPlan, planGroup } from "./plan.ts";
 import { ownersOf } from "./ruler-ring.ts";
 import { StaleSeries } from "./stale-series.ts";
 import { groupStatus, isSelected, unreadWarning } from "./status.ts";
-import { type StoredGroup, versionOf } from "./store/source.ts";
+import type { StoredGroup } from "./store/source.ts";
 import type { Progress } from "./store/state-format.ts";
 
 /** How long a request for the status waits for the stored alerts of all its groups. */
@@ -202,21 +195,6 @@ export class Ruler implements RulerClient {
 
   async progress(tenant: string): Promise<readonly GroupProgress[]> {
     return [...(this.#runners.get(tenant)?.values() ?? [])].flatMap((one) => one.progress() ?? []);
-  }
-
-  /** Lists the outputs of the named rules. Rulers of release 0.3.0 ask for them before they end a removed rule's series. */
-  async outputs(tenant: string, names: readonly string[]): Promise<readonly GroupOutput[]> {
-    const wanted = new Set(names);
-    const runners = [...(this.#runners.get(tenant)?.values() ?? [])];
-    return runners.flatMap(({ evaluator: { plan, rules } }) => {
-      const named = rules.filter(({ rule }) => wanted.has(rule.name));
-      if (named.length === 0) return [];
-      const outputs = named.map(({ last, series }) => ({
-        lastSampleMs: last === undefined ? 0 : last.timeMs - plan.offsetMs,
-        series: Array.from(series.keys(), (key) => hashText(key)),
-      }));
-      return { id: plan.stored.id, version: versionOf(plan.stored), rules: outputs };
-    });
   }
 
   async status(

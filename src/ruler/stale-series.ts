@@ -125,10 +125,9 @@ export class StaleSeries {
   async #waitMs(heir: GroupPlan, { rule, markerMs, seenMs }: Leftover): Promise<number> {
     const { clock, inputs } = this.#deps;
     const { stored } = heir;
-    const rules = (await inputs.progressOf(heir))?.rules;
+    const { ruleNames, owedMs } = (await inputs.progressOf(heir)) ?? {};
     // Its owner may have yet to read or apply the edit.
-    const isCurrent = heir.rules.every(({ name }, at) => rules?.[at]?.name === name);
-    const owedMs = rules?.[0]?.owedMs;
+    const isCurrent = heir.rules.every(({ name }, at) => ruleNames?.[at] === name);
     if (!isCurrent || owedMs === undefined) return RETRY_MS;
     if (!seenMs.has(stored)) seenMs.set(stored, owedMs);
     // The alerting rules of a new group skip the sample times before its creation.

@@ -40,8 +40,6 @@ export interface SidecarDependencies extends SourceIdDependencies {
   readonly bucket: Bucket;
   readonly httpClient: HttpClient & HttpByteClient;
   readonly entry: Pick<RingEntry, "publish" | "leave">;
-  /** Names of the queriers that are too old to read sidecars. */
-  readonly oldQueriers: () => readonly string[];
   readonly clock: Clock;
   readonly turns?: Turns | undefined;
   readonly registry: Registry;
@@ -112,13 +110,9 @@ export class Sidecar {
   /** For the status page. */
   get notices(): readonly string[] {
     const isUnlabelled = this.#labelled && Object.keys(this.#labelled.labels).length === 0;
-    const old = this.#deps.oldQueriers();
     return [
       ...(isUnlabelled ? [NO_LABELS] : []),
       ...(this.refusal === undefined ? [] : [this.refusal]),
-      ...(old.length === 0
-        ? []
-        : [`until upgraded, these do not read sidecars: ${old.join(", ")}`]),
     ];
   }
 

@@ -53,7 +53,7 @@ export function asJoinable(bytes: Uint8Array): JoinableFrame | undefined {
   return { bytes, seriesCount, firstMs, lastMs, laterTimesAt };
 }
 
-/** One frame with the rows of all, in order. They must have the same flags. Only ingesters with the capability "joined" accept it. */
+/** One frame with the rows of all, in order. They must have the same flags. */
 export function joinFrames(frames: readonly JoinableFrame[]): Uint8Array {
   let seriesCount = 0;
   let sizeBytesMax = HEADER_BYTES + CRC_BYTES;

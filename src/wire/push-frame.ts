@@ -2,7 +2,6 @@ import { crc32c } from "../kernel/host/crc32c.ts";
 import {
   CRC_BYTES,
   FLAG_FAILOVER,
-  FLAG_IN_ORDER,
   FLAG_INTERVALS,
   FLAG_JOINED,
   FLAG_ONE_SAMPLE,
@@ -138,7 +137,7 @@ export function encodePushFrame(batch: PushFrameBatch, rows?: Uint32Array): Uint
   return new Uint8Array(buffer, byteOffset, end + CRC_BYTES);
 }
 
-/** A copy with the failover flag, which needs the capability "ha-failover". Replica hashes need "intervals". */
+/** A copy with the failover flag. */
 export function asFailoverFrame(frame: Uint8Array, replicaHashes?: Uint16Array): Uint8Array {
   const copy = new Uint8Array(frame.length + (replicaHashes?.byteLength ?? 0));
   copy.set(frame);
@@ -158,21 +157,6 @@ function trailerBytes(frame: Uint8Array): number {
   return CRC_BYTES + ((frame[6] ?? 0) & FLAG_REPLICA ? 2 * viewOf(frame).getUint32(8, true) : 0);
 }
 
-/** Of a well-formed frame. Only ingesters with the capability "starts" accept start timestamps. */
-export function withoutStarts(frame: Uint8Array): Uint8Array {
-  if (!hasStarts(frame)) return frame;
-  const view = viewOf(frame);
-  const sampleCount = view.getUint32(12, true);
-  const agesAt = HEADER_BYTES + 16 * view.getUint32(8, true) + 8 * sampleCount;
-  const copy = Buffer.concat([frame.subarray(0, agesAt), frame.subarray(agesAt + 4 * sampleCount)]);
-  return sealed(copy, (frame[6] ?? 0) & ~FLAG_STARTS);
-}
-
-/** Only ingesters with the capability "rule-results" accept that flag. */
-export function withoutRuleFlag(frame: Uint8Array): Uint8Array {
-  return sealed(new Uint8Array(frame), (frame[6] ?? 0) & ~FLAG_RULE_RESULTS);
-}
-
 /** Sets the flags and the checksum in place. */
 function sealed(frame: Uint8Array, flags: number): Uint8Array {
   const view = viewOf(frame);
@@ -185,10 +169,6 @@ function sealed(frame: Uint8Array, flags: number): Uint8Array {
 /** Of a frame whose header was read. */
 export function isFailoverFrame(frame: Uint8Array): boolean {
   return ((frame[6] ?? 0) & FLAG_FAILOVER) !== 0;
-}
-
-export function isInOrderFrame(frame: Uint8Array): boolean {
-  return ((frame[6] ?? 0) & FLAG_IN_ORDER) !== 0;
 }
 
 export function isRuleResultFrame(frame: Uint8Array): boolean {

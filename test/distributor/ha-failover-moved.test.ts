@@ -1,8 +1,7 @@
 /** An HA failover while the owners of a series lack the old replica's last samples in their heads. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CAPABILITIES, OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
-import { withState } from "../../src/replication/state.ts";
+import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { decodePushFrame } from "../../src/wire/push-frame.ts";
 import { alive, grow, NOW_MS, viewOf } from "../ring/fixture.ts";
 import { namedSeries } from "../testkit/remote-write.ts";
@@ -112,13 +111,9 @@ test("a slow ingester is waited for if another has lost its disk", async (t) => 
   await assertNoOverlap(cluster);
 });
 
-test("only ingesters with the capability get intervals [slow]", async (t) => {
+test("the push after a failover carries the intervals [slow]", async (t) => {
   await using cluster = new RealReplicas();
-  const metadata = withState(
-    {},
-    { capabilities: CAPABILITIES.filter((one) => one !== "intervals") },
-  );
-  await cluster.setRing(viewOf(alive({ ...INSTANCES[0]!, metadata }, ...INSTANCES.slice(1, 3))));
+  await cluster.setRing(ringOf(3));
   await cluster.push(sent("a", 0, 10));
   await cluster.clock.advance(31_000);
   const pushes = Array.from(cluster.ingesters.values(), (one) =>
@@ -129,7 +124,7 @@ test("only ingesters with the capability get intervals [slow]", async (t) => {
   const all = new Uint16Array(30).fill(15_000);
   assert.deepEqual(
     frames.map((one) => "intervalsMs" in one && one.intervalsMs),
-    [false, all, all],
+    [all, all, all],
   );
   await assertNoOverlap(cluster);
 });

@@ -27,11 +27,9 @@ function sent(replica: string, name: string, samples: readonly Sample[]): TimeSe
 }
 
 /** Replica a sent `ahead` up to now and `behind` up to a minute ago, and has been silent for the failover timeout. */
-async function afterOutage(oldIngesters = 0, limits: Partial<Limits> = {}): Promise<RealReplicas> {
+async function afterOutage(limits: Partial<Limits> = {}): Promise<RealReplicas> {
   const cluster = new RealReplicas(limits);
-  const instances = grow({ count: 3, tokenCount: 8 }).map((one, at) =>
-    at < oldIngesters ? one : { ...one, metadata: OWN_CAPABILITIES },
-  );
+  const instances = grow({ count: 3, tokenCount: 8 });
   await cluster.setRing(viewOf(alive(...instances)));
   await cluster.push([
     sent("a", "ahead", scrapes("a", 0, 10)),
@@ -160,13 +158,6 @@ for (const [chunk, first, from, last] of [
   });
 }
 
-test("an ingester without the capability gets a frame without the failover flag", async () => {
-  await using cluster = await afterOutage(1);
-  await cluster.push([sent("b", "ahead", scrapes("b", 9, 9))]);
-  assert.equal((await stored(cluster, "ahead", "i-000")).length, 12);
-  assert.equal((await stored(cluster, "ahead", "i-001")).length, 11);
-});
-
 const IDS = ["i-000", "i-001", "i-002"];
 const fails = (): Promise<never> => Promise.reject(new Error("down"));
 const hangs = (): Promise<never> => new Promise(() => undefined);
@@ -188,8 +179,8 @@ function replace(
 }
 
 /** Then i-002 missed scrapes 7 to 10 of `behind`, and all of `unseen`. */
-async function afterMissedPush(oldIngesters = 0): Promise<RealReplicas> {
-  const cluster = await afterOutage(oldIngesters);
+async function afterMissedPush(): Promise<RealReplicas> {
+  const cluster = await afterOutage();
   using _ = replace(cluster, ["i-002"], { pushFrame: fails });
   const push = ["behind", "unseen"].map((name) => sent("a", name, scrapes("a", 7, 10)));
   assert.equal((await cluster.push(push)).status, 200);
@@ -352,14 +343,6 @@ for (const [shape, rows] of Object.entries({
   });
 }
 
-test("an old ingester is not asked for last samples, and the others still agree", async (t) => {
-  await using cluster = await afterMissedPush(1);
-  const asked = t.mock.method(cluster.ingester("i-000").ingester, "lastSamples");
-  assert.equal((await cluster.push(LAGGING)).status, 200);
-  assert.equal(asked.mock.callCount(), 0);
-  assert.deepEqual(await stored(cluster, "behind"), [...scrapes("a", 0, 6), ...CONTINUED]);
-});
-
 test("only a failover costs a lookup, and ingesters that agree get no extra push", async (t) => {
   await using cluster = await afterOutage();
   const { ingester } = cluster.ingester("i-002");
@@ -465,7 +448,7 @@ for (const last of [9, 12]) {
 
 /** Replica a's samples up to scrape 10 are over an hour behind the head, so they are stored as late ones. */
 async function duringBacklog(old: TimeSeries): Promise<RealReplicas> {
-  const cluster = await afterOutage(0, { outOfOrderTimeWindowMs: 4 * 3_600_000 });
+  const cluster = await afterOutage({ outOfOrderTimeWindowMs: 4 * 3_600_000 });
   await cluster.clock.advance(90 * 60_000);
   await cluster.push([namedSeries("other", {}, [[cluster.clock.nowMs(), 1]])]);
   {

@@ -1,12 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Histogram } from "../../src/model/histogram.ts";
-import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
-import { alive, grow, viewOf } from "../ring/fixture.ts";
 import { histogram, STALE_HISTOGRAM } from "../testkit/histograms.ts";
 import { bodyV1, bodyV2, type SentSeries } from "../testkit/remote-write-v2.ts";
 import { Recording } from "./recording-fixture.ts";
-import { ReplicaFixture } from "./replica-fixture.ts";
 
 const NOW = 1_700_000_000_000;
 const GOOD = histogram({ positiveBuckets: [1, 2], sum: 3 });
@@ -221,39 +218,6 @@ test("with ingestion off, 1.0 drops histograms and 2.0 rejects them", async () =
   assert.match(text, /-ingester.native-histograms-ingestion-enabled/);
   assert.deepEqual(Object.keys(recording.stored), ["f"]);
   assert.deepEqual(await recording.discarded(), { native_histograms_disabled: 2 });
-});
-
-test("while the cluster has old members, histograms get a 400 that names them and floats are stored", async () => {
-  const recording = new Recording();
-  recording.oldMembers = ["ingester i-1", "compactor c-1"];
-  const body = bodyV2(series([NOW, GOOD]), { ...FLOAT, created: NOW - 5 });
-  const { status, text } = await recording.post("2.0", body);
-  assert.equal(status, 400);
-  assert.match(
-    text,
-    /first: ingester i-1, compactor c-1; .*err-mimir-native-histograms-await-upgrade/,
-  );
-  assert.deepEqual([recording.stored, recording.startTimes], [{ f: [[NOW, 1]] }, 0]);
-  recording.oldMembers = [];
-  assert.equal((await recording.post("2.0", body)).status, 204);
-  assert.deepEqual([recording.stored["h"], recording.startTimes], [[[NOW, GOOD]], 1]);
-});
-
-test("an old ingester that has just joined gets no histograms, and does not count for the quorum", async () => {
-  for (const [upgraded, status] of [
-    [2, 200],
-    [1, 503],
-  ] as const) {
-    const fixture = new ReplicaFixture();
-    const instances = grow({ count: 3, tokenCount: 16 }).map((one, at) =>
-      at < upgraded ? { ...one, metadata: OWN_CAPABILITIES } : one,
-    );
-    fixture.changeRing(viewOf(alive(...instances)));
-    assert.equal((await fixture.push(bodyV1(series([NOW, GOOD])))).status, status);
-    assert.deepEqual(fixture.replica(instances[2]!.id).calls, []);
-    assert.equal((await fixture.push(bodyV1(FLOAT))).status, 200);
-    assert.equal(fixture.replica(instances[2]!.id).calls.length, 1);
-  }
 });
 
 test("histograms count against the rate limit", async () => {

@@ -162,13 +162,6 @@ test("frames that go alone do not overtake those that wait", async () => {
   }
 });
 
-test("an ingester without the capability gets every frame alone", () => {
-  const { push, sent } = held();
-  const old = { instance: instance("a"), isAlive: true };
-  for (const timeMs of [1, 2, 3]) void push(timeMs, "t", old);
-  assert.deepEqual(sent(), [[1], [2], [3]]);
-});
-
 test("an error fails all joined frames, unless their sum may be the cause", async () => {
   for (const [code, status] of [
     ["wal-blocked", "rejected"],

@@ -29,7 +29,6 @@ export class Recording {
   startTimes = 0;
   readonly frameSizes: number[] = [];
   readonly extras: PushedExtras[] = [];
-  oldMembers: string[] = [];
   rejected: RejectedSamples[] = [];
   failure: Error | undefined;
   extrasOutcome = ({ exemplars }: PushedExtras): ExtrasOutcome => ({
@@ -45,7 +44,6 @@ export class Recording {
     this.distributor = new Distributor(options, {
       ...this.base.dependencies,
       registry,
-      oldMembers: () => this.oldMembers,
       appender: new LocalAppender({
         ingester: { push: async (_, batch) => this.#push(batch) },
         clock: this.base.clock,

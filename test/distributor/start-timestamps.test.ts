@@ -4,11 +4,8 @@ import { CUMULATIVE, nanos } from "../../e2e/harness/otlp.ts";
 import { OpError } from "../../src/base/errors.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
-import { crc32c } from "../../src/kernel/host/crc32c.ts";
 import { CUSTOM_BUCKETS_SCHEMA, RESET_HINT } from "../../src/model/histogram.ts";
-import { CAPABILITIES } from "../../src/replication/capabilities.ts";
-import { encodePushFrame, hasStarts } from "../../src/wire/push-frame.ts";
-import { decodeStored, mixedBatch, readChunks } from "../ingester/histogram-fixture.ts";
+import { decodeStored, readChunks } from "../ingester/histogram-fixture.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
 import { histogram, meaningOf, STALE_HISTOGRAM } from "../testkit/histograms.ts";
 import { bodyV1, METRIC_TYPE, type SentSeries } from "../testkit/remote-write-v2.ts";
@@ -325,45 +322,4 @@ test("after a failover, a retry keeps a negative value just after its zero", asy
   assert.equal(await cluster.send(push), 200);
   const expected = inBoth([0, 0], [15_000, -10], [30_000, -20], [59_500, 0], [60_000, -2]);
   assert.deepEqual((await storedIn([second]))["f"], expected["f"]);
-});
-
-test("ingesters without the capability get the samples without their starts", async (t) => {
-  await using cluster = await StartCluster.of(3);
-  const older = CAPABILITIES.filter((name) => name !== "starts");
-  await cluster.resize(3, { capability_list: older.join() });
-  const spies = Array.from(cluster.ingesters.values(), ({ ingester }) =>
-    t.mock.method(ingester, "pushFrame"),
-  );
-  assert.equal(await cluster.send(...both(10, 1, 0)), 200);
-  assert.deepEqual(
-    spies.flatMap(({ mock }) => mock.calls.map((call) => hasStarts(call.arguments[1]))),
-    [false, false, false],
-  );
-  assert.deepEqual(await cluster.stored(), inBoth([10, 1]));
-});
-
-test("an older distributor's frame of zeros is appended in order or not at all", async () => {
-  await using cluster = await StartCluster.of(1);
-  await cluster.send(row("f", 20, 1));
-  const frame = Buffer.from(
-    encodePushFrame(
-      mixedBatch({
-        f: [
-          [T + 10, 0],
-          [T + 30, 0],
-        ],
-      }),
-    ),
-  );
-  frame.writeUInt16LE(4, 6);
-  frame.writeUInt32LE(crc32c(frame.subarray(0, -4)), frame.length - 4);
-  for (const { ingester } of cluster.ingesters.values()) {
-    assert.deepEqual((await ingester.pushFrame("t", frame)).rejected, []);
-  }
-  assert.deepEqual(await cluster.stored(), {
-    f: [
-      [20, 1],
-      [30, 0],
-    ],
-  });
 });

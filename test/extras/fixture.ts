@@ -23,7 +23,6 @@ import { fromIngesters } from "../../src/querier/sources/extras/from-ingesters.t
 import { QueryDeadline } from "../../src/query/deadline.ts";
 import type { ExemplarsQuery } from "../../src/query/extras-service.ts";
 import { newQueryStats } from "../../src/query/stats.ts";
-import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { sendToReplicas } from "../../src/replication/push/extras.ts";
 import { hashText } from "../../src/ring/hash-text.ts";
 import type { Instance } from "../../src/ring/instance.ts";
@@ -67,7 +66,6 @@ export class Node {
   registry = new Registry();
   store!: IngesterExtras;
   isDown = false;
-  isOld = false;
   pushes = 0;
   reportedLosses = 0;
   /** Whether the querier has heard of it. */
@@ -233,16 +231,13 @@ export class ExtrasFixture {
   }
 
   #view(): RingView {
-    const members = this.#instances.flatMap((one, at) =>
-      alive({ ...one, metadata: this.nodes[at]?.isOld ? {} : OWN_CAPABILITIES }),
-    );
+    const members = this.#instances.flatMap((one) => alive(one));
     const known = members.filter((_, at) => this.nodes[at]?.isKnown);
     return viewOf(known, { replicationFactor: Math.min(3, members.length) });
   }
 
   #clientFor({ instance }: Member): ExemplarMetadataClient {
     const node = this.nodes[this.#instances.findIndex(({ id }) => id === instance.id)] as Node;
-    if (node.isOld) throw new Error("an old ingester was called");
     if (node.isDown) throw new OpError("ingester-unreachable", "connection refused");
     return {
       push: (tenant, message) => {

@@ -76,39 +76,6 @@ test("metadata that was just stored is not sent again", async () => {
   assert.equal(node.pushes, 3);
 });
 
-test("without an upgraded replica, exemplars are rejected and metadata is only counted", async () => {
-  const [fixture] = await three();
-  for (const node of fixture.nodes) node.isOld = true;
-  const { refusals, discarded, exemplarsWritten } = await fixture.push("t", [A], [metadata("a")]);
-  assert.deepEqual(
-    [exemplarsWritten, refusals.map(({ id }) => id)],
-    [0, ["exemplars-not-supported"]],
-  );
-  assert.deepEqual(
-    discarded.map(({ reason }) => reason),
-    ["exemplars_not_supported", "metadata_not_supported"],
-  );
-  assert.deepEqual(await fixture.exemplars("t"), []);
-});
-
-test("one upgraded replica stores everything, and is read during and after the upgrade", async () => {
-  const [fixture, first, second, third] = await three();
-  first.isOld = second.isOld = true;
-  assert.deepEqual((await fixture.push("t", [A], [metadata("a")])).refusals, []);
-  third.isDown = true;
-  await assert.rejects(fixture.push("t", [A]), { code: "ingester-unreachable" });
-  assert.deepEqual((await fixture.push("t", [], [metadata("b")])).refusals, []);
-  assert.deepEqual(await fixture.exemplars("t"), []);
-  assert.match(fixture.warnings.join(), /may be missing: i-002/);
-  first.isOld = second.isOld = third.isDown = false;
-  assert.deepEqual(await fixture.exemplars("t"), ["a 0 {}"]);
-  assert.deepEqual(await fixture.metadata("t"), ["a: Help."]);
-  assert.deepEqual(fixture.warnings, []);
-  third.isDown = true;
-  assert.deepEqual(await fixture.exemplars("t"), []);
-  assert.match(fixture.warnings.join(), /may be missing: i-002/);
-});
-
 test("an ingester that left or lost its disk is named, since only its samples were saved", async () => {
   const [fixture] = await three();
   fixture.losses = [{ id: "i-009", zone: "", lostDataAtMs: NOW_MS, goneBeforeMs: 0 }];

@@ -4,10 +4,8 @@ import { test } from "node:test";
 import { Registry } from "prom-client";
 import { SeededRandom } from "../../src/base/random.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
-import { CAPABILITIES, OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { ReplicatedAppender } from "../../src/replication/push/replicated-appender.ts";
 import { decode, encode } from "../../src/tsdb/head/sender-time.ts";
-import { isRuleResultFrame } from "../../src/wire/push-frame.ts";
 import { forRuleResults } from "../../src/write/appender.ts";
 import { newAppenderMetrics } from "../../src/write/metrics.ts";
 import { SeriesAppender } from "../../src/write/series.ts";
@@ -165,13 +163,9 @@ test("nothing more is logged while rule results are behind the senders", async (
   assert.deepEqual(sender(30), { entries: encode(Infinity), isBeforeRows: false });
 });
 
-test("in a cluster, rule results are marked for the ingesters that know the flag", async (t) => {
+test("in a cluster, rule results are marked for the ingesters", async (t) => {
   const clock = new TestClock(NOW);
-  const older = { capability_list: CAPABILITIES.filter((name) => name !== "rule-results").join() };
-  const instances = grow({ count: 3, tokenCount: 4 }).map((one, at) => ({
-    ...one,
-    metadata: at === 2 ? older : OWN_CAPABILITIES,
-  }));
+  const instances = grow({ count: 3, tokenCount: 4 });
   const view = viewOf(alive(...instances), { replicationFactor: 3 });
   const fixtures = await Promise.all(instances.map(() => IngesterFixture.start({ clock })));
   const spies = fixtures.map(({ ingester }) => t.mock.method(ingester, "pushFrame"));
@@ -199,7 +193,7 @@ test("in a cluster, rule results are marked for the ingesters that know the flag
     await clock.advance(500);
     assert.deepEqual((await all).flat(), []);
   }
-  for (const fixture of fixtures.slice(0, 2)) {
+  for (const fixture of fixtures) {
     assert.equal((await storedIn([fixture]))["sent"]?.length, 6);
     assert.deepEqual(await send(fixture, 159, "other"), TOO_OLD);
   }
@@ -208,8 +202,6 @@ test("in a cluster, rule results are marked for the ingesters that know the flag
     flags[0]?.some((frame) => frame[6] === 0x89),
     "rule results are joined",
   );
-  assert.equal(flags[2]?.some(isRuleResultFrame), false);
-  assert.equal((await storedIn(fixtures.slice(2)))["c"]?.length, 3);
 });
 
 test("an ingester that missed rule results and part of a backlog repairs both, and takes the rest [slow]", async () => {

@@ -11,7 +11,7 @@ function ringOf(...states: ReplicaState[]) {
 
 function knowing(latestMs: number, ...tenants: string[]): ReplicaState {
   const listing = { isCutOff: false, latestMs, tenants: () => new Set(tenants) };
-  return { capabilities: ["announces"], ...deletionState(listing) };
+  return deletionState(listing);
 }
 
 test("the announcement changes with each deletion, and not as other members learn of it", () => {
@@ -20,10 +20,6 @@ test("the announcement changes with each deletion, and not as other members lear
   assert.equal(new Set([undefined, ...texts]).size, 5);
   const known = knowing(5, "a");
   assert.equal(announcedDeletions(ringOf(known, known), ringOf(known, {})), texts[1]);
-});
-
-test("nothing counts as announced while a compactor of an earlier release is in the ring", () => {
-  assert.equal(announcedDeletions(ringOf(knowing(5, "a"), {}), ringOf()), undefined);
 });
 
 test("a flag of release 0.3.0 is not shown as a software version", () => {

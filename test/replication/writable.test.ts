@@ -1,20 +1,22 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { withState } from "../../src/replication/state.ts";
 import { acceptsPushes, refusedTenants } from "../../src/replication/writable.ts";
 import { RingView } from "../../src/ring/ring-view.ts";
 import { shuffleShard } from "../../src/ring/shuffle-shard.ts";
 import { alive, grow } from "../ring/fixture.ts";
 
-/** One letter for each ingester: up, dead by gossip, full, or old and so unknown to gossip. */
+/** One letter for each ingester: up, dead by gossip, or full. */
 function ringOf(states: string, { zoneAware = false, zones = 3 } = {}) {
   const instances = grow({ count: states.length, tokenCount: 4 }).map((one, at) => ({
     ...one,
     zone: `z${at % zones}`,
-    metadata: withState(states[at] === "o" ? {} : OWN_CAPABILITIES, {
-      isWalBlocked: states[at] === "f" || undefined,
-    }),
+    metadata: withState(
+      {},
+      {
+        isWalBlocked: states[at] === "f" || undefined,
+      },
+    ),
   }));
   const view = new RingView(alive(...instances), { replicationFactor: 3, zoneAware });
   const responding = instances.filter((_, at) => "uf".includes(states[at]!)).map(({ id }) => id);
@@ -24,7 +26,7 @@ function ringOf(states: string, { zoneAware = false, zones = 3 } = {}) {
 const accepts = (...ring: Parameters<typeof ringOf>) => acceptsPushes(...ringOf(...ring));
 
 test("dead ingesters and full disks stop pushes while their heartbeats are fresh", () => {
-  for (const states of ["uuu", "uud", "uuf", "uu", "ooo"]) assert.ok(accepts(states), states);
+  for (const states of ["uuu", "uud", "uuf", "uu"]) assert.ok(accepts(states), states);
   for (const states of ["udd", "uff", "udf", "ud", "u", "uuuudf"])
     assert.ok(!accepts(states), states);
 });

@@ -30,7 +30,6 @@ test("a restart is safe only when all ingesters are there and have caught up", (
 
 test("where waiting would not help, it says so", () => {
   assert.equal(safety([saying("c", "off 100")]), "unknown: c has repair turned off");
-  assert.equal(safety([instance("c")]), "unknown: c runs a release without repair");
   assert.equal(safety([]), "never: a write needs 2 of its 2 replicas, so none can be spared");
 });
 

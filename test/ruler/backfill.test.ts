@@ -97,7 +97,6 @@ class Rig {
       random: new SeededRandom(1),
       indexes: new BucketIndexes(BUCKET_INDEXES_DEFAULTS, common),
       deletedTenants: { isDeleting: async () => false },
-      oldMembers: () => [],
       updateIndex: async () => undefined,
     });
     const app = this.#app;

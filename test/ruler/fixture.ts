@@ -130,7 +130,6 @@ export class World {
       status: () => Promise.reject(UNAVAILABLE),
       sync: () => Promise.reject(UNAVAILABLE),
       progress: () => Promise.reject(UNAVAILABLE),
-      outputs: () => Promise.reject(UNAVAILABLE),
       alertmanagers: () => Promise.reject(UNAVAILABLE),
     };
     const clientOf = (id: string) => {
@@ -300,7 +299,6 @@ export class World {
         limits,
         clock,
         metrics,
-        oldMembers: () => [],
       },
     );
     const send = (_tenant: string, alerts: readonly Notification[]): void => {

@@ -49,9 +49,7 @@ export async function start(flags: readonly string[] = [], disk = new MemoryFile
   const evaluate = async (byMs: number): Promise<void> => {
     await clock.advance(byMs);
     const isBehind = () =>
-      app.parts.ruler?.groups.some(
-        (one) => (one.progress()?.rules[0]?.owedMs ?? 0) <= clock.nowMs(),
-      );
+      app.parts.ruler?.groups.some((one) => (one.progress()?.owedMs ?? 0) <= clock.nowMs());
     for (let turn = 0; isBehind(); turn++) {
       assert.ok(turn < 30_000, "the groups are evaluated");
       await clock.advance(0);

@@ -83,7 +83,6 @@ export function newFixture(beside?: {
         random,
         entry,
         hostName: "host",
-        oldQueriers: () => [],
         httpClient: prometheus,
         registry: new Registry(),
       },

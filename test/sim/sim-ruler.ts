@@ -76,7 +76,6 @@ export class SimRuler {
         ...shared,
         queries,
         appender,
-        oldMembers: () => [],
       }),
       state: new StateStore(options.id, PROGRESS_KEPT_MS, { ...shared, onFailure: () => {} }),
       notifier: {

@@ -8,8 +8,6 @@ import {
   type PushFrameBatch,
   readPushFrameHeader,
   replicaHashesOf,
-  withoutRuleFlag,
-  withoutStarts,
 } from "../../src/wire/push-frame.ts";
 import { frameBatch, frameRows, plainBatch, resealed } from "../testkit/push-frame.ts";
 
@@ -55,7 +53,6 @@ test("the bytes of the example, and of a frame without rows", () => {
 
 test("the bytes of the example as rule results", () => {
   const frame = encodePushFrame({ ...EXAMPLE, isRuleResult: true });
-  assert.equal(Buffer.from(withoutRuleFlag(frame)).toString("hex"), EXAMPLE_HEX);
   const hex = `4d4e504601008000${EXAMPLE_HEX.slice(16, -8)}ed03502e`;
   assert.equal(Buffer.from(frame).toString("hex"), hex);
   assert.equal(mustDecode(frame).isRuleResult, true);
@@ -87,7 +84,7 @@ test("the bytes of the example with intervals", () => {
   const columns = `${EXAMPLE_HEX.slice(16, 152)}983a0000${EXAMPLE_HEX.slice(152, -8)}`;
   assert.equal(Buffer.from(frame.subarray(0, -4)).toString("hex"), `4d4e504601002000${columns}`);
   const withStarts = encodePushFrame({ ...batch, startAgesMs: Uint32Array.of(500, 501, 0) });
-  for (const one of [frame, withStarts, withoutStarts(withStarts)]) {
+  for (const one of [frame, withStarts]) {
     assert.deepEqual(mustDecode(one).intervalsMs, batch.intervalsMs);
     assert.deepEqual(mustDecode(one).timestampsMs, batch.timestampsMs);
   }
@@ -107,13 +104,12 @@ test("the bytes of the example with replica hashes", () => {
   assert.deepEqual(plainBatch(mustDecode(frame)), plainBatch(EXAMPLE));
 });
 
-test("the bytes of the example with start timestamps, and of its copy for older ingesters", () => {
+test("the bytes of the example with start timestamps", () => {
   const batch = { ...EXAMPLE, startAgesMs: Uint32Array.of(500, 501, 0) };
   const columns = `${EXAMPLE_HEX.slice(16, 152)}f4010000f501000000000000${EXAMPLE_HEX.slice(152, -8)}`;
   const frame = Buffer.from(`4d4e504601001000${columns}8d0261b6`, "hex");
   assert.deepEqual(Buffer.from(encodePushFrame(batch)), frame);
   assert.deepEqual(mustDecode(frame).startAgesMs, batch.startAgesMs);
-  assert.equal(Buffer.from(withoutStarts(frame)).toString("hex"), EXAMPLE_HEX);
 });
 
 test("a batch comes back as it was, and its header says how much it holds", () => {

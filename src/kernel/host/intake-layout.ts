@@ -62,7 +62,6 @@ export const REJECT_CODES = {
   "native-histogram-custom-buckets-infinite": Code.BOUNDS_INFINITE,
   "native-histogram-invalid": Code.INVALID,
   "native-histograms-disabled": Code.HISTOGRAMS_DISABLED,
-  "native-histograms-await-upgrade": Code.HISTOGRAMS_AWAIT_UPGRADE,
   "symbol-reference-invalid": Code.SYMBOL_REFERENCE_INVALID,
 } as const;
 

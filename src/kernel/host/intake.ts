@@ -61,11 +61,7 @@ export interface IntakeLimits {
 
 export interface HistogramLimits {
   /** A code rejects all of them with it. */
-  readonly mode:
-    | "accept"
-    | "ignore"
-    | "native-histograms-disabled"
-    | "native-histograms-await-upgrade";
+  readonly mode: "accept" | "ignore" | "native-histograms-disabled";
   readonly bucketsMax: number;
   /** Whether one with more buckets gets a lower resolution instead of being rejected. */
   readonly reduces: boolean;

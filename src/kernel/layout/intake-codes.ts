@@ -41,7 +41,6 @@ export const BOUNDS_UNORDERED: i32 = 25;
 export const BOUNDS_INFINITE: i32 = 26;
 export const INVALID: i32 = 27;
 export const HISTOGRAMS_DISABLED: i32 = 28;
-export const HISTOGRAMS_AWAIT_UPGRADE: i32 = 29;
 export const SYMBOL_REFERENCE_INVALID: i32 = 30;
 
 // Results of the host's `relabelSeries` other than a length.

@@ -15,7 +15,6 @@ export const VERSION: u32 = 1;
 export const VERSION_HISTOGRAMS: u32 = 2;
 export const FLAG_ONE_SAMPLE: u32 = 1;
 export const FLAG_FAILOVER: u32 = 2;
-export const FLAG_IN_ORDER: u32 = 4;
 export const FLAG_JOINED: u32 = 8;
 export const FLAG_STARTS: u32 = 16;
 export const FLAG_INTERVALS: u32 = 32;
@@ -25,7 +24,6 @@ export const JOINED_SERIES_MAX: u32 = 8192;
 export const FLAGS_KNOWN: u32 =
   FLAG_ONE_SAMPLE |
   FLAG_FAILOVER |
-  FLAG_IN_ORDER |
   FLAG_JOINED |
   FLAG_STARTS |
   FLAG_INTERVALS |

@@ -81,8 +81,7 @@ export function mergeMonotonicityInfos(texts: readonly string[]): string[] {
   const merged = [...found.values()].map(
     ({ message, position, all }) => message + repairsText(totalOf(all)) + position,
   );
-  // A querier of release 0.2.0 gives no figures.
-  return [...others.filter((text) => !found.has(text)), ...merged];
+  return [...others, ...merged];
 }
 
 function parsedRepairs(fields: readonly string[]): Repairs {

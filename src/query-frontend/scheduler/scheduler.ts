@@ -24,7 +24,6 @@ import type {
   SeriesResult,
 } from "../../query/service.ts";
 import { newQueryStats, type QueryStats } from "../../query/stats.ts";
-import { hasCapability } from "../../replication/capabilities.ts";
 import type { ReadRequest } from "../../wire/remote-read.ts";
 import type { SchedulerMetrics } from "./metrics.ts";
 import { noQuerier, type QuerierPool, type QuerierRequest } from "./querier-pool.ts";
@@ -61,10 +60,9 @@ export class Scheduler implements QueryService, RemoteReadService {
       isAdmitted,
       isOneCall: true,
     };
-    return this.#schedule(queued, (querier, signal, instance) => {
-      const known = hasCapability(instance, "histograms") ? { readsHistograms: true } : {};
-      return querier.query(tenant, { ...request, ...known }, signal, stats);
-    });
+    return this.#schedule(queued, (querier, signal) =>
+      querier.query(tenant, request, signal, stats),
+    );
   }
 
   /** Reads no data, so it needs no querier. */

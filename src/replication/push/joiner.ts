@@ -18,7 +18,6 @@ import {
 } from "../../rpc/ingester.ts";
 import { asJoinable, type JoinableFrame, joinFrames } from "../../wire/joined-frame.ts";
 import { isRuleResultFrame } from "../../wire/push-frame.ts";
-import { hasCapability } from "../capabilities.ts";
 
 /**
  * How long a frame may wait for others:
@@ -82,7 +81,7 @@ export class PushJoiner {
   /** As `IngesterClient.pushFrame`. */
   push(member: Member, tenant: string, bytes: Uint8Array, kind: FrameKind): Promise<PushResponse> {
     const isRetry = kind === "retry";
-    const mayJoin = !isRetry && bytes.length <= FRAME_BYTES_MAX && this.#mayJoin(member, tenant);
+    const mayJoin = !isRetry && bytes.length <= FRAME_BYTES_MAX && this.#mayJoin(tenant);
     const frame = mayJoin ? asJoinable(bytes) : undefined;
     if (frame === undefined) {
       this.flush(member);
@@ -121,12 +120,12 @@ export class PushJoiner {
     for (const lane of lanes) if (lane !== undefined) this.#send(lane);
   }
 
-  #mayJoin(member: Member, tenant: string): boolean {
+  #mayJoin(tenant: string): boolean {
     if (this.#apart.size > 0) {
       if (this.#deps.clock.monotonicMs() >= this.#apartUntilMs) this.#apart.clear();
       else if (this.#apart.has(tenant)) return false;
     }
-    return hasCapability(member.instance, "joined");
+    return true;
   }
 
   #keepApart(tenant: string): void {

@@ -11,7 +11,6 @@ import { decodeLastSamples, type LastSample, sampleColumns } from "../../rpc/las
 import { asFailoverFrame, encodePushFrame } from "../../wire/push-frame.ts";
 import { FINAL_REFUSALS, type RemoteTimeout } from "../../write/appender.ts";
 import { type WriteBatch, withLabels } from "../../write/batch.ts";
-import { hasCapability } from "../capabilities.ts";
 import { type ReadPlan, ReadQuorum } from "../completeness.ts";
 import { awaitQuorum } from "../write.ts";
 import type { ReplicaPlan, Target } from "./plan.ts";
@@ -42,11 +41,10 @@ export function shareLastSamples(
   deps: LastSamplesDependencies,
 ): Map<Target, Promise<WriteBatch>> {
   const { clientFor } = deps;
-  const isAble = ({ instance }: Member): boolean => hasCapability(instance, "last-other");
-  const targets = plan.targets.filter(({ member }) => isAble(member));
-  const members = [...reads.ask.filter(isAble), ...targets.map(({ member }) => member)];
+  const { targets } = plan;
+  const members = [...reads.ask, ...targets.map(({ member }) => member)];
   const byId = new Map(members.map((member) => [member.instance.id, member]));
-  if (byId.size < 2 || targets.length === 0) return new Map();
+  if (byId.size < 2) return new Map();
   const newest = new Map<number, LastSample>();
   const estimates = new Map<number, LastSample>();
   const lookUp = async (
@@ -59,11 +57,9 @@ export function shareLastSamples(
     );
     return decodeLastSamples(response, rowCount) ?? [];
   };
-  const all = encodePushFrame({ ...batch, ...BARE });
-  const flagged = asFailoverFrame(all, batch.replicaHashes);
+  const flagged = asFailoverFrame(encodePushFrame({ ...batch, ...BARE }), batch.replicaHashes);
   const readFrom = async (member: Member): Promise<LastSamples> => {
-    const frame = hasCapability(member.instance, "intervals") ? flagged : all;
-    const last = await lookUp(member, frame, batch.seriesCount);
+    const last = await lookUp(member, flagged, batch.seriesCount);
     last.forEach((sample, row) => {
       if (sample?.intervalMs && isBetterEstimate(sample, estimates.get(row)))
         estimates.set(row, sample);
@@ -90,11 +86,7 @@ export function shareLastSamples(
   );
 
   const forward = async (target: Target): Promise<WriteBatch> => {
-    const [last, withIntervals] = await Promise.all([
-      own.get(target)?.catch(() => undefined),
-      looked,
-    ]);
-    const sent = hasCapability(target.member.instance, "intervals") ? withIntervals : batch;
+    const [last, sent] = await Promise.all([own.get(target)?.catch(() => undefined), looked]);
     const ahead: ForwardedSample[] = [];
     for (const row of target.rows ?? batch.tokens.keys()) {
       const sample = newest.get(row);
@@ -135,14 +127,16 @@ async function untilRead(
   timer.cancel();
 }
 
-/** Resolves when the steps of a quorum have succeeded. Ingesters that have no step count only after all steps have ended. */
+/** Resolves when the steps of a quorum have succeeded. */
 function quorumOf(
   plan: ReplicaPlan,
   steps: ReadonlyMap<Target, Promise<unknown>>,
   { clock }: RemoteTimeout,
 ): Promise<unknown> {
-  const ended = Promise.allSettled(steps.values());
-  return awaitQuorum<unknown>({ plan, send: (target) => steps.get(target) ?? ended }, clock);
+  return awaitQuorum<unknown>(
+    { plan, send: (target) => steps.get(target) as Promise<unknown> },
+    clock,
+  );
 }
 
 function isNewer(sample: LastSample, other: LastSample | undefined): boolean {

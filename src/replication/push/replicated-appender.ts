@@ -1,22 +1,12 @@
 /** Appends in a cluster: each ingester gets its rows of a batch in one push frame, through the quorum writer. */
-import { OpError } from "../../base/errors.ts";
 import type { Limits } from "../../model/limits.ts";
-import type { Member } from "../../ring/ring-view.ts";
 import { gapRejection } from "../../rpc/gap-rejection.ts";
 import type { PushResponse, RejectedSamples } from "../../rpc/ingester.ts";
-import {
-  asFailoverFrame,
-  encodePushFrame,
-  hasHistograms,
-  hasStarts,
-  withoutRuleFlag,
-  withoutStarts,
-} from "../../wire/push-frame.ts";
+import { asFailoverFrame, encodePushFrame } from "../../wire/push-frame.ts";
 import type { Appender } from "../../write/appender.ts";
 import { renumbered, resendUnknown, type WriteBatch } from "../../write/batch.ts";
 import type { AppenderMetrics } from "../../write/metrics.ts";
 import { ofRows } from "../../write/rows.ts";
-import { hasCapability } from "../capabilities.ts";
 import { planRecentReads } from "../peer-samples.ts";
 import { type Calls, type QuorumWriterDependencies, writeToQuorum } from "../write.ts";
 import { type FrameKind, PushJoiner } from "./joiner.ts";
@@ -92,8 +82,8 @@ export class ReplicatedAppender implements Appender {
       const sent = shared ? await shared : batch;
       const push = (frame: Uint8Array, hashes: Uint16Array | undefined): Promise<PushResponse> => {
         metrics.sentBytes.inc(frame.length);
-        const adapted = adapt(frame, batch, member, hashes);
-        return this.#joiner.push(member, batch.tenant, adapted, kindOf(target));
+        const flagged = batch.isFailover ? asFailoverFrame(frame, hashes) : frame;
+        return this.#joiner.push(member, batch.tenant, flagged, kindOf(target));
       };
       metrics.appends.inc({ ingester: member.instance.id });
       let response: PushResponse | undefined;
@@ -155,26 +145,6 @@ function mayBeOvertaken(batch: WriteBatch, limits: Limits, nowMs: number): boole
   const fromMs = BigInt(Math.floor(nowMs - windowMs / 2));
   for (const timeMs of batch.timestampsMs) if (timeMs < fromMs) return false;
   return true;
-}
-
-/** The frame in the form that the member's release can read. */
-function adapt(
-  frame: Uint8Array,
-  { isFailover, isRuleResult }: WriteBatch,
-  { instance }: Member,
-  replicaHashes: Uint16Array | undefined,
-): Uint8Array {
-  // It joined after the push was decoded. If the others are no quorum, the sender's retry gets the reason.
-  if (hasHistograms(frame) && !hasCapability(instance, "histograms")) {
-    throw new OpError("unavailable", "it must be upgraded to store native histograms");
-  }
-  // Rule results have no starts and no HA replica.
-  if (isRuleResult) return hasCapability(instance, "rule-results") ? frame : withoutRuleFlag(frame);
-  const isTooNew = hasStarts(frame) && !hasCapability(instance, "starts");
-  const readable = isTooNew ? withoutStarts(frame) : frame;
-  return isFailover && hasCapability(instance, "ha-failover")
-    ? asFailoverFrame(readable, hasCapability(instance, "intervals") ? replicaHashes : undefined)
-    : readable;
 }
 
 /** Whether all replicas get the same rows. */

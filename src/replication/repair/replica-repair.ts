@@ -7,7 +7,6 @@ import { type Loss, localTimeMs, type Member, servesReads } from "../../ring/rin
 import type { RingWatch } from "../../ring/ring-watch.ts";
 import type { RepairPeer } from "../../rpc/repair.ts";
 import { flushedElsewhere, idOf } from "../bucket-gate.ts";
-import { hasCapability } from "../capabilities.ts";
 import { uncheckedIds } from "../completeness.ts";
 import { exemplarGapMs } from "../exemplar-gap.ts";
 import { lookBackStartMs } from "../look-back.ts";
@@ -307,9 +306,7 @@ export class ReplicaRepair {
     const added = shareOf(repaired, view, member.instance?.id);
     const newlyClosed = added.filter((loss) => !state.closed.includes(lossMark(loss)));
     // The bucket has no exemplars or metadata, so for them a flushed disk is a lost one.
-    const hasAllExemplars =
-      !mayHaveCostAllCopies(open.filter(({ isNominal }) => !isNominal)) &&
-      holders.every(({ instance }) => hasCapability(instance, "repair-v2"));
+    const hasAllExemplars = !mayHaveCostAllCopies(open.filter(({ isNominal }) => !isNominal));
     const exemplars = added
       .filter((loss) =>
         isClosing(loss)
@@ -330,7 +327,7 @@ export class ReplicaRepair {
     const { clock } = this.#deps;
     const nowMs = clock.monotonicMs();
     if (this.#running !== undefined || nowMs < this.#notBeforeMs) return;
-    const behind = this.#behind.filter(canServe);
+    const behind = this.#behind.filter(servesReads);
     const isRoutine = behind.length === 0;
     if (isRoutine && nowMs < this.#routineAtMs) return;
     const keyRanges = (tenant: string): readonly number[] => this.#keyRanges(tenant);
@@ -345,7 +342,7 @@ export class ReplicaRepair {
     };
     const round = new RepairRound(this.#options, deps, isRoutine ? "routine" : "catch-up");
     this.#running = { round, abort, isRoutine, outdated: new Set() };
-    this.#ended = this.#run(this.#running, isRoutine ? this.#peers.filter(canServe) : behind);
+    this.#ended = this.#run(this.#running, isRoutine ? this.#peers.filter(servesReads) : behind);
   }
 
   async #run(running: Running, members: readonly Member[]): Promise<void> {
@@ -401,7 +398,7 @@ export class ReplicaRepair {
   }
 
   #publish(): void {
-    const { member, metrics, ring, unreachable, clock } = this.#deps;
+    const { member, metrics, ring, unreachable } = this.#deps;
     const own = member.instance;
     const state = this.#shownState();
     const { losses, closed, closedExemplars, clockStepMs } = this.#state;
@@ -420,7 +417,7 @@ export class ReplicaRepair {
       closedExemplars,
       clockStepMs,
       reachedLimit: this.#reachedLimit,
-      exemplarGapMs: own && exemplarGapMs(own, ring, clock.nowMs(), this.#retainedFromMs),
+      exemplarGapMs: own && exemplarGapMs(own, ring, this.#retainedFromMs),
       ...verified,
       ...current,
     });
@@ -437,7 +434,9 @@ export class ReplicaRepair {
     const behind = this.#behind;
     if (behind.length === 0) return this.#finishedState();
     const running = this.#running?.isRoutine === false ? this.#running : undefined;
-    const detail = behind.some(canServe) ? this.#failure : behind.map(whyNotServing).join("; ");
+    const detail = behind.some(servesReads)
+      ? this.#failure
+      : behind.map(({ instance }) => `${instance.id} does not respond`).join("; ");
     if (running === undefined && detail !== undefined) {
       return { phase: "waiting", percent: 0, detail };
     }
@@ -460,18 +459,9 @@ export class ReplicaRepair {
   }
 }
 
-/** A peer that names no owners has not noticed the gap yet, or runs a release that never does. */
+/** A peer that names no owners has not noticed the gap yet. */
 function hasCaughtUp({ instance }: Member, owners: string | undefined): boolean {
   const { repair, repairOwners } = stateOf(instance);
   if (repair?.phase === "running" || repair?.phase === "waiting") return false;
-  return owners === undefined || repairOwners === owners || !hasCapability(instance, "repair-v2");
-}
-
-function canServe(member: Member): boolean {
-  return servesReads(member) && hasCapability(member.instance, "repair");
-}
-
-function whyNotServing(member: Member): string {
-  const why = servesReads(member) ? "runs a release without repair" : "does not respond";
-  return `${member.instance.id} ${why}`;
+  return owners === undefined || repairOwners === owners;
 }

@@ -101,6 +101,7 @@ const pushResponse = z.object({
         "sample-timestamp-too-old",
         "sample-duplicate-timestamp",
         "max-series-per-user",
+        "max-series-per-metric",
         "ingester-max-series",
       ]),
       count,
@@ -222,7 +223,7 @@ export function decodeStatistics(body: Buffer): LabelStatistics {
 export function encodePushResponse({ unknownSeries, rejected }: PushResponse): string {
   return JSON.stringify({
     unknownSeries: [...unknownSeries],
-    // Older distributors reject an unknown reason, but ignore an unknown field.
+    // A distributor of release 0.4.0 knows this reason only in this form.
     rejected: rejected.map((one) =>
       one.reason === "max-series-per-metric"
         ? { ...one, reason: "max-series-per-user", perMetric: true }
@@ -248,13 +249,11 @@ const lateSamples = z.object({
   knownSinceMs: z.number(),
   isIncomplete: z.literal(true).optional(),
   hours: z.array(z.object({ startMs: z.number(), changedAtMs: z.number() })),
-  nowMs: z.number().optional(),
+  nowMs: z.number(),
 });
 
 export function decodeLateSamples(body: Buffer): LateSamples {
-  const late = parsed("response", lateSamples, body);
-  // Releases 0.1.0 and 0.2.0 do not say whether they have forgotten hours.
-  return late.nowMs === undefined ? { ...late, isIncomplete: true } : late;
+  return parsed("response", lateSamples, body);
 }
 
 export function lastSamplesOf(body: Buffer, frame: Uint8Array): BigInt64Array {

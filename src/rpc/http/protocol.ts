@@ -131,7 +131,6 @@ export const RULER_PATHS = {
   alertmanagers: `/rpc/v${PROTOCOL_VERSION}/ruler/alertmanagers`,
   config: `/rpc/v${PROTOCOL_VERSION}/ruler/config`,
   progress: `/rpc/v${PROTOCOL_VERSION}/ruler/progress`,
-  outputs: `/rpc/v${PROTOCOL_VERSION}/ruler/outputs`,
 } as const;
 
 export const OTLP_PATH: string = `/rpc/v${PROTOCOL_VERSION}/distributor/otlp`;

@@ -1,4 +1,4 @@
-/** Both sides of replica repair over HTTP. Only members with the capability "repair" have these routes. */
+/** Both sides of replica repair over HTTP. */
 import * as z from "zod";
 import type { Clock } from "../../base/clock.ts";
 import {

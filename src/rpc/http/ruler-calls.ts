@@ -3,7 +3,7 @@ import type { Registry } from "prom-client";
 import * as z from "zod";
 import type { Clock } from "../../base/clock.ts";
 import { type CallMetrics, rulerCallMetrics } from "../metrics.ts";
-import type { RuleConfigService, RulerClient } from "../ruler.ts";
+import type { GroupProgress, RuleConfigService, RulerClient } from "../ruler.ts";
 import { ConnectionPool } from "./connection-pool.ts";
 import { parsed } from "./messages.ts";
 import { observedCall } from "./observed-call.ts";
@@ -27,7 +27,6 @@ const ALERTMANAGERS = {
   operation: "/ruler.Ruler/Alertmanagers",
   timeoutMs: 10_000,
 };
-const OUTPUTS = { path: RULER_PATHS.outputs, operation: "/ruler.Ruler/Outputs", timeoutMs: 5_000 };
 const SYNC = { path: RULER_PATHS.sync, operation: "/ruler.Ruler/SyncRules", timeoutMs: 2_000 };
 const PROGRESS = {
   path: RULER_PATHS.progress,
@@ -70,25 +69,23 @@ const alertmanagersResponse = z.object({ urls: texts, warnings: texts });
 const ruleProgress = z.object({
   name: z.string(),
   owedMs: z.number(),
-  missedMs: z.number(),
   missed: z.array(z.object({ fromMs: z.number(), toMs: z.number(), depth: z.number() })).optional(),
-  skippedMs: z.number().optional(),
-  slowMs: z.number().optional(),
-  hasInputs: z.boolean().optional(),
-  pauseMs: z.number(),
-  isStuck: z.boolean(),
-  isDelayed: z.boolean(),
 });
 
-const progressResponse = z.array(z.object({ id: z.string(), rules: z.array(ruleProgress) }));
+/** The entries of `rules` differ only in their names. */
+const progressResponse = z
+  .array(z.object({ id: z.string(), rules: z.array(ruleProgress) }))
+  .transform((groups): GroupProgress[] =>
+    groups.map(({ id, rules }) => ({
+      id,
+      ruleNames: rules.map(({ name }) => name),
+      owedMs: rules[0]?.owedMs ?? Infinity,
+      gap: rules[0]?.missed?.at(-1),
+    })),
+  );
 
-const outputsRequest = z.object({ names: texts });
-
-const ruleOutput = z.object({ lastSampleMs: z.number(), series: z.array(z.number()) });
-
-const outputsResponse = z.array(
-  z.object({ id: z.string(), version: z.string(), rules: z.array(ruleOutput) }),
-);
+/** Release 0.4.0 requires these fields, but does not use them. */
+const UNUSED_PROGRESS = { missedMs: 0, pauseMs: 0, isStuck: false, isDelayed: false };
 
 const textSet = texts.transform((items) => new Set(items));
 
@@ -122,11 +119,16 @@ export function rulerRoutes(ruler: RulerClient): RpcRoute[] {
       return { kind: "done" };
     }),
     route(PROGRESS, async ({ tenant }) => {
-      return { kind: "json", text: JSON.stringify(await ruler.progress(tenant)) };
-    }),
-    route(OUTPUTS, async ({ tenant, body }) => {
-      const { names } = parsed("request", outputsRequest, body);
-      return { kind: "json", text: JSON.stringify(await ruler.outputs(tenant, names)) };
+      const groups = (await ruler.progress(tenant)).map(({ id, ruleNames, owedMs, gap }) => ({
+        id,
+        rules: ruleNames.map((name) => ({
+          ...UNUSED_PROGRESS,
+          name,
+          owedMs,
+          missed: gap && [gap],
+        })),
+      }));
+      return { kind: "json", text: JSON.stringify(groups) };
     }),
     route(ALERTMANAGERS, async ({ tenant }) => {
       return { kind: "json", text: JSON.stringify(await ruler.alertmanagers(tenant)) };
@@ -175,7 +177,6 @@ export class RulerPool extends ConnectionPool<RulerClient & RuleConfigService> {
         call(STATUS, { tenant, request, signal }, statusResponse),
       sync: (tenant) => call(SYNC, { tenant, request: {} }),
       progress: (tenant) => call(PROGRESS, { tenant, request: {} }, progressResponse),
-      outputs: (tenant, names) => call(OUTPUTS, { tenant, request: { names } }, outputsResponse),
       alertmanagers: (tenant) =>
         call(ALERTMANAGERS, { tenant, request: {} }, alertmanagersResponse),
       config: (tenant, { body, caller, ...names }) => {

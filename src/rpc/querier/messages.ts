@@ -28,10 +28,7 @@ const timeSlice = z.object({ index: count, count }).refine((slice) => slice.inde
 /** Above the API's limit, even after step rounding. Steps cost memory before any data is read. */
 const STEPS_MAX = 25_000;
 
-/**
- * Unknown fields are ignored here but rejected by 06bb0de. Send a new field only to queriers with
- * the capability (ring/capabilities.ts), and never drop one that changes the result.
- */
+/** Unknown fields are ignored, so one that changes the result needs a capability (docs/internals/rpc.md#versions). */
 const queryFields = z.object({
   startMs: z.number(),
   endMs: z.number(),
@@ -44,7 +41,6 @@ const queryFields = z.object({
   partialResponse: z.boolean().optional(),
   resolutionMaxMs: z.union([z.number(), z.literal("auto")]).optional(),
   noStore: z.boolean().exactOptional(),
-  readsHistograms: z.boolean().exactOptional(),
   whole: z
     .object({
       startMs: z.number(),
@@ -144,7 +140,8 @@ const listResult = listStatus.extend({ items: z.unknown() });
 /** A line of JSON, then the partial results of `given`, whose sizes are in the JSON. */
 export function encodeQueryRequest(request: QueryRequest): Uint8Array {
   const { given } = request;
-  const json = only(queryFields, request);
+  // Without this field, a querier of release 0.4.0 refuses range results with native histograms.
+  const json = { ...only(queryFields, request), readsHistograms: true };
   if (given === undefined) return Buffer.from(JSON.stringify(json));
   const sizes = given.map(({ length }) => length);
   return Buffer.concat([Buffer.from(`${JSON.stringify({ ...json, given: sizes })}\n`), ...given]);

@@ -1,9 +1,8 @@
 /** RPC routes through which remote frontends call this process's querier. */
 
-import { Buffer } from "node:buffer";
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
-import type { QueryRequest, QueryService, RemoteReadService } from "../../query/service.ts";
+import type { QueryService, RemoteReadService } from "../../query/service.ts";
 import { newQueryStats, type QueryStats } from "../../query/stats.ts";
 import { QUERIER_OPERATIONS, QUERIER_PATHS, type QuerierCall } from "../http/protocol.ts";
 import type { RouteResponse, RpcRoute } from "../http/rpc-route.ts";
@@ -46,7 +45,6 @@ export class QuerierServer {
         const request = decodeQueryRequest(body);
         return await withStats(async (stats) => {
           const { body: bytes, ...rest } = await querier.query(tenant, request, signal, stats);
-          refuseUnreadable(request, bytes);
           return { kind: "bytes", bytes, preamble: encodeQueryPreamble(rest, stats) };
         });
       }),
@@ -113,19 +111,6 @@ export class QuerierServer {
       },
     };
   }
-}
-
-/** Cannot occur inside a label, where quotes are escaped. */
-const HISTOGRAMS_KEY = '"histograms":[';
-
-/** A frontend of 06bb0de would join and cache such a range result as if it were of floats. It passes other results on unread. */
-function refuseUnreadable({ readsHistograms, stepMs }: QueryRequest, body: Uint8Array): void {
-  if (readsHistograms === true || stepMs === 0) return;
-  if (!Buffer.from(body.buffer, body.byteOffset, body.length).includes(HISTOGRAMS_KEY)) return;
-  throw new OpError(
-    "execution",
-    "the result has native histograms, which this query-frontend's version cannot return: upgrade the query-frontend",
-  );
 }
 
 /** Attaches the stats to the error of a failed query. */

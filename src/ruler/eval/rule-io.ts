@@ -57,8 +57,6 @@ export interface LiveIoDependencies {
   readonly limits: LimitsSource;
   readonly clock: Clock;
   readonly metrics: TenantMetrics;
-  /** Members that would lose native histograms. */
-  readonly oldMembers: () => readonly string[];
 }
 
 export const FEDERATION_OFF: string =
@@ -197,8 +195,6 @@ export class LiveIo implements RuleIo {
     if (typeof value !== "object") return undefined;
     if (!limits.nativeHistogramsIngestionEnabled)
       return "native_histograms_ingestion_enabled is false";
-    if (this.#deps.oldMembers().length > 0)
-      return "members without native histograms are in a ring";
     const buckets = value.positiveBuckets.concat(value.negativeBuckets);
     if (limits.maxNativeHistogramBuckets > 0 && buckets.length > limits.maxNativeHistogramBuckets) {
       return `its ${buckets.length} buckets exceed max_native_histogram_buckets`;

@@ -63,16 +63,6 @@ export function nameIdOf(id: string): string {
   return id.slice(0, id.indexOf("/") + 1 + HASH_LENGTH);
 }
 
-const VERSIONS = new WeakMap<RuleGroup, string>();
-
-/** Tells rulers whether they have the same definition of a group. */
-export function versionOf({ group }: StoredGroup): string {
-  const version =
-    VERSIONS.get(group) ?? createHash("sha256").update(JSON.stringify(group)).digest("base64");
-  VERSIONS.set(group, version);
-  return version;
-}
-
 export function storedGroup(
   tenant: string,
   namespace: string,

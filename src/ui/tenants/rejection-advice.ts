@@ -52,7 +52,6 @@ const ADVICE: ReadonlyMap<string, Advice> = new Map(
     "exemplar-labels-too-long": FIX_SENDER,
     "exemplar-labels-invalid": FIX_SENDER,
     "exemplar-timestamp-invalid": FIX_SENDER,
-    "exemplars-not-supported": { text: "Upgrade the ingesters." },
     "max-exemplars-per-series-per-request": { limits: ["max_exemplars_per_series_per_request"] },
     "metadata-missing-metric-name": { limits: ["enforce_metadata_metric_name"] },
     "metric-name-too-long": { limits: ["max_metadata_length"] },
@@ -70,9 +69,6 @@ const ADVICE: ReadonlyMap<string, Advice> = new Map(
     "native-histogram-custom-buckets-not-reducible": BUCKETS,
     "invalid-native-histogram-schema": FIX_SENDER,
     "native-histograms-disabled": { limits: ["native_histograms_ingestion_enabled"] },
-    "native-histograms-await-upgrade": {
-      text: "Upgrade the members that the message names, or forget them on their ring page.",
-    },
     "body-too-large": TOO_LARGE,
     "distributor-max-write-message-size": TOO_LARGE,
     "unsupported-media-type": { text: "The sender must use remote write 1.0 or 2.0, with snappy." },

@@ -7,7 +7,6 @@ import { QUERIER_DEFAULTS } from "../../../src/query/options.ts";
 import { QueryQueue } from "../../../src/query/queue.ts";
 import { schedulerMetrics } from "../../../src/query-frontend/scheduler/metrics.ts";
 import { Scheduler } from "../../../src/query-frontend/scheduler/scheduler.ts";
-import { OWN_CAPABILITIES } from "../../../src/replication/capabilities.ts";
 import { settle } from "../../testkit/test-clock.ts";
 import { FakeQueriers, querier, question } from "./querier-fixture.ts";
 
@@ -93,15 +92,4 @@ test("queries of a tenant with few queriers leave the places of the others free"
     await settle();
   }
   await Promise.all([...crowd, ...others]);
-});
-
-test("only a querier that knows histograms is told that the frontend reads them", async () => {
-  const { queriers, held, ask } = frontendOf([]);
-  queriers.setRing([querier("old"), querier("new", { metadata: OWN_CAPABILITIES })]);
-  const asked = [ask("t"), ask("t")];
-  await settle();
-  const told = held.map(({ querier: id, request }) => [id, request.readsHistograms]);
-  assert.deepEqual(Object.fromEntries(told), { old: undefined, new: true });
-  for (const one of held) one.answer();
-  await Promise.all(asked);
 });

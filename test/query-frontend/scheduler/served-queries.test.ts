@@ -72,7 +72,6 @@ test("whatever can be asked arrives as it was asked [slow]", async () => {
       partialResponse: fc.boolean(),
       resolutionMaxMs: fc.oneof(fc.nat(), fc.constant("auto" as const)),
       noStore: fc.boolean(),
-      readsHistograms: fc.boolean(),
       shard: fc.nat({ max: 15 }).map((index) => ({ index, count: 16 })),
       slice: fc.nat({ max: 99 }).map((index) => ({ index, count: 100 })),
       given: fc.array(fc.uint8Array()),
@@ -198,24 +197,4 @@ test("a query whose time is up ends by its own deadline, and the querier is not 
   await querier.clock.advance(RPC_CLIENT_DEFAULTS.readTimeoutMs);
   deadline.abort(new OpError("timeout", "query timed out"));
   await failed;
-});
-
-test("a range result with histograms is refused to a frontend that does not say it can read one", async () => {
-  let series = '{"metric":{},"histograms":[[1,{"count":"1","sum":"1"}]]}';
-  await using querier = await served(() => {
-    const body = Buffer.from(`{"resultType":"matrix","result":[${series}]}`);
-    return Promise.resolve({ body, warnings: [], infos: [] });
-  });
-  const ask = (fields: Partial<QueryRequest>) =>
-    querier.client.query(
-      "t",
-      { ...question("h"), stepMs: 1000, ...fields },
-      CLIENT,
-      newQueryStats(),
-    );
-  await assert.rejects(ask({}), { code: "execution", message: /upgrade the query-frontend/ });
-  await assert.doesNotReject(ask({ readsHistograms: true }));
-  await assert.doesNotReject(ask({ stepMs: 0 }));
-  series = `{"metric":{"histograms":${JSON.stringify('"histograms":[')}},"values":[[1,"1"]]}`;
-  await assert.doesNotReject(ask({}));
 });

@@ -1,6 +1,5 @@
 /** One distributor adds up a tenant's deltas, and the others forward them (docs/internals/decisions/0028-otlp-deltas.md). */
 import { OpError } from "../../../base/errors.ts";
-import { hasCapability } from "../../../replication/capabilities.ts";
 import { hashText } from "../../../ring/hash-text.ts";
 import { type Member, takesWrites } from "../../../ring/ring-view.ts";
 import type { ExportResult, ForwardedExport, OtlpPool } from "../../../rpc/http/otlp-calls.ts";
@@ -26,8 +25,7 @@ export async function forwardToOwner(
   const before = distributors()
     .filter(takesWrites)
     .map(({ instance }) => instance)
-    .filter((one) => rankOf(one.id) > rankOf(ownId) && hasCapability(one, "deltas"))
-    .filter(({ id }) => !isDead(id))
+    .filter((one) => rankOf(one.id) > rankOf(ownId) && !isDead(one.id))
     .sort((left, right) => rankOf(right.id) - rankOf(left.id));
   for (const { id: instanceId, address } of before) {
     try {

@@ -1,10 +1,9 @@
 /**
- * Exemplars and metadata are not flushed to the bucket, and may have a single copy, from a single process or a time of mixed
- * versions. So every ingester of the tenant's shard is read, and each one that is absent or has lost its data is named in a warning.
+ * Exemplars and metadata are not flushed to the bucket, and may have a single copy, from a single process.
+ * So every ingester of the tenant's shard is read, and each one that is absent or has lost its data is named in a warning.
  */
 import type { Clock } from "../../../base/clock.ts";
 import { outsideFlushMs } from "../../../replication/absent-disks.ts";
-import { hasCapability } from "../../../replication/capabilities.ts";
 import { nonMemberWarnings, planReads, type ReadPlan } from "../../../replication/completeness.ts";
 import { type CatchUp, readIngestersOnly } from "../../../replication/read.ts";
 import { type Loss, localTimeMs, type Member, type RingView } from "../../../ring/ring-view.ts";
@@ -35,7 +34,6 @@ export function fromIngesters(deps: FromIngestersDependencies): ExtrasSource {
       {
         plan,
         call: (member, ending) => read(clientFor(member), ending),
-        mayHaveData: ({ instance }) => hasCapability(instance, "exemplars"),
         signal,
       },
       { clock, catchUpWith, stragglerWaitMs: STRAGGLER_WAIT_MS },

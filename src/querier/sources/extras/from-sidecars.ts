@@ -1,6 +1,5 @@
 import type { Clock } from "../../../base/clock.ts";
 import { errorMessage, OpError } from "../../../base/errors.ts";
-import { hasCapability } from "../../../replication/capabilities.ts";
 import { type Member, shownState } from "../../../ring/ring-view.ts";
 import type { ExemplarMetadataReads } from "../../../rpc/exemplars-metadata.ts";
 import { isClientError } from "../../../rpc/request-faults.ts";
@@ -28,12 +27,6 @@ export function fromSidecars({
     const { reads } = planSidecars(sidecars.of(tenant), request);
     const readOne = async ({ sidecar }: (typeof reads)[number]): Promise<Uint8Array[]> => {
       const { member } = sidecar;
-      if (!hasCapability(member.instance, "exemplars")) {
-        warn?.(
-          `exemplars or metadata may be missing: ${describeSidecar(sidecar)} is not upgraded yet`,
-        );
-        return [];
-      }
       const late = new AbortController();
       const timer = clock.after(TIMEOUT_MS, () =>
         late.abort(new OpError("sidecar-unavailable", `no response within ${TIMEOUT_MS} ms`)),
