@@ -1,4 +1,5 @@
 /** The certificates of the RPC port and its clients, kept current, and the warning about an open port. */
+import { rpcTokens } from "../cluster/secrets.ts";
 import type { Config } from "../config/config.ts";
 import { isLoopback } from "../http/exposure.ts";
 import type { FileWatcher } from "../http/file-watcher.ts";
@@ -47,8 +48,8 @@ export async function watchClientTls(
 }
 
 /** Credentials protect the HTTP port only. */
-export function rpcExposureWarning({ server }: Config, address: string): string | undefined {
-  const isProtected = server.rpcSecret !== "" || server.rpcTls.clientCaFile !== "";
+export function rpcExposureWarning(config: Config, address: string): string | undefined {
+  const isProtected = !rpcTokens(config).includes("") || config.server.rpcTls.clientCaFile !== "";
   if (isProtected || isLoopback(address)) return undefined;
-  return `the RPC port listens on ${address} without authentication: any client that reaches it can read and write the data of every tenant. Set -server.rpc-secret or -server.rpc-tls-ca-path`;
+  return `the RPC port listens on ${address} without authentication: any client that reaches it can read and write the data of every tenant. Give -cluster.secret a secret in place of "none"; see docs/operate/security.md`;
 }

@@ -10,6 +10,7 @@ import { randomId } from "../base/random.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { instanceId } from "../cluster/ring-names.ts";
 import type { Rings } from "../cluster/rings.ts";
+import { rpcTokens } from "../cluster/secrets.ts";
 import type { FileWatcher } from "../http/file-watcher.ts";
 import type { HttpMetrics } from "../http/metrics.ts";
 import type { GatewayClients } from "../querier/sources/all-samples.ts";
@@ -172,6 +173,7 @@ export class Rpc {
   async #serverOptions(): Promise<RpcServerOptions> {
     const { server } = this.#context.config;
     const { bodyBudget } = this.#context.machine;
+    const [secret = "", ...otherSecrets] = rpcTokens(this.#context.config);
     const tls = await watchServerTls(server, this.#deps.files, (renewed) =>
       this.#server?.replaceCertificates(renewed),
     );
@@ -181,7 +183,8 @@ export class Rpc {
       listenPort: server.rpcListenPort,
       clusterLabel: this.#deps.cluster.label,
       otherLabels: this.#deps.cluster.labels,
-      secret: server.rpcSecret,
+      secret,
+      otherSecrets,
       bodySizeMaxBytes: server.rpcMaxRecvMsgSizeBytes,
       // One of the largest calls must fit.
       bodiesSizeMaxBytes: Math.max(
@@ -194,14 +197,14 @@ export class Rpc {
   }
 
   async #readClientOptions(): Promise<RpcClientOptions> {
-    const { server, ingesterClient, distributor, querier } = this.#context.config;
+    const { ingesterClient, distributor, querier } = this.#context.config;
     const { cluster } = this.#deps;
     return {
       ...RPC_CLIENT_DEFAULTS,
       get clusterLabel() {
         return cluster.label;
       },
-      secret: server.rpcSecret,
+      secret: rpcTokens(this.#context.config)[0] ?? "",
       pushTimeoutMs: distributor.remoteTimeoutMs,
       readTimeoutMs: querier.timeoutMs,
       responseSizeMaxBytes: ingesterClient.maxResponseSizeBytes,

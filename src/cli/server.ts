@@ -2,6 +2,7 @@
 import { decodeText } from "../base/file-text.ts";
 import { helpText } from "../config/help.ts";
 import { type Loaded, loadConfig } from "../config/load.ts";
+import { protectMemberPorts } from "../config/member-ports.ts";
 import { printConfig } from "../config/print.ts";
 import { NodeFileSystem } from "../sys/node-file-system.ts";
 import { linksIn, realPath } from "../sys/real-path.ts";
@@ -9,20 +10,27 @@ import { versionText } from "./version.ts";
 
 export async function runWithFlags(argv: readonly string[]): Promise<void> {
   const fileSystem = new NodeFileSystem();
+  const readFile = async (path: string): Promise<string> =>
+    decodeText(await fileSystem.readFile(path));
   const loaded = await loadConfig({
     argv,
-    readFile: async (path) => decodeText(await fileSystem.readFile(path)),
+    readFile,
     env: process.env,
     realPath,
     linksIn,
     disk: fileSystem,
   });
-  if ("errors" in loaded) {
-    process.stderr.write(lines(loaded.errors));
-    process.exitCode = 1;
-    return;
-  }
-  await obey(loaded);
+  if ("errors" in loaded) return refuse(loaded.errors);
+  if (loaded.command.kind !== "run") return await obey(loaded);
+  const config = await protectMemberPorts(loaded.config, loaded.explicit, readFile);
+  // A warning, such as of an unset variable, may be the cause.
+  if ("problem" in config) return refuse([...loaded.warnings, config.problem]);
+  await obey({ ...loaded, config: config.value });
+}
+
+function refuse(errors: readonly string[]): void {
+  process.stderr.write(lines(errors));
+  process.exitCode = 1;
 }
 
 async function obey({ command, config, warnings, explicit }: Loaded): Promise<void> {

@@ -12,7 +12,6 @@ import { addressText } from "../base/network.ts";
 import { bucketPlace } from "../config/bucket-settings.ts";
 import { isClusterMember } from "../config/cluster-checks.ts";
 import type { Config } from "../config/config.ts";
-import { Keyring } from "../gossip/codec/keyring.ts";
 import { Gossip } from "../gossip/gossip.ts";
 import type { JoinOutcome } from "../gossip/join.ts";
 import { KvStore } from "../gossip/kv/kv-store.ts";
@@ -36,6 +35,7 @@ import { changeLabel } from "./label-change.ts";
 import { addressesOf, isLiveAt, others, parseMeta } from "./members.ts";
 import { Reachability } from "./reachability.ts";
 import { hasIngester, instanceId, RING_KEYS, tokensFile } from "./ring-names.ts";
+import { gossipKeys } from "./secrets.ts";
 
 /** How long to wait for an urgent change to reach the other members. */
 const NOTIFY_TIMEOUT_MS = 3_000;
@@ -373,7 +373,6 @@ function gossipOptions(context: Context, label: string, startedAtMs: number): Go
   const name = memberlist.nodeName === "" ? machine.hostName : memberlist.nodeName;
   const isRandom = memberlist.nodeName === "" && memberlist.randomizeNodeName;
   const suffix = isRandom ? `-${machine.random.uint32().toString(16).padStart(8, "0")}` : "";
-  const [primary, ...others] = memberlist.encryptionKeys.map((key) => Buffer.from(key, "base64"));
   const interfaces = interfaceChoice(config, config.ring);
   // 0.0.0.0 stands for all addresses, but its socket has only those of IPv4.
   const needsIpv6 =
@@ -388,7 +387,7 @@ function gossipOptions(context: Context, label: string, startedAtMs: number): Go
     bind: { host: needsIpv6 ? "::" : memberlist.bindAddr, port: memberlist.bindPort },
     interfaces,
     advertise: { host: memberlist.advertiseAddr, port: memberlist.advertisePort },
-    keyring: primary === undefined ? undefined : new Keyring(primary, others),
+    ...gossipKeys(config),
     compress: memberlist.compressionEnabled,
     streamTimeoutMs: memberlist.streamTimeoutMs,
     membership: {

@@ -29,6 +29,7 @@ export const sectionTitles: ReadonlyMap<string, string> = new Map([
   ["rulerStorage", "Rule storage"],
   ["sidecar", "Prometheus sidecar"],
   ["sidecarRing", "Sidecar ring"],
+  ["cluster", "Cluster"],
   ["memberlist", "Gossip"],
   ["storage", "Bucket"],
   ["runtimeConfig", "Runtime configuration"],

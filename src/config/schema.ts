@@ -3,6 +3,7 @@
  * that YAML reading, flags, printing and the reference walk over.
  */
 import type { Option } from "./option.ts";
+import { clusterOptions } from "./options/cluster.ts";
 import { compactorOptions } from "./options/compactor.ts";
 import { ingesterClientOptions } from "./options/ingester-client.ts";
 import { limitsOptions } from "./options/limits.ts";
@@ -53,6 +54,7 @@ export const schema = {
   rulerStorage: rulerStorageOptions,
   sidecar: sidecarOptions,
   sidecarRing: sidecarRingOptions,
+  cluster: clusterOptions,
   memberlist: memberlistOptions,
   storage: storageOptions,
   runtimeConfig: runtimeConfigOptions,

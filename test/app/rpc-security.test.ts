@@ -65,7 +65,7 @@ test("the certificates of RPC are reloaded, the caller's and the port's [slow]",
 
 test("an RPC port that anybody can use is warned of", () => {
   const config = defaultConfig();
-  assert.match(rpcExposureWarning(config, "::") ?? "", /-server.rpc-secret/);
+  assert.match(rpcExposureWarning(config, "::") ?? "", /-cluster.secret/);
   assert.equal(rpcExposureWarning(config, "127.0.0.1"), undefined);
   const server = { ...config.server, rpcSecret: "secret" };
   assert.equal(rpcExposureWarning({ ...config, server }, "::"), undefined);

@@ -20,7 +20,7 @@ import {
 export class Admission {
   readonly #clusterValue: string;
   readonly #accepted: readonly string[];
-  readonly #secret: SecretCheck | undefined;
+  readonly #secrets: readonly SecretCheck[] | undefined;
   readonly #epochMs: () => number | undefined;
 
   /** `epochMs`: the local ingester's registration epoch, once it is in the ring. */
@@ -29,13 +29,17 @@ export class Admission {
       clusterLabel,
       otherLabels = [],
       secret,
-    }: Pick<RpcServerOptions, "clusterLabel" | "otherLabels" | "secret">,
+      otherSecrets = [],
+    }: Pick<RpcServerOptions, "clusterLabel" | "otherLabels" | "secret" | "otherSecrets">,
     epochMs: () => number | undefined,
   ) {
     this.#epochMs = epochMs;
     this.#clusterValue = clusterValue(clusterLabel);
     this.#accepted = [clusterLabel, ...otherLabels].map(clusterValue);
-    this.#secret = secret === "" ? undefined : new SecretCheck(secretValue(secret));
+    const secrets = [secret, ...otherSecrets];
+    this.#secrets = secrets.includes("")
+      ? undefined
+      : secrets.map((one) => new SecretCheck(secretValue(one)));
   }
 
   /** Undefined if the call is admitted. */
@@ -54,13 +58,13 @@ export class Admission {
   }
 
   #secretRefusal(headers: IncomingHttpHeaders): OpError | undefined {
-    if (this.#secret === undefined) return undefined;
+    if (this.#secrets === undefined) return undefined;
     const sent = headers[SECRET_HEADER];
-    if (sent !== undefined && this.#secret.is(sent)) return undefined;
+    if (sent !== undefined && this.#secrets.some((one) => one.is(sent))) return undefined;
     const what = sent === undefined ? "the call has no secret" : "the secret is wrong";
     return new OpError(
       "rpc-unauthorized",
-      `${what}: -server.rpc-secret must be the same on all members`,
+      `${what}: -cluster.secret, or -server.rpc-secret, must be the same on all members`,
     );
   }
 

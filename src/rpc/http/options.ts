@@ -9,6 +9,8 @@ export interface RpcServerOptions {
   readonly otherLabels?: readonly string[];
   /** Callers must send it; "" disables the check. */
   readonly secret: string;
+  /** Accepted too, while the secret changes; "" among them also disables the check. */
+  readonly otherSecrets?: readonly string[];
   readonly tls?: RpcServerTls | undefined;
   /** Per request. */
   readonly bodySizeMaxBytes: number;

@@ -4,7 +4,8 @@ import { errorMessage } from "../../../base/errors.ts";
 import { decodeText } from "../../../base/file-text.ts";
 import type { Classified } from "../../../config/classify.ts";
 import type { Config } from "../../../config/config.ts";
-import { loadConfig } from "../../../config/load.ts";
+import { type Loaded, loadConfig } from "../../../config/load.ts";
+import { protectMemberPorts } from "../../../config/member-ports.ts";
 import { type NamedText, readRuntimeFiles, runtimeDefaults } from "../../../config/runtime-file.ts";
 import { parseCredentials } from "../../../http/auth/credentials-file.ts";
 import { linksIn, realPath } from "../../../sys/real-path.ts";
@@ -63,6 +64,7 @@ export async function configTool(
   const read: ReadNamed = (flag, paths) => readNamedFiles(flag, paths, readFile, findings);
   await checkRuntimeFiles(config, read, findings);
   await checkCredentials(config, read, findings);
+  if (isLoaded) await checkMemberPorts(loaded, read, findings);
   for (const line of report(findings)) machine.out(line);
   return findings.errors.length === 0 ? EXIT.ok : EXIT.refused;
 }
@@ -102,6 +104,19 @@ async function checkCredentials(
       findings.errors.push(`${path}: ${errorMessage(error)}`);
     }
   }
+}
+
+async function checkMemberPorts(
+  { config, explicit }: Loaded,
+  read: ReadNamed,
+  findings: Findings,
+): Promise<void> {
+  const { secretFile } = config.cluster;
+  const [file] =
+    secretFile === "" ? [{ text: "" }] : await read("-cluster.secret-file", [secretFile]);
+  if (file === undefined) return;
+  const result = await protectMemberPorts(config, explicit, async () => file.text);
+  if ("problem" in result) findings.errors.push(result.problem);
 }
 
 async function checkRuntimeFiles(

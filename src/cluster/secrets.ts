@@ -1,0 +1,38 @@
+/** The gossip keys and RPC tokens that follow from `cluster.secret` (docs/internals/decisions/0031-cluster-secret.md). */
+import { hkdfSync } from "node:crypto";
+import type { Config } from "../config/config.ts";
+import { NO_SECRET } from "../config/options/cluster.ts";
+import { Keyring } from "../gossip/codec/keyring.ts";
+import type { GossipOptions } from "../gossip/options.ts";
+
+function entriesOf({ cluster }: Config): readonly string[] {
+  return cluster.secret.length === 0 ? [NO_SECRET] : cluster.secret;
+}
+
+/** The results for two purposes are independent, so a token that is seen in clear text does not give the gossip key. */
+function derive(secret: string, purpose: string, sizeBytes: number): Buffer {
+  return Buffer.from(hkdfSync("sha256", secret.normalize(), "muninn", purpose, sizeBytes));
+}
+
+export function gossipKeys(
+  config: Config,
+): Pick<GossipOptions, "keyring" | "verifyIncoming" | "verifyOutgoing"> {
+  const own = config.memberlist.encryptionKeys.map((key) => Buffer.from(key, "base64"));
+  const keys = entriesOf(config).flatMap((entry): (Buffer | "plain")[] => {
+    if (entry !== NO_SECRET) return [derive(entry, "gossip key", 32)];
+    return own.length > 0 ? own : ["plain"];
+  });
+  const [primary, ...others] = keys.filter((key) => key !== "plain");
+  return {
+    keyring: primary && new Keyring(primary, others),
+    verifyIncoming: !keys.includes("plain"),
+    verifyOutgoing: keys[0] !== "plain",
+  };
+}
+
+/** The first is sent and all are accepted. "" sends nothing, and accepts every caller. */
+export function rpcTokens(config: Config): readonly string[] {
+  return entriesOf(config).map((entry) =>
+    entry === NO_SECRET ? config.server.rpcSecret : derive(entry, "rpc token", 32).toString("hex"),
+  );
+}
