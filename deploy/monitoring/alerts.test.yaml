@@ -118,20 +118,6 @@ tests:
           - labels: '{job="muninn", instance="a", setting="auth.credentials_file"}'
             value: 1
 
-  - name: MuninnUpgradeUnfinished
-    interval: 1m
-    input_series:
-      - series: muninn_compactor_members_awaiting_upgrade{job="muninn"}
-        values: 1x370
-      - series: muninn_compactor_members_awaiting_upgrade{job="muninn-b"}
-        values: 1x100 0x270
-    promql_expr_test:
-      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MuninnUpgradeUnfinished", alertstate="firing"})
-        eval_time: 361m
-        exp_samples:
-          - labels: '{job="muninn"}'
-            value: 1
-
   - name: MuninnRepairBehind
     interval: 1m
     input_series:

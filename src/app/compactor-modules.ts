@@ -2,7 +2,6 @@
 import { instanceId } from "../cluster/ring-names.ts";
 import { CompactorComponent } from "../compactor/component.ts";
 import { ringOwnership } from "../compactor/ownership.ts";
-import { membersLacking } from "../replication/capabilities.ts";
 import { deletionState } from "../replication/deletion-state.ts";
 import { compactorOptions } from "./compactor-options.ts";
 import { membership } from "./membership.ts";
@@ -46,7 +45,6 @@ export const compactorModules: readonly Module<Parts>[] = [
         deletedTenants,
         indexes: bucketIndexes,
         bucket: bucket.bucketFor("compactor"),
-        oldMembers: () => membersLacking(rings.all, "downsampled-v2"),
         ...(cluster.isSingleProcess
           ? {}
           : { ownership: ringOwnership(rings.compactor, id, shardSizeOf) }),

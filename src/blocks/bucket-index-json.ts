@@ -155,8 +155,7 @@ export async function encodeBucketIndex(index: BucketIndex): Promise<Uint8Array>
     }),
     ...(index.uploadEndsFault && { marked_uploads_fault: index.uploadEndsFault }),
     updated_at: toSeconds(index.updatedAtMs),
-    // Earlier versions would miss these blocks without a warning. They reject null and list the bucket instead.
-    written_by: index.hasDownsampledInRoot ? null : WRITER,
+    written_by: WRITER,
   };
   return promisify(gzip)(JSON.stringify(json));
 }
@@ -213,7 +212,7 @@ function writerFlags(json: IndexJson): Partial<BucketIndex> {
   if (json.downsampled_blocks === undefined) {
     return json.written_by === WRITER ? { isOldFormat: true } : { lacksResolutions: true };
   }
-  return json.written_by === null ? { hasDownsampledInRoot: true } : {};
+  return {};
 }
 
 async function unpacked(bytes: Uint8Array, name: string, maxOutputLength: number): Promise<string> {

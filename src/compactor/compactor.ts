@@ -54,8 +54,6 @@ export interface CompactorDependencies {
   readonly limits: ReviewDependencies["limits"];
   readonly ownership: Ownership;
   readonly deletedTenants?: Pick<DeletedTenants, "record" | "deletedAtMs">;
-  /** Members that cannot read `downsampled/`. Absent: there are none. */
-  readonly oldMembers?: () => readonly string[];
 }
 
 export class Compactor {
@@ -121,13 +119,6 @@ export class Compactor {
   async compact({ skipsIdle = false } = {}): Promise<void> {
     const { metrics, clock, logger } = this.#deps;
     metrics.runsStarted.inc();
-    const old = this.#oldMembers;
-    if (old.length > 0) {
-      logger.warn(
-        { count: old.length, members: old.slice(0, 10) },
-        "downsampling and the migration of downsampled blocks wait until these members are upgraded or forgotten",
-      );
-    }
     this.#round = { beganAtMs: clock.nowMs(), failures: 0 };
     let failures = 0;
     try {
@@ -153,7 +144,6 @@ export class Compactor {
   async clean({ skipsIdle = false } = {}): Promise<void> {
     const { metrics, clock, logger } = this.#deps;
     metrics.cleanupsStarted.inc();
-    metrics.oldMembers.set(this.#oldMembers.length);
     let failures = 1;
     try {
       failures = await this.#cleanTenants(skipsIdle);
@@ -322,8 +312,7 @@ export class Compactor {
         (job) => this.#isOurs(tenant, job) && !tried.has(`${tenant}/${job.key}`),
       );
       const turn = jobs.slice(0, JOBS_A_TURN * concurrency);
-      const migrated =
-        this.#oldMembers.length > 0 ? [] : await this.#migrate(tenant, review, tried);
+      const migrated = await this.#migrate(tenant, review, tried);
       const done = await mapConcurrently(turn, concurrency, async (job) => {
         const work = {
           tenant,
@@ -398,10 +387,6 @@ export class Compactor {
     } finally {
       metrics.syncSeconds.observe((clock.monotonicMs() - beganAtMs) / 1000);
     }
-  }
-
-  get #oldMembers(): readonly string[] {
-    return this.#deps.oldMembers?.() ?? [];
   }
 
   /** Now and then every `periodMs`, never twice at the same time. */

@@ -35,8 +35,6 @@ export interface CompactorComponentDependencies {
   readonly registry: Registry;
   /** Tells queriers and ingesters of a deletion. */
   readonly deletedTenants?: Pick<DeletedTenants, "record" | "deletedAtMs">;
-  /** Members that cannot read `downsampled/`. Absent: there are none. */
-  readonly oldMembers?: () => readonly string[];
   /** What queries in this process know of the bucket. */
   readonly indexes?: Pick<BucketIndexes, "reload"> | undefined;
   /** Absent: there are no other compactors. */

@@ -20,8 +20,7 @@ export interface IdleTenantsOptions extends Pick<CompactorOptions, "firstLevelWa
   readonly periodMs: number;
 }
 
-export interface IdleTenantsDependencies
-  extends Pick<ReviewDependencies, "bucket" | "limits" | "oldMembers"> {
+export interface IdleTenantsDependencies extends Pick<ReviewDependencies, "bucket" | "limits"> {
   readonly clock: Clock;
   readonly deletedTenants?: { deletedAtMs(tenant: string): number | undefined };
 }
@@ -134,9 +133,9 @@ export class IdleTenants {
   }
 
   #inputsOf(tenant: string): unknown[] {
-    const { limits, oldMembers, deletedTenants } = this.#deps;
+    const { limits, deletedTenants } = this.#deps;
     const deletedAtMs = deletedTenants?.deletedAtMs(tenant);
-    return [limits.forTenant(tenant), limits.doubt, oldMembers?.().length, deletedAtMs];
+    return [limits.forTenant(tenant), limits.doubt, deletedAtMs];
   }
 
   async #fingerprintOf(tenant: string, isLarge: boolean, signal: AbortSignal): Promise<string> {

@@ -27,10 +27,6 @@ export function compactorMetrics(registry: Registry) {
       "cortex_compactor_last_successful_run_timestamp_seconds",
       "Unix timestamp of the last successful compaction run.",
     ),
-    oldMembers: gauge(
-      "muninn_compactor_members_awaiting_upgrade",
-      "Ring members of release 0.1.0 that hold back downsampling, as of the last cleanup.",
-    ),
     tenantsDiscovered: gauge("cortex_compactor_tenants_discovered", "Tenants in the bucket."),
     tenantsSkipped: gauge(
       "cortex_compactor_tenants_skipped",

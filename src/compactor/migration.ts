@@ -26,12 +26,12 @@ import type { Inventory } from "./inventory.ts";
 import { resolutionOf } from "./plan/stream.ts";
 
 export interface MigrationStep {
-  /** copy: to the new folder. unlink: take `parents` out of the old copy, so that Prometheus deletes nothing. drop: the old copy. */
-  readonly kind: "copy" | "unlink" | "drop";
+  /** copy: to the new folder. drop: the old copy. */
+  readonly kind: "copy" | "drop";
   readonly block: ListedBlock;
 }
 
-/** The next step for each block. Old copies stay for processes of the earlier version, unless copied before `dropBeforeMs`. */
+/** The next step for each block. Old copies stay for queries that have them open, unless copied before `dropBeforeMs`. */
 export function planMigration(
   tenant: string,
   { metas, listed }: Inventory,
@@ -45,11 +45,7 @@ export function planMigration(
     if (block.oldCopy === undefined || copied === undefined) return [];
     // The cleaner deletes both copies of a marked block.
     const isDue = copied.modifiedMs <= dropBeforeMs && !block.marks.has(DELETION_MARK_FILE);
-    if (isDue) return [{ kind: "drop", block }];
-    const old = block.oldCopy.get(META_FILE);
-    return old === undefined || old.sizeBytes === copied.sizeBytes
-      ? []
-      : [{ kind: "unlink", block }];
+    return isDue ? [{ kind: "drop", block }] : [];
   });
 }
 
@@ -58,8 +54,6 @@ function isOurs({ compaction: { parents = [] }, minTimeMs, maxTimeMs }: BlockMet
   const [parent] = parents;
   return parents.length === 1 && parent?.minTimeMs === minTimeMs && parent.maxTimeMs === maxTimeMs;
 }
-
-const META_MAX_BYTES = 16 * 1024 * 1024;
 
 export class Migration {
   readonly #bucket: Bucket;
@@ -77,15 +71,13 @@ export class Migration {
   }
 
   /** Rejects with what the bucket threw, or with a CorruptionError if the copies differ. The old copy then stays. */
-  async run({ kind, block }: MigrationStep): Promise<void> {
-    if (kind === "drop") return this.#drop(block);
-    if (kind === "copy") await this.#copy(block);
-    await this.#unlink(block);
+  run({ kind, block }: MigrationStep): Promise<void> {
+    return kind === "copy" ? this.#copy(block) : this.#drop(block);
   }
 
   async #copy({ ulid, folder, files }: ListedBlock): Promise<void> {
     for (const [path, file] of files) {
-      // Marks follow last, so that one that an earlier version removes meanwhile is gone.
+      // Marks follow last, so that one that is removed meanwhile stays gone.
       if (path !== META_FILE && !MARK_FILES.includes(path)) await this.#copyFile(file, ulid, path);
     }
     // Read last: a block that was deleted meanwhile must not come back.
@@ -95,17 +87,6 @@ export class Migration {
     const thanos = { uploadedAtMs: files.get(META_FILE)?.modifiedMs ?? 0, ...meta.thanos };
     const json = formatBlockMeta({ ...meta, compaction, thanos });
     await this.#bucket.put(blockFile(this.#target, ulid, META_FILE), json, this.#signal);
-  }
-
-  async #unlink({ ulid }: ListedBlock): Promise<void> {
-    const key = blockFile(this.#tenant, ulid, META_FILE);
-    const json = await this.#bucket.get(
-      blockFile(this.#target, ulid, META_FILE),
-      META_MAX_BYTES,
-      this.#signal,
-    );
-    const old = await this.#bucket.attributes(key, this.#signal);
-    if (json !== undefined && old !== undefined) await this.#bucket.putIf(key, json, old.etag);
   }
 
   async #drop({ ulid, marks }: ListedBlock): Promise<void> {

@@ -2,13 +2,11 @@
 
 import type { FastifyInstance } from "fastify";
 import type { Clock } from "../base/clock.ts";
-import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { listTenant } from "../blocks/block-listing.ts";
 import { checkedNowMs, checkNotBehind } from "../blocks/bucket-time.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { Bucket } from "../objstore/bucket.ts";
-import { namesText } from "../replication/state.ts";
 import { Executor } from "./deletion/executor.ts";
 import { readTenantDeletion } from "./deletion/tenant-mark.ts";
 
@@ -19,13 +17,11 @@ export interface CompactorRoutesDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly deletedTenants?: Pick<DeletedTenants, "record" | "deletedAtMs">;
-  /** Members of release 06bb0de. */
-  readonly oldMembers?: () => readonly string[];
 }
 
 export function registerCompactorRoutes(
   app: FastifyInstance,
-  { bucket, clock, logger, deletedTenants, oldMembers }: CompactorRoutesDependencies,
+  { bucket, clock, logger, deletedTenants }: CompactorRoutesDependencies,
 ): void {
   const options = { config: { access: "admin" }, onRequest: app.requireTenant } as const;
 
@@ -33,8 +29,6 @@ export function registerCompactorRoutes(
     "/compactor/delete_tenant",
     { ...options, bodyLimit: BODY_BYTES_MAX },
     async ({ tenant }, reply) => {
-      const old = oldMembers?.() ?? [];
-      if (old.length > 0) throw upgradeIncomplete(old);
       // Asked again, it is still the first wish.
       const earlier = await readTenantDeletion(bucket, tenant);
       // Later than any earlier deletion whatever the clock says, or other processes would ignore it. The mark has whole seconds.
@@ -67,12 +61,4 @@ async function markTimeMs(tenant: string, deps: CompactorRoutesDependencies): Pr
   const nowMs = await checkedNowMs(deps);
   await checkNotBehind(deps.bucket, tenant, nowMs);
   return nowMs;
-}
-
-/** Old ingesters would learn of the deletion only when they are upgraded, and then drop what the tenant has pushed since. */
-function upgradeIncomplete(old: readonly string[]): OpError {
-  return new OpError(
-    "upgrade-incomplete",
-    `a tenant cannot be deleted while members of release 0.1.0 are in a ring: upgrade ${namesText(old)}, or forget them on their ring page if they are gone. Nothing was deleted`,
-  );
 }

@@ -64,7 +64,7 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
     // A log that is gone leaves no gap, only an empty head.
     await tenant.blocks.settle(blocks, !hasLoss && tenant.head.seriesCount > 0);
     if (tenant.head.seriesCount > 0 || !tenant.blocks.isEmpty) continue;
-    // After a rollback, 06bb0de begins the ids of its next head at 0, and without this record would give new series the old labels.
+    // As at every closing: a replay must not give the next head what this one knew.
     await wal.append(tenant.name, RECORD.tenantClosed, new Uint8Array(0)).catch((err: unknown) => {
       logger.warn(
         { user: tenant.name, err },

@@ -54,16 +54,13 @@ export async function adopt(
       `${bucket.name} has no record of a disk ${id}; nothing was changed`,
     );
   }
-  const emptied = forgetDisks.map(keyOf);
   if (from !== undefined || forgetDisks.length === 0) {
     const { succeeds = [], count = 0 } = (await readAdoption(bucket)) ?? {};
     const ids = [...new Set([...succeeds, from ?? []].flat())].slice(-SUCCEEDS_MAX);
     const json = JSON.stringify({ version: 1, succeeds: ids, count: count + 1 });
     await bucket.put(KEY, new TextEncoder().encode(json));
-    // Release 0.3.0 warns of an exchanged bucket until these are empty.
-    for await (const { key } of bucket.list(`${RECORDS_PREFIX}bucket-`)) emptied.push(key);
   }
-  for (const key of emptied) await bucket.put(key, new Uint8Array(0));
+  for (const id of forgetDisks) await bucket.put(keyOf(id), new Uint8Array(0));
 }
 
 export interface TenantDeletions {

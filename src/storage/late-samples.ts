@@ -10,7 +10,7 @@ export interface LateSamples {
   readonly isIncomplete?: true | undefined;
   /** In the order of time, apart from each other. */
   readonly hours: readonly LateHour[];
-  /** No later sample gets an earlier `changedAtMs`. Releases 0.1.0 and 0.2.0 do not report it. */
+  /** No later sample gets an earlier `changedAtMs`. Absent if there are no ingesters. */
   readonly nowMs?: number | undefined;
 }
 

@@ -11,14 +11,7 @@ import type { Bucket } from "../objstore/bucket.ts";
 import { isFederated, tenantsOf } from "../query/tenants.ts";
 import type { Read } from "./reads.ts";
 import { REPEAT_MS, type RecentUse, RecentUses } from "./recent-uses.ts";
-import {
-  hasOldWriter,
-  PERIOD_MS,
-  ROSTER_SCHEMA,
-  SHORT_PERIOD_MS,
-  viewOf,
-  withHeartbeat,
-} from "./roster.ts";
+import { PERIOD_MS, ROSTER_SCHEMA, SHORT_PERIOD_MS, viewOf, withHeartbeat } from "./roster.ts";
 import { readStored, updateStored } from "./stored-json.ts";
 import {
   addUse,
@@ -235,18 +228,17 @@ export class UsageRecorder {
       (stored) => {
         const atMs = clock.monotonicMs();
         const nowMs = this.#timeOf(atMs);
-        const isShort = isBehind || hasOldWriter(stored);
-        const own = { ...entry, period_ms: isShort && !stopped ? SHORT_PERIOD_MS : PERIOD_MS };
+        const own = { ...entry, period_ms: isBehind && !stopped ? SHORT_PERIOD_MS : PERIOD_MS };
         const next = withHeartbeat(stored, { own, nowMs, peers: peers(), expected, loss });
         const old = stored.kind === "valid" ? stored.value : undefined;
         const hasGap = JSON.stringify(next.gap) !== JSON.stringify(old?.gap);
-        if (isShort || hasGap) this.#watchUntilMs = atMs + WATCH_MS;
+        if (isBehind || hasGap) this.#watchUntilMs = atMs + WATCH_MS;
         const last = old?.members.find(({ run }) => run === own.run);
         const isCurrent =
           last?.period_ms === PERIOD_MS &&
           Math.abs(nowMs - last.saved_ms) < PERIOD_MS &&
           atMs - this.#heartbeatMs < PERIOD_MS;
-        return isCurrent && !isLast && !isShort && !hasGap ? undefined : next;
+        return isCurrent && !isLast && !isBehind && !hasGap ? undefined : next;
       },
     );
     if (this.#loss === loss) this.#loss = undefined;

@@ -6,9 +6,9 @@ import * as z from "zod";
 import { maxOf, minOf } from "../base/arrays.ts";
 import { type Stored, VERSION } from "./stored-json.ts";
 
-/** Between heartbeats. Release 0.3.0 takes an entry that is 10 minutes old for a crash, if it does not see the member. */
+/** Between heartbeats. */
 export const PERIOD_MS: number = 9 * 60_000;
-/** The same while something is wrong, and always for release 0.3.0. */
+/** The same while something is wrong. */
 export const SHORT_PERIOD_MS = 60_000;
 /** A member whose heartbeat is overdue by so much puts every verdict in doubt. */
 const LATE_MS = 4 * 60_000;
@@ -35,7 +35,7 @@ interface RosterMember {
   /** It has saved all uses before this time. */
   readonly saved_ms: number;
   readonly stopped: boolean;
-  /** Until its next heartbeat. Release 0.3.0 drops it from all entries. */
+  /** Until its next heartbeat. Entries of release 0.3.0 lack it. */
   readonly period_ms?: number | undefined;
 }
 
@@ -106,14 +106,6 @@ function isOverdue({ saved_ms, period_ms }: RosterMember, nowMs: number, byMs: n
   );
 }
 
-/** Such a member expects a heartbeat a minute from all others. */
-export function hasOldWriter(stored: Stored<Roster>): boolean {
-  return (
-    stored.kind === "valid" &&
-    stored.value.members.some(({ stopped, period_ms }) => !stopped && period_ms === undefined)
-  );
-}
-
 export interface RosterView {
   /** The other members have saved all uses before this time. */
   readonly untilMs: number;
@@ -136,7 +128,7 @@ export function viewOf(
       ...late.map(({ name }) => `${name} is down or cannot save its latest uses`),
       ...silent.map(
         (name) =>
-          `${name} does not record its queries: it is starting or stopping, runs an earlier release, or cannot write to this bucket`,
+          `${name} does not record its queries: it is starting or stopping, or cannot write to this bucket`,
       ),
     ],
   };

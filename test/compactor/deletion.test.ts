@@ -29,12 +29,11 @@ tenant.limits = { ...tenant.limits, adminApiEnabled: true };
 const limits = { forTenant: () => tenant.limits };
 const deps = { bucket: tenant.bucket, clock: tenant.clock, logger: SILENT, limits };
 const deletions = new KnownDeletions(KNOWN_DELETIONS_DEFAULTS, deps);
-const oldMembers: string[] = [];
 const { server } = newHttpFixture();
 server.routes((app) => {
   const options = { prometheusPrefix: "/prometheus", onRequest: [app.requireTenant] };
   registerDeletionRoutes(app, options, { ...deps, deletions, random: new SeededRandom(5) });
-  registerCompactorRoutes(app, { ...deps, oldMembers: () => oldMembers });
+  registerCompactorRoutes(app, deps);
 });
 after(() => server.app.close());
 
@@ -157,16 +156,6 @@ test("downsampled blocks are made again of the samples that are left [slow]", as
     [1, 1, 1],
   );
   assert.deepEqual(await readDeletions(other.bucket, TENANT), []);
-});
-
-test("a tenant is not deleted while a ring has a member of the first release", async () => {
-  const keys = await tenant.keys();
-  oldMembers.push("ingester i-1");
-  const { status, body } = await ask("POST", "/compactor/delete_tenant");
-  oldMembers.length = 0;
-  assert.equal(status, 409);
-  assert.match(body, /ingester i-1/);
-  assert.deepEqual(await tenant.keys(), keys);
 });
 
 test("a tenant deletion is dated by the bucket's clock", async () => {

@@ -74,11 +74,6 @@ test("what is forgotten is said to be unknown", async () => {
   assert.equal(log.of("t").knownSinceMs, clock.nowMs(), "all of history at once");
 });
 
-test("an earlier release may have forgotten any hour", () => {
-  const body = Buffer.from('{"knownSinceMs":5,"hours":[]}');
-  assert.equal(decodeLateSamples(body).isIncomplete, true);
-});
-
 test("several ingesters know together what each of them knows, since the last one began", () => {
   const hour = (startMs: number, changedAtMs: number) => ({ startMs, changedAtMs });
   assert.deepEqual(

@@ -56,10 +56,12 @@ test("the count survives a restart, and series that leave the head free their pl
   }
 });
 
-test("the refusal travels under a reason that older distributors know", () => {
+test("the refusal travels under a reason that release 0.4.0 knows, and is also read under its own", () => {
   const refusal = { count: 1, seriesIndex: 0, timestampMs: T0, limit: 2 };
   const rejected = [{ ...refusal, reason: "max-series-per-metric" as const }];
   const text = encodePushResponse({ unknownSeries: new Uint32Array(), rejected });
   assert.match(text, /"reason":"max-series-per-user"/);
   assert.deepEqual(decodePushResponse(Buffer.from(text)).rejected, rejected);
+  const plain = Buffer.from(JSON.stringify({ unknownSeries: [], rejected }));
+  assert.deepEqual(decodePushResponse(plain).rejected, rejected);
 });

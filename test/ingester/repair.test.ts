@@ -383,13 +383,11 @@ test("the byte rate is kept [slow]", async () => {
 test("it copies from the peers that can serve, and names the one that it waits for", async () => {
   const cluster = await RepairCluster.start();
   await cluster.push("bc", "t", samples("m", 2, [NOW]));
-  await cluster.node("c").repair.stop();
-  cluster.change("c", { metadata: { muninn: "0.1.0" } });
+  await cluster.crash("c");
   cluster.onPage = (from) => assert.notEqual(from, "c");
   await cluster.replaceDisk("a");
-  await cluster.until(() => cluster.safety.verdict === "unknown");
+  await cluster.until(() => cluster.stateOf("a")?.detail === "c does not respond");
   await assertSame(cluster, "a", "b");
-  assert.equal(cluster.stateOf("a")?.detail, "c runs a release without repair");
   assert.equal(cluster.ring.view.losses.length, 1);
 });
 

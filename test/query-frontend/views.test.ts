@@ -54,7 +54,7 @@ test("only splits with the frontend's views are cached [slow]", async (t) => {
   }
 });
 
-test("views cross the network, and those of an earlier release are unknown", () => {
+test("views cross the network", () => {
   const notes = { warnings: [], infos: [], truncated: false };
   for (const views of [[], ["t -"]]) {
     const preamble = encodeQueryPreamble(notes, { ...newQueryStats(), views: new Set(views) });
@@ -62,9 +62,6 @@ test("views cross the network, and those of an earlier release are unknown", () 
     const status = encodeListStatus({ ...notes, views });
     assert.deepEqual(decodeListStatus(Buffer.from(status)).views, views);
   }
-  const old = Buffer.from(JSON.stringify({ ...notes, stats: {} }));
-  assert.deepEqual(decodeQueryPreamble(old).stats.views, [UNKNOWN_VIEW]);
-  assert.deepEqual(decodeListStatus(old).views, [UNKNOWN_VIEW]);
   const cost = { requests: 0, bytes: 0 };
   const read = { blocks: [], failures: [], cost, tombstones: { [ulid(1)]: "tombstones-1-20" } };
   assert.deepEqual(decodeBlocksRead(Buffer.from(encodeBlocksRead(read))), read);

@@ -3,10 +3,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { s3Options } from "../../src/app/open-bucket.ts";
-import { must } from "../../src/base/assert.ts";
 import { tenantDeletionMark, USAGE_ROSTER_FILE, usageFile } from "../../src/blocks/layout.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
-import type { Roster } from "../../src/usage/roster.ts";
 import { USES_MAX } from "../../src/usage/tenant-record.ts";
 import { MINUTE_MS, World } from "./fixture.ts";
 
@@ -138,27 +136,6 @@ test("a member that cannot reach the bucket is a doubt after 13 minutes", async 
   world.live.add("two");
   await world.clock.advance(13 * MINUTE_MS + 1000);
   assert.match((await one.report([])).doubts.join(), /two is down or cannot save/);
-});
-
-test("beside a member of 0.3.0, heartbeats come every minute", async () => {
-  const world = new World();
-  await world.start("one");
-  await world.clock.advance(8 * MINUTE_MS);
-  world.live.add("old");
-  for (let minute = 0; minute < 20; minute++) {
-    const nowMs = world.clock.nowMs();
-    const roster = JSON.parse(await textOf(world, USAGE_ROSTER_FILE)) as Roster;
-    const { period_ms: _, ...one } = must(
-      roster.members.find(({ name }) => name === "one"),
-      "an entry",
-    );
-    assert.ok(minute === 0 || nowMs - one.saved_ms <= 2 * MINUTE_MS, `minute ${minute}`);
-    assert.equal(roster.gap, undefined);
-    // Its heartbeat, which drops the keys that it does not know.
-    const members = [one, { name: "old", run: "1-1", saved_ms: nowMs, stopped: false }];
-    await world.bucket.put(USAGE_ROSTER_FILE, Buffer.from(JSON.stringify({ ...roster, members })));
-    await world.clock.advance(MINUTE_MS);
-  }
 });
 
 test("a long time without any recorder is a gap", async () => {

@@ -33,10 +33,7 @@ export interface TenantBlocks {
   readonly mayMark?: (ulid: string) => boolean;
 }
 
-export interface PlanOptions extends CompactionOptions, Wishes {
-  /** Some members cannot read `downsampled/`: write nothing there, and delete nothing in favour of what is there. */
-  readonly hasOldMembers?: boolean;
-}
+export interface PlanOptions extends CompactionOptions, Wishes {}
 
 export interface TenantPlan {
   /** To be marked for deletion at once, before any job. */
@@ -62,20 +59,16 @@ export function planTenant(
   options: PlanOptions,
   nowMs: number,
 ): TenantPlan {
-  const { hasOldMembers = false } = options;
   const isUntrusted = (ulid: string): boolean =>
     notToCompact.has(ulid) || (unsound?.has(ulid) ?? false);
   const intact = blocks.filter(({ ulid }) => !isUntrusted(ulid) && !tombstoned?.has(ulid));
-  const redundant = redundantBlocks(hasOldMembers ? intact.filter(isRaw) : intact, options, nowMs);
+  const redundant = redundantBlocks(intact, options, nowMs);
   const replaced = new Set(redundant.map(({ ulid }) => ulid));
   const current = blocks.filter(({ ulid }) => !replaced.has(ulid));
-  const retention = hasOldMembers
-    ? { ...options.retention, byResolution: new Map<number, number>() }
-    : options.retention;
   const expired = options.isExpiryPaused
     ? []
-    : expiredBlocks(current, { has: isUntrusted }, { ...options, retention }, nowMs).filter(
-        ({ ulid }) => mayMark(ulid),
+    : expiredBlocks(current, { has: isUntrusted }, options, nowMs).filter(({ ulid }) =>
+        mayMark(ulid),
       );
   const gone = new Set(expired.map(({ ulid }) => ulid));
   const kept = current.filter(({ ulid }) => !gone.has(ulid));
@@ -119,9 +112,7 @@ export function planTenant(
   return {
     redundant,
     expired,
-    jobs: hasOldMembers
-      ? planned.filter((job) => job.blocks.every(isRaw))
-      : [...planned, ...downsampling],
+    jobs: [...planned, ...downsampling],
     ofTheFuture: kept
       .filter((block) => isOfTheFuture(block, options, nowMs))
       .map(({ ulid }) => ulid),

@@ -101,13 +101,6 @@ export const queryFrontendOptions = {
     default: 25_000,
     doc: "Target number of series per shard; a query that needs fewer than two shards is not sharded. The series count is estimated from the query's last result, or else from the index. 0 always uses the maximum number of shards. (Mimir's default is 0.)",
   }),
-  smallQuerySamples: int({
-    yaml: "frontend.small_query_samples",
-    flag: "query-frontend.small-query-samples",
-    default: 75_000,
-    noEffect: "a range query bypasses the results cache when less than half of it could be cached",
-    doc: "Deprecated.",
-  }),
   logQueriesLongerThanMs: duration({
     yaml: "frontend.log_queries_longer_than",
     flag: "query-frontend.log-queries-longer-than",

@@ -39,11 +39,6 @@ export const STORAGE_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
     "unavailable",
     "The deletion of a tenant, or of series up to now, is refused, because the tenant's bucket index is dated later. Correct the clock, or wait for the compactor's next cleanup.",
   ),
-  "upgrade-incomplete": rule(
-    409,
-    "bad_data",
-    "A tenant cannot be deleted while a ring has a member of release 0.1.0. The message names them: finish the upgrade, or forget those that are gone.",
-  ),
   "block-incomplete": rule(
     500,
     "internal",

@@ -95,7 +95,7 @@ function gatheredGroups(context: EvalContext, expr: Aggregate, grid: Grid): Grou
       context.lifetimes.hold(labels);
       groups.add(labels, series.dropName && keepsName);
     }
-    if (keepsName && series.dropName) groups.dropNames[number] ||= context.attempt.mayCorrect();
+    if (keepsName && series.dropName) groups.dropNames[number] = true;
     const hasTotal = isTotal && series.histograms !== undefined;
     const floatSteps = hasTotal ? totals.add(groups.group(number), series) : series.present;
     fold(groups.pageOf(number), groups.offsetOf(number), series.values, floatSteps);
@@ -266,8 +266,7 @@ function quantile(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emit)
       values[s] = quantileOfSorted(quantiles[s]!, sortValues(row.subarray(0, size)));
     }
     const keepsName = !expr.without && expr.grouping.includes(METRIC_NAME);
-    const dropName =
-      keepsName && group.some((one) => all.dropNames[one]) && context.attempt.mayCorrect();
+    const dropName = keepsName && group.some((one) => all.dropNames[one]);
     emit({ labels: labelsOf(all.labels[group[0]!]!), dropName, values, present });
   }
   all.release(context.budget);

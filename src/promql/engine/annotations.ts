@@ -15,11 +15,6 @@ export const NOWHERE = -1;
 /** More of a kind are only counted, as in Prometheus' API. */
 const SHOWN_MAX = 10;
 
-/** For what Prometheus 3.14 refuses with this error, and release 0.2.0 answers. */
-export function toleratedWarning(error: string): string {
-  return `Prometheus 3.14 rejects this query: ${error}`;
-}
-
 /**
  * Warnings and infos of a query, with the place in the query that they are about. What is true of several places is said once, of the last of
  * them, as in Prometheus.
@@ -38,7 +33,7 @@ export class Annotations {
   }
 
   tolerate(error: string, at: { readonly from: number }): void {
-    this.warn(toleratedWarning(error), at);
+    this.warn(`Prometheus 3.14 rejects this query: ${error}`, at);
   }
 
   inform(message: string, at: { readonly from: number }): void {

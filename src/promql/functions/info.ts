@@ -26,25 +26,17 @@ export function evaluateInfo(context: EvalContext, call: Call, grid: Grid, emit:
   const table = context.labels;
   const identity = table.signature(IDENTIFYING_LABELS, true);
   const merger = new SeriesMerger(context.budget);
-  const { attempt } = context;
-  const isNamed = selector.metric === "";
   withMaterialized(context, input, grid, (all) => {
-    // Info series themselves are left alone. Prometheus 3.5 took a series for one if any matcher held,
-    // and none if the selector only had data labels.
+    // Info series themselves are left alone.
     const isInfo = ({ labels }: Series): boolean => {
       const name = table.value(labels, METRIC_NAME);
-      const held = infoNames.filter((matcher) => matcher.matches(name)).length;
-      if (held < infoNames.length) return held > 0 && !attempt.mayCorrect();
-      return isNamed || ofLabels.length === 0 || attempt.mayCorrect();
+      return infoNames.every((matcher) => matcher.matches(name));
     };
     for (const series of all) if (isInfo(series)) merger.add({ ...series, dropName: false });
     const enriched = all.filter((series) => !isInfo(series));
     const infos = infoMetrics(context, selector, grid, enriched, identity);
-    // Without identifying labels, Prometheus 3.5 missed a named metric like any data label.
-    const missesName = infos === undefined && isNamed && enriched.length > 0;
-    const wanted = missesName && !attempt.mayCorrect() ? selector.matchers : ofLabels;
     for (const series of enriched)
-      enrich(context, series, partnersOf(identity(series.labels), infos), wanted, merger);
+      enrich(context, series, partnersOf(identity(series.labels), infos), ofLabels, merger);
   });
   merger.emitTo(emit);
 }
@@ -115,7 +107,7 @@ function partnersOf(key: LabelSet, infos: ReadonlyMap<string, InfoMetric> | unde
 
 /** Labels may change from one step to the next; for each set of them there is a series. */
 function enrich(
-  { labels: table, attempt }: EvalContext,
+  { labels: table }: EvalContext,
   series: Series,
   partners: readonly Current[],
   wanted: readonly SelectorMatcher[],
@@ -131,8 +123,7 @@ function enrich(
       const added = addedLabels(table, series.labels, from, wanted);
       let part: Series | undefined;
       const isMatched = from.some((labels) => labels !== undefined);
-      // Prometheus 3.5 dropped a series that had all of the wanted labels already.
-      if (allMatchEmpty || added.length > 0 || (isMatched && attempt.mayCorrect())) {
+      if (allMatchEmpty || isMatched) {
         let { labels } = series;
         for (const { name, value } of added) labels = table.with(labels, name, value);
         const present = new Uint8Array(series.present.length);

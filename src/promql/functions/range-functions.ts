@@ -96,7 +96,7 @@ export function evaluateRangeFunction(
     if (!hasHistograms || floatsOf(row) !== undefined) informOfGauge?.(full);
     emit({
       labels,
-      dropName: !keepsName || (delayed && wasDropped && evaluator.attempt.mayCorrect()),
+      dropName: !keepsName || (delayed && wasDropped),
       values: row.values,
       present: row.present,
       histograms: row.histograms,

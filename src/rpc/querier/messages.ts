@@ -13,7 +13,6 @@ import type {
   ReadResult,
 } from "../../query/service.ts";
 import type { ChildStats, QueryStats } from "../../query/stats.ts";
-import { UNKNOWN_VIEW } from "../../storage/queryable.ts";
 import { ESCAPINGS } from "../../wire/exposition.ts";
 import type { ReadRequest } from "../../wire/remote-read.ts";
 import { listResponse, splitListResponse } from "../http/list-response.ts";
@@ -91,9 +90,6 @@ const fetchedPart = z
   .object({ series: amount, chunks: amount, chunkBytes: amount })
   .default({ series: 0, chunks: 0, chunkBytes: 0 });
 
-/** Always sent, since earlier releases do not say what they have read. */
-const views = texts.default([UNKNOWN_VIEW]);
-
 /** Stats that the frontend counts itself. */
 type FrontendStats =
   | "stage"
@@ -117,7 +113,7 @@ const queryStats = z.object({
   fromBlocks: fetchedPart,
   blocks: texts.default([]),
   resolutionsMs: z.array(z.number()).default([]),
-  views,
+  views: texts,
   shards: amount,
   bucketRequests: amount,
   bucketBytes: amount,
@@ -134,7 +130,7 @@ const readPreamble = z.object({
   format: z.enum(["samples", "chunks", "exposition"]),
   stats: queryStats,
 });
-const listStatus = z.object({ truncated: z.boolean(), warnings: texts, views });
+const listStatus = z.object({ truncated: z.boolean(), warnings: texts, views: texts });
 const listResult = listStatus.extend({ items: z.unknown() });
 
 /** A line of JSON, then the partial results of `given`, whose sizes are in the JSON. */

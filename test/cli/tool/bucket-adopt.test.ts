@@ -10,7 +10,7 @@ import { tenantDeletionMark } from "../../../src/blocks/layout.ts";
 import { tool } from "../../../src/cli/tool/tool.ts";
 import { FileBucket } from "../../../src/objstore/file-bucket.ts";
 import { readAdoption } from "../../../src/replication/adoption.ts";
-import { keyOf, RECORDS_PREFIX } from "../../../src/replication/disk-record.ts";
+import { keyOf } from "../../../src/replication/disk-record.ts";
 import { lockDataDirectory as lockDirectory } from "../../../src/sys/data-dir-lock.ts";
 import { MemoryFileSystem } from "../../testkit/memory-file-system.ts";
 import { TestClock } from "../../testkit/test-clock.ts";
@@ -54,10 +54,8 @@ async function fixture() {
   return { bucket, run, sizes };
 }
 
-test("without flags it gives up missing blocks, ends the warning of release 0.3.0, and forgets no disk", async () => {
+test("without flags it gives up missing blocks and forgets no disk", async () => {
   const { bucket, run, sizes } = await fixture();
-  const exchanged = `${RECORDS_PREFIX}bucket-${FORMER}.json`;
-  await bucket.put(exchanged, Buffer.from("{}"));
   const { code, out, err } = await run();
   assert.equal(code, 0, err);
   assert.match(
@@ -66,7 +64,7 @@ test("without flags it gives up missing blocks, ends the warning of release 0.3.
   );
   const { succeeds, count } = (await readAdoption(bucket)) ?? {};
   assert.deepEqual([succeeds, count], [[], 1]);
-  assert.deepEqual([(await sizes()).get(exchanged), (await sizes()).get(keyOf(DISK))], [0, 23]);
+  assert.equal((await sizes()).get(keyOf(DISK)), 23);
 });
 
 test("--from records the former bucket, once", async () => {

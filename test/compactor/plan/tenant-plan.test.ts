@@ -282,24 +282,6 @@ test("a day is not downsampled while its copy would hide a marked block", () => 
   assert.deepEqual(plan(blocks, options).jobs, ["downsample 24-48 to 5m: next"]);
 });
 
-test("with members of an earlier release, only raw blocks are compacted and none gives way to a copy", () => {
-  const remade = block("five2 0-24", {
-    ...ofDay,
-    resolutionMs: 300_000,
-    origin: { ancestors: ["day"], replaces: ["five"] },
-  });
-  const blocks = [day, fiveMinutes, remade, block("a 48-50"), block("b 48-50")];
-  const retention = { ...FOR_EVER, isDownsampled: true, byResolution: new Map([[0, 3 * DAY_MS]]) };
-  const planned = (hasOldMembers: boolean) => {
-    const options = { ...OPTIONS, retention, hasOldMembers };
-    const found = planTenant({ blocks, notToCompact: new Set() }, options, 100 * HOUR_MS);
-    const gone = [...found.redundant, ...found.expired].map(({ ulid }) => ulid);
-    return { gone, kinds: found.jobs.map(({ kind }) => kind) };
-  };
-  assert.deepEqual(planned(false), { gone: ["five", "day"], kinds: ["merge", "downsample"] });
-  assert.deepEqual(planned(true), { gone: [], kinds: ["merge"] });
-});
-
 test("a block does not expire in favour of a descendant that a merge or rewrite may have cut", () => {
   const byResolution = new Map([0, 300_000].map((resolutionMs) => [resolutionMs, DAY_MS]));
   const circumstances = { nowHour: 100, retention: { isDownsampled: true, byResolution } };
