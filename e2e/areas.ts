@@ -90,7 +90,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   pages: {
     paths: ["src/ui/", "src/http/", "test/ui/", "test/ui-browser/"],
     tests: `explore explore-stale operator-pages ui-browser/cardinality ui-browser/layout ui-browser/pages
-      ui-browser/queries ui-browser/rules`,
+      ui-browser/foreign-host ui-browser/queries ui-browser/rules`,
   },
   cluster: {
     paths: [

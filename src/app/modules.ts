@@ -27,6 +27,12 @@ import { clusterSources, formKey } from "./cluster-pages.ts";
 import { extrasWriteModules } from "./extras-modules.ts";
 import { NodeHealth } from "./health/node-health.ts";
 import { TenantUsage } from "./health/tenant-usage.ts";
+import {
+  checkMemberListenAddress,
+  checkWalListenAddress,
+  markNewWal,
+  unmarkUnusedWal,
+} from "./listen-address.ts";
 import { type Module, moduleOf } from "./module.ts";
 import { httpOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
@@ -47,6 +53,9 @@ const firstModules: readonly Module<Parts>[] = [
     const locks: DataDirLock[] = [];
     let created: string[] = [];
     const release = async (hasFailed: boolean): Promise<void> => {
+      if (hasFailed && locks.length === directories.length) {
+        await unmarkUnusedWal(config, machine.fileSystem).catch(() => undefined);
+      }
       for (const lock of locks.splice(0).reverse()) await lock.release();
       // A refused start leaves nothing behind.
       for (const path of hasFailed ? created : []) {
@@ -56,9 +65,11 @@ const firstModules: readonly Module<Parts>[] = [
     return {
       part: undefined,
       start: async () => {
+        await checkWalListenAddress(config, machine.fileSystem);
         created = await missingDirectories(machine.fileSystem, directories);
         try {
           for (const path of directories) locks.push(await machine.lockDirectory(path));
+          await markNewWal(config, machine.fileSystem);
         } catch (error) {
           await release(true);
           throw error;
@@ -73,7 +84,8 @@ const firstModules: readonly Module<Parts>[] = [
     return { part, start: () => part.start(), stop: () => part.stop() };
   }),
 
-  module("http", [], ({ config, machine, registry }) => {
+  module("http", [], ({ config, explicit, machine, registry }) => {
+    checkMemberListenAddress(config, explicit);
     const part = new HttpServer(httpOptions(config), { ...machine, registry });
     return {
       part,
@@ -196,7 +208,6 @@ const lastModules: readonly Module<Parts>[] = [
           },
           queries: parts.queryOverview && {
             ...parts.queryOverview,
-            multitenancyEnabled: config.auth.multitenancyEnabled,
             nowMs: () => context.machine.clock.nowMs(),
           },
         }),

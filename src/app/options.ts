@@ -11,11 +11,14 @@ import type { IngesterQueryableOptions } from "../querier/sources/ingesters/inge
 import { QUERIER_DEFAULTS, type QuerierOptions } from "../query/options.ts";
 import type { StoreGatewayComponentOptions } from "../store-gateway/component.ts";
 import { DEFAULT_WAL_OPTIONS, type EndMarkOptions } from "../tsdb/wal/options.ts";
+import { httpListenAddress } from "./listen-address.ts";
 
-export function httpOptions({ server, auth }: Config): HttpOptions {
+export function httpOptions(config: Config): HttpOptions {
+  const { server, auth } = config;
   return {
     ...HTTP_DEFAULTS,
-    listenAddress: server.httpListenAddress,
+    listenAddress: httpListenAddress(config),
+    allowedHosts: server.httpAllowedHosts,
     listenPort: server.httpListenPort,
     pathPrefix: server.pathPrefix,
     prometheusPrefix: server.prometheusHttpPrefix,

@@ -8,6 +8,7 @@ import type { NotifierOptions } from "../ruler/notify/types.ts";
 import type { RulerOptions } from "../ruler/ruler.ts";
 import { sourceLink } from "../ruler/source-link.ts";
 import { alertmanagerSettings } from "./alertmanager-settings.ts";
+import { httpListenAddress } from "./listen-address.ts";
 import type { Storage } from "./open-bucket.ts";
 
 const LOCAL_POLL_MS_MAX = 5_000;
@@ -40,7 +41,8 @@ export function areRulesShared(
 export function rulerOptions(config: Config, hostName: string): RulerOptions {
   const { ruler, rulerStorage, server, auth } = config;
   const scheme = server.httpTls.certFile === "" ? "http" : "https";
-  const ownUrl = `${scheme}://${hostName}:${server.httpListenPort}${server.pathPrefix}`;
+  const host = httpListenAddress(config) === "localhost" ? "localhost" : hostName;
+  const ownUrl = `${scheme}://${host}:${server.httpListenPort}${server.pathPrefix}`;
   const externalUrl = (ruler.externalUrl || ownUrl).replace(/\/+$/, "");
   const links = { ...auth, grafanaUrl: ruler.grafanaUrl, externalUrl };
   const pollMsMax = rulerStorage.backend === "local" ? LOCAL_POLL_MS_MAX : Infinity;

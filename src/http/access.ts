@@ -1,6 +1,6 @@
 /**
  * Who may use a route. Every route declares one kind of access, as in `config: { access: "read" }`.
- * With credentials configured, a route that declares none is denied to everybody.
+ * A route that declares none is denied to every credential, and to every request that names a tenant.
  */
 import type { FastifyRequest } from "fastify";
 
@@ -12,6 +12,8 @@ export interface AccessRule {
   readonly scopes: readonly Scope[];
   /** "header": each tenant in `X-Scope-OrgID`. "all": the credential must be for `*`. */
   readonly tenants: "header" | "all" | "none";
+  /** A request that names tenants is let in, because the handler keeps to `request.namedTenants`. */
+  readonly narrows?: true;
 }
 
 export const ACCESS_RULES = {
@@ -26,7 +28,9 @@ export const ACCESS_RULES = {
   /** Manages or deletes a tenant's data. */
   admin: { scopes: ["admin"], tenants: "header" },
   /** A page that shows no tenant's data by itself, or checks the tenant in its URL. */
-  page: { scopes: ["read", "admin"], tenants: "none" },
+  page: { scopes: ["read", "admin"], tenants: "none", narrows: true },
+  /** Shows or changes something of every tenant, or only of those that the request names. */
+  overview: { scopes: ["admin"], tenants: "all", narrows: true },
   /** Metrics of the process, which name every tenant. */
   monitor: { scopes: ["read", "admin"], tenants: "all" },
   /** Shows or changes the process or the cluster. */
@@ -44,8 +48,9 @@ declare module "fastify" {
   }
 }
 
-/** Route options for the two common cases: `app.get(path, OPERATOR, handler)`. */
+/** Route options for the common cases: `app.get(path, OPERATOR, handler)`. */
 export const OPERATOR = { config: { access: "operator" } } as const;
+export const OVERVIEW = { config: { access: "overview" } } as const;
 export const PUBLIC = { config: { access: "public" } } as const;
 
 export function changesState(request: FastifyRequest): boolean {

@@ -3,7 +3,7 @@ import type { IncomingHttpHeaders } from "node:http";
 import { OpError } from "../base/errors.ts";
 
 /** Every browser says "Gecko" or "like Gecko". "Mozilla" would also match PowerShell. */
-const BROWSER = /\bGecko\b/;
+export const BROWSER: RegExp = /\bGecko\b/;
 const SHOWN_LENGTH_MAX = 200;
 
 /** The error for a state-changing request, unless it comes from our own pages or from no browser. */
@@ -27,7 +27,7 @@ export function crossSiteRefusal(headers: IncomingHttpHeaders): OpError | undefi
   // "null", of a sandboxed frame for example, is no URL.
   const sourceHost = URL.parse(source)?.host;
   if (sourceHost === headers.host?.toLowerCase() && sourceHost !== undefined) return undefined;
-  // A page cannot add this header without a CORS preflight, which we never grant.
+  // Another site's page cannot add this header without a CORS preflight, which we never grant.
   if (sourceHost === forwardedHost(headers) && sourceHost !== undefined) return undefined;
   return refusal(
     `the request was sent from ${shown(source)}, and this server was reached as ${shown(headers.host ?? "")}; use the page of this server (a proxy in between must pass the Host header on, or set X-Forwarded-Host)`,

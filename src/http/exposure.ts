@@ -16,5 +16,5 @@ export function exposureWarning(
     return `the HTTP port listens on ${address} without TLS: credentials can be read on the network. Set server.http_tls_config, unless a proxy in front provides TLS`;
   }
   if (tls?.clientAuth === "RequireAndVerifyClientCert") return undefined;
-  return `the HTTP port listens on ${address} without authentication: any client that reaches it can read, write and delete the data of every tenant. Set -auth.credentials-file, or -server.http-listen-address=127.0.0.1`;
+  return `the HTTP port listens on ${address} without authentication: any client that reaches it can read, write and delete the data of every tenant. Set -auth.credentials-file, or -server.http-listen-address=localhost`;
 }

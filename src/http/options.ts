@@ -1,7 +1,9 @@
 /** How the HTTP server behaves. Defaults are Mimir's (`-server.…`, `-http.…`, `-auth.…`). */
 export interface HttpOptions {
-  /** "" listens on every address, IPv4 and IPv6. */
+  /** "" and "::" are every address, IPv4 and IPv6. "localhost" is both loopback addresses. */
   readonly listenAddress: string;
+  /** See foreign-host.ts. */
+  readonly allowedHosts: readonly string[];
   /** 0 takes a free port (tests). */
   readonly listenPort: number;
   /** In front of every path, "" or "/like-this". */
@@ -50,7 +52,8 @@ export const HEADER_BYTES_MAX = 2 ** 20 + 4096;
 export const HEADERS_MAX = 40_000;
 
 export const HTTP_DEFAULTS: HttpOptions = {
-  listenAddress: "",
+  listenAddress: "localhost",
+  allowedHosts: [],
   listenPort: 8080,
   pathPrefix: "",
   prometheusPrefix: "/prometheus",

@@ -2,7 +2,7 @@
  * The HTTP server of a process: Fastify with our rules on it. Others register their routes through `routes`;
  * see docs/internals/decisions/0007-http-on-fastify.md for what Fastify does and what we do ourselves.
  *
- *   life of a request   head arrives → credential, site, tenant (onRequest) → body, up to the route's `bodyLimit` →
+ *   life of a request   head arrives → credential, host, site, tenant (onRequest) → body, up to the route's `bodyLimit` →
  *                       handler → answer or `answerFor(error)` → metrics and one log line when the response has closed
  *
  * A handler throws OpErrors (or returns a promise that rejects); everything about status, format, log level is here.
@@ -24,6 +24,7 @@ import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import type { MemoryAccount, MemoryBudget } from "../base/memory-budget.ts";
 import { addressText } from "../base/network.ts";
+import { alsoOnIpv6Loopback } from "../sys/ipv6-loopback.ts";
 import { wantsJson } from "./accept.ts";
 import { type Access, changesState } from "./access.ts";
 import { isAudited, writeAudit } from "./audit-log.ts";
@@ -34,9 +35,11 @@ import { crossSiteRefusal } from "./cross-site.ts";
 import { answerFor, type ErrorAnswer } from "./errors.ts";
 import { exposureWarning } from "./exposure.ts";
 import { FileWatcher } from "./file-watcher.ts";
+import { allowedHosts, foreignHostRefusal } from "./foreign-host.ts";
 import { listenError } from "./listen-error.ts";
 import { HttpMetrics, newAuthMetrics, type RouteMetrics } from "./metrics.ts";
 import { type BodyParser, withMultipartFields } from "./multipart.ts";
+import { namedTenantRefusal } from "./named-tenant.ts";
 import { KnownPaths } from "./not-found.ts";
 import { HEADER_BYTES_MAX, HEADERS_MAX, type HttpOptions } from "./options.ts";
 import { pathOf } from "./parameters.ts";
@@ -52,6 +55,10 @@ declare module "fastify" {
     tenant: string;
     /** Undefined without a credentials file, and on public routes. */
     caller: Caller | undefined;
+    /** On pages: whether the request is an operator's, who may see all tenants and the process. */
+    seesAll: boolean;
+    /** On pages that narrow to them: the tenants in `X-Scope-OrgID`. */
+    namedTenants: readonly string[] | undefined;
     /** Set by the error handler, for the request's log line. */
     failure: RequestFailure | undefined;
     /** Set by `readBody` for a large body; held until the response has closed. */
@@ -89,6 +96,13 @@ const ANSWER_GRACE_MS = 1_000;
 const HANDSHAKE_GRACE_MS = 3_000;
 /** The client hung up before the answer was complete; nginx's number, which Prometheus and Mimir use too. */
 const STATUS_CLIENT_GONE = 499;
+
+const BOUND_HOSTS: ReadonlyMap<string, string> = new Map([
+  // For this name Fastify would open a second server, without our certificate and timeouts.
+  ["localhost", "127.0.0.1"],
+  // Without a host, Node falls back to IPv4 on a machine without IPv6.
+  ["::", ""],
+]);
 
 /** No route has a schema. Without these Fastify loads its compilers all the same: a tenth of the CPU of a start. */
 const NO_SCHEMAS = {
@@ -138,6 +152,8 @@ export class HttpServer {
   readonly #tlsSockets = new Set<IncomingMessage["socket"]>();
   readonly #answerListeners: AnswerListener[] = [];
   readonly #app: FastifyInstance;
+  #secondListener: AsyncDisposable | undefined;
+  #allowedHosts: readonly string[] | undefined;
   #shutdown: Promise<void> | undefined;
 
   constructor(options: HttpOptions, deps: HttpServerDependencies) {
@@ -201,18 +217,22 @@ export class HttpServer {
 
   async listen(): Promise<ListenAddress> {
     const { listenAddress, listenPort, connectionsMax, tls } = this.#options;
-    // For "localhost" Fastify opens a second server, which would never get the certificate.
-    const host = tls !== undefined && listenAddress === "localhost" ? "127.0.0.1" : listenAddress;
     if (connectionsMax > 0) this.#app.server.maxConnections = connectionsMax;
     try {
       await this.#watchFiles();
-      await this.#app.listen({ host, port: listenPort });
+      await this.#app.listen({
+        host: BOUND_HOSTS.get(listenAddress) ?? listenAddress,
+        port: listenPort,
+      });
+      if (listenAddress === "localhost")
+        this.#secondListener = await alsoOnIpv6Loopback(this.#app.server);
     } catch (error) {
       this.files.stop();
       const flags = "-server.http-listen-address and -server.http-listen-port";
       throw listenError(error, `${listenAddress}:${listenPort}`, flags);
     }
     const { address, port } = this.#app.server.address() as ListenAddress;
+    this.#allowedHosts = allowedHosts(this.#options, address);
     this.#logger.info({ address, port, ...(tls && { tls: true }) }, "HTTP server listening");
     if (this.exposure !== undefined) this.#logger.warn({}, this.exposure);
     return { address, port };
@@ -221,8 +241,9 @@ export class HttpServer {
   /** Where a browser on this machine finds it, once it listens. */
   get url(): string {
     const { address, port } = this.#app.server.address() as ListenAddress;
-    const host = address === "::" || address === "0.0.0.0" ? "localhost" : address;
-    const { tls, pathPrefix } = this.#options;
+    const { tls, pathPrefix, listenAddress } = this.#options;
+    const isLocalhost = address === "::" || address === "0.0.0.0" || listenAddress === "localhost";
+    const host = isLocalhost ? "localhost" : address;
     return `${tls ? "https" : "http"}://${addressText({ host, port })}${pathPrefix}`;
   }
 
@@ -271,7 +292,8 @@ export class HttpServer {
       // Those in a TLS handshake are not among them.
       for (const socket of this.#sockets) socket.destroy();
     });
-    await this.#app.close();
+    const second = this.#secondListener;
+    await Promise.all([this.#app.close(), second?.[Symbol.asyncDispose]()]);
     deadline.cancel();
   }
 
@@ -281,6 +303,8 @@ export class HttpServer {
     app.decorate("bodyBudget", bodyBudget);
     app.decorateRequest("tenant", "");
     app.decorateRequest("caller", undefined);
+    app.decorateRequest("seesAll", false);
+    app.decorateRequest("namedTenants", undefined);
     app.decorateRequest("failure", undefined);
     app.decorateRequest("bodyMemory", undefined);
     app.decorateRequest("multipart", undefined);
@@ -311,7 +335,12 @@ export class HttpServer {
     });
     // After the credential, so that the audit log can name whose browser was misled.
     app.addHook("onRequest", (request, _reply, done) => {
-      done(changesState(request) ? crossSiteRefusal(request.headers) : undefined);
+      const { headers } = request;
+      done(
+        (this.#allowedHosts && foreignHostRefusal(headers, this.#allowedHosts)) ??
+          (changesState(request) ? crossSiteRefusal(headers) : undefined) ??
+          namedTenantRefusal(request, this.#options),
+      );
     });
     app.setErrorHandler((error, request, reply) => this.#answerError(error, request, reply));
     app.setNotFoundHandler((request, reply) => this.#knownPaths.refuse(request, reply));
@@ -367,12 +396,6 @@ export class HttpServer {
     const { access, metrics: byMethod } = routeOptions.config;
     const metrics = byMethod?.get(method) ?? this.#metrics.forRoute(method, UNMATCHED_ROUTE);
     const response = reply.raw;
-    // Fastify's second server for "localhost" has none of our listeners.
-    const { server = this.#app.server } = request.raw.socket as { server?: unknown };
-    if (server !== this.#app.server && this.#options.tls === undefined) {
-      this.#readTimeouts.onConnection(request.raw.socket);
-      this.#readTimeouts.onRequest(response);
-    }
     const startMs = this.#clock.monotonicMs();
     const writtenBefore = request.raw.socket.bytesWritten;
     const auditedAddress = isAudited(request) ? request.ip : undefined;

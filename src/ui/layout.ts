@@ -1,7 +1,6 @@
 /** The frame of every page, and how a page is sent. */
 
 import type { FastifyReply } from "fastify";
-import { isOperator } from "../http/auth/credentials-file.ts";
 import { type Html, html } from "./html.ts";
 import { withRelativeLinks } from "./links.ts";
 import { CARDINALITY_PATH } from "./paths.ts";
@@ -49,7 +48,7 @@ export interface Page {
 
 export function sendPage(reply: FastifyReply, frame: PageFrame, page: Page): FastifyReply {
   const { request } = reply;
-  const text = renderPage(frame, page, request.caller === undefined || isOperator(request.caller));
+  const text = renderPage(frame, page, request.seesAll);
   return reply
     .type("text/html; charset=utf-8")
     .header("content-security-policy", CONTENT_SECURITY_POLICY)

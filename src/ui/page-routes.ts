@@ -1,6 +1,6 @@
 /** The routes of the pages. Their code is loaded when the first one is opened. */
 import type { FastifyInstance } from "fastify";
-import { OPERATOR } from "../http/access.ts";
+import { OPERATOR, OVERVIEW } from "../http/access.ts";
 import {
   blocksPath,
   COMPACTOR_TENANTS_PATH,
@@ -18,7 +18,9 @@ import { ringPaths } from "./ring/ring-source.ts";
 
 type PageCode = typeof import("./page-code.ts");
 
-const FORM = { ...OPERATOR, bodyLimit: 64 * 1024 };
+type RouteAccess = typeof OPERATOR | typeof OVERVIEW;
+
+const FORM_BYTES_MAX = 64 * 1024;
 
 export function onFirstUse(create: (code: PageCode) => PageHandler): PageHandler {
   let handler: PageHandler | undefined;
@@ -28,14 +30,24 @@ export function onFirstUse(create: (code: PageCode) => PageHandler): PageHandler
   };
 }
 
-function page(app: FastifyInstance, path: string, create: (code: PageCode) => PageHandler): void {
-  app.get(path, OPERATOR, onFirstUse(create));
+function page(
+  app: FastifyInstance,
+  path: string,
+  create: (code: PageCode) => PageHandler,
+  access: RouteAccess = OPERATOR,
+): void {
+  app.get(path, access, onFirstUse(create));
 }
 
-function form(app: FastifyInstance, path: string, create: (code: PageCode) => FormHandlers): void {
-  page(app, path, (code) => create(code).get);
+function form(
+  app: FastifyInstance,
+  path: string,
+  create: (code: PageCode) => FormHandlers,
+  access: RouteAccess = OPERATOR,
+): void {
+  page(app, path, (code) => create(code).get, access);
   const post = onFirstUse((code) => create(code).post);
-  app.post(path, FORM, post);
+  app.post(path, { ...access, bodyLimit: FORM_BYTES_MAX }, post);
 }
 
 export function registerClusterPages(
@@ -65,8 +77,8 @@ export function registerQueriesPages(
   options: FormPagesOptions,
   source: QueriesPagesSource,
 ): void {
-  form(app, ACTIVE_PATH, (code) => code.activeQueriesHandlers(options, source));
-  page(app, STATISTICS_PATH, (code) => code.statisticsHandler(options.frame, source));
+  form(app, ACTIVE_PATH, (code) => code.activeQueriesHandlers(options, source), OVERVIEW);
+  page(app, STATISTICS_PATH, (code) => code.statisticsHandler(options.frame, source), OVERVIEW);
 }
 
 export function registerBlocksPages(

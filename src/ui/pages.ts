@@ -6,7 +6,7 @@ import { must } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import { wantsJson } from "../http/accept.ts";
-import { OPERATOR, PUBLIC } from "../http/access.ts";
+import { OPERATOR, OVERVIEW, PUBLIC } from "../http/access.ts";
 import { requestParameters } from "../http/parameters.ts";
 import { registerAssets } from "./assets/routes.ts";
 import { type BlocksPagesSources, blocksLinks } from "./blocks-pages.ts";
@@ -112,7 +112,7 @@ export function registerPages(
   const { rules, cardinality } = sources;
   if (rules !== undefined) {
     const handler = onFirstUse((code) => code.rulesHandler(frame, rules));
-    app.get(RULES_PATH, OPERATOR, handler);
+    app.get(RULES_PATH, OVERVIEW, handler);
   }
   if (cardinality !== undefined) {
     const handler = onFirstUse((code) => code.cardinalityHandler(frame, cardinality));

@@ -34,13 +34,15 @@ export function registerProbes(
       redirectTo(reply, pathPrefix, "/"),
     );
   }
-  add("/ready", (reply) =>
-    ready(
+  add("/ready", (reply) => {
+    // Notices name tenants and settings.
+    const notices = reply.request.seesAll ? sources.notices() : [];
+    return ready(
       reply,
       "ready",
-      sources.notices().map((notice) => `note: ${notice}`),
-    ),
-  );
+      notices.map((notice) => `note: ${notice}`),
+    );
+  });
   for (const prefix of new Set(["", prometheusPrefix])) {
     add(`${prefix}/-/ready`, (reply) => ready(reply, "Muninn is Ready."));
     add(`${prefix}/-/healthy`, (reply) => {

@@ -21,6 +21,7 @@ const EXPECTED: readonly (readonly [RegExp, Access])[] = [
   [/^\/ready$|^\/prometheus\/$|\/-\/(ready|healthy)$|^\/ui\/|\/status\/buildinfo$/, "public"],
   [/^\/(cardinality|graph)?$/, "page"],
   [/^\/metrics$/, "monitor"],
+  [/^\/queries(\/statistics)?$|^\/ruler\/rules$/, "overview"],
   [/\/status\/(config|flags|runtimeinfo)$/, "operator"],
   [/\/api\/(v1|prom)\/(push|write|receive)$|^\/api\/v1\/upload\//, "write"],
   [/\/otlp\/v1\/metrics$/, "write"],
@@ -40,9 +41,8 @@ const CREDENTIALS: readonly TestCredential[] = [
 
 /** Who gets in, by the header X-Scope-OrgID. */
 function admitted(access: Access, tenant: string): readonly string[] {
-  if (access === "operator") return ["admin-all"];
+  if (["operator", "overview", "monitor"].includes(access)) return ["admin-all"];
   if (access === "rules-read") return [...admitted("read", tenant), ...admitted("rules", tenant)];
-  if (access === "monitor") return ["read-all", "admin-all"];
   if (access === "page")
     return ["read-a", "read-all", "admin-a", "admin-all", "owner-ab", "person"];
   return [
@@ -59,6 +59,10 @@ interface Route {
   readonly method: NonNullable<InjectOptions["method"]>;
   readonly url: string;
   readonly access: Access | undefined;
+}
+
+function isForOperator({ access }: Route): boolean {
+  return access === "operator" || access === "monitor";
 }
 
 /** No handler runs: a request that gets that far is answered with PASSED. */
@@ -130,6 +134,7 @@ test("every route lets in exactly the credentials with its scope and tenants", a
       assert.equal(status, access === "public" ? PASSED : 401, where);
     }
     if (access === "public") continue;
+    if (access === "monitor") assert.equal(await statusOf(route, bearer("read-all")), PASSED);
     const isForTenant = ["write", "read", "rules", "rules-read", "admin"].includes(access);
     for (const tenant of isForTenant ? ["a", "b", "a|b", "a|c"] : ["a"]) {
       for (const { name } of CREDENTIALS) {
@@ -149,16 +154,37 @@ test("every route lets in exactly the credentials with its scope and tenants", a
 
 test("without credentials too, another site can change nothing, and can still send queries [slow]", async () => {
   const { routes, statusOf, stop } = await startApp(false);
-  const headers = { "sec-fetch-site": "cross-site", "x-scope-orgid": "a" };
+  const headers = { "sec-fetch-site": "cross-site" };
   for (const route of routes) {
+    const tenant = isForOperator(route) ? {} : { "x-scope-orgid": "a" };
     const isRead = ["GET", "HEAD", "OPTIONS"].includes(route.method) || route.access === "read";
     const expected = isRead && route.url !== "/ingester/flush" ? PASSED : 403;
-    assert.equal(await statusOf(route, headers), expected, `${route.method} ${route.url}`);
+    assert.equal(
+      await statusOf(route, { ...headers, ...tenant }),
+      expected,
+      `${route.method} ${route.url}`,
+    );
   }
   for (const method of ["GET", "HEAD"] as const) {
     for (const url of ["/ingester/mode?mode=READONLY", "/ingester/mode?%6dode=READONLY"]) {
       assert.equal(await statusOf({ method, url }, headers), 403);
       assert.equal(await statusOf({ method, url }, { "user-agent": "curl/8" }), PASSED);
+    }
+  }
+  await stop();
+});
+
+test("a request that names tenants reaches no route of the operator", async () => {
+  const { routes, statusOf, stop } = await startApp(false);
+  for (const route of routes) {
+    const where = `${route.method} ${route.url}`;
+    if (!isForOperator(route)) {
+      assert.equal(await statusOf(route, { "x-scope-orgid": "a" }), PASSED, where);
+      continue;
+    }
+    assert.equal(await statusOf(route, {}), PASSED, where);
+    for (const tenant of ["a", "a|b", "*", "a, b", ""]) {
+      assert.equal(await statusOf(route, { "x-scope-orgid": tenant }), 403, `${where} ${tenant}`);
     }
   }
   await stop();

@@ -17,13 +17,14 @@ function fixtureWithRoutes(options: Partial<HttpOptions> = {}): HttpFixture {
       {
         onRequest: app.requireTenant,
         bodyLimit: 1000,
-        config: { bodyLimitFlag: "-distributor.max-recv-msg-size" },
+        config: { access: "write", bodyLimitFlag: "-distributor.max-recv-msg-size" },
       },
       (request) => ({ tenant: request.tenant, size: (request.body as Buffer).length }),
     );
     app.route({
       method: ["GET", "POST"],
       url: "/prometheus/api/v1/query",
+      config: { access: "read" },
       onRequest: app.requireTenant,
       handler: (request) => [...requestParameters(request)],
     });

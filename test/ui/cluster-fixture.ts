@@ -91,15 +91,16 @@ export const ELECTED: ElectedReplica = {
 export function clusterPages(
   cluster: Partial<ClusterSources> = {},
   sources: Partial<PagesSources> = {},
+  multitenancyEnabled = true,
 ): HttpFixture {
-  const fixture = newHttpFixture();
+  const fixture = newHttpFixture({ multitenancyEnabled });
   fixture.server.routes((app) =>
     registerPages(
       app,
       {
         pathPrefix: "",
         prometheusPrefix: "/prometheus",
-        multitenancyEnabled: true,
+        multitenancyEnabled,
         build: { version: "1.2.3", revision: "" },
         formKey: FORM_KEY,
       },

@@ -31,7 +31,6 @@ export function fakeQueries(): FakeQueries {
   return {
     active,
     history,
-    multitenancyEnabled: true,
     nowMs: () => nowMs + 1500,
     ask: (tenant, query) => {
       const end = new AbortController();

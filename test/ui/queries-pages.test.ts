@@ -9,8 +9,8 @@ const JSON_ACCEPTED = { accept: "application/json" };
 const BROWSER = { accept: "text/html", "sec-fetch-site": "same-origin" };
 const HOSTILE = `up{a="</code><script>alert('x')</script>"}`;
 
-function pagesOf(queries: FakeQueries) {
-  const { app } = clusterPages({}, { queries }).server;
+function pagesOf(queries: FakeQueries, multitenancyEnabled = true) {
+  const { app } = clusterPages({}, { queries }, multitenancyEnabled).server;
   return {
     get: (url: string, headers: Record<string, string> = {}) => app.inject({ url, headers }),
     kill: (form: Record<string, string>, headers: Record<string, string> = {}) =>
@@ -127,9 +127,9 @@ test("a request that names tenants sees their queries only", async () => {
   const seen = async (
     url: string,
     headers: Record<string, string>,
-    source = queries,
+    multitenancyEnabled = true,
   ): Promise<string> => {
-    const { body } = await pagesOf(source).get(url, headers);
+    const { body } = await pagesOf(queries, multitenancyEnabled).get(url, headers);
     return [0, 1, 2, 3].filter((index) => body.includes(`secret_${index}`)).join("");
   };
   for (const url of ["/queries", "/queries/statistics"]) {
@@ -146,7 +146,7 @@ test("a request that names tenants sees their queries only", async () => {
   }
   const asA = { "x-scope-orgid": "a" };
   assert.equal(await seen("/queries/statistics?tenant=b", asA), "");
-  assert.equal(await seen("/queries", asA, { ...queries, multitenancyEnabled: false }), "0123");
+  assert.equal(await seen("/queries", asA, false), "0123");
 });
 
 test("a request that names a tenant ends no query of another one", async () => {

@@ -31,9 +31,9 @@ export const processOptions = {
 export const serverOptions = {
   httpListenAddress: text({
     yaml: "server.http_listen_address",
-    default: "",
+    default: "auto",
     basic: true,
-    doc: "Address the HTTP server listens on. Empty is all addresses.",
+    doc: "Address the HTTP server listens on. `auto` is `localhost`, or all addresses with credentials or RequireAndVerifyClientCert. `::` or an empty value is all addresses, and `0.0.0.0` those of IPv4.",
   }),
   httpAllowedHosts: list({
     yaml: "server.http_allowed_hosts",

@@ -11,7 +11,17 @@ export const ACCESS_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   forbidden: rule(
     403,
     "bad_data",
-    "The credential lacks the scope or the tenant that the message names.",
+    "The credential lacks the scope or the tenant that the message names, or a request with `X-Scope-OrgID` asked for an operator's path.",
+  ),
+  "host-not-allowed": rule(
+    403,
+    "bad_data",
+    "A browser used a host name that is not in `-server.http-allowed-hosts`. Add the name if it is yours.",
+  ),
+  "listen-address-needed": rule(
+    500,
+    "internal",
+    "At start: a member of a cluster, or a data directory of release 0.4.0 or earlier, needs credentials or `-server.http-listen-address`. The message has the lines to add.",
   ),
   "authentication-busy": rule(
     503,

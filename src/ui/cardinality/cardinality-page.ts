@@ -5,16 +5,11 @@ import type { AnalysisCall, CardinalityAnalysis } from "../../api/cardinality-an
 import { limitOf, selectorOf } from "../../api/cardinality-parameters.ts";
 import { OpError } from "../../base/errors.ts";
 import type { Turns } from "../../base/turns.ts";
-import { ALL_TENANTS, isOperator } from "../../http/auth/credentials-file.ts";
+import { ALL_TENANTS } from "../../http/auth/credentials-file.ts";
 import { endedWith } from "../../http/disconnect.ts";
 import { answerFor } from "../../http/errors.ts";
 import { requestParameters } from "../../http/parameters.ts";
-import {
-  parseTenant,
-  TENANT_HEADER,
-  type TenancyOptions,
-  type TenantHook,
-} from "../../http/tenancy.ts";
+import { parseTenant, type TenancyOptions, type TenantHook } from "../../http/tenancy.ts";
 import { type Html, html } from "../html.ts";
 import { type PageFrame, sendPage } from "../layout.ts";
 import type { PageHandler } from "../page-handler.ts";
@@ -90,13 +85,13 @@ ${form(parameters, shown)}${tenant === undefined ? undefined : navigation(parame
  * credential is checked as for the API.
  */
 function tenantOf(
-  { headers, caller }: FastifyRequest,
+  { namedTenants, caller }: FastifyRequest,
   parameters: URLSearchParams,
   { multitenancyEnabled, noAuthTenant }: TenancyOptions,
 ): string | undefined {
   const only =
     caller?.tenants.size === 1 ? [...caller.tenants].find((one) => one !== ALL_TENANTS) : undefined;
-  const named = headers[TENANT_HEADER]?.toString() || parameters.get("tenant") || only;
+  const named = namedTenants?.join("|") || parameters.get("tenant") || only;
   const parsed = multitenancyEnabled
     ? parseTenant(named)
     : ({ kind: "tenant", tenant: noAuthTenant } as const);
@@ -138,11 +133,13 @@ async function view(
   return html`${matcherChips(context)}${content}`;
 }
 
-async function tenantChoice({ caller }: FastifyRequest, source: CardinalitySource): Promise<Html> {
-  const names =
-    caller === undefined || isOperator(caller)
-      ? await source.tenants()
-      : [...caller.tenants].filter((name) => name !== ALL_TENANTS);
+async function tenantChoice(
+  { caller, seesAll }: FastifyRequest,
+  source: CardinalitySource,
+): Promise<Html> {
+  const names = seesAll
+    ? await source.tenants()
+    : [...(caller?.tenants ?? [])].filter((name) => name !== ALL_TENANTS);
   const links = names
     .toSorted()
     .slice(0, TENANTS_OFFERED)

@@ -2,7 +2,7 @@
 
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { PUBLIC } from "../../http/access.ts";
-import { ALL_TENANTS, isOperator } from "../../http/auth/credentials-file.ts";
+import { ALL_TENANTS } from "../../http/auth/credentials-file.ts";
 import { type PageFrame, sendPage } from "../layout.ts";
 import type { Bundle } from "./bundle.ts";
 import { type ExplorePageData, explorePage } from "./explore-page.ts";
@@ -45,15 +45,15 @@ export function registerExplore(
   );
 }
 
-/** A caller that may not open the status pages is offered the tenants of its credential. */
+/** A caller that may not open the status pages is offered the tenants of its header or credential. */
 function tenantChoice(
   { tenantPaths }: Pick<ExplorePageData, "tenantPaths">,
-  { caller }: FastifyRequest,
+  { caller, seesAll, namedTenants }: FastifyRequest,
 ): Pick<ExplorePageData, "tenantPaths" | "ownTenants"> {
-  if (caller === undefined || isOperator(caller)) return { tenantPaths, ownTenants: [] };
+  if (seesAll) return { tenantPaths, ownTenants: [] };
   return {
     tenantPaths: [],
-    ownTenants: [...caller.tenants].filter((name) => name !== ALL_TENANTS),
+    ownTenants: namedTenants ?? [...(caller?.tenants ?? [])].filter((name) => name !== ALL_TENANTS),
   };
 }
 

@@ -51,7 +51,7 @@ export function activeQueriesHandlers(
 }
 
 function visibleQueries(source: QueriesPagesSource, request: FastifyRequest): ActiveQuery[] {
-  const isVisible = visibleTenants(request, source);
+  const isVisible = visibleTenants(request);
   return source.active.all().filter(({ call }) => isVisible(call.tenant));
 }
 

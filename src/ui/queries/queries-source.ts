@@ -2,6 +2,5 @@ import type { QueryOverview } from "../../api/api-server.ts";
 
 /** Where the pages about queries get what they show. */
 export interface QueriesPagesSource extends QueryOverview {
-  readonly multitenancyEnabled: boolean;
   nowMs(): number;
 }

@@ -29,7 +29,7 @@ export function statisticsHandler(frame: PageFrame, source: QueriesPagesSource):
   return (request, reply) => {
     const parameters = requestParameters(request);
     const tenant = parameters.get("tenant");
-    const isVisible = visibleTenants(request, source);
+    const isVisible = visibleTenants(request);
     const isAsked = (query: { readonly tenant: string }): boolean =>
       isVisible(query.tenant) && (tenant === null || query.tenant === tenant);
     const shapes = source.history.shapes().filter(({ last }) => isAsked(last));

@@ -23,7 +23,7 @@ export function rulesHandler(frame: PageFrame, source: RulesPageSource): PageHan
     sendPage(reply, frame, { title: "Rules and alerts", isLive: true, isWide: true, body });
   return async (request, reply) => {
     const parameters = requestParameters(request);
-    const isVisible = visibleTenants(request, { multitenancyEnabled: onlyTenant === undefined });
+    const isVisible = visibleTenants(request);
     const chosen = parseTenant(onlyTenant ?? parameters.get("tenant") ?? undefined);
     if (chosen.kind === "invalid") throw new OpError("invalid-tenant", chosen.message);
     if (chosen.kind === "missing") {

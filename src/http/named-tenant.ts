@@ -1,0 +1,38 @@
+/**
+ * A gateway confines a client to a tenant by setting `X-Scope-OrgID`. Such a request may use only routes whose declared
+ * access is about one tenant, so a route that declares none is closed to it.
+ */
+import type { FastifyRequest } from "fastify";
+import { OpError } from "../base/errors.ts";
+import { ACCESS_RULES, type AccessRule } from "./access.ts";
+import { isOperator } from "./auth/credentials-file.ts";
+import type { HttpOptions } from "./options.ts";
+import { parseTenants, TENANT_HEADER } from "./tenancy.ts";
+
+/** Sets `request.seesAll` and `request.namedTenants`. Call once the credential is checked. */
+export function namedTenantRefusal(
+  request: FastifyRequest,
+  { multitenancyEnabled, credentialsFile }: HttpOptions,
+): OpError | undefined {
+  const { access } = request.routeOptions.config;
+  const rule: AccessRule | undefined =
+    access === undefined || access === "public" ? undefined : ACCESS_RULES[access];
+  if (rule?.tenants === "header" || request.is404) return undefined;
+  const { caller } = request;
+  const header = multitenancyEnabled ? request.headers[TENANT_HEADER]?.toString() : undefined;
+  request.seesAll = caller ? isOperator(caller) : credentialsFile === "" && header === undefined;
+  if (header === undefined || access === "public") return undefined;
+  if (rule?.narrows !== true) {
+    if (request.seesAll) return undefined;
+    return new OpError(
+      "forbidden",
+      "this path concerns the process or all tenants, and the request names a tenant; an operator sends it without the header X-Scope-OrgID",
+    );
+  }
+  const parsed = parseTenants(header, 0);
+  if (parsed.kind === "missing")
+    return new OpError("no-org-id", "no org id: X-Scope-OrgID is empty");
+  if (parsed.kind === "invalid") return new OpError("invalid-tenant", parsed.message);
+  request.namedTenants = parsed.tenant.split("|");
+  return undefined;
+}
