@@ -4,7 +4,9 @@
  */
 
 import type { Registry } from "prom-client";
+import { minOf } from "../base/arrays.ts";
 import type { Config } from "../config/config.ts";
+import { keptSinceMs } from "../model/retention.ts";
 import { absentDisksWarning } from "../replication/absent-disks.ts";
 import { missingBlocksText } from "../replication/coverage.ts";
 import { BUILD } from "../sys/build.ts";
@@ -125,7 +127,13 @@ export class App implements Overview {
   };
 
   readonly notices = (): readonly string[] => {
-    const { bucket, bucketGate, ingester, http, rings } = this.parts;
+    const { bucket, bucketGate, ingester, http, rings, limits } = this.parts;
+    // No tenant is named "", so it has the general limits.
+    const tenants = ["", ...(limits?.tenants.keys() ?? [])];
+    const nowMs = this.#machine.clock.nowMs();
+    const minTimeMs = minOf(
+      tenants.map((one) => (limits ? keptSinceMs(limits, one, nowMs) : -Infinity)),
+    );
     const blocked = ingester?.ingester.status.blocked;
     return [
       ...this.#warnings,
@@ -136,8 +144,8 @@ export class App implements Overview {
       ...[
         bucket?.notice,
         bucketGate?.mismatch,
-        rings && missingBlocksText(rings.ingester.view.members, {}),
-        rings && absentDisksWarning(rings.ingester.view.members, -Infinity),
+        rings && missingBlocksText(rings.ingester.view.members, { minTimeMs }),
+        rings && absentDisksWarning(rings.ingester.view.members, minTimeMs),
       ].filter((text) => text !== undefined),
       ...(blocked === undefined ? [] : [`pushes are rejected: ${blocked}`]),
     ];

@@ -12,6 +12,7 @@ import { WithoutDeleted } from "../blocks/deletions/without-deleted.ts";
 import { instanceId } from "../cluster/ring-names.ts";
 import type { Config } from "../config/config.ts";
 import { tenantsHook } from "../http/tenancy.ts";
+import { keptSinceMs } from "../model/retention.ts";
 import { QuerierComponent } from "../querier/component.ts";
 import { ingesterReadMetrics } from "../querier/metrics.ts";
 import {
@@ -103,6 +104,8 @@ export const queryModules: readonly Module<Parts>[] = [
       const { limits, cluster, rings, rpc, bucketIndexes, deletions, ingesterReads } = parts;
       const { storeGateway, sidecarReads } = parts;
       const local = cluster.isSingleProcess ? parts.ingester?.ingester : undefined;
+      const keptFromMs = (tenant: string): number =>
+        keptSinceMs(limits, tenant, machine.clock.nowMs());
       const source = allSamples(
         {
           ingesterRetentionMs: config.tsdb.retentionPeriodMs,
@@ -114,6 +117,7 @@ export const queryModules: readonly Module<Parts>[] = [
           ingesters: ingesterReads,
           ingesterRing: rings.ingester,
           extraAheadMs: (tenant) => extraAheadMs(limits.forTenant(tenant)),
+          keptSinceMs: keptFromMs,
           lossWarning: (minTimeMs) => ownLossWarning(parts, minTimeMs),
           isHeld:
             local &&
@@ -137,6 +141,7 @@ export const queryModules: readonly Module<Parts>[] = [
       const withSidecars = new WithSidecars({
         ...sidecarReads,
         others: source,
+        keptSinceMs: keptFromMs,
         deletedTenants: parts.deletedTenants,
         indexes: bucketIndexes,
         clock: machine.clock,
@@ -336,7 +341,8 @@ function answerCache(
   const kept = caches.open("results-cache", queryFrontend.resultsCache);
   if (kept === undefined) return undefined;
   const isInCluster = !parts.cluster.isSingleProcess;
-  const warnsFrom = (tenant: string, minTimeMs: number): boolean => {
+  const warnsFrom = (tenant: string, startMs: number): boolean => {
+    const minTimeMs = Math.max(startMs, keptSinceMs(parts.limits, tenant, clock.nowMs()));
     const aheadMs = extraAheadMs(parts.limits.forTenant(tenant));
     const query = { tenant, minTimeMs, extraAheadMs: aheadMs, retainedSinceMs: Infinity };
     return (

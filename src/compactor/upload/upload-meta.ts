@@ -1,8 +1,10 @@
 /** The meta.json that a client sends, checked and reduced to what it may say. Messages begin as Mimir's do. */
+
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { INDEX_FILE, META_FILE } from "../../blocks/layout.ts";
 import { OUT_OF_ORDER_LABEL, SHARD_LABEL, shardNamed } from "../../blocks/own-labels.ts";
 import type { Limits } from "../../model/limits.ts";
+import { longestRetentionMs } from "../../model/retention.ts";
 import { segmentFile } from "../../tsdb/block/block-files.ts";
 import type { BlockFile, BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../../tsdb/block/block-meta-json.ts";
@@ -123,27 +125,4 @@ export function checkRetention({ maxTimeMs }: BlockMeta, limits: Limits, nowMs: 
 
 export function sizeBytesOf(meta: BlockMeta): number {
   return filesToUpload(meta).reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-}
-
-export type RetentionLimits = Pick<
-  Limits,
-  | "compactorBlocksRetentionPeriodMs"
-  | "compactorRetentionRawMs"
-  | "compactorRetention5mMs"
-  | "compactorRetention1hMs"
-  | "compactorDownsamplingEnabled"
-  | "compactorSeriesRetention"
->;
-
-/** After this the compactor keeps nothing of a block, at any resolution. */
-export function longestRetentionMs(limits: RetentionLimits): number {
-  const downsampled = [limits.compactorRetention5mMs, limits.compactorRetention1hMs];
-  const periodsMs = [
-    ...[
-      limits.compactorRetentionRawMs,
-      ...(limits.compactorDownsamplingEnabled ? downsampled : []),
-    ].map((periodMs) => periodMs || limits.compactorBlocksRetentionPeriodMs),
-    ...limits.compactorSeriesRetention.map(({ periodMs }) => periodMs),
-  ];
-  return periodsMs.reduce((longest, periodMs) => Math.max(longest, periodMs || Infinity), 0);
 }

@@ -23,7 +23,7 @@ import { type LossView, uncoveredLossMs } from "./ingesters/uncovered-loss.ts";
 import { TieredQueryable } from "./tiered-queryable.ts";
 
 export interface AllSamplesDependencies
-  extends Pick<BlocksReaderDependencies, "indexes" | "gatewaysFor" | "isHeld"> {
+  extends Pick<BlocksReaderDependencies, "indexes" | "gatewaysFor" | "isHeld" | "keptSinceMs"> {
   readonly ingesters: Queryable;
   readonly ingesterRing: { readonly view: LossView; readonly descriptor?: RingDescriptor };
   readonly lossWarning?: CompleteQueryableDependencies["lossWarning"];
@@ -91,6 +91,7 @@ export function allSamples(
     samples,
     ring: ingesterRing,
     retainedSinceMs,
+    keptSinceMs: deps.keptSinceMs,
     lossWarning,
     extraAheadMs,
   });

@@ -16,6 +16,8 @@ export interface CompleteQueryableDependencies {
   readonly ring: { readonly view: BucketChangesView };
   /** Start of the ingesters' retention. */
   readonly retainedSinceMs: () => number;
+  /** Start of the tenant's retention: nothing older is warned of. */
+  readonly keptSinceMs?: ((tenant: string) => number) | undefined;
   /** See replication/write-quorums.ts. Absent: 0. */
   readonly extraAheadMs?: ((tenant: string) => number) | undefined;
   /** What only this process knows: a single process's loss, or that its bucket is not the ingesters'. */
@@ -66,7 +68,8 @@ export class CompleteQueryable implements Queryable {
     read: (samples: Queryable, warn: Warn) => Promise<Result>,
   ): Promise<Result> {
     const { samples, ring, retainedSinceMs, lossWarning } = this.#deps;
-    const { minTimeMs, maxTimeMs } = request;
+    const { maxTimeMs } = request;
+    const minTimeMs = Math.max(request.minTimeMs, this.#deps.keptSinceMs?.(tenant) ?? -Infinity);
     const extraAheadMs = this.#deps.extraAheadMs?.(tenant) ?? 0;
     const query = {
       tenant,

@@ -1,7 +1,7 @@
 /** What the tenant's limits mean for an import. */
 import * as z from "zod";
 import { formatDuration, parseDurationMs } from "../../../base/duration.ts";
-import { longestRetentionMs } from "../../../compactor/upload/upload-meta.ts";
+import { longestRetentionMs } from "../../../model/retention.ts";
 import { harmless } from "../table.ts";
 import type { ExternalLabels } from "./external-labels.ts";
 import { timeText } from "./progress.ts";

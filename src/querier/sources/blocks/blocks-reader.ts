@@ -67,6 +67,8 @@ export interface BlocksReaderDependencies {
   readonly gatewaysFor: (tenant: string, ulid: string) => readonly StoreGateway[];
   /** Whether the ingesters have the recent samples of a block with the ingestion stamp. Absent: the ring vouches for that. */
   readonly isHeld?: ((tenant: string, block: IndexedBlock) => boolean) | undefined;
+  /** Start of the tenant's retention. */
+  readonly keptSinceMs?: ((tenant: string) => number) | undefined;
   readonly metrics: BlocksReadMetrics;
 }
 
@@ -110,7 +112,10 @@ export class BlocksReader {
   ): Promise<BlocksScope> {
     const index = await this.#deps.indexes.get(tenant);
     reportView?.(blocksView(tenant, index, range));
-    const plan = onlyBlocksOf(planBlocks(index, range, choice), shard);
+    const plan = this.#withoutExpiredDamage(
+      tenant,
+      onlyBlocksOf(planBlocks(index, range, choice), shard),
+    );
     return { tenant, range, choice, isUploads: false, shard, plan, reportView };
   }
 
@@ -123,8 +128,19 @@ export class BlocksReader {
     const index = await this.#deps.indexes.getSoon(tenant);
     if (index === undefined) return undefined;
     reportView?.(blocksView(tenant, index, range));
-    const plan = this.#onlyUploads(tenant, planBlocks(index, range, RAW));
+    const plan = this.#withoutExpiredDamage(
+      tenant,
+      this.#onlyUploads(tenant, planBlocks(index, range, RAW)),
+    );
     return { tenant, range, choice: RAW, isUploads: true, plan, reportView };
+  }
+
+  /** The compactor does not delete a damaged block, so its warning would outlast the retention. */
+  #withoutExpiredDamage(tenant: string, plan: BlocksPlan): BlocksPlan {
+    if (plan.damaged.length === 0) return plan;
+    const sinceMs = this.#deps.keptSinceMs?.(tenant) ?? -Infinity;
+    const damaged = plan.damaged.filter(({ range }) => (range?.maxTimeMs ?? Infinity) > sinceMs);
+    return { ...plan, damaged };
   }
 
   /** Labels are left out only where one call reads all blocks: answers are merged by their labels. */
@@ -230,7 +246,9 @@ export class BlocksReader {
     // The caller has warned of those in its own plan.
     const warnings = [
       ...damagedBlocksWarnings(
-        last.damaged.filter(({ ulid }) => !plan.damaged.some((known) => known.ulid === ulid)),
+        this.#withoutExpiredDamage(tenant, last).damaged.filter(
+          ({ ulid }) => !plan.damaged.some((known) => known.ulid === ulid),
+        ),
       ),
       ...keptDeletedWarnings(
         [...done.blocks.keys()].filter((ulid) => last.keepingDeleted.has(ulid)),

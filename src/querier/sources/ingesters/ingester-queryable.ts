@@ -1,8 +1,10 @@
 /** Reads a quorum of the tenant's ingesters, so results contain every acknowledged sample. */
+
 import { maxOf } from "../../../base/arrays.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { answerFor } from "../../../http/errors.ts";
 import type { LimitsSource } from "../../../model/limits.ts";
+import { keptSinceMs } from "../../../model/retention.ts";
 import { planReads, type ReadPlan } from "../../../replication/completeness.ts";
 import { LatencyTracker } from "../../../replication/latency-tracker.ts";
 import {
@@ -218,7 +220,8 @@ export class IngesterQueryable implements IngesterReads {
       size: shuffleShardingEnabled ? ingestionTenantShardSize : 0,
       lookBack: { nowMs, lookBackMs },
     });
-    return planReads(view, nowMs - lookBackMs, (minTimeMs ?? 0) - extraAheadMs(limits));
+    const fromMs = Math.max(minTimeMs ?? 0, keptSinceMs(this.#deps.limits, tenant, nowMs));
+    return planReads(view, nowMs - lookBackMs, fromMs - extraAheadMs(limits));
   }
 
   #isLocal({ instance }: Member): boolean {

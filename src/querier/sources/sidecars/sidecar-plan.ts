@@ -32,6 +32,8 @@ interface BucketRead {
   /** The bucket index that the same request reads, if known. */
   readonly index: BucketIndex | undefined;
   readonly nowMs: number;
+  /** Start of the tenant's retention: nothing older is warned of. */
+  readonly keptSinceMs?: number | undefined;
 }
 
 /**
@@ -46,8 +48,10 @@ export function planSidecars(
   const index = bucket?.index;
   const recentSinceMs = bucket === undefined ? -Infinity : bucket.nowMs - RECENT_MS;
   const reads: SidecarPlan["reads"][number][] = [];
+  const keptSinceMs = bucket?.keptSinceMs ?? -Infinity;
+  const kept = { ...request, minTimeMs: Math.max(request.minTimeMs, keptSinceMs) };
   const warnings = sidecars
-    .filter(({ source }) => bucket !== undefined && lacksEarlierUploads(source, request, index))
+    .filter(({ source }) => bucket !== undefined && lacksEarlierUploads(source, kept, index))
     .map(
       (sidecar) =>
         `samples may be missing: the bucket index does not have all that ${describeSidecar(sidecar)} uploaded under its earlier labels`,
@@ -70,7 +74,8 @@ export function planSidecars(
       );
       if (minTimeMs > request.maxTimeMs) continue;
       if (sidecar === owner) reads.push({ sidecar, minTimeMs });
-      else if (isServing(member) || minTimeMs <= heardAtMs) warnings.push(leftOut(sidecar));
+      else if (isServing(member) || Math.max(minTimeMs, keptSinceMs) <= heardAtMs)
+        warnings.push(leftOut(sidecar));
     }
   }
   const old = reads.filter(({ minTimeMs }) => minTimeMs < recentSinceMs);

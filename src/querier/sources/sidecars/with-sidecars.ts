@@ -32,6 +32,8 @@ export interface WithSidecarsDependencies {
   readonly clientFor: (member: Member) => Queryable;
   readonly indexes: Pick<BucketIndexes, "get" | "getSoon">;
   readonly deletedTenants: { isDeleting(tenant: string): Promise<boolean> };
+  /** Start of the tenant's retention. */
+  readonly keptSinceMs?: (tenant: string) => number;
   /** The in-process sidecar. `entered` rejects until it has joined the ring. */
   readonly local: { readonly tenant: string; entered(): Promise<void> } | undefined;
   readonly clock: Clock;
@@ -110,7 +112,8 @@ export class WithSidecars implements Queryable {
       return [];
     }
     const index = await this.#indexFor(tenant, request, nowMs);
-    const { reads, warnings } = planSidecars(known, request, { index, nowMs });
+    const keptSinceMs = this.#deps.keptSinceMs?.(tenant);
+    const { reads, warnings } = planSidecars(known, request, { index, nowMs, keptSinceMs });
     for (const warning of warnings) request.warn?.(warning);
     // The cache takes only the recent hours to come from Prometheus, which reports no changes.
     if (reads.some(({ minTimeMs }) => minTimeMs < nowMs - RECENT_MS))
