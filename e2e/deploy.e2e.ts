@@ -13,7 +13,16 @@ import { findProgram, unlessInstalled } from "./harness/requirements.ts";
 import { S3_PROGRAMS, S3Server } from "./harness/s3-server.ts";
 
 const MONITORING = join(ROOT, "deploy/monitoring");
-const VALUES = { image: { repository: "muninn" }, s3: { endpoint: "s3:9000", bucket: "metrics" } };
+const REQUIRED = {
+  image: { repository: "muninn" },
+  s3: { endpoint: "s3:9000", bucket: "metrics" },
+};
+const VALUES = {
+  ...REQUIRED,
+  auth: { enabled: true, existingSecret: "auth" },
+  memberSecrets: { generate: false },
+};
+const OPEN = { auth: {}, config: { server: { http_listen_address: "::" } } };
 const SPLIT = { write: {}, read: {}, backend: {} };
 const ZONES = { a: "1a", b: "1b", c: "1c" };
 const ON_DISK = {
@@ -43,7 +52,7 @@ const REFUSED: readonly (readonly [values: object, message: RegExp])[] = [
   [{ zones: { a: "1a", b: "1b", ["c".repeat(41)]: "1c" } }, /too long for Kubernetes/],
   [{ podLabels: { "muninn/zone": "a" } }, /podLabels must not set muninn\/zone/],
   [{ config: { blocks_storage: { backend: "gcs" } } }, /leave s3\.endpoint and s3\.bucket empty/],
-  [{ ingress: { enabled: true, host: "metrics.example" } }, /set auth\.enabled/],
+  [{ ...OPEN, ingress: { enabled: true, host: "metrics.example" } }, /set auth\.enabled/],
   [{ tls: { rpc: true } }, /set tls\.existingSecret/],
 ];
 
@@ -111,13 +120,18 @@ test("the chart", { skip: unlessInstalled("helm") }, async (t) => {
     }
   });
 
-  await t.test("labels alerts with their tenant, unless `config` says how", async () => {
-    const flag = /"-ruler\.alertmanager-tenant-label=tenant"/;
-    assert.match(JSON.stringify(statefulSet(plain)), flag);
-    for (const label of ["", "org"]) {
-      const config = { ruler: { alertmanager_tenant_label: label } };
-      assert.doesNotMatch(JSON.stringify(await render(folder.path, { ...VALUES, config })), flag);
-    }
+  await t.test("opens no port without credentials or a secret, unless it is told to", async () => {
+    const argsOf = async (values: object): Promise<string> =>
+      statefulSet(await render(folder.path, values)).template.spec.containers[0].args.join(" ");
+    await assert.rejects(argsOf(REQUIRED), /auth: \{enabled: true\}.*http_listen_address: "::"/s);
+    await assert.rejects(argsOf({ ...REQUIRED, ...OPEN }), /memberSecrets: \{generate: false\}/);
+    assert.match(await argsOf({ ...VALUES, ...OPEN }), /-cluster\.secret=none/);
+    for (const own of [
+      { memberSecrets: { existingSecret: "members" } },
+      { config: { cluster: { secret: "none,${CLUSTER_SECRET}" } } },
+      { auth: {}, extraArgs: ["--server.http-listen-address=::", "-cluster.secret-file=/secret"] },
+    ])
+      assert.doesNotMatch(await argsOf({ ...VALUES, ...own }), /-cluster\.secret=/);
   });
 
   await t.test("restarts pods for a new configuration, not for new limits", async () => {
@@ -174,8 +188,8 @@ test("the chart", { skip: unlessInstalled("helm") }, async (t) => {
   );
 
   await t.test("names the value that is missing or wrong", async () => {
-    await assert.rejects(render(folder.path, { s3: VALUES.s3 }), /set image\.repository/);
-    await assert.rejects(render(folder.path, { image: VALUES.image }), /set s3\./);
+    await assert.rejects(render(folder.path, { ...VALUES, image: {} }), /set image\.repository/);
+    await assert.rejects(render(folder.path, { ...VALUES, s3: {} }), /set s3\./);
     await assert.rejects(
       render(folder.path, { ...VALUES, replicas: 2 }),
       /replicas \(2\) must be at least replicationFactor \(3\)/,
@@ -187,6 +201,7 @@ test("the chart", { skip: unlessInstalled("helm") }, async (t) => {
 
   await t.test("takes the values that the chart of 0.2.0 took", async () => {
     const old = await render(folder.path, {
+      ...VALUES,
       "x-anchors": { a: 1 },
       global: { a: 1 },
       enabled: true,
@@ -250,11 +265,14 @@ test("the chart", { skip: unlessInstalled("helm") }, async (t) => {
       /set config\.ruler_storage\.filesystem\.dir .* the role ruler/,
     );
     await render(folder.path, rules("/shared/rules", own));
-    // The chart of 0.2.0 accepted this.
-    await render(folder.path, { ...rules("/data/rules", {}), roles: {} });
+    await assert.rejects(
+      render(folder.path, { ...rules("/data/rules", {}), roles: {} }),
+      /set config\.ruler_storage\.filesystem\.dir .* the role all/,
+    );
     await assert.rejects(
       render(folder.path, {
-        image: VALUES.image,
+        ...VALUES,
+        s3: {},
         config: {
           common: { storage: { backend: "filesystem", filesystem: { dir: "/shared/b" } } },
         },

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { temporaryFolder } from "./harness/folder.ts";
 import { assertWorks, copyCheckout, ROOT, shell } from "./harness/installed.ts";
+import { blocksOf } from "./harness/manual.ts";
 
 test("the files of the image are a whole program", async () => {
   const [, build = "", image = ""] = (await readFile(join(ROOT, "Dockerfile"), "utf8")).split(
@@ -38,5 +39,10 @@ test("the files of the image are a whole program", async () => {
   const entry = /^ENTRYPOINT (\[.*\])$/m.exec(image)?.[1] ?? "[]";
   const [node, launcher = "", ...flags] = JSON.parse(entry) as string[];
   assert.equal(node, "node");
-  await assertWorks([process.execPath, join(root, launcher), ...flags], {}, revision);
+  const [documented = ""] = blocksOf("start/install.md", "Container image");
+  const [, more = ""] =
+    /^docker run -p 127\.0\.0\.1:8080:8080 .* muninn (.*)$/m.exec(documented) ??
+    assert.fail("the manual must publish the port on loopback only");
+  const command = [process.execPath, join(root, launcher), ...flags, ...more.split(" ")];
+  await assertWorks(command, {}, revision);
 });

@@ -11,6 +11,11 @@ x-node: &node
   command:
     - -target=all
     - -data-dir=/data
+    # Open to the other containers. Browsers are served only under these names.
+    - "-server.http-listen-address=::"
+    - -server.http-allowed-hosts=localhost,muninn
+    # Gossip and RPC are not published.
+    - -cluster.secret=${CLUSTER_SECRET:-none}
     - -runtime-config.file=/etc/muninn/runtime.yaml
     - -memberlist.join=muninn-1:7946,muninn-2:7946,muninn-3:7946
     - -memberlist.cluster-label=muninn-compose
@@ -24,7 +29,6 @@ x-node: &node
     - -ruler-storage.backend=local
     - -ruler-storage.local.directory=/etc/muninn/rules
     - -ruler.alertmanager-url=http://alertmanager:9093
-    - -ruler.alertmanager-tenant-label=tenant
     - -ruler.external.url=http://localhost:8080
   environment: *s3-credentials
   networks:

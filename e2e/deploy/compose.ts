@@ -74,6 +74,7 @@ export async function checkCompose(folder: string, s3: S3Server): Promise<void> 
   }
   const nodes = Object.values(services).filter(({ build }) => build !== undefined);
   assert.equal(nodes.length, 3);
+  for (const { command } of nodes) assert.ok(command.includes("-server.http-listen-address=::"));
 
   await using stack = new AsyncDisposableStack();
   const containers = stack.use(new Containers());

@@ -88,7 +88,8 @@ export async function checkHelm(folder: string, s3: S3Server): Promise<void> {
     s3: { endpoint: "s3:9000", bucket: "helm" },
     existingSecret: "keys",
     config: {
-      server: { rpc_secret: "${RPC_SECRET}" },
+      server: { http_listen_address: "::" },
+      cluster: { secret: "${CLUSTER_SECRET}" },
       blocks_storage: { s3: { insecure: true, region: "default" } },
     },
     runtimeConfig: { overrides: { "team-a": { max_global_series_per_user: 1_500_000 } } },
@@ -99,7 +100,7 @@ export async function checkHelm(folder: string, s3: S3Server): Promise<void> {
   const secret = {
     AWS_ACCESS_KEY_ID: s3.accessKeyId,
     AWS_SECRET_ACCESS_KEY: s3.secretAccessKey,
-    RPC_SECRET: "between-members",
+    CLUSTER_SECRET: "between-the-members",
   };
   await mkdir(join(folder, "config"));
   for (const [name, text] of Object.entries(find(resources, "ConfigMap").data))

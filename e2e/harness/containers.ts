@@ -16,6 +16,9 @@ export interface Container {
   readonly mounts: Readonly<Record<string, string>>;
 }
 
+/** All addresses of a container are one loopback address here. */
+const isNoListenAddress = (word: string): boolean => word !== "-server.http-listen-address=::";
+
 export class Containers implements AsyncDisposable {
   /** "host:port" in the manifest to where that is here. */
   readonly addresses = new Map<string, string>();
@@ -66,7 +69,7 @@ export class Containers implements AsyncDisposable {
       new Program({
         name: hostname,
         command: process.execPath,
-        arguments: [LAUNCHER, ...own, ...words.map(mounted)],
+        arguments: [LAUNCHER, ...own, ...words.filter(isNoListenAddress).map(mounted)],
         environment: { ...environment, AWS_EC2_METADATA_DISABLED: "true" },
       }),
     );

@@ -69,9 +69,10 @@ async function assertFlushed(release: Release, pod: string): Promise<void> {
 export async function lifeOfACluster(release: Release, oldChart: string): Promise<void> {
   const values = {
     ...BUCKET,
-    // The released chart knows only S3, so flags override its own.
-    s3: { endpoint: "s3.invalid", bucket: "unused" },
-    extraArgs: ["-blocks-storage.backend=filesystem", "-blocks-storage.filesystem.dir=/bucket"],
+    config: {
+      server: { http_listen_address: "::" },
+      blocks_storage: { backend: "filesystem", filesystem: { dir: "/bucket" } },
+    },
   };
   const url = (name: string): string =>
     `http://${release.kubelet.runtime.address(release.pod(name))}`;
@@ -93,7 +94,7 @@ export async function lifeOfACluster(release: Release, oldChart: string): Promis
     assert.match(await query("sum(spread)"), exactly(SERIES));
   };
 
-  await release.apply(values, oldChart);
+  await release.apply({ ...values, ...ROLLOUT }, oldChart);
   await release.untilRolledOut();
   await push(url("muninn-0"), [nowMs - 2000]);
 

@@ -56,7 +56,8 @@ export async function commandsOfTheManual(release: Release): Promise<void> {
   assertReplaced(upgraded);
 
   const roles = parse(blocksOf("start/kubernetes.md", "Roles and zones", "yaml").join());
-  await change({ ...roles, auth: {}, tls: {}, ingress: {} });
+  const own = { existingSecret: "own" };
+  await change({ ...roles, auth: { enabled: true, ...own }, memberSecrets: own, tls: own });
   const rendered = await run(["helm template muninn deploy/helm/muninn --values values.yaml"]);
   assert.match(rendered, /name: muninn-write-c$/m);
 }

@@ -8,11 +8,15 @@ import type { Release } from "./release.ts";
 /** Several rounds of the controller. A busy machine makes the check weaker, but cannot fail it. */
 const HOLD_MS = 3000;
 const STORAGE = { s3: { endpoint: "s3.invalid", bucket: "metrics" } };
+const OPEN = { config: { server: { http_listen_address: "::" } } };
+/** A release without member secrets and without a memory limit. */
+const BARE = { memberSecrets: { generate: false }, defaultMemoryLimit: false };
 const ZONES = { a: "west-1a", b: "west-1b", c: "west-1c" };
 
 function version(tag: string, more: object = {}): object {
   return {
     ...STORAGE,
+    ...OPEN,
     image: { repository: "muninn", tag },
     rollout: { minReadySeconds: 1 },
     ...more,
@@ -52,20 +56,20 @@ async function assertHeldBy(release: Release, names: string, expected: string[])
 }
 
 export async function upgradeBesideUnreadyPod(release: Release, oldChart: string): Promise<void> {
-  const values = { ...STORAGE, resources: { requests: { memory: "16Gi" } } };
+  const values = { ...STORAGE, ...BARE, resources: { requests: { memory: "16Gi" } } };
   await install(release, { ...values, image: { repository: "muninn", tag: "1" } }, oldChart);
   simulate(release, (name) => name === "muninn-0");
   await release.until("pod 0 to fail", () => !isReady(release.pod("muninn-0")));
 
   const changes = { image: { tag: "2" }, rollout: { minReadySeconds: 1 }, replica: 3 };
-  const notes = await release.apply(changes, undefined, "--reuse-values");
+  // Its senders have no tokens, and its members no secret.
+  await assert.rejects(release.apply(changes, undefined, "--reuse-values"), /http_listen_address/);
+  await assert.rejects(release.apply(version("2")), /memberSecrets: \{generate: false\}/);
+  const open = { ...changes, ...OPEN, defaultMemoryLimit: true };
+  const notes = await release.apply(open, undefined, "--reuse-values");
   await assertHeldBy(release, "muninn-0", ["2", "1", "1"]);
   assert.deepEqual(release.takeStops(), []);
   assert.match(notes, /ignores these values: replica\./);
-  await assert.rejects(
-    release.apply(version("2", { roles: { all: {}, read: {} } })),
-    /the pod muninn-1 is of an older chart/,
-  );
 
   simulate(release, () => false);
   await release.untilRolledOut();
@@ -77,21 +81,21 @@ export async function upgradeBesideUnreadyPod(release: Release, oldChart: string
     ["POD_NAME", "POD_IP"],
   );
   assert.equal(container.resources.limits, undefined);
-  assert.doesNotMatch(JSON.stringify(container), /tenant-label/, "alerts keep their labels");
+  assert.ok(container.args.includes("-cluster.secret=none"));
   assert.match(notes, /muninn has no memory limit/);
   await assert.rejects(
     release.apply(version("2", { memberSecrets: { generate: true } })),
     /could not reach new ones \(with memberSecrets from muninn-members\)/,
   );
   await assert.rejects(
-    release.apply(version("2", { zones: ZONES })),
+    release.apply(version("2", { ...BARE, zones: ZONES })),
     /would delete the StatefulSet muninn,/,
   );
 }
 
 /** The way to change volumeClaimTemplates, which are immutable. */
 export async function orphanedPods(release: Release, oldChart: string): Promise<void> {
-  await install(release, version("1"), oldChart);
+  await install(release, version("1", BARE), oldChart);
   const path = release.path("statefulsets/muninn", "apis/apps/v1");
   await release.plane.call("DELETE", path, { propagationPolicy: "Orphan" });
   await release.until("the StatefulSet to be gone", async () => {
@@ -100,7 +104,11 @@ export async function orphanedPods(release: Release, oldChart: string): Promise<
   });
   // Nothing replaces it, so two pods are left, and muninn-2 is one of them.
   await release.plane.call("DELETE", release.path("pods/muninn-0"), { gracePeriodSeconds: 0 });
-  const larger = { persistence: { size: "200Gi" }, rollout: { enabled: false } };
+  const larger = {
+    persistence: { size: "200Gi" },
+    rollout: { enabled: false },
+    config: { ...OPEN.config, cluster: { secret: "none" } },
+  };
   await assert.rejects(
     release.apply(version("1", { ...larger, replicas: 2, replicationFactor: 2 })),
     /muninn-scale-down/,
@@ -170,7 +178,6 @@ export async function fixWhileAllAreDown(release: Release): Promise<void> {
   await release.apply(version("2"));
   await release.untilRolledOut();
   assert.deepEqual(tags(release), ["2", "2", "2"]);
-  assert.match(JSON.stringify(release.pod("muninn-0")), /tenant-label/, "alerts keep their labels");
 }
 
 export async function zonesTakeTurns(release: Release): Promise<void> {
@@ -255,6 +262,7 @@ export async function everyTarget(release: Release): Promise<void> {
     roles,
     zones: ZONES,
     config: {
+      ...OPEN.config,
       blocks_storage: { backend: "azure", azure: { account_name: "a", container_name: "b" } },
     },
     podLabels: { "azure.workload.identity/use": "true" },

@@ -44,7 +44,6 @@ s3:
 existingSecret: ""
 
 # Muninn's configuration file (docs/reference/configuration.md). A change starts a rollout.
-# A new installation labels alerts with `tenant`, unless ruler.alertmanager_tenant_label is set here.
 config: {}
 # The runtime file, with limits per tenant under `overrides`. A change needs no restart.
 runtimeConfig:
@@ -69,12 +68,13 @@ rollout:
 
 # The RPC secret and the gossip key.
 memberSecrets:
-  # auto: generate them at installation, and leave a running cluster as it is.
+  # auto: generate them at installation. false: run without, unless `config` has cluster.secret.
   generate: auto
   # Your own, with the keys rpc-secret and gossip-keys.
   existingSecret: ""
 
-# Credentials for the HTTP port (docs/operate/security.md).
+# Credentials for the HTTP port (docs/operate/security.md). Required, unless you open the port to
+# all pods with config.server.http_listen_address: "::".
 auth:
   enabled: false
   # Each gets a token in the Secret NAME-auth, as do `admin` and `metrics`, which the chart adds.

@@ -23,7 +23,7 @@ disruption budget and take turns in a rollout. The first role with a component g
 What the values and the running release come to, as JSON:
   workloads     a StatefulSet or Deployment each, with the values of its role
   services      component: the Service that takes its requests
-  plain         only the role `all` without zones; its pods may come from a chart without role labels
+  plain         only the role `all` without zones
   connected     Helm can read the cluster, which `helm template` cannot
   live          name: what matters of this release's running StatefulSets
   memberSecret  the Secret with the RPC secret and the gossip key, if there is one
@@ -35,7 +35,6 @@ What the values and the running release come to, as JSON:
 {{- $roles := .Values.roles | default (dict "all" dict) }}
 {{- $zones := .Values.zones | default dict }}
 
-{{- $tenantLabel := "-ruler.alertmanager-tenant-label=tenant" }}
 {{- $found := lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}
 {{- $live := dict }}
 {{- range $found.items }}
@@ -45,7 +44,6 @@ What the values and the running release come to, as JSON:
       "replicas" .spec.replicas
       "pods" (max .spec.replicas (dig "status" "replicas" 0 .))
       "group" (get $labels "muninn/group" | default "ingester")
-      "labelsAlerts" (has $tenantLabel (dig "args" list (first .spec.template.spec.containers)))
       "protocol" (dig "annotations" "muninn/protocol" "" .metadata)
       "unlimited" (empty (dig "resources" "limits" "memory" "" (first .spec.template.spec.containers)))) }}
   {{- end }}
@@ -104,7 +102,6 @@ What the values and the running release come to, as JSON:
         "replicas" $replicas
         "pods" $replicas
         "group" $set.group
-        "labelsAlerts" (has $tenantLabel (dig "args" list (first (first .).spec.containers)))
         "unlimited" (empty (dig "resources" "limits" "memory" "" (first (first .).spec.containers)))) }}
     {{- end }}
   {{- end }}
@@ -119,11 +116,6 @@ What the values and the running release come to, as JSON:
   {{- end }}
 {{- end }}
 
-{{- /* Not for a release that runs without it: a new label would end its alerts and start others. */}}
-{{- $labelsAlerts := not $live }}
-{{- range $live }}{{ $labelsAlerts = or $labelsAlerts .labelsAlerts }}{{ end }}
-{{- if hasKey (.Values.config.ruler | default dict) "alertmanager_tenant_label" }}{{ $labelsAlerts = false }}{{ end }}
-
 {{- $protocol := list }}
 {{- with $secret }}{{ $protocol = append $protocol (print "memberSecrets from " .) }}{{ end }}
 {{- if .Values.tls.rpc }}{{ $protocol = append $protocol (print "tls.rpc from " (include "muninn.tlsSecret" .)) }}{{ end }}
@@ -131,7 +123,6 @@ What the values and the running release come to, as JSON:
 {{- toJson (dict
   "workloads" $workloads
   "services" $services
-  "tenantLabelArg" (ternary $tenantLabel "" $labelsAlerts)
   "plain" (and (eq (len $workloads) 1) (hasKey $roles "all"))
   "connected" (not (empty $found))
   "live" $live

@@ -24,9 +24,22 @@
 {{- toYaml (mergeOverwrite $config (deepCopy $values.config)) }}
 {{- end -}}
 
+{{/* Not empty if the workload's extraArgs have a flag that matches the pattern. */}}
+{{- define "muninn.hasFlag" -}}
+{{- range (first .).values.extraArgs }}{{ regexFind (printf "^--?(%s)(=|$)" (last $)) (toString .) }}{{ end }}
+{{- end -}}
+
+{{/* Not empty if `config` or the flags say how members authenticate each other. Takes root and workload. */}}
+{{- define "muninn.hasOwnSecret" -}}
+{{- $config := .root.Values.config }}
+{{- if or ($config.cluster).secret ($config.cluster).secret_file ($config.memberlist).encryption_keys }}true{{ end }}
+{{- include "muninn.hasFlag" (list .workload "cluster.secret(-file)?|memberlist.encryption-keys") }}
+{{- end -}}
+
 {{- define "muninn.storageArgs" -}}
 {{- $s3 := .root.Values.s3 }}
 {{- $config := .root.Values.config }}
+{{- $isAlone := and .plan.plain (eq (int .workload.replicas) 1) }}
 {{- /* Not `dig`, which fails on a section that is null. */}}
 {{- $common := ($config.common).storage | default dict }}
 {{- $backend := ($config.blocks_storage).backend | default $common.backend | default "" }}
@@ -39,13 +52,12 @@
 - -blocks-storage.s3.bucket-name={{ required "set s3.bucket" $s3.bucket }}
 {{- else if eq $backend "filesystem" }}
   {{- $dir := (($config.blocks_storage).filesystem).dir | default ($common.filesystem).dir }}
-  {{- include "muninn.requireShared" (dict "workload" .workload "section" "blocks_storage" "dir" $dir "isAlone" (and .plan.plain (eq (int .workload.replicas) 1))) }}
+  {{- include "muninn.requireShared" (dict "workload" .workload "section" "blocks_storage" "dir" $dir "isAlone" $isAlone) }}
 {{- end }}
-{{- /* Without roles it is accepted, because the chart of 0.2.0 accepted it. */}}
 {{- $rules := $config.ruler_storage | default dict }}
 {{- $rulesDir := ($rules.filesystem).dir | default ($common.filesystem).dir }}
-{{- if and $rulesDir (not .plan.plain) (has .workload.role (list "ruler" "backend" "all")) (eq ($rules.backend | default $common.backend | default "filesystem") "filesystem") (ne (toString ($config.ruler).enabled) "false") }}
-  {{- include "muninn.requireShared" (dict "workload" .workload "section" "ruler_storage" "dir" $rulesDir) }}
+{{- if and $rulesDir (has .workload.role (list "ruler" "backend" "all")) (eq ($rules.backend | default $common.backend | default "filesystem") "filesystem") (ne (toString ($config.ruler).enabled) "false") }}
+  {{- include "muninn.requireShared" (dict "workload" .workload "section" "ruler_storage" "dir" $rulesDir "isAlone" $isAlone) }}
 {{- end }}
 {{- end -}}
 
@@ -168,8 +180,9 @@ spec:
         - -ingester.ring.instance-availability-zone={{ . }}
         - -store-gateway.sharding-ring.instance-availability-zone={{ . }}
         {{- end }}
-        {{- with .plan.tenantLabelArg }}
-        - {{ . }}
+        {{- /* A flag, because a pod of the previous release may restart with the new configuration file. */}}
+        {{- if and (eq (toString $values.memberSecrets.generate) "false") (not .plan.memberSecret) (not (include "muninn.hasOwnSecret" .)) }}
+        - -cluster.secret=none
         {{- end }}
         {{- with include "muninn.storageArgs" . | trim }}{{ nindent 8 . }}{{ end }}
         {{- range $own.extraArgs }}

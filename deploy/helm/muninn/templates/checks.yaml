@@ -40,17 +40,18 @@
   {{- if and (eq .group "ingester") .pods (not (has $name $names)) }}
     {{- fail (printf "these roles and zones would delete the StatefulSet %s, whose ingesters have samples that are not in the bucket: see \"Changing the layout\" in docs/start/kubernetes.md" $name) }}
   {{- end }}
-  {{- if and (eq $name (include "muninn.name" $)) (not $plan.plain) }}
-    {{- /* With roles, Services and disruption budgets select by labels that pods of 0.2.0 lack. */}}
-    {{- range until (int .pods) }}
-      {{- with lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name .) }}
-        {{- if not (hasKey .metadata.labels "muninn/group") }}
-          {{- fail (printf "the pod %s is of an older chart: upgrade without roles first, and add them when that rollout has ended" .metadata.name) }}
-        {{- end }}
-      {{- end }}
-    {{- end }}
-  {{- end }}
   {{- if and .pods $.Values.rollout.enabled (hasKey . "protocol") (ne .protocol $plan.protocol) }}
     {{- fail (printf "running pods (with %s) could not reach new ones (with %s), so they cannot be replaced in turn: see \"Secrets between members\" in docs/start/kubernetes.md" (.protocol | default "neither memberSecrets nor tls.rpc") ($plan.protocol | default "neither memberSecrets nor tls.rpc")) }}
+  {{- end }}
+{{- end }}
+
+{{- /* The pods would refuse to start. */}}
+{{- range $plan.workloads }}
+  {{- $config := $.Values.config }}
+  {{- if not (or $.Values.auth.enabled ($config.auth).credentials_file (hasKey ($config.server | default dict) "http_listen_address") (include "muninn.hasFlag" (list . "auth.credentials-file|server.http-listen-address"))) }}
+    {{- fail "without credentials, every pod of this Kubernetes cluster could read, write and delete every tenant. Add one of these to the values:\n  auth: {enabled: true}                           with a credential for each client: see \"Security\" in docs/start/kubernetes.md\n  config: {server: {http_listen_address: \"::\"}}   to leave port 8080 open, as for running senders that have no token" }}
+  {{- end }}
+  {{- if not (or $plan.memberSecret (eq (toString $.Values.memberSecrets.generate) "false") (include "muninn.hasOwnSecret" (dict "root" $ "workload" .))) }}
+    {{- fail "the members have no secret for gossip and RPC, and the chart generates one only in `helm install`. Add one of these to the values:\n  memberSecrets: {existingSecret: NAME}   for a new installation\n  memberSecrets: {generate: false}        for one that runs without a secret: \"Secrets between members\" in docs/start/kubernetes.md turns it on without an outage" }}
   {{- end }}
 {{- end }}
