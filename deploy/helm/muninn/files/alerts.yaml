@@ -71,15 +71,6 @@ groups:
           summary: "{{ $labels.instance }} cannot reload the file of {{ $labels.setting }}."
           runbook: docs/operate/runbook.md#muninnfilereloadfailed
 
-      - alert: MuninnUpgradeUnfinished
-        expr: max by (namespace, job) (muninn_compactor_members_awaiting_upgrade{job=~".*muninn.*"}) > 0
-        for: 6h
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $value }} members of release 0.1.0 hold back downsampling."
-          runbook: docs/operate/runbook.md#muninnupgradeunfinished
-
   - name: muninn-writes
     rules:
       - alert: MuninnRepairBehind
