@@ -14,7 +14,6 @@ import { Api, type Labels, seconds } from "./harness/query.ts";
 import { WRITE_HEADERS } from "./harness/remote-write.ts";
 import { unlessInstalled } from "./harness/requirements.ts";
 import { Target } from "./harness/target.ts";
-import { buildRelease, unlessHistory } from "./upgrade/release.ts";
 
 const TENANT = "team-a";
 const NOW_MS = Math.floor(Date.now() / 1000) * 1000;
@@ -218,40 +217,6 @@ test("separate roles with shuffle shards tolerate one lost ingester", async () =
   await shard[2]?.kill();
   const answer = await frontend.muninn.request("/prometheus/api/v1/metadata", { tenant: TENANT });
   assert.equal(answer.status, 500, answer.body);
-});
-
-test("an upgrade from 06bb0de and a rollback", { skip: unlessHistory() }, async () => {
-  const release = await buildRelease();
-  await using cluster = await Cluster.start({ distributors: 1, checkout: release });
-  const restart = async (name: string, checkout?: string): Promise<void> => {
-    const node = cluster.node(name);
-    await node.stop();
-    node.checkout = checkout;
-    await node.start();
-    await cluster.settled();
-  };
-  await restart("distributor-1");
-  await restart("querier-1");
-  const [{ muninn: writer }, { muninn: reader }] = [
-    cluster.node("distributor-1"),
-    cluster.node("querier-1"),
-  ];
-
-  assertOk(await writer.pushBody(TENANT, body([], ["early"])));
-  assert.equal(await writer.metric("muninn_distributor_copies_skipped_total"), 3);
-  const refused = await pushMetrics(writer, ["a"]);
-  assert.equal(refused.status, 400);
-  assert.match(refused.body, /err-mimir-exemplars-not-supported/);
-  assert.deepEqual(await stored(reader), [[], []]);
-
-  await restart("ingester-1");
-  assertOk(await pushMetrics(writer, ["b"]));
-  assert.deepEqual(await stored(reader), [["b"], ["b"]]);
-
-  await restart("ingester-1", release);
-  assert.equal((await cluster.api(TENANT).instant('{__name__=~"a|b"}', NOW_MS)).result.length, 2);
-  await restart("ingester-1");
-  assert.deepEqual(await stored(reader), [["b"], ["b"]]);
 });
 
 test("a query frontend reads the Prometheus beside a sidecar", {

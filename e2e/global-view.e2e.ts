@@ -12,7 +12,6 @@ import { Prometheus } from "./harness/prometheus.ts";
 import { HOUR_S, HOURS, INSTANCES, writeBlocks } from "./harness/promtool-blocks.ts";
 import type { Labels } from "./harness/query.ts";
 import { unlessInstalled } from "./harness/requirements.ts";
-import { buildRelease, unlessHistory } from "./upgrade/release.ts";
 
 const WAIT_MS = 60_000;
 const TENANT = "team-a";
@@ -85,12 +84,7 @@ class Site {
     return join(this.#folder, name, "prometheus-data");
   }
 
-  async node(
-    name: string,
-    target: string,
-    prometheus?: Prometheus,
-    checkout?: string,
-  ): Promise<ClusterNode> {
+  async node(name: string, target: string, prometheus?: Prometheus): Promise<ClusterNode> {
     const flags = [
       `-blocks-storage.filesystem.dir=${this.bucket}`,
       "-ingester.ring.replication-factor=1",
@@ -109,7 +103,6 @@ class Site {
     const place = await ClusterNode.freePlace();
     const node = this.#stack.use(new ClusterNode({ name, target, dataDirectory, place, flags }));
     this.#seed ??= node;
-    node.checkout = checkout;
     await node.launch();
     return node;
   }
@@ -262,33 +255,4 @@ test("every querier reads every sidecar, and says so when one is missing", {
     assert.equal(reply.status, 503);
     assert.match(reply.notes, /request to Prometheus failed/);
   });
-});
-
-test("a member of release 06bb0de passes the sidecar ring on, and goes on working", {
-  skip: unlessInstalled("prometheus") || unlessHistory(),
-}, async () => {
-  await using stack = new AsyncDisposableStack();
-  const release = await buildRelease();
-  const site = new Site(stack, stack.use(await temporaryFolder("global-view-mixed")).path);
-  const old = await site.node("old", "all", undefined, release);
-  const prometheus = await site.prometheus("eu", { cluster: "eu", replica: "a" });
-  await old.muninn.ready();
-  const sidecar = await site.node("eu", "sidecar", prometheus);
-  await sidecar.muninn.ready();
-  const labels = { __name__: "up", cluster: "pushed", job: "shared", replica: "b" };
-  const samples = [{ timestampMs: Date.now(), value: 1 }];
-  assert.equal((await old.muninn.push(TENANT, [{ labels, samples }])).status, 200);
-
-  // It has only the old member to learn the ring from.
-  await sidecar.stop();
-  const querier = await site.node("querier", "querier");
-  await querier.muninn.ready();
-  assert.match((await up(querier)).notes, /would be missing.*cluster="eu"/);
-  await sidecar.start();
-  await eventually(() => up(querier), complete(["eu/a", "pushed/b"]));
-
-  assert.deepEqual(await up(old), complete(["pushed/b"]));
-  assert.match((await old.muninn.request("/memberlist")).body, /collectors\/sidecar/);
-  assert.equal(await old.metric("memberlist_client_received_broadcasts_invalid_total"), 0);
-  assert.match((await sidecar.muninn.request("/")).body, /do not read sidecars: querier old/);
 });

@@ -1,4 +1,4 @@
-/** Native histograms through the results cache, and against release 06bb0de. */
+/** Native histograms through the results cache, and across a crash. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { histogram, histogramMessage } from "../test/testkit/histograms.ts";
@@ -7,7 +7,6 @@ import { temporaryFolder } from "./harness/folder.ts";
 import { Muninn } from "./harness/muninn.ts";
 import { pollUntil } from "./harness/poll.ts";
 import { Api } from "./harness/query.ts";
-import { buildRelease, unlessHistory } from "./upgrade/release.ts";
 
 const MINUTE_MS = 60_000;
 const END_MS = Math.floor(Date.now() / MINUTE_MS) * MINUTE_MS - 30 * MINUTE_MS;
@@ -54,21 +53,14 @@ test("cached histograms are served whole and in part", async () => {
   assert.ok((await hits()) > before);
 });
 
-test("06bb0de refuses a WAL with histograms, and loses nothing of it", {
-  skip: unlessHistory(),
-}, async () => {
-  await using folder = await temporaryFolder("histogram-rollback");
-  const release = await buildRelease();
+test("histograms survive a kill", async () => {
+  await using folder = await temporaryFolder("histogram-kill");
   const dataDirectory = folder.path;
   await using first = await Muninn.start({ dataDirectory });
   await pushHour(first);
   const expected = await apiOf(first).instant("h[2h]", END_MS);
   assert.equal(expected.result.length, 1);
   await first.stop("SIGKILL");
-  await assert.rejects(
-    Muninn.start({ dataDirectory, checkout: release }),
-    /cannot read (rows|entries)/,
-  );
   await using again = await Muninn.start({ dataDirectory });
   assert.deepEqual(await apiOf(again).instant("h[2h]", END_MS), expected);
 });

@@ -37,8 +37,10 @@ export async function firstHeartbeats(
     await new Promise<void>((resolve) => void clock.after(POLL_MS, resolve));
 }
 
-/** By each instance id that a process may have. Releases 0.1.0 and 0.2.0 do not tell their start. */
-function startsById(processes: readonly Pick<Member, "name" | "meta">[]): Map<string, number> {
+/** By each instance id that a process may have. */
+export function startsById(
+  processes: readonly Pick<Member, "name" | "meta">[],
+): Map<string, number> {
   const startsMs = new Map<string, number>();
   for (const { name, meta } of processes) {
     const { ingester, ruler, started_ms: started } = parseMeta(meta);

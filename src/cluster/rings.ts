@@ -24,6 +24,7 @@ import type { Context } from "./context.ts";
 import { firstHeartbeats } from "./first-heartbeats.ts";
 import { interfaceChoice, interfaceHost } from "./interfaces.ts";
 import { others } from "./members.ts";
+import { refuseOldMembers } from "./old-members.ts";
 import { instanceId, RING_KEYS, type RingName, tokensFile, volumeFiles } from "./ring-names.ts";
 import { SeedWatch } from "./seed-watch.ts";
 
@@ -157,6 +158,7 @@ export class Rings {
       (name) => (name === "ingester" ? config.ring : config[`${name}Ring`]).heartbeatPeriodMs,
     );
     const deps = { rings: this.all, processes: () => others(gossip), clock: machine.clock };
+    refuseOldMembers(deps);
     await firstHeartbeats(2 * maxOf(periodsMs), deps);
   }
 

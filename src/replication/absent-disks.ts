@@ -85,10 +85,9 @@ function isInRing({ diskId, content }: DiskRecord, { view, descriptor }: Ring): 
   const serving = new Set(view.members.filter(servesReads).map(({ instance }) => instance.id));
   return descriptor.values().some((entry) => {
     const state = stateOf(entry);
-    // A stopped member's entry does not cover what its disk has stored as a single process since.
-    if (diskId === String(state.writerEpochMs)) return isMember(entry);
     if (isLegacyId(diskId))
       return [state.clusterEpochMs, entry.registeredAtMs].some((ms) => diskId === `cluster-${ms}`);
+    // A stopped member's entry does not cover what its disk has stored as a single process since.
     if (!isMember(entry)) return false;
     // An ingester that is still replaying its WAL publishes no disk ID.
     if (state.diskId === undefined) return entry.id === content?.id;

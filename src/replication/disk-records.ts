@@ -37,6 +37,8 @@ export const diskSection = z.object({
   issued: z.int(),
   /** The highest sequence number that the bucket has acknowledged. */
   confirmed: z.int(),
+  /** The name of the writer record that this disk kept under release 0.3.0, until that has ended. */
+  writer_record: z.string().optional(),
 });
 
 export interface DiskRecordsDependencies {
@@ -97,9 +99,12 @@ export class DiskRecords {
   async start(): Promise<void> {
     const { isSingleProcess, section, member, ring, clock } = this.#deps;
     // If the manifest is lost, take the ID from the tokens file. Other checks report what was lost with it.
-    const { diskId: id } = member.earlierTokens ?? {};
+    const { diskId: id, writerEpochMs, walId, registeredAtMs } = member.earlierTokens ?? {};
     if (section.value === undefined && id) await section.set({ id, issued: -1, confirmed: 0 });
     if (section.value === undefined || member.isCopy) await this.#takeNewId();
+    // Releases 0.1.0 and 0.2.0 drop both keys from the tokens file. A disk's first writer record is named by its registration.
+    const epochMs = writerEpochMs ?? (walId === undefined ? registeredAtMs : undefined);
+    if (epochMs !== undefined) await section.set({ ...this.#disk, writer_record: String(epochMs) });
     // A sole writer needs no records to answer, so a restart during a bucket outage does not stop its alerts.
     const isSure = isSingleProcess && member.earlierTokens && !member.earlierTokens.hasOtherWriters;
     await member.publishState({
@@ -241,34 +246,33 @@ export class DiskRecords {
 
   /** Disowns a writer record of release 0.3.0 that is ahead of the WAL, which means that the disk was restored. */
   async #checkLegacy(records: ReadonlyMap<string, DiskRecord>): Promise<void> {
-    const { member, readWalEnd } = this.#deps;
-    const { content } = records.get(String(stateOf(member.instance ?? {}).writerEpochMs)) ?? {};
+    const { section, readWalEnd } = this.#deps;
+    const { content } = records.get(this.#disk.writer_record ?? "") ?? {};
     const walEnd = content?.wal_end ?? content?.wal_progress;
     if (walEnd !== undefined && walEnd > ((await readWalEnd()) ?? ""))
-      await member.publishState({ writerEpochMs: undefined });
+      await section.set({ ...this.#disk, writer_record: undefined });
   }
 
   /** Retires the writer records of release 0.3.0: a single process's at once, and a cluster's when all members are upgraded. */
   async #endLegacy(records: ReadonlyMap<string, DiskRecord>): Promise<void> {
-    const { member, ring } = this.#deps;
-    const { writerEpochMs, clusterEpochMs } = stateOf(member.instance ?? {});
+    const { member, ring, section } = this.#deps;
+    const { clusterEpochMs } = stateOf(member.instance ?? {});
+    const own = this.#disk.writer_record;
     const areUpgraded = holdersOf(ring.view.ringMembers).every((one) => stateOf(one).diskId);
-    const ids = [String(writerEpochMs), ...(areUpgraded ? [`cluster-${clusterEpochMs}`] : [])];
+    const ids = [own ?? "", ...(areUpgraded ? [`cluster-${clusterEpochMs}`] : [])];
     for (const id of ids) {
       const { sizeBytes = HANDED_OVER.length } = records.get(id) ?? {};
       if (sizeBytes !== HANDED_OVER.length) await this.#handOver(id);
     }
-    await member.publishState({
-      writerEpochMs: undefined,
-      ...(areUpgraded && { clusterEpochMs: undefined }),
-    });
+    if (own !== undefined) await section.set({ ...this.#disk, writer_record: undefined });
+    if (areUpgraded) await member.publishState({ clusterEpochMs: undefined });
   }
 
   /** Publishes the result in one ring update, so that no querier sees a warning end before it knows to list the bucket. */
   async #publish(isListed: boolean): Promise<Verdict> {
     const { member, ring } = this.#deps;
     const others = [...(this.#records?.values() ?? [])].filter(
-      ({ diskId }) => diskId !== this.#disk.id,
+      ({ diskId }) => diskId !== this.#disk.id && diskId !== this.#disk.writer_record,
     );
     const verdict = judgeRecords(others, ring);
     const { absentDisks, flushedMs, digest } = verdict;
@@ -324,7 +328,7 @@ export class DiskRecords {
       };
       await this.#put(id, JSON.stringify(content));
       this.#isOpen = !flushed;
-      await section.set({ id, issued, confirmed: issued });
+      await section.set({ ...this.#disk, id, issued, confirmed: issued });
     } catch (error) {
       this.#hasPush ||= pending.hasPush;
       this.#hasUpload ||= pending.hasUpload;

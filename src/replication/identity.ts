@@ -139,7 +139,6 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
     lastLossMs: Math.max(loss.lostDataAtMs, maxOf(earlierLossesMs)) || undefined,
     displaced: isLost ? swapped : member && stateOf(member).displaced,
     progressMs: persisted?.progressMs,
-    writerEpochMs: arrival.quorum && writerEpochOf(persisted),
     unverifiedMs: unverifiedMs(predecessor ?? known, arrival, stamp),
   };
   const entry: Instance = {
@@ -160,11 +159,6 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
     tokensUpdatedAtMs: tokens === member?.tokens ? member.tokensUpdatedAtMs : stamp,
   };
   return { ...entry, metadata: withState(entry.metadata, inheritedRepair(ring, entry, arrival)) };
-}
-
-/** After a rollback, an earlier release has dropped the key and the WAL's ID. A disk's first record is named by its registration. */
-function writerEpochOf(file: PersistedTokens | undefined): number | undefined {
-  return file?.writerEpochMs ?? (file?.walId === undefined ? file?.registeredAtMs : undefined);
 }
 
 /** A mark names the instance, so a repaired loss would open again under a new name. */

@@ -431,7 +431,6 @@ export class RingMember {
       tokens,
       registeredAtMs,
       diskId: stateOf(instance).diskId,
-      writerEpochMs: stateOf(instance).writerEpochMs,
       quorums: quorums && quorumsText(quorums),
       progressMs: this.#progressMs,
       damagedAtMs,

@@ -83,8 +83,6 @@ interface Fields {
   bucketRevision: string;
   /** When a disk outside the ring last flushed or was given up. */
   outsideFlushMs: number;
-  /** Names the writer record that its disk kept under release 0.3.0, until that has ended. */
-  writerEpochMs: number;
   /** Its start, until it has read the disk records. */
   recordsUnreadSinceMs: number;
   /** It cannot read the bucket, and so may hold samples whose deletion has ended. */
@@ -214,7 +212,6 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   },
   bucketRevision: text("ended_writers"),
   outsideFlushMs: number("writer_flushed_ms"),
-  writerEpochMs: number("writer_epoch_ms"),
   recordsUnreadSinceMs: number("writers_unread_since_ms"),
   missesDeletions: { key: "misses_deletions", parse: () => true, format: String },
   unreadDeletions: text("unread_deletions"),
@@ -323,11 +320,9 @@ export function clusterEpochOf(entries: Iterable<Instance>): number | undefined 
 /** Software versions by component, for display: the keys without an underscore. */
 export function softwareVersions({ metadata }: Pick<Instance, "metadata">): Map<string, string> {
   const versions = new Map(Object.entries(metadata).filter(([key]) => !key.includes("_")));
-  const { revision, capabilities } = stateOf({ metadata });
+  const { revision } = stateOf({ metadata });
   const version = versions.get("muninn");
   if (version && revision) versions.set("muninn", `${version} (${revision})`);
-  // Release 0.2.0 calls itself 0.1.0, but was the first to list capabilities.
-  else if (version === "0.1.0" && capabilities) versions.set("muninn", "0.2.0");
   return versions;
 }
 

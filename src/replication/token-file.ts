@@ -36,7 +36,7 @@ export interface PersistedTokens {
   readonly hasPeers?: true | undefined;
   /** Of a single process that was a member: its first start without the peers. */
   readonly aloneSinceMs?: number | undefined;
-  /** Names the writer record of release 0.3.0, until that has ended. */
+  /** Names the writer record of release 0.3.0, until the manifest does. */
   readonly writerEpochMs?: number | undefined;
   /** The bucket had a record of another disk, or could not be listed. */
   readonly hasOtherWriters?: true | undefined;

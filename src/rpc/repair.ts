@@ -24,9 +24,9 @@ export interface RepairPlanRequest {
 export interface RepairPlan {
   readonly nowMs: number;
   readonly tasks: readonly RepairTask[];
-  /** Tenants with exemplars or metadata. Absent from peers without the capability "repair-v2". */
+  /** Tenants with exemplars or metadata. */
   readonly exemplarTenants?: readonly string[] | undefined;
-  /** By tenant: the newest finished series deletions that the peer has applied. Absent from release 0.2.0. */
+  /** By tenant: the newest finished series deletions that the peer has applied. */
   readonly appliedDeletions?: readonly (readonly [string, readonly string[]])[] | undefined;
 }
 
@@ -65,7 +65,7 @@ export interface RepairPage {
   readonly scannedSeries: number;
   /** A deletion of the tenant at or after this time applies to these samples. */
   readonly createdAtMs: number;
-  /** The samples are from a block that the peer has uploaded. Absent from release 0.2.0. */
+  /** The samples are from a block that the peer has uploaded. */
   readonly isShipped?: boolean | undefined;
   /** Absent: this was the last page. */
   readonly next?: RepairCursor | undefined;

@@ -5,7 +5,6 @@ import { defaultConfig } from "../../src/config/defaults.ts";
 import { Distributor } from "../../src/distributor/distributor.ts";
 import { Gathering } from "../../src/distributor/gathering.ts";
 import { DISTRIBUTOR_DEFAULTS } from "../../src/distributor/options.ts";
-import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { alive, grow, NOW_MS, viewOf } from "../ring/fixture.ts";
 import { namedSeries, writeBody } from "../testkit/remote-write.ts";
 import { TestClock } from "../testkit/test-clock.ts";
@@ -91,9 +90,7 @@ test("a new connection, a large body or many bodies end the wait", async () => {
 test("gathered pushes share their calls to ingesters, and each gets its own verdict", async (t) => {
   await using cluster = new RealReplicas({ outOfOrderTimeWindowMs: 0 });
   const instances = grow({ count: 3, tokenCount: 8 });
-  await cluster.setRing(
-    viewOf(alive(...instances.map((one) => ({ ...one, metadata: OWN_CAPABILITIES })))),
-  );
+  await cluster.setRing(viewOf(alive(...instances)));
   const connections = [{}, {}, {}, {}];
   const pushAll = async (timeOf: (sender: number) => number): Promise<number[]> => {
     const outcomes = [];

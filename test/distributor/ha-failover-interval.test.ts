@@ -1,7 +1,6 @@
 /** An HA failover while a series' open chunk has few samples. Times are in seconds from the old replica's last sample. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { encodeHistogram } from "../../src/wire/histogram.ts";
 import { readMixed } from "../ingester/histogram-fixture.ts";
 import { alive, grow, NOW_MS, viewOf } from "../ring/fixture.ts";
@@ -17,9 +16,7 @@ const upTo = (last: number, step: number, length: number) =>
 async function newCluster() {
   const cluster = new RealReplicas();
   const instances = grow({ count: 3, tokenCount: 8 });
-  await cluster.setRing(
-    viewOf(alive(...instances.map((one) => ({ ...one, metadata: OWN_CAPABILITIES })))),
-  );
+  await cluster.setRing(viewOf(alive(...instances)));
   return cluster;
 }
 

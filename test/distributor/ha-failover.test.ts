@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Ingester } from "../../src/ingester/ingester.ts";
 import type { Limits } from "../../src/model/limits.ts";
-import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { encodeHistogram } from "../../src/wire/histogram.ts";
 import { meanings, readMixed } from "../ingester/histogram-fixture.ts";
 import { alive, grow, NOW_MS, viewOf } from "../ring/fixture.ts";
@@ -308,13 +307,7 @@ test("after a restart, a backfill that never catches up is stored ten minutes la
 
 test("the first election in a new store drops no late sample", async () => {
   await using cluster = new RealReplicas();
-  await cluster.setRing(
-    viewOf(
-      alive(
-        ...grow({ count: 3, tokenCount: 8 }).map((one) => ({ ...one, metadata: OWN_CAPABILITIES })),
-      ),
-    ),
-  );
+  await cluster.setRing(viewOf(alive(...grow({ count: 3, tokenCount: 8 }))));
   for (const at of [9, 8]) await cluster.push([sent("a", "late", scrapes("a", at, at))]);
   assert.deepEqual(await stored(cluster, "late"), scrapes("a", 8, 9));
 });

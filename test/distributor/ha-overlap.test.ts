@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { alive, grow, NOW_MS, viewOf } from "../ring/fixture.ts";
 import { namedSeries } from "../testkit/remote-write.ts";
 import { RealReplicas } from "./real-replicas.ts";
@@ -8,9 +7,7 @@ import { RealReplicas } from "./real-replicas.ts";
 test("a long gap in the open chunk does not make a short one pass for the scrape interval", async () => {
   await using cluster = new RealReplicas();
   const instances = grow({ count: 3, tokenCount: 8 });
-  await cluster.setRing(
-    viewOf(alive(...instances.map((one) => ({ ...one, metadata: OWN_CAPABILITIES })))),
-  );
+  await cluster.setRing(viewOf(alive(...instances)));
   /** Scrape 31 is now, and replica b scrapes 100 ms after a. */
   const push = (replica: "a" | "b", scrapes: readonly number[]) => {
     const firstMs = NOW_MS - 31 * 15_000 + (replica === "b" ? 100 : 0);

@@ -3,7 +3,6 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
 import { JOINED_SERIES_MAX } from "../../src/kernel/layout/push-frame.ts";
-import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { type FrameKind, PushJoiner } from "../../src/replication/push/joiner.ts";
 import type { Member } from "../../src/ring/ring-view.ts";
 import type { PushResponse } from "../../src/rpc/ingester.ts";
@@ -19,7 +18,7 @@ import { type Replica, ReplicaFixture } from "./replica-fixture.ts";
 
 type Row = readonly [series: number, timeMs: number, value: number];
 
-const MEMBER: Member = { instance: instance("a", { metadata: OWN_CAPABILITIES }), isAlive: true };
+const MEMBER: Member = { instance: instance("a"), isAlive: true };
 const STORED: PushResponse = { unknownSeries: new Uint32Array(0), rejected: [] };
 
 function frameOf(rows: readonly Row[], withLabels = false): Uint8Array {
@@ -187,9 +186,7 @@ test("an error fails all joined frames, unless their sum may be the cause", asyn
 test("of concurrent pushes to six ingesters only the bad one fails", async () => {
   await using cluster = new RealReplicas({ outOfOrderTimeWindowMs: 0 });
   const instances = grow({ count: 6, tokenCount: 8 });
-  await cluster.setRing(
-    viewOf(alive(...instances.map((one) => ({ ...one, metadata: OWN_CAPABILITIES })))),
-  );
+  await cluster.setRing(viewOf(alive(...instances)));
   const pushAll = (timeOf: (sender: number) => number) =>
     Promise.all(
       [0, 1, 2, 3, 4].map((sender) => {
@@ -231,7 +228,6 @@ test("the third replica gets pushes joined, unless another one fails or lags", a
   const fixture = new ReplicaFixture();
   const capable = fixture.view.members.map((one) => ({
     ...one.instance,
-    metadata: OWN_CAPABILITIES,
   }));
   fixture.changeRing(viewOf(alive(...capable)));
   const calls = (): number[] => [...fixture.replicas.values()].map(({ needed }) => needed.length);

@@ -6,7 +6,6 @@ import { Turns } from "../../src/base/turns.ts";
 import { Distributor } from "../../src/distributor/distributor.ts";
 import { DISTRIBUTOR_DEFAULTS } from "../../src/distributor/options.ts";
 import { NO_EXTRAS } from "../../src/distributor/push-extras.ts";
-import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { alive, grow, viewOf } from "../ring/fixture.ts";
 import { CountingShare } from "../testkit/count-steps.ts";
 import { histogram } from "../testkit/histograms.ts";
@@ -191,9 +190,7 @@ test("the counts are exact when real ingesters reject floats and histograms, how
   for (const count of [3, 7]) {
     await using replicas = new RealReplicas({ outOfOrderTimeWindowMs: 0 });
     const instances = grow({ count, tokenCount: 16 });
-    await replicas.setRing(
-      viewOf(alive(...instances.map((one) => ({ ...one, metadata: OWN_CAPABILITIES })))),
-    );
+    await replicas.setRing(viewOf(alive(...instances)));
     const push = async (...all: SentSeries[][]) => {
       const pushed = replicas.distributor.push("t", bodyV2(...all.flat()), { format: "2.0" });
       await replicas.clock.advance(50);

@@ -32,7 +32,7 @@ export class Replica extends FakeIngester {
   }
 
   lastSamples(): Promise<BigInt64Array> {
-    return Promise.reject(new Error("this ring advertises no capabilities"));
+    return Promise.reject(new Error("this replica keeps no last samples"));
   }
 
   /** Of each call: whether the others did not suffice. */

@@ -45,26 +45,6 @@ test("every link in messages, alerts, example files and comments resolves", () =
   );
 });
 
-test("the table of moved pages resolves every link that a release has printed", () => {
-  const rows = read("docs/README.md").matchAll(/^\| (`.+`) \| (.+) \|$/gm);
-  const moved = new Map<string, string[]>();
-  for (const [, names = "", targets = ""] of rows) {
-    const paths = Array.from(targets.matchAll(/\]\(([^)#]+)/g), ([, path]) => `docs/${path}`);
-    for (const [, name = ""] of names.matchAll(/`([^`]+)`/g))
-      moved.set(
-        name,
-        paths.map((path) => (path.endsWith("/") ? path + name : path)),
-      );
-  }
-  const printed = read("test/docs/released-links.txt").match(/^[^#\n].*$/gm) ?? [];
-  assert.ok(printed.length > 0);
-  const broken = printed.filter((link) => {
-    const [, first = "", rest = ""] = /^([^/#]+\/?)(.*)$/.exec(link) ?? [];
-    return !(moved.get(first) ?? []).some((path) => resolves(path + rest));
-  });
-  assert.deepEqual(broken, []);
-});
-
 const TASK_PAGES = glob("docs/{start,send,query,rules,operate,migrate}/*.md");
 
 test("the README links to every task page", () => {

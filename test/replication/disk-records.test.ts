@@ -5,6 +5,8 @@ import { test } from "node:test";
 import { adopt } from "../../src/replication/adoption.ts";
 import { RECORDS_PREFIX } from "../../src/replication/disk-record.ts";
 import { lossesOf, lossMark } from "../../src/replication/losses.ts";
+import { readTokenFile, writeTokenFile } from "../../src/replication/token-file.ts";
+import { TOKENS_FILE } from "../ring/member-fixture.ts";
 import type { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { ABSENT, NAMES, newSite } from "./site-fixture.ts";
 
@@ -106,6 +108,32 @@ for (const [id, fixture] of [
     assert.equal(ABSENT.exec(cluster.absent())?.[1], id);
     await cluster.forgetAbsent();
     assert.equal(cluster.absent(), "");
+  });
+}
+
+for (const [what, walEnd, warnsOf] of [
+  ["ends", undefined, undefined],
+  ["warns if it is ahead of the WAL", "00000002/000000004096", "7"],
+] as const) {
+  test(`a disk's own record of release 0.3.0 ${what}, also after a life without the bucket [slow]`, async () => {
+    const { start, bucket } = newSite();
+    const only = { names: ["a"] };
+    const first = await start(undefined, only);
+    await first.stop();
+    const life = first.snapshot();
+    const disk = life.disks[0]!;
+    const tokens = (await readTokenFile(disk, TOKENS_FILE))!;
+    await writeTokenFile(disk, TOKENS_FILE, { ...tokens, writerEpochMs: 7 });
+    const key = `${RECORDS_PREFIX}7.json`;
+    const record = JSON.stringify({ id: "a", until_ms: 1_800_000_000_000, wal_end: walEnd });
+    await bucket.put(key, Buffer.from(record));
+    bucket.before = () => Promise.reject(new Error("the bucket is down"));
+    const cutOff = await start(life, only);
+    await cutOff.push(5);
+    bucket.before = () => undefined;
+    const last = await start(cutOff.snapshot(), only);
+    assert.equal(ABSENT.exec(last.absent())?.[1], warnsOf);
+    assert.equal((await bucket.attributes(key))?.sizeBytes, warnsOf ? record.length : 2);
   });
 }
 

@@ -196,14 +196,11 @@ test("a tokens file that names a writer record", async () => {
   assert.deepEqual(Buffer.from(await files.readFile("/d/again")), golden("tokens-writer"));
 });
 
-test("a ring entry with the keys of writer records", () => {
+test("of the ring keys of writer records, the epoch is ignored", () => {
   const decoded = decodeRing(golden("tokens-writer.ring"));
   assert.ok("ring" in decoded);
   const entry = decoded.ring.get("a")!;
-  const state = { writerEpochMs: WRITER.epochMs, recordsUnreadSinceMs: 1_700_000_060_000 };
-  assert.deepEqual(stateOf(entry), state);
-  const again = encodeRing(ringOf([{ ...entry, metadata: withState({}, state) }]));
-  assert.deepEqual(Buffer.from(again), golden("tokens-writer.ring"));
+  assert.deepEqual(stateOf(entry), { recordsUnreadSinceMs: 1_700_000_060_000 });
 });
 
 test("tokens files of release 0.3.0 with an unchecked record", async () => {

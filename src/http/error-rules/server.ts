@@ -75,6 +75,11 @@ export const SERVER_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
     "debug",
   ),
   unavailable: rule(503, "unavailable", "A component that the request needs does not respond."),
+  "member-too-old": rule(
+    500,
+    "internal",
+    "At start: a running member has a release older than 0.4.0. [Upgrade through 0.4.0, or stop the cluster](older-releases.md).",
+  ),
   "data-dir-locked": rule(
     500,
     "internal",

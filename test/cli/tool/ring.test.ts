@@ -207,8 +207,8 @@ test("verify notes different software versions, but not different replica state"
 test("verify tells releases and revisions apart", async () => {
   const builds = [
     { muninn: "0.1.0" },
-    { muninn: "0.1.0", capability_list: "repair" },
-    { muninn: "0.3.0", capability_list: "repair", build_revision: "0123abcd" },
+    { muninn: "0.2.0" },
+    { muninn: "0.3.0", build_revision: "0123abcd" },
   ];
   const instances = grow({ count: 3 }).map((one, at) => ({ ...one, metadata: builds[at] as {} }));
   const { out } = await run(new SimulatedMembers({ instances }), "ring verify");
