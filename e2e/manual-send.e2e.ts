@@ -147,8 +147,6 @@ await provider.shutdown();
 test("an SDK exports deltas, which are added up", async () => {
   await using folder = await temporaryFolder("manual-send");
   await using muninn = await startWithRuntimeFile(folder.path);
-  const [convert = ""] = blocksOf("send/opentelemetry.md", "Deltas", "yaml");
-  await override(muninn, folder.path, convert, /"otel_convert_deltas_to_cumulative": ?true/);
   await writeFile(join(folder.path, "app.mjs"), SDK_PROGRAM);
   const [environment, names] = blocksOf("send/opentelemetry.md", "Set up an exporter");
   await muninn.run(

@@ -10,11 +10,7 @@ test("start times, target_info, units and bounds from -Inf", async () => {
   await using folder = await temporaryFolder("otlp-catch-up");
   await using muninn = await Muninn.start({
     dataDirectory: folder.path,
-    flags: [
-      "-auth.multitenancy-enabled=false",
-      "-distributor.otel-created-timestamp-zero-ingestion-enabled",
-      "-distributor.otel-convert-histograms-to-nhcb",
-    ],
+    flags: ["-auth.multitenancy-enabled=false", "-distributor.otel-convert-histograms-to-nhcb"],
   });
   const api = new Api(`${muninn.url}/prometheus`);
   const endMs = Date.now();
@@ -107,7 +103,7 @@ test("target_info covers requests that overlap in time, and is no rejected point
       timeUnixNano: nanos(startMs + 1000 * at),
       asInt: 1,
     }));
-    const attributes = { "service.name": "s", zone: "z", ...more };
+    const attributes = { "service.name": "s", "service.instance.id": "i", zone: "z", ...more };
     const resource = resourceMetrics(attributes, [{ name, gauge: { dataPoints } }]);
     const { status, body } = await muninn.request("/otlp/v1/metrics", {
       method: "POST",
@@ -128,7 +124,7 @@ test("target_info covers requests that overlap in time, and is no rejected point
   assert.equal(Number(warning?.rejectedDataPoints ?? 0), 0);
   assert.match(warning?.errorMessage ?? "", /label-value-too-long/);
   const late = [{ timestampMs: startMs + 1, value: 1 }];
-  const labels = { __name__: "a", job: "s" };
+  const labels = { __name__: "a", job: "s", instance: "i" };
   assert.equal((await muninn.push("t", [{ labels, samples: late }])).status, 400);
 
   await muninn.stop("SIGKILL");

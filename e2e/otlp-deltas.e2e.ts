@@ -19,6 +19,8 @@ import { delay } from "./harness/poll.ts";
 import { Api } from "./harness/query.ts";
 
 const TENANT = "deltas";
+/** They precede a first delta. */
+const ZEROS = new Array<number>(20).fill(0);
 
 class ManualReader extends MetricReader {
   protected async onForceFlush(): Promise<void> {}
@@ -63,7 +65,7 @@ function increaseOf(values: readonly number[]): number {
 test("deltas count once through any member, with retries, and when their owner is killed", async () => {
   await using cluster = await Cluster.start({
     all: 3,
-    flags: ["-distributor.otel-convert-deltas-to-cumulative", PATIENT_WRITES],
+    flags: [PATIENT_WRITES],
   });
   const reader = new ManualReader({
     aggregationTemporalitySelector: () => AggregationTemporality.DELTA,
@@ -89,7 +91,7 @@ test("deltas count once through any member, with retries, and when their owner i
   };
   const check = async (members: readonly Muninn[]): Promise<void> => {
     for (const muninn of members) {
-      const totals = Array.from({ length: rounds + 1 }, (_, round) => 3 * round);
+      const totals = [...ZEROS, ...Array.from({ length: rounds }, (_, round) => 3 * (round + 1))];
       assert.deepEqual(await valuesOf(muninn, "orders"), totals);
       const level = 5 * Math.ceil(rounds / 2) - 2 * Math.floor(rounds / 2);
       assert.equal((await valuesOf(muninn, "queued")).at(-1), level);
@@ -135,7 +137,7 @@ test("deltas count once through any member, with retries, and when their owner i
     assert.equal(answer.status, 200);
     assert.match(await answer.text(), /"rejectedDataPoints":"1".*negative delta/);
   }
-  assert.deepEqual(await valuesOf(owner, "refunds"), [0, 1]);
+  assert.deepEqual(await valuesOf(owner, "refunds"), [...ZEROS, 1]);
 
   await owner.stop("SIGKILL");
   for (const muninn of others) await send(muninn, last);

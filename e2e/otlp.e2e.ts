@@ -24,6 +24,13 @@ import { withLaterFixes } from "./otlp/later-fixes.ts";
 
 const PROMOTED = ["deployment.environment", "k8s.pod.name"];
 
+/** Muninn's defaults differ in these. test/app/otlp-defaults.test.ts covers them. */
+const AS_PROMETHEUS = [
+  "-distributor.otel-distinct-series-enabled=false",
+  "-distributor.otel-promote-scope-metadata=false",
+  "-distributor.otel-created-timestamp-zero-ingestion-enabled=false",
+];
+
 const SETUPS = [
   { name: "escaped", flags: ["-distributor.otel-metric-suffixes-enabled"], otlp: {} },
   {
@@ -134,7 +141,7 @@ for (const { name: setup, flags, otlp } of SETUPS) {
       }
       muninn = await Muninn.start({
         dataDirectory: `${folder.path}/muninn`,
-        flags: ["-auth.multitenancy-enabled=false", ...flags],
+        flags: ["-auth.multitenancy-enabled=false", ...AS_PROMETHEUS, ...flags],
       });
       servers.push({
         url: `${muninn.url}/otlp/v1/metrics`,

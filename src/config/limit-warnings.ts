@@ -35,11 +35,6 @@ export function limitWarnings(limits: Limits, inherited?: Limits): Fault[] {
     limits.maxGlobalExemplarsPerUser === 0,
     `${NOT_UNLIMITED}: all exemplars are discarded. To keep them, set their number`,
   );
-  add(
-    "otel_native_delta_ingestion",
-    limits.otelNativeDeltaIngestion && limits.otelConvertDeltasToCumulative,
-    "has no effect while otel_convert_deltas_to_cumulative is true",
-  );
   for (const [key, names, valid] of [
     [
       "enabled_promql_experimental_functions",

@@ -51,6 +51,8 @@ export interface PushContext {
   readonly format?: IntakeFormat;
   /** What the push arrived on. Absent: it does not wait for others. */
   readonly connection?: object;
+  /** Samples that Muninn has added, which the tenant's rate limit does not count. */
+  readonly freeSamples?: number;
 }
 
 export interface Rows {
@@ -127,7 +129,7 @@ export class Distributor {
 
   /** `body` must not change afterwards: a slow replica may still need its labels. Never rejects for what a sender or an ingester does. */
   async push(tenant: string, body: Uint8Array, context: PushContext = {}): Promise<PushOutcome> {
-    const { retryAttempt, format = "1.0", connection } = context;
+    const { retryAttempt, format = "1.0", connection, freeSamples } = context;
     const admission = context.admission ?? this.admit(tenant, body.length, retryAttempt);
     if ("status" in admission) return admission;
     const state = this.#stateOf(tenant);
@@ -141,7 +143,7 @@ export class Distributor {
         this.#count(push, state);
         const intake = { ...push, ...this.#haDedup.elect(state, push) };
         const outcome =
-          this.#rateLimits.checkSamples(intake, state, retryAttempt) ??
+          this.#rateLimits.checkSamples(intake, state, retryAttempt, freeSamples) ??
           (await this.#append(intake, state));
         const hasMetadata = (push.report.extras?.metadata.length ?? 0) > 0;
         if (hasMetadata && outcome.status > 400) this.#decoder.kernel.resendPending(tenant);

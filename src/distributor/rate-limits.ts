@@ -60,10 +60,15 @@ export class RateLimits {
   }
 
   /** Accepts all of the push or none. */
-  checkSamples(intake: Intake, state: TenantState, retryAttempt?: string): PushOutcome | undefined {
+  checkSamples(
+    intake: Intake,
+    state: TenantState,
+    retryAttempt?: string,
+    freeSamples = 0,
+  ): PushOutcome | undefined {
     const { tenant, limits, samples, extras } = intake;
     const [exemplars, metadata] = [extras?.exemplars.length ?? 0, extras?.metadata.length ?? 0];
-    const items = samples + exemplars + metadata;
+    const items = Math.max(0, samples - freeSamples) + exemplars + metadata;
     const nowMs = this.#deps.clock.monotonicMs();
     const users = this.#users(tenant, items, limits.ingestionRate, nowMs);
     const ratePerSecond = limits.ingestionRate / users;

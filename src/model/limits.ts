@@ -67,6 +67,7 @@ export interface OtlpLimits {
   readonly otelLabelNameUnderscoreSanitization: boolean;
   readonly otelLabelNamePreserveMultipleUnderscores: boolean;
   readonly otelKeepIdentifyingResourceAttributes: boolean;
+  readonly otelDistinctSeriesEnabled: boolean;
   readonly otelPromoteScopeMetadata: boolean;
   readonly otelConvertHistogramsToNhcb: boolean;
   readonly otelConvertDeltasToCumulative: boolean;

@@ -11,12 +11,13 @@ import { TestClock } from "../testkit/test-clock.ts";
 import { during, get, newApp } from "./app-fixture.ts";
 
 const STEP_MS = 10_000;
+const SHARED_SERIES = { otelDistinctSeriesEnabled: false };
 const UNDECIDED = /^200 .*no longer known/s;
 
 async function setUp(changes: Partial<Limits> = {}, stateBytes?: number) {
   const [clock, disk] = [new TestClock(), new MemoryFileSystem()];
   const defaults = defaultConfig();
-  const limits = { ...defaults.limits, otelConvertDeltasToCumulative: true, ...changes };
+  const limits = { ...defaults.limits, ...changes };
   const distributor = {
     ...defaults.distributor,
     haTracker: { ...defaults.distributor.haTracker, enable: limits.acceptHaSamples },
@@ -76,13 +77,14 @@ async function setUp(changes: Partial<Limits> = {}, stateBytes?: number) {
         dataPoints: [{ ...at(step), asDouble, ...fields }],
       },
     }),
-    /** As "seconds after the first=value". */
+    /** As "seconds after the first=value". The 20 repeats that end a pause are shown by their last, with "×20". */
     samples: async (selector: string): Promise<string> => {
       const [series, ...others] = await query(`${selector}[1h]`);
       assert.deepEqual(others, []);
       return ((series?.["values"] ?? []) as [number, string][])
         .map(([time, value]) => `${(Math.round(time * 1000) - firstMs) / 1000}=${value}`)
-        .join(" ");
+        .join(" ")
+        .replaceAll(/\d+\.981(=\d+) (?:\d+\.9\d+\1 ){18}(\d+)\1/g, "$2$1×20");
     },
     flush: async () => {
       const url = "/ingester/flush?wait=true";
@@ -117,7 +119,7 @@ test("deltas add up from a zero, and a retry counts once: at once, concurrently 
     same.map(({ statusCode }) => statusCode),
     [200, 200, 200],
   );
-  assert.equal(await samples("c"), "0=0 10=5 20=8 40=9 40.001=19 50=21");
+  assert.equal(await samples("c"), "7=0×20 10=5 20=8 40=9 40.001=19 50=21");
   assert.deepEqual(await query("resets(c[1h]) > 0"), []);
 });
 
@@ -125,16 +127,16 @@ test("a pause repeats the total before the next delta, and a sum that is not mon
   const { send, sum, samples } = await setUp();
   await send(sum(1, 5), sum(1, 5, {}, "level"));
   await send(sum(80, 2), sum(80, -7, {}, "level"));
-  assert.equal(await samples("c"), "0=0 10=5 790=5 800=7");
+  assert.equal(await samples("c"), "7=0×20 10=5 797=5×20 800=7");
   assert.equal(await samples("level"), "10=5 800=-2");
 });
 
 test("a stream is its labels, in any order, and senders with the same labels add up [slow]", async () => {
-  const { send, sum, samples, post, clock } = await setUp();
+  const { send, sum, samples, post, clock } = await setUp(SHARED_SERIES);
   await send(sum(1, 1, { attributes: attributes({ a: "1", b: "2" }) }));
   const reordered = sum(2, 1, { attributes: attributes({ b: "2", empty: "", a: "1" }) });
   for (const host of ["x", "y", "x"]) await during(clock, post([reordered], { host }));
-  assert.equal(await samples("c"), "0=0 10=1 20=2 20.001=3");
+  assert.equal(await samples("c"), "7=0×20 10=1 20=2 20.001=3");
 });
 
 test("streams that relabelling merges add up, in one request or in concurrent ones [slow]", async () => {
@@ -149,7 +151,7 @@ test("streams that relabelling merges add up, in one request or in concurrent on
   for (let attempt = 0; attempt < 2; attempt++) {
     assert.equal(await send(...of("a", 1, 5), ...of("b", 1, 5), ...of("c", 2, 1)), "200");
   }
-  assert.equal(await samples("c"), "0=0 10=5 10.001=10 20=11");
+  assert.equal(await samples("c"), "7=0×20 10=5 10.001=10 20=11");
   const requests = [of("a", 4, 100), of("b", 3, 10), of("a", 4, 100), of("c", 4, 1000)];
   const answers = await during(clock, Promise.all(requests.map((one) => post(one))));
   assert.deepEqual(
@@ -167,11 +169,11 @@ test("equal points of one request all count, and its retry does not [slow]", asy
   for (let attempt = 0; attempt < 2; attempt++) {
     assert.equal(await send(sum(1, 1), sum(1, 1), sum(1, 1)), "200");
   }
-  assert.equal(await samples("c"), "0=0 10=1 10.001=2 10.002=3");
+  assert.equal(await samples("c"), "7=0×20 10=1 10.001=2 10.002=3");
 });
 
 test("the backlogs of many senders of one series all count, and once [slow]", async () => {
-  const { post, sum, query, clock } = await setUp();
+  const { post, sum, query, clock } = await setUp(SHARED_SERIES);
   const backlog = Array.from({ length: 30 }, (_, step) => sum(70 + step, 1));
   for (const host of ["a", "b", "c", "d", "e", "a"]) {
     const { statusCode, body } = await during(clock, post(backlog, { host }));
@@ -188,7 +190,7 @@ test("the standby of an HA pair is not rejected for lagging behind [slow]", asyn
     assert.equal(await from("a", step), "200");
     assert.equal(await from("b", step - 1), "200");
   }
-  assert.equal(await samples("c"), "960=0 970=1 990=2");
+  assert.equal(await samples("c"), "967=0×20 970=1 990=2");
 });
 
 test("a request that failed or was rate limited counts once when it comes again [slow]", async (t) => {
@@ -224,7 +226,7 @@ test("a request that failed or was rate limited counts once when it comes again 
   await clock.advance(STEP_MS);
   assert.equal(await send(sum(6, 1000)), "200");
   assert.equal(await send(sum(5, 100)), "200");
-  assert.equal(await samples("c"), "0=0 10=1 20=11 30=12 40=22 60=1022 60.001=1122");
+  assert.equal(await samples("c"), "7=0×20 10=1 20=11 30=12 40=22 60=1022 60.001=1122");
 });
 
 test("after a restart sums continue, histograms start from zero, and retries do not count again [slow]", async () => {
@@ -253,15 +255,15 @@ test("after a restart sums continue, histograms start from zero, and retries do 
     assert.equal(await send(...all(step)), "200");
   }
   assert.match(await send(...all(1)), /^400 .*4 data points rejected.*no longer known/s);
-  assert.equal(await samples("c"), "0=0 10=2 20=4 30=6 40=8");
+  assert.equal(await samples("c"), "7=0×20 10=2 20=4 30=6 40=8");
   assert.equal(await samples("level"), "10=-2 20=-4 30=-6 40=-8");
-  assert.equal(await samples('h_bucket{le="1"}'), "0=0 10=1 20=2 20.001=0 30=1 40=2");
-  assert.equal(await samples("h_sum"), "0=0 10=6 20=12 20.001=0 30=6 40=12");
+  assert.equal(await samples('h_bucket{le="1"}'), "7=0×20 10=1 20=2 20.001=0 30=1 40=2");
+  assert.equal(await samples("h_sum"), "7=0×20 10=6 20=12 20.001=0 30=6 40=12");
   const [native] = await query("e[1h]");
   const counts = ((native?.["histograms"] ?? []) as [number, { count: string }][]).map(
     ([, one]) => one.count,
   );
-  assert.deepEqual(counts, ["0", "3", "6", "0", "3", "6"]);
+  assert.deepEqual(counts, [...new Array<string>(20).fill("0"), "3", "6", "0", "3", "6"]);
   assert.deepEqual(await query("resets(e[1h]) != 1"), []);
 });
 
@@ -281,17 +283,17 @@ for (const kept of ["h_bucket", "h_sum"]) {
     await restart();
     assert.match(await send(histogram(2)), UNDECIDED);
     assert.equal(await send(histogram(3)), "200");
-    assert.equal(await samples(`${kept}{le!="1"}`), "0=0 10=3 20=6 20.001=0 30=3");
+    assert.equal(await samples(`${kept}{le!="1"}`), "7=0×20 10=3 20=6 20.001=0 30=3");
   });
 }
 
 test("after a restart, another sender's delta at the stored time is not dropped in silence [slow]", async () => {
-  const { send, sum, samples, restart, post, clock } = await setUp();
+  const { send, sum, samples, restart, post, clock } = await setUp(SHARED_SERIES);
   await send(sum(1, 5));
   await restart();
   const { statusCode, body } = await during(clock, post([sum(1, 7)], { host: "other" }));
   assert.match(`${statusCode} ${body}`, UNDECIDED);
-  assert.equal(await samples("c"), "0=0 10=5");
+  assert.equal(await samples("c"), "7=0×20 10=5");
 });
 
 test("a flush before the restart changes nothing [slow]", async () => {
@@ -303,7 +305,7 @@ test("a flush before the restart changes nothing [slow]", async () => {
   assert.equal(await send(sum(2, 5)), "200");
   await flush();
   assert.equal(await send(sum(90, 5)), "200");
-  assert.equal(await samples("c"), "0=0 10=5 20=10 890=10 900=15");
+  assert.equal(await samples("c"), "7=0×20 10=5 20=10 897=10×20 900=15");
 });
 
 test("an exemplar goes with its total, and no recorded value ends the series [slow]", async () => {
@@ -313,7 +315,7 @@ test("an exemplar goes with its total, and no recorded value ends the series [sl
   assert.match(await exemplars("c"), /"trace_id":"(ab){16}"/);
   assert.equal(await send(sum(100, 0, { flags: 1 })), "200");
   assert.deepEqual(await query("c"), []);
-  assert.equal(await samples("c"), "980=0 990=5");
+  assert.equal(await samples("c"), "987=0×20 990=5");
 });
 
 test("a delta that would spoil its total is rejected, and the stream goes on [slow]", async () => {
@@ -323,7 +325,7 @@ test("a delta that would spoil its total is rejected, and the stream goes on [sl
   assert.match(await send(sum(2, -1)), /^400 .*negative delta -1/s);
   assert.match(await send(sum(9000, 1)), /^400 .*create-grace-period/s);
   await send(sum(2, 1));
-  assert.equal(await samples("c"), "0=0 10=1 20=2");
+  assert.equal(await samples("c"), "7=0×20 10=1 20=2");
 });
 
 test("the state has a limit, beyond which sums still add up [slow]", async () => {
@@ -333,14 +335,14 @@ test("the state has a limit, beyond which sums still add up [slow]", async () =>
   for (const n of [1, 2]) assert.equal(await send(...step(n)), "200");
   assert.match(await send(...step(2)), UNDECIDED);
   assert.equal(await send(...step(3)), "200");
-  assert.equal(await samples('c{id="0"}'), "0=0 10=1 20=2 30=3");
+  assert.equal(await samples('c{id="0"}'), "7=0×20 10=1 20=2 30=3");
   const text = await metrics();
   assert.match(text, /^muninn_distributor_otlp_delta_streams 3$/m);
   assert.match(text, /^muninn_distributor_otlp_delta_state_bytes 1\d{3}$/m);
   assert.match(text, /^muninn_distributor_otlp_delta_streams_evicted_total [1-9]/m);
 });
 
-test("without the setting, the rejection names it [slow]", async () => {
+test("with conversion off, the rejection names the setting [slow]", async () => {
   const { send, sum } = await setUp({ otelConvertDeltasToCumulative: false });
   assert.match(await send(sum(1, 1)), /^400 .*-distributor\.otel-convert-deltas-to-cumulative/s);
 });

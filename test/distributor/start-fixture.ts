@@ -77,7 +77,7 @@ export class StartCluster extends RealReplicas {
   async sendOtlp(...metrics: readonly object[]): Promise<number> {
     const { body } = finish(
       translate(encodeOtlp({ resourceMetrics: [resourceMetrics({}, metrics)] }), {
-        limits: { ...defaultConfig().limits, otelCreatedTimestampZeroIngestionEnabled: true },
+        limits: defaultConfig().limits,
         bytesMax: 2 ** 20,
         sliceBytes: 2 ** 20,
         tooLarge: () => new Error("too large"),

@@ -38,8 +38,8 @@ export const OTLP_LIMITS = {
   otelCreatedTimestampZeroIngestionEnabled: bool({
     yaml: "limits.otel_created_timestamp_zero_ingestion_enabled",
     flag: "distributor.otel-created-timestamp-zero-ingestion-enabled",
-    default: false,
-    doc: "Store a zero at the start time of an OTLP counter, histogram or summary, if that is at most 5 minutes before the data point.",
+    default: true,
+    doc: "Store a [zero](../send/prometheus.md#created-timestamps) at the start time of an OTLP counter, histogram or summary. (Mimir's default is false.)",
   }),
   promoteOtelResourceAttributes: list({
     yaml: "limits.promote_otel_resource_attributes",
@@ -53,11 +53,17 @@ export const OTLP_LIMITS = {
     default: false,
     doc: "Keep `service.name`, `service.namespace` and `service.instance.id` in `target_info`, besides `job` and `instance`.",
   }),
+  otelDistinctSeriesEnabled: bool({
+    yaml: "limits.otel_distinct_series_enabled",
+    flag: "distributor.otel-distinct-series-enabled",
+    default: true,
+    doc: "Keep OTLP streams apart that would share a series: derive a missing `instance`, and add `otel_start_time` and `exported_*` ([OpenTelemetry](../send/opentelemetry.md#labels)). Prometheus and Mimir do not.",
+  }),
   otelPromoteScopeMetadata: bool({
     yaml: "limits.otel_promote_scope_metadata",
     flag: "distributor.otel-promote-scope-metadata",
-    default: false,
-    doc: "Add the name, version, schema URL and attributes of the instrumentation scope as `otel_scope_*` labels.",
+    default: true,
+    doc: "Add the name, version, schema URL and attributes of the instrumentation scope as `otel_scope_*` labels. (Mimir's default is false.)",
   }),
   otelConvertHistogramsToNhcb: bool({
     yaml: "limits.otel_convert_histograms_to_nhcb",
@@ -68,13 +74,13 @@ export const OTLP_LIMITS = {
   otelConvertDeltasToCumulative: bool({
     yaml: "limits.otel_convert_deltas_to_cumulative",
     flag: "distributor.otel-convert-deltas-to-cumulative",
-    default: false,
-    doc: "Add up OTLP sums and histograms with delta temporality and store their totals, instead of rejecting them ([OpenTelemetry](../send/opentelemetry.md#deltas)). Takes precedence over `otel_native_delta_ingestion`.",
+    default: true,
+    doc: "Add up OTLP sums and histograms with delta temporality and store their totals, instead of rejecting them ([OpenTelemetry](../send/opentelemetry.md#deltas)).",
   }),
   otelNativeDeltaIngestion: bool({
     yaml: "limits.otel_native_delta_ingestion",
     flag: "distributor.otel-native-delta-ingestion",
     default: false,
-    doc: "Store OTLP metrics with delta temporality as they are, instead of rejecting them. Query them with `sum_over_time`, not `rate`.",
+    doc: "Store OTLP metrics with delta temporality as they are. Query them with `sum_over_time`, not `rate`. Takes precedence over `otel_convert_deltas_to_cumulative`.",
   }),
 };

@@ -61,9 +61,9 @@ export class OtlpHandler {
       validTimes: distributor.validTimesOf(tenant),
     });
     noteGarbage?.(translation.body.buffer.byteLength);
-    const push = async (series: Buffer): Promise<PushOutcome> => {
+    const push = async (series: Buffer, freeSamples = 0): Promise<PushOutcome> => {
       admission.resize(bytes.length + series.length);
-      const context = { admission, format: "1.0-uncompressed" } as const;
+      const context = { admission, freeSamples, format: "1.0-uncompressed" } as const;
       const outcome = await distributor.push(tenant, series, context);
       return isForwarded ? withExamples(outcome) : outcome;
     };
@@ -73,8 +73,8 @@ export class OtlpHandler {
     // Not while it holds its streams: those that wait for them hold memory.
     await reserve?.(translation.body.length);
     const { outcome, omission, hasStoredBefore }: Converted = deltas
-      ? await converter.convert(tenant, deltas, (totals) =>
-          push(Buffer.concat([totals, translation.body])),
+      ? await converter.convert(tenant, deltas, (totals, repeatedSamples) =>
+          push(Buffer.concat([totals, translation.body]), repeatedSamples),
         )
       : { outcome: await push(translation.body) };
     if (outcome.counts === undefined || outcome.status > 400) throw errorOf(outcome);

@@ -12,7 +12,7 @@ const ZERO_THRESHOLD = 1e-128;
 const GAP_FILLED_MAX = 2;
 const INDEX_MAX = 2 ** 30;
 
-const [NEGATIVE_SPANS, POSITIVE_SPANS] = [8, 11];
+const [COUNT, ZERO_COUNT, NEGATIVE_SPANS, POSITIVE_SPANS] = [1, 6, 8, 11];
 
 /** Why an explicit histogram cannot be stored, if so. */
 export function explicitProblem({ distribution, isStale }: DataPoint): string | undefined {
@@ -30,17 +30,35 @@ export function explicitProblem({ distribution, isStale }: DataPoint): string | 
   return undefined;
 }
 
-/** Why a point cannot be a native histogram, if so. The distributor checks that the counts add up. */
+/** Why a point cannot be a native histogram, if so. */
 export function nativeProblem({ distribution }: DataPoint): string | undefined {
-  const { scale, count, zeroCount, positive, negative } = distribution;
+  const { scale, count, positive, negative } = distribution;
   if (scale < SCHEMA_MIN) return `its scale is ${scale}, and the lowest supported is ${SCHEMA_MIN}`;
-  let total = zeroCount;
-  for (const { offset, counts } of [positive, negative]) {
+  for (const { offset } of [positive, negative]) {
     if (Math.abs(offset) / mergedBuckets(scale) > INDEX_MAX)
       return `its bucket offset ${offset} is out of range`;
-    for (const one of counts) total += one;
   }
-  return Math.max(total, count) > Number.MAX_SAFE_INTEGER ? "its counts exceed 2^53" : undefined;
+  const most = Math.max(inBuckets(distribution), count);
+  return most > Number.MAX_SAFE_INTEGER ? "its counts exceed 2^53" : undefined;
+}
+
+export function inBuckets({ zeroCount, positive, negative }: DataPoint["distribution"]): number {
+  let total = zeroCount;
+  for (const one of positive.counts) total += one;
+  for (const one of negative.counts) total += one;
+  return total;
+}
+
+/** An SDK may export between updating the count and the bucket. Only a float histogram may have a count that differs from its buckets. */
+function needsFloats({ distribution, isStale }: DataPoint): boolean {
+  return !isStale && inBuckets(distribution) !== distribution.count;
+}
+
+/** `field` is that of the integer. The float's is the next. */
+function writeCount(out: ProtoWriter, field: number, count: number, isFloat: boolean): void {
+  out.byte(isFloat ? ((field + 1) << 3) | FIXED64 : (field << 3) | VARINT);
+  if (isFloat) out.double(count);
+  else out.varint(count);
 }
 
 /** How many buckets become one. 2^32 already merges all of one sign. */
@@ -50,15 +68,15 @@ function mergedBuckets(scale: number): number {
 
 export function writeExponential(out: ProtoWriter, point: DataPoint, isDelta: boolean): void {
   const { scale, zeroCount, positive, negative } = point.distribution;
-  writeTotals(out, point, Math.min(scale, SCHEMA_MAX));
+  const isFloat = needsFloats(point);
+  writeTotals(out, point, Math.min(scale, SCHEMA_MAX), isFloat);
   out.byte((5 << 3) | FIXED64);
   out.double(ZERO_THRESHOLD);
-  out.byte((6 << 3) | VARINT);
-  out.varint(point.isStale ? 0 : zeroCount);
+  writeCount(out, ZERO_COUNT, point.isStale ? 0 : zeroCount, isFloat);
   if (!point.isStale) {
     // OTLP's bucket i has the lower bound base^i; Prometheus' has that upper bound.
-    writeBuckets(out, NEGATIVE_SPANS, negative, mergedBuckets(scale), 1);
-    writeBuckets(out, POSITIVE_SPANS, positive, mergedBuckets(scale), 1);
+    writeBuckets(out, NEGATIVE_SPANS, negative, mergedBuckets(scale), 1, isFloat);
+    writeBuckets(out, POSITIVE_SPANS, positive, mergedBuckets(scale), 1, isFloat);
   }
   writeHintAndTime(out, point, isDelta);
 }
@@ -67,10 +85,10 @@ export function writeCustomBuckets(out: ProtoWriter, point: DataPoint, isDelta: 
   const { count, positive, bounds } = point.distribution;
   const finite = bounds.at(-1) === Infinity ? bounds.slice(0, -1) : bounds;
   const counts = positive.counts.length === 0 ? [count] : positive.counts;
-  writeTotals(out, point, CUSTOM_BUCKETS_SCHEMA);
-  out.byte((6 << 3) | VARINT);
-  out.byte(0);
-  if (!point.isStale) writeBuckets(out, POSITIVE_SPANS, { offset: 0, counts }, 1, 0);
+  const isFloat = positive.counts.length > 0 && needsFloats(point);
+  writeTotals(out, point, CUSTOM_BUCKETS_SCHEMA, isFloat);
+  writeCount(out, ZERO_COUNT, 0, isFloat);
+  if (!point.isStale) writeBuckets(out, POSITIVE_SPANS, { offset: 0, counts }, 1, 0, isFloat);
   writeHintAndTime(out, point, isDelta);
   if (finite.length === 0) return;
   const opened = out.open(16);
@@ -78,9 +96,8 @@ export function writeCustomBuckets(out: ProtoWriter, point: DataPoint, isDelta: 
   out.close(opened);
 }
 
-function writeTotals(out: ProtoWriter, point: DataPoint, schema: number): void {
-  out.byte((1 << 3) | VARINT);
-  out.varint(point.isStale ? 0 : point.distribution.count);
+function writeTotals(out: ProtoWriter, point: DataPoint, schema: number, isFloat: boolean): void {
+  writeCount(out, COUNT, point.isStale ? 0 : point.distribution.count, isFloat);
   out.byte((3 << 3) | FIXED64);
   if (point.isStale) out.staleMarker();
   else out.double(point.value ?? 0);
@@ -97,13 +114,14 @@ function writeHintAndTime(out: ProtoWriter, point: DataPoint, isDelta: boolean):
   out.varint(point.timeMs);
 }
 
-/** The spans as field `spansField`, and the deltas as the next one. */
+/** The spans as field `spansField`, and after it the deltas of integers, or else the floats. */
 function writeBuckets(
   out: ProtoWriter,
   spansField: number,
   { offset, counts }: Buckets,
   merged: number,
   indexShift: number,
+  isFloat: boolean,
 ): void {
   const kept: number[] = [];
   let last = Number.NaN;
@@ -130,10 +148,11 @@ function writeBuckets(
   }
   if (kept.length === 0) return;
   writeSpan(out, spansField, spanOffset, kept.length - spanStart);
-  const opened = out.open(spansField + 1);
+  const opened = out.open(spansField + (isFloat ? 2 : 1));
   let previous = 0;
   for (const count of kept) {
-    out.sint64(count - previous);
+    if (isFloat) out.double(count);
+    else out.sint64(count - previous);
     previous = count;
   }
   out.close(opened);

@@ -1,7 +1,7 @@
 /**
  * The labels of translated series, encoded as in remote write. Of equal names, the first here wins:
  * the metric name, `le` or `quantile`, scope labels, `job` and `instance`, the point's attributes, promoted resource attributes.
- * An empty attribute replaces nothing.
+ * An empty attribute replaces nothing. One that loses to the resource or scope gets the prefix `exported_`.
  */
 
 import { copyShort, viewOf } from "../../base/data-view.ts";
@@ -11,6 +11,7 @@ import { type Attribute, valueOf } from "../../wire/otlp/attributes.ts";
 import type { ProtoReader, Span } from "../../wire/otlp/proto-reader.ts";
 import { type ProtoWriter, varintSize } from "../../wire/otlp/proto-writer.ts";
 import type { Scope } from "../../wire/otlp/request.ts";
+import { deriveInstance } from "./instance.ts";
 import { labelName, type NameRules } from "./names.ts";
 
 const [SERVICE_NAMESPACE, SERVICE_NAME, SERVICE_INSTANCE] = [
@@ -20,7 +21,9 @@ const [SERVICE_NAMESPACE, SERVICE_NAME, SERVICE_INSTANCE] = [
 ];
 const IDENTIFYING: readonly string[] = [SERVICE_NAMESPACE, SERVICE_NAME, SERVICE_INSTANCE];
 const SEPARATOR = Buffer.from(";");
+const UTF8 = new TextDecoder();
 const SLASH = Buffer.from("/");
+const START_LABEL = Buffer.from("otel_start_time");
 
 /** Entries of a cache that lives for one request. */
 export const CACHE_ENTRIES_MAX = 4096;
@@ -74,6 +77,9 @@ export class LabelTranslator {
   #promoted: EncodedLabels = new Map();
   #overriding: EncodedLabels = this.#identity;
   #plan: Plan | undefined;
+  /** Only start times tell the resource's processes apart. */
+  #isShared = false;
+  #startMs = 0;
 
   constructor(reader: ProtoReader, scratch: ProtoWriter, limits: OtlpLimits, rules: NameRules) {
     this.#reader = reader;
@@ -94,7 +100,6 @@ export class LabelTranslator {
       const job = namespace === undefined ? name : Buffer.concat([namespace, SLASH, name]);
       if (job.length > 0) identity.set("job", this.encoded("job", job));
     }
-    if (instance?.length) identity.set("instance", this.encoded("instance", instance));
     this.#promoted = new Map();
     for (const wanted of this.#limits.promoteOtelResourceAttributes.toSorted(compareText)) {
       const value = find(wanted);
@@ -104,24 +109,44 @@ export class LabelTranslator {
     }
     this.#resource = attributes;
     this.#resourceKeys = keys;
+    this.#isShared = false;
+    const instanceName = instance?.length ? instance : this.#derivedInstance();
+    if (instanceName?.length) identity.set("instance", this.encoded("instance", instanceName));
     this.#identity = identity;
     this.#overriding = identity;
     this.#plan = undefined;
+  }
+
+  #derivedInstance(): Uint8Array | undefined {
+    const { otelDistinctSeriesEnabled, promoteOtelResourceAttributes } = this.#limits;
+    if (!otelDistinctSeriesEnabled || this.#promoted.has("instance")) return undefined;
+    const attributes = new Map<string, string>();
+    for (const [at, { key }] of this.#resourceKeys.entries()) {
+      const value = valueOf(this.#resource[at] as Attribute);
+      if (value.length > 0 && !IDENTIFYING.includes(key)) attributes.set(key, UTF8.decode(value));
+    }
+    const { name, isShared } = deriveInstance(attributes, promoteOtelResourceAttributes);
+    this.#isShared = isShared;
+    return Buffer.from(name);
+  }
+
+  /** For the following points: when their total began, or 0 if they have none. */
+  setStart(startMs: number): void {
+    this.#startMs = this.#isShared ? startMs : 0;
   }
 
   setScope({ name, version, schemaUrl, attributes = [] }: Scope): void {
     if (!this.#limits.otelPromoteScopeMetadata) return;
     const labels = new Map(this.#identity);
     const set = (key: string, value: Uint8Array): void => {
+      if (value.length === 0) return;
       const { label } = this.#named(`otel_scope_${key}`);
       labels.set(label, this.encoded(label, value));
     };
-    if (name.end > name.start) {
-      for (const one of attributes) set(this.#reader.text(one.key), valueOf(one));
-      set("name", this.#reader.slice(name));
-      set("version", this.#reader.slice(version));
-      set("schema_url", this.#reader.slice(schemaUrl));
-    }
+    for (const one of attributes) set(this.#reader.text(one.key), valueOf(one));
+    set("name", this.#reader.slice(name));
+    set("version", this.#reader.slice(version));
+    set("schema_url", this.#reader.slice(schemaUrl));
     this.#overriding = labels;
     this.#plan = undefined;
   }
@@ -129,10 +154,11 @@ export class LabelTranslator {
   /** All labels of a point but the metric name. */
   writePoint(out: ProtoWriter, attributes: readonly Attribute[]): void {
     if (this.#plan === undefined || !this.#haveSameKeys(this.#plan.attributes, attributes)) {
-      const keys = attributes.map((attribute) => this.#keyOf(attribute));
+      const keys = this.#keysBeside(this.#overriding, attributes);
       this.#plan = planOf(attributes, keys, this.#overriding, this.#promoted);
     }
     writePlanned(out, this.#reader, this.#plan, attributes);
+    this.#writeStart(out);
   }
 
   /** Whether the point written last has a label `le` or `quantile`. */
@@ -141,7 +167,7 @@ export class LabelTranslator {
   }
 
   writePointWithout(out: ProtoWriter, attributes: readonly Attribute[], label: string): void {
-    const keys = attributes.map((attribute) => this.#keyOf(attribute));
+    const keys = this.#keysBeside(this.#overriding, attributes);
     const overriding = new Map(this.#overriding).set(label, new Uint8Array(0));
     writePlanned(
       out,
@@ -149,6 +175,11 @@ export class LabelTranslator {
       planOf(attributes, keys, overriding, this.#promoted),
       attributes,
     );
+    this.#writeStart(out);
+  }
+
+  #writeStart(out: ProtoWriter): void {
+    if (this.#startMs > 0) writeLabel(out, START_LABEL, Buffer.from(String(this.#startMs)));
   }
 
   /** The labels of the resource's `target_info` but the metric name. Undefined without attributes, or without job and instance. */
@@ -162,7 +193,7 @@ export class LabelTranslator {
       (key) => this.#limits.otelKeepIdentifyingResourceAttributes || describes(key),
     );
     const attributes = this.#resource.filter((_, at) => isKept[at]);
-    const keys = all.filter((_, at) => isKept[at]);
+    const keys = this.#keysBeside(this.#identity, attributes);
     this.#scratch.length = 0;
     writePlanned(
       this.#scratch,
@@ -177,6 +208,15 @@ export class LabelTranslator {
     this.#scratch.length = 0;
     writeLabel(this.#scratch, Buffer.from(name), value);
     return Buffer.from(this.#scratch.written);
+  }
+
+  /** Points may differ only in an attribute whose name is taken. */
+  #keysBeside(taken: EncodedLabels, attributes: readonly Attribute[]): Key[] {
+    return attributes.map((attribute) => {
+      const key = this.#keyOf(attribute);
+      const isRenamed = taken.has(key.label) && this.#limits.otelDistinctSeriesEnabled;
+      return isRenamed ? this.#named(`exported_${key.label}`) : key;
+    });
   }
 
   #keyOf(attribute: Attribute): Key {

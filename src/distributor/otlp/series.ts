@@ -9,11 +9,12 @@ import { writeCustomBuckets, writeExponential } from "./histograms.ts";
 import { CACHE_ENTRIES_MAX, type LabelTranslator } from "./labels.ts";
 import { boundText } from "./names.ts";
 
-/** As in Mimir, an older start time is no news: the series has been sent before. */
-const START_AGE_MAX_MS = 300_000;
+/** The decoder ignores older start times, as it does those of remote write. */
+const START_AGE_MAX_MS = 3_600_000;
 /** Most series are longer than 127 bytes. */
 const SERIES_LENGTH_BYTES = 2;
 const NO_EXEMPLARS: readonly Exemplar[] = [];
+const NO_TIMES: readonly number[] = [];
 
 export interface Family {
   readonly kind: MetricKind;
@@ -48,6 +49,7 @@ export class SeriesWriter {
   /** Where the current point's labels stand in the output, once its first series is written. */
   #labelsStart = -1;
   #labelsEnd = 0;
+  #earlierMs = NO_TIMES;
 
   constructor(reader: ProtoReader, out: ProtoWriter, labels: PointLabels, limits: OtlpLimits) {
     this.#reader = reader;
@@ -63,8 +65,10 @@ export class SeriesWriter {
     );
   }
 
-  write(family: Family, point: DataPoint): void {
+  /** The point's values also get a sample at each of `earlierMs`. */
+  write(family: Family, point: DataPoint, earlierMs = NO_TIMES): void {
     this.#labelsStart = -1;
+    this.#earlierMs = earlierMs;
     const exemplars =
       point.exemplars.length === 0
         ? NO_EXEMPLARS
@@ -84,6 +88,7 @@ export class SeriesWriter {
   /** The point's value alone, whatever its kind. */
   writeFloat(family: Family, point: DataPoint): void {
     this.#labelsStart = -1;
+    this.#earlierMs = NO_TIMES;
     this.#total(family, point, "", point.value ?? 0);
   }
 
@@ -97,12 +102,17 @@ export class SeriesWriter {
 
   #native(family: Family, point: DataPoint, exemplars: readonly Exemplar[]): void {
     const opened = this.#open(family, point, "");
+    for (const timeMs of this.#earlierMs) this.#histogram(family, { ...point, timeMs });
+    this.#histogram(family, point);
+    this.#close(opened, family, point, exemplars);
+  }
+
+  #histogram(family: Family, point: DataPoint): void {
     const histogram = this.#out.open(4);
     const write = family.kind === "histogram" ? writeCustomBuckets : writeExponential;
     write(this.#out, point, family.isDelta);
     this.#out.close(histogram);
     this.samples++;
-    this.#close(opened, family, point, exemplars);
   }
 
   #classic(family: Family, point: DataPoint, exemplars: readonly Exemplar[]): void {
@@ -166,8 +176,9 @@ export class SeriesWriter {
   }
 
   #sample(point: DataPoint, value: number): void {
+    for (const timeMs of this.#earlierMs) writeSample(this.#out, timeMs, value, false);
     writeSample(this.#out, point.timeMs, value, point.isStale);
-    this.samples++;
+    this.samples += 1 + this.#earlierMs.length;
   }
 
   #close(opened: number, family: Family, point: DataPoint, exemplars: readonly Exemplar[]): void {

@@ -67,7 +67,7 @@ const METADATA_TYPES = { unknown: 0, counter: 1, gauge: 2, histogram: 3, summary
 
 const TOO_LONG = `is longer than ${ITEM_BYTES_MAX} bytes`;
 const DELTA =
-  "it has delta temporality. Have it converted to cumulative with -distributor.otel-convert-deltas-to-cumulative (otel_convert_deltas_to_cumulative for one tenant), export cumulative metrics (OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE=cumulative, or the Collector's deltatocumulative processor), or store the deltas as they are with -distributor.otel-native-delta-ingestion";
+  "it has delta temporality, and -distributor.otel-convert-deltas-to-cumulative (otel_convert_deltas_to_cumulative for one tenant) is off. Turn that on, export cumulative metrics (OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE=cumulative), or store the deltas as they are with -distributor.otel-native-delta-ingestion";
 
 type Problem = readonly [reason: string, text: string];
 
@@ -177,6 +177,8 @@ class Translator {
     for (const { value } of point.exemplars) {
       if (value === undefined) this.#omit(metric, 0, ["exemplar", "an exemplar has no value"]);
     }
+    const isTotal = family.kind !== "gauge" && metric.temporality !== TEMPORALITY.delta;
+    this.#labels.setStart(isTotal ? point.startMs : 0);
     if (isConverted) {
       this.#deltas ??= new RequestDeltas(this.#reader, this.#labels, this.#options);
       this.#deltas.add(family, point, { span, ...source });
@@ -231,8 +233,7 @@ class Translator {
     const reader = this.#reader;
     const { isMonotonic } = metric;
     const isDelta =
-      metric.temporality === TEMPORALITY.delta &&
-      !this.#options.limits.otelConvertDeltasToCumulative;
+      metric.temporality === TEMPORALITY.delta && this.#options.limits.otelNativeDeltaIngestion;
     const [name, unit] = [reader.text(metric.name), reader.text(metric.unit)];
     const help = reader.text(metric.description);
     const key = `${kind} ${isMonotonic} ${isDelta} ${name.length} ${unit.length} ${name}${unit}${help}`;

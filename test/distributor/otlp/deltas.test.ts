@@ -143,14 +143,14 @@ test("exponential histograms of any scales add up to at most 160 buckets, and th
   );
 });
 
-test("a histogram whose counts disagree, or whose buckets no float can reach, is not added", () => {
+test("a histogram is added whatever its count, unless no float can reach its buckets", () => {
   const problem = (count: number, offset: number): string =>
     deltaProblem(
       "exponentialHistogram",
       true,
       distribution({ count, scale: 0, positive: { offset, counts: [1] } }),
     ) ?? "";
-  assert.match(problem(2, 0), /hold 1 observations, and its count is 2/);
+  assert.equal(problem(2, 0), "");
   assert.match(problem(1, 2 ** 29), /beyond the range/);
 });
 

@@ -5,7 +5,6 @@ import { setImmediate } from "node:timers/promises";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 import {
   attributes,
-  DELTA,
   decodeOtlpAnswer,
   encodeOtlp,
   nanos,
@@ -37,9 +36,9 @@ const request = (...metrics: object[]): object => ({
   resourceMetrics: [resourceMetrics({}, metrics)],
 });
 const GOOD = gauge("good", point());
-const DELTAS = {
-  name: "delta",
-  sum: { aggregationTemporality: DELTA, dataPoints: [point(), point({ a: "b" })] },
+const UNTYPED = {
+  name: "untyped",
+  sum: { dataPoints: [point(), point({ a: "b" })] },
 };
 const TOO_LONG = gauge("long", point({ a: "x".repeat(3000) }));
 
@@ -107,12 +106,12 @@ for (const type of ["application/x-protobuf", "application/json"]) {
 
   test(`${type}: partial success counts and names what was lost`, async (t) => {
     const { post, stored, metric } = setUp(t);
-    const { status, partialSuccess } = await post(request(DELTAS, GOOD, TOO_LONG));
+    const { status, partialSuccess } = await post(request(UNTYPED, GOOD, TOO_LONG));
     assert.equal(status, 200);
     assert.equal(partialSuccess?.rejectedDataPoints, "3");
     assert.match(
       partialSuccess.errorMessage,
-      /^2 data points rejected, first in metric "delta": it has delta.*label-value-too-long/,
+      /^2 data points rejected, first in metric "untyped": its aggregation temporality.*label-value-too-long/,
     );
     assert.equal(stored().length, 1);
     assert.equal(await metric("cortex_discarded_samples_total", { reason: "otlp_parse_error" }), 2);
@@ -121,7 +120,7 @@ for (const type of ["application/x-protobuf", "application/json"]) {
   test(`${type}: 400 if nothing is stored`, async (t) => {
     const { post } = setUp(t);
     for (const [bad, text] of [
-      [DELTAS, /delta temporality/],
+      [UNTYPED, /temporality is not set/],
       [TOO_LONG, /label-value-too-long/],
     ] as const) {
       const answer = await post(request(bad));
@@ -197,7 +196,7 @@ for (const type of ["application/x-protobuf", "application/json"]) {
   test(`${type}: passing failures get a status that OTLP clients retry`, async (t) => {
     const { post, ingester, setLimits } = setUp(t);
     const outcome = async (): Promise<unknown[]> => {
-      const { status, code, retryAfter } = await post(request(GOOD, DELTAS));
+      const { status, code, retryAfter } = await post(request(GOOD, UNTYPED));
       return [status, code, retryAfter !== undefined];
     };
     ingester.failure = new OpError("ingester-timeout", "slow");

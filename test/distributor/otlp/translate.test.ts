@@ -3,6 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import protobuf from "protobufjs";
 import {
+  type Attributes,
   attributes,
   CUMULATIVE,
   DELTA,
@@ -119,7 +120,7 @@ test("attributes, job, instance, promotion and target_info", () => {
   assert.deepEqual(
     run(request, { promoteOtelResourceAttributes: ["zone", "k8s.pod", "absent"] }).lines,
     [
-      "a_b a_b=1;2 instance=7 job=shop/api k8s_pod=p n=5 zone=own 1",
+      "a_b a_b=1;2 exported_job=lost instance=7 job=shop/api k8s_pod=p n=5 zone=own 1",
       "a_b instance=7 job=shop/api k8s_pod=p zone=z 1",
       "target_info instance=7 job=shop/api k8s_pod=p zone=z 1",
     ],
@@ -128,6 +129,7 @@ test("attributes, job, instance, promotion and target_info", () => {
     run(request, {
       otelTranslationStrategy: "NoTranslation",
       otelKeepIdentifyingResourceAttributes: true,
+      otelDistinctSeriesEnabled: false,
     }).lines,
     [
       "a.b a.b=1 a_b=2 instance=7 job=shop/api n=5 zone=own 1",
@@ -135,6 +137,45 @@ test("attributes, job, instance, promotion and target_info", () => {
       "target_info instance=7 job=shop/api k8s.pod=p service.instance.id=7 service.name=api service.namespace=shop zone=z 1",
     ],
   );
+});
+
+test("a missing instance comes from the pod, container or host, the pid, and a hash of the rest", () => {
+  const labels = (resource: Attributes): string =>
+    run([resourceMetrics(resource, [gauge("m", {})])], {
+      promoteOtelResourceAttributes: ["zone"],
+    }).lines[0]?.slice(2, -2) ?? "";
+  const pod = { "k8s.namespace.name": "n", "k8s.pod.name": "p", "k8s.container.name": "c" };
+  const pid = { "process.pid": { intValue: 7 } };
+  for (const [resource, expected] of [
+    [pod, "instance=n.p.c"],
+    [{ ...pod, ...pid }, "instance=n.p.c:7"],
+    [{ ...pod, "service.instance.id": "i" }, "instance=i"],
+    [{ "container.id": "ab", ...pid }, "instance=ab:7"],
+    [{ "host.name": "h", ...pid, "telemetry.sdk.version": "1", empty: "" }, "instance=h:7"],
+    [{ "host.name": "h", "container.name": "c", zone: "z" }, "instance=h/c zone=z"],
+    [{ "service.name": "s" }, "job=s"],
+  ] as const) {
+    assert.equal(labels(resource), expected);
+  }
+  const [first, reordered, other] = [
+    { ...pod, "k8s.cluster.name": "a", "host.name": "h" },
+    { "host.name": "h", "k8s.cluster.name": "a", ...pod },
+    { ...pod, "k8s.cluster.name": "b", "host.name": "h" },
+  ].map(labels);
+  assert.match(first ?? "", /^instance=n\.p\.c#[0-9a-f]{10}$/);
+  assert.equal(reordered, first);
+  assert.notEqual(other, first);
+});
+
+test("the start time is a label only of totals from an SDK that does not name its process", () => {
+  const point = { asInt: 1, startTimeUnixNano: nanos(T - 5) };
+  const lines = (resource: Attributes): string[] =>
+    run([resourceMetrics(resource, [of("sum", point), gauge("g", point)])]).lines.slice(0, 2);
+  const sdk = { "telemetry.sdk.name": "opentelemetry" };
+  assert.deepEqual(lines(sdk), [`m otel_start_time=${T - 5} 1`, "g 1"]);
+  assert.deepEqual(lines({}), ["m 1", "g 1"]);
+  assert.equal(lines({ ...sdk, "service.instance.id": "i" })[0], "m instance=i 1");
+  assert.equal(lines({ ...sdk, "host.name": "h", "process.pid": "1" })[0], "m instance=h:1 1");
 });
 
 test("a resource that comes twice has one target_info, in order of time", () => {
@@ -217,14 +258,17 @@ test("an exemplar's ids win over attributes of their name, which are kept where 
   ]);
 });
 
-test("scope labels, if asked for", () => {
+test("scope labels, unless they are turned off", () => {
   const scope = { name: "lib", version: "1", attributes: attributes({ "a.b": "c", name: "lost" }) };
   const scopeMetrics = [
     { scope, schemaUrl: "u", metrics: [gauge("m", {})] },
     { metrics: [gauge("n", {})] },
   ];
-  assert.deepEqual(run([{ scopeMetrics }]).lines, ["m 1", "n 1"]);
-  assert.deepEqual(run([{ scopeMetrics }], { otelPromoteScopeMetadata: true }).lines, [
+  assert.deepEqual(run([{ scopeMetrics }], { otelPromoteScopeMetadata: false }).lines, [
+    "m 1",
+    "n 1",
+  ]);
+  assert.deepEqual(run([{ scopeMetrics }]).lines, [
     "m otel_scope_a_b=c otel_scope_name=lib otel_scope_schema_url=u otel_scope_version=1 1",
     "n 1",
   ]);
@@ -399,7 +443,7 @@ test("exemplars go to their bucket, and keep their ids if the attributes are too
   );
 });
 
-test("metadata once for each family, and recent start times of counters if asked for", () => {
+test("metadata once for each family, and recent start times of counters", () => {
   const started = (agoMs: number): object => ({ asInt: 1, startTimeUnixNano: nanos(T - agoMs) });
   const counter = (agoMs: number): object => ({
     ...of("sum", started(agoMs), { isMonotonic: true }),
@@ -408,13 +452,12 @@ test("metadata once for each family, and recent start times of counters if asked
   });
   const metrics = [
     counter(1000),
-    counter(300_001),
+    counter(3_600_001),
     counter(0),
     of("sum", started(1000)),
     gauge("g", started(1000)),
   ];
   const { series, metadata } = runMetrics(metrics, {
-    otelCreatedTimestampZeroIngestionEnabled: true,
     otelMetricSuffixesEnabled: true,
   });
   assert.deepEqual(
@@ -426,7 +469,8 @@ test("metadata once for each family, and recent start times of counters if asked
     { type: 2, name: "m", help: "", unit: "" },
     { type: 2, name: "g", help: "", unit: "" },
   ]);
-  assert.equal(runMetrics(metrics).series[0]?.created, 0n);
+  const withoutZeros = runMetrics(metrics, { otelCreatedTimestampZeroIngestionEnabled: false });
+  assert.equal(withoutZeros.series[0]?.created, 0n);
 });
 
 test("a point that cannot be translated is named, and the others are kept", () => {
@@ -453,7 +497,9 @@ test("a point that cannot be translated is named, and the others are kept", () =
     [of("exponentialHistogram", { count: "9007199254740993" }), /exceed 2\^53/],
   ];
   for (const [bad, text] of cases) {
-    const { lines, omissions } = runMetrics([bad, gauge("good", {}), bad]);
+    const { lines, omissions } = runMetrics([bad, gauge("good", {}), bad], {
+      otelConvertDeltasToCumulative: false,
+    });
     assert.deepEqual(lines, ["good 1"]);
     assert.deepEqual(
       omissions.map(({ points }) => points),

@@ -33,6 +33,9 @@ export interface Converted {
   readonly hasStoredBefore?: boolean;
 }
 
+/** `body` is a remote write request. Of its samples, `repeatedSamples` stand for no point. */
+type PushTotals = (body: Buffer, repeatedSamples: number) => Promise<PushOutcome>;
+
 /** Behind earlier requests for the same streams. */
 export const WAIT_MAX_MS = 5_000;
 const STREAMS_PER_TURN = 1_000;
@@ -57,12 +60,8 @@ export class DeltaConverter {
     });
   }
 
-  /** `push` stores the totals, given as a remote write request. Requests that share a stream run one after the other. */
-  async convert(
-    tenant: string,
-    deltas: RequestDeltas,
-    push: (body: Buffer) => Promise<PushOutcome>,
-  ): Promise<Converted> {
+  /** Requests that share a stream run one after the other. */
+  async convert(tenant: string, deltas: RequestDeltas, push: PushTotals): Promise<Converted> {
     const { clock, distributor } = this.#deps;
     // With a margin, since time passes until it is checked.
     const validFromMs = Math.max(1, distributor.validTimesOf(tenant).minTimeMs + WAIT_MAX_MS);
@@ -90,7 +89,7 @@ export class DeltaConverter {
     tenant: string,
     deltas: RequestDeltas,
     { batch, streams, keys }: Probed & { readonly keys: readonly string[] },
-    push: (body: Buffer) => Promise<PushOutcome>,
+    push: PushTotals,
   ): Promise<Converted> {
     const last = batch.seriesCount === 0 ? [] : await this.#deps.lastSamples(tenant, batch);
     const writer = deltas.newWriter();
@@ -116,7 +115,7 @@ export class DeltaConverter {
       }
       if ((at + 1) % STREAMS_PER_TURN === 0) await this.#deps.pause();
     }
-    const outcome = await push(writer.body());
+    const outcome = await push(writer.body(), writer.repeatedSamples());
     const isUnsent =
       outcome.kind === "rate-limited" || (outcome.kind === "invalid" && !outcome.counts);
     if (isUnsent) return { outcome, omission };

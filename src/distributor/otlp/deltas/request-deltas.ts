@@ -9,7 +9,7 @@ import { ProtoWriter } from "../../../wire/otlp/proto-writer.ts";
 import type { Scope } from "../../../wire/otlp/request.ts";
 import type { LabelTranslator } from "../labels.ts";
 import { type Family, type PointLabels, SeriesWriter } from "../series.ts";
-import type { DeltaPoint, DeltaStream, Sample } from "./stream.ts";
+import { type DeltaPoint, type DeltaStream, REPEATS, type Sample } from "./stream.ts";
 import { sumTotal } from "./totals.ts";
 
 export interface RequestStream extends DeltaStream {
@@ -27,6 +27,8 @@ export interface StreamWriter {
   write(stream: RequestStream, samples: readonly Sample[]): void;
   /** One float in its series. Of a classic histogram: in `_sum`, `_count` and the last bucket, since relabelling may keep only one. */
   writeProbe(stream: RequestStream, timeMs: number, value: number): void;
+  /** Samples so far that only repeat a total before a delta. */
+  repeatedSamples(): number;
   /** A remote write request. */
   body(): Buffer;
 }
@@ -40,6 +42,10 @@ interface Options {
 /** Unlike other points, these are all in memory at once. */
 const HELD_BYTES_MAX = 64 * 2 ** 20;
 const POINT_BYTES = 512;
+/** Of one request. With more series than fit, each gets fewer repeats. */
+const REPEATED_BYTES_MAX = 32 * 2 ** 20;
+const FLOAT_BYTES = 18;
+const NATIVE_BYTES = 64;
 
 export class RequestDeltas {
   readonly #reader: ProtoReader;
@@ -51,6 +57,8 @@ export class RequestDeltas {
   readonly #occurrences = new Map<number, number>();
   #source: { readonly scope: Scope; readonly digest: Buffer } | undefined;
   #heldBytes = 0;
+  /** An estimate, for one sample in each series. */
+  #sampleBytes = 0;
 
   constructor(reader: ProtoReader, labels: LabelTranslator, options: Options) {
     this.#reader = reader;
@@ -87,6 +95,10 @@ export class RequestDeltas {
         : undefined;
       stream = { key, family, points: [], labels, bucketLabels };
       this.#streams.set(key, stream);
+      if (family.kind === "sum") this.#sampleBytes += FLOAT_BYTES;
+      else if (this.#formOf(family) === "classic") this.#sampleBytes += FLOAT_BYTES * (buckets + 2);
+      // A total has more buckets than one delta.
+      else this.#sampleBytes += NATIVE_BYTES + 10 * Math.max(buckets, 16);
     }
     // Senders that differ only in attributes that are no labels add to one stream.
     const bytes = [this.#digestOf(resource, scope), Buffer.from(key), this.#reader.slice(span)];
@@ -118,13 +130,18 @@ export class RequestDeltas {
       timeMs,
       isStale,
     });
+    const repeats = Math.min(REPEATS, Math.ceil(REPEATED_BYTES_MAX / this.#sampleBytes));
+    let repeatedSamples = 0;
     return {
       write: (stream, samples) => {
         current = stream;
         for (const sample of samples) {
           const exemplars =
             sample === samples.at(-1) ? stream.points.flatMap(({ point }) => point.exemplars) : [];
-          series.write(stream.family, { ...pointOf(sample), exemplars });
+          const earlierMs = sample.endsPause ? timesBefore(sample.timeMs, repeats - 1) : undefined;
+          const before = series.samples;
+          series.write(stream.family, { ...pointOf(sample), exemplars }, earlierMs);
+          if (sample.endsPause) repeatedSamples += series.samples - before;
         }
       },
       writeProbe: (stream, timeMs, value) => {
@@ -136,6 +153,7 @@ export class RequestDeltas {
           series.write(stream.family, { ...point, distribution });
         }
       },
+      repeatedSamples: () => repeatedSamples,
       body: () => out.written,
     };
   }
@@ -167,6 +185,10 @@ export class RequestDeltas {
     }
     return this.#source.digest;
   }
+}
+
+function timesBefore(lastMs: number, count: number): number[] {
+  return Array.from({ length: count }, (_, at) => lastMs - count + at);
 }
 
 /** Neither the order of attributes nor an empty one makes another series. */

@@ -21,6 +21,8 @@ export interface Sample {
   readonly isStale?: boolean;
   /** A zero, from which the following samples count. */
   readonly isStart?: boolean;
+  /** It is the last of the repeats that end a pause. */
+  readonly endsPause?: boolean;
 }
 
 /** The last sample that the ingesters have. The value of a native histogram is NaN. */
@@ -67,11 +69,15 @@ const REMEMBERED_MS = 10 * 60_000;
 const REMEMBERED_POINTS_MIN = 64;
 const REMEMBERED_POINTS_MAX = 1_024;
 const REMEMBERED_PUSHES_MAX = 64;
-/** After such a pause the old total is repeated, since `increase` needs a sample before the new one. */
-const PAUSE_MS = 30_000;
-const INTERVAL_MAX_MS = 5 * 60_000;
-/** For a point without a plausible start. The SDKs' default. */
-const USUAL_INTERVAL_MS = 60_000;
+/** More than the SDKs' default interval of a minute. */
+const PAUSE_MS = 90_000;
+/**
+ * After a pause the old total is repeated before the delta. `increase` needs one such sample, but it extrapolates by the mean
+ * distance between samples: with one it doubles a lone delta, and with 20 it adds 5 %. They are 1 ms apart, so a window has all or none.
+ */
+export const REPEATS = 20;
+/** A window that starts within this time before the delta misses it. */
+const REPEATS_LEAD_MS = 3_000;
 
 export function advance(
   before: StreamState | undefined,
@@ -107,10 +113,10 @@ export function advance(
       continue;
     }
     const base = total !== undefined && haveSameBounds(total, point) ? total : zeroFor(point);
-    const [isStart, startMs] = [base !== total, startOf(point)];
-    if (isCounter && (isStart || startMs - lastMs >= PAUSE_MS)) {
-      lastMs = Math.max(startMs, lastMs + 1);
-      samples.push({ timeMs: lastMs, total: base, isStart });
+    const [isStart, endsPause] = [base !== total, point.timeMs - lastMs > PAUSE_MS];
+    if (isCounter && (isStart || endsPause)) {
+      lastMs = endsPause ? Math.max(REPEATS, point.timeMs - REPEATS_LEAD_MS) : lastMs + 1;
+      samples.push({ timeMs: lastMs, total: base, isStart, endsPause });
     }
     total = add(kind, base, point);
     // Stored totals cannot be changed, so a late delta counts just after them.
@@ -178,12 +184,6 @@ function isOwn(
   const sent = unconfirmed.find((sample) => sample.timeMs === timeMs);
   if (sent === undefined) return timeMs <= (ownMs[0] as number) || ownMs.includes(timeMs);
   return kind !== "sum" || sent.isStale === true || sent.total.value === value;
-}
-
-function startOf({ startMs, timeMs }: DataPoint): number {
-  const intervalMs = timeMs - startMs;
-  const isPlausible = intervalMs > 0 && intervalMs <= INTERVAL_MAX_MS;
-  return isPlausible ? startMs : Math.max(1, timeMs - USUAL_INTERVAL_MS);
 }
 
 /** A total includes those before it, so only the first and last sample since each reset are needed. */

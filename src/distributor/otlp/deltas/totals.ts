@@ -1,6 +1,7 @@
 /** Adds a delta point to a running total. Totals are never changed in place. */
 import type { Buckets, DataPoint } from "../../../wire/otlp/data-point.ts";
 import type { MetricKind } from "../../../wire/otlp/request.ts";
+import { inBuckets } from "../histograms.ts";
 
 export type Total = Pick<DataPoint, "value" | "distribution">;
 
@@ -54,14 +55,7 @@ export function deltaProblem(
   if (kind === "sum") {
     return isCounter && value < 0 ? `a monotonic sum has the negative delta ${value}` : undefined;
   }
-  const { count, zeroCount, positive, negative, scale } = distribution;
-  const counted = [positive, negative]
-    .flatMap(({ counts }) => counts)
-    .reduce((sum, one) => sum + one, zeroCount);
-  const hasOnlyCount = kind === "histogram" && positive.counts.length === 0;
-  if (counted !== count && !hasOnlyCount) {
-    return `its buckets hold ${counted} observations, and its count is ${count}`;
-  }
+  const { positive, negative, scale } = distribution;
   if (kind === "histogram") return undefined;
   const isInRange = [positive, negative]
     .flatMap((buckets) => rangeOf([trimmed(buckets)], () => 0) ?? [])
@@ -84,7 +78,7 @@ export function add(kind: MetricKind, total: Total, delta: Total): Total {
   const positive = [own.positive, trimmed(other.positive)];
   const negative = [own.negative, trimmed(other.negative)];
   // SDKs give any scale to a point without buckets.
-  let scale = other.count === other.zeroCount ? own.scale : Math.min(own.scale, other.scale);
+  let scale = inBuckets(other) === other.zeroCount ? own.scale : Math.min(own.scale, other.scale);
   const shiftOf = (at: number): number => (scales[at] as number) - scale;
   const fits = (parts: readonly Buckets[]): boolean => {
     const [low, high] = rangeOf(parts, shiftOf) ?? [0, 0];

@@ -1,0 +1,341 @@
+/** OTLP with no setting changed, from the OpenTelemetry SDK where it can make the data. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { OTLPMetricExporter as JsonExporter } from "@opentelemetry/exporter-metrics-otlp-http";
+import { OTLPMetricExporter as ProtobufExporter } from "@opentelemetry/exporter-metrics-otlp-proto";
+import { defaultResource, resourceFromAttributes } from "@opentelemetry/resources";
+import {
+  AggregationTemporality,
+  AggregationType,
+  MeterProvider,
+  MetricReader,
+} from "@opentelemetry/sdk-metrics";
+import {
+  attributes,
+  CUMULATIVE,
+  DELTA,
+  encodeOtlp,
+  nanos,
+  resourceMetrics,
+} from "../../e2e/harness/otlp.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+import { during, newApp, portOf } from "./app-fixture.ts";
+
+const MINUTE_MS = 60_000;
+const TENANT = { "x-scope-orgid": "t" };
+
+class ManualReader extends MetricReader {
+  protected async onForceFlush(): Promise<void> {}
+  protected async onShutdown(): Promise<void> {}
+}
+
+/** The senders' clock starts `agoMinutes` before Muninn's. */
+async function setUp(t: TestContext, agoMinutes = 25) {
+  const [clock, disk] = [new TestClock(), new MemoryFileSystem()];
+  const start = async () => {
+    const fixture = newApp({ disk, machine: { clock } });
+    await during(clock, fixture.app.start());
+    return fixture;
+  };
+  let running = await start();
+  let nowMs = clock.nowMs() - agoMinutes * MINUTE_MS;
+  t.mock.method(Date, "now", () => nowMs);
+  const values = async (query: string, laterMs = 0): Promise<number[]> => {
+    const response = running.server.app.inject({
+      url: "/prometheus/api/v1/query",
+      query: { query, time: String((nowMs + laterMs) / 1000) },
+      headers: TENANT,
+    });
+    const answer = await during(clock, response);
+    assert.equal(answer.statusCode, 200, answer.body);
+    const { result } = answer.json<{ data: { result: { value: [number, string] }[] } }>().data;
+    return result.map(({ value }) => Number(value[1]));
+  };
+  return {
+    values,
+    wait: (ms: number): void => void (nowMs += ms),
+    assertAbout: async (query: string, expected: number, laterMs = 0): Promise<void> => {
+      const [value = Number.NaN, ...others] = await values(query, laterMs);
+      const isNear = Math.abs(value / expected - 1) < 0.1 && others.length === 0;
+      assert.ok(isNear, `${query}, ${laterMs} ms later: ${value} instead of ${expected}`);
+    },
+    restart: async (): Promise<void> => {
+      await during(clock, running.app.stop());
+      running = await start();
+    },
+    /** The status, and the text of what was rejected. */
+    post: async (...resources: object[]): Promise<string> => {
+      const response = running.server.app.inject({
+        method: "POST",
+        url: "/otlp/v1/metrics",
+        payload: encodeOtlp({ resourceMetrics: resources }),
+        headers: { ...TENANT, "content-type": "application/x-protobuf" },
+      });
+      const { statusCode, body } = await during(clock, response);
+      return `${statusCode} ${body}`.trim();
+    },
+    /** Instruments named "native" are exponential histograms. */
+    process: (resource = {}, { isDelta = false, isJson = false } = {}) => {
+      const reader = new ManualReader({
+        aggregationTemporalitySelector: () =>
+          isDelta ? AggregationTemporality.DELTA : AggregationTemporality.CUMULATIVE,
+      });
+      const provider = new MeterProvider({
+        resource: defaultResource().merge(resourceFromAttributes(resource)),
+        readers: [reader],
+        views: [
+          {
+            instrumentName: "native",
+            aggregation: { type: AggregationType.EXPONENTIAL_HISTOGRAM },
+          },
+        ],
+      });
+      const meter = provider.getMeter("app");
+      const counter = meter.createCounter("m");
+      const histograms = ["classic", "native"].map((name) => meter.createHistogram(name));
+      return {
+        provider,
+        record: (count: number): void => {
+          counter.add(count);
+          for (const one of histograms) for (let at = 0; at < count; at++) one.record(7);
+        },
+        send: async (attempts = 1): Promise<void> => {
+          const url = `http://127.0.0.1:${portOf(running.server)}/otlp/v1/metrics`;
+          const exporter = new (isJson ? JsonExporter : ProtobufExporter)({ url, headers: TENANT });
+          const collected = (await reader.collect()).resourceMetrics;
+          for (let attempt = 0; attempt < attempts; attempt++) {
+            const sent = new Promise((done) => exporter.export(collected, done));
+            assert.deepEqual(await during(clock, sent), { code: 0 });
+          }
+          await exporter.shutdown();
+        },
+      };
+    },
+  };
+}
+
+/** What `record` has counted, in each of its instruments. */
+function totalsOf(call: string, range: string): string[] {
+  return [
+    `sum(${call}(m[${range}]))`,
+    `sum(${call}(classic_count[${range}]))`,
+    `sum(${call}(classic_bucket{le="10"}[${range}]))`,
+    `histogram_count(sum(${call}(native[${range}])))`,
+  ];
+}
+
+const at = (startMs: number): object => ({
+  startTimeUnixNano: nanos(startMs),
+  timeUnixNano: nanos(Date.now()),
+});
+
+const sum = (aggregationTemporality: number, point: object, name = "m"): object => ({
+  name,
+  sum: { aggregationTemporality, isMonotonic: true, dataPoints: [point] },
+});
+
+const POD = { "k8s.namespace.name": "a", "k8s.pod.name": "p", "process.pid": 1 };
+
+for (const [name, first, second] of [
+  ["on one host", { "host.name": "h", "process.pid": 1 }, { "host.name": "h", "process.pid": 2 }],
+  ["in pods of one name", POD, { ...POD, "k8s.namespace.name": "b" }],
+  ["in one container, without a pid", { "container.id": "c" }, { "container.id": "c" }],
+  ["that say nothing about themselves", {}, {}],
+] as const) {
+  test(`two processes ${name} have their own series, which join target_info [slow]`, async (t) => {
+    const { process, wait, values, assertAbout } = await setUp(t);
+    const [old, young] = [process(first), process(second, { isJson: true })];
+    old.record(10_000);
+    for (let minute = 0; minute < 8; minute++) {
+      for (const one of [old, young]) {
+        one.record(60);
+        wait(MINUTE_MS / 2);
+        await one.send();
+      }
+    }
+    for (const query of totalsOf("rate", "5m")) await assertAbout(query, 2);
+    const joined = "m * on (job, instance) group_left (telemetry_sdk_language) target_info";
+    assert.deepEqual(await values(`sort(${joined})`), [480, 10_480]);
+  });
+}
+
+test("two libraries with one instrument name add up, and so do two versions of one", async (t) => {
+  const { process, values } = await setUp(t);
+  const { provider, send } = process();
+  provider.getMeter("a", "1").createCounter("calls").add(30);
+  provider.getMeter("b", "1").createCounter("calls").add(12);
+  await send();
+  assert.deepEqual(await values("sum(calls)"), [42]);
+  provider.getMeter("b", "2").createCounter("calls").add(100);
+  provider.getMeter("a", "1").createGauge("level").record(1);
+  provider.getMeter("b", "1").createGauge("level").record(2);
+  await send();
+  assert.deepEqual(await values('sum(calls{otel_scope_name="b"})'), [112]);
+  assert.deepEqual(await values("sum(level)"), [3]);
+});
+
+test("streams that differ only in a resource attribute, or in an attribute whose name is taken, stay apart [slow]", async (t) => {
+  const { post, values } = await setUp(t);
+  const point = (asInt: number, own = {}): object =>
+    sum(CUMULATIVE, { ...at(0), asInt, attributes: attributes(own) });
+  const named = { "service.name": "s", "service.instance.id": "i" };
+  const answer = await post(
+    resourceMetrics({ "postgresql.table.name": "a" }, [point(1)]),
+    resourceMetrics({ "postgresql.table.name": "b" }, [point(2)]),
+    resourceMetrics(named, [point(4, { job: "mail" }), point(8, { job: "print" })]),
+    resourceMetrics({ "host.name": "h" }, [
+      point(16, { instance: "x" }),
+      point(32, { instance: "y" }),
+    ]),
+  );
+  assert.equal(answer, "200");
+  assert.deepEqual(await values("sum(m)"), [63]);
+  assert.deepEqual(await values('m{job="s", exported_job="print"}'), [8]);
+});
+
+test("of two instruments whose names translate alike, the lost point is reported [slow]", async (t) => {
+  const { post } = await setUp(t);
+  const both = ["a.b", "a_b"].map((name, asInt) => sum(CUMULATIVE, { ...at(0), asInt }, name));
+  assert.match(await post(resourceMetrics({}, both)), /^200 .*duplicate-timestamp/s);
+});
+
+test("a first export counts, also when it is retried, and a restart of Muninn is no reset [slow]", async (t) => {
+  const { process, wait, values, assertAbout, restart } = await setUp(t);
+  const { record, send } = process({ "service.instance.id": "i" });
+  record(50);
+  for (let minute = 0; minute < 4; minute++) {
+    wait(MINUTE_MS);
+    await send(2);
+    if (minute === 1) await restart();
+  }
+  for (const query of totalsOf("increase", "5m")) await assertAbout(query, 50);
+  assert.deepEqual(await values("resets(m[1h]) + resets(native[1h])"), [0]);
+});
+
+test("a summary's first export counts, after a long interval too [slow]", async (t) => {
+  const { post, values } = await setUp(t);
+  const point = {
+    ...at(Date.now() - 10 * MINUTE_MS),
+    count: 50,
+    sum: 5,
+    quantileValues: [{ value: 3 }],
+  };
+  assert.equal(
+    await post(resourceMetrics({}, [{ name: "s", summary: { dataPoints: [point] } }])),
+    "200",
+  );
+  assert.deepEqual(await values("increase(s_count[15m])"), [50]);
+  assert.deepEqual(await values("min_over_time(s[15m])"), [3]);
+});
+
+for (const ageMinutes of [0, 20, 3000]) {
+  test(`a counter that is first seen ${ageMinutes} minutes after its start has no spike [slow]`, async (t) => {
+    const { post, wait, assertAbout } = await setUp(t);
+    const startMs = Date.now() - ageMinutes * MINUTE_MS;
+    for (let minute = 0; minute <= 4; minute++) {
+      const point = { ...at(startMs), asInt: 1e6 + 60 * minute };
+      assert.equal(await post(resourceMetrics({}, [sum(CUMULATIVE, point)])), "200");
+      if (minute < 4) wait(MINUTE_MS);
+    }
+    await assertAbout("rate(m[5m])", 1);
+  });
+}
+
+for (const quietMinutes of [2, 4, 23, 200]) {
+  test(`a lone delta counts once in every window, after ${quietMinutes} quiet minutes [slow]`, async (t) => {
+    const { process, wait, assertAbout, restart } = await setUp(t, quietMinutes + 20);
+    const { record, send } = process({}, { isDelta: true, isJson: quietMinutes === 4 });
+    for (const round of [1, 2]) {
+      record(1);
+      wait(round === 1 ? 2 : MINUTE_MS / 2);
+      await send(2);
+      for (const minutes of [1, 5, 15]) {
+        for (const laterMs of [0, 20_000, 0.9 * minutes * MINUTE_MS]) {
+          const hasBoth =
+            round === 2 && minutes * MINUTE_MS - laterMs > (quietMinutes + 0.5) * MINUTE_MS;
+          for (const query of totalsOf("increase", `${minutes}m`))
+            await assertAbout(query, hasBoth ? 2 : 1, laterMs);
+        }
+      }
+      if (round === 1) wait(quietMinutes * MINUTE_MS);
+      if (round === 1 && quietMinutes !== 23) await restart();
+    }
+    for (const query of totalsOf("increase", "4h")) await assertAbout(query, 2);
+  });
+}
+
+test("a lone delta counts once if it starts at the previous point [slow]", async (t) => {
+  const { post, wait, assertAbout } = await setUp(t, 30);
+  for (const minutes of [1, 23, 4]) {
+    const startMs = Date.now();
+    wait(minutes * MINUTE_MS);
+    assert.equal(
+      await post(resourceMetrics({}, [sum(DELTA, { ...at(startMs), asInt: 1 })])),
+      "200",
+    );
+    await assertAbout("increase(m[15m])", 1, 12 * MINUTE_MS);
+  }
+});
+
+for (const aggregationTemporality of [DELTA, CUMULATIVE]) {
+  test(`a histogram whose count differs from its buckets is counted, with temporality ${aggregationTemporality} [slow]`, async (t) => {
+    const { post, wait, values } = await setUp(t);
+    const isDelta = aggregationTemporality === DELTA;
+    const startMs = Date.now();
+    for (const [count, bucket] of isDelta
+      ? [
+          [3, 2],
+          [1, 2],
+          [4, 3],
+        ]
+      : [
+          [3, 2],
+          [4, 4],
+          [8, 7],
+        ]) {
+      wait(MINUTE_MS);
+      const of = (fields: object): object => ({
+        aggregationTemporality,
+        dataPoints: [{ ...at(startMs), count, sum: 1, ...fields }],
+      });
+      const metrics = [
+        { name: "classic", histogram: of({ explicitBounds: [1], bucketCounts: [bucket, 0] }) },
+        { name: "native", exponentialHistogram: of({ positive: { bucketCounts: [bucket] } }) },
+      ];
+      assert.equal(await post(resourceMetrics({}, metrics)), "200");
+    }
+    assert.deepEqual(await values("classic_count"), [8]);
+    assert.deepEqual(await values("sort(classic_bucket)"), [7, 8]);
+    assert.deepEqual(await values("histogram_count(native)"), [8]);
+    assert.deepEqual(await values("resets(native[1h])"), [0]);
+  });
+}
+
+test("a backlog of deltas adds up behind newer samples, across a restart [slow]", async (t) => {
+  const { post, wait, restart, assertAbout } = await setUp(t, 0);
+  assert.equal(
+    await post(resourceMetrics({}, [sum(CUMULATIVE, { ...at(0), asInt: 1 }, "now")])),
+    "200",
+  );
+  wait(-25 * MINUTE_MS);
+  for (let minute = 0; minute < 6; minute++) {
+    wait(MINUTE_MS);
+    assert.equal(await post(resourceMetrics({}, [sum(DELTA, { ...at(0), asInt: 1 })])), "200");
+    if (minute === 2) await restart();
+  }
+  await assertAbout("increase(m[1h])", 6);
+});
+
+test("the repeats before deltas do not count against the rate limit [slow]", async (t) => {
+  const { post, values } = await setUp(t);
+  const explicitBounds = Array.from({ length: 15 }, (_, bound) => bound);
+  const dataPoints = Array.from({ length: 600 }, (_, id) => ({
+    ...at(0),
+    attributes: attributes({ id: `${id}` }),
+    ...{ count: 1, sum: 1, explicitBounds, bucketCounts: [...explicitBounds.map(() => 0), 1] },
+  }));
+  const histogram = { aggregationTemporality: DELTA, dataPoints };
+  assert.equal(await post(resourceMetrics({}, [{ name: "h", histogram }])), "200");
+  assert.deepEqual(await values("sum(h_count)"), [600]);
+});
