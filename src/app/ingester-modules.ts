@@ -41,7 +41,8 @@ export const ingesterModules: readonly Module<Parts>[] = [
       const isBucketRead = (): boolean =>
         isSingleProcess || (sharesBucket(context) && bucketGate.mismatch === undefined);
       const endMark = { file: volumeFiles(config).changingFile, bootId: machine.bootId };
-      const part: Ingester = new Ingester(ingesterOptions(config, endMark), {
+      const isReplicated = (): boolean => rings.weakestQuorum.copies > 1;
+      const part: Ingester = new Ingester(ingesterOptions(config, endMark, isReplicated), {
         ...machine,
         files: machine.fileSystem,
         logger: machine.logger.child({ component: "ingester" }),

@@ -63,6 +63,7 @@ export function distributorOptions(
 export function ingesterOptions(
   { ingester, tsdb }: Config,
   endMark?: EndMarkOptions,
+  isReplicated = (): boolean => false,
 ): IngesterOptions {
   const { wal } = ingester;
   return {
@@ -72,6 +73,7 @@ export function ingesterOptions(
       ...DEFAULT_WAL_OPTIONS,
       directory: wal.dir,
       endMark,
+      isReplicated,
       segmentBytes: wal.segmentSizeBytes,
       sync: wal.sync,
       syncIntervalMs: wal.syncIntervalMs,

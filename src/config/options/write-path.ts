@@ -126,17 +126,17 @@ export const ingesterOptions = {
       underDataDir: "wal",
       doc: "Directory of the write-ahead log, which all tenants share.",
     }),
-    sync: choice(["none", "interval", "commit"], {
+    sync: choice(["auto", "none", "interval", "commit"], {
       yaml: "ingester.wal.sync",
-      default: "interval",
+      default: "auto",
       basic: true,
-      doc: "When the WAL is fsynced. `none`: left to the operating system; a machine crash loses unflushed data, a process crash loses nothing. `interval`: every `sync_interval`; a machine crash loses at most that interval. `commit`: before each acknowledgement; nothing acknowledged is lost, at the cost of one fsync per group of pushes.",
+      doc: "When the WAL is fsynced. `auto`: `commit` where a push is acknowledged with one copy (a single process, or replication factor 1), and `interval` otherwise. `none`: left to the operating system; a machine crash loses unflushed data, a process crash loses nothing. `interval`: every `sync_interval`; a machine crash loses at most that interval. `commit`: before each acknowledgement; nothing acknowledged is lost, at the cost of one fsync per group of pushes.",
     }),
     syncIntervalMs: duration({
       yaml: "ingester.wal.sync_interval",
       default: "1s",
       min: 1,
-      doc: "Interval between WAL fsyncs with `sync: interval`.",
+      doc: "Interval between WAL fsyncs, where they do not precede each acknowledgement.",
     }),
     onCorruption: choice(["fail", "quarantine"], {
       yaml: "ingester.wal.on_corruption",

@@ -94,6 +94,11 @@ export class EndMark {
     return this.noteWritten(isBefore(this.#written, end) ? end : this.#written);
   }
 
+  /** Resolves when all that was noted so far is written. */
+  get idle(): Promise<unknown> {
+    return this.#writes.idle;
+  }
+
   sync(): Promise<void> {
     return this.#writes.run(() => this.#write({ mustSync: true }));
   }

@@ -60,7 +60,7 @@ interface Group extends PromiseWithResolvers<void> {
  * A write is retried at the same offset, over whatever part of it was written.
  *
  * After a failed fdatasync the kernel may have dropped the unsynced pages and report success the next time.
- * So what was not surely synced is still in memory (sync "interval" and "commit") and goes to a NEW segment,
+ * So what was not surely synced is still in memory (unless sync is "none") and goes to a NEW segment,
  * whose header says where the old one ends. docs/internals/decisions/0004-one-wal-per-process.md
  */
 export class WalWriter {
@@ -107,7 +107,7 @@ export class WalWriter {
     if (deps.owner !== undefined) this.#owner = this.#tenants.numberOf(deps.owner);
     this.#file = new SegmentFile(options.directory, deps, end);
     this.#segment = end.segment + 1;
-    if (options.sync === "interval") {
+    if (options.sync === "interval" || options.sync === "auto") {
       this.#syncTimer = every(deps.clock, options.syncIntervalMs, () => this.#syncInBackground());
     }
   }
@@ -263,12 +263,18 @@ export class WalWriter {
     this.#group = undefined;
     this.#groupInFlight = group;
     await this.#writeUntil(this.#pending.filled);
-    if (this.#endMark !== undefined && this.#file.isOpen) {
-      await this.#endMark.noteWritten(this.#file.endAt(this.#pending.written));
+    const { sync, isReplicated } = this.#options;
+    if (sync === "commit" || (sync === "auto" && isReplicated?.() !== true)) {
+      // One write of the end mark, after the sync, records both positions.
+      await this.#sync();
+      await this.#endMark?.idle;
+    } else {
+      if (this.#endMark !== undefined && this.#file.isOpen) {
+        await this.#endMark.noteWritten(this.#file.endAt(this.#pending.written));
+      }
+      if (sync === "none") this.#pending.release(this.#pending.written);
+      else this.#syncSoon();
     }
-    if (this.#options.sync === "commit") await this.#sync();
-    else if (this.#options.sync === "none") this.#pending.release(this.#pending.written);
-    else this.#syncSoon();
     this.#metrics.pendingBytes.set(this.pendingBytes);
     if (group === undefined) return;
     this.#groupInFlight = undefined;

@@ -30,7 +30,7 @@ limits:
 # error: 7:14: server.log_level: "verbose" is not one of debug, info, warn, error
 # error: 8:15: server.log_format: must be of type logfmt | json, not a list
 # error: 9:14: distributor: must be a mapping of keys to values
-# error: 12:11: ingester.wal.sync: must be of type none | interval | commit, not a mapping
+# error: 12:11: ingester.wal.sync: must be of type auto | none | interval | commit, not a mapping
 # error: 13:20: ingester.wal.sync_interval: "0.5ms" is not a whole number of milliseconds
 # error: 15:16: querier.max_samples: 0 must not be less than 1
 # error: 16:19: querier.max_concurrent: "2.5" is not a whole number
