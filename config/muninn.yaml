@@ -21,15 +21,6 @@ distributor:
   instance_limits:
     max_inflight_push_requests: 2000
 
-ingester:
-  wal:
-    # none: the operating system decides; a machine crash loses unflushed data.
-    # interval: a machine crash loses at most sync_interval.
-    # commit: before each acknowledgement; loses nothing, costs one fsync per group of pushes.
-    # A crash of the process alone loses nothing acknowledged with any of them.
-    sync: interval
-    sync_interval: 1s
-
 blocks_storage:
   tsdb:
     retention_period: 13h # of the local copy only; older data is read from the bucket
@@ -52,4 +43,3 @@ limits:
   ingestion_burst_size: 200000 # samples
   max_global_series_per_user: 150000
   max_label_names_per_series: 30
-  out_of_order_time_window: 30m

@@ -22,7 +22,11 @@ test("rule results do not make a backlog too old, across a kill, a flush and a r
   const start = (options: Partial<MuninnOptions> = {}): Promise<Muninn> =>
     Muninn.start({
       dataDirectory: folder.path,
-      flags: ["-ruler.for-grace-period=1s", "-ruler.max-catch-up=10s"],
+      flags: [
+        "-ruler.for-grace-period=1s",
+        "-ruler.max-catch-up=10s",
+        "-ingester.out-of-order-time-window=30m",
+      ],
       ...options,
     });
   const apiOf = ({ url }: Muninn): Api => new Api(`${url}/prometheus`, TENANT);

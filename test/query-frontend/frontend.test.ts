@@ -216,7 +216,8 @@ test("the short life goes by what steps read, and by the tenant's limits [slow]"
     { query: "m offset 15m", limits: {}, asked: [0, 6] },
     { query: "m @ end()", limits: {}, asked: [0, 60] },
     { query: "m", limits: { outOfOrderTimeWindowMs: 0 }, asked: [0, 0] },
-    { query: "m", limits: { outOfOrderTimeWindowMs: 2 * HOUR_MS }, asked: [0, 60] },
+    { query: "m", limits: { outOfOrderTimeWindowMs: 20 * MINUTE_MS }, asked: [0, 11] },
+    { query: "m", limits: { outOfOrderTimeWindowMs: 12 * HOUR_MS }, asked: [0, 21] },
     { query: "m", limits: { resultsCacheTtlForOutOfOrderTimeWindowMs: HOUR_MS }, asked: [0, 0] },
     { query: "m", limits: { resultsCacheTtlForOutOfOrderTimeWindowMs: 0 }, asked: [21, 21] },
   ];

@@ -124,7 +124,7 @@ export const queryLimits = {
     yaml: "limits.results_cache_ttl_for_out_of_order_time_window",
     flag: "query-frontend.results-cache-ttl-for-out-of-order-time-window",
     default: "10m",
-    doc: "TTL of cached steps that overlapped the out-of-order window when they were evaluated. 0 disables caching them. Late samples invalidate them immediately in any case, so a longer TTL is safe with a window of days.",
+    doc: "TTL of cached steps that read the last 30 minutes of the out-of-order window when they were evaluated. 0 disables caching them. Late samples of any age invalidate results immediately in any case.",
   }),
   resultsCacheTtlForCardinalityQueryMs: duration({
     yaml: "limits.results_cache_ttl_for_cardinality_query",

@@ -67,9 +67,9 @@ export const seriesLimits = {
   outOfOrderTimeWindowMs: duration({
     yaml: "limits.out_of_order_time_window",
     flag: "ingester.out-of-order-time-window",
-    default: "30m",
+    default: "12h",
     basic: true,
-    doc: "Out-of-order samples are accepted up to this far behind the tenant's newest sample, not counting rule results. 0 accepts none (which is Mimir's default).",
+    doc: "Out-of-order samples are accepted up to this far behind the tenant's newest sample, not counting rule results. 0 accepts none (which is Mimir's default). The newest sample of a series may be half a block range behind in any case.",
   }),
   outOfOrderBlocksExternalLabelEnabled: bool({
     yaml: "limits.out_of_order_blocks_external_label_enabled",

@@ -10,7 +10,14 @@ import { coverSplit, type Extent, type Found, type Gap } from "./extents.ts";
 import { type FrontendCache, invalidationStateOf } from "./frontend-cache.ts";
 import type { InvalidationState } from "./invalidation-state.ts";
 import { clippedExtent, entryKeys, type KnownExtent, provisionalExtent } from "./results-cache.ts";
-import { changedFromMs, isSettled, isValid, lateMaxMs, type Validation } from "./validity.ts";
+import {
+  changedFromMs,
+  isSettled,
+  isValid,
+  lateMaxMs,
+  provisionalMs,
+  type Validation,
+} from "./validity.ts";
 
 export interface CachedQuery {
   readonly tenant: string;
@@ -123,8 +130,7 @@ export class CachedExtents {
     const { limits } = planned;
     const isWindowCached = limits.resultsCacheTtlForOutOfOrderTimeWindowMs > 0;
     const maxTimeMs =
-      nowMs -
-      Math.max(limits.maxCacheFreshnessMs, isWindowCached ? 0 : limits.outOfOrderTimeWindowMs + 1);
+      nowMs - Math.max(limits.maxCacheFreshnessMs, isWindowCached ? 0 : provisionalMs(limits) + 1);
     return cacheableWindow(planned.plan, split, { minTimeMs: planned.earliestMs, maxTimeMs });
   }
 
@@ -139,21 +145,21 @@ export class CachedExtents {
     return changedMs === undefined ? extent : this.#before(extent, changedMs);
   }
 
-  /** Whether any step reads the out-of-order window. */
+  /** Whether any step reads the newest part of the out-of-order window. */
   #isProvisional(extent: Extent): boolean {
     const { planned, nowMs } = this.#query;
-    const windowMs = planned.limits.outOfOrderTimeWindowMs;
+    const windowMs = provisionalMs(planned.limits);
     const reads = this.#readsOf(extent);
     return windowMs > 0 && reads !== undefined && reads.maxTimeMs >= nowMs - windowMs;
   }
 
-  /** The unexpired part: steps that read the out-of-order window have a shorter TTL. */
+  /** The unexpired part: provisional steps have a shorter TTL. */
   #notExpired(extent: KnownExtent): KnownExtent | undefined {
     const { planned, nowMs } = this.#query;
     const { provisionalSinceMs: sinceMs } = extent;
     const ttlMs = planned.limits.resultsCacheTtlForOutOfOrderTimeWindowMs;
     if (sinceMs === undefined || nowMs < sinceMs + ttlMs) return extent;
-    const left = this.#before(extent, sinceMs - planned.limits.outOfOrderTimeWindowMs);
+    const left = this.#before(extent, sinceMs - provisionalMs(planned.limits));
     return left && provisionalExtent(left, undefined);
   }
 

@@ -24,6 +24,11 @@ export function lateMaxMs({ outOfOrderTimeWindowMs }: Limits): number {
   return Math.max(24 * HOUR_MS, outOfOrderTimeWindowMs);
 }
 
+/** Results this recent have a short TTL. Not the whole window, or every tenant would recompute hours for a backlog that few have. */
+export function provisionalMs({ outOfOrderTimeWindowMs }: Limits): number {
+  return Math.min(HOUR_MS / 2, outOfOrderTimeWindowMs);
+}
+
 /** Ignores known late samples: see `changedFromMs`. */
 export function isValid(
   { checkedAtMs, blocks }: Validation,
