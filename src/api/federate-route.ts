@@ -16,9 +16,6 @@ export interface FederateDependencies extends Pick<ApiDependencies, "admission" 
   readonly reader: RemoteReadService;
 }
 
-/** A querier of an earlier release ignores `exposition`. With this response type it refuses the request instead. */
-const NO_RESPONSE_TYPE = -1;
-
 const ANY_METRIC: Matcher = { type: "!=", name: METRIC_NAME, value: "" };
 
 export function federateRoute(
@@ -45,7 +42,7 @@ export function federateRoute(
       }
       const times = { minTimeMs: nowMs - lookbackMs, maxTimeMs: nowMs };
       const questions = selectors.map((matchers) => ({ matchers, ...times }));
-      const request = { questions, acceptedTypes: [NO_RESPONSE_TYPE], exposition };
+      const request = { questions, acceptedTypes: [], exposition };
       const { bytes } = await reader.read(tenant, request, signal, stats);
       return { body: Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), headers };
     },

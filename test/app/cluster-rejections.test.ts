@@ -68,8 +68,8 @@ test("counts are added, and the newest example wins whatever the clocks say", as
 test("every distributor whose rejections are missing or cut is named", async () => {
   const many = Array.from({ length: SENT_MAX + 1 }, (_, index) => rejection(`t${index}`, NOW_MS));
   const sources = withOthers(distributor("d1", []), {
-    old1: new OpError("not-found", "no such RPC path"),
-    old2: new OpError("not-found", "no such RPC path"),
+    gone1: new OpError("stopping", "it is stopping"),
+    gone2: new OpError("stopping", "it is stopping"),
     slow: new OpError("ingester-timeout", "it did not respond"),
     dead: undefined,
     busy: distributor("busy", many),
@@ -77,7 +77,7 @@ test("every distributor whose rejections are missing or cut is named", async () 
   const all = await clusterRejections(sources, undefined);
   assert.equal(all.rejections.length, SENT_MAX);
   assert.deepEqual(all.warnings, [
-    "Rejections of old1, old2 are missing: an older release lists them only on its own /ingester/tenants.",
+    "Rejections of gone1, gone2 are missing: it is stopping.",
     "Rejections of slow are missing: it did not respond.",
     "Rejections of dead are missing: unhealthy in the ring.",
     "Rejections of busy are cut to the 200 most recent; choose a tenant for all of its own.",

@@ -85,11 +85,7 @@ async function ask(
     };
   } catch (error) {
     if (!(error instanceof OpError)) throw error;
-    const why =
-      error.code === "not-found"
-        ? "an older release lists them only on its own /ingester/tenants"
-        : error.message;
-    return { node, rejections: [], gap: `are missing: ${why}` };
+    return { node, rejections: [], gap: `are missing: ${error.message}` };
   }
 }
 

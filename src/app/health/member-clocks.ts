@@ -8,7 +8,7 @@ import type { ClockOffset } from "../../ui/views.ts";
 
 /**
  * Members are asked, because heartbeats follow the clock that a process started with, and miss one
- * that was set since. They stand in for a member that does not respond or is of an older release.
+ * that was set since. They stand in for a member that does not respond.
  */
 export function memberClocks(
   instances: readonly InstanceStatus[],
