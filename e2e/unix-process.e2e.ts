@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { mkdir, readFile, rmdir, utimes, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, rmdir, stat, utimes, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -213,4 +213,37 @@ test("it serves with closed standard streams, no environment, a strict umask and
   await rmdir(directory);
   await assertServes(muninn);
   assert.deepEqual(await muninn.stop(), CLEAN);
+});
+
+test("with umask 022, other users can read nothing new, and nothing that an earlier release left", async () => {
+  await using folder = await temporaryFolder("private");
+  const [data, shared] = [join(folder.path, "data"), join(folder.path, "shared")];
+  const modeOf = async (...parts: string[]): Promise<number> =>
+    (await stat(join(...parts))).mode & 0o777;
+  const serve = async (): Promise<void> => {
+    await using muninn = await Muninn.start({
+      dataDirectory: data,
+      flags: [`-blocks-storage.filesystem.dir=${shared}`],
+      within: inShell('umask 022; exec "$@"'),
+    });
+    await push(muninn.url, [Date.now()]);
+    await muninn.flush();
+    assert.deepEqual(await muninn.stop(), CLEAN);
+  };
+  await serve();
+  const written = await readdir(folder.path, { recursive: true });
+  assert.ok(written.some((name) => /^shared.*chunks\/000001$/.test(name)));
+  for (const name of written) assert.equal((await modeOf(folder.path, name)) & 0o047, 0o040, name);
+
+  const own = await readdir(shared);
+  await mkdir(join(shared, "site"));
+  assert.equal(spawnSync("chmod", ["-R", "a+rX", folder.path]).status, 0);
+  const before = await Promise.all([modeOf(folder.path), modeOf(shared), modeOf(shared, "site")]);
+  await serve();
+  assert.equal(await modeOf(data), 0o750);
+  for (const name of own) assert.equal((await modeOf(shared, name)) & 0o047, 0o040, name);
+  assert.deepEqual(
+    await Promise.all([modeOf(folder.path), modeOf(shared), modeOf(shared, "site")]),
+    before,
+  );
 });

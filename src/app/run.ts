@@ -27,6 +27,7 @@ import { standardErrorLog } from "../sys/log-output.ts";
 import { createLogger } from "../sys/logger.ts";
 import { NodeFileSystem } from "../sys/node-file-system.ts";
 import { NodeNetwork } from "../sys/node-network.ts";
+import { closeToOthers } from "../sys/privacy.ts";
 import { type EndSignal, ProcessHost, SIGNAL_EXIT_CODES } from "../sys/process-host.ts";
 import { memoryBytes, wasmInstancesMax } from "../sys/process-limits.ts";
 import { trustSystemCas } from "../sys/system-cas.ts";
@@ -36,6 +37,7 @@ import { bootId, volumeId } from "../sys/volume-id.ts";
 import { leaveDeletedDirectory } from "../sys/working-directory.ts";
 import { App } from "./app.ts";
 import { loadModules } from "./modules.ts";
+import { ownPlaces } from "./own-places.ts";
 
 export async function runApp({
   config,
@@ -74,6 +76,7 @@ export async function runApp({
     await running.reload();
   });
 
+  for (const place of ownPlaces(config)) await closeToOthers(place);
   const [random, fileSystem] = [new SystemRandom(), new NodeFileSystem()];
   let app: App;
   try {

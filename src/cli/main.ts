@@ -7,6 +7,8 @@ import { versionText } from "./version.ts";
 
 async function main(): Promise<void> {
   surviveOutputErrors();
+  // Other users get no access to what any command, thread or child creates. The group's access stays as the umask has it.
+  process.umask(process.umask(0o077) | 0o007);
   const argv = process.argv.slice(2);
   if (isCommand(argv)) {
     process.exitCode = await runCommand(argv);

@@ -8,6 +8,7 @@ import type { Config } from "../../../config/config.ts";
 import { loadConfig } from "../../../config/load.ts";
 import { kindOfPath } from "../../../config/path-checks.ts";
 import type { Bucket } from "../../../objstore/bucket.ts";
+import { writeInGroupOf } from "../../../sys/privacy.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { verbOf } from "../words.ts";
 import { type BucketArguments, parseBucketArguments } from "./bucket-arguments.ts";
@@ -119,6 +120,7 @@ export async function bucketTool(
     ]);
   // A tenant can have a key for encryption of its own.
   const limits = new Overrides(config, { ...machine, logger, registry: new Registry() });
+  if (config.storage.backend === "filesystem") await writeInGroupOf(config.storage.filesystem.dir);
   const bucketMachine = systemBucketMachine(machine, logger);
   const opened = openBlocksBucket(config, limits, bucketMachine);
   try {
