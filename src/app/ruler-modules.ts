@@ -17,7 +17,6 @@ import { registerConfigRoutes, registerRulerAdminRoutes } from "../ruler/api/con
 import { ClusterClock, type Voters } from "../ruler/cluster-clock.ts";
 import { LiveIo } from "../ruler/eval/rule-io.ts";
 import { TenantMetrics } from "../ruler/metrics.ts";
-import { notifierConfigProblems } from "../ruler/notify/config.ts";
 import { AlertNotifier } from "../ruler/notify/notifier.ts";
 import { Outages } from "../ruler/outages.ts";
 import { Ruler } from "../ruler/ruler.ts";
@@ -162,23 +161,10 @@ export const rulerModules: readonly Module<Parts>[] = [
       });
       const http = machine.httpPoster ?? new UndiciPoster();
       const notifierParts = { clock, random, logger, dns, http, fileSystem, registry };
-      const notifying = notifierOptions(config, limits, explicit);
-      const notifier = new AlertNotifier(notifying, {
+      const notifier = new AlertNotifier(notifierOptions(config, limits, explicit), {
         ...notifierParts,
         environment: machine.environment,
       });
-      // No tenant has this name, so it has the default settings.
-      const problems = notifierConfigProblems(notifying.tenantConfig(""));
-      if (problems.length > 0) {
-        logger.warn({ problems }, "invalid Alertmanager settings; no alerts are sent with them");
-      }
-      const { externalUrl } = config.ruler;
-      if (externalUrl !== "" && !(/^https?:\/\//i.test(externalUrl) && URL.canParse(externalUrl))) {
-        logger.warn(
-          { setting: "ruler.external_url" },
-          "ruler.external_url is not an absolute http or https URL; links in alerts will not work",
-        );
-      }
       const ring = new RulerRing(rings.ruler, cluster.rulerReachability);
       // A group that only this ruler can see must not be left to another.
       const isShared = areRulesShared(config, explicit);

@@ -1,5 +1,6 @@
 /** From the configuration to what the ruler's parts take. */
 import { instanceId } from "../cluster/ring-names.ts";
+import { alertmanagerSettings } from "../config/alertmanager-settings.ts";
 import { bucketNameOf } from "../config/bucket-settings.ts";
 import type { Config } from "../config/config.ts";
 import type { LimitsSource } from "../model/limits.ts";
@@ -7,7 +8,6 @@ import { labelsOfRecord } from "../ruler/eval/label-sets.ts";
 import type { NotifierOptions } from "../ruler/notify/types.ts";
 import type { RulerOptions } from "../ruler/ruler.ts";
 import { sourceLink } from "../ruler/source-link.ts";
-import { alertmanagerSettings } from "./alertmanager-settings.ts";
 import { httpListenAddress } from "./listen-address.ts";
 import type { Storage } from "./open-bucket.ts";
 

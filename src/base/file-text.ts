@@ -38,3 +38,13 @@ export function findOddSpace(text: string, start: number, end: number): Oddity |
     message: `${name} (U+${code}) is not a space to YAML and becomes part of the key or value; replace it with an ordinary space, or quote the value`,
   };
 }
+
+/** The parser's message without the text that it quotes, which may be a secret. */
+export function yamlErrorText({ code, message }: { code: string; message: string }): string {
+  const advice = "put the value in single quotes";
+  if (code === "TAG_RESOLVE_FAILED") return `"!" begins a tag, and this one is unknown; ${advice}`;
+  if (code === "BAD_DQ_ESCAPE") return `a backslash begins an invalid escape sequence; ${advice}`;
+  if (code === "BAD_SCALAR_START") return `a value cannot begin with this character; ${advice}`;
+  if (code === "BAD_DIRECTIVE") return 'a line that begins with "%" is a directive';
+  return message.replace(/(?<=\w): .*/s, "");
+}

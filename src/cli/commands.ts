@@ -1,4 +1,5 @@
 /** Sub-commands: a word before any flag. What each needs is loaded only when it is asked for: the server needs none of it. */
+import { maskUrls } from "../base/url-secrets.ts";
 import { ProcessHost, SIGNAL_EXIT_CODES } from "../sys/process-host.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "./command.ts";
 
@@ -15,7 +16,7 @@ export async function runCommand([name = "", ...argv]: readonly string[]): Promi
   if (run === undefined) {
     const known = Object.keys(COMMANDS).join(", ");
     process.stderr.write(
-      `unknown command "${name}": commands are ${known}; without one, all options are flags (muninn -help)\n`,
+      `unknown command "${maskUrls(name)}": commands are ${known}; without one, all options are flags (muninn -help)\n`,
     );
     return EXIT.refused;
   }
@@ -24,7 +25,7 @@ export async function runCommand([name = "", ...argv]: readonly string[]): Promi
     return await run(argv);
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
-    process.stderr.write(`${error.message}\n`);
+    process.stderr.write(`${maskUrls(error.message)}\n`);
     return EXIT.failed;
   } finally {
     release();

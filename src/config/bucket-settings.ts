@@ -3,15 +3,8 @@ import { accountOf } from "../objstore/azure/account.ts";
 import { serviceAccountOf } from "../objstore/gcs/service-account.ts";
 import type { Fault } from "./fault.ts";
 import type { Config } from "./schema.ts";
-import type { Settings } from "./setting.ts";
 
 type Storage = Config["storage"] | Config["rulerStorage"];
-
-/** Earlier releases ignored these keys, so an invalid value matters only if its backend is in use. */
-export const CLOUD_KEY: RegExp =
-  /^(?:blocks_storage|ruler_storage|common\.storage)\.(?:azure|gcs)\./;
-/** Begins the reason of such a value. */
-export const INVALID: string = "invalid value: ";
 
 /** The bucket, container or directory of the chosen backend. */
 export function bucketNameOf({ backend, s3, azure, gcs, filesystem }: Storage): string {
@@ -107,15 +100,4 @@ export function cloudFaults(section: string, { backend, azure, gcs }: Storage): 
     }
   }
   return faults;
-}
-
-/** The invalid values that this section's backend would use. */
-export function invalidCloudValues(section: string, backend: string, given: Settings): string[] {
-  const prefixes = [`${section}.${backend}.`, `common.storage.${backend}.`];
-  return given.unhonoured
-    .filter(
-      ({ key, row }) =>
-        row.reason.startsWith(INVALID) && prefixes.some((prefix) => key.startsWith(prefix)),
-    )
-    .map(({ where, name, row }) => `${where}: ${name}: ${row.reason.slice(INVALID.length)}`);
 }

@@ -4,16 +4,17 @@
  */
 
 import { formatDuration } from "../base/duration.ts";
+import { splitUrl } from "../base/url-secrets.ts";
 import { addressesProblem } from "../cache/memcached-servers.ts";
 import { parseEndpoints } from "../cache/redis-client.ts";
 import type { Limits } from "../model/limits.ts";
-import { relabelProblems } from "../model/relabel.ts";
+import { mayBeSent, relabelProblems } from "../model/relabel.ts";
 import { cloudFaults, s3Faults } from "./bucket-settings.ts";
 import { clusterFaults, isClusterMember } from "./cluster-checks.ts";
 import { inside } from "./defaults.ts";
 import type { Fault } from "./fault.ts";
 import type { Config } from "./schema.ts";
-import { listenFaults } from "./value-checks.ts";
+import { joinFaults, listenFaults } from "./value-checks.ts";
 
 /** `isSet`: the operator gave this YAML path a value (in the file or by flag). */
 export function configFaults(config: Config, isSet: (yaml: string) => boolean): Fault[] {
@@ -21,6 +22,7 @@ export function configFaults(config: Config, isSet: (yaml: string) => boolean): 
     ...timeFaults(config),
     ...clusterFaults(config, isSet),
     ...listenFaults(config, isClusterMember(config, isSet)),
+    ...joinFaults(config),
     ...directoryFaults(config),
     ...bucketFaults(config),
     ...s3Faults("blocks_storage", config.storage),
@@ -34,14 +36,6 @@ export function configFaults(config: Config, isSet: (yaml: string) => boolean): 
       key: `limits.${fault.key}`,
     })),
   ];
-}
-
-/** These do not stop a start, because earlier releases started with any rule. Keys are without "limits.". */
-export function relabelFaults({ metricRelabelConfigs, nameValidationScheme }: Limits): Fault[] {
-  return relabelProblems(metricRelabelConfigs, nameValidationScheme).map((problem) => ({
-    key: "metric_relabel_configs",
-    message: `${problem}; a list with an invalid rule is not applied`,
-  }));
 }
 
 function timeFaults({ tsdb, querier, server }: Config): Fault[] {
@@ -89,8 +83,9 @@ function sidecarFaults({ target, sidecar }: Config): Fault[] {
       "is required for -target=sidecar: the --storage.tsdb.path of the local Prometheus";
     faults.push({ key: "sidecar.tsdb_path", other: "target", message });
   }
-  if (!/^https?:\/\/./.test(sidecar.prometheusUrl)) {
-    const message = `"${sidecar.prometheusUrl}" is not a URL: it must begin with http:// or https://`;
+  if (splitUrl(sidecar.prometheusUrl) === undefined) {
+    const message =
+      "is not a URL: it must begin with http:// or https://, and characters such as / # ? @ % in a password must be percent-encoded";
     faults.push({ key: "sidecar.prometheus_url", message });
   }
   return faults;
@@ -164,8 +159,8 @@ function cacheFaults(yaml: string, cache: Config["storeGateway"]["indexCache"]):
   ];
 }
 
-/** Also for one tenant's limits; keys are without "limits.". */
-export function limitFaults(limits: Limits): Fault[] {
+/** Also for one tenant's limits; keys are without "limits.". The rules of `inherited` were checked with those. */
+export function limitFaults(limits: Limits, inherited?: Limits): Fault[] {
   const faults = contextFaults("s3_sse_kms_encryption_context", limits.s3SseKmsEncryptionContext);
   if (limits.ingestionBurstFactor !== 0 && limits.ingestionBurstFactor < 1) {
     faults.push({
@@ -173,11 +168,24 @@ export function limitFaults(limits: Limits): Fault[] {
       message: `${limits.ingestionBurstFactor} must be 0 (off) or at least 1`,
     });
   }
-  for (const message of relabelProblems(
-    limits.rulerAlertRelabelConfigs,
-    limits.nameValidationScheme,
-  ))
-    faults.push({ key: "ruler_alert_relabel_configs", message });
+  const scheme = limits.nameValidationScheme;
+  for (const [key, name] of [
+    ["metric_relabel_configs", "metricRelabelConfigs"],
+    ["ruler_alert_relabel_configs", "rulerAlertRelabelConfigs"],
+  ] as const) {
+    if (limits[name] === inherited?.[name] && scheme === inherited.nameValidationScheme) continue;
+    for (const message of relabelProblems(limits[name], scheme)) faults.push({ key, message });
+  }
+  for (const name of limits.dropLabels.filter((one) => !mayBeSent(one, scheme))) {
+    const message = `"${name}" is not a label name; separate names by commas, or use a labeldrop rule for a pattern`;
+    faults.push({ key: "drop_labels", message });
+  }
+  if (limits.s3SseKmsKeyId !== "" && limits.s3SseType === "") {
+    faults.push({
+      key: "s3_sse_kms_key_id",
+      message: "has no effect unless s3_sse_type is SSE-KMS",
+    });
+  }
   const failoverMinMs =
     limits.haTrackerUpdateTimeoutMs + limits.haTrackerUpdateTimeoutJitterMaxMs + 1000;
   if (limits.haTrackerFailoverTimeoutMs < failoverMinMs) {

@@ -17,7 +17,23 @@ const NUMBERS: ReadonlySet<string> = new Set(["int", "float", "duration", "size"
 const IDENTITY =
   /(?:tenant|cluster_label|node_name|instance_id|availability_zone|rpc_secret|external_labels)$/;
 
-/** Expands when asked to; else keeps the text, as Mimir does, but says so: a literal "${KEY}" is hardly what was meant. */
+/** As a shell and Kubernetes write a variable. */
+const OTHER_REFERENCE = /^\$(?:[A-Z_][A-Z0-9_]*|\([A-Z_][A-Z0-9_]*\))$/;
+/** Without these, the SDK looks for credentials by itself, and fails loudly. */
+const OPTIONAL = /\.s3\.(?:access_key_id|secret_access_key)$/;
+
+/** For a place where nothing is expanded. A secret that is a variable's name is one that anybody can guess. */
+export function unexpandedProblem(text: string, option: Option | undefined): string | undefined {
+  if (option === undefined || !hasReference(text, option)) return undefined;
+  return "refers to an environment variable, which is not expanded here: -config.expand-env expands ${NAME} only in the file of -config.file";
+}
+
+function hasReference(text: string, option: Option | undefined): boolean {
+  const mayBeSecret = option?.kind.isSecret === true || option?.kind.form === "structure";
+  return text.search(REFERENCE) >= 0 || (mayBeSecret && OTHER_REFERENCE.test(text));
+}
+
+/** Expands when asked to. A reference that stays or finds nothing is an error, unless its key is one that Muninn ignores. */
 export class EnvExpansion {
   readonly warnings: string[] = [];
   readonly problems: string[] = [];
@@ -35,25 +51,26 @@ export class EnvExpansion {
   readonly expand = (text: string, where: string, name: string, option?: Option): string => {
     const warn = (message: string): void =>
       void this.warnings.push(`${where}: ${name}: ${message}`);
+    const refuse = (message: string): void =>
+      void this.problems.push(`${where}: ${name}: ${message}`);
+    const object = option === undefined ? warn : refuse;
     if (!this.#isOn) {
-      if (text.search(REFERENCE) >= 0) {
-        warn(
-          "refers to an environment variable, which is not expanded: start with -config.expand-env to expand it",
+      if (hasReference(text, option)) {
+        object(
+          "refers to an environment variable, which is not expanded: write ${NAME} and start with -config.expand-env",
         );
       }
       return text;
     }
-    if (/^\$[A-Z_][A-Z0-9_]*(?:$|[/:])/.test(text)) {
-      warn("$NAME is not expanded, unlike in Mimir; write ${NAME}");
+    if (/^\$[A-Z_][A-Z0-9_]*[/:]/.test(text) || OTHER_REFERENCE.test(text)) {
+      object("$NAME is not expanded by -config.expand-env, unlike in Mimir; write ${NAME}");
     }
     if (OTHER_FORM.test(text)) {
-      warn(
+      object(
         "this shell expansion is not supported; write ${NAME}, ${NAME:-default} or ${NAME:?message}",
       );
     }
-    const asShell = this.#replace(text, warn, (message) =>
-      this.problems.push(`${where}: ${name}: ${message}`),
-    );
+    const asShell = this.#replace(text, OPTIONAL.test(option?.yaml ?? "") ? warn : object, refuse);
     const asBefore = this.#asBefore(text);
     if (asShell === asBefore) return asShell;
     if (option?.kind.name === "path") this.formerPaths.set(where, asBefore);
@@ -73,14 +90,16 @@ export class EnvExpansion {
     return asBefore;
   };
 
-  #replace(text: string, warn: (text: string) => void, refuse: (text: string) => void): string {
+  #replace(text: string, unset: (text: string) => void, refuse: (text: string) => void): string {
     return text.replace(REFERENCE, (_, name: string, operator: string = "", word: string = "") => {
       const value = this.#env[name];
       if (value !== undefined && (value !== "" || !operator.startsWith(":"))) return value;
       if (operator === "") {
-        warn(`the environment variable ${name} is not set: it expands to an empty string`);
+        unset(
+          `the environment variable ${name} is not set; if it may be empty, write \${${name}:}`,
+        );
       }
-      if (!operator.endsWith("?")) return this.#replace(word, warn, refuse);
+      if (!operator.endsWith("?")) return this.#replace(word, unset, refuse);
       const state = value === undefined ? "not set" : "empty";
       refuse(`the environment variable ${name} is ${state}${word === "" ? "" : `: ${word}`}`);
       return "";

@@ -2,11 +2,12 @@
  * The command line, in the syntax of Go's `flag` package, which Mimir's users know: `-name=value`, `-name value`, two dashes
  * as well as one, a boolean alone is true (and takes its value only after `=`), `--` ends the flags. There are no arguments beside flags.
  */
+import { unexpandedProblem } from "./expand-env.ts";
 import { closest, configFlags } from "./key-table.ts";
 import { classOfKey, classOfValue } from "./mimir/classes.ts";
 import { mimirFlag, mimirFlags } from "./mimir/names.ts";
-import { toleratedValue } from "./ruler-settings.ts";
 import { ranks, type Setting, type Settings, type Unhonoured } from "./setting.ts";
+import { shownKey } from "./yaml-file.ts";
 
 export const printModes = ["full", "diff", "defaults"] as const;
 export type PrintMode = (typeof printModes)[number];
@@ -23,7 +24,6 @@ export interface CommandLine extends Settings {
   readonly configFile: string | undefined;
   readonly expandEnv: boolean;
   readonly problems: readonly string[];
-  readonly warnings: readonly string[];
 }
 
 interface CommandFlag {
@@ -59,6 +59,10 @@ export function parseCommandLine(argv: readonly string[]): CommandLine {
   return new CommandLineParser(argv).parse();
 }
 
+function isCommandFlag(name: string): boolean {
+  return commandFlags.some((flag) => flag.name === name);
+}
+
 const WHERE = "command line";
 
 interface Flag {
@@ -72,10 +76,11 @@ class CommandLineParser {
   readonly #settings: Setting[] = [];
   readonly #unhonoured: Unhonoured[] = [];
   readonly #problems: string[] = [];
-  readonly #warnings: string[] = [];
   #command: Command = { kind: "run" };
   #configFile: string | undefined;
   #expandEnv = false;
+  /** The last flag, if its value may be a secret. */
+  #maybeSecret: string | undefined;
 
   constructor(argv: readonly string[]) {
     this.#rest = [...argv];
@@ -85,10 +90,11 @@ class CommandLineParser {
     for (let word = this.#rest.shift(); word !== undefined; word = this.#rest.shift()) {
       if (word === "--") break;
       const found = /^--?([^-=][^=]*)(?:=([\s\S]*))?$/.exec(word);
-      if (found === null) this.#problem(`unexpected argument "${word}" (all options are flags)`);
+      if (found === null)
+        this.#problem(`unexpected ${this.#argument(word)} (all options are flags)`);
       else this.#flag({ name: found[1] as string, value: found[2] });
     }
-    for (const word of this.#rest) this.#problem(`unexpected argument "${word}"`);
+    for (const word of this.#rest) this.#problem(`unexpected ${this.#argument(word)}`);
     return {
       command: this.#command,
       configFile: this.#configFile,
@@ -96,12 +102,19 @@ class CommandLineParser {
       settings: this.#settings,
       unhonoured: this.#unhonoured,
       problems: this.#problems,
-      warnings: this.#warnings,
     };
+  }
+
+  /** After a secret or a misspelt flag, a stray word may be a secret or a part of one. */
+  #argument(word: string): string {
+    if (this.#maybeSecret !== undefined) return `argument after -${this.#maybeSecret}`;
+    return `argument "${shownKey(word)}"`;
   }
 
   #flag(flag: Flag): void {
     const known = configFlags.get(flag.name);
+    const isPlain = known === undefined ? isCommandFlag(flag.name) : !known.option.kind.isSecret;
+    this.#maybeSecret = isPlain ? undefined : shownKey(flag.name);
     if (known === undefined) return this.#commandFlag(flag);
     const { option, inherited, key } = known;
     const value = this.#valueOf(flag, option.kind.bareFlag);
@@ -113,13 +126,16 @@ class CommandLineParser {
       where: WHERE,
       rank: inherited ? ranks.inheritedFlag : ranks.ownFlag,
     };
+    // path-checks.ts judges paths.
+    const unexpanded = option.kind.name === "path" ? undefined : unexpandedProblem(value, option);
+    if (unexpanded !== undefined) return this.#problem(`${name}: ${unexpanded}`);
     // A list flag that stands several times names more items each time.
     const before = this.#settings.findLast((setting) => setting.name === name);
     const text =
       option.kind.form === "list" && before !== undefined ? `${before.text},${value}` : value;
     const parsed = option.kind.parse(text);
     if ("value" in parsed) return void this.#settings.push({ ...given, option, text, ...parsed });
-    const row = classOfValue(key, value) ?? toleratedValue(key, parsed.problem);
+    const row = classOfValue(key, value);
     if (row === undefined) this.#problem(`${name}: ${parsed.problem}`);
     else this.#unhonoured.push({ ...given, row });
   }
@@ -161,7 +177,7 @@ class CommandLineParser {
     const before = this.#configFile;
     this.#configFile = path ?? before;
     if (before === undefined || before === this.#configFile) return;
-    this.#warnings.push(`${WHERE}: -config.file: only the last file is read, so ${before} is not`);
+    this.#problem(`-config.file: is given twice, and the settings in ${before} would be ignored`);
   }
 
   #printConfig(flag: Flag): void {
@@ -181,7 +197,9 @@ class CommandLineParser {
   }
 
   #valueOf(flag: Flag, bare?: string): string | undefined {
-    const value = flag.value ?? bare ?? this.#rest.shift();
+    // Taken for the value, the next flag would be lost, and its own value shown.
+    const isFlagNext = configFlags.has(/^--?([^=]+)=/.exec(this.#rest[0] ?? "")?.[1] ?? "");
+    const value = flag.value ?? bare ?? (isFlagNext ? undefined : this.#rest.shift());
     if (value === undefined) this.#problem(`-${flag.name}: the value is missing`);
     return value;
   }
@@ -190,7 +208,7 @@ class CommandLineParser {
     const own = [...configFlags.keys(), ...commandFlags.map(({ name }) => name)];
     const nearest = closest(flag.name, [...own, ...mimirFlags.keys()]);
     const hint = nearest === undefined ? "" : `; did you mean -${nearest}?`;
-    this.#problem(`-${flag.name}: unknown flag${hint}`);
+    this.#problem(`-${shownKey(flag.name)}: unknown flag${hint}`);
   }
 
   #problem(message: string): void {

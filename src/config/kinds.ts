@@ -5,6 +5,7 @@
  */
 import * as z from "zod";
 import { formatDuration } from "../base/duration.ts";
+import { maskUrls, secretMask, splitUrl } from "../base/url-secrets.ts";
 import { parseDuration } from "./duration.ts";
 import { bad, good, type Parsed } from "./parsed.ts";
 import { formatSize, parseSize } from "./size.ts";
@@ -30,8 +31,6 @@ export interface Bounds {
   readonly min?: number;
   readonly max?: number;
 }
-
-export const secretMask = "********";
 
 export function booleanKind(): Kind<boolean> {
   const texts = new Map([
@@ -77,6 +76,24 @@ export function floatKind(bounds: Bounds): Kind<number> {
 
 export function durationKind(bounds: Bounds): Kind<number> {
   return numberKind("duration", bounds, parseDuration, formatDuration);
+}
+
+/** Nobody means to keep blocks for less than the two hours that one spans. */
+const LIKELY_MONTHS_MAX = 120;
+
+export function retentionKind(): Kind<number> {
+  const isLikeMonths = (text: string): boolean =>
+    /^[1-9]\d*m$/.test(text) && Number.parseInt(text, 10) < LIKELY_MONTHS_MAX;
+  const read = (text: string): Parsed<number> => {
+    if (!isLikeMonths(text)) return parseDuration(text);
+    const count = Number.parseInt(text, 10);
+    return bad(
+      `${text} means minutes, not months, and older data would be deleted. For months write ${30 * count}d, and for minutes ${60 * count}s`,
+    );
+  };
+  return numberKind("duration", {}, read, (periodMs) =>
+    isLikeMonths(formatDuration(periodMs)) ? `${periodMs / 1000}s` : formatDuration(periodMs),
+  );
 }
 
 export function sizeKind(bounds: Bounds): Kind<number> {
@@ -132,6 +149,22 @@ export function stringKind(
 /** For names and keys in which white space cannot occur: a value from a file often ends with a line break. */
 export function trimmedKind(kind: Kind<string>): Kind<string> {
   return { ...kind, parse: (text) => kind.parse(text.trim()) };
+}
+
+/** A URL whose user, password and query are sent, and never shown. */
+export function secretUrlKind(): Kind<string> {
+  // In an invalid one, anything may be the secret.
+  const print = (text: string): string =>
+    text === "" || splitUrl(text) !== undefined ? maskUrls(text) : secretMask;
+  return { ...stringKind("URL"), isSecret: true, print };
+}
+
+/** Pages, logs and the ring show every other text as it is, so one that holds credentials is refused unquoted. */
+export function shownKind<T>(kind: Kind<T>, isAddress: boolean): Kind<T> {
+  const credentials = isAddress ? /[@?#]/ : /:\/\/.*(?:@|\?\S*=)/s;
+  const problem =
+    "must not hold a user, a password or a query: this setting is shown as it is. Credentials have settings of their own";
+  return { ...kind, parse: (text) => (credentials.test(text) ? bad(problem) : kind.parse(text)) };
 }
 
 export function secretKind(): Kind<string> {

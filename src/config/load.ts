@@ -3,7 +3,7 @@
  * the file comes through `readFile`.
  */
 import { errorMessage } from "../base/errors.ts";
-import { invalidCloudValues } from "./bucket-settings.ts";
+import { maskUrls } from "../base/url-secrets.ts";
 import { configFaults } from "./checks.ts";
 import {
   type Classified,
@@ -19,12 +19,13 @@ import type { Fault } from "./fault.ts";
 import { type Command, type CommandLine, parseCommandLine } from "./flags.ts";
 import { configKeys } from "./key-table.ts";
 import { reconcile } from "./mimir/reconcile.ts";
-import type { Option } from "./option.ts";
 import { type Disk, keepFormerPaths, pathFaults, pathMistake } from "./path-checks.ts";
 import { readMapping } from "./read-yaml.ts";
-import { inheritedByRuler, rulerFaults, turnsRulerOff } from "./ruler-settings.ts";
-import { type Config, placedOptions, schema } from "./schema.ts";
+import { inheritedByRuler, rulerFaults } from "./ruler-settings.ts";
+import { type Config, placedOptions } from "./schema.ts";
 import { type Setting, type Settings, settle } from "./setting.ts";
+import { tenantFaults } from "./tenant-checks.ts";
+import { unusedFaults } from "./unused-checks.ts";
 import { environmentWarnings, valueWarnings } from "./value-checks.ts";
 import { configWarnings } from "./warnings.ts";
 import { YamlFile } from "./yaml-file.ts";
@@ -39,6 +40,8 @@ export interface LoadInput {
   readonly linksIn?: (directory: string) => Promise<readonly string[]>;
   /** Of the machine that will run the configuration. Absent: paths are not looked up. */
   readonly disk?: Disk;
+  /** The configuration is only checked, perhaps on another machine. */
+  readonly mayLackFiles?: boolean;
 }
 
 export interface Loaded {
@@ -61,7 +64,15 @@ export interface NotLoaded {
 
 export type LoadResult = Loaded | NotLoaded;
 
+/** Messages quote invalid values, so a URL in the wrong place is masked here. */
 export async function loadConfig(input: LoadInput): Promise<LoadResult> {
+  const loaded = await load(input);
+  return "errors" in loaded
+    ? { ...loaded, errors: loaded.errors.map(maskUrls) }
+    : { ...loaded, warnings: loaded.warnings.map(maskUrls) };
+}
+
+async function load(input: LoadInput): Promise<LoadResult> {
   const commandLine = parseCommandLine(input.argv);
   const { command } = commandLine;
   // Who asks for help may well have a mistake elsewhere.
@@ -76,16 +87,8 @@ export async function loadConfig(input: LoadInput): Promise<LoadResult> {
   const classified = classify(given);
   const { winners, problems } = settle([...given.settings, ...inheritedByRuler(given.settings)]);
   const values = new Map([...winners].map(([option, { value }]) => [option, value]));
-  const ofRuler = rulerFaults(buildConfig(values), given);
-  if (ofRuler.length > 0 || turnsRulerOff(given)) values.set(schema.ruler.enabled as Option, false);
   const config = buildConfig(values);
-  const found = [
-    ...commandLine.problems,
-    ...file.problems,
-    ...refusals(given),
-    ...problems,
-    ...invalidCloudValues("blocks_storage", config.storage.backend, given),
-  ];
+  const found = [...commandLine.problems, ...file.problems, ...refusals(given), ...problems];
   // The checks below compare values; with values missing they would find faults that are not there.
   if (found.length > 0) {
     // A warning about a value, such as an unset variable, is often the cause of its error.
@@ -97,21 +100,26 @@ export async function loadConfig(input: LoadInput): Promise<LoadResult> {
   }
   const byYaml = new Map([...winners].map(([option, setting]) => [option.yaml, setting]));
   const isSet = (yaml: string): boolean => byYaml.has(yaml);
-  const ofPaths = input.disk && (await pathFaults(config, byYaml, input.disk));
-  let faults = [...configFaults(config, isSet), ...(ofPaths?.errors ?? [])];
+  const ofPaths =
+    input.disk && (await pathFaults(config, byYaml, input.disk, input.mayLackFiles ?? false));
+  let faults = [
+    ...configFaults(config, isSet),
+    ...rulerFaults(config, given),
+    ...tenantFaults(config),
+    ...unusedFaults(config, isSet),
+    ...(ofPaths?.errors ?? []),
+  ];
   if (faults.length === 0 && input.realPath !== undefined) {
     faults = await realDirectoryFaults(config, input.realPath, input.linksIn);
   }
   const errors = faults.map((fault) => faultText(fault, byYaml));
   if (errors.length > 0) return { errors, classified, partial: config };
   const warnings = [
-    ...commandLine.warnings,
     ...file.warnings,
     ...[
       ...configWarnings(config, isSet),
       ...valueWarnings(winners.values()),
       ...(ofPaths?.warnings ?? []),
-      ...ofRuler,
     ].map((fault) => faultText(fault, byYaml)),
     ...environmentWarnings(config, input.env),
     ...inertWarnings(placedOptions.flatMap(({ option }) => winners.get(option) ?? [])),

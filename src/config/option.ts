@@ -14,8 +14,11 @@ import {
   type Kind,
   listKind,
   rangesKind,
+  retentionKind,
   secretKind,
   secretsKind,
+  secretUrlKind,
+  shownKind,
   sizeKind,
   stringKind,
   structureKind,
@@ -130,6 +133,11 @@ export function duration(texts: Texts<string> & Bounds): Option<number> {
   return parsed(durationKind(texts), texts);
 }
 
+/** How long stored data is kept. */
+export function retention(texts: Texts<string>): Option<number> {
+  return parsed(retentionKind(), texts);
+}
+
 export function size(texts: Texts<string> & Bounds): Option<number> {
   return parsed(sizeKind(texts), texts);
 }
@@ -138,11 +146,22 @@ export function text(texts: Texts<string> & { matches?: RegExp; say?: string }):
   const { matches, say } = texts;
   const kind =
     matches === undefined ? stringKind() : stringKind("string", { matches, say: say ?? "" });
-  return option(kind, texts, texts.default);
+  return shown(kind, texts);
 }
 
 export function path(texts: Texts<string>): Option<string> {
-  return option(stringKind("path"), texts, texts.default);
+  return shown(stringKind("path"), texts);
+}
+
+const ADDRESS_KEY =
+  /(?:endpoint|endpoint_suffix|addr|address|addresses|hosts|members|url|(?:bucket|container|server)_name)$/;
+
+function shown<T>(kind: Kind<T>, texts: Texts<T>): Option<T> {
+  return option(shownKind(kind, ADDRESS_KEY.test(texts.yaml)), texts, texts.default);
+}
+
+export function secretUrl(texts: Texts<string>): Option<string> {
+  return option(secretUrlKind(), texts, texts.default);
 }
 
 export function secret(texts: Texts<string>): Option<string> {
@@ -168,7 +187,7 @@ export function choice<const T extends string>(
 }
 
 export function list(texts: Texts<readonly string[]>): Option<readonly string[]> {
-  return option(listKind(), texts, texts.default);
+  return shown(listKind(), texts);
 }
 
 /** Durations, ascending, each a multiple of the one before. */

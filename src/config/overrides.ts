@@ -32,7 +32,7 @@ import type { Config } from "./schema.ts";
 
 export type OverridesOptions = Pick<
   Config,
-  "limits" | "target" | "runtimeConfig" | "distributor" | "ingester"
+  "limits" | "auth" | "ruler" | "target" | "runtimeConfig" | "distributor" | "ingester"
 >;
 
 export interface OverridesCollaborators {
@@ -233,9 +233,6 @@ export class Overrides implements LimitsSource {
     }
     const reading = readRuntimeFiles(texts, runtimeDefaults(this.#options));
     if ("errors" in reading) return this.#failed(reading.errors);
-    // A typing mistake in a rule must not turn off the rules that are in force.
-    const added = reading.tolerated.filter((text) => !this.#loaded.warnings.includes(text));
-    if (this.#sha256 !== undefined && added.length > 0) return this.#failed(added);
     const changed = (isSuspect: typeof isEmptied): NamedText[] =>
       texts.filter((_, index) => {
         const [before, now] = [this.#loaded.versions[index], reading.versions[index]];

@@ -62,6 +62,7 @@ export async function pathFaults(
   config: Config,
   given: ReadonlyMap<string, Setting>,
   disk: Disk,
+  mayLackFiles: boolean,
 ): Promise<{ errors: Fault[]; warnings: Fault[] }> {
   const [errors, warnings]: [Fault[], Fault[]] = [[], []];
   const runs = (target: Target): boolean =>
@@ -76,7 +77,7 @@ export async function pathFaults(
     ["blocks_storage.filesystem.dir", hasBucket && config.storage.backend === "filesystem", errors],
     ["compactor.data_dir", runs("compactor"), errors],
     ["blocks_storage.bucket_store.sync_dir", runs("store-gateway"), warnings],
-    ["ruler_storage.filesystem.dir", rulesIn("filesystem"), warnings],
+    ["ruler_storage.filesystem.dir", rulesIn("filesystem"), errors],
   ];
   for (const [key, isUsed, faults] of directories) {
     const path = given.get(key)?.text;
@@ -103,7 +104,13 @@ export async function pathFaults(
   for (const [key, { option, text }] of given) {
     if (option.kind.name !== "path" || text === "" || !isReadLater(key)) continue;
     if (["missing", "below a file"].includes(await kindOfPath(disk, text))) {
-      warnings.push({ key, message: pathMistake(text) ?? `${text} did not exist at the start` });
+      const mistake = pathMistake(text);
+      // Another program may yet create a directory. Without its file, no alert is sent.
+      const isNeeded = key.startsWith("ruler.") && !mayLackFiles;
+      (mistake !== undefined || isNeeded ? errors : warnings).push({
+        key,
+        message: mistake ?? `${text} did not exist at the start`,
+      });
     }
   }
   return { errors, warnings };

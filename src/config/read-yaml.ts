@@ -5,9 +5,8 @@ import type { Kind } from "./kinds.ts";
 import { classOfKey, classOfValue } from "./mimir/classes.ts";
 import type { Option } from "./option.ts";
 import { bad, good, type Parsed } from "./parsed.ts";
-import { standInFor, toleratedValue } from "./ruler-settings.ts";
 import { ranks, type Setting, type Settings, type Unhonoured } from "./setting.ts";
-import { isEmpty, scalarText, type YamlFile } from "./yaml-file.ts";
+import { hidesText, isEmpty, scalarText, shownKey, type YamlFile } from "./yaml-file.ts";
 
 export interface ReadOptions {
   readonly keys: KeyTable;
@@ -75,23 +74,24 @@ class MappingReader {
   #unknown(path: string, keyNode: Node): void {
     const nearest = this.#options.keys.nearest(path);
     const hint = nearest === undefined ? "" : `; did you mean ${this.#prefix}${nearest}?`;
-    this.#file.problem(keyNode, `${this.#prefix}${path}: unknown key${hint}`);
+    this.#file.problem(keyNode, `${this.#prefix}${shownKey(path)}: unknown key${hint}`);
   }
 
   #setting({ option, inherited, key }: KnownKey, path: string, node: Node | null): void {
-    if (isEmpty(node)) return;
     const name = this.#prefix + path;
+    if (option.kind.isSecret && node !== null && isEmpty(node) && hidesText(node)) {
+      this.#file.problem(node, `${name}: is empty; put a secret that begins with # or & in quotes`);
+    }
+    if (isEmpty(node)) return;
     const rank = inherited ? ranks.inheritedKey : ranks.ownKey;
     const given = { key, name, where: this.#file.where(node), rank };
     const reject = (at: Node, path: string, problem: string): void => {
-      const row = toleratedValue(key, problem);
-      if (row === undefined) this.#file.problem(at, `${name}${path}: ${problem}`);
-      else this.unhonoured.push({ ...given, name: name + path, row });
+      this.#file.problem(at, `${name}${path}: ${problem}`);
     };
     if (option.kind.form === "structure") {
       // The ruler's structures hold URLs and passwords; the others hold patterns, where "${1}" is no variable.
       if (/alertmanager_client|external_labels/.test(key)) this.#expandInside(node, name, option);
-      const checked = this.#structure(option.kind, node, reject) ?? standInFor(key);
+      const checked = this.#structure(option.kind, node, reject);
       if (checked !== undefined) this.settings.push({ ...given, option, text: "", ...checked });
       return;
     }
@@ -139,7 +139,12 @@ class MappingReader {
     if (checked?.success) return { value: checked.data };
     for (const issue of checked?.error.issues ?? []) {
       const place = ["", ...issue.path].join(".");
-      reject(this.#inside(node, issue.path), place, `not a ${kind.name}: ${issue.message}`);
+      const keys = issue.code === "unrecognized_keys" ? issue.keys : [];
+      const message = keys.reduce(
+        (text, key) => text.replace(key, () => shownKey(key)),
+        issue.message,
+      );
+      reject(this.#inside(node, issue.path), place, `not a ${kind.name}: ${message}`);
     }
     return undefined;
   }

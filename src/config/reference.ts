@@ -20,14 +20,14 @@ as noted below.
   \`-flag value\` or with two dashes; a boolean flag alone means true.
 - The file is strict. An unknown key, a wrong type, a duplicate key or an invalid combination makes
   the process exit with status 1 and a message with file, line, column and, for a misspelt key, a
-  suggestion. All problems are reported together. The exception is an invalid value for one of
-  Mimir's ruler settings, which [turns the ruler off](../rules/rules.md#when-the-ruler-is-off).
+  suggestion. All problems are reported together.
 - Mimir's keys and flags that are not listed here are ignored or refused: see [Mimir's
   settings](#mimirs-settings). \`muninn tool config check\` validates files without starting a server.
 - Durations: \`500ms\`, \`30s\`, \`1h30m\`, \`2d\`, \`1w\`. Sizes: bytes as a number, or \`64KiB\`, \`100MiB\`,
   \`1GB\`. Lists: YAML lists, or comma-separated strings.
 - \`\${NAME}\` and \`\${NAME:default}\` in values are replaced by environment variables with
-  \`-config.expand-env\`; without it they are left unexpanded, with a warning. The shell's
+  \`-config.expand-env\`; without it, in a flag and in the runtime file they are an error. So is a variable
+  that is not set, except in S3's keys; write \`\${NAME:}\` if it may be empty. The shell's
   \`\${NAME:-default}\`, \`\${NAME:=default}\` and \`\${NAME:?message}\` work too, also without the colon.
   For a number, \`\${NAME:-1}\` is -1. A default keeps its dash, with a warning, where the negative number is valid,
   in the name of a tenant, member, zone or cluster, in \`rpc_secret\` and \`external_labels\`, and if a directory of that name exists.

@@ -7,10 +7,11 @@
  *     distributor_limits: { <instance limit>: <value> }
  *     ingester_limits: { <instance limit>: <value> }
  */
-import { isMap, isScalar, isSeq, type Node } from "yaml";
+import { isMap, isScalar, type Node } from "yaml";
 import { pushAll } from "../base/arrays.ts";
+import { maskUrls } from "../base/url-secrets.ts";
 import type { Limits } from "../model/limits.ts";
-import { limitFaults, relabelFaults } from "./checks.ts";
+import { limitFaults } from "./checks.ts";
 import {
   type Classified,
   classify,
@@ -18,6 +19,7 @@ import {
   refusals,
   unhonouredWarnings,
 } from "./classify.ts";
+import { unexpandedProblem } from "./expand-env.ts";
 import { closest, KeyTable } from "./key-table.ts";
 import { limitWarnings } from "./limit-warnings.ts";
 import { classOfKey } from "./mimir/classes.ts";
@@ -25,11 +27,13 @@ import { type Option, whyInert } from "./option.ts";
 import type { FileVersion } from "./partial-write.ts";
 import { limitOptions } from "./print.ts";
 import { readMapping } from "./read-yaml.ts";
+import { alertmanagerProblems } from "./ruler-settings.ts";
 import { type Config, placedOptions } from "./schema.ts";
 import { ranks, type Setting, type Unhonoured } from "./setting.ts";
+import { overrideProblem } from "./tenant-checks.ts";
 import { valueWarnings } from "./value-checks.ts";
-import { lacksHaTracker, NO_HA_TRACKER, retentionWarnings } from "./warnings.ts";
-import { isEmpty, scalarText, YamlFile } from "./yaml-file.ts";
+import { lacksHaTracker, NO_HA_TRACKER } from "./warnings.ts";
+import { isEmpty, shownKey, YamlFile } from "./yaml-file.ts";
 
 export interface InstanceLimits {
   readonly distributor: Config["distributor"]["instanceLimits"];
@@ -45,6 +49,9 @@ export interface RuntimeConfig {
 /** What holds where the files say nothing. */
 export interface RuntimeDefaults extends InstanceLimits {
   readonly limits: Limits;
+  readonly auth: Config["auth"];
+  readonly target: Config["target"];
+  readonly ruler: Config["ruler"];
   readonly lacksHaTracker: boolean;
 }
 
@@ -55,8 +62,6 @@ export interface NamedText {
 
 export interface RuntimeLoaded extends RuntimeConfig {
   readonly warnings: readonly string[];
-  /** Those of the warnings that are errors when a reload brings them. */
-  readonly tolerated: readonly string[];
   /** One for each file, in their order. */
   readonly versions: readonly FileVersion[];
 }
@@ -66,10 +71,13 @@ export type RuntimeReading = (RuntimeLoaded | { readonly errors: readonly string
 };
 
 export function runtimeDefaults(
-  config: Pick<Config, "limits" | "target" | "distributor" | "ingester">,
+  config: Pick<Config, "limits" | "auth" | "ruler" | "target" | "distributor" | "ingester">,
 ): RuntimeDefaults {
   return {
     limits: config.limits,
+    auth: config.auth,
+    target: config.target,
+    ruler: config.ruler,
     lacksHaTracker: lacksHaTracker(config),
     distributor: config.distributor.instanceLimits,
     ingester: config.ingester.instanceLimits,
@@ -101,15 +109,9 @@ function isBlank(value: Node | null): boolean {
   return value === null || (isScalar(value) && value.value === null && !value.source);
 }
 
-function hasMappings(file: YamlFile, value: unknown): boolean {
-  const node = file.resolve(value);
-  const items = isSeq(node) ? node.items.map((item) => file.resolve(item)) : [node];
-  return items.length > 0 && items.every(isMap);
-}
-
 /**
  * A blank key that may hide a retention period: the last one, as in a file that is cut off, or one that a template has failed to
- * fill. A merge key counts as blank unless it has mappings.
+ * fill.
  */
 function blankKey(
   file: YamlFile,
@@ -120,10 +122,6 @@ function blankKey(
   if (!isMap(map) || path.length > 2) return undefined;
   const named = (keyNode: Node, key: string): string =>
     `${file.where(keyNode)}: ${[...path, key].join(".")}`;
-  for (const { key, value } of map.items) {
-    if (isScalar(key) && scalarText(key) === "<<" && !hasMappings(file, value))
-      return named(key, "<<");
-  }
   const lastKey = isLast ? map.items.at(-1)?.key : undefined;
   for (const { key, keyNode, value } of file.entries(map)) {
     const isSuspect = keyNode === lastKey || /^overrides$|^compactor_.*retention/.test(key);
@@ -179,7 +177,7 @@ class RuntimeReader {
     }
     const nearest = closest(key, ["overrides", ...Object.keys(instanceKeys), ...MIMIR_KEYS]);
     const hint = nearest === undefined ? "" : `; did you mean ${nearest}?`;
-    file.problem(keyNode, `${key}: unknown key${hint}`);
+    file.problem(keyNode, `${shownKey(key)}: unknown key${hint}`);
   }
 
   #readTenants(file: YamlFile, value: Node | null): void {
@@ -207,7 +205,12 @@ class RuntimeReader {
       file.problem(map, `${prefix}: must be a mapping of limits to values`);
       return;
     }
-    const { settings, unhonoured } = readMapping(file, map, { keys, prefix: `${prefix}.` });
+    const expand = (text: string, where: string, name: string, option?: Option): string => {
+      const problem = unexpandedProblem(text, option);
+      if (problem !== undefined) this.#errors.push(`${where}: ${name}: ${problem}`);
+      return text;
+    };
+    const { settings, unhonoured } = readMapping(file, map, { keys, prefix: `${prefix}.`, expand });
     pushAll(this.#settings, settings);
     pushAll(this.#unhonoured, unhonoured);
     for (const { option, value } of settings) {
@@ -221,26 +224,24 @@ class RuntimeReader {
     const given = { settings: this.#settings, unhonoured: this.#unhonoured };
     const classified = classify(given);
     const errors = [...this.#errors, ...refusals(given)];
-    const tolerated: string[] = [];
     for (const [tenant, { values, where }] of this.#tenants) {
       const limits = limitsWith(values, defaults.limits);
       tenants.set(tenant, limits);
-      for (const { key, message } of limitFaults(limits)) {
+      const problem = overrideProblem(tenant, defaults.auth);
+      if (problem !== undefined) errors.push(`${where}: overrides.${tenant}: ${problem}`);
+      for (const { key, message } of limitFaults(limits, defaults.limits)) {
         errors.push(`${where}: overrides.${tenant}.${key}: ${message}`);
+      }
+      if (limits.rulerAlertmanagerClientConfig !== defaults.limits.rulerAlertmanagerClientConfig) {
+        for (const text of alertmanagerProblems(defaults, limits)) {
+          errors.push(`${where}: overrides.${tenant}.ruler_alertmanager_client_config: ${text}`);
+        }
       }
       for (const { key, message } of limitWarnings(limits, defaults.limits)) {
         this.#warnings.push(`overrides.${tenant}.${key}: ${message}`);
       }
-      // Inherited rules were checked with the main file.
-      const isOwn = limits.metricRelabelConfigs !== defaults.limits.metricRelabelConfigs;
-      for (const { key, message } of [
-        ...(isOwn ? relabelFaults(limits) : []),
-        ...retentionWarnings(limits, defaults.limits),
-      ]) {
-        tolerated.push(`overrides.${tenant}.${key}: ${message}`);
-      }
     }
-    if (errors.length > 0) return { errors, classified };
+    if (errors.length > 0) return { errors: errors.map(maskUrls), classified };
     for (const setting of this.#settings) {
       for (const { message } of valueWarnings([setting])) {
         this.#warnings.push(`${setting.where}: ${setting.name}: ${message}`);
@@ -255,13 +256,7 @@ class RuntimeReader {
     return {
       tenants,
       instanceLimits: instanceLimitsWith(this.#instance, defaults),
-      tolerated,
-      warnings: [
-        ...this.#warnings,
-        ...tolerated,
-        ...inertWarnings(given.settings),
-        ...unhonouredWarnings(given),
-      ],
+      warnings: [...this.#warnings, ...inertWarnings(given.settings), ...unhonouredWarnings(given)],
       versions: this.#versions,
       classified,
     };

@@ -58,7 +58,7 @@ export function listenFaults({ server, memberlist }: Config, isMember: boolean):
     }));
 }
 
-export function joinWarnings({ memberlist }: Config): Fault[] {
+export function joinFaults({ memberlist }: Config): Fault[] {
   return memberlist.joinMembers
     .filter((member) => member.includes("/"))
     .map((member) => ({

@@ -1,13 +1,10 @@
 /** Configurations that work, but are unlikely to do what was meant. */
 
-import type { Limits } from "../model/limits.ts";
 import { bucketNameOf } from "./bucket-settings.ts";
-import { relabelFaults } from "./checks.ts";
 import { clusterWarnings } from "./cluster-checks.ts";
 import type { Fault } from "./fault.ts";
 import { limitWarnings } from "./limit-warnings.ts";
 import type { Config } from "./schema.ts";
-import { joinWarnings } from "./value-checks.ts";
 
 type IsSet = (yaml: string) => boolean;
 
@@ -16,46 +13,12 @@ export function configWarnings(config: Config, isSet: IsSet): Fault[] {
     ...clusterWarnings(config, isSet),
     ...walWarnings(config, isSet),
     ...departureWarnings(config),
-    ...joinWarnings(config),
     ...switchedOff(config),
     ...unusedSettings(config, isSet),
-    ...[
-      ...relabelFaults(config.limits),
-      ...retentionWarnings(config.limits),
-      ...limitWarnings(config.limits),
-    ].map((fault) => ({
+    ...limitWarnings(config.limits).map((fault) => ({
       ...fault,
       key: `limits.${fault.key}`,
     })),
-  ];
-}
-
-const MINUTE_MS = 60_000;
-/** Nobody means to keep blocks for less than the two hours that one spans. */
-const LIKELY_MONTHS_MAX = 120;
-
-/** Periods that are the same as in `inherited` were checked with those. */
-export function retentionWarnings(limits: Limits, inherited?: Limits): Fault[] {
-  const known = new Set(inherited && retentionPeriods(inherited).map(String));
-  return retentionPeriods(limits).flatMap((period) => {
-    const [key, periodMs] = period;
-    const minutes = periodMs / MINUTE_MS;
-    const isSuspect = Number.isInteger(minutes) && minutes > 0 && minutes < LIKELY_MONTHS_MAX;
-    if (!isSuspect || known.has(String(period))) return [];
-    const message = `${minutes}m is ${minutes === 1 ? "a minute" : `${minutes} minutes`}, not months: older data is deleted. For months, write days, such as ${30 * minutes}d`;
-    return [{ key, message }];
-  });
-}
-
-function retentionPeriods(limits: Limits): (readonly [key: string, periodMs: number])[] {
-  return [
-    ["compactor_blocks_retention_period", limits.compactorBlocksRetentionPeriodMs],
-    ["compactor_retention_raw", limits.compactorRetentionRawMs],
-    ["compactor_retention_5m", limits.compactorRetention5mMs],
-    ["compactor_retention_1h", limits.compactorRetention1hMs],
-    ...limits.compactorSeriesRetention.map(
-      ({ periodMs }) => ["compactor_series_retention", periodMs] as const,
-    ),
   ];
 }
 

@@ -9,6 +9,7 @@ import {
   isMap,
   isNode,
   isScalar,
+  isSeq,
   LineCounter,
   type Node,
   parseDocument,
@@ -17,10 +18,17 @@ import {
   type YAMLMap,
 } from "yaml";
 import { pushAll } from "../base/arrays.ts";
-import { findIndentingTab, findOddSpace, type Oddity, withoutLoneCr } from "../base/file-text.ts";
+import {
+  findIndentingTab,
+  findOddSpace,
+  type Oddity,
+  withoutLoneCr,
+  yamlErrorText,
+} from "../base/file-text.ts";
 import { maskReferences, unmaskReferences } from "./expand-env.ts";
 
 const DEPTH_MAX = 32;
+const NO_ANCHOR = '"*" begins an alias, and no anchor has this name; put a text in quotes';
 
 export interface Entry {
   readonly key: string;
@@ -46,18 +54,27 @@ export class YamlFile {
       prettyErrors: false,
       merge: true,
     });
+    const anchors = new Set<string | undefined>();
     visit(this.document, {
-      Scalar(_key, node) {
+      Collection: (_key, node) => void anchors.add(node.anchor),
+      Alias: (_key, node) => {
+        // It would count as no value.
+        if (!anchors.has(node.source)) this.problem(node, NO_ANCHOR);
+      },
+      Scalar: (_key, node) => {
+        anchors.add(node.anchor);
         if (typeof node.value === "string") node.value = unmaskReferences(node.value);
         if (node.source !== undefined) node.source = unmaskReferences(node.source);
       },
     });
     const { errors } = this.document;
-    for (const error of errors) {
+    // The parser drops an unknown tag with a warning, which leaves "!password" empty.
+    const tags = this.document.warnings.filter(({ code }) => code === "TAG_RESOLVE_FAILED");
+    for (const error of [...errors, ...tags]) {
       const message =
         error.code === "DUPLICATE_KEY"
           ? "this key is in the same mapping twice"
-          : `not valid YAML: ${error.message}`;
+          : `not valid YAML: ${yamlErrorText(error)}`;
       this.#problems.push(`${this.#at(error.pos[0])}: ${message}`);
     }
     const tab = errors.length > 0 ? findIndentingTab(text) : undefined;
@@ -125,7 +142,7 @@ export class YamlFile {
       const keyNode = pair.key as Node;
       const key = isScalar(keyNode) ? scalarText(keyNode) : String(keyNode);
       const value = this.resolve(pair.value);
-      if (key === "<<") pushAll(merged, this.#mapsOf(value));
+      if (key === "<<") pushAll(merged, this.#mapsOf(keyNode, value));
       else found.set(key, { key, keyNode, value });
     }
     if (merged.length > 0 && depth >= DEPTH_MAX) {
@@ -140,10 +157,12 @@ export class YamlFile {
     return [...found.values()];
   }
 
-  #mapsOf(value: Node | null): YAMLMap[] {
-    if (isMap(value)) return [value];
-    const items = value !== null && "items" in value ? value.items : [];
-    return items.map((item) => this.resolve(item)).filter(isMap);
+  #mapsOf(key: Node, value: Node | null): YAMLMap[] {
+    const items = isSeq(value) ? value.items.map((item) => this.resolve(item)) : [value];
+    if (items.length === 0 || !items.every(isMap)) {
+      this.problem(key, "<<: must be a mapping or an alias of one, such as *name");
+    }
+    return items.filter(isMap);
   }
 
   #at(offset: number): string {
@@ -160,4 +179,14 @@ export function isEmpty(node: Node | null): node is null {
 /** As it was written, so that `0x10`, `1e3` and `007` are the option's business and not YAML's. */
 export function scalarText(node: Scalar): string {
   return typeof node.value === "string" ? node.value : (node.source ?? String(node.value));
+}
+
+/** Without the space after its colon, a value becomes part of the key. */
+export function shownKey(key: string): string {
+  return key.replace(/(?<=[:= ]).+/s, "…");
+}
+
+/** An empty value that was typed as `&text` or `#text`, which YAML reads as an anchor and as a comment. */
+export function hidesText(node: Node | null): boolean {
+  return isScalar(node) && (node.anchor !== undefined || /^\S/.test(node.comment ?? ""));
 }

@@ -59,7 +59,7 @@ export class Decoder {
       hashSeedHigh: deps.random.uint32(),
     });
     this.#largeBodies = new LargeBodies(options, deps.turns ?? new Turns(deps.clock));
-    this.#relabelling = new Relabelling(deps.logger);
+    this.#relabelling = new Relabelling();
   }
 
   /** Calls `next` if the body can be read. A large body holds one of a few slots until `next` has ended. */

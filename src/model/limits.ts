@@ -164,8 +164,6 @@ export interface RulerLimits {
 
 /** With Mimir's keys. An absent one has the process's value. */
 export interface AlertmanagerOverrides {
-  /** In place of a value that could not be read. */
-  readonly invalid?: true;
   readonly alertmanager_url?: string;
   readonly tls_enabled?: boolean;
   readonly tls_cert_path?: string;

@@ -24,10 +24,17 @@ const DEFAULTS: Rule = {
 
 const WITHOUT_TARGET = new Set(["keep", "drop", "labelmap", "labeldrop", "labelkeep"]);
 
-/**
- * Why rules cannot run, each as "rule 2: …". Unlike Prometheus, this lets a rule
- * have fields that its action does not use: earlier releases accepted them.
- */
+/** Prometheus refuses these too: `labeldrop` with `source_labels` in place of `regex` would drop every label. */
+const UNUSED: Readonly<Partial<Record<Rule["action"], readonly (keyof Rule)[]>>> = {
+  labeldrop: ["source_labels", "separator", "modulus", "target_label", "replacement"],
+  labelkeep: ["source_labels", "separator", "modulus", "target_label", "replacement"],
+  keepequal: ["separator", "regex", "modulus", "replacement"],
+  dropequal: ["separator", "regex", "modulus", "replacement"],
+  lowercase: ["replacement"],
+  uppercase: ["replacement"],
+};
+
+/** Why rules cannot run, or cannot do what they say, each as "rule 2: …". */
 export function relabelProblems(configs: readonly MetricRelabelConfig[], scheme: Scheme): string[] {
   return configs.flatMap((config, index) => {
     const problem = problemOf({ ...DEFAULTS, ...config }, scheme);
@@ -42,6 +49,14 @@ function problemOf(rule: Rule, scheme: Scheme): string | undefined {
     anchored(rule.regex);
   } catch (error) {
     return `regex: ${errorMessage(error)}`;
+  }
+  const unused = UNUSED[action]?.find((key) => String(rule[key]) !== String(DEFAULTS[key]));
+  if (unused !== undefined) return `the action ${action} does not take ${unused}`;
+  const source = rule.source_labels.find((name) => !mayBeSent(name, scheme));
+  if (source !== undefined) return `source_labels: "${source}" is not a label name`;
+  const isFilter = action === "keep" || action === "drop";
+  if (isFilter && rule.source_labels.length === 0 && !anchored(rule.regex).testExact("")) {
+    return `the action ${action} needs source_labels for its regex`;
   }
   if (WITHOUT_TARGET.has(action)) return undefined;
   if (target === "") return `the action ${action} needs target_label`;
@@ -115,6 +130,11 @@ function set(labels: Map<string, string>, name: string, value: string): true {
   if (value === "") labels.delete(name);
   else labels.set(name, value);
   return true;
+}
+
+/** Rules run before validation, so they may read names such as `service.name`. A list or a pattern is no name. */
+export function mayBeSent(name: string, scheme: Scheme): boolean {
+  return /^[^,;|*]+$/.test(name) && (scheme === "utf8" || !/\s/.test(name));
 }
 
 function isLabelName(name: string, scheme: Scheme): boolean {

@@ -325,7 +325,6 @@ export class Ruler implements RulerClient {
       const known = this.#settled.get(tenant);
       // Planning every group again at each poll would stall pushes.
       if (known?.length === basis.length && known.every((one, at) => one === basis[at])) continue;
-      this.#deps.notifier.noteSettings?.(tenant, this.#groupsOf(tenant).length > 0);
       const ownerOf = ownersOf(rulers, tenant, own.rulerTenantShardSize);
       const groups = new Map(this.#groupsOf(tenant).map((stored) => [stored.id, stored]));
       const plans = () => Array.from(groups.values(), (one) => this.#planOf(one));

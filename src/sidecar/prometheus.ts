@@ -3,9 +3,11 @@
 import snappy from "snappyjs";
 import { parse } from "yaml";
 import * as z from "zod";
+import { must } from "../base/assert.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import { sortInSteps } from "../base/sort-in-steps.ts";
 import { compareText } from "../base/text-order.ts";
+import { type SplitUrl, splitUrl } from "../base/url-secrets.ts";
 import { inSteps, perform, type Share, type Work } from "../base/work.ts";
 import { withoutOwnLabels } from "../blocks/own-labels.ts";
 import type { Labels } from "../model/labels.ts";
@@ -69,14 +71,14 @@ const PARSED_BYTES_PER_BYTE = 5;
 const STEP_TEXTS = 8192;
 
 export class Prometheus implements SeriesStore {
-  readonly #url: string;
+  readonly #url: SplitUrl;
   readonly #timeoutMs: number;
   readonly #client: HttpClient & HttpByteClient;
   /** External labels that are empty or reserved. */
   #ignored: ReadonlyMap<string, string> = new Map();
 
   constructor({ url, timeoutMs }: PrometheusOptions, client: HttpClient & HttpByteClient) {
-    this.#url = `${url.replace(/\/+$/, "")}/api/v1`;
+    this.#url = must(splitUrl(url), "the configuration has a valid URL");
     this.#timeoutMs = timeoutMs;
     this.#client = client;
   }
@@ -102,8 +104,9 @@ export class Prometheus implements SeriesStore {
     const question = { minTimeMs, maxTimeMs, matchers: withNonEmptyMatcher(matchers) };
     const response = await this.#answered("read", async (url): Promise<Uint8Array> => {
       const { status, contentType, body } = await this.#client.exchange({
-        url,
+        url: this.#withQuery(url),
         headers: {
+          ...this.#url.headers,
           "content-type": "application/x-protobuf",
           "content-encoding": "snappy",
           "x-prometheus-remote-read-version": "0.1.0",
@@ -202,8 +205,11 @@ export class Prometheus implements SeriesStore {
 
   async #text(path: string): Promise<string> {
     return await this.#answered(path, async (url) => {
+      const request = requestFor(url);
       const { status, body } = await this.#client.request({
-        ...requestFor(url),
+        ...request,
+        url: this.#withQuery(request.url),
+        headers: this.#url.headers,
         accept: "application/json",
         timeoutMs: this.#timeoutMs,
       });
@@ -218,15 +224,21 @@ export class Prometheus implements SeriesStore {
     });
   }
 
+  /** The configured query may hold a token, so it is added last and appears in no message. */
+  #withQuery(url: string): string {
+    const { query } = this.#url;
+    return query === "" ? url : `${url}${url.includes("?") ? "&" : "?"}${query}`;
+  }
+
   async #answered<Answer>(path: string, ask: (url: string) => Promise<Answer>): Promise<Answer> {
     try {
-      return await ask(`${this.#url}/${path}`);
+      return await ask(`${this.#url.base}/api/v1/${path}`);
     } catch (cause) {
       if (cause instanceof OpError && cause.code === "bad-request") throw cause;
       const [endpoint] = path.split("?");
       throw new OpError(
         "prometheus-unavailable",
-        `request to Prometheus failed at ${this.#url}/${endpoint}: ${errorMessage(cause)}`,
+        `request to Prometheus failed at ${this.#url.base}/api/v1/${endpoint}: ${errorMessage(cause)}`,
         {},
         { cause },
       );

@@ -84,13 +84,11 @@ test("no key of the file is without a test of its effect", () => {
   assert.deepEqual(leaves(parse(text)).sort(), effects.map(([key]) => key).sort());
 });
 
-test("as it stands, without -config.expand-env, it loads too and the keys stay text, with a warning for each", async () => {
-  const { config, warnings } = await load();
-  assert.equal(config.storage.s3.accessKeyId, "${MIMIR_AWS_ACCESS_KEY}");
-  assert.equal(config.storage.s3.secretAccessKey, "${MIMIR_AWS_SECRET_KEY}");
-  const about = warnings.filter((warning) => warning.includes("-config.expand-env"));
-  assert.equal(about.length, 2);
-  assert.match(about[0] ?? "", /^mimir\.yaml:11:22: common\.storage\.s3\.access_key_id/);
+test("without -config.expand-env it is refused, for each of its two variables", async () => {
+  await assert.rejects(
+    load(),
+    /mimir\.yaml:11:22: common\.storage\.s3\.access_key_id: .*-config\.expand-env\n.*secret_access_key: .*-config\.expand-env/,
+  );
 });
 
 test("a changed value of each key arrives as well, so that no default stands in for it", async () => {
@@ -102,7 +100,7 @@ test("a changed value of each key arrives as well, so that no default stands in 
     .replace("max_chunk_age: 2h", "max_chunk_age: 3h")
     .replace("split_queries_by_interval: 24h", "split_queries_by_interval: 12h");
   const loaded = await loadConfig({
-    argv: ["-config.file=mimir.yaml"],
+    argv: ["-config.file=mimir.yaml", "-config.expand-env"],
     readFile: async () => changed,
     env: {},
   });

@@ -3,7 +3,6 @@ import { test } from "node:test";
 import { ruleBucketOptions } from "../../src/app/ruler-options.ts";
 import { clusterLabel } from "../../src/cluster/cluster.ts";
 import { type Loaded, type LoadResult, loadConfig } from "../../src/config/load.ts";
-import { mimirFlags } from "../../src/config/mimir/names.ts";
 import { printConfig } from "../../src/config/print.ts";
 import { accountOf } from "../../src/objstore/azure/account.ts";
 
@@ -89,21 +88,11 @@ test("secrets are masked, also where rule storage inherits them", async () => {
   assert.doesNotMatch(printConfig(config, "full"), /hunter2/);
 });
 
-test("no value stops a start while the blocks are elsewhere, as in earlier releases", async () => {
-  const flags = [...mimirFlags].filter(([, { key }]) => /\.(?:azure|gcs)\./.test(key));
-  assert.ok(flags.length > 100);
-  for (const value of ["", "-1", "0", "no such value"]) {
-    for (const backend of ["filesystem", "azure", "gcs"]) {
-      await good(
-        `ruler_storage: {backend: ${backend}}`,
-        ...flags.map(([name]) => `-${name}=${value}`),
-      );
-    }
-  }
-  await good("blocks_storage: {gcs: {service_account: {a: b}, max_retries: [1]}}");
+test("an invalid value is refused, also while its backend is not in use", async () => {
+  await assert.rejects(good("blocks_storage: {gcs: {max_retries: [1]}}"), /gcs\.max_retries/);
 });
 
-test("rules go to their own bucket or to that of the blocks; a bad one turns the ruler off", async () => {
+test("rules go to their own bucket or to that of the blocks; a bad one is refused", async () => {
   const place = async (file: string) => {
     const { config } = await good(file);
     assert.equal(config.ruler.enabled, true, file);
@@ -114,11 +103,10 @@ test("rules go to their own bucket or to that of the blocks; a bad one turns the
   assert.equal(await place(blocks), "gcs blocks");
   assert.equal(await place(`${blocks}\nruler_storage: {backend: gcs}`), "gcs blocks");
   assert.equal(await place(`${gcs("")}\nruler_storage: {gcs: {bucket_name: rules}}`), "gcs rules");
-  const { config, warnings } = await good(
-    "ruler_storage: {backend: azure, azure: {container_name: rules}}",
+  await assert.rejects(
+    good("ruler_storage: {backend: azure, azure: {container_name: rules}}"),
+    /ruler_storage\.azure\.account_name/,
   );
-  assert.equal(config.ruler.enabled, false);
-  assert.match(warnings.join(), /the ruler is off.*ruler_storage\.azure\.account_name/);
 });
 
 test("the cluster label follows the bucket, and not its credentials", async () => {

@@ -31,6 +31,7 @@ function sampleOf({ kind, yaml, default: value }: Option): { text: string; means
     case "string":
     case "path":
     case "secret":
+    case "URL":
       return { text: textOf(yaml), means: textOf(yaml) };
     case "list of strings":
       return { text: "one,two", means: ["one", "two"] };
@@ -44,7 +45,7 @@ function sampleOf({ kind, yaml, default: value }: Option): { text: string; means
 }
 
 function textOf(yaml: string): string {
-  if (yaml === "ruler.grafana_url") return "http://other";
+  if (yaml.endsWith("_url")) return "http://other";
   if (yaml.endsWith("encryption_context")) return '{"team":"other"}';
   return yaml.includes("prefix") && !yaml.includes("storage") ? "/other" : "other";
 }
@@ -94,6 +95,11 @@ const company: readonly (readonly [yaml: RegExp, ...flags: string[]])[] = [
   ],
   [/^ingester_client\.tls_cert_path$/, "-ingester.client.tls-key-path=k"],
   [/^ingester_client\.tls_key_path$/, "-ingester.client.tls-cert-path=c"],
+  [/^ingester_client\.tls_(?!enabled)/, "-ingester.client.tls-enabled"],
+  [/^ruler\.(?:ring|alertmanager_client)\./, "-ruler.enabled=false"],
+  [/^(?:blocks|ruler)_storage\.(?:s3|azure|gcs|local)\./, "-common.storage.backend=filesystem"],
+  [/^ruler_storage\.backend$/, "-ruler-storage.s3.bucket-name=b", "-ruler-storage.s3.endpoint=e"],
+  [/^sidecar\.tsdb_path$/, "-target=sidecar"],
   [/^memberlist\.min_join_backoff$/, "-memberlist.max-join-backoff=18h"],
 ];
 
@@ -126,7 +132,9 @@ for (const { option, place } of placedOptions.filter(
   const keys = [option.yaml, ...option.aliases, option.inherits];
   for (const key of keys.filter((name) => name !== undefined)) {
     test(key, async () => {
-      assertReaches(await load(beside(option), yamlOf(key, text)), place, means);
+      // The type of this key has no flag.
+      const more = key === "limits.s3_sse_kms_key_id" ? "  s3_sse_type: SSE-KMS\n" : "";
+      assertReaches(await load(beside(option), yamlOf(key, text) + more), place, means);
     });
   }
 }

@@ -49,7 +49,7 @@ test("flag over file over default", async () => {
 
 test("common storage: common key, own key, common flag, own flag, the last one set wins", async () => {
   const endpoint = async (given: Given) => (await good(given)).config.storage.s3.endpoint;
-  const common = "common: {storage: {s3: {endpoint: common-file}}}";
+  const common = "common: {storage: {backend: s3, s3: {bucket_name: b, endpoint: common-file}}}";
   const own = `${common}\nblocks_storage: {s3: {endpoint: own-file}}`;
   assert.equal(await endpoint({ file: common }), "common-file");
   assert.equal(await endpoint({ file: own }), "own-file");
@@ -194,13 +194,13 @@ test("environment variables are expanded in values, and only when asked", async 
     [],
   );
 
-  const kept = await good({ file: 'data_dir: "${DIR}"', env });
-  assert.equal(kept.config.dataDir, "${DIR}");
-  assert.match(kept.warnings[0] ?? "", /^m\.yaml:1:11: data_dir: .*-config\.expand-env/);
-
-  const unset = await good({ file: 'data_dir: "a${NONE}"', env, argv: ["-config.expand-env"] });
-  assert.equal(unset.config.dataDir, "a");
-  assert.match(unset.warnings[0] ?? "", /NONE is not set/);
+  await assert.rejects(
+    good({ file: 'data_dir: "${DIR}"', env }),
+    /m\.yaml:1:11: data_dir: .*-config\.expand-env/,
+  );
+  const argv = ["-config.expand-env"];
+  await assert.rejects(good({ file: 'data_dir: "a${NONE}"', env, argv }), /NONE is not set/);
+  assert.equal((await good({ file: 'data_dir: "a${NONE:}"', env, argv })).config.dataDir, "a");
 });
 
 test("variables are expanded inside flow collections too", async () => {

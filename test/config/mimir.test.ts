@@ -130,9 +130,10 @@ test("the same settings are harmless when off, overridden, or about a part that 
   await good("ingest_storage: {enabled: false, kafka: {address: 'kafka:9092'}}");
   await good("ingest_storage: {enabled: true}", "-ingest-storage.enabled=false");
   await good("ingester: {ring: {kvstore: {store: consul}}}", "-ingester.ring.store=memberlist");
-  await good("common: {storage: {backend: gcs}}\nblocks_storage: {backend: filesystem}");
-  await good("ruler_storage: {backend: gcs}\nruler: {ring: {kvstore: {store: etcd}}}");
-  await good("common: {storage: {backend: swift}}\nblocks_storage: {backend: filesystem}");
+  const noRuler = "-ruler.enabled=false";
+  await good("common: {storage: {backend: gcs}}\nblocks_storage: {backend: filesystem}", noRuler);
+  await good("ruler_storage: {backend: gcs}\nruler: {ring: {kvstore: {store: etcd}}}", noRuler);
+  await good("common: {storage: {backend: swift}}\nblocks_storage: {backend: filesystem}", noRuler);
   await errorsOf("common: {storage: {backend: filesystem}}\nblocks_storage: {backend: swift}");
   await errorsOf(
     "distributor: {ring: {kvstore: {store: etcd}}}",
@@ -170,7 +171,7 @@ limits: {ingestion_rate: 1_000_000, blocked_queries: [{pattern: up, note: slow}]
 distributor: {max_recv_msg_size: 1.048576e+07, ring: {heartbeat_period: 0s}}
 memberlist: {bind_addr: []}
 server:
-  http_listen_port: \${UNSET}`,
+  http_listen_port: \${UNSET:}`,
     "-config.expand-env",
   );
   assert.equal(config.auth.multitenancyEnabled, false);
@@ -243,7 +244,11 @@ test("an option that another one switches off warns", async () => {
   for (const [argv, needed] of [
     [["-distributor.ha-tracker.enable-for-all-users"], "-distributor.ha-tracker.enable"],
     [
-      ["-common.storage.s3.bucket-name=b", "-common.storage.s3.endpoint=e"],
+      [
+        "-common.storage.s3.bucket-name=b",
+        "-common.storage.s3.endpoint=e",
+        "-blocks-storage.backend=filesystem",
+      ],
       "-blocks-storage.backend=s3",
     ],
     [
@@ -321,6 +326,6 @@ test("public files load, unless they need Consul or leave the bucket unnamed", {
     } else if (/backend: s3/.test(text) && !/bucket_name/.test(text)) {
       assert.match((await errorsOf(text)).join(), /bucket_name: must be set/, name);
       await good(text, "-target=querier", "-blocks-storage.backend=filesystem");
-    } else await good(text);
+    } else await good(text, "-config.expand-env");
   }
 });

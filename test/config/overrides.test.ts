@@ -177,36 +177,6 @@ test("impossible limits of one tenant are refused like a typing mistake", async 
   );
 });
 
-test("a relabel rule that cannot run is a warning at the start, and refused in a reload", async () => {
-  const file = (b: string): string =>
-    `overrides:\n  a: {metric_relabel_configs: [{action: hashmod}]}\n  b: {metric_relabel_configs: [{action: drop, regex: "${b}"}]}\n`;
-  const { overrides, logger, write } = await setUp({ "r.yaml": file("x") });
-  await overrides.start();
-  assert.match(
-    warnings(logger).join(),
-    /overrides\.a\.metric_relabel_configs: rule 1: .*target_label/,
-  );
-  const regexAfter = async (regex: string): Promise<string | undefined> => {
-    await write("r.yaml", file(regex));
-    await overrides.reload();
-    return overrides.forTenant("b").metricRelabelConfigs[0]?.regex;
-  };
-  assert.equal(await regexAfter("("), "x");
-  assert.match(
-    overrides.status().errors.join(),
-    /^overrides\.b\.metric_relabel_configs: rule 1: regex/,
-  );
-  assert.equal(await regexAfter("y"), "y");
-  await overrides.stop();
-  const readFile = async (): Promise<string> =>
-    "limits: {metric_relabel_configs: [{action: hashmod}]}";
-  const loaded = await loadConfig({ argv: ["-config.file=m.yaml"], readFile, env: {} });
-  assert.match(
-    "warnings" in loaded ? loaded.warnings.join() : "",
-    /limits\.metric_relabel_configs: rule 1/,
-  );
-});
-
 test("top-level keys are checked", async () => {
   const { overrides } = await setUp({ "r.yaml": "override: {a: {}}" });
   await assert.rejects(
@@ -360,12 +330,12 @@ test("limits are in doubt while a file is empty or its reload fails", async () =
     ["overrides: [\n", /failed to reload: r.yaml/],
     ["overrides:\n  a:\n", /^r.yaml:2:3: overrides.a has no value/],
     ["overrides:\n  a:\n    # ingestion_rate:\n", /overrides.a has no value/],
-    ["overrides:\n  a:\n    <<:\n", /overrides.a.<< has no value/],
-    ["overrides:\n  a:\n    <<: long\n  b: {}\n", /overrides.a.<< has no value/],
+    ["overrides:\n  a:\n    <<:\n", /failed to reload: .*<<: must be a mapping/],
+    ["overrides:\n  a:\n    <<: long\n  b: {}\n", /failed to reload: .*<<: must be a mapping/],
     ["overrides:\n  a: &long {}\n  b:\n    <<: *long\n", /^$/],
     ["overrides:\ningester_limits: {}\n", /: overrides has no value/],
-    ["overrides:\n  a:\n    <<: [long]\n", /overrides.a.<< has no value/],
-    ["overrides:\n  a:\n    <<:\n      - ", /overrides.a.<< has no value/],
+    ["overrides:\n  a:\n    <<: [long]\n", /failed to reload: .*<<: must be a mapping/],
+    ["overrides:\n  a:\n    <<:\n      - ", /failed to reload: .*<<: must be a mapping/],
     ["overrides:\n  a: &long {}\n  b:\n    <<: [*long]\n", /^$/],
     ["overrides:\n  a: &long\n", /overrides.a has no value/],
     ["overrides:\n  a:\n  b: {}\n", /^$/],

@@ -4,7 +4,6 @@ import { ruleFolderIn, s3Options } from "../../src/app/open-bucket.ts";
 import { notifierOptions, ruleBucketOptions } from "../../src/app/ruler-options.ts";
 import { isClusterMember } from "../../src/config/cluster-checks.ts";
 import { type Loaded, loadConfig } from "../../src/config/load.ts";
-import { mimirFlags } from "../../src/config/mimir/names.ts";
 import { printConfig } from "../../src/config/print.ts";
 import { S3Requests } from "../../src/objstore/s3/requests.ts";
 import { notifierConfigProblems } from "../../src/ruler/notify/config.ts";
@@ -20,43 +19,39 @@ async function load(file: string, ...flags: readonly string[]): Promise<Loaded> 
   return loaded;
 }
 
-test("ruler settings that cannot be honoured turn the ruler off, with a warning that names them", async () => {
+test("ruler settings that cannot be honoured are refused by name", async () => {
   for (const [file, name] of [
-    ["ruler_storage: {backend: gcs}", "ruler_storage.backend"],
+    ["ruler_storage: {backend: gcs}", "ruler_storage.gcs.bucket_name"],
+    ["ruler_storage: {backend: s3}", "ruler_storage.s3.bucket_name"],
     ["ruler_storage: {backend: swift}", "ruler_storage.backend"],
-    ["ruler_storage: {backend: local}", "ruler_storage.backend"],
-    ["ruler_storage: {backend: s3, s3: {bucket_name: b}}", "ruler_storage.s3.bucket_name"],
+    ["ruler_storage: {backend: local}", "ruler_storage.local.directory"],
+    ["ruler_storage: {backend: s3, s3: {bucket_name: b}}", "ruler_storage.s3.endpoint"],
     [
-      "common: {storage: {backend: gcs}}\nblocks_storage: {backend: filesystem}",
-      "common.storage.backend",
+      "common: {storage: {backend: swift}}\nblocks_storage: {backend: filesystem}",
+      "ruler_storage.backend",
     ],
     ["ruler: {evaluation_interval: soon}", "ruler.evaluation_interval"],
     ["ruler: {external_url: {a: b}}", "ruler.external_url"],
+    ["ruler: {external_url: muninn.example}", "ruler.external_url"],
+    ["ruler: {alertmanager_url: 'alertmanager:9093'}", "ruler.alertmanager_url"],
+    ["ruler: {alertmanager_client: {tls_cert_path: c}}", "ruler.alertmanager_client"],
+    ["limits: {ruler_tenant_shard_size: all}", "limits.ruler_tenant_shard_size"],
+    [
+      "limits: {ruler_alertmanager_client_config: {tls_enabled: maybe}}",
+      "limits.ruler_alertmanager_client_config.tls_enabled",
+    ],
+    [
+      "limits: {ruler_alertmanager_client_config: {alertmanager_url: b}}",
+      "limits.ruler_alertmanager_client_config",
+    ],
     ["ruler: {ring: {heartbeat_period: 2m}}", "ruler.ring.heartbeat_timeout"],
   ] as const) {
-    const { config, warnings } = await load(file);
-    assert.equal(config.ruler.enabled, false, file);
-    assert.ok(
-      warnings.some((text) => text.includes("the ruler is off") && text.includes(name)),
-      warnings.join("\n"),
-    );
+    await assert.rejects(load(file), (error: Error) => error.message.includes(`: ${name}: `), file);
   }
   const { config } = await load(
     "ruler: {rule_path: /r, ring: {kvstore: {store: etcd}}, query_frontend: {address: q:9095}}",
   );
   assert.equal(config.ruler.enabled, true);
-});
-
-test("no value of one of Mimir's ruler flags stops a start, unless it did before", async () => {
-  const checked =
-    /^ruler\.(?:evaluation-delay-duration|max-rules-per-rule-group|max-rule-groups-per-tenant)$/;
-  for (const flag of [...mimirFlags.keys()].filter(
-    (name) => name.startsWith("ruler") && !checked.test(name),
-  )) {
-    await load("", `-${flag}=-1 ?`);
-  }
-  const { warnings } = await load("limits: {ruler_alertmanager_client_config: {tls_enabled: [1]}}");
-  assert.match(warnings.join(), /a ruler limit is invalid/);
 });
 
 test("an S3 error of rule storage names the settings that it uses", async () => {
@@ -135,13 +130,6 @@ test("a tenant's way to authenticate replaces that of the process", async () => 
     const found = await tenantClient(own);
     assert.deepEqual([found.client.basicAuthPassword, notifierConfigProblems(found)], ["", []]);
   }
-});
-
-test("a tenant's invalid Alertmanager settings do not fall back to those of the process", async () => {
-  const found = await tenantClient("{alertmanager_url: 'http://b', tls_enabled: maybe}");
-  assert.deepEqual(notifierConfigProblems(found), [
-    "ruler_alertmanager_client_config: it is invalid",
-  ]);
 });
 
 test("an invalid rule for relabelling alerts stops the start", async () => {

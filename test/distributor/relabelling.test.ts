@@ -94,16 +94,3 @@ test("the HA tracker reads its labels before they are dropped", async () => {
   assert.deepEqual([await push("one"), await push("two")], [200, 202]);
   assert.deepEqual(ingester.series("t"), { "__name__=a": [[NOW + 1, 1]] });
 });
-
-test("with one invalid rule none is applied, and nothing is lost", async () => {
-  const { distributor, ingester, setLimits } = newFixture();
-  setLimits({
-    dropLabels: ["pod"],
-    metricRelabelConfigs: [
-      { regex: "(", target_label: "wanted", replacement: "yes" },
-      { action: "keep", source_labels: ["wanted"], regex: "yes" },
-    ],
-  });
-  await distributor.push("t", writeBody(series("a", { pod: "p" })));
-  assert.deepEqual(Object.keys(ingester.series("t")), ["__name__=a"]);
-});

@@ -93,20 +93,25 @@ test("Prometheus agrees with those cases [slow]", {
   );
 });
 
-test("a rule that cannot run is named; a field that its action does not use is tolerated", () => {
+test("a rule that cannot run or cannot do what it says is named", () => {
   const rules: MetricRelabelConfig[] = [
     { action: "labeldrop", regex: "a", source_labels: ["a"], replacement: "x" },
     { action: "drop", regex: "a)(b" },
     { source_labels: ["a"] },
     { action: "hashmod", target_label: "a" },
+    { action: "keep", regex: "a" },
+    { action: "drop", source_labels: ["a,b"] },
     { target_label: "a.b" },
   ];
   const problems = relabelProblems(rules, "legacy");
-  assert.match(problems[0] ?? "", /^rule 2: regex: /);
-  assert.deepEqual(problems.slice(1), [
+  assert.equal(problems[0], "rule 1: the action labeldrop does not take source_labels");
+  assert.match(problems[1] ?? "", /^rule 2: regex: /);
+  assert.deepEqual(problems.slice(2), [
     "rule 3: the action replace needs target_label",
     "rule 4: the action hashmod needs modulus",
-    'rule 5: target_label "a.b" is not a label name',
+    "rule 5: the action keep needs source_labels for its regex",
+    'rule 6: source_labels: "a,b" is not a label name',
+    'rule 7: target_label "a.b" is not a label name',
   ]);
-  assert.deepEqual(relabelProblems(rules.slice(4), "utf8"), []);
+  assert.deepEqual(relabelProblems(rules.slice(5), "utf8"), []);
 });

@@ -96,13 +96,6 @@ test("a group that no URL can name is refused", async () => {
   await stop();
 });
 
-test("invalid Alertmanager settings are reported at the start, not with the first alert", async () => {
-  const { logger, stop } = await start(["-ruler.alertmanager-url=alertmanager:9093"]);
-  const warnings = logger.lines.filter(({ level }) => level === "warn");
-  assert.match(JSON.stringify(warnings), /alertmanager_url: URL 1 is not valid/);
-  await stop();
-});
-
 test("the tenant's Alertmanagers are listed before any alert is sent, without credentials", async () => {
   const { data, stop } = await start([
     "-ruler.alertmanager-url=http://u:secret@a:9093/am,https://b",

@@ -1,5 +1,6 @@
 /** How a tool gets into a member that has authentication or TLS. No flag takes a secret: `ps` would show it. */
 import { errorMessage } from "../../base/errors.ts";
+import { secretMask } from "../../base/url-secrets.ts";
 import type { HttpClient } from "../../sys/http-client.ts";
 import { CommandError, type CommandMachine } from "../command.ts";
 import { readFlagFile } from "./words.ts";
@@ -22,9 +23,13 @@ export const DEFAULT_URL = "http://localhost:8080";
 
 export function checkedUrl(text: string): string {
   const url = URL.parse(text);
+  if (text.includes("@")) {
+    throw new CommandError("--url cannot hold credentials; pass --user and --token-file");
+  }
   if (url === null || !/^https?:$/.test(url.protocol) || url.search !== "" || url.hash !== "") {
+    const shown = text.replace(/(?<=[?#]).*/s, secretMask);
     throw new CommandError(
-      `--url=${text}: write it like ${DEFAULT_URL}: the HTTP address of a member, with its path prefix if it has one`,
+      `--url=${shown}: write it like ${DEFAULT_URL}: the HTTP address of a member, with its path prefix if it has one`,
     );
   }
   return text.trim();
@@ -58,13 +63,12 @@ export async function memberClient(
   const seen = new Set<string>();
   return {
     async request(request) {
-      const { origin, protocol, username } = new URL(request.url);
+      const { origin, protocol } = new URL(request.url);
       if (!seen.has(origin)) {
         seen.add(origin);
         if (tls !== undefined && protocol === "http:") {
           warn(`certificates have no effect on ${origin}: write https://`);
         }
-        if (username !== "") warn("a user in the URL is not sent: give --user and --token-file");
       }
       try {
         return await machine.http.request({

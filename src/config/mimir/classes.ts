@@ -50,9 +50,6 @@ const ignored = rowOf("ignored");
 export const NO_ALERTMANAGER: string =
   "Muninn has no Alertmanager; run Prometheus' Alertmanager and name it in ruler.alertmanager_url";
 
-/** A setting whose reason begins with this turns the ruler off. */
-export const RULER_OFF: string = "the ruler is off, so no rules are evaluated: ";
-
 export const CLASS_ROWS: readonly ClassRow[] = [
   refused(
     `ingester.ring.kvstore.store distributor.ring.kvstore.store querier.ring.kvstore.store
@@ -61,7 +58,7 @@ export const CLASS_ROWS: readonly ClassRow[] = [
     oneOf("consul", "etcd", "multi"),
   ),
   refused(
-    "blocks_storage.backend common.storage.backend",
+    "blocks_storage.backend ruler_storage.backend common.storage.backend",
     "this bucket backend is not supported; use s3 (Swift needs its S3 API), azure, gcs or filesystem",
     oneOf("swift"),
   ),
@@ -112,50 +109,30 @@ export const CLASS_ROWS: readonly ClassRow[] = [
     SET,
   ),
   refused(
-    "blocks_storage.s3.session_token common.storage.s3.session_token",
+    "blocks_storage.s3.session_token ruler_storage.s3.session_token common.storage.s3.session_token",
     "pass temporary credentials in AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN",
     SET,
   ),
   refused(
-    "blocks_storage.s3.signature_version common.storage.s3.signature_version",
+    "blocks_storage.s3.signature_version ruler_storage.s3.signature_version common.storage.s3.signature_version",
     "S3 requests are signed with version 4 only; use v4",
     oneOf("v2"),
   ),
   refused(
-    "blocks_storage.s3.list_objects_version common.storage.s3.list_objects_version",
+    "blocks_storage.s3.list_objects_version ruler_storage.s3.list_objects_version common.storage.s3.list_objects_version",
     "buckets are listed with ListObjectsV2, and a server without it would hide blocks; use v2",
     oneOf("v1"),
+  ),
+  refused(
+    "ruler.alertmanager_client.oauth2.endpoint_params limits.ruler_alertmanager_client_config.oauth2.endpoint_params",
+    "set OAuth2 endpoint parameters in the file, not by flag",
+    { say: "not empty", matches: /^(?!$|\{\}$)/ },
   ),
   refused("modules", "-help lists the targets", ON),
 
   warned(
     "alertmanager.* alertmanager_storage.* limits.alertmanager_* api.alertmanager_*",
     NO_ALERTMANAGER,
-  ),
-  warned(
-    "ruler_storage.backend",
-    `${RULER_OFF}this bucket backend is not supported; use s3, azure, gcs, filesystem or local`,
-    oneOf("swift"),
-  ),
-  warned(
-    "ruler_storage.s3.session_token",
-    `${RULER_OFF}pass temporary credentials in AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN`,
-    SET,
-  ),
-  warned(
-    "ruler_storage.s3.signature_version",
-    `${RULER_OFF}S3 requests are signed with version 4 only; use v4`,
-    oneOf("v2"),
-  ),
-  warned(
-    "ruler_storage.s3.list_objects_version",
-    `${RULER_OFF}buckets are listed with ListObjectsV2; use v2`,
-    oneOf("v1"),
-  ),
-  warned(
-    "ruler.alertmanager_client.oauth2.endpoint_params limits.ruler_alertmanager_client_config.oauth2.endpoint_params",
-    `${RULER_OFF}set OAuth2 endpoint parameters in the file, not by flag`,
-    { say: "not empty", matches: /^(?!$|\{\}$)/ },
   ),
   ignored(
     "ruler.query_frontend.* ruler.distributor.* ruler.ruler_client.*",

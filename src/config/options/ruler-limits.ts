@@ -1,7 +1,7 @@
 /** What one tenant's rules may do, and where its alerts go. */
 import * as z from "zod";
+import { secretMask } from "../../base/url-secrets.ts";
 import { type AlertmanagerOverrides, DEFAULT_RULE_OFFSET_MS } from "../../model/limits.ts";
-import { secretMask } from "../kinds.ts";
 import { bool, duration, int, jsonStructure, list, structure, text } from "../option.ts";
 import { relabelConfigs } from "./relabel-configs.ts";
 
@@ -36,12 +36,12 @@ const alertmanagerKeys = z.strictObject({
     .exactOptional(),
 });
 
-/** Mimir prints every key, so an empty one counts as not set. */
+/** Mimir prints every key, so an empty one counts as not set. `key:value` without a space is an empty key too, and stays. */
 function withoutEmpty(value: unknown): unknown {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
   const entries = Object.entries(value).map(([key, inner]) => [key, withoutEmpty(inner)] as const);
   const isEmpty = (inner: unknown): boolean => ["null", '""', "{}"].includes(JSON.stringify(inner));
-  return Object.fromEntries(entries.filter(([, inner]) => !isEmpty(inner)));
+  return Object.fromEntries(entries.filter(([key, inner]) => key.includes(":") || !isEmpty(inner)));
 }
 
 const alertmanagerOverrides: z.ZodType<AlertmanagerOverrides> = z.preprocess(
@@ -50,13 +50,14 @@ const alertmanagerOverrides: z.ZodType<AlertmanagerOverrides> = z.preprocess(
 );
 
 /** URLs may hold passwords too. */
-const SECRET_KEYS = /^(?:alertmanager_url|proxy_url|bearer_token|.*_password|.*_secret)$/;
+const SECRET_KEYS = /^(?:.*_url|bearer_token|.*_password|.*_secret|endpoint_params)$/;
 
-function masked(value: object): object {
+function masked(value: object, isSecret = false): object {
   return Object.fromEntries(
     Object.entries(value).map(([key, inner]: [string, unknown]) => {
-      if (typeof inner === "object" && inner !== null) return [key, masked(inner)];
-      return [key, SECRET_KEYS.test(key) ? secretMask : inner];
+      const hides = isSecret || SECRET_KEYS.test(key);
+      if (typeof inner === "object" && inner !== null) return [key, masked(inner, hides)];
+      return [key, hides ? secretMask : inner];
     }),
   );
 }

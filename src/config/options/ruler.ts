@@ -1,6 +1,18 @@
 /** The ruler of this process. Its limits per tenant are in ruler-limits.ts, its storage in storage.ts. */
 import * as z from "zod";
-import { bool, choice, duration, int, list, path, secret, structure, text } from "../option.ts";
+import { secretMask } from "../../base/url-secrets.ts";
+import {
+  bool,
+  choice,
+  duration,
+  int,
+  list,
+  path,
+  secret,
+  secretUrl,
+  structure,
+  text,
+} from "../option.ts";
 
 const URL_OR_EMPTY = { matches: /^(?:https?:\/\/\S+)?$/, say: "is not an http or https URL" };
 
@@ -14,7 +26,7 @@ export const rulerOptions = {
   enabled: bool({
     yaml: "ruler.enabled",
     default: true,
-    doc: "Run the ruler in the targets `ruler`, `backend` and `all`. Ruler settings that cannot be honoured turn it off, with a warning.",
+    doc: "Run the ruler in the targets `ruler`, `backend` and `all`.",
   }),
   enableApi: bool({
     yaml: "ruler.enable_api",
@@ -185,7 +197,7 @@ export const rulerOptions = {
         default: "",
         doc: "OAuth2 client secret.",
       }),
-      tokenUrl: text({ ...oauth("token_url"), default: "", doc: "OAuth2 token endpoint." }),
+      tokenUrl: secretUrl({ ...oauth("token_url"), default: "", doc: "OAuth2 token endpoint." }),
       scopes: list({ ...oauth("scopes"), default: [], doc: "OAuth2 scopes." }),
       endpointParams: structure<Readonly<Record<string, string>>>(
         "map of texts",
@@ -193,7 +205,9 @@ export const rulerOptions = {
         {
           yaml: oauth("endpoint_params").yaml,
           default: {},
-          doc: "More parameters for the token endpoint.",
+          print: (parameters) =>
+            Object.fromEntries(Object.keys(parameters).map((name) => [name, secretMask])),
+          doc: "More parameters for the token endpoint. Their values are not shown.",
         },
       ),
     },

@@ -1,5 +1,5 @@
 /** The process beside a Prometheus that uploads its blocks. */
-import { duration, path, text } from "../option.ts";
+import { duration, path, secretUrl, text } from "../option.ts";
 
 export const sidecarOptions = {
   tenant: text({
@@ -12,10 +12,10 @@ export const sidecarOptions = {
     default: "",
     doc: "`--storage.tsdb.path` of the local Prometheus. Required for `-target=sidecar`; the list of uploaded blocks (`thanos.shipper.json`) is written there too.",
   }),
-  prometheusUrl: text({
+  prometheusUrl: secretUrl({
     yaml: "sidecar.prometheus_url",
     default: "http://localhost:9090",
-    doc: "URL of the local Prometheus, with its path prefix if it has one. Its external labels are read there.",
+    doc: "URL of the local Prometheus, with its path prefix if it has one. Its external labels are read there. A user and password in it are sent as basic authentication, and a query with every request; neither is shown.",
   }),
   shipIntervalMs: duration({
     yaml: "sidecar.ship_interval",

@@ -1,17 +1,18 @@
 /** What happens to one tenant's blocks, and its rules. */
 import * as z from "zod";
-import { formatDuration } from "../../base/duration.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { SeriesRetention } from "../../model/limits.ts";
 import { parseSeriesSelector } from "../../promql/syntax/series-selector.ts";
-import { parseDuration } from "../duration.ts";
-import { bool, choice, duration, int, size, structure, text } from "../option.ts";
+import { retentionKind } from "../kinds.ts";
+import { bool, choice, duration, int, retention, size, structure, text } from "../option.ts";
+
+const periodKind = retentionKind();
 
 const seriesRetention: z.ZodType<readonly SeriesRetention[]> = z.array(
   z
     .strictObject({ selector: z.string(), period: z.string() })
     .transform(({ selector, period }, context) => {
-      const parsed = parseDuration(period);
+      const parsed = periodKind.parse(period);
       if ("problem" in parsed) {
         context.addIssue({ code: "custom", path: ["period"], message: parsed.problem });
         return z.NEVER;
@@ -33,26 +34,26 @@ export const storageLimits = {
     default: 0,
     doc: "Number of store-gateways that serve the tenant's blocks (shuffle sharding). 0 means all.",
   }),
-  compactorBlocksRetentionPeriodMs: duration({
+  compactorBlocksRetentionPeriodMs: retention({
     yaml: "limits.compactor_blocks_retention_period",
     flag: "compactor.blocks-retention-period",
     default: "0",
     basic: true,
     doc: "How long data is kept, such as 1y: older blocks are deleted from the bucket. 0 keeps data forever.",
   }),
-  compactorRetentionRawMs: duration({
+  compactorRetentionRawMs: retention({
     yaml: "limits.compactor_retention_raw",
     flag: "compactor.retention-raw",
     default: "0",
     doc: "Retention period of raw blocks. With downsampling, a raw block is not deleted before its 5m block exists. 0 uses `compactor_blocks_retention_period`.",
   }),
-  compactorRetention5mMs: duration({
+  compactorRetention5mMs: retention({
     yaml: "limits.compactor_retention_5m",
     flag: "compactor.retention-5m",
     default: "0",
     doc: "Like the retention period of raw blocks, for blocks downsampled to 5m.",
   }),
-  compactorRetention1hMs: duration({
+  compactorRetention1hMs: retention({
     yaml: "limits.compactor_retention_1h",
     flag: "compactor.retention-1h",
     default: "0",
@@ -62,7 +63,7 @@ export const storageLimits = {
     yaml: "limits.compactor_series_retention",
     default: [],
     print: (rules) =>
-      rules.map(({ selector, periodMs }) => ({ selector, period: formatDuration(periodMs) })),
+      rules.map(({ selector, periodMs }) => ({ selector, period: periodKind.print(periodMs) })),
     doc: "Retention periods per series, longer or shorter than `compactor_blocks_retention_period`: a list of `{selector: '{job=\"debug\"}', period: 7d}`. The first matching selector applies; a period of 0 retains forever.",
   }),
   compactorDownsamplingEnabled: bool({

@@ -1,8 +1,13 @@
 /** Reads the file of `-auth.credentials-file` (docs/operate/security.md). */
-import { isNode, LineCounter, parseDocument } from "yaml";
+import { isNode, LineCounter, parseDocument, visit } from "yaml";
 import * as z from "zod";
 import { toDotPath } from "zod/v4/core";
-import { findIndentingTab, findOddSpace, withoutLoneCr } from "../../base/file-text.ts";
+import {
+  findIndentingTab,
+  findOddSpace,
+  withoutLoneCr,
+  yamlErrorText,
+} from "../../base/file-text.ts";
 import { SCOPES, type Scope } from "../access.ts";
 import { parseTenant } from "../tenancy.ts";
 import { digestOf, type SecretHash, tryParseHash } from "./secret-hash.ts";
@@ -78,11 +83,19 @@ function parse(text: string): Credential[] {
   const document = parseDocument(text, { schema: "failsafe", lineCounter, prettyErrors: false });
   const [syntax] = document.errors;
   if (syntax !== undefined) {
-    throw new Error(`line ${lineCounter.linePos(syntax.pos[0]).line}: ${syntax.message}`);
+    throw new Error(`line ${lineCounter.linePos(syntax.pos[0]).line}: ${yamlErrorText(syntax)}`);
   }
   if (document.contents === null) {
     throw new Error("the file is empty; write `credentials: []` to deny all access");
   }
+  visit(document, {
+    Alias(_key, alias) {
+      // The library's own error quotes the name, which may be a secret.
+      if (alias.resolve(document) !== undefined) return;
+      const { line } = lineCounter.linePos(alias.range?.[0] ?? 0);
+      throw new Error(`line ${line}: "*" begins an alias, and no anchor has this name`);
+    },
+  });
   const faultAt = (path: readonly PropertyKey[], message: string): Error => {
     const node = path
       .map((_, index) => document.getIn(path.slice(0, index + 1), true))

@@ -1,7 +1,6 @@
 /** Reads and checks the settings that say where a tenant's alerts go. No message shows a secret. */
-import { relabelProblems } from "../../model/relabel.ts";
 import type { ClientTls } from "../../sys/http-poster.ts";
-import type { AlertmanagerClientConfig, TenantNotifierConfig } from "./types.ts";
+import type { AlertmanagerClientConfig, AlertmanagerSettings } from "./types.ts";
 
 /** One entry of `alertmanager_url`. */
 export interface Target {
@@ -27,7 +26,7 @@ export const TLS_VERSIONS: ReadonlyMap<string, NonNullable<ClientTls["minVersion
 ] as const);
 
 /** Why alerts cannot be sent with these settings, each problem beginning with its key. */
-export function notifierConfigProblems(config: TenantNotifierConfig): string[] {
+export function notifierConfigProblems(config: AlertmanagerSettings): string[] {
   const entries = listOf(config.alertmanagerUrl).map(readTarget);
   const urlProblems = entries.flatMap((entry, index) =>
     typeof entry === "string" ? [`alertmanager_url: URL ${index + 1} ${entry}`] : [],
@@ -37,12 +36,8 @@ export function notifierConfigProblems(config: TenantNotifierConfig): string[] {
     clientProblems(client, hasCredentials),
   );
   return [
-    ...(config.hasInvalidOverrides ? ["ruler_alertmanager_client_config: it is invalid"] : []),
     ...urlProblems,
     ...Array.from(new Set(ofClients), (text) => `alertmanager_client: ${text}`),
-    ...relabelProblems(config.alertRelabelConfigs, config.nameValidationScheme).map(
-      (problem) => `alert_relabel_configs: ${problem}`,
-    ),
   ];
 }
 

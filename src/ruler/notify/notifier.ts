@@ -8,14 +8,12 @@ import { Discovery, urlOf } from "./discovery.ts";
 import { newNotifierMetrics } from "./metrics.ts";
 import { type SharedParts, TenantNotifier } from "./tenant-notifier.ts";
 import type { Notification, Notifier, NotifierDependencies, NotifierOptions } from "./types.ts";
-import { ValidSettings } from "./valid-settings.ts";
 
 const CLIENTS_MAX = 4096;
 
 export class AlertNotifier implements Notifier {
   readonly #dependencies: NotifierDependencies;
   readonly #shared: SharedParts;
-  readonly #settings: ValidSettings;
   readonly #tenants = new Map<string, TenantNotifier>();
   /** The latest `removeTenant` of each tenant that has not sent since. */
   readonly #removals = new Map<string, Promise<void>>();
@@ -24,7 +22,6 @@ export class AlertNotifier implements Notifier {
   constructor(options: NotifierOptions, dependencies: NotifierDependencies) {
     const { clock, random, logger, registry } = dependencies;
     this.#dependencies = dependencies;
-    this.#settings = new ValidSettings((tenant) => options.tenantConfig(tenant), logger, clock);
     // Tenants with the same settings share an OAuth2 token.
     const clients = new LRUCache<string, AlertmanagerClient>({ max: CLIENTS_MAX });
     this.#shared = {
@@ -53,19 +50,13 @@ export class AlertNotifier implements Notifier {
     const notifier = this.#tenants.get(tenant) ?? new TenantNotifier(tenant, this.#shared);
     this.#tenants.set(tenant, notifier);
     this.#removals.delete(tenant);
-    notifier.send(alerts, this.#settings.of(tenant).valid, withdrawn);
-  }
-
-  noteSettings(tenant: string, hasRules: boolean): void {
-    if (hasRules) this.#settings.of(tenant);
-    else this.#settings.forgetLater(tenant);
+    notifier.send(alerts, this.#shared.options.tenantConfig(tenant), withdrawn);
   }
 
   async alertmanagers(tenant: string): Promise<Alertmanagers> {
     const { options, discovery } = this.#shared;
-    const { valid, problems } = this.#settings.of(tenant, false);
-    const warnings = problems.map((problem) => `invalid Alertmanager settings: ${problem}`);
-    const targets = targetsOf(valid?.alertmanagerUrl ?? "");
+    const warnings: string[] = [];
+    const targets = targetsOf(options.tenantConfig(tenant).alertmanagerUrl);
     const found = await Promise.all(
       targets.map(async (target) => {
         if (target.lookup === undefined) return [urlOf(target, target)];

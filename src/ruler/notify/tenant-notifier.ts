@@ -26,7 +26,7 @@ export class TenantNotifier {
   readonly #onEmpty = new Set<() => void>();
   readonly #dropLoggedAtMs = new Map<DropReason, number>();
   #config: TenantNotifierConfig | undefined;
-  /** Of the last valid settings. */
+  #configJson = "";
   #labelling: Labelling | undefined;
 
   constructor(tenant: string, shared: SharedParts) {
@@ -43,17 +43,17 @@ export class TenantNotifier {
     shared.metrics.queueCapacity.set(this.#user, shared.options.queueCapacity);
   }
 
-  /** `config`: undefined if the tenant has had no valid one. */
   send(
     alerts: readonly Notification[],
-    config: TenantNotifierConfig | undefined,
+    config: TenantNotifierConfig,
     withdrawn: AbortSignal | undefined,
   ): void {
     const { clock } = this.#context;
-    if (config !== undefined && config !== this.#config) this.#configure(config);
+    const json = JSON.stringify(config);
+    if (json !== this.#configJson) this.#configure(config);
+    this.#configJson = json;
     const labelling = this.#labelling;
-    if (labelling === undefined) this.#dropped("no-alertmanager", alerts.length);
-    else if (this.#destinations.size > 0) {
+    if (labelling !== undefined && this.#destinations.size > 0) {
       const now = { wallMs: clock.nowMs(), monotonicMs: clock.monotonicMs() };
       const encoded = alerts
         .flatMap((alert) => encodeAlert(alert, labelling, now) ?? [])

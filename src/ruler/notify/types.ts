@@ -29,9 +29,7 @@ export interface Notifier {
    * aborts, those that are still queued are not sent.
    */
   send(tenant: string, alerts: readonly Notification[], withdrawn?: AbortSignal): void;
-  /** Remembers them if they are valid. For every tenant with rules, which may have its first alert here much later. */
-  noteSettings?(tenant: string, hasRules: boolean): void;
-  /** By the tenant's last valid settings, whether or not it has sent alerts. */
+  /** Whether or not the tenant has sent alerts. */
   alertmanagers(tenant: string): Promise<Alertmanagers>;
   /** The tenant has no groups here any more: drains its queues, then forgets it and its metrics. */
   removeTenant(tenant: string): Promise<void>;
@@ -55,14 +53,16 @@ export interface NotifierOptions {
   readonly tenantConfig: (tenant: string) => TenantNotifierConfig;
 }
 
-export interface TenantNotifierConfig {
+export interface AlertmanagerSettings {
   /** Comma-separated URLs, each with an optional dns+, dnssrv+ or dnssrvnoa+. Empty: none. */
   readonly alertmanagerUrl: string;
   readonly client: AlertmanagerClientConfig;
   /** Replaces `client` for some of the URLs, by their `placeOf`. */
   readonly clientAt?: Readonly<Record<string, AlertmanagerClientConfig>>;
-  /** The tenant's own URL and client could not be read. */
-  readonly hasInvalidOverrides?: boolean;
+}
+
+/** The configuration has checked it. */
+export interface TenantNotifierConfig extends AlertmanagerSettings {
   /** Added to alerts that lack them, before relabelling. */
   readonly externalLabels: Labels;
   readonly alertRelabelConfigs: readonly MetricRelabelConfig[];

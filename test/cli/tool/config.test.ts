@@ -89,7 +89,7 @@ test("the credentials file is checked, with the main file's care for line ends a
   assert.equal((await check({}, "-auth.credentials-file=c.yaml")).code, 1);
 });
 
-test("a retention in minutes is warned of, in the main file and for a tenant", async () => {
+test("a retention in minutes is refused, in the main file and for a tenant", async () => {
   const runtime = `overrides:
   a: {compactor_retention_1h: 24m}
   b: {compactor_series_retention: [{selector: up, period: 1m}]}
@@ -99,12 +99,13 @@ test("a retention in minutes is warned of, in the main file and for a tenant", a
     "m.yaml",
     "-compactor.blocks-retention-period=6m",
   );
-  assert.equal(code, 0, out);
+  assert.equal(code, 1, out);
   const warned = out.split("\n").filter((line) => line.includes("not months"));
   assert.equal(warned.length, 3, out);
-  assert.match(warned.join(), /6m is 6 minutes, not months.* 180d/);
-  assert.match(warned.join(), /overrides\.a\.compactor_retention_1h: 24m is/);
-  assert.match(warned.join(), /overrides\.b\.compactor_series_retention: 1m is/);
-  const long = await check({}, "-compactor.blocks-retention-period=180d");
-  assert.doesNotMatch(long.out, /not months/);
+  assert.match(warned.join(), /6m means minutes, not months.* 180d/);
+  assert.match(warned.join(), /overrides\.a\.compactor_retention_1h: 24m means/);
+  assert.match(warned.join(), /overrides\.b\.compactor_series_retention\.0\.period: .*1m means/);
+  for (const period of ["180d", "1h", "360s"]) {
+    assert.equal((await check({}, `-compactor.blocks-retention-period=${period}`)).code, 0);
+  }
 });

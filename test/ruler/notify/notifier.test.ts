@@ -5,7 +5,6 @@ import { withLabels } from "../../../src/model/labels.ts";
 import { notifierConfigProblems } from "../../../src/ruler/notify/config.ts";
 import type { TenantNotifierConfig } from "../../../src/ruler/notify/types.ts";
 import type { HttpPoster, PostRequest, PostResponse } from "../../../src/sys/http-poster.ts";
-import { sample, World } from "../fixture.ts";
 import { CONFIG, Rig } from "./rig.ts";
 
 interface Posted {
@@ -292,7 +291,7 @@ test("alerts wait for DNS, survive its failure and follow a moved Alertmanager",
   assert.equal(rig.clock.timersWaiting, 0);
 });
 
-test("queued alerts follow a changed URL, and invalid settings change nothing", async () => {
+test("queued alerts follow a changed URL", async () => {
   const servers = new Alertmanagers();
   const rig = new Rig(servers, { alertmanagerUrl: "http://typo" });
   servers.statuses.set("typo", 404);
@@ -300,47 +299,9 @@ test("queued alerts follow a changed URL, and invalid settings change nothing", 
   await rig.clock.advance(1_000);
   rig.config = { ...CONFIG, alertmanagerUrl: "http://a" };
   rig.send("2");
-  rig.config = { ...CONFIG, alertmanagerUrl: "a:9093" };
   rig.send("3");
   await rig.clock.advance(0);
   assert.deepEqual(servers.take(), ["a:1", "a:23"]);
-  assert.equal(rig.logger.lines.at(-1)?.level, "error");
-});
-
-test("a ruler keeps the valid settings of a tenant whose groups another one runs", async () => {
-  const servers = new Alertmanagers();
-  const world = new World();
-  const rig = new Rig(servers, { alertmanagerUrl: "http://a" }, {}, world.clock);
-  world.scripts.set("x", () => [sample({})]);
-  world.views.set("b", ["other"]);
-  await world.start("b", { notifier: rig.notifier });
-  await world.put([{ alert: "A", expr: "x" }]);
-  await world.until(15);
-  assert.deepEqual(servers.take(), []);
-  rig.config = { ...CONFIG, alertmanagerUrl: "a:9093" };
-  world.setLimits({});
-  world.views.clear();
-  await world.until(35);
-  assert.deepEqual(servers.take(), ["a:A"]);
-  const { urls, warnings } = await rig.notifier.alertmanagers("t");
-  assert.deepEqual([urls, warnings.length], [["http://a/api/v2/alerts"], 1]);
-});
-
-test("valid settings outlast a moment without rules, but not an hour", async () => {
-  for (const [idleMs, sent] of [
-    [1000, ["a:1"]],
-    [3_600_000, []],
-  ] as const) {
-    const servers = new Alertmanagers();
-    const rig = new Rig(servers, { alertmanagerUrl: "http://a" });
-    rig.notifier.noteSettings("t", true);
-    rig.config = { ...CONFIG, alertmanagerUrl: "a:9093" };
-    rig.notifier.noteSettings("t", false);
-    await rig.clock.advance(idleMs);
-    rig.send("1");
-    await rig.clock.advance(0);
-    assert.deepEqual(servers.take(), sent);
-  }
 });
 
 test("stopping drains the queues, for a limited time", async () => {
@@ -385,7 +346,6 @@ test("invalid settings are named without their secrets", () => {
     [{ client: { tlsCipherSuites: "TLS_RSA_WITH_RC4_128_SHA" } }, /unsupported TLS_RSA_WITH_RC4/],
     [{ client: { proxyUrl: "u:secret@proxy" } }, /proxy_url/],
     [{ client: { proxyUrl: "http://u:secret%@proxy" } }, /proxy_url.*write it as %25/],
-    [{ alertRelabelConfigs: [{ regex: "(" }] }, /^alert_relabel_configs: rule 1/],
   ];
   for (const [config, expected] of cases) {
     const problems = notifierConfigProblems({ ...CONFIG, ...config }).join("\n");

@@ -49,6 +49,7 @@ export async function configTool(
     realPath,
     linksIn,
     disk: machine.fileSystem,
+    mayLackFiles: true,
   });
   const isLoaded = "config" in loaded;
   if (isLoaded && loaded.command.kind !== "run") {

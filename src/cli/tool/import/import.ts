@@ -106,9 +106,7 @@ function tenantOf(flag: string | undefined): string | undefined {
 
 function urlOf(flag: string): string {
   const text = flag.trim();
-  const url = checkedUrl(text.includes("://") ? text : `http://${text}`);
-  if (new URL(url).username === "") return url;
-  throw new CommandError("--url cannot hold credentials; pass --user and --token-file");
+  return checkedUrl(text.includes("://") ? text : `http://${text}`);
 }
 
 async function checkWorkDirectory(

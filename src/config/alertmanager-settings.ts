@@ -1,12 +1,12 @@
 /** A tenant's Alertmanagers and clients: its overrides over the process's settings. Credentials stay with their URLs. */
-import type { Config } from "../config/config.ts";
 import type { AlertmanagerOverrides } from "../model/limits.ts";
 import { placeOf, targetsOf } from "../ruler/notify/config.ts";
 import type {
   AlertmanagerClientConfig,
+  AlertmanagerSettings,
   OAuth2Config,
-  TenantNotifierConfig,
 } from "../ruler/notify/types.ts";
+import type { Config } from "./schema.ts";
 
 type Client = Required<AlertmanagerClientConfig> & { readonly oauth2: Required<OAuth2Config> };
 
@@ -23,9 +23,9 @@ const NO_CREDENTIALS = {
 const URL_CREDENTIALS = /(?<=:\/\/)[^/,]*@/g;
 
 export function alertmanagerSettings(
-  { ruler, limits }: Config,
+  { ruler, limits }: Pick<Config, "ruler" | "limits">,
   own: AlertmanagerOverrides,
-): Pick<TenantNotifierConfig, "alertmanagerUrl" | "client" | "clientAt" | "hasInvalidOverrides"> {
+): AlertmanagerSettings {
   const shared = limits.rulerAlertmanagerClientConfig;
   const sharedUrls = shared.alertmanager_url || ruler.alertmanagerUrl;
   const urls = own.alertmanager_url || sharedUrls;
@@ -48,7 +48,6 @@ export function alertmanagerSettings(
     client:
       urls === "" ? overridden(overridden(ruler.alertmanagerClient, shared), own) : clientOf(first),
     clientAt: Object.fromEntries(others.map((place) => [place, clientOf(place)])),
-    hasInvalidOverrides: own.invalid ?? shared.invalid ?? false,
   };
 }
 
