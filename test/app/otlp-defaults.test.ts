@@ -318,11 +318,16 @@ test("a backlog of deltas adds up behind newer samples, across a restart [slow]"
     await post(resourceMetrics({}, [sum(CUMULATIVE, { ...at(0), asInt: 1 }, "now")])),
     "200",
   );
-  wait(-25 * MINUTE_MS);
+  wait(-300 * MINUTE_MS);
   for (let minute = 0; minute < 6; minute++) {
     wait(MINUTE_MS);
     assert.equal(await post(resourceMetrics({}, [sum(DELTA, { ...at(0), asInt: 1 })])), "200");
-    if (minute === 2) await restart();
+    if (minute !== 2) continue;
+    await restart();
+    assert.match(
+      await post(resourceMetrics({}, [sum(DELTA, { ...at(0), asInt: 1 })])),
+      /no longer known/,
+    );
   }
   await assertAbout("increase(m[1h])", 6);
 });
