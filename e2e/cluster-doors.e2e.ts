@@ -10,7 +10,7 @@ import { SEED } from "../test/testkit/seed.ts";
 import { Cluster, PATIENT_WRITES, ringOf } from "./harness/cluster.ts";
 import type { ClusterNode } from "./harness/cluster-node.ts";
 import { ClusterReader, ClusterWriter } from "./harness/cluster-writer.ts";
-import { delay } from "./harness/poll.ts";
+import { delay, pollUntil } from "./harness/poll.ts";
 import { encodeBody } from "./harness/remote-write.ts";
 
 const TENANT = "doors";
@@ -38,8 +38,7 @@ const STRANGERS = 300;
 
 test("the public port knows nothing of RPC, the RPC port nothing else; strangers do no harm", async (context) => {
   const flags = ["-server.rpc-secret=correct horse"];
-  const flagsOf = { "distributor-2": ["-server.rpc-secret=battery staple"] };
-  await using cluster = await Cluster.start({ flags: [...flags, PATIENT_WRITES], flagsOf });
+  await using cluster = await Cluster.start({ flags: [...flags, PATIENT_WRITES] });
   const [friend, stranger] = cluster.distributors;
   assert.ok(friend !== undefined && stranger !== undefined);
   const writer = new ClusterWriter({ tenant: TENANT, targets: () => [friend.muninn] });
@@ -70,6 +69,10 @@ test("the public port knows nothing of RPC, the RPC port nothing else; strangers
   const foreign = await askRpc(ingester, "/rpc/v1/health", { ...known, "x-muninn-cluster": "x" });
   assert.ok(foreign.status >= 400 && foreign.status < 500, `another label: ${foreign.text}`);
 
+  await stranger.stop();
+  stranger.flags = [...stranger.flags, "-server.rpc-secret=battery staple"];
+  await stranger.launch();
+  await untilRefused(stranger);
   const answer = await stranger.muninn.push(TENANT, [
     { labels: { __name__: "smuggled" }, samples: [{ timestampMs: Date.now(), value: 1 }] },
   ]);
@@ -77,6 +80,9 @@ test("the public port knows nothing of RPC, the RPC port nothing else; strangers
   assert.match(answer.body, /secret/, "and is told why");
 
   await Promise.all(cluster.nodes.map((node) => bother(node)));
+  await stranger.stop();
+  stranger.flags = [...stranger.flags, ...flags];
+  await stranger.start();
   await cluster.settled();
   await writer.acknowledges(20);
   await Promise.all([writer.stop(), reader.stop()]);
@@ -94,6 +100,45 @@ test("the public port knows nothing of RPC, the RPC port nothing else; strangers
     `${STRANGERS} datagrams and connections to each of ${cluster.nodes.length} nodes`,
   );
 });
+
+test("members at different steps of turning a secret on work together; one that skips a step is not ready", async () => {
+  const SECRET = "the secret of the cluster";
+  await using cluster = await Cluster.start({ all: 3, flags: [PATIENT_WRITES] });
+  const [a, b, c] = [cluster.node("all-1"), cluster.node("all-2"), cluster.node("all-3")];
+  const flagsOf = new Map(cluster.nodes.map((node) => [node, node.flags]));
+  const writer = new ClusterWriter({ tenant: TENANT, targets: () => [a.muninn] });
+  const reader = new ClusterReader(writer, a.api(TENANT));
+  const relaunch = async (node: ClusterNode, secret: string): Promise<void> => {
+    await node.stop();
+    node.flags = [...(flagsOf.get(node) ?? []), `-cluster.secret=${secret}`];
+    await node.launch();
+  };
+  const restart = async (node: ClusterNode, secret: string): Promise<void> => {
+    await relaunch(node, secret);
+    await node.muninn.ready();
+  };
+  await restart(a, `none,${SECRET}`);
+  writer.start();
+  await writer.acknowledges(5);
+  reader.start();
+  await relaunch(c, SECRET);
+  await untilRefused(c);
+  await writer.acknowledges(5);
+  await restart(c, `none,${SECRET}`);
+  await restart(b, `none,${SECRET}`);
+  await restart(c, `${SECRET},none`);
+  await writer.acknowledges(5);
+  await Promise.all([writer.stop(), reader.stop()]);
+  assert.deepEqual([writer.refusals, reader.failures], [[], []]);
+  await writer.verify(c.api(TENANT));
+});
+
+function untilRefused({ muninn }: ClusterNode): Promise<unknown> {
+  return pollUntil("a refusal", 30_000, async () => {
+    const { status, body } = await muninn.request("/ready");
+    return (status === 503 && body.includes("do not accept each other's secret")) || undefined;
+  });
+}
 
 test("two clusters with different labels that are told to join each other stay two", async () => {
   const flagsOf = { "all-2": ["-memberlist.cluster-label=other"] };

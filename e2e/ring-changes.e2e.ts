@@ -35,10 +35,11 @@ test("three ingesters become six: series that moved leave room under the limit",
     `-ingester.ring.instance-id=${id}`,
   ];
   const { host, gossipPort } = cluster.node("ingester-1").place;
+  const bucket = cluster.node("ingester-1").flags.filter((flag) => flag.includes("filesystem.dir"));
   await using _more = await Cluster.launch({
     distributors: 0,
     queriers: 0,
-    flags: [...flags, `-memberlist.join=${host}:${gossipPort}`],
+    flags: [...flags, ...bucket, `-memberlist.join=${host}:${gossipPort}`],
     flagsOf: { "ingester-1": named("a"), "ingester-2": named("b"), "ingester-3": named("c") },
   });
   await cluster.seen({ a: "ACTIVE", b: "ACTIVE", c: "ACTIVE" });

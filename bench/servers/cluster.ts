@@ -146,7 +146,8 @@ export class Cluster implements AsyncDisposable {
         "-distributor.ring.instance-addr=127.0.0.1",
         "-querier.ring.instance-addr=127.0.0.1",
         `-querier.ring.instance-id=${name}`,
-        ...(target === "all" ? sharedBucketFlags(name, folder.path) : []),
+        `-blocks-storage.filesystem.dir=${folder.path}/bucket`,
+        ...(target === "all" ? allInOneFlags(name) : []),
         ...LIFTED_LIMITS,
         ...flags,
       ]);
@@ -219,9 +220,8 @@ export class Cluster implements AsyncDisposable {
   }
 }
 
-function sharedBucketFlags(name: string, folder: string): string[] {
+function allInOneFlags(name: string): string[] {
   return [
-    `-blocks-storage.filesystem.dir=${folder}/bucket`,
     "-ingester.ring.replication-factor=3",
     `-store-gateway.sharding-ring.instance-id=${name}`,
     `-compactor.ring.instance-id=${name}`,

@@ -56,6 +56,7 @@ export class ClusterNode implements AsyncDisposable {
         `-${ring}.ring.instance-id=${name}`,
         `-${ring}.ring.instance-addr=${place.host}`,
       ]),
+      ...(place.within === undefined ? [] : ["-cluster.secret=between network namespaces"]),
       ...flags,
     ];
   }

@@ -66,6 +66,8 @@ const FLAGS = [
   "-distributor.ingestion-burst-size=10000000",
 ];
 
+const BUCKET_FLAG = /^-(?:blocks-storage|common\.storage)\.(?:backend|filesystem\.dir)=/;
+
 export class Cluster implements AsyncDisposable {
   readonly nodes: readonly ClusterNode[];
   readonly #folder: TemporaryFolder;
@@ -91,6 +93,7 @@ export class Cluster implements AsyncDisposable {
   static async launch(options: ClusterOptions = {}): Promise<Cluster> {
     const folder = await temporaryFolder("cluster");
     const names = namesOf(options);
+    const hasBucket = options.flags?.some((flag) => BUCKET_FLAG.test(flag)) === true;
     const places = await Promise.all(
       names.map(async (name) => options.places?.[name] ?? (await ClusterNode.freePlace())),
     );
@@ -102,6 +105,7 @@ export class Cluster implements AsyncDisposable {
         const others = places.filter((other) => other !== place).slice(0, 3);
         const flags = [
           ...FLAGS,
+          ...(hasBucket ? [] : [`-blocks-storage.filesystem.dir=${join(folder.path, "bucket")}`]),
           ...others.map(({ host, gossipPort }) => `-memberlist.join=${host}:${gossipPort}`),
           ...(options.flags ?? []),
           ...(options.flagsOf?.[name] ?? []),

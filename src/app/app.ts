@@ -116,10 +116,15 @@ export class App implements Overview {
     const reasons = this.#built
       .filter(({ service }) => service.state !== "running")
       .map((module) => describe(module));
-    const { ingester, queriers, sidecar } = this.parts;
+    const { cluster, ingester, queriers, sidecar } = this.parts;
     // A process that also takes pushes or queries stays in service for them.
     const refusal = (ingester ?? queriers) === undefined ? sidecar?.refusal : undefined;
-    for (const unready of [ingester?.lifecycler.unready, queriers?.unready, refusal]) {
+    for (const unready of [
+      cluster?.refusal,
+      ingester?.lifecycler.unready,
+      queriers?.unready,
+      refusal,
+    ]) {
       if (unready !== undefined) reasons.push(unready);
     }
     if (this.#stopping) reasons.unshift("the process is shutting down");

@@ -107,7 +107,8 @@ function memberView(member: GossipMember, nowMs: number): MemberView {
     name,
     address: addressText(member),
     status,
-    meta: parseMeta(meta),
+    // A fingerprint would help to guess a weak secret.
+    meta: Object.fromEntries(Object.entries(parseMeta(meta)).filter(([key]) => key !== "tokens")),
     statusForMs: Math.max(0, nowMs - statusSinceMs),
     roundTripMs,
     incarnation,

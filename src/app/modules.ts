@@ -226,9 +226,9 @@ const lastModules: readonly Module<Parts>[] = [
     },
   ),
 
-  module("traffic", ["http", "gate"], (_context, { http, gate }) => ({
+  module("traffic", ["http", "gate", "cluster"], (_context, { http, gate, cluster }) => ({
     part: undefined,
-    start: async () => gate.open(),
+    start: async () => gate.open(() => cluster.refusal),
     stop: async () => {
       gate.close();
       await http.shutdown();

@@ -9,6 +9,7 @@ import { OpError } from "../base/errors.ts";
 
 export class TrafficGate {
   readonly #whyClosed: () => string;
+  #whyRefused = (): string | undefined => undefined;
   #state: "starting" | "open" | "stopping" = "starting";
 
   /** `whyClosed` is asked while it starts: "ingester is starting: …". */
@@ -16,7 +17,9 @@ export class TrafficGate {
     this.#whyClosed = whyClosed;
   }
 
-  open(): void {
+  /** While `whyRefused` gives a reason, requests are answered as during the start. */
+  open(whyRefused: () => string | undefined = () => undefined): void {
+    this.#whyRefused = whyRefused;
     this.#state = "open";
   }
 
@@ -30,8 +33,10 @@ export class TrafficGate {
     _reply: FastifyReply,
     done: (error?: Error) => void,
   ): void => {
-    if (this.#state === "open") done();
-    else if (this.#state === "starting") done(new OpError("starting", this.#whyClosed()));
-    else done(new OpError("stopping", "the process is shutting down"));
+    if (this.#state === "stopping")
+      return done(new OpError("stopping", "the process is shutting down"));
+    const reason = this.#state === "starting" ? this.#whyClosed() : this.#whyRefused();
+    if (reason === undefined) done();
+    else done(new OpError("starting", reason));
   };
 }

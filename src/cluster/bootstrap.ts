@@ -4,6 +4,8 @@
  * incomplete results.
  *
  *     join the seeds, the members that they know, and any sender of a packet
+ *       ├─ they refuse our secret ──► retry until they do not
+ *       ├─ for 10 s they have another bucket ──► other-bucket
  *       ├─ one of them is synced ──► synced
  *       ├─ for 2 s all respond, none is synced, no ingester with data is missing ──► new-cluster
  *       └─ otherwise retry for 10 s, or 30 s if an ingester with data is missing, and then
@@ -20,12 +22,16 @@ import type { Clock } from "../base/clock.ts";
 import { addressText } from "../base/network.ts";
 import type { Gossip } from "../gossip/gossip.ts";
 import type { JoinOutcome } from "../gossip/join.ts";
-import { addressesOf, isLiveAt, others, parseMeta } from "./members.ts";
+import { addressesOf, isLiveAt, isSynced, others, parseMeta } from "./members.ts";
+import type { Refusal } from "./refusal.ts";
 
 /** How long a new cluster waits for further members to appear. */
 const NEW_CLUSTER_AFTER_MS = 2_000;
 const FIRST_MEMBER_AFTER_MS = 10_000;
 const MISSING_TIMEOUT_MS = 30_000;
+/** Time for more members to come up, which may outnumber the refusing ones. */
+const OTHER_BUCKET_AFTER_MS = 10_000;
+const REFUSED_RETRY_MS = 1_000;
 /** Targets per round, besides the seeds. */
 const EXTRA_TARGETS_MAX = 10;
 /** How long a round waits for responses. */
@@ -66,10 +72,11 @@ export interface BootstrapDependencies {
   readonly clock: Clock;
   /** Ids of the other ingesters that may hold samples, according to the ring so far. */
   readonly ingestersWithData: () => readonly string[];
+  readonly refusal: (failures: JoinOutcome["failures"]) => Refusal | undefined;
 }
 
 export interface BootstrapResult {
-  readonly decision: Exclude<Decision, "retry">;
+  readonly decision: Exclude<Decision, "retry"> | "other-bucket";
   readonly outcome: JoinOutcome;
 }
 
@@ -116,13 +123,26 @@ export class Bootstrap {
 
   async run(): Promise<BootstrapResult> {
     const { gossip, clock } = this.#deps;
-    const startMs = clock.monotonicMs();
+    let startMs = clock.monotonicMs();
+    let otherBucketSinceMs: number | undefined;
     const listening = gossip.onPacket((from) => {
       if (this.#senders.size < EXTRA_TARGETS_MAX) this.#senders.add(addressText(from));
     });
     try {
       for (;;) {
         const outcome = await this.#runRound();
+        const refusal = this.#deps.refusal(outcome.failures);
+        if (refusal?.cause !== "bucket") otherBucketSinceMs = undefined;
+        if (refusal !== undefined && !this.#isCancelled) {
+          // A restart of the refusing members must not make this the first member at once.
+          startMs = clock.monotonicMs();
+          if (refusal.cause === "bucket") otherBucketSinceMs ??= startMs;
+          if (startMs - (otherBucketSinceMs ?? startMs) >= OTHER_BUCKET_AFTER_MS)
+            return { decision: "other-bucket", outcome };
+          this.#progress = refusal.text;
+          await this.#pause(Math.max(this.#options.retryMs, REFUSED_RETRY_MS));
+          continue;
+        }
         const missing = this.#missing();
         const decision = decide({
           elapsedMs: clock.monotonicMs() - startMs,
@@ -206,9 +226,4 @@ export class Bootstrap {
     const detail = unresponsive.length === 0 ? "" : `; no response from ${unresponsive.join(", ")}`;
     this.#progress = `waiting for the initial cluster state from a member${detail}`;
   }
-}
-
-/** The key on the wire is "settled". */
-function isSynced(meta: Uint8Array): boolean {
-  return parseMeta(meta)["settled"] === "yes";
 }

@@ -5,6 +5,7 @@
 
 import { createHash } from "node:crypto";
 import { maxOf } from "../base/arrays.ts";
+import { must } from "../base/assert.ts";
 import type { Timer } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
@@ -34,8 +35,9 @@ import { interfaceChoice } from "./interfaces.ts";
 import { changeLabel } from "./label-change.ts";
 import { addressesOf, isLiveAt, others, parseMeta } from "./members.ts";
 import { Reachability } from "./reachability.ts";
+import { type Refusal, Refusals } from "./refusal.ts";
 import { hasIngester, instanceId, RING_KEYS, tokensFile } from "./ring-names.ts";
-import { gossipKeys } from "./secrets.ts";
+import { gossipKeys, tokenFingerprints } from "./secrets.ts";
 
 /** How long to wait for an urgent change to reach the other members. */
 const NOTIFY_TIMEOUT_MS = 3_000;
@@ -62,6 +64,10 @@ export class Cluster {
   readonly #context: Context;
   readonly #startedAtMs: number;
   readonly #snapshots: readonly RingSnapshot[];
+  readonly #refusals: Refusals | undefined;
+  #refusal: Refusal | undefined;
+  #failures: JoinOutcome["failures"] = [];
+  #hasStarted = false;
   #bootstrap: Bootstrap | undefined;
   #rejoin: Timer | undefined;
   #backoffMs: number;
@@ -101,6 +107,14 @@ export class Cluster {
           user: this.store,
         })
       : undefined;
+    this.#refusals =
+      this.gossip &&
+      new Refusals(this.gossip, {
+        tokens: tokenFingerprints(config),
+        isLabelOfBucket:
+          config.memberlist.clusterLabel === "" &&
+          config.target.some((target) => target !== "distributor"),
+      });
     this.reachability = this.gossip && new Reachability(this.gossip, machine.clock, "ingester");
     this.otherReachability = this.gossip && new Reachability(this.gossip, machine.clock);
     this.rulerReachability = this.gossip && new Reachability(this.gossip, machine.clock, "ruler");
@@ -129,6 +143,11 @@ export class Cluster {
   /** False until the initial sync: the rings may lack members. */
   get isSynced(): boolean {
     return this.isSingleProcess || this.#isSynced;
+  }
+
+  /** Why this member must not serve, although it has started: the others refuse it. */
+  get refusal(): string | undefined {
+    return this.#hasStarted ? this.#refusal?.text : undefined;
   }
 
   /** A single process needs neither ports nor replicas. */
@@ -213,7 +232,12 @@ export class Cluster {
     );
     const { joinMembers, minJoinBackoffMs } = this.#config;
     const result = await this.#runBootstrap(gossip, Math.min(minJoinBackoffMs, RETRY_MS_MAX));
+    if (result.decision === "other-bucket")
+      throw new OpError("bucket-not-shared", must(this.#refusal, "it has a cause").text);
     const hasPeers = this.#report(result);
+    this.#hasStarted = true;
+    // Deferred, so that gossip is not re-entered.
+    gossip.onMemberChange(() => queueMicrotask(() => this.#reviewRefusals()));
     if (!this.#isStopped) for (const snapshot of this.#snapshots) snapshot.onJoined();
     if (result.decision === "unsynced") void this.#retryBootstrap(gossip);
     else this.#markSynced(gossip);
@@ -242,16 +266,36 @@ export class Cluster {
     const isIngester = ingesterId(this.#context) !== undefined;
     this.#bootstrap = new Bootstrap(
       { joinMembers, retryMs, isIngester },
-      { gossip, clock, ingestersWithData: () => this.#otherIngestersWithData },
+      {
+        gossip,
+        clock,
+        ingestersWithData: () => this.#otherIngestersWithData,
+        refusal: (failures) => this.#noteRefusal(this.#refusals?.atStart(failures)),
+      },
     );
     return this.#bootstrap.run();
+  }
+
+  /** Until the initial sync, the bootstrap does this. */
+  #reviewRefusals(): void {
+    if (this.#isSynced) this.#noteRefusal(this.#refusals?.whileRunning(this.#failures));
+  }
+
+  #noteRefusal(refusal: Refusal | undefined): Refusal | undefined {
+    const { logger } = this.#context.machine;
+    if (refusal?.text !== this.#refusal?.text) {
+      if (refusal === undefined) logger.info({}, "the other members no longer refuse this one");
+      else logger.warn({}, `not ready: ${refusal.text}`);
+    }
+    this.#refusal = refusal;
+    return refusal;
   }
 
   /** Until this succeeds, the process must not advertise that it is synced. */
   async #retryBootstrap(gossip: Gossip): Promise<void> {
     while (!this.#isStopped) {
       const { decision } = await this.#runBootstrap(gossip, BACKGROUND_RETRY_MS);
-      if (decision === "unsynced") continue;
+      if (decision === "unsynced" || decision === "other-bucket") continue;
       this.#markSynced(gossip);
       return;
     }
@@ -259,6 +303,7 @@ export class Cluster {
 
   #markSynced(gossip: Gossip): void {
     this.#isSynced = true;
+    this.#reviewRefusals();
     if (!this.#isStopped)
       void gossip.updateMeta(metaOf(this.#context, this.#startedAtMs, true), NOTIFY_TIMEOUT_MS);
   }
@@ -320,7 +365,9 @@ export class Cluster {
   async #joinAgain(): Promise<void> {
     const { gossip } = this;
     if (this.#isStopped || gossip === undefined) return;
-    await gossip.join(this.#config.joinMembers, { skips: (address) => isLiveAt(gossip, address) });
+    const skips = (address: string): boolean => isLiveAt(gossip, address);
+    this.#failures = (await gossip.join(this.#config.joinMembers, { skips })).failures;
+    this.#reviewRefusals();
     this.#rejoinLater(gossip.liveCount < 2);
   }
 }
@@ -415,6 +462,7 @@ function metaOf(context: Context, startedAtMs: number, isSynced: boolean): Uint8
     ...(zone === "" ? {} : { zone }),
     ...(ingester === undefined ? {} : { ingester }),
     started_ms: String(startedAtMs),
+    tokens: tokenFingerprints(context.config),
     ...(memberlist.clusterLabel === "" && {
       label: clusterLabel(context.config, context.explicit),
     }),

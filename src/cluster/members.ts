@@ -34,3 +34,8 @@ export function parseMeta(meta: Uint8Array): Readonly<Record<string, string>> {
     return {};
   }
 }
+
+/** The key on the wire is "settled". */
+export function isSynced(meta: Uint8Array): boolean {
+  return parseMeta(meta)["settled"] === "yes";
+}

@@ -36,3 +36,17 @@ export function rpcTokens(config: Config): readonly string[] {
     entry === NO_SECRET ? config.server.rpcSecret : derive(entry, "rpc token", 32).toString("hex"),
   );
 }
+
+/** For gossip metadata: 24 bits of each RPC token, so that a mismatch shows before the first call. */
+export function tokenFingerprints(config: Config): string {
+  return rpcTokens(config)
+    .map((token) => (token === "" ? NO_SECRET : derive(token, "fingerprint", 3).toString("hex")))
+    .join();
+}
+
+/** Compares the fingerprints of two members. A peer that advertises none gets the benefit of the doubt. */
+export function canCallEachOther(own: string, peer: string | undefined): boolean {
+  const accepts = (server: string, caller: string): boolean =>
+    server.split(",").some((one) => one === NO_SECRET || one === caller.split(",")[0]);
+  return peer === undefined || (accepts(own, peer) && accepts(peer, own));
+}

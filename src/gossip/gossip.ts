@@ -174,6 +174,7 @@ export class Gossip {
       own: this.address,
       network: this.#network,
       pushPull: (to) => this.#pushPull(to, true),
+      whatIsRefused: (to) => this.#streams.whatIsRefused(to),
     });
   }
 
@@ -242,7 +243,7 @@ export class Gossip {
     return {
       nodeName: this.#options.nodeName,
       clusterLabel: this.#options.clusterLabel,
-      isEncrypted: this.#options.keyring !== undefined,
+      isEncrypted: this.#security.encryptsOutgoing,
       address: this.address,
       healthScore,
       broadcastQueue,

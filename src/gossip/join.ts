@@ -4,11 +4,19 @@ import { mapConcurrently } from "../base/map-concurrently.ts";
 import { addressText, type Network, type NetworkAddress } from "../base/network.ts";
 import type { NodeState } from "./codec/node-state.ts";
 import { addressesOfHost, hostsOf } from "./join-address.ts";
+import { Rebuffed } from "./streams.ts";
+
+export interface JoinFailure {
+  readonly target: string;
+  readonly reason: string;
+  /** Set if a node runs there and does not accept our key or label. */
+  readonly refused?: "key" | "label";
+}
 
 export interface JoinOutcome {
   /** How many members were reached. */
   readonly joined: number;
-  readonly failures: readonly { readonly target: string; readonly reason: string }[];
+  readonly failures: readonly JoinFailure[];
   /** Metadata of those who were reached, as they say it of themselves: what others say of them may be old. */
   readonly metas: readonly Uint8Array[];
 }
@@ -25,7 +33,10 @@ export interface JoinDependencies {
   readonly own: NetworkAddress;
   readonly network: Pick<Network, "lookup" | "lookupService">;
   readonly pushPull: (to: NetworkAddress) => Promise<NodeState | undefined>;
+  readonly whatIsRefused: (to: NetworkAddress) => Promise<JoinFailure["refused"]>;
 }
+
+const REFUSED = { key: "it has another secret", label: "it has another cluster label" };
 
 /** For each target. Every exchange holds the whole state of the cluster in memory. */
 const AT_ONCE_MAX = 32;
@@ -34,10 +45,10 @@ const AT_ONCE_MAX = 32;
 export async function joinAll(
   targets: readonly string[],
   { skips, onJoined }: JoinSteps,
-  { own, network, pushPull }: JoinDependencies,
+  { own, network, pushPull, whatIsRefused }: JoinDependencies,
 ): Promise<JoinOutcome> {
   let joined = 0;
-  const failures: { target: string; reason: string }[] = [];
+  const failures: JoinFailure[] = [];
   const metas: Uint8Array[] = [];
   const seen = new Set([addressText(own)]);
   const failed = (target: string, error: unknown): [] => {
@@ -54,7 +65,9 @@ export async function joinAll(
       if (peer !== undefined) metas.push(peer.meta);
       onJoined?.(address, peer?.meta);
     } catch (error) {
-      failed(address, error);
+      const refused = error instanceof Rebuffed ? await whatIsRefused(to) : undefined;
+      if (refused === undefined) failed(address, error);
+      else failures.push({ target: address, reason: REFUSED[refused], refused });
     }
   };
   const joinTarget = async (target: string): Promise<void> => {

@@ -2,8 +2,10 @@
 
 import type { Clock } from "../base/clock.ts";
 import { concatBytes } from "../base/concat-bytes.ts";
+import { errorMessage } from "../base/errors.ts";
 import type { Network, NetworkAddress, Stream } from "../base/network.ts";
 
+import { MESSAGE_TYPE } from "./codec/messages.ts";
 import { ProtocolError } from "./codec/protocol-error.ts";
 import type { Security } from "./codec/security.ts";
 import { encodeStreamMessage, StreamDecoder, type StreamMessage } from "./codec/stream.ts";
@@ -15,6 +17,18 @@ export interface StreamsOptions {
 
 /** What the accepting side says; undefined: nothing. */
 export type Answer = (message: StreamMessage) => StreamMessage | undefined;
+
+/** The other side accepted the connection, and then hung up or sent what no key of ours opens. */
+export class Rebuffed extends Error {}
+
+const ANSWER_TYPES: readonly number[] = [
+  MESSAGE_TYPE.error,
+  MESSAGE_TYPE.compress,
+  MESSAGE_TYPE.encrypt,
+];
+const PROBE_TIMEOUT_MS = 2_000;
+/** A timer may fire this much before its time. */
+const EARLY_MS = 10;
 
 export class Streams {
   readonly #options: StreamsOptions;
@@ -43,15 +57,45 @@ export class Streams {
     message: StreamMessage,
     timeoutMs = this.#options.timeoutMs,
   ): Promise<StreamMessage> {
+    const untilMs = this.#clock.monotonicMs() + timeoutMs - EARLY_MS;
     return await this.#dial(to, timeoutMs, async (stream) => {
-      await stream.write(this.#opening(message));
       const decoder = new StreamDecoder(this.#security, { expectsLabel: false });
-      const answer = await readMessage(stream, decoder);
-      if (answer === undefined)
+      const answer = await stream
+        .write(this.#opening(message))
+        .then(() => readMessage(stream, decoder))
+        .catch((error: unknown) => {
+          if (error instanceof ProtocolError && error.reason !== "wrong-key") throw error;
+          return { type: "failure", message: errorMessage(error) } as const;
+        });
+      if (answer === undefined || answer.type === "failure") {
+        if (this.#clock.monotonicMs() < untilMs)
+          throw new Rebuffed(answer?.message ?? "the connection was closed without a response");
         throw new ProtocolError("incomplete", "timed out waiting for a response");
+      }
       if (answer.type === "error") throw new Error(`remote error: ${answer.message}`);
       return answer;
     });
+  }
+
+  /**
+   * Finds out what a node has rebuffed. It hangs up on a wrong label or key, as does a proxy in front of a stopped node, but it
+   * complains of malformed bytes that it reads before that check. Undefined if no node answers there.
+   */
+  async whatIsRefused(to: NetworkAddress): Promise<"key" | "label" | undefined> {
+    const complainsOf = (bytes: Uint8Array): Promise<boolean> =>
+      this.#dial(to, PROBE_TIMEOUT_MS, async (stream) => {
+        await stream.write(bytes);
+        return ANSWER_TYPES.includes((await stream.read())?.[0] ?? -1);
+      }).catch(() => false);
+    const emptyLabel = Uint8Array.of(MESSAGE_TYPE.hasLabel, 0);
+    if (!(await complainsOf(emptyLabel))) return undefined;
+    // The first is read by a node with keys, the second by one that accepts plain text.
+    const tooLong = Uint8Array.of(MESSAGE_TYPE.encrypt, 255, 255, 255, 255);
+    for (const body of [tooLong, Uint8Array.of(255)]) {
+      if (await complainsOf(concatBytes(this.#security.header, body))) return "key";
+    }
+    // It may have stopped meanwhile.
+    return (await complainsOf(emptyLabel)) ? "label" : undefined;
   }
 
   /** Says something; resolves when it was sent. */

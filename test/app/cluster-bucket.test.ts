@@ -122,7 +122,11 @@ test("a cluster stays one on another spelling of its endpoint, and new members j
 test("members that began on a wrong bucket join the others once that is corrected [slow]", async () => {
   const { clock, bucket, newBucket, members, start } = await newCluster();
   const [wrong, endpoint] = [newBucket(), "wrong.example:443"];
-  const d = await start("d", wrong, { endpoint });
+  await assert.rejects(start("f", wrong, { endpoint }), { code: "bucket-not-shared" });
+  const d = await start("d", wrong, {
+    endpoint,
+    config: { memberlist: defaultConfig().memberlist },
+  });
   const memberlist = { ...defaultConfig().memberlist, joinMembers: ["a", "d"].map(addressOf) };
   const e = await start("e", wrong, { endpoint, config: { memberlist } });
   assert.deepEqual([members.a, d, e].map(peerCount), [3, 2, 2]);

@@ -152,12 +152,16 @@ test("two clusters with different labels do not merge, nor do strangers without 
   const stranger = await cluster.start(2, { clusterLabel: "other" });
   const { joined, failures } = await cluster.during(stranger.gossip.join([at(cluster, 0).host]));
   assert.equal(joined, 0);
-  assert.equal(failures.length, 1);
+  assert.deepEqual(
+    failures.map(({ refused }) => refused),
+    ["label"],
+  );
   await cluster.clock.advance(5000);
   assert.equal(at(cluster, 0).gossip.liveCount, 2);
   assert.equal(stranger.gossip.liveCount, 1);
   const text = await at(cluster, 0).registry.metrics();
-  assert.match(text, /muninn_gossip_rejected_total\{transport="stream",reason="wrong-label"\} 1/);
+  // The join, and the two probes for its cause.
+  assert.match(text, /muninn_gossip_rejected_total\{transport="stream",reason="wrong-label"\} 3/);
   await cluster.stopAll();
 });
 

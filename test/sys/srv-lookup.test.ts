@@ -73,6 +73,7 @@ async function join(target: string) {
         lookupService: (name) => lookupSrv(name, settings),
         lookup: async (name) => HOSTS[name] ?? Promise.reject(new Error(`no host ${name}`)),
       },
+      whatIsRefused: async () => undefined,
       pushPull: async (to) => void dialled.push(addressText(to)),
     },
   );

@@ -95,6 +95,11 @@ export const SERVER_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
     "internal",
     "At start: the HTTP port cannot be opened. The message says why; choose another with `-server.http-listen-port`.",
   ),
+  "bucket-not-shared": rule(
+    500,
+    "internal",
+    "At start: this member's bucket or rule storage is not that of the running members. Give all members the same `blocks_storage` and `ruler_storage`.",
+  ),
   "join-failed": rule(
     500,
     "internal",
