@@ -11,7 +11,7 @@ data_dir: ./data
 multitenancy_enabled: true
 
 server:
-  http_listen_address: "" # all addresses
+  http_listen_address: auto # this machine only, or all addresses with credentials; "::" is always all
   http_listen_port: 8080
   log_level: info # debug | info | warn | error
   log_format: logfmt # logfmt | json

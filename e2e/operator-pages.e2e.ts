@@ -62,6 +62,7 @@ describe("the operator's pages behind a proxy", { skip: unlessBrowser }, () => {
     muninn = await Muninn.start({
       dataDirectory: folder.path,
       flags: [
+        "-server.http-allowed-hosts=proxy.test,muninn.test",
         "-memberlist.nodename=node-1",
         "-memberlist.bind-addr=127.0.0.1",
         `-memberlist.bind-port=${await freePort()}`,

@@ -12,7 +12,8 @@ import { encodeBody, WRITE_HEADERS } from "../harness/remote-write.ts";
 const WAIT_MS = 120_000;
 const FILES = "/run/host-files";
 const BUILT = "/clone/build/release/muninn_1.deb";
-const CURL = "curl -sS --fail-with-body --noproxy '*' -H 'X-Scope-OrgID: team-a'";
+const AS_OPERATOR = "curl -sS --fail-with-body --noproxy '*'";
+const CURL = `${AS_OPERATOR} -H 'X-Scope-OrgID: team-a'`;
 const URL = "http://127.0.0.1:8080";
 
 /** Runs a shell script on the booted system, and returns what it printed. */
@@ -44,7 +45,7 @@ async function checkLife(run: Run): Promise<void> {
   const assertKept = async (): Promise<void> => {
     await ready();
     assert.match(await run(`${CURL} -g '${URL}/prometheus/api/v1/query?query=kept[1h]'`), /"42"/);
-    assert.match(await run(`${CURL} ${URL}/status`), /Data is kept <b>for 730d<\/b>/);
+    assert.match(await run(`${AS_OPERATOR} ${URL}/status`), /Data is kept <b>for 730d<\/b>/);
   };
 
   const follow = (block: string | undefined): Promise<string> =>
@@ -65,7 +66,7 @@ async function checkLife(run: Run): Promise<void> {
   assert.match(await run(`cat /proc/${pid}/status`), /^Seccomp:\s+2$/m);
   const headers = Object.entries(WRITE_HEADERS).map(([name, value]) => `-H '${name}: ${value}'`);
   await run(`${CURL} ${headers.join(" ")} --data-binary @${FILES}/push ${URL}/api/v1/push`);
-  await run(`${CURL} -X POST '${URL}/ingester/flush?wait=true'`);
+  await run(`${AS_OPERATOR} -X POST '${URL}/ingester/flush?wait=true'`);
   assert.match(await run("ls /var/lib/muninn/blocks/team-a/*/"), /meta\.json/);
 
   await run("systemctl reload muninn");

@@ -100,9 +100,12 @@ class MappingReader {
     if ("problem" in read) return reject(node, "", read.problem);
     const text = read.value;
     const parsed = option.kind.parse(text);
+    const isUnset = text === "" && isScalar(node) && scalarText(node) !== "";
+    // An empty address opens the port to all, which a forgotten variable must not do.
+    if (isUnset && key === "server.http_listen_address") return;
     if ("value" in parsed) return void this.settings.push({ ...given, option, text, ...parsed });
     // `key: ${UNSET}` is `key:` to Mimir, which expands variables before it parses the file.
-    if (text === "" && isScalar(node) && scalarText(node) !== "") return;
+    if (isUnset) return;
     const row = classOfValue(key, text);
     if (row === undefined) reject(node, "", parsed.problem);
     else this.unhonoured.push({ ...given, row });

@@ -76,6 +76,7 @@ test("only credentials, verified client certificates or an address open the port
     ["localhost", []],
     ["localhost", [], printed],
     ["localhost", [], "server:\n  http_listen_address:\n"],
+    ["localhost", ["-config.expand-env"], "server:\n  http_listen_address: ${UNSET:}\n"],
     ["localhost", tls],
     ["localhost", [...clients, "-server.http-tls-client-auth=VerifyClientCertIfGiven"]],
     ["", [...clients, "-server.http-tls-client-auth=RequireAndVerifyClientCert"]],
