@@ -89,8 +89,7 @@ test("a Prometheus is elected for its HA pair", {
   skip: unlessInstalled("prometheus"),
 }, async () => {
   await using folder = await temporaryFolder("manual-send");
-  const [start] = blocksOf("send/prometheus.md", "HA pairs");
-  await using muninn = await startManualServer(start, folder.path);
+  await using muninn = await startManualServer("muninn", folder.path);
   const [remoteWrite] = blocksOf("send/prometheus.md", "Set up remote write", "yaml");
   const [labels] = blocksOf("send/prometheus.md", "HA pairs", "yaml");
   await using _prometheus = await Prometheus.start({

@@ -56,13 +56,10 @@ export function lacksHaTracker({
 
 /** Options that do nothing because of another one. */
 function switchedOff(config: Config): Fault[] {
-  const { limits, storage, ring, memberlist, storeGateway, queryFrontend } = config;
+  const { storage, ring, memberlist, storeGateway, queryFrontend } = config;
   const faults: Fault[] = [];
   const add = (key: string, needed: string): void =>
     void faults.push({ key, message: `has no effect unless ${needed}` });
-  if (limits.acceptHaSamples && lacksHaTracker(config)) {
-    faults.push({ key: "limits.accept_ha_samples", message: NO_HA_TRACKER });
-  }
   for (const [backend, key, name] of [
     ["s3", "bucket_name", storage.s3.bucketName],
     ["azure", "container_name", storage.azure.containerName],

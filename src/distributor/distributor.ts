@@ -16,8 +16,9 @@ import type { ExtrasStore } from "./extras-store.ts";
 import { Gathering, hasRoomForGroups } from "./gathering.ts";
 import { HaDedup, type Replica } from "./ha-dedup.ts";
 import type { RowGroup } from "./ha-tracker/failover-rows.ts";
+import { gapRows } from "./ha-tracker/gap-rows.ts";
 import { type ValidTimes, validTimes } from "./intake-limits.ts";
-import { instanceLimitText } from "./messages.ts";
+import { instanceLimitText, standbyText } from "./messages.ts";
 import {
   type DistributorMetrics,
   type DistributorState,
@@ -143,8 +144,10 @@ export class Distributor {
         this.#count(push, state);
         const intake = { ...push, ...this.#haDedup.elect(state, push) };
         const outcome =
+          (intake.ahead && this.#refuse("standby", 503, standbyText(intake.ahead), undefined)) ??
           this.#rateLimits.checkSamples(intake, state, retryAttempt, freeSamples) ??
           (await this.#append(intake, state));
+        if (outcome.status <= 400) this.#haDedup.noteDelivered(intake);
         const hasMetadata = (push.report.extras?.metadata.length ?? 0) > 0;
         if (hasMetadata && outcome.status > 400) this.#decoder.kernel.resendPending(tenant);
         return outcome;
@@ -165,9 +168,9 @@ export class Distributor {
       const rejected: RejectedSamples[] = [];
       for (const group of intake.groups) {
         if ((group.kept?.length ?? intake.batch.seriesCount) === 0) continue;
-        for (const one of await this.#appendGroup(intake, group)) {
-          rejected.push(group.isFailover ? { ...one, isFailover: true } : one);
-        }
+        const found = await this.#appendGroup(intake, group);
+        for (const one of group.isFailover ? await this.#fillGaps(intake, found) : found)
+          rejected.push(one);
       }
       stored = { rejected, extras: NO_EXTRAS };
       countRejected(state.counts, rejected);
@@ -185,6 +188,17 @@ export class Distributor {
     }
     if (stored === undefined || intake.format === "1.0") return outcome;
     return { ...outcome, counts: countsOf(intake, stored) };
+  }
+
+  /** Returns the rejections of a failover group that remain. */
+  async #fillGaps(
+    intake: Intake,
+    rejected: readonly RejectedSamples[],
+  ): Promise<RejectedSamples[]> {
+    const { rows: kept, left } = gapRows(rejected, intake.batch);
+    const late =
+      kept.length > 0 ? await this.#appendGroup(intake, { kept, isFailover: false }) : [];
+    return [...left.map((one) => ({ ...one, isFailover: true })), ...late];
   }
 
   #appendGroup(

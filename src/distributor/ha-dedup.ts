@@ -7,7 +7,7 @@ import { type RowGroup, rowGroups } from "./ha-tracker/failover-rows.ts";
 import type { HaTracker, HaVerdict } from "./ha-tracker/ha-tracker.ts";
 import { haPairsMax } from "./intake-limits.ts";
 import { addTo } from "./metrics.ts";
-import type { DecodedPush, KeptRows } from "./push-result.ts";
+import type { DecodedPush, Intake, KeptRows } from "./push-result.ts";
 import type { TenantState, Tenants } from "./tenants.ts";
 
 /** A tenant's series are checked once more after that: not more often than what a pair needs to be forgotten. */
@@ -59,17 +59,27 @@ export class HaDedup {
       if (pair !== undefined) return decide(pair);
       return number === HA_PAIR_REFUSED ? "too-many-clusters" : "accept";
     };
-    const elected = electedRows(rows, ha, (pair) => {
+    const latestMs = report.latestTimeMs ?? 0;
+    const senders: HaPair[] = [];
+    let ahead: HaPair | undefined;
+    const elected = electedRows(rows, ha, (pair, firstMs) => {
       const verdict = decide(pair);
+      if (verdict === "drop" && tracker.isAhead(tenant, pair.cluster, latestMs, limits))
+        ahead = pair;
       if (verdict !== "accept") return verdict;
-      const endMs = tracker.accepted(tenant, pair.cluster, report.latestTimeMs ?? 0);
+      senders.push(pair);
+      tracker.reached(tenant, pair, firstMs);
+      const endMs = tracker.accepted(tenant, pair.cluster, latestMs);
       if (endMs !== undefined) overlapEndsMs.set(pair, endMs);
       return verdict;
     });
     const { kept, keptSamples, deduped, refusedSamples, nonHaSamples } = elected;
     const { counts } = state;
     counts.nonHaSamples += nonHaSamples;
-    for (const [cluster, samples] of deduped) addTo(counts.dedupedSamples, cluster, samples);
+    // A retry of a mixed request would also hold up the elected replica.
+    if (keptSamples + refusedSamples > 0) ahead = undefined;
+    for (const [cluster, samples] of ahead ? [] : deduped)
+      addTo(counts.dedupedSamples, cluster, samples);
     // Replica names change with each rollout: old ones must go before a new one is refused.
     if (2 * ha.pairs.length > haPairsMax(limits)) state.hasTooManyPairs = true;
     if (refusedSamples > 0) {
@@ -92,7 +102,15 @@ export class HaDedup {
       extras: extras && { ...extras, exemplars: exemplars.accept ?? [] },
       refusedExemplars,
       dedupedExemplars: exemplars.drop?.length ?? 0,
+      elected: senders,
+      ahead,
     };
+  }
+
+  /** The sender will not repeat this push. */
+  noteDelivered({ tenant, report, elected }: Intake): void {
+    for (const pair of elected ?? [])
+      this.#tracker?.reached(tenant, pair, report.latestTimeMs ?? 0);
   }
 
   /** By row, for those of HA pairs. Nothing is counted. */

@@ -10,8 +10,8 @@ const UNLIMITED = 0xffff_ffff;
 const TIME_MS_MAX = 2 ** 53;
 /** Replicas of a cluster, on average: more than two come up where their names change. */
 const REPLICAS_MAX = 16;
-/** What the kernel can count. */
-const HA_PAIRS_MAX = 0xffff;
+/** Of one tenant, which leaves room in the kernel for the others. */
+const HA_PAIRS_MAX = 30_000;
 
 /** A tenant's limits as the kernel takes them, for a request that arrives at `nowMs`. */
 export function intakeLimits(
@@ -85,6 +85,7 @@ function haLabels(limits: Limits): HaLabels {
     clusterLabel: limits.haClusterLabel,
     replicaLabel: limits.haReplicaLabel,
     pairsMax: haPairsMax(limits),
+    keepsExcess: limits.haMaxClusters === 0,
   };
 }
 

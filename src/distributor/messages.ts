@@ -4,6 +4,7 @@
  * contract, the words are ours.
  */
 
+import type { HaPair } from "../kernel/host/ha-pairs.ts";
 import type { SeriesProblem } from "../kernel/host/intake-answer.ts";
 import type { RejectCode } from "../kernel/host/intake-layout.ts";
 import { formatLabels, type Label, METRIC_NAME } from "../model/labels.ts";
@@ -126,11 +127,6 @@ const PROBLEM_TEXTS: Readonly<Record<Exclude<RejectCode, HistogramCode>, Problem
       `received a sample too far in the past, timestamp: ${timeText(problem.timestampMs)}, metric: '${problemMetricText(problem)}'`,
       problem.code,
       "validation.past-grace-period",
-    ),
-  "ha-label-value-too-long": (problem) =>
-    withId(
-      `received a series whose HA cluster or replica has a name longer than 256 bytes, label: '${cut(problem.labelName)}', value: '${cut(problem.labelValue)}'`,
-      problem.code,
     ),
   "sample-duplicate-timestamp": (problem) =>
     withId(
@@ -263,6 +259,10 @@ function shareText(limit: number, users: number, flag: string): string {
   if (users === 1 || limit === 0) return "";
   const share = Number((limit / users).toPrecision(6));
   return ` This distributor enforces a share of the limit, ${share} per second, because ${users} distributors divide it equally: spread the requests evenly over them, or raise -${flag}.`;
+}
+
+export function standbyText({ cluster, replica }: HaPair): string {
+  return `the elected replica of the HA cluster '${cut(cluster)}' is delivering a backlog, and has not reached these samples of '${cut(replica)}'; retry, so that a failover loses nothing`;
 }
 
 export function haClustersText(clustersMax: number): string {

@@ -118,7 +118,7 @@ const TENANT_COUNTERS: readonly (readonly [name: string, field: NumberField, hel
   [
     "cortex_distributor_non_ha_samples_received_total",
     "nonHaSamples",
-    "Samples without HA labels, from tenants that have HA deduplication.",
+    "Samples without HA labels, from tenants that send HA pairs.",
   ],
 ];
 

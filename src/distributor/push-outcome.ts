@@ -39,6 +39,8 @@ export type PushOutcomeKind =
   | "rate-limited"
   /** The process protects itself: nothing is stored. */
   | "instance-limit"
+  /** A standby is ahead of the backlog that its elected replica delivers: nothing is stored or discarded. */
+  | "standby"
   /** Storing failed: nothing may be taken as stored. */
   | "failed";
 

@@ -1,5 +1,7 @@
 /** What a sender is told about a push that was decoded, or could not be. */
+
 import type { Share } from "../base/work.ts";
+import type { HaPair } from "../kernel/host/ha-pairs.ts";
 import type { IntakeRows } from "../kernel/host/intake.ts";
 import type { IntakeExtras } from "../kernel/host/intake-extras.ts";
 import type { IntakeFailure, IntakeFormat } from "../kernel/host/intake-layout.ts";
@@ -57,6 +59,10 @@ export interface KeptRows {
   readonly extras: IntakeExtras | undefined;
   readonly dedupedExemplars: number;
   readonly refusedExemplars: number;
+  /** The elected replicas that sent rows. */
+  readonly elected?: readonly HaPair[];
+  /** Set if all rows are from standbys, one of which is ahead of its elected replica's backlog. */
+  readonly ahead?: HaPair | undefined;
 }
 
 /** A push after HA deduplication. */

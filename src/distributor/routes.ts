@@ -153,6 +153,8 @@ export function errorOf(outcome: PushOutcome): Error {
       return new OpError("push-rate-limited", message, data);
     case "instance-limit":
       return new OpError("push-instance-limit", message, data);
+    case "standby":
+      return new OpError("push-standby-ahead", message, data);
     case "failed":
       return new OpError("push-failed", message, data, { cause: outcome.cause });
     case "invalid":

@@ -12,7 +12,7 @@ import type { IntakeRows } from "../kernel/host/intake.ts";
 import type { Limits } from "../model/limits.ts";
 import type { RejectedSamples, RejectReason } from "../rpc/ingester.ts";
 import type { Appender } from "./appender.ts";
-import type { WriteBatch } from "./batch.ts";
+import { renumbered, type WriteBatch } from "./batch.ts";
 import { type ByteColumn, histogramsOf, idsOf, ofRows, selectBytes, startAgesOf } from "./rows.ts";
 
 /** Upper bounds in a push frame, without labels. */
@@ -102,13 +102,14 @@ export async function appendInPieces(
   for (let piece = await next(); piece !== undefined; piece = await next()) {
     if (piece.numbers.length === 1 && tooLargeRows.has(piece.numbers[0])) continue;
     try {
-      for (const one of await appendWithBackoff(piece.batch, limits, deps)) {
+      const found = await appendWithBackoff(piece.batch, limits, deps);
+      for (const one of renumbered(found, piece.numbers)) {
         const first = rejected.get(one.reason);
-        const seriesIndex = piece.numbers[one.seriesIndex] ?? 0;
         const count = (first?.count ?? 0) + one.count;
         const histograms = (first?.histograms ?? 0) + (one.histograms ?? 0);
-        const example = first && first.seriesIndex <= seriesIndex ? first : { ...one, seriesIndex };
-        rejected.set(one.reason, { ...example, count, histograms });
+        const example = first && first.seriesIndex <= one.seriesIndex ? first : one;
+        const rows = one.rows && (first ? first.rows?.concat(one.rows) : one.rows);
+        rejected.set(one.reason, { ...example, count, histograms, ...(example.rows && { rows }) });
       }
     } catch (error) {
       // The sender will not retry this one, so the other series must be stored now.

@@ -242,7 +242,6 @@ test("with a storage prefix the bucket's directory may hold the others", async (
 
 test("an option that another one switches off warns", async () => {
   for (const [argv, needed] of [
-    [["-distributor.ha-tracker.enable-for-all-users"], "-distributor.ha-tracker.enable"],
     [
       [
         "-common.storage.s3.bucket-name=b",

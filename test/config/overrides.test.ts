@@ -399,9 +399,10 @@ test("accept_ha_samples in an override warns where a distributor has no HA track
     await overrides.stop();
     return warnings(logger).join();
   };
-  assert.match(await warned(), /overrides\.a\.accept_ha_samples: has no effect unless/);
-  assert.equal(await warned("-distributor.ha-tracker.enable"), "");
-  assert.equal(await warned("-target=ingester"), "");
+  const off = "-distributor.ha-tracker.enable=false";
+  assert.match(await warned(off), /overrides\.a\.accept_ha_samples: has no effect unless/);
+  assert.equal(await warned(), "");
+  assert.equal(await warned(off, "-target=ingester"), "");
 });
 
 test("a requested reload that removes a setting applies once the file has settled, long before the period", async () => {

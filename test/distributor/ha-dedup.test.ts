@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import type { SeriesBatch } from "../../src/rpc/ingester.ts";
 import { subset } from "../../src/write/rows.ts";
-import { type LabelPairs, namedSeries, wireSeries, writeBody } from "../testkit/remote-write.ts";
+import { namedSeries, writeBody } from "../testkit/remote-write.ts";
 import type { TimeSeries } from "../testkit/write-request.ts";
 import { type DistributorFixture, newFixture } from "./fixture.ts";
 
@@ -173,19 +173,33 @@ test("where the names of replicas change all the time, the old ones make room", 
   distributor.stop();
 });
 
-test("labels that are too long for HA are refused with their series", async () => {
-  const { distributor } = newHaFixture();
-  const labels: LabelPairs = [
-    ["__name__", "m"],
-    ["__replica__", "r".repeat(257)],
-    ["cluster", "c"],
-  ];
-  const outcome = await distributor.push("t", writeBody(wireSeries(labels, [[NOW, 1]])));
-  assert.equal(outcome.status, 400);
-  assert.match(
-    outcome.message,
-    /longer than 256 bytes, label: '__replica__'.*\(err-mimir-ha-label-value-too-long\)/,
+test("a standby waits behind the elected replica's backlog, so a failover in it loses nothing", async () => {
+  const { distributor, ingester, clock } = newHaFixture();
+  const minuteMs = (minute: number): number => NOW - (100 - minute) * 60_000;
+  const send = async (replica: string, minute: number): Promise<number> =>
+    (await distributor.push("t", writeBody(ofPair(replica, { timeMs: minuteMs(minute) })))).status;
+  assert.deepEqual([await send("a", 0), await send("b", 0), await send("b", 1)], [200, 202, 503]);
+  assert.deepEqual([await send("a", 1), await send("b", 1), await send("b", 2)], [200, 202, 503]);
+  // a backs off after a 429, or dies.
+  await clock.advance(FAILOVER_MS);
+  assert.deepEqual([await send("b", 2), await send("a", 2), await send("a", 3)], [200, 202, 503]);
+  assert.deepEqual(
+    [await send("b", 100), await send("a", 3), await send("a", 101)],
+    [200, 202, 202],
   );
+  const timesMs = ingester.series("t")["__name__=m,cluster=c"]?.map(([timeMs]) => timeMs);
+  assert.deepEqual(timesMs, [0, 1, 2, 100].map(minuteMs));
+});
+
+test("a push that the elected replica must repeat does not count as delivered", async () => {
+  const { distributor, setLimits } = newHaFixture();
+  setLimits({ ingestionRate: 1, ingestionBurstSize: 2 });
+  const send = async (replica: string, ...agosMs: number[]): Promise<number> => {
+    const rows = agosMs.map((agoMs) => ofPair(replica, { timeMs: NOW - agoMs }));
+    return (await distributor.push("t", writeBody(...rows))).status;
+  };
+  assert.equal(await send("a", 3_600_000), 200);
+  assert.deepEqual([await send("a", 3_000_000, 0), await send("b", 3_000_000, 0)], [429, 503]);
 });
 
 test("what is dropped does not count against the ingestion rate", async () => {

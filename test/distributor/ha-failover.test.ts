@@ -92,17 +92,22 @@ test("a backfill is stored once the new replica has long caught up", async () =>
   assert.deepEqual(await stored(cluster, "gaps"), scrapes("b", 2, 14));
 });
 
-/** The push gets 400, and stores nothing; without the replica label it is stored. */
-async function assertRefused(cluster: RealReplicas, samples: readonly Sample[]): Promise<void> {
+async function assertFilled(cluster: RealReplicas, samples: readonly Sample[]): Promise<void> {
   const before = await stored(cluster, "gaps");
-  const outcome = await cluster.push([sent("b", "gaps", samples)]);
-  assert.equal(outcome.status, 400);
-  assert.match(JSON.stringify(outcome), /HA failover.*without the replica label/);
-  assert.match(JSON.stringify(outcome), new RegExp(`request: ${samples.length} sample`));
-  assert.deepEqual(await stored(cluster, "gaps"), before);
-  assert.equal((await cluster.push([namedSeries("gaps", { cluster: "c" }, samples)])).status, 200);
-  assert.equal((await stored(cluster, "gaps")).length, before.length + samples.length);
+  assert.equal((await cluster.push([sent("b", "gaps", samples)])).status, 200);
+  const all = [...before, ...samples].sort(([left], [right]) => Number(left) - Number(right));
+  assert.deepEqual(await stored(cluster, "gaps"), all);
 }
+
+test("a row that is only partly in a gap is refused, not discarded", async () => {
+  await using cluster = await afterOutage();
+  const had = [...scrapes("b", 0, 4), ...scrapes("b", 9, 12)];
+  await cluster.push([sent("b", "gaps", had)]);
+  const outcome = await cluster.push([sent("b", "gaps", scrapes("b", 4, 7))]);
+  assert.equal(outcome.status, 400);
+  assert.match(outcome.message, /HA failover.*without the replica label.*request: 3 sample/);
+  assert.deepEqual(await stored(cluster, "gaps"), had);
+});
 
 for (const [where, had, backfill] of [
   ["before the series' first sample", scrapes("b", 8, 12), scrapes("b", 1, 6)],
@@ -129,11 +134,11 @@ for (const [where, had, backfill] of [
   ],
 ] as const) {
   for (const after of ["a failover", "a restart"]) {
-    test(`after ${after}, a backfill ${where} is refused, not discarded`, async () => {
+    test(`after ${after}, a backfill ${where} is stored`, async () => {
       await using cluster = await afterOutage();
       if (after === "a restart") cluster.restartDistributor();
       assert.equal((await cluster.push([sent("b", "gaps", had)])).status, 200);
-      await assertRefused(cluster, backfill);
+      await assertFilled(cluster, backfill);
     });
   }
 }
@@ -429,13 +434,11 @@ test("last samples that the peers have flushed reach an ingester that missed the
 });
 
 for (const last of [9, 12]) {
-  test(`after a flush, a backfill into a gap of a block up to scrape ${last} is refused`, async () => {
+  test(`after a flush, a backfill into a gap of a block up to scrape ${last} is stored`, async () => {
     await using cluster = await afterOutage();
     await cluster.push([sent("b", "gaps", [...scrapes("b", 0, 4), ...scrapes("b", 9, last)])]);
     await flushAll(cluster);
-    const outcome = await cluster.push([sent("b", "gaps", scrapes("b", 5, 7))]);
-    assert.equal(outcome.status, 400);
-    assert.match(JSON.stringify(outcome), /request: 3 sample/);
+    await assertFilled(cluster, scrapes("b", 5, 7));
   });
 }
 

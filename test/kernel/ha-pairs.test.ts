@@ -24,7 +24,7 @@ function ofPair(cluster: string, replica: string, more: Record<string, string> =
 
 /** "cluster/replica" of each row, "" for a row of no pair, "refused". */
 function pairsOf(rows: IntakeRows): string[] {
-  const { numbers, pairs } = rows.ha ?? assert.fail("HA is off");
+  const { numbers, pairs } = rows.ha ?? { numbers: new Uint32Array(rows.seriesCount), pairs: [] };
   return [...numbers].map((number) => {
     if (number === 0) return "";
     if (number === HA_PAIR_REFUSED) return "refused";
@@ -135,16 +135,54 @@ test("rules apply to the series as it is stored", () => {
     "label-value-invalid cluster",
   ]);
   assert.deepEqual(codes([cluster, replica]), ["missing-metric-name "]);
-  const long = "x".repeat(257);
-  assert.deepEqual(codes([metric, cluster, ["__replica__", long]]), [
-    "ha-label-value-too-long __replica__",
-  ]);
-  assert.deepEqual(codes([metric, ["cluster", long], replica]), [
-    "ha-label-value-too-long cluster",
-  ]);
-  assert.deepEqual(codes([metric, ["cluster", long]]), []);
+});
+
+test("long values name their pair, cut between characters and told apart by a hash", () => {
+  const long = `x${"é".repeat(200)}`;
   const exact = "x".repeat(256);
-  assert.deepEqual(codes([metric, ["cluster", exact], ["__replica__", exact]]), []);
+  const body = writeBody(
+    ofPair(`${long}1`, `${long}a`),
+    ofPair(`${long}1`, `${long}b`),
+    ofPair(`${long}2`, exact),
+  );
+  const kernel = newKernel();
+  const rows = rowsOf(kernel.decode("t", body, HA_LIMITS));
+  const [first, second, third] = rows.ha?.pairs ?? [];
+  assert.match(first?.cluster ?? "", /^xé{111}[0-9a-f]{32}$/);
+  assert.equal(first?.cluster, second?.cluster);
+  assert.notEqual(first?.replica, second?.replica);
+  assert.notEqual(first?.cluster, third?.cluster);
+  assert.equal(third?.replica, exact);
+  assert.equal(labelsOf(rows, 0)["cluster"], `${long}1`);
+  assert.ok(kernel.guardsIntact);
+});
+
+test("a tenant has no column of pairs until its first pair", () => {
+  const kernel = newKernel();
+  rowsOf(kernel.decode("other", writeBody(ofPair("c", "1"), ofPair("c", "2")), HA_LIMITS));
+  const plain = [series({ cluster: "c" }), series({ __replica__: "r" })];
+  assert.equal(rowsOf(kernel.decode("t", writeBody(...plain), HA_LIMITS)).ha, undefined);
+  const mixed = rowsOf(kernel.decode("t", writeBody(...plain, ofPair("c", "r")), HA_LIMITS));
+  assert.deepEqual(pairsOf(mixed), ["", "", "c/r"]);
+});
+
+test("without a quota, the series of a pair too many keep their replica label in both passes", () => {
+  const kernel = newKernel();
+  const ha = {
+    clusterLabel: "cluster",
+    replicaLabel: "__replica__",
+    pairsMax: 1,
+    keepsExcess: true,
+  };
+  const body = writeBody(ofPair("c", "1"), ofPair("d", "2"));
+  const first = rowsOf(kernel.decode("t", body, { ...LIMITS, ha }));
+  assert.deepEqual(pairsOf(first), ["c/1", ""]);
+  const [, id] = idsOf(first);
+  const kept = { __name__: "m", cluster: "d", __replica__: "2" };
+  assert.deepEqual(labelsOf(first, 1), kept);
+  assert.deepEqual(pairsOf(rowsOf(kernel.decode("t", body, { ...LIMITS, ha }))), ["c/1", ""]);
+  const again = rowsOf(kernel.decodeWithLabels("t", body, { ...LIMITS, ha }, Uint32Array.of(1)));
+  assert.deepEqual([labelsOf(again, 0), idsOf(again)], [kept, [id]]);
 });
 
 test("a pair beyond what the tenant may have is refused, and its rows stay rows", () => {

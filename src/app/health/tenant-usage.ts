@@ -2,7 +2,6 @@
 import { every, type Timer } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import type { Distributor } from "../../distributor/distributor.ts";
-import { clustersMax } from "../../distributor/ha-tracker/ha-tracker.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
 import { RingStatistics } from "../../querier/sources/ingesters/ring-statistics.ts";
 import { allUserStats } from "../../querier/sources/ingesters/user-stats.ts";
@@ -85,12 +84,13 @@ export class TenantUsage implements UsageSource {
         limit: distributor.requestRateShare(tenant),
       });
     }
-    if (haTracker !== undefined && limits.acceptHaSamples) {
+    const clusters = haTracker?.status().filter((row) => row.tenant === tenant).length ?? 0;
+    if (clusters > 0) {
       usage.push({
         title: "HA clusters",
         setting: "ha_max_clusters",
-        used: haTracker.status().filter((row) => row.tenant === tenant).length,
-        limit: clustersMax(limits),
+        used: clusters,
+        limit: limits.haMaxClusters,
       });
     }
     return usage;

@@ -30,9 +30,9 @@ export const distributorOptions = {
     enable: bool({
       yaml: "distributor.ha_tracker.enable_ha_tracker",
       flag: "distributor.ha-tracker.enable",
-      default: false,
+      default: true,
       scope: "cluster",
-      doc: "Enable the HA tracker, which deduplicates Prometheus HA pairs for tenants with `accept_ha_samples`. Without it such tenants are treated like any other.",
+      doc: "Enable the HA tracker, which deduplicates Prometheus HA pairs for tenants with `accept_ha_samples`. Without it every series keeps its replica label. Mimir's default is false.",
     }),
   },
   instanceLimits: {

@@ -38,6 +38,8 @@ export class Cluster {
   #overlapEndMs: number | undefined;
   /** When the elected replica first sent a sample from after the overlap. */
   #caughtUpMs: number | undefined;
+  /** Up to which sample time the elected replica has delivered, and when that was seen here. */
+  #reached: { readonly sampleMs: number; readonly seenMs: number } | undefined;
 
   /** All times of a cluster but those of `elected` are monotonic. */
   constructor(elected: ElectedReplica, nowMs: number) {
@@ -68,6 +70,15 @@ export class Cluster {
     return nowMs - (this.#caughtUpMs ?? nowMs) > CATCH_UP_GRACE_MS ? undefined : endMs;
   }
 
+  reached(sampleMs: number, nowMs: number): void {
+    this.#reached = { sampleMs, seenMs: nowMs };
+  }
+
+  /** Undefined if the elected replica has sent nothing here since then: it may have gone on through another distributor. */
+  reachedSince(sinceMs: number): number | undefined {
+    return this.#reached && this.#reached.seenMs >= sinceMs ? this.#reached.sampleMs : undefined;
+  }
+
   get elected(): ElectedReplica {
     return this.#elected;
   }
@@ -96,6 +107,7 @@ export class Cluster {
       // The clock of the old replica may have been ahead of ours.
       this.#overlapEndMs = Math.max(elected.electedAtMs, this.#latestSampleMs) + OVERLAP_MARGIN_MS;
       this.#caughtUpMs = undefined;
+      this.#reached = undefined;
       this.#others.delete(elected.replica);
       this.#note(before.replica, this.#aliveMs);
     }

@@ -17,17 +17,18 @@ export interface ElectedRows {
   readonly nonHaSamples: number;
 }
 
-/** `decide` is asked once for each pair in the request. */
+/** `decide` is asked once for each pair in the request, with the time of its first sample there. */
 export function electedRows(
   { seriesCount, sampleOffsets, timestampsMs }: SeriesBatch,
   { numbers, pairs }: NonNullable<IntakeRows["ha"]>,
-  decide: (pair: HaPair) => HaVerdict,
+  decide: (pair: HaPair, firstMs: number) => HaVerdict,
 ): ElectedRows {
   const verdicts = new Map<number, HaVerdict>();
-  const verdictOf = (number: number): HaVerdict => {
+  const verdictOf = (number: number, row: number): HaVerdict => {
     const pair = pairs[number - 1];
     if (pair === undefined) return number === HA_PAIR_REFUSED ? "too-many-clusters" : "accept";
-    const verdict = verdicts.get(number) ?? decide(pair);
+    const verdict =
+      verdicts.get(number) ?? decide(pair, Number(timestampsMs[sampleOffsets[row] ?? 0]));
     verdicts.set(number, verdict);
     return verdict;
   };
@@ -44,7 +45,7 @@ export function electedRows(
     let to = from + 1;
     while (to < seriesCount && numbers[to] === number) to++;
     const samples = (sampleOffsets[to] ?? 0) - (sampleOffsets[from] ?? 0);
-    const verdict = verdictOf(number);
+    const verdict = verdictOf(number, from);
     if (number === 0) nonHaSamples += samples;
     if (verdict === "accept") for (let row = from; row < to; row++) kept[keptCount++] = row;
     else keptSamples -= samples;

@@ -11,10 +11,11 @@ import type { Clock, Timer } from "../../base/clock.ts";
 import type { Random } from "../../base/random.ts";
 import type { KvStore } from "../../gossip/kv/kv-store.ts";
 import type { Watch } from "../../gossip/kv/watchers.ts";
+import type { HaPair } from "../../kernel/host/ha-pairs.ts";
 import type { Limits, LimitsSource } from "../../model/limits.ts";
 import { Cluster, type HaTimeouts } from "./cluster.ts";
 import { type HaTrackerMetrics, newHaTrackerMetrics } from "./metrics.ts";
-import { CLUSTERS_MAX, type HaTrackerOptions } from "./options.ts";
+import type { HaTrackerOptions } from "./options.ts";
 import {
   type ElectedReplica,
   elect,
@@ -62,6 +63,8 @@ interface Tracked {
 
 const PREFIX = "ha-tracker/";
 const UPDATE_TIMEOUT_MS_MIN = 1000;
+/** More than a sender takes to batch its samples. */
+const BACKLOG_MS = 2 * 60_000;
 
 export class HaTracker {
   readonly #options: HaTrackerOptions;
@@ -144,6 +147,20 @@ export class HaTracker {
       (this.#storedSinceMs?.() ?? Number.POSITIVE_INFINITY) < this.#startedAtMs;
     const restartedAtMs = this.#hasOlderSamples ? this.#startedAtMs : undefined;
     return known?.accepted(latestSampleMs, restartedAtMs, this.#clock.monotonicMs());
+  }
+
+  /** Notes that the elected replica has delivered its samples up to this time. */
+  reached(tenant: string, { cluster, replica }: HaPair, sampleMs: number): void {
+    const known = this.#tenants.get(tenant)?.get(cluster)?.cluster;
+    if (known?.elected.replica === replica) known.reached(sampleMs, this.#clock.monotonicMs());
+  }
+
+  /** Whether a standby's sample is from a time that the elected replica, which delivers a backlog, has yet to reach. */
+  isAhead(tenant: string, cluster: string, sampleMs: number, limits: Limits): boolean {
+    const known = this.#tenants.get(tenant)?.get(cluster)?.cluster;
+    const { haTrackerFailoverTimeoutMs: timeoutMs } = limits;
+    const reachedMs = known?.reachedSince(this.#clock.monotonicMs() - timeoutMs) ?? Infinity;
+    return reachedMs < this.#clock.nowMs() - BACKLOG_MS && sampleMs > reachedMs + timeoutMs;
   }
 
   /** Whether the cluster is followed: what is kept about others can go. */
@@ -266,7 +283,7 @@ export class HaTracker {
   }
 }
 
-/** How many clusters the tenant may have. */
+/** How many clusters the tenant may have. Without a limit, the pairs that the intake tells apart bound them. */
 export function clustersMax({ haMaxClusters }: Limits): number {
-  return haMaxClusters > 0 ? Math.min(haMaxClusters, CLUSTERS_MAX) : CLUSTERS_MAX;
+  return haMaxClusters > 0 ? haMaxClusters : Number.POSITIVE_INFINITY;
 }

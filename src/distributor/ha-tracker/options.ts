@@ -10,6 +10,3 @@ export const HA_TRACKER_DEFAULTS: HaTrackerOptions = {
   cleanupPeriodMs: 30 * 60_000,
   idleMs: 30 * 60_000,
 };
-
-/** Pairs of a tenant that may have as many as it likes: something must bound what a sender can make us hold. */
-export const CLUSTERS_MAX = 10_000;

@@ -30,6 +30,11 @@ export const WRITE_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
     "too_many_requests",
     "The tenant exceeded a rate limit; nothing from the request is stored. Retry after the time in Retry-After.",
   ),
+  "push-standby-ahead": rule(
+    503,
+    "unavailable",
+    "The elected replica of an HA pair is delivering a backlog, and the other replica is ahead of it; nothing from the request is stored. It ends when the elected one has caught up or falls silent. Prometheus retries automatically.",
+  ),
   "push-instance-limit": rule(
     500,
     "unavailable",

@@ -8,9 +8,11 @@ export interface HaLabels {
   readonly replicaLabel: string;
   /** Pairs that the tenant may have, at most 65,535. */
   readonly pairsMax: number;
+  /** Series of further pairs keep the replica label, instead of being refused. */
+  readonly keepsExcess?: boolean;
 }
 
-/** At most 256 bytes each. */
+/** At most 256 bytes each: a longer value is cut, and ends in its hash. */
 export interface HaPair {
   readonly cluster: string;
   readonly replica: string;

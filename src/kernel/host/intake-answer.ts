@@ -24,7 +24,7 @@ export interface IntakeRows {
   /** Ring token of each series. */
   readonly tokens: Uint32Array;
   /**
-   * With HA on: of each row the number of its pair, which is `pairs[number - 1]`; 0 for a row of no pair, HA_PAIR_REFUSED for
+   * If the tenant has HA pairs: of each row the number of its pair, which is `pairs[number - 1]`; 0 for a row of no pair, HA_PAIR_REFUSED for
    * one of a pair that is one too many.
    */
   readonly ha?: { readonly numbers: Uint32Array; readonly pairs: readonly HaPair[] };

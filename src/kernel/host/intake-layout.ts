@@ -47,7 +47,6 @@ export const REJECT_CODES = {
   "too-far-in-future": Code.TOO_FAR_IN_FUTURE,
   "too-far-in-past": Code.TOO_FAR_IN_PAST,
   "sample-duplicate-timestamp": Code.DUPLICATE_TIMESTAMPS,
-  "ha-label-value-too-long": Code.HA_VALUE_TOO_LONG,
   "invalid-native-histogram-schema": Code.INVALID_SCHEMA,
   "max-native-histogram-buckets": Code.TOO_MANY_BUCKETS,
   "not-reducible-native-histogram": Code.NOT_REDUCIBLE,

@@ -291,7 +291,7 @@ export class IntakeKernel {
     if (code < 0) return this.#failure(code);
     return yield* readRows(this.#control, {
       output: (which) => this.#kernel.intakeOutput(which),
-      pairs: limits.ha === undefined ? undefined : known.pairs,
+      pairs: limits.ha === undefined || known.pairs.length === 0 ? undefined : known.pairs,
       hasSymbols: limits.format === "2.0",
     });
   }
@@ -337,6 +337,7 @@ export class IntakeKernel {
     set(Control.IS_FIRST_PASS, Number(isFirstPass));
     set(Control.GENERATION, generation);
     set(Control.MINUTE, limits.minute ?? 0);
+    set(Control.KEEPS_EXCESS_PAIRS, Number(limits.ha?.keepsExcess === true));
     set(Control.WANTS_ZEROS, Number(limits.wantsZeros === true));
   }
 

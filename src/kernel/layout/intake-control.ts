@@ -63,6 +63,7 @@ export const IS_FIRST_PASS: usize = 464;
 export const GENERATION: usize = 468;
 export const MINUTE: usize = 472;
 export const WANTS_ZEROS: usize = 476;
+export const KEEPS_EXCESS_PAIRS: usize = 480;
 
 // Values of FORMAT.
 export const FORMAT_V1: u32 = 0;

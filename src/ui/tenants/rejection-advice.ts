@@ -46,7 +46,6 @@ const ADVICE: ReadonlyMap<string, Advice> = new Map(
     "missing-metric-name": FIX_SENDER,
     "label-value-invalid": FIX_SENDER,
     "duplicate-label-names": FIX_SENDER,
-    "ha-label-value-too-long": FIX_SENDER,
     "exemplar-too-far-in-future": { limits: ["creation_grace_period"] },
     "exemplar-too-far-in-past": { limits: ["past_grace_period"] },
     "exemplar-labels-too-long": FIX_SENDER,

@@ -53,12 +53,11 @@ test("tenants and clusters have nothing to do with each other", () => {
   assert.equal(decide("e", "b"), "accept");
 });
 
-test("a tenant without a limit has one after all [slow]", () => {
-  const { decide, setLimits } = newTracker();
-  setLimits({ haMaxClusters: 0 });
+test("by default no cluster is refused [slow]", () => {
+  const { decide } = newTracker();
   for (let index = 0; index < 10_000; index++) decide(`c${index}`, "a");
   assert.equal(decide("c9999", "a"), "accept");
-  assert.equal(decide("another", "a"), "too-many-clusters");
+  assert.equal(decide("another", "a"), "accept");
 });
 
 test("the store is written when the update timeout has passed, and not more often", async () => {

@@ -181,7 +181,7 @@ export class Importer {
     if (replica === undefined) return;
     this.#labels.delete(replica);
     err(
-      `The label ${harmless(replica)} is left out, as distributors with -distributor.ha-tracker.enable remove it from pushes. Import only one replica of the pair: the samples of both would be stored, and counted twice.`,
+      `The label ${harmless(replica)} is left out, as distributors remove it from pushes. Import only one replica of the pair: the samples of both would be stored, and counted twice.`,
     );
   }
 

@@ -16,7 +16,6 @@
 import { addressOf, capacityOf, newBuffer, reserve, SLACK_BYTES } from "../base/guarded-buffer";
 import { relabelled, relabels, relabelSeries } from "./relabel";
 import {
-  HA_VALUE_TOO_LONG,
   LABEL_DUPLICATE,
   LABEL_NAME_INVALID,
   LABEL_NAME_TOO_LONG,
@@ -44,9 +43,6 @@ export let canonicalLength: u32 = 0;
 /** Labels counted (without empty values), and the slot to blame for a code that concerns one label. */
 export let labelCount: u32 = 0;
 export let blamedSlot: usize = 0;
-
-/** Cluster and replica become keys that distributors tell each other (docs/internals/formats/ha-replica.md). */
-const HA_VALUE_BYTES_MAX: u32 = 256;
 
 /** Names of the labels that say which pair of senders a series comes from, and which of the pair. */
 let clusterLabel: usize = 0;
@@ -320,10 +316,10 @@ function isNamed(slot: usize, name: usize, length: u32): bool {
 }
 
 /** Takes the replica label out of a series that has it and a cluster label. The slots are not sorted yet. */
-function takeHaLabels(slots: usize): i32 {
+function takeHaLabels(slots: usize, keepsReplica: bool): i32 {
   haClusterLength = 0;
   haReplicaLength = 0;
-  if (clusterLabelLength == 0 || labelCount > LABELS_HARD_MAX) return SERIES_VALID;
+  if (keepsReplica || clusterLabelLength == 0 || labelCount > LABELS_HARD_MAX) return SERIES_VALID;
   let cluster: usize = 0;
   let replica: usize = 0;
   for (let i: u32 = 0; i < labelCount; i++) {
@@ -336,9 +332,6 @@ function takeHaLabels(slots: usize): i32 {
   }
   if (cluster == 0 || replica == 0) return SERIES_VALID;
   if (!isUtf8(load<u32>(replica, 8), load<u32>(replica, 12))) return LABEL_VALUE_INVALID;
-  if (load<u32>(replica, 12) > HA_VALUE_BYTES_MAX) return HA_VALUE_TOO_LONG;
-  blamedSlot = cluster;
-  if (load<u32>(cluster, 12) > HA_VALUE_BYTES_MAX) return HA_VALUE_TOO_LONG;
   haCluster = load<u32>(cluster, 8);
   haClusterLength = load<u32>(cluster, 12);
   haReplica = load<u32>(replica, 8);
@@ -452,11 +445,12 @@ export function canonicalise(
   infoLabelsMax: u32,
   nameMax: u32,
   valueMax: u32,
+  keepsReplica: bool,
 ): i32 {
   blamedSlot = 0;
   let code = decodeLabels(at, at + length);
   if (code < 0) return code;
-  code = takeHaLabels(addressOf(labelSlots));
+  code = takeHaLabels(addressOf(labelSlots), keepsReplica);
   if (code != SERIES_VALID) return code;
   if (relabels && labelCount != 0 && labelCount <= LABELS_HARD_MAX) {
     const answer = relabelSeries(addressOf(labelSlots), labelCount);

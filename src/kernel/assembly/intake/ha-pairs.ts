@@ -14,13 +14,19 @@ import { addressOf, guardIntact, newBuffer, reserve } from "../base/guarded-buff
 import { hashHigh, hashLow, murmur3 } from "../base/hash";
 import { bump, control } from "./report";
 import { allocArea, releaseArea } from "../base/memory";
-import { HA_PAIRS, HA_PAIRS_MAX, NEW_HA_PAIRS } from "../../layout/intake-control";
+import { HA_PAIRS, HA_PAIRS_MAX, KEEPS_EXCESS_PAIRS, NEW_HA_PAIRS } from "../../layout/intake-control";
 import { HA_PAIR_REFUSED, HA_PAIR_REPLICA_BYTES, HA_PAIR_VALUES } from "../../layout/intake-buffers";
 
 const SLOT_BYTES: usize = 24;
 const SLOTS_MIN: u32 = 256;
-/** Of all tenants together: 48 MiB. */
-const SLOTS_MAX: u32 = 1 << 21;
+/** For 65,536 pairs of all tenants together, so that their elections fit into the gossiped store. */
+const SLOTS_MAX: u32 = 1 << 17;
+/** Of a cluster or replica in the gossiped store. */
+const VALUE_BYTES_MAX: u32 = 256;
+const HASH_DIGITS: u32 = 32;
+
+/** In place of a pair that there is no room for: its series keep the replica label. */
+export const UNTRACKED: u32 = 0xfffffffd;
 
 export let newHaPairs: usize = 0;
 let newBytes: u32 = 0;
@@ -43,20 +49,35 @@ export function beginHaPairs(): void {
   newBytes = 0;
 }
 
-/** Number of the pair that the labels just checked name (canonical.ts), or HA_PAIR_REFUSED. */
+/** Returns the length written. A longer value than the maximum ends in its hash. */
+function writeValue(to: usize, from: usize, length: u32): u32 {
+  if (length <= VALUE_BYTES_MAX) return <u32>(writeBytes(to, from, length) - to);
+  let kept = VALUE_BYTES_MAX - HASH_DIGITS;
+  while (kept > 0 && (load<u8>(from + kept) & 0xc0) == 0x80) kept--;
+  const digits = writeBytes(to, from, kept);
+  murmur3(from, length, 0);
+  for (let i: u32 = 0; i < HASH_DIGITS; i++) {
+    const digit = <u32>((i < 16 ? hashLow : hashHigh) >> (<u64>(i & 15) << 2)) & 15;
+    store<u8>(digits + i, <u8>(digit + (digit < 10 ? 0x30 : 0x57)));
+  }
+  return kept + HASH_DIGITS;
+}
+
+/** Number of the pair that the labels just checked name (canonical.ts), HA_PAIR_REFUSED or UNTRACKED. */
 export function internHaPair(tenant: u32): u32 {
-  const recordBytes = HA_PAIR_VALUES + haClusterLength + haReplicaLength;
-  const record = reserve(newHaPairs, newBytes, newBytes + recordBytes) + newBytes;
-  store<u32>(record, haClusterLength);
-  store<u32>(record, haReplicaLength, HA_PAIR_REPLICA_BYTES);
-  writeBytes(writeBytes(record + HA_PAIR_VALUES, haCluster, haClusterLength), haReplica, haReplicaLength);
+  const record = reserve(newHaPairs, newBytes, newBytes + HA_PAIR_VALUES + 2 * VALUE_BYTES_MAX) + newBytes;
+  const clusterBytes = writeValue(record + HA_PAIR_VALUES, haCluster, haClusterLength);
+  const replicaBytes = writeValue(record + HA_PAIR_VALUES + clusterBytes, haReplica, haReplicaLength);
+  const recordBytes = HA_PAIR_VALUES + clusterBytes + replicaBytes;
+  store<u32>(record, clusterBytes);
+  store<u32>(record, replicaBytes, HA_PAIR_REPLICA_BYTES);
   murmur3(record, recordBytes, seed ^ (<u64>tenant * 0x9e3779b97f4a7c15));
   let slot: usize = slotCount == 0 ? 0 : slotOf(hashLow, hashHigh, tenant);
   if (slot != 0 && load<u32>(slot, 16) != 0) return load<u32>(slot, 20);
   const count = <u32>load<u16>(control, HA_PAIRS) + load<u32>(control, NEW_HA_PAIRS);
-  if (count >= <u32>load<u16>(control, HA_PAIRS_MAX)) return HA_PAIR_REFUSED;
+  if (count >= <u32>load<u16>(control, HA_PAIRS_MAX)) return load<u32>(control, KEEPS_EXCESS_PAIRS) != 0 ? UNTRACKED : HA_PAIR_REFUSED;
   if (liveCount >= slotCount >> 1) {
-    if (slotCount >= SLOTS_MAX) return HA_PAIR_REFUSED;
+    if (slotCount >= SLOTS_MAX) return UNTRACKED;
     rebuild(max<u32>(SLOTS_MIN, 2 * slotCount), 0);
     slot = slotOf(hashLow, hashHigh, tenant);
   }

@@ -4,7 +4,7 @@
  *
  *     ids 16 B/row · tokens u32/row · offsets u32/row + 1 · times i64/sample · values f64/sample
  *     startAges u32/sample: milliseconds from the sample's start timestamp to its time, 0 = none
- *     haPairs u32/row, while HA is on: number of the row's pair (ha-pairs.ts), 0 = none, 0xffffffff = one too many
+ *     haPairs u32/row, if the tenant has pairs: number of the row's pair (ha-pairs.ts), 0 = none, 0xffffffff = one too many
  *     labels, labelOffsets u32/row + 1 (in the first pass a row has labels if its series is new to the table)
  *     histogramBytes, histogramOffsets u32/sample + 1: the HistogramColumn, written only if the request has a histogram
  *     seen      u32 slots of a hash table over the timestamps of one series, for duplicates
@@ -145,6 +145,11 @@ export function appendRow(idLow: u64, idHigh: u64, token: u32, count: u32): void
   store<u32>(offsetsAt + (row << 2), sampleCount);
   sampleCount = count;
   rowCount++;
+}
+
+/** The rows so far are of no pair. */
+export function clearHaPairs(): void {
+  memory.fill(reserve(haPairs, 0, rowCount << 2), 0, (<usize>rowCount) << 2);
 }
 
 /** Before `appendRow`, for every row of a request or for none. */

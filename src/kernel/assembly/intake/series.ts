@@ -9,7 +9,7 @@
 import { blamedSlot, canonical, canonicalise, canonicalLength, haClusterLength } from "./canonical";
 import { fieldTag, payloadAt, readField } from "./fields";
 import { addressOf, newBuffer } from "../base/guarded-buffer";
-import { internHaPair } from "./ha-pairs";
+import { internHaPair, UNTRACKED } from "./ha-pairs";
 import { hashHigh, hashLow, murmur3 } from "../base/hash";
 import { listExemplars } from "./extras";
 import {
@@ -26,6 +26,7 @@ import {
 import { add, blame, bump, control, countDropped, setting } from "./report";
 import {
   appendHaPair,
+  clearHaPairs,
   appendLabels,
   appendRow,
   dropDuplicates,
@@ -44,6 +45,7 @@ import { readSample, sampleStartTime, sampleTime, sampleValue } from "./sample";
 import {
   DROPPED_EXEMPLARS,
   HA_CLUSTER_BYTES,
+  HA_PAIRS,
   HISTOGRAMS_IGNORED,
   HISTOGRAM_MODE,
   IGNORED_HISTOGRAMS,
@@ -105,7 +107,8 @@ let timeMax: i64 = 0;
 let timeMin: i64 = 0;
 let tenant: u32 = 0;
 let resend: bool = false;
-let haOn: bool = false;
+/** Rows have a column of pairs only from the tenant's first pair on. */
+let hasPairs: bool = false;
 let capacity: u32 = 0;
 
 // Of the series. Its samples are [sampleCount, count): kept, or forgotten by leaving sampleCount as it is.
@@ -143,7 +146,7 @@ export function beginRequest(start: usize, version2: bool): void {
   tenant = load<u32>(control, TENANT_NUMBER);
   tenantSeed = hashSeed ^ (<u64>tenant * 0x9e3779b97f4a7c15);
   resend = load<u32>(control, IS_RESEND) != 0;
-  haOn = load<u16>(control, HA_CLUSTER_BYTES) != 0;
+  hasPairs = load<u16>(control, HA_CLUSTER_BYTES) != 0 && load<u16>(control, HA_PAIRS) != 0;
   capacity = sampleCapacity();
 }
 
@@ -314,7 +317,13 @@ export function finishSeries(rawLow: u64, rawHigh: u64, found: usize, labelsAt: 
     if (haPair == DROPPED) return dropSeries(floats);
   } else {
     bump(UNKNOWN_SERIES);
-    const code = validate(labelsAt, labelsLength);
+    let code = validate(labelsAt, labelsLength, false);
+    if (code == 0 && haClusterLength != 0) {
+      haPair = internHaPair(tenant);
+      if (haPair == UNTRACKED) code = validate(labelsAt, labelsLength, true);
+      else if (!hasPairs) clearHaPairs();
+      hasPairs = hasPairs || haPair != UNTRACKED;
+    }
     if (code < 0) return malformed(seriesAt);
     if (code == SERIES_DROPPED) {
       if (!resend) insertSeries(rawLow, rawHigh, tenant, 0, 0, 0, DROPPED);
@@ -325,18 +334,19 @@ export function finishSeries(rawLow: u64, rawHigh: u64, found: usize, labelsAt: 
     idLow = hashLow;
     idHigh = hashHigh;
     token = ringToken(idLow, idHigh);
-    if (haClusterLength != 0) haPair = internHaPair(tenant);
     // The resend pass works by the limits of the first one, which may be others by now: it teaches the table nothing.
     if (!resend && haPair != HA_PAIR_REFUSED) {
       insertSeries(rawLow, rawHigh, tenant, idLow, idHigh, token, haPair);
     }
   }
+  const keepsReplica = haPair == UNTRACKED;
+  if (keepsReplica) haPair = 0;
   if (badSample != 0) return blameSeries(badSample, floats + histograms, badTime, 0);
   isSeriesValid = true;
   // A series new to this table is likely new to the ingester: its labels go along, which spares a second pass.
   let sendsLabels = hasLabels;
   if (hasExemplars && setting(IS_FIRST_PASS) != 0) {
-    if (!hasLabels && validate(labelsAt, labelsLength) != 0) return malformed(seriesAt);
+    if (!hasLabels && validate(labelsAt, labelsLength, keepsReplica) != 0) return malformed(seriesAt);
     hasLabels = true;
     listExemplars(seriesAt, seriesEnd, isVersion2 ? 34 : 26, idLow, idHigh, token, haPair);
   }
@@ -353,7 +363,7 @@ export function finishSeries(rawLow: u64, rawHigh: u64, found: usize, labelsAt: 
   }
   if (createdTime != 0 || hasSampleStarts) finishStartAges();
   if (sendsLabels && !hasLabels) {
-    if (validate(labelsAt, labelsLength) != 0) return malformed(seriesAt);
+    if (validate(labelsAt, labelsLength, keepsReplica) != 0) return malformed(seriesAt);
     // For the same reason: an id must be that of the labels it goes with.
     murmur3(addressOf(canonical), canonicalLength, 0);
     idLow = hashLow;
@@ -361,7 +371,7 @@ export function finishSeries(rawLow: u64, rawHigh: u64, found: usize, labelsAt: 
     token = ringToken(idLow, idHigh);
   }
   appendLabels(sendsLabels);
-  if (haOn) appendHaPair(haPair);
+  if (hasPairs) appendHaPair(haPair);
   if (hasHistograms) appendMessages(count);
   appendRow(idLow, idHigh, token, count);
   latestTime = max<i64>(latestTime, latest);
@@ -418,7 +428,7 @@ function orderSamples(floats: u32, hasHistograms: bool): void {
   count = kept;
 }
 
-function validate(labelsAt: usize, labelsLength: u32): i32 {
+function validate(labelsAt: usize, labelsLength: u32, keepsReplica: bool): i32 {
   if (isVersion2) {
     labelsLength = expandRefs();
     labelsAt = addressOf(gathered);
@@ -431,6 +441,7 @@ function validate(labelsAt: usize, labelsLength: u32): i32 {
     load<u32>(control, INFO_LABELS_MAX),
     load<u32>(control, NAME_BYTES_MAX),
     load<u32>(control, VALUE_BYTES_MAX),
+    keepsReplica,
   );
 }
 
