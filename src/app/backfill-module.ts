@@ -34,6 +34,7 @@ export const backfillModule: Module<Parts> = moduleOf<Parts>()(
     const options = {
       ...config.ruler,
       directory: join(config.dataDir, `backfill-${id}`),
+      lookbackMs: config.querier.lookbackDeltaMs,
       evaluation: querierOptions(config),
       federationEnabled: isRuleFederationOn(config),
       isSingleProcess: parts.cluster.isSingleProcess,

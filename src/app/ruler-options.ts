@@ -50,6 +50,7 @@ export function rulerOptions(config: Config, hostName: string): RulerOptions {
     ...ruler,
     id: instanceId("ruler", config, hostName),
     pollIntervalMs: Math.min(ruler.pollIntervalMs, pollMsMax),
+    lookbackMs: config.querier.lookbackDeltaMs,
     externalUrl,
     linkTo: (plan, expr) => sourceLink(links, plan, expr),
   };

@@ -30,6 +30,7 @@ export interface PushRows {
   /** False rules out a zero at a start timestamp, without decoding the rows here. */
   readonly mayGetZero: (head: Head) => boolean;
   readonly isFailover: boolean;
+  readonly isRuleResult: boolean;
   readonly intervalsMs: Uint16Array | undefined;
   readonly batch: () => SeriesBatch;
 }
@@ -54,6 +55,7 @@ export function batchRows(batch: SeriesBatch): PushRows {
       }),
     mayGetZero: () => true,
     isFailover: batch.isFailover === true,
+    isRuleResult: batch.isRuleResult === true,
     intervalsMs: batch.intervalsMs,
     batch: () => batch,
   };
@@ -65,6 +67,7 @@ export function frameRows(frame: Uint8Array): PushRows {
   if ("malformed" in size) throw malformedError(size);
   const otherBytes = 16 * size.seriesCount + 9 * size.sampleCount + size.labelBytes;
   const [isFailover, replicaHashes] = [isFailoverFrame(frame), replicaHashesOf(frame)];
+  const isRuleResult = isRuleResultFrame(frame);
   return {
     size: {
       ...size,
@@ -72,7 +75,6 @@ export function frameRows(frame: Uint8Array): PushRows {
       hasStarts: hasStarts(frame),
     },
     append(head, limits) {
-      const isRuleResult = isRuleResultFrame(frame);
       const report = head.appendFrame(frame, {
         ...limits,
         isFailover,
@@ -87,6 +89,7 @@ export function frameRows(frame: Uint8Array): PushRows {
     },
     mayGetZero: (head) => head.mayFrameGetZero(frame),
     isFailover,
+    isRuleResult,
     intervalsMs: intervalsOf(frame, size),
     batch: () => ({ ...decodeRows(frame), isFailover, replicaHashes }),
   };

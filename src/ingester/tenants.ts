@@ -29,6 +29,7 @@ import { DiskState, type DiskStateDependencies } from "./disk-state.ts";
 import { LocalBlocks } from "./local-blocks.ts";
 import type { IngesterMetrics } from "./metrics.ts";
 import type { IngesterInstanceLimits, IngesterOptions } from "./options.ts";
+import { SenderPace } from "./sender-pace.ts";
 import { WalPairing } from "./wal-pairing.ts";
 
 export interface TenantsDependencies extends BlockInventoryDependencies, DiskStateDependencies {
@@ -75,6 +76,7 @@ export interface Tenant {
   readonly openSinceMs: number;
   /** Samples stored, a second. */
   readonly rate: SmoothRate;
+  readonly senders: SenderPace;
 }
 
 /** Makes the tenant's deletion apply to this data. */
@@ -333,6 +335,7 @@ export class Tenants {
       lastPushMs: openSinceMs,
       openSinceMs,
       rate: new SmoothRate(),
+      senders: new SenderPace(clock),
     };
     this.#open.set(name, tenant);
     return tenant;

@@ -1,11 +1,15 @@
 /** Decides which evaluations a late group skips, and when it waits for its inputs, the groups whose series it reads. */
 import type { Clock } from "../base/clock.ts";
+import { mapAlerts } from "./eval/alerts.ts";
+import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import type { Input } from "./inputs.ts";
-import { evaluationTimeMs, type GroupPlan, LOOKBACK_MS, nextTimeMs } from "./plan.ts";
+import { alertsLastMs } from "./outbox.ts";
+import { evaluationTimeMs, type GroupPlan, nextTimeMs } from "./plan.ts";
 
 export interface CatchUpOptions {
   readonly maxCatchUpMs: number;
   readonly forGracePeriodMs: number;
+  readonly forOutageToleranceMs: number;
 }
 
 /** A group that is still late after this much work skips to the present. */
@@ -51,8 +55,32 @@ export class CatchUp {
     return latestMs - Math.floor(reachMs / plan.intervalMs) * plan.intervalMs;
   }
 
-  /** Records the skipped times from `fromMs` to before `toMs`. Returns whether the gap is too long for the lookback. */
-  noteSkip(fromMs: number, toMs: number): boolean {
+  /** Gives up the group's times from `fromMs` to before `toMs`, and adjusts its alerts. */
+  skip(
+    { plan, rules }: Pick<GroupEvaluator, "plan" | "rules">,
+    fromMs: number,
+    toMs: number,
+  ): void {
+    const nowMs = this.#clock.nowMs();
+    const isLong = this.#noteGap(fromMs, toMs);
+    // After a long gap, alerting rules skip the times in which recorded series start again.
+    const settledMs = Math.min(toMs + plan.lookbackMs, evaluationTimeMs(plan, nowMs));
+    for (const one of rules) {
+      if (one.rule.kind !== "alert") continue;
+      if (isLong) one.doneMs = Math.max(one.doneMs, settledMs - 1);
+      const isExpired = nowMs - one.alertsAtMs > alertsLastMs(plan, this.#options);
+      // A downtime does not count towards `for`. A slow group is not down: its alerts must still come to fire.
+      const downMs = this.isTooSlow ? 0 : toMs - Math.max(fromMs, one.alertsAtMs + plan.intervalMs);
+      one.alerts = mapAlerts(one.alerts, (alert) => {
+        if (isExpired) return undefined;
+        const isMoved = downMs > 0 && alert.firedAtMs === undefined;
+        return isMoved ? { ...alert, activeAtMs: alert.activeAtMs + downMs } : alert;
+      });
+    }
+  }
+
+  /** Returns whether the gap is too long for the lookback. */
+  #noteGap(fromMs: number, toMs: number): boolean {
     const startMs = this.gap?.toMs === fromMs ? this.gap.fromMs : fromMs;
     const depth = this.#depth;
     this.#depth = 0;
@@ -67,7 +95,8 @@ export class CatchUp {
     let firstMs = timeMs;
     for (const { gap, plan: input } of inputs) {
       // The series of a slower input have gaps anyway, so its readers must bridge them.
-      if (gap === undefined || gap.depth >= DEPTH_MAX || input.intervalMs > LOOKBACK_MS) continue;
+      if (gap === undefined || gap.depth >= DEPTH_MAX || input.intervalMs > input.lookbackMs)
+        continue;
       const shiftMs = plan.offsetMs - input.offsetMs;
       const endMs = gap.toMs + Math.max(0, shiftMs);
       // Skip the present only if the gap ends soon, since a wrong clock may have set its end.
@@ -101,9 +130,4 @@ export class CatchUp {
     this.#waitedMs = 0;
     this.#waitingSinceMs = undefined;
   }
-}
-
-/** Returns the last time that alerting rules skip after a gap that ends at `firstMs`, while recorded series start again. */
-export function settledMs(firstMs: number, latestMs: number): number {
-  return Math.min(firstMs + LOOKBACK_MS, latestMs) - 1;
 }

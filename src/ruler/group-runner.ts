@@ -5,10 +5,11 @@
  * order: query, write, store changed alerts, notify. Any owner resumes from the cursor. Repeating a
  * time is harmless, because the first sample wins and alerts skip times that they have seen.
  */
-import type { Clock, Timer } from "../base/clock.ts";
+import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import type { GroupProgress } from "../rpc/ruler.ts";
-import { CatchUp, type CatchUpOptions, settledMs } from "./catch-up.ts";
+import { Announcer } from "./announcer.ts";
+import { CatchUp, type CatchUpOptions } from "./catch-up.ts";
 import { mapAlerts } from "./eval/alerts.ts";
 import { type Failure, GroupEvaluator } from "./eval/group-evaluator.ts";
 import type { RuleIo } from "./eval/rule-io.ts";
@@ -18,9 +19,13 @@ import { INPUT_POLL_MS, type Inputs } from "./inputs.ts";
 import type { GroupCounts, TenantMetrics } from "./metrics.ts";
 import type { Notifier } from "./notify/types.ts";
 import type { Outages } from "./outages.ts";
-import { alertsLastMs, Outbox, type OutboxOptions, RESOLVED_KEPT_MS } from "./outbox.ts";
+import { type OutboxOptions, RESOLVED_KEPT_MS } from "./outbox.ts";
 import type { PauseWatch } from "./pause-watch.ts";
-import { evaluationTimeMs, type GroupPlan, LOOKBACK_MS, nextTimeMs } from "./plan.ts";
+import { evaluationTimeMs, type GroupPlan, nextTimeMs } from "./plan.ts";
+import { ProvisionalAlerts } from "./provisional-alerts.ts";
+import type { Rule } from "./rules/types.ts";
+import { SENDER_POLL_MS, type Senders } from "./senders.ts";
+import { Sleeper } from "./sleeper.ts";
 import type { StaleSeries } from "./stale-series.ts";
 import { CLOCK_AHEAD_MS_MAX, type Progress } from "./store/state-format.ts";
 import type { StateStore } from "./store/state-store.ts";
@@ -35,6 +40,7 @@ export interface RunnerDependencies {
   readonly outages: Outages;
   readonly pauses: PauseWatch;
   readonly inputs: Inputs;
+  readonly senders: Senders;
   readonly staleSeries: StaleSeries;
   readonly notifier: Pick<Notifier, "send">;
   readonly clock: Clock;
@@ -69,13 +75,13 @@ export class GroupRunner {
   readonly ended: Promise<void>;
   /** Why the group is not being evaluated, as shown in the API. */
   wait: string | undefined;
-  readonly #options: RunnerOptions;
   readonly #deps: RunnerDependencies;
   readonly #stopped = new AbortController();
-  readonly #handedOver = new AbortController();
   readonly #report: GroupReport;
   readonly #state: GroupState;
-  readonly #outbox: Outbox;
+  readonly #provisional: ProvisionalAlerts;
+  readonly #announcer: Announcer;
+  readonly #sleeper: Sleeper;
   readonly #catchUp: CatchUp;
   #plan: GroupPlan;
   /** Every time up to this one is evaluated or given up. Undefined until the state is read. */
@@ -89,8 +95,8 @@ export class GroupRunner {
   /** True if another ruler may have run the group while this one was paused or cut off. */
   #isOutdated = false;
   #pauses: number;
-  #repeat: Timer | undefined;
-  #wake: (() => void) | undefined;
+  /** Set while the group is late because it has waited for samples. `aheadMs` is the last time of the alerts that do not wait. */
+  #held: { aheadMs: number; isPublished: boolean } | undefined;
 
   constructor(
     plan: GroupPlan,
@@ -100,7 +106,6 @@ export class GroupRunner {
   ) {
     const { io, clock } = deps;
     this.#plan = plan;
-    this.#options = options;
     this.#deps = deps;
     this.#pauses = deps.pauses.check();
     this.#report = new GroupReport(plan, deps);
@@ -113,7 +118,10 @@ export class GroupRunner {
       onMissed: (timeMs) => this.#report.onRuleMissed(timeMs),
     });
     this.#state = new GroupState(this.evaluator, deps.state, clock);
-    this.#outbox = new Outbox(this.evaluator, options);
+    this.#provisional = new ProvisionalAlerts(this.evaluator, options, deps);
+    const takeNewerAlerts = (): Promise<boolean> => this.#takeNewerAlerts();
+    this.#announcer = new Announcer(this.#provisional, options, { ...deps, takeNewerAlerts });
+    this.#sleeper = new Sleeper(clock, this.#stopped.signal);
     this.#catchUp = new CatchUp(options, clock);
     this.ended = this.#run(progress).catch((error: unknown) => {
       if (!this.#stopped.signal.aborted) throw error;
@@ -124,6 +132,11 @@ export class GroupRunner {
     return this.#plan;
   }
 
+  /** The rules with the alerts that are being sent. */
+  get shown(): Pick<GroupEvaluator, "plan" | "rules"> {
+    return this.#provisional;
+  }
+
   /** False until the runner has the alerts of the last owner. */
   get isRestored(): boolean {
     return this.#cursorMs !== undefined;
@@ -132,13 +145,12 @@ export class GroupRunner {
   /** Replaces the group's rules and settings after the evaluation in progress. */
   update(plan: GroupPlan): void {
     this.#plan = plan;
-    this.#wake?.();
+    this.#sleeper.wake();
   }
 
   stop(): Promise<void> {
     this.#stopped.abort();
-    this.#repeat?.cancel();
-    this.#wake?.();
+    this.#announcer.stop();
     return this.ended;
   }
 
@@ -151,7 +163,7 @@ export class GroupRunner {
 
   /** Stops the runner for a new owner. If the alerts are stored, queued notifications are dropped, as they could arrive out of order. */
   handOver(): Promise<void> {
-    if (this.#state.isSaved) this.#handedOver.abort();
+    if (this.#state.isSaved) this.#announcer.withdraw();
     return this.stop();
   }
 
@@ -186,9 +198,13 @@ export class GroupRunner {
     const { clock, recentProgress } = this.#deps;
     const { signal } = this.#stopped;
     const leftMs = (): number => untilMs - clock.monotonicMs();
-    let progress = await this.#within(leftMs(), first);
-    for (; leftMs() > 0 && !signal.aborted; await this.#sleep(Math.min(leftMs(), RETRY_MS))) {
-      progress ??= await this.#within(leftMs(), recentProgress());
+    let progress = await this.#sleeper.within(leftMs(), first);
+    for (
+      ;
+      leftMs() > 0 && !signal.aborted;
+      await this.#sleeper.sleep(Math.min(leftMs(), RETRY_MS))
+    ) {
+      progress ??= await this.#sleeper.within(leftMs(), recentProgress());
       const alerts = progress && (await this.#state.readAlerts(signal, leftMs()));
       if (alerts !== undefined) return { progress, alerts };
     }
@@ -199,26 +215,28 @@ export class GroupRunner {
     const { plan, rules } = this.evaluator;
     const storedMs = this.#state.resume(found, ownedMs);
     this.#cursorMs = this.#takenAtMs = storedMs ?? ownedMs;
-    this.#failure = undefined;
+    this.#failure = this.#held = undefined;
     this.#isResuming = true;
-    this.#outbox.update();
+    this.#provisional.drop();
+    this.#announcer.update();
     // A catch-up may end the stored alerts, so they are repeated only if it takes a while.
-    if (nextTimeMs(plan, this.#cursorMs) <= this.#deps.clock.nowMs()) this.#repeatAfter(POLL_MS);
-    else this.#notify();
+    if (nextTimeMs(plan, this.#cursorMs) <= this.#deps.clock.nowMs())
+      this.#announcer.repeatAfter(POLL_MS);
+    else this.#announcer.notify();
     if (storedMs !== undefined) return;
     this.#state.saveCursor(ownedMs);
     // `absent` must not fire for times before a new tenant's first sample.
     const createdMs = Math.min(ownedMs, plan.stored.createdAtMs ?? ownedMs);
     for (const one of rules)
       if (one.rule.kind === "alert")
-        one.doneMs = createdMs + Math.min(plan.offsetMs, LOOKBACK_MS) - 1;
+        one.doneMs = createdMs + Math.min(plan.offsetMs, plan.lookbackMs) - 1;
   }
 
   /** Does the next thing that the group has to do. */
   async #step(): Promise<void> {
     const { clock, areRulesOutdated } = this.#deps;
     this.#checkPause();
-    if (this.#isOutdated && areRulesOutdated()) return await this.#sleep(INPUT_POLL_MS);
+    if (this.#isOutdated && areRulesOutdated()) return await this.#sleeper.sleep(INPUT_POLL_MS);
     const cursorMs = this.#applyPlan();
     if (this.#isOutdated) return await this.#refresh(cursorMs);
     const timeMs = nextTimeMs(this.evaluator.plan, cursorMs);
@@ -245,9 +263,12 @@ export class GroupRunner {
         one.doneMs = one.writtenMs = -Infinity;
         one.alertsAtMs = Math.min(one.alertsAtMs, nowMs);
       }
+      this.#held = undefined;
+      this.#provisional.drop();
     }
     if (before !== this.#plan) {
       const { removed, edited } = evaluator.update(this.#plan);
+      this.#provisional.update();
       for (const state of removed) staleSeries.onEdit(before, state, state.rule);
       for (const [state, was] of edited) staleSeries.onEdit(before, state, was, state.rule);
       const movedMs = movedCursorMs({ ...before, timeMs: cursorMs }, this.#plan, nowMs);
@@ -256,7 +277,7 @@ export class GroupRunner {
       cursorMs = movedMs;
       this.#state.noteEdit();
       this.#state.saveCursor(cursorMs);
-      if (before.intervalMs < this.#plan.intervalMs) this.#notify();
+      if (before.intervalMs < this.#plan.intervalMs) this.#announcer.notify();
     }
     return (this.#cursorMs = cursorMs);
   }
@@ -268,7 +289,7 @@ export class GroupRunner {
     if (this.#cursorMs !== cursorMs || !this.#state.isSaved)
       await this.#state.save(this.#cursorMs ?? cursorMs, this.#stopped.signal);
     if (this.evaluator.plan === this.#plan)
-      await this.#sleep(Math.min(nextMs - clock.nowMs(), SLEEP_MS_MAX));
+      await this.#sleeper.sleep(Math.min(nextMs - clock.nowMs(), SLEEP_MS_MAX));
   }
 
   /** Returns the present time as a new cursor if no evaluation is due and there is no outage. */
@@ -279,9 +300,13 @@ export class GroupRunner {
     return isIdle && this.#senderWaitMs() <= 0 ? nowMs : undefined;
   }
 
-  #senderWaitMs(): number {
+  get #tenants(): string[] {
     const { tenant, group } = this.#plan.stored;
-    return this.#deps.outages.waitMs([tenant, ...group.sourceTenants], this.#takenAtMs);
+    return [tenant, ...group.sourceTenants];
+  }
+
+  #senderWaitMs(): number {
+    return this.#deps.outages.waitMs(this.#tenants, this.#takenAtMs);
   }
 
   /** Sleeps and returns the reason while storage is down or senders deliver their backlog. */
@@ -293,7 +318,11 @@ export class GroupRunner {
       failure !== undefined && !(await this.evaluator.isStorageUp(this.#stopped.signal));
     if (isDown) outages.noteFailure(this.#plan.stored.tenant, lateMs);
     const waitMs = this.#senderWaitMs();
-    if (!isDown && waitMs <= 0) return undefined;
+    const waits = isDown || waitMs > 0;
+    const failedAtMs = waits ? outages.failedAtMs(this.#tenants) : undefined;
+    if (failedAtMs === undefined) this.#provisional.pause();
+    else await this.#alertUnwritten(failedAtMs);
+    if (!waits) return undefined;
     if (failure !== undefined) {
       failure.sinceMs = Infinity;
       // A failure that a retry repairs at once is not shown.
@@ -305,7 +334,7 @@ export class GroupRunner {
     }
     this.#catchUp.interruptWait();
     const pollMs = lateMs < RETRY_BUDGET_MS ? RETRY_MS : POLL_MS;
-    await this.#sleep(isDown ? pollMs : Math.min(Math.ceil(waitMs), pollMs));
+    await this.#sleeper.sleep(isDown ? pollMs : Math.min(Math.ceil(waitMs), pollMs));
     // Check the stored state afterwards: this ruler may be the one that is cut off.
     this.#isOutdated ||= lateMs > RETRY_MS * 4;
     return isDown
@@ -313,46 +342,73 @@ export class GroupRunner {
       : "the group waits until an outage is over and senders have delivered their backlog";
   }
 
-  /** Reports whether the evaluation at `timeMs` can run. Otherwise it has skipped times, or slept to wait for its inputs. */
+  /** Evaluates and sends provisional alerts, if storage can be read. */
+  async #alertUnwritten(failedAtMs: number): Promise<void> {
+    if (!this.#state.hasAlertingRules) return;
+    const { signal } = this.#stopped;
+    if (!(await this.#provisional.advance(this.#cursorMs ?? 0, failedAtMs, signal))) return;
+    const isOvertaken = await this.#takeNewerAlerts();
+    this.#checkPause();
+    this.#announcer.update();
+    if (!this.#isOutdated) this.#announcer.notify(isOvertaken ? "firing" : "all");
+  }
+
+  /** Reports whether the evaluation at `timeMs` can run. Otherwise it has skipped times, or waited for samples or inputs. */
   async #isReady(timeMs: number): Promise<boolean> {
-    const { clock } = this.#deps;
+    const { clock, senders, inputs: groups } = this.#deps;
     const { plan } = this.evaluator;
     const oldestMs = this.#catchUp.oldestMs(plan);
     if (timeMs < oldestMs) return this.#skip(timeMs, oldestMs);
-    const isLate = clock.nowMs() - timeMs > Math.min(LATE_MS, plan.intervalMs);
+    const needsSamples = plan.rules.some((rule) => groups.needsAllSamples(plan, rule));
+    if (needsSamples && (await senders.owe(plan, timeMs, this.#held !== undefined))) {
+      this.#held ??= { aheadMs: -Infinity, isPublished: true };
+      // The group is as far as it can be, so its lateness is no sign of slow rules.
+      this.#catchUp.noteEvaluation(0, true);
+      this.wait = "recording rules, and alerts on their series, wait for the tenant's late samples";
+      return await this.#alertAhead(timeMs, SENDER_POLL_MS);
+    }
+    const isLate =
+      this.#held !== undefined || clock.nowMs() - timeMs > Math.min(LATE_MS, plan.intervalMs);
     if (!isLate && !this.#isResuming && this.#senderWaitMs() < -RECOVERY_MS) return true;
-    const inputs = await this.#deps.inputs.of(plan);
+    const inputs = await groups.of(plan);
     if (this.#catchUp.waitsFor(inputs, plan, timeMs, isLate)) {
       this.wait = "the group waits for the rule groups that it reads to catch up";
-      await this.#sleep(INPUT_POLL_MS);
-      return false;
+      return await this.#alertAhead(timeMs, INPUT_POLL_MS);
     }
     const firstMs = this.#catchUp.afterGaps(inputs, plan, timeMs);
     this.#isResuming ||= firstMs > timeMs;
     return firstMs <= timeMs || this.#skip(timeMs, firstMs);
   }
 
+  /** Waits for up to `delayMs`. If late samples are the cause, the alerts that need none go on ahead of the group. */
+  async #alertAhead(owedMs: number, delayMs: number): Promise<false> {
+    const { clock, inputs, outages } = this.#deps;
+    const { plan } = this.evaluator;
+    const { signal } = this.#stopped;
+    const held = this.#held;
+    const timeMs = Math.max(owedMs, nextTimeMs(plan, held?.aheadMs ?? 0));
+    const leftMs = timeMs - clock.nowMs();
+    if (held !== undefined && leftMs <= 0 && outages.absentForMs(timeMs, this.#takenAtMs) <= 0) {
+      const only = (one: Rule): boolean =>
+        one.kind === "alert" && !inputs.needsAllSamples(plan, one);
+      if (!(await this.evaluator.evaluate({ timeMs, signal, mayMiss: false, only }))) {
+        Object.assign(held, { aheadMs: timeMs, isPublished: false });
+        delayMs = 0;
+      }
+    } else if (held?.isPublished === false) {
+      held.isPublished = true;
+      await this.#publish(this.#cursorMs ?? 0);
+    }
+    await this.#sleeper.sleep(leftMs > 0 ? Math.min(delayMs, timeMs - clock.nowMs()) : delayMs);
+    return false;
+  }
+
   /** Skips the evaluations from `fromMs` to before `toMs`. */
   #skip(fromMs: number, toMs: number): false {
-    const { plan, rules } = this.evaluator;
-    const nowMs = this.#deps.clock.nowMs();
-    const isLong = this.#catchUp.noteSkip(fromMs, toMs);
+    const { plan } = this.evaluator;
+    this.#catchUp.skip(this.evaluator, fromMs, toMs);
     this.#report.onSkip(fromMs, (toMs - fromMs) / plan.intervalMs);
     this.#cursorMs = toMs - plan.intervalMs;
-    for (const one of rules) {
-      if (one.rule.kind !== "alert") continue;
-      if (isLong) one.doneMs = Math.max(one.doneMs, settledMs(toMs, evaluationTimeMs(plan, nowMs)));
-      const isExpired = nowMs - one.alertsAtMs > alertsLastMs(plan, this.#options);
-      // A downtime does not count towards `for`. A slow group is not down: its alerts must still come to fire.
-      const downMs = this.#catchUp.isTooSlow
-        ? 0
-        : toMs - Math.max(fromMs, one.alertsAtMs + plan.intervalMs);
-      one.alerts = mapAlerts(one.alerts, (alert) => {
-        if (isExpired) return undefined;
-        const isMoved = downMs > 0 && alert.firedAtMs === undefined;
-        return isMoved ? { ...alert, activeAtMs: alert.activeAtMs + downMs } : alert;
-      });
-    }
     return false;
   }
 
@@ -369,12 +425,14 @@ export class GroupRunner {
       for (const one of this.evaluator.rules) one.beforeDowntime ??= one.alerts.active;
     const failure = await this.evaluator.evaluate({ timeMs, signal, mayMiss });
     this.#failure = failure && { ...this.#failure, ...failure, sinceMs };
-    if (failure !== undefined) return await this.#sleep(RETRY_MS);
+    if (failure !== undefined) return await this.#sleeper.sleep(RETRY_MS);
     this.#cursorMs = timeMs;
     const durationMs = clock.monotonicMs() - startMs;
     const lateMs = clock.nowMs() - timeMs;
     this.#checkPause();
     this.#isResuming = false;
+    if (lateMs < plan.intervalMs) this.#held = undefined;
+    else if (this.#held !== undefined) this.#held.isPublished = false;
     this.#catchUp.noteEvaluation(this.#isOutdated ? 0 : durationMs, lateMs < plan.intervalMs);
     this.#report.onEvaluation(timeMs, durationMs, isLate);
     // Notify only of the present, or a catch-up would page for alerts that are over. A slow group counts as present.
@@ -382,19 +440,20 @@ export class GroupRunner {
       !isLate || (2 * durationMs > plan.intervalMs && lateMs - durationMs < RECOVERY_MS);
     if (this.#isOutdated) return;
     // Hold back results for a time when this process was down: senders may have been down too.
-    const isDoubtful = absentMs > RECOVERY_MS && plan.intervalMs <= LOOKBACK_MS;
+    const isDoubtful = absentMs > RECOVERY_MS && plan.intervalMs <= plan.lookbackMs;
     if (isPresent && !isDoubtful) return await this.#publish(timeMs);
     this.#state.saveCursor(timeMs);
     // Yield, because rules that fail at once do no I/O and a catch-up would block the thread.
-    await this.#sleep(0);
+    await this.#sleeper.sleep(0);
   }
 
   async #publish(cursorMs: number): Promise<void> {
+    this.#provisional.settle(cursorMs);
     await this.#state.save(cursorMs, this.#stopped.signal);
     this.#checkPause();
     if (this.#isOutdated || !this.#state.hasAlertingRules) return;
-    this.#outbox.update();
-    this.#notify();
+    this.#announcer.update();
+    this.#announcer.notify();
     // Drop old resolved alerts only after notifying, since a long catch-up may have resolved them before they were sent.
     const oldestMs = this.#deps.clock.nowMs() - RESOLVED_KEPT_MS;
     for (const one of this.evaluator.rules) {
@@ -406,30 +465,12 @@ export class GroupRunner {
     }
   }
 
-  #notify(kind: "all" | "firing" = "all"): void {
-    if (this.#stopped.signal.aborted) return;
-    const due = this.#outbox.takeDue(this.#deps.clock.nowMs(), kind);
-    if (due.length > 0)
-      this.#deps.notifier.send(this.#plan.stored.tenant, due, this.#handedOver.signal);
-    this.#repeatAfter(this.#outbox.periodMs + POLL_MS);
-  }
-
-  /** Schedules a resend of firing alerts, so that they do not expire in Alertmanager during a wait or a slow query. */
-  #repeatAfter(delayMs: number): void {
-    this.#repeat?.cancel();
-    if (!this.#state.hasAlertingRules || this.#stopped.signal.aborted) return;
-    const timer = this.#deps.clock.after(delayMs, () => void repeat());
-    const repeat = async (): Promise<void> => {
-      const pauses = this.#deps.pauses.check();
-      // If this ruler is cut off, another may have stored newer alerts. Repeat those.
-      const stored = await this.#state.readAlerts(this.#stopped.signal, POLL_MS);
-      if (this.#state.takeNewerAlerts(stored?.state, this.#cursorMs ?? 0)) this.#outbox.update();
-      if (this.#repeat !== timer) return;
-      // Repeat only firing alerts: one that is resolved here may have fired again since.
-      if (pauses === this.#deps.pauses.check()) this.#notify("firing");
-      else this.#repeatAfter(0);
-    };
-    this.#repeat = timer;
+  /** Takes the stored alerts if another ruler has come further. Returns whether it has. */
+  async #takeNewerAlerts(): Promise<boolean> {
+    const stored = await this.#state.readAlerts(this.#stopped.signal, POLL_MS);
+    const isNewer = this.#state.takeNewerAlerts(stored?.state, this.#cursorMs ?? 0);
+    if (isNewer) this.#provisional.drop();
+    return isNewer;
   }
 
   /** Continues from the stored state if another ruler has come further. */
@@ -441,37 +482,10 @@ export class GroupRunner {
     this.#isOutdated = false;
     // No other ruler can be further, but the pause may have come between an evaluation and its notifications.
     if (nextMs > clock.nowMs()) return await this.#publish(cursorMs);
-    const progress = await this.#within(POLL_MS, recentProgress());
+    const progress = await this.#sleeper.within(POLL_MS, recentProgress());
     const cursor = progress?.get(plan.stored.id);
     if (cursor === undefined || movedCursorMs(cursor, plan, cursor.timeMs) < nextMs) return;
     const alerts = await this.#state.readAlerts(signal, POLL_MS);
     if (alerts !== undefined) this.#resume({ progress, alerts }, clock.nowMs());
-  }
-
-  /** Awaits `work`. Returns undefined after `limitMs`, or if the group stops. */
-  async #within<Value>(limitMs: number, work: Promise<Value>): Promise<Value | undefined> {
-    const { signal } = this.#stopped;
-    const { promise, resolve } = Promise.withResolvers<undefined>();
-    const end = (): void => resolve(undefined);
-    const timer = this.#deps.clock.after(signal.aborted ? 0 : limitMs, end);
-    signal.addEventListener("abort", end);
-    try {
-      return await Promise.race([work, promise]);
-    } finally {
-      timer.cancel();
-      signal.removeEventListener("abort", end);
-    }
-  }
-
-  /** Sleeps until the delay has passed, or the group is updated or stopped. */
-  #sleep(delayMs: number): Promise<void> {
-    if (this.#stopped.signal.aborted) return Promise.resolve();
-    return new Promise((resolve) => {
-      const timer = this.#deps.clock.after(Math.max(0, delayMs), resolve);
-      this.#wake = () => {
-        timer.cancel();
-        resolve();
-      };
-    });
   }
 }

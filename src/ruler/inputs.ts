@@ -5,6 +5,7 @@ import type { GroupProgress, MissedSpan } from "../rpc/ruler.ts";
 import {
   fixedValueOf,
   mayRead,
+  maySelect,
   namesWrittenBy,
   type Selectors,
   selectorsOf,
@@ -96,6 +97,20 @@ export class Inputs {
     return Promise.all(inputs);
   }
 
+  /** Reports whether a rule needs all samples of its time: it records from them, or it reads what a rule records. */
+  needsAllSamples(plan: GroupPlan, rule: Rule): boolean {
+    const selectors = parsedSelectors(rule, plan);
+    if (rule.kind === "record") return selectors.length > 0;
+    return tenantsReadBy(plan).some((tenant) => {
+      const assignment = this.#deps.assignmentOf(tenant);
+      return selectors.some((matchers) =>
+        assignment
+          ?.writersOf(fixedValueOf(matchers, METRIC_NAME))
+          .some((writer) => maySelect([matchers], writer.rule)),
+      );
+    });
+  }
+
   /** Returns a group's progress from its owner, or undefined if no ruler reports it. */
   async progressOf({ stored: { tenant, id } }: GroupPlan): Promise<GroupProgress | undefined> {
     const owner = this.#deps.assignmentOf(tenant)?.ownerOf(id);
@@ -136,10 +151,14 @@ function groupsReadBy(reader: GroupPlan, assignment: Assignment): GroupPlan[] {
   return [...plans];
 }
 
+const SELECTORS = new WeakMap<Rule, Selectors>();
+
 /** An expression that does not parse reads nothing: its evaluation reports the error. */
-function parsedSelectors(rule: Rule, { limits }: GroupPlan): Selectors {
+export function parsedSelectors(rule: Rule, { limits }: GroupPlan): Selectors {
   try {
-    return selectorsOf(rule, limits);
+    const selectors = SELECTORS.get(rule) ?? selectorsOf(rule, limits);
+    SELECTORS.set(rule, selectors);
+    return selectors;
   } catch {
     return [];
   }

@@ -3,6 +3,7 @@
  * Outages are known from this process' writes, from the ring, and from its own downtime.
  */
 import { LRUCache } from "lru-cache";
+import { maxOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
 import type { WriteObserver } from "../write/observed-appender.ts";
 import { isTransient } from "./eval/rule-io.ts";
@@ -91,6 +92,19 @@ export class Outages implements WriteObserver {
     // A process that starts in an outage knows its beginning only as a downtime.
     const span = this.#joined(this.#absence, writes.failing);
     if (nowMs - span.sinceMs >= OUTAGE_MS) writes.outage = this.#joined(writes.outage, span);
+  }
+
+  /** If writes of one of these tenants fail now, returns when they last did, on the monotonic clock. */
+  failedAtMs(tenants: readonly string[]): number | undefined {
+    const lastMs = maxOf(
+      tenants.map((one) => this.#tenants.peek(one)?.failing?.lastMs ?? -Infinity),
+    );
+    return this.#clock.monotonicMs() - lastMs <= 2 * RETRY_MS ? lastMs : undefined;
+  }
+
+  /** Reports whether the ring shows that the tenant lacks a write quorum. */
+  isRefused(tenant: string): boolean {
+    return this.#refused.has(tenant);
   }
 
   onFailed(tenant: string, error: unknown): void {

@@ -6,6 +6,7 @@ import { labelsOfRecord, merged } from "./eval/label-sets.ts";
 import type { Rule } from "./rules/types.ts";
 import { nameIdOf, type StoredGroup } from "./store/source.ts";
 
+/** The default of `querier.lookback_delta`. */
 export const LOOKBACK_MS: number = 5 * 60_000;
 /** Allowed for an evaluation, before its result can be read. */
 const EVALUATION_MS = 1_000;
@@ -20,6 +21,8 @@ export interface GroupPlan {
   readonly phaseMs: number;
   /** Queries and samples are this far before the evaluation time. */
   readonly offsetMs: number;
+  /** How long queries see a sample. */
+  readonly lookbackMs: number;
   /** Series or alerts per rule; 0: unlimited. */
   readonly limit: number;
   readonly externalLabels: Labels;
@@ -29,6 +32,7 @@ export function planGroup(
   stored: StoredGroup,
   limits: Limits,
   defaultIntervalMs: number,
+  lookbackMs: number = LOOKBACK_MS,
 ): GroupPlan {
   const { group } = stored;
   const intervalMs = Math.max(
@@ -49,7 +53,8 @@ export function planGroup(
       .map((rule) => ({ ...rule, labels: merged(group.labels, rule.labels) })),
     intervalMs,
     phaseMs: phaseOf(stored, intervalMs),
-    offsetMs: Math.round(ownOffsetMs ?? tenantOffsetMs(limits, intervalMs)),
+    offsetMs: Math.round(ownOffsetMs ?? tenantOffsetMs(limits, intervalMs, lookbackMs)),
+    lookbackMs,
     limit: limit === Infinity ? 0 : limit,
     externalLabels: labelsOfRecord(limits.rulerExternalLabels),
   };
@@ -59,9 +64,10 @@ export function planGroup(
 function tenantOffsetMs(
   { rulerEvaluationDelayDurationMs: offsetMs }: Limits,
   intervalMs: number,
+  lookbackMs: number,
 ): number {
-  if (offsetMs !== DEFAULT_RULE_OFFSET_MS || intervalMs > LOOKBACK_MS) return offsetMs;
-  return Math.min(offsetMs, LOOKBACK_MS - intervalMs - EVALUATION_MS);
+  if (offsetMs !== DEFAULT_RULE_OFFSET_MS || intervalMs > lookbackMs) return offsetMs;
+  return Math.min(offsetMs, lookbackMs - intervalMs - EVALUATION_MS);
 }
 
 function phaseOf({ group, id }: StoredGroup, intervalMs: number): number {

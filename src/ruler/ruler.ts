@@ -16,6 +16,7 @@ import type { Notifier } from "./notify/types.ts";
 import { PauseWatch } from "./pause-watch.ts";
 import { type GroupPlan, planGroup } from "./plan.ts";
 import { ownersOf } from "./ruler-ring.ts";
+import { Senders, type SendersDependencies } from "./senders.ts";
 import { StaleSeries } from "./stale-series.ts";
 import { groupStatus, isSelected, unreadWarning } from "./status.ts";
 import type { StoredGroup } from "./store/source.ts";
@@ -27,6 +28,7 @@ const STORED_STATUS_MS = 5_000;
 export interface RulerOptions extends RunnerOptions {
   readonly id: string;
   readonly evaluationIntervalMs: number;
+  readonly lookbackMs?: number;
   readonly pollIntervalMs: number;
   readonly enabledTenants: readonly string[];
   readonly disabledTenants: readonly string[];
@@ -35,6 +37,7 @@ export interface RulerOptions extends RunnerOptions {
 export interface RulerDependencies
   extends Pick<RunnerDependencies, "io" | "state" | "outages" | "clock" | "logger" | "metrics">,
     Pick<InputsDependencies, "progressOf">,
+    Pick<SendersDependencies, "senderProgress">,
     Pick<CatalogDependencies, "source" | "deletedTenants"> {
   readonly notifier: Notifier;
   readonly limits: LimitsSource;
@@ -100,6 +103,7 @@ export class Ruler implements RulerClient {
         this.#catalog.reloadAfterAbsence();
       }),
       inputs,
+      senders: new Senders(options, deps),
       staleSeries: new StaleSeries({
         ...deps,
         inputs,
@@ -217,7 +221,7 @@ export class Ruler implements RulerClient {
       const runner = this.#runners.get(tenant)?.get(id);
       if (skipped.has(id)) return [];
       if (runner?.isRestored === true) {
-        return [{ id, status: groupStatus(runner.evaluator, runner, filter) }];
+        return [{ id, status: groupStatus(runner.shown, runner, filter) }];
       }
       if (known === undefined) return [];
       const { evaluator, isRead } = await this.#readStored(stored, deadlineMs, signal);
@@ -255,7 +259,7 @@ export class Ruler implements RulerClient {
 
   #planOf(stored: StoredGroup): GroupPlan {
     const limits = this.#deps.limits.forTenant(stored.tenant);
-    return planGroup(stored, limits, this.#options.evaluationIntervalMs);
+    return planGroup(stored, limits, this.#options.evaluationIntervalMs, this.#options.lookbackMs);
   }
 
   #onRules(tenant: string | undefined): void {

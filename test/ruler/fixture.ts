@@ -6,6 +6,7 @@ import { must } from "../../src/base/assert.ts";
 import { OpError } from "../../src/base/errors.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
+import { SenderPace } from "../../src/ingester/sender-pace.ts";
 import { formatLabels, type Labels, labelValue } from "../../src/model/labels.ts";
 import type { Limits } from "../../src/model/limits.ts";
 import type { Sample } from "../../src/promql/engine/result-vector.ts";
@@ -83,6 +84,8 @@ export class World {
   /** In place of `scripts` and `written`. */
   storage: Pick<LiveIoDependencies, "queries" | "appender"> | undefined;
   progressCalls = 0;
+  /** What the ingesters know of the senders of every tenant. */
+  readonly senders: SenderPace = new SenderPace(this.clock);
   /** Of ingesters, by the ring. */
   hasQuorum = true;
   /** Those whose shard alone lacks it. */
@@ -330,6 +333,7 @@ export class World {
           if (other === undefined || other.isKilled) throw UNAVAILABLE;
           return await other.ruler.progress(tenant);
         },
+        senderProgress: () => [Promise.resolve(this.senders.progress)],
         join: async () => void this.live.add(id),
         refusedAmong: (tenants) =>
           tenants.filter((one) => !this.hasQuorum || this.refusedTenants.has(one)),

@@ -13,12 +13,15 @@ const GROUP = {
   align_evaluation_time_on_interval: true,
 };
 
-for (const [interval, seconds] of [
-  ["5m", 300],
-  ["4m55s", 295],
+for (const [interval, seconds, lookback] of [
+  ["5m", 300, "5m"],
+  ["4m55s", 295, "5m"],
+  ["1m", 60, "1m"],
+  ["55s", 55, "1m"],
+  ["6m", 360, "6m"],
 ] as const) {
-  test(`a series that is recorded every ${interval} is visible at every second [slow]`, async () => {
-    const { call, data, evaluate, stop } = await start();
+  test(`a series that is recorded every ${interval} is visible at every second with a lookback of ${lookback} [slow]`, async () => {
+    const { call, data, evaluate, stop } = await start([`-querier.lookback-delta=${lookback}`]);
     await call("POST", `${CONFIG}/ns`, {
       name: "g",
       interval,
@@ -89,5 +92,17 @@ test("a rule that moves to another group gets no stale marker, but a series that
   }
   assert.deepEqual(await names("r"), ["kept"]);
   assert.deepEqual(await names("count_over_time(r[29s:1s]) == 29"), ["kept"]);
+  await stop();
+});
+
+test("`query` in a template reads the time of `$value` [slow]", async () => {
+  const { call, data, evaluate, stop } = await start();
+  const text = '{{ $value }} {{ query "vector(time())" | first | value }}';
+  const rules = [{ alert: "A", expr: "vector(time())", annotations: { text } }];
+  await call("POST", `${CONFIG}/ns`, { name: "g", interval: "10s", rules });
+  for (let second = 0; second < 25; second += 5) await evaluate(5000);
+  const [value, queried] = (await data("alerts")).alerts[0].annotations.text.split(" ");
+  assert.ok(Number(value) > 0);
+  assert.equal(queried, value);
   await stop();
 });

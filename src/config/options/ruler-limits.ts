@@ -71,7 +71,7 @@ export const rulerLimits = {
   rulerEvaluationDelayDurationMs: duration({
     ...limit("evaluation_delay_duration"),
     default: `${DEFAULT_RULE_OFFSET_MS / 1000}s`,
-    doc: "The query offset of rule groups that set none: how long samples have to arrive before rules read them. The default shrinks for intervals near 5m. (Mimir's default is 1m.)",
+    doc: "The query offset of rule groups that set none: how long samples have to arrive before rules read them. The default shrinks for intervals near the query lookback. (Mimir's default is 1m.)",
   }),
   rulerMaxRulesPerRuleGroup: int({
     ...limit("max_rules_per_rule_group"),

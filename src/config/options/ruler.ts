@@ -65,7 +65,7 @@ export const rulerOptions = {
   forGracePeriodMs: duration({
     yaml: "ruler.for_grace_period",
     default: "2m",
-    doc: "After an outage, the longest wait for senders to deliver their backlog before rules are evaluated again.",
+    doc: "The longest that rules wait for senders to deliver their backlog, after an outage or when a tenant's samples stop.",
   }),
   resendDelayMs: duration({
     yaml: "ruler.resend_delay",

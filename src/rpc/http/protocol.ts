@@ -137,5 +137,6 @@ export const OTLP_PATH: string = `/rpc/v${PROTOCOL_VERSION}/distributor/otlp`;
 
 export const STATUS_PATHS = {
   rejections: `/rpc/v${PROTOCOL_VERSION}/distributor/rejections`,
+  senders: `/rpc/v${PROTOCOL_VERSION}/ingester/senders`,
   clock: `/rpc/v${PROTOCOL_VERSION}/clock`,
 } as const;

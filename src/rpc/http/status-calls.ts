@@ -1,6 +1,7 @@
-/** Both ends of the calls behind the status and tenants pages. */
+/** Both ends of the calls by which members ask for each other's status. */
 import * as z from "zod";
 import type { Clock } from "../../base/clock.ts";
+import type { SenderProgress } from "../sender-progress.ts";
 import { ConnectionPool } from "./connection-pool.ts";
 import { parsed } from "./messages.ts";
 import type { RpcClientOptions } from "./options.ts";
@@ -39,18 +40,40 @@ const rejectionsResponse = z.object({
 
 export type RejectionsResponse = z.infer<typeof rejectionsResponse>;
 
-/** `rejections` gets undefined for all tenants. */
-export function statusRoutes(
-  time: () => ClockResponse,
-  rejections: (tenant: string | undefined) => RejectionsResponse,
-): RpcRoute[] {
-  const route = (path: string, operation: string, respond: (body: Buffer) => object): RpcRoute => ({
+const sendersRequest = z.object({ tenant: z.string() });
+
+const sendersResponse = z.object({
+  progress: z
+    .object({
+      sentMs: z.number(),
+      idleMs: z.number(),
+      pauseMs: z.number(),
+      backlogMs: z.number().optional(),
+    })
+    .optional(),
+});
+
+function route(path: string, operation: string, respond: (body: Buffer) => object): RpcRoute {
+  return {
     method: "POST",
     path,
     operation,
     forTenant: false,
     handle: async ({ body }) => ({ kind: "json", text: JSON.stringify(respond(body)) }),
-  });
+  };
+}
+
+export function sendersRoute(progressOf: (tenant: string) => SenderProgress | undefined): RpcRoute {
+  return route(STATUS_PATHS.senders, "/muninn.Ingester/Senders", (body) => ({
+    progress: progressOf(parsed("request", sendersRequest, body).tenant),
+  }));
+}
+
+/** `rejections` gets undefined for all tenants. */
+export function statusRoutes(
+  time: () => ClockResponse,
+  rejections: (tenant: string | undefined) => RejectionsResponse,
+): RpcRoute[] {
   return [
     route(STATUS_PATHS.rejections, "/muninn.Distributor/Rejections", (body) =>
       rejections(parsed("request", rejectionsRequest, body).tenant),
@@ -67,6 +90,10 @@ export class StatusPool extends ConnectionPool<RpcConnection> {
 
   rejections(peer: Peer, tenant: string | undefined): Promise<RejectionsResponse> {
     return this.#call(peer, STATUS_PATHS.rejections, { tenant }, rejectionsResponse);
+  }
+
+  async senders(peer: Peer, tenant: string): Promise<SenderProgress | undefined> {
+    return (await this.#call(peer, STATUS_PATHS.senders, { tenant }, sendersResponse)).progress;
   }
 
   time(peer: Peer): Promise<ClockResponse> {

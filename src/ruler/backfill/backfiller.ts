@@ -37,6 +37,7 @@ export interface BackfillerOptions {
   /** This ruler's own. */
   readonly directory: string;
   readonly evaluationIntervalMs: number;
+  readonly lookbackMs?: number;
   readonly enabledTenants: readonly string[];
   readonly disabledTenants: readonly string[];
   readonly federationEnabled: boolean;
@@ -90,7 +91,8 @@ export class Backfiller {
     const { limits, clock } = this.#deps;
     const { tenant } = stored;
     await this.#checkTenant(tenant);
-    const plan = planGroup(stored, limits.forTenant(tenant), this.#options.evaluationIntervalMs);
+    const { evaluationIntervalMs, lookbackMs } = this.#options;
+    const plan = planGroup(stored, limits.forTenant(tenant), evaluationIntervalMs, lookbackMs);
     const passes = passesOf(plan, request.rules);
     const outline = {
       interval_ms: plan.intervalMs,

@@ -9,7 +9,7 @@ import type { TypedSeries } from "../../write/series.ts";
 import { GroupEvaluator } from "../eval/group-evaluator.ts";
 import { doubtOf, LiveIo, type LiveIoDependencies, type RuleIo } from "../eval/rule-io.ts";
 import { TenantMetrics } from "../metrics.ts";
-import { type GroupPlan, LOOKBACK_MS } from "../plan.ts";
+import type { GroupPlan } from "../plan.ts";
 import { quoted } from "../rules/subject.ts";
 import type { Rule } from "../rules/types.ts";
 import { timeText } from "./backfill-plan.ts";
@@ -108,7 +108,7 @@ export async function evaluateRange(
   // Stale markers are for the series of the last successful evaluation, which lies before the range.
   if ((await evaluate(fromMs - intervalMs)).length > 0) {
     evaluator = newEvaluator();
-    const count = Math.min(EARLIER_EVALUATIONS_MAX, Math.ceil(LOOKBACK_MS / intervalMs));
+    const count = Math.min(EARLIER_EVALUATIONS_MAX, Math.ceil(plan.lookbackMs / intervalMs));
     for (let back = count; back > 0; back--) await evaluate(fromMs - back * intervalMs);
   }
 

@@ -40,6 +40,8 @@ export interface Attempt {
   readonly signal: AbortSignal;
   /** If true, a rule that fails on storage misses this time. If false, the evaluation stops at that rule, to be retried. */
   readonly mayMiss: boolean;
+  /** Chooses the rules to evaluate. Absent: all. */
+  readonly only?: (rule: Rule) => boolean;
 }
 
 /** The rule at which an evaluation stopped, and why. */
@@ -107,7 +109,7 @@ export class GroupEvaluator {
     const { tenant } = this.#plan.stored;
     const beganMs = clock.monotonicMs();
     for (const state of this.#rules) {
-      if (attempt.timeMs <= state.doneMs) continue;
+      if (attempt.timeMs <= state.doneMs || attempt.only?.(state.rule) === false) continue;
       const run = () => this.#evaluateRule(state, attempt, beganMs);
       const failure = await io.inTurn(tenant, attempt.signal, run, state.isQuick);
       if (failure !== undefined) return failure;
@@ -214,7 +216,7 @@ export class GroupEvaluator {
     step: Step,
   ): Promise<void> {
     state.inherited = undefined;
-    if (step.sampleMs - sampleMs > LOOKBACK_MS + this.#plan.intervalMs) return;
+    if (step.sampleMs - sampleMs > this.#plan.lookbackMs + this.#plan.intervalMs) return;
     if (this.#deps.clock.monotonicMs() - step.beganMs > RECALL_MS_MAX) return;
     const request = { query: state.rule.expr, timeMs: sampleMs };
     const output = await this.#deps.io
@@ -283,9 +285,9 @@ export class GroupEvaluator {
   #matches(rule: Rule, samples: readonly Sample[], step: Step): Promise<Match[]> {
     const { io, clock, options } = this.#deps;
     const { stored, externalLabels } = this.#plan;
-    const { timeMs, signal, warnings } = step;
+    const { timeMs, sampleMs, signal, warnings } = step;
     const query = async (expr: string): Promise<readonly Sample[]> =>
-      (await io.query(stored, { query: expr, timeMs }, signal)).samples;
+      (await io.query(stored, { query: expr, timeMs: sampleMs }, signal)).samples;
     const context = { externalLabels, externalUrl: options.externalUrl, timeMs, query };
     return matchAlerts(rule, samples, context, { clock, tenant: stored.tenant, signal, warnings });
   }

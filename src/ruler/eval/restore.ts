@@ -2,7 +2,7 @@
 import { METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import type { VectorRequest } from "../../query/vector-service.ts";
-import { evaluationTimeMs, type GroupPlan, LOOKBACK_MS } from "../plan.ts";
+import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import type { StoredAlert } from "../store/state-format.ts";
 import type { Match } from "./alerts.ts";
@@ -13,7 +13,7 @@ export function forStateRequest(rule: Rule, plan: GroupPlan, timeMs: number): Ve
   return {
     query: `ALERTS_FOR_STATE{${matcherText("alertname", rule.name)}}`,
     timeMs: timeMs - plan.offsetMs,
-    lookbackMs: Math.max(LOOKBACK_MS, 2 * plan.intervalMs),
+    lookbackMs: Math.max(plan.lookbackMs, 2 * plan.intervalMs),
   };
 }
 

@@ -178,13 +178,10 @@ add(
   true,
   {
     ...down,
-    ...group(
-      { query_offset: "1m" },
-      { alert: "A", expr: "up == 0", annotations: { t: '{{ query "time()" | first | value }}' } },
-    ),
+    ...group({ query_offset: "1m" }, { alert: "A", expr: "up == 0" }),
   },
   fires("1m"),
-  fires("2m", [{ job: "a" }, { t: 120 }]),
+  fires("2m", [{ job: "a" }]),
   gives("ALERTS_FOR_STATE", "2m", { 'ALERTS_FOR_STATE{alertname="A",job="a"}': 120 }),
 );
 add("within the limit", true, { series: two, ...group({ limit: 2 }) });

@@ -5,6 +5,7 @@ import { tool } from "../../../src/cli/tool/tool.ts";
 import { UndiciClient } from "../../../src/sys/http-client.ts";
 import { SystemClock } from "../../../src/sys/system-clock.ts";
 import { MemoryFileSystem } from "../../testkit/memory-file-system.ts";
+import { caseList, fires } from "./case-list.ts";
 import { CASES } from "./cases.ts";
 
 async function run(files: Record<string, string>, ...words: readonly string[]) {
@@ -32,6 +33,16 @@ test("the verdicts are promtool's", async () => {
     if (status !== (passes ? 0 : 1)) wrong.push(`${name}: ${out}`);
   }
   assert.deepEqual(wrong, []);
+});
+
+test("unlike in promtool, a template's query has the group's offset", async () => {
+  const annotations = { t: '{{ $value }} {{ query "time()" | first | value }}' };
+  const rules = [{ alert: "A", expr: "vector(time())", annotations }];
+  const { cases, add } = caseList();
+  const groups = [{ name: "g", query_offset: "1m", rules }];
+  add("offset", true, { groups }, fires("3m", [{}, { t: "120 120" }]));
+  const { status, out } = await run(cases[0]?.files ?? {});
+  assert.equal(status, 0, out);
 });
 
 const MANIFEST = `kind: PrometheusRule

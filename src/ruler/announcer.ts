@@ -1,0 +1,75 @@
+/** Sends a group's alerts, and repeats the firing ones so that they do not expire in Alertmanager during a wait or a slow query. */
+import type { Clock, Timer } from "../base/clock.ts";
+import type { GroupEvaluator } from "./eval/group-evaluator.ts";
+import type { Notifier } from "./notify/types.ts";
+import { Outbox, type OutboxOptions } from "./outbox.ts";
+import type { PauseWatch } from "./pause-watch.ts";
+
+interface Dependencies {
+  readonly notifier: Pick<Notifier, "send">;
+  readonly clock: Clock;
+  readonly pauses: PauseWatch;
+  /** If this ruler is cut off, another may have stored newer alerts. Takes those, and returns whether there were any. */
+  readonly takeNewerAlerts: () => Promise<boolean>;
+}
+
+/** A repeat comes this long after the evaluation that would have sent the alerts. */
+const REPEAT_DELAY_MS = 5_000;
+
+export class Announcer {
+  readonly #group: Pick<GroupEvaluator, "plan" | "rules">;
+  readonly #deps: Dependencies;
+  readonly #outbox: Outbox;
+  readonly #withdrawn = new AbortController();
+  #repeat: Timer | undefined;
+  #isStopped = false;
+
+  constructor(
+    group: Pick<GroupEvaluator, "plan" | "rules">,
+    options: OutboxOptions,
+    deps: Dependencies,
+  ) {
+    this.#group = group;
+    this.#deps = deps;
+    this.#outbox = new Outbox(group, options);
+  }
+
+  /** Takes the group's current alerts as those to send. */
+  update(): void {
+    this.#outbox.update();
+  }
+
+  notify(kind: "all" | "firing" = "all"): void {
+    if (this.#isStopped) return;
+    const { clock, notifier } = this.#deps;
+    const due = this.#outbox.takeDue(clock.nowMs(), kind);
+    if (due.length > 0) notifier.send(this.#group.plan.stored.tenant, due, this.#withdrawn.signal);
+    this.repeatAfter(this.#outbox.periodMs + REPEAT_DELAY_MS);
+  }
+
+  repeatAfter(delayMs: number): void {
+    const { clock, pauses, takeNewerAlerts } = this.#deps;
+    this.#repeat?.cancel();
+    if (this.#isStopped || this.#group.plan.rules.every(({ kind }) => kind !== "alert")) return;
+    const timer = clock.after(delayMs, () => void repeat());
+    const repeat = async (): Promise<void> => {
+      const before = pauses.check();
+      if (await takeNewerAlerts()) this.update();
+      if (this.#repeat !== timer) return;
+      // Repeat only firing alerts: one that is resolved here may have fired again since.
+      if (before === pauses.check()) this.notify("firing");
+      else this.repeatAfter(0);
+    };
+    this.#repeat = timer;
+  }
+
+  /** Drops the notifications that are still queued. */
+  withdraw(): void {
+    this.#withdrawn.abort();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#repeat?.cancel();
+  }
+}

@@ -1,0 +1,177 @@
+/**
+ * While writes fail, a group waits, and a copy of its alerts goes on without writing (decision 0036). Senders probably cannot write
+ * either, so these alerts start, but do not end for lack of samples. Once the group has caught up, its own alerts take over.
+ */
+import type { Clock } from "../base/clock.ts";
+import { type Alerts, alertsOf } from "./eval/alerts.ts";
+import { type EvaluatorDependencies, GroupEvaluator } from "./eval/group-evaluator.ts";
+import type { RuleIo } from "./eval/rule-io.ts";
+import type { RuleState } from "./eval/rule-state.ts";
+import { parsedSelectors } from "./inputs.ts";
+import type { Outages } from "./outages.ts";
+import { evaluationTimeMs, type GroupPlan, nextTimeMs, tenantsReadBy } from "./plan.ts";
+import type { Senders } from "./senders.ts";
+
+type Options = EvaluatorDependencies["options"] & { readonly forOutageToleranceMs: number };
+
+interface Dependencies {
+  readonly io: RuleIo;
+  readonly clock: Clock;
+  readonly outages: Outages;
+  readonly senders: Senders;
+}
+
+/** Reads must have worked for this long while writes failed. Ingesters that return can be read before they take the backlog. */
+const READABLE_MS = 15_000;
+/** How far back it makes up evaluations: those since writes began to fail, but no history. */
+const REACH_MS = 2 * READABLE_MS;
+
+export class ProvisionalAlerts {
+  readonly #group: GroupEvaluator;
+  readonly #options: Options;
+  readonly #deps: Dependencies;
+  #copy: GroupEvaluator | undefined;
+  /** On the monotonic clock. */
+  #readableSinceMs: number | undefined;
+  /** The group's cursor when its alerts were copied, and the last time that the copy has evaluated. */
+  #span: { readonly fromMs: number; toMs: number } | undefined;
+
+  constructor(group: GroupEvaluator, options: Options, deps: Dependencies) {
+    this.#group = group;
+    this.#options = options;
+    this.#deps = deps;
+  }
+
+  get plan(): GroupPlan {
+    return this.#group.plan;
+  }
+
+  /** The group's rules, with the provisional alerts while there are any. */
+  get rules(): readonly RuleState[] {
+    const { rules } = this.#group;
+    const copies = this.#span && this.#copy?.rules;
+    if (copies === undefined) return rules;
+    return rules.map((one, at) => (one.rule.kind === "alert" ? (copies[at] ?? one) : one));
+  }
+
+  /** Follows an edit of the group. */
+  update(): void {
+    this.#copy?.update(this.plan);
+  }
+
+  /** Forgets the copy, as when another ruler turns out to run the group. */
+  drop(): void {
+    this.#copy = this.#span = this.#readableSinceMs = undefined;
+  }
+
+  /** Call when writes no longer fail. The alerts stay as they are while senders deliver their backlog. */
+  pause(): void {
+    this.#readableSinceMs = undefined;
+    if (this.#span === undefined) this.#copy = undefined;
+  }
+
+  /** Call every few seconds while writes fail. Evaluates the times that are due, and returns whether there were any. */
+  async advance(cursorMs: number, failedAtMs: number, signal: AbortSignal): Promise<boolean> {
+    const { clock } = this.#deps;
+    const { plan } = this;
+    const copy = (this.#copy ??= this.#newCopy());
+    const firstMs = nextTimeMs(plan, Math.max(cursorMs, this.#span?.toMs ?? cursorMs));
+    if (firstMs > clock.nowMs()) return false;
+    if (!(await copy.isStorageUp(signal))) this.#readableSinceMs = undefined;
+    else this.#readableSinceMs ??= clock.monotonicMs();
+    const readableMs = failedAtMs - (this.#readableSinceMs ?? Infinity);
+    if (readableMs < READABLE_MS || copy !== this.#copy) return false;
+    const span = (this.#span ??= this.#begin(copy, cursorMs));
+    const nowMs = clock.nowMs();
+    let timeMs = Math.max(
+      firstMs,
+      Math.min(nextTimeMs(plan, nowMs - REACH_MS), evaluationTimeMs(plan, nowMs)),
+    );
+    for (; timeMs <= nowMs; timeMs += plan.intervalMs) {
+      await this.#evaluate(copy, timeMs, timeMs - span.fromMs, signal);
+      span.toMs = timeMs;
+      // Slow rules skip to the present.
+      if (clock.nowMs() - nowMs > REACH_MS) break;
+    }
+    return copy === this.#copy;
+  }
+
+  /** Once the group has come as far as the copy, makes its alerts continue what was sent. */
+  settle(cursorMs: number): void {
+    const span = this.#span;
+    if (span !== undefined && cursorMs < span.toMs) return;
+    const shown = this.rules;
+    for (const [at, one] of this.#group.rules.entries()) {
+      const sent = shown[at]?.alerts;
+      if (span === undefined || sent === undefined || one.rule.kind !== "alert") continue;
+      one.alerts = settled(one.alerts, sent, span.fromMs, cursorMs);
+    }
+    this.drop();
+  }
+
+  #newCopy(): GroupEvaluator {
+    const { io, clock } = this.#deps;
+    const unwritten: RuleIo = {
+      query: io.query.bind(io),
+      inTurn: io.inTurn.bind(io),
+      write: () => Promise.resolve([]),
+    };
+    const options = this.#options;
+    return new GroupEvaluator(this.plan, { io: unwritten, clock, options, onRule: () => {} });
+  }
+
+  #begin(copy: GroupEvaluator, cursorMs: number): { fromMs: number; toMs: number } {
+    for (const [at, one] of copy.rules.entries()) Object.assign(one, this.#group.rules[at]);
+    return { fromMs: cursorMs, toMs: cursorMs };
+  }
+
+  async #evaluate(
+    copy: GroupEvaluator,
+    timeMs: number,
+    outageMs: number,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { outages, senders } = this.#deps;
+    const { plan } = copy;
+    const isComplete =
+      !tenantsReadBy(plan).some((tenant) => outages.isRefused(tenant)) &&
+      (await senders.haveReached(plan, timeMs));
+    const mayEnd = isComplete || outageMs > this.#options.forOutageToleranceMs;
+    for (const one of copy.rules) {
+      if (one.rule.kind !== "alert") continue;
+      const before = one.alerts;
+      await copy.evaluate({ timeMs, signal, mayMiss: true, only: (rule) => rule === one.rule });
+      if (!mayEnd && parsedSelectors(one.rule, plan).length > 0)
+        one.alerts = stillFiring(before, one.alerts);
+    }
+  }
+}
+
+/** Undoes the end of alerts that were firing before. */
+function stillFiring(before: Alerts, after: Alerts): Alerts {
+  const [active, resolved] = [new Map(after.active), new Map(after.resolved)];
+  for (const [key, alert] of before.active) {
+    if (alert.firedAtMs === undefined || active.has(key)) continue;
+    active.set(key, alert);
+    resolved.delete(key);
+  }
+  return { active, resolved, version: after.version };
+}
+
+/** Returns the true alerts at `timeMs`, changed so that what was sent after `fromMs` is neither sent anew nor left firing. */
+function settled(real: Alerts, sent: Alerts, fromMs: number, timeMs: number): Alerts {
+  const [active, resolved] = [new Map(real.active), new Map(real.resolved)];
+  for (const [key, alert] of sent.resolved) {
+    const { resolvedAtMs = 0 } = alert;
+    if (resolvedAtMs > fromMs && (resolved.get(key)?.firedAtMs ?? 0) <= resolvedAtMs)
+      resolved.set(key, alert);
+  }
+  for (const [key, alert] of sent.active) {
+    const { firedAtMs } = alert;
+    if (firedAtMs === undefined) continue;
+    const [known, endMs = 0] = [active.get(key), resolved.get(key)?.resolvedAtMs];
+    if (known?.firedAtMs !== undefined) active.set(key, { ...known, firedAtMs });
+    else resolved.set(key, { ...alert, resolvedAtMs: endMs > firedAtMs ? endMs : timeMs });
+  }
+  return alertsOf([...resolved.values(), ...active.values()], real.version + 1);
+}

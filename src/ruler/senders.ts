@@ -1,0 +1,90 @@
+/** Tells from the ingesters whether a tenant's senders still owe samples that a rule would read (decision 0036). */
+import type { Clock } from "../base/clock.ts";
+import { DEFAULT_RULE_OFFSET_MS } from "../model/limits.ts";
+import { type SenderProgress, SILENT_PAUSES } from "../rpc/sender-progress.ts";
+import { type GroupPlan, tenantsReadBy } from "./plan.ts";
+
+export interface SendersDependencies {
+  readonly clock: Clock;
+  /** Asks each of the tenant's ingesters. One that knows no pace answers undefined. */
+  readonly senderProgress?: (tenant: string) => readonly Promise<SenderProgress | undefined>[];
+}
+
+interface Options {
+  readonly forGracePeriodMs: number;
+}
+
+/** How often a waiting group looks again. */
+export const SENDER_POLL_MS = 1_000;
+/** Groups that ask within this time share the calls. */
+const SHARED_MS = 500;
+/** Ingesters that take longer are left out. */
+const ANSWER_MS = 1_000;
+
+export class Senders {
+  readonly #graceMs: number;
+  readonly #deps: SendersDependencies;
+  readonly #calls = new Map<string, Promise<SenderProgress | undefined>>();
+
+  constructor({ forGracePeriodMs }: Options, deps: SendersDependencies) {
+    this.#graceMs = forGracePeriodMs;
+    this.#deps = deps;
+  }
+
+  /** Reports whether the evaluation at `timeMs` should wait for samples. `isHeld`: the group is late because it has waited. */
+  async owe(plan: GroupPlan, timeMs: number, isHeld: boolean): Promise<boolean> {
+    const all = await this.#of(plan);
+    const nowMs = this.#deps.clock.nowMs();
+    if (nowMs - timeMs >= this.#graceMs) return false;
+    const sampleMs = timeMs - plan.offsetMs;
+    // A shorter offset was chosen to be prompt, so the ordinary delay of samples starts no wait.
+    const dueMs = isHeld ? sampleMs : Math.min(sampleMs, timeMs - DEFAULT_RULE_OFFSET_MS);
+    return all.some((progress) => {
+      if (progress === undefined) return false;
+      const { sentMs, idleMs, pauseMs, backlogMs = Infinity } = progress;
+      const isGivenUp = nowMs - plan.offsetMs - sentMs >= this.#graceMs + pauseMs;
+      if (pauseMs > this.#graceMs || isGivenUp) return false;
+      const isSilent = sentMs < dueMs && idleMs > SILENT_PAUSES * pauseMs;
+      return isSilent || sentMs + pauseMs <= dueMs || backlogMs < dueMs;
+    });
+  }
+
+  /** Reports whether samples are known to have arrived up to the time that this evaluation reads. */
+  async haveReached(plan: GroupPlan, timeMs: number): Promise<boolean> {
+    const all = await this.#of(plan);
+    return all.every((one) => one !== undefined && one.sentMs >= timeMs - plan.offsetMs);
+  }
+
+  #of(plan: GroupPlan): Promise<(SenderProgress | undefined)[]> {
+    const shared = (tenant: string): Promise<SenderProgress | undefined> => {
+      const call = this.#calls.get(tenant) ?? this.#ask(tenant);
+      this.#calls.set(tenant, call);
+      return call;
+    };
+    return Promise.all(tenantsReadBy(plan).map(shared));
+  }
+
+  /** An ingester has only some of the series, or may have been away, so the most advanced answer counts. */
+  async #ask(tenant: string): Promise<SenderProgress | undefined> {
+    const { clock, senderProgress = () => [] } = this.#deps;
+    let merged: SenderProgress | undefined;
+    const add = (one: SenderProgress | undefined): void => {
+      if (one === undefined) return;
+      const { sentMs, idleMs, pauseMs, backlogMs = Infinity } = merged ?? one;
+      merged = {
+        sentMs: Math.max(sentMs, one.sentMs),
+        idleMs: Math.min(idleMs, one.idleMs),
+        pauseMs: Math.min(pauseMs, one.pauseMs),
+        backlogMs: Math.min(backlogMs, one.backlogMs ?? Infinity),
+      };
+    };
+    const late = Promise.withResolvers<void>();
+    const timer = clock.after(ANSWER_MS, late.resolve);
+    // A failure starts no wait. Ingesters of release 0.4.0 lack the call.
+    const calls = Promise.allSettled(senderProgress(tenant).map((call) => call.then(add)));
+    await Promise.race([calls, late.promise]);
+    timer.cancel();
+    clock.after(SHARED_MS, () => void this.#calls.delete(tenant));
+    return merged;
+  }
+}

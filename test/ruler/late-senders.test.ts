@@ -1,0 +1,125 @@
+/** Recording waits for a tenant's samples when they stop, and alerts do not. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { everyTen, START_MS, sample, secondOf, World } from "./fixture.ts";
+
+const OFFSET = { query_offset: "10s" };
+const RECORD = { record: "r", expr: "complete" };
+const SILENT = { alert: "SenderSilent", expr: "absent_over_time(up[30s])", for: "20s" };
+
+/** `sentBy` gives the second up to which each of the sender's queues has delivered. `r` is 1 if all had reached its time. */
+async function sending(sentBy: (second: number) => number[], rules: readonly object[] = [RECORD]) {
+  const world = new World();
+  let sent: number[] = [];
+  const recorded = (at: number) => world.samples("r").findLast(([second]) => second <= at);
+  world.scripts
+    .set("complete", (at) => [sample({}, Number(sent.every((one) => one >= at)))])
+    .set("r", (at) => [sample({}, recorded(at)?.[0] ?? 0)])
+    .set(SILENT.expr, (at) => (sent.every((one) => one <= at - 30) ? [sample({})] : []));
+  await world.start("a");
+  await world.put(rules, OFFSET);
+  const until = async (last: number): Promise<void> => {
+    for (let second = secondOf(world.clock.nowMs()) + 1; second <= last; second++) {
+      await world.until(second);
+      const before = sent;
+      sent = sentBy(second);
+      for (const [at, one] of sent.entries())
+        if (one !== before[at]) world.senders.note(START_MS + one * 1000);
+    }
+  };
+  const values = (from: number) => world.samples("r").filter(([second]) => second >= from);
+  return { world, until, values };
+}
+
+const ones = (from: number, to: number) => everyTen(from, to).map((second) => [second, 1]);
+const dying = (second: number): number[] => [Math.min(second, 100)];
+
+for (const [name, sentBy] of Object.entries<(second: number) => number[]>({
+  "for 45 s": (now) => [now > 100 && now < 145 ? 100 : now],
+  "for 115 s": (now) => [now > 100 && now < 215 ? 100 : now],
+  "again and again": (now) => [now > 140 && now % 70 < 45 ? now - (now % 70) : now],
+  "and its backlog is slow": (now) => [
+    now > 100 ? Math.min(now, Math.max(100, 3 * now - 335)) : now,
+  ],
+  "and one of its queues retries later": (now) =>
+    [147, 152].map((back) => (now > 100 && now < back ? 100 : now)),
+  "and one of its queues is slow": (now) =>
+    [30, 3].map((speed) => (now > 100 ? Math.min(now, 100 + Math.max(0, now - 145) * speed) : now)),
+})) {
+  test(`results are those of the complete data if a sender is cut off ${name}`, async () => {
+    const { until, values } = await sending(sentBy);
+    await until(345);
+    assert.deepEqual(values(10), ones(10, 330));
+  });
+}
+
+test("a sender that is always late makes recording late, but no alert", async () => {
+  const rules = [RECORD, { alert: "A", expr: "complete" }, { alert: "B", expr: "r" }];
+  const { world, until, values } = await sending((now) => [now - 35], rules);
+  await until(600);
+  assert.deepEqual(values(30), ones(30, 560));
+  assert.equal(world.samples('ALERTS{alertname="A", alertstate="firing"}').at(-1)?.[0], 590);
+  assert.equal((await world.status())[0]?.missedEvaluations, undefined);
+});
+
+test("a dead sender holds up recording for the grace period, and no alert of that group", async () => {
+  const { world, until, values } = await sending(dying, [RECORD, SILENT]);
+  await until(160);
+  const [first] = world.sent;
+  assert.deepEqual([first?.second, secondOf(first?.startsAtMs ?? 0)], [160, 160]);
+  await until(225);
+  assert.deepEqual(values(90), ones(90, 100));
+  assert.match((await world.status())[0]?.rules[0]?.warnings?.join() ?? "", /late samples/);
+  await until(240);
+  assert.deepEqual(
+    values(110).map(([second]) => second),
+    everyTen(110, 230),
+  );
+  assert.equal(new Set(world.sent.map((one) => `${one.startsAtMs} ${one.isResolved}`)).size, 1);
+});
+
+test("a next owner goes on waiting, and keeps the alerts that ran ahead", async () => {
+  const sentBy = (now: number) => [now > 100 && now < 200 ? 100 : now];
+  const { world, until, values } = await sending(sentBy, [RECORD, SILENT]);
+  await until(175);
+  await world.stop("a");
+  await world.start("b");
+  await until(300);
+  assert.deepEqual(values(10), ones(10, 290));
+  const sent = world.sent.map((one) => `${secondOf(one.startsAtMs)} ${one.isResolved ?? "firing"}`);
+  assert.deepEqual([...new Set(sent)], ["160 firing", "160 true"]);
+});
+
+test("an alert on another group's series waits for them", async () => {
+  const { world, until } = await sending((now) => [now > 100 && now < 145 ? 100 : now]);
+  const ages: number[] = [];
+  const read = world.scripts.get("r");
+  world.scripts.set("r", async (at) => {
+    ages.push(at - Number((await read?.(at, "t"))?.[0]?.value));
+    return [];
+  });
+  await world.put([{ alert: "A", expr: "r" }], { ...OFFSET, name: "reader" });
+  await until(200);
+  assert.equal(ages.length, 20);
+  assert.ok(
+    ages.every((age) => age <= 10),
+    ages.join(),
+  );
+});
+
+for (const [name, sentBy] of Object.entries<(second: number) => number[]>({
+  "every minute": (now) => [now - (now % 60)],
+  "every five minutes": (now) => [now - (now % 300)],
+  "in a burst every minute": (now) => [now % 60 < 5 ? now : now - (now % 60) + 4],
+  "every minute, an hour late": (now) => [now - (now % 60) - 3600],
+  once: () => [0],
+  nothing: () => [],
+})) {
+  test(`rules are on time in a tenant that sends ${name}`, async () => {
+    const { world, until } = await sending(sentBy);
+    for (const second of everyTen(10, 700)) {
+      await until(second);
+      assert.equal(world.samples("r").at(-1)?.[0], second - 10);
+    }
+  });
+}

@@ -1,0 +1,113 @@
+/** Alerts while nothing can be written, as on a full disk. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { labelValue } from "../../src/model/labels.ts";
+import { everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+
+const ONE = [sample({})];
+const README = [
+  { alert: "TargetDown", expr: "up == 0", for: "5m" },
+  { alert: "SenderSilent", expr: "absent_over_time(up[2m])", for: "1m" },
+  { alert: "Watchdog", expr: "vector(1)" },
+];
+
+/** Writes fail from second 95 to `until`. A target is down throughout, and its sender delivers the backlog unless it has died. */
+async function fullDisk(rules: readonly object[], until: number, hasDied = false): Promise<World> {
+  const world = new World();
+  const now = () => secondOf(world.clock.nowMs());
+  const lastAt = (at: number) => (hasDied || now() < until + 20 ? Math.min(at, 90) : at);
+  world.scripts
+    .set("up == 0", (at) => (at - lastAt(at) < 300 ? ONE : []))
+    .set("absent_over_time(up[2m])", (at) => (at - lastAt(at) >= 120 ? ONE : []))
+    .set("vector(1)", () => ONE)
+    .set("vector(time()) < 200", (at) => (at < 200 ? ONE : []));
+  world.failState(() => world.writeFault !== undefined && now() < until);
+  await world.start("a");
+  await world.put(rules);
+  await world.until(95);
+  world.writeFault = UNAVAILABLE;
+  world.hasQuorum = false;
+  world.clock.after((until - 95) * 1000, () => {
+    world.writeFault = undefined;
+    world.hasQuorum = true;
+  });
+  return world;
+}
+
+/** Each change that Alertmanager saw of an alert. */
+function changes(world: World, name: string): string[] {
+  return world.sent
+    .filter(({ labels }) => labelValue(labels, "alertname") === name)
+    .map((one) => `${one.isResolved ? "resolved" : "firing"} from ${secondOf(one.startsAtMs)}`)
+    .filter((text, at, all) => text !== all[at - 1]);
+}
+
+for (const [kind, first] of [
+  ["alone", []],
+  ["after a recording rule", [{ record: "r", expr: "up == 0" }]],
+] as const) {
+  test(`alerts start on time on a full disk, and only the false ones end afterwards: ${kind}`, async () => {
+    const world = await fullDisk([...first, ...README], 600);
+    await world.until(275);
+    assert.deepEqual(changes(world, "SenderSilent"), ["firing from 270"]);
+    await world.until(315);
+    assert.deepEqual(changes(world, "TargetDown"), ["firing from 310"]);
+    const states = (await world.status())[0]?.rules.flatMap((one) => one.state ?? []);
+    assert.deepEqual(states, ["firing", "firing", "firing"]);
+    await world.until(900);
+    assert.deepEqual(changes(world, "SenderSilent"), ["firing from 270", "resolved from 270"]);
+    assert.deepEqual(changes(world, "TargetDown"), ["firing from 310"]);
+    assert.deepEqual(changes(world, "Watchdog"), ["firing from 10"]);
+    const firing = world.samples('ALERTS{alertname="TargetDown", alertstate="firing"}');
+    assert.deepEqual(
+      firing,
+      everyTen(310, 900).map((second) => [second, 1]),
+    );
+    if (first.length > 0) assert.equal(world.samples("r").length, 90);
+  });
+}
+
+test("an alert that started on a full disk goes on if it was true", async () => {
+  const world = await fullDisk(README, 400, true);
+  await world.until(700);
+  assert.deepEqual(changes(world, "SenderSilent"), ["firing from 270"]);
+  assert.deepEqual(changes(world, "TargetDown"), ["firing from 310", "resolved from 310"]);
+});
+
+test("an alert that reads no samples also ends on a full disk, once", async () => {
+  const world = await fullDisk([{ alert: "A", expr: "vector(time()) < 200" }], 400);
+  await world.until(205);
+  assert.deepEqual(changes(world, "A"), ["firing from 10", "resolved from 10"]);
+  await world.until(600);
+  assert.deepEqual(changes(world, "A"), ["firing from 10", "resolved from 10"]);
+});
+
+test("an alert ends while only the ruler's writes fail", async () => {
+  const world = new World();
+  world.scripts.set("up", (at) => (at < 200 ? ONE : []));
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "up" }], { query_offset: "10s" });
+  for (let second = 5; second <= 220; second += 5) {
+    await world.until(second);
+    world.senders.note(world.clock.nowMs());
+    if (second === 95) world.unwritable.add("a");
+  }
+  assert.deepEqual(changes(world, "A"), ["firing from 10", "resolved from 10"]);
+});
+
+test("a rule that is added on a full disk fires", async () => {
+  const world = await fullDisk(README.slice(2), 600);
+  await world.until(150);
+  await world.put(README);
+  await world.until(280);
+  assert.deepEqual(changes(world, "SenderSilent"), ["firing from 270"]);
+});
+
+test("alerts outlast a disk that stays full for longer than the outage tolerance [slow]", async () => {
+  const world = await fullDisk(README, 4200, true);
+  await world.until(4500);
+  assert.deepEqual(changes(world, "SenderSilent"), ["firing from 270"]);
+  assert.deepEqual(changes(world, "Watchdog"), ["firing from 10"]);
+  const sent = world.sent.filter(({ labels }) => labelValue(labels, "alertname") === "Watchdog");
+  assert.ok(sent.every((one, at) => secondOf(one.endsAtMs) > (sent[at + 1]?.second ?? 4500)));
+});
