@@ -117,6 +117,13 @@ async function checkLife(run: Run): Promise<void> {
   const log = await run("journalctl -u muninn --output=cat");
   assert.equal(log.match(/msg=stopped clean=true/g)?.length, 6);
   assert.doesNotMatch(log, /level=(warn|error)/);
+
+  // As an installation of 0.4.0 whose operator has removed the address.
+  await run(`dpkg -i ${BUILT}`);
+  await ready();
+  await run(`sed -i /http_listen_address/d /etc/muninn/muninn.yaml
+    rm /var/lib/muninn/wal/~loopback-default`);
+  assert.match(await run(`dpkg -i ${BUILT} 2>&1`), /does not start.*http_listen_address: '::'/s);
 }
 
 async function boot(folder: string, stack: AsyncDisposableStack): Promise<Run> {

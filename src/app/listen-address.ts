@@ -54,7 +54,7 @@ function refusal(cause: string): OpError {
   return new OpError("listen-address-needed", `${cause}. ${CHOICES}`);
 }
 
-/** Call before the first segment is written, so that no crash leaves a new WAL without the mark. */
+/** Call before the WAL gets its ID, so that no crash leaves a new WAL without the mark. */
 export async function markNewWal(config: Config, files: FileSystem): Promise<void> {
   const wal = await readWal(config, files);
   if (wal === undefined || wal.isBegun || wal.isMarked) return;
@@ -80,7 +80,8 @@ async function readWal(
   if (!hasIngester(config)) return undefined;
   const names = (await unlessMissing(files.list(config.ingester.wal.dir))) ?? [];
   return {
-    isBegun: names.some((name) => parseSegmentName(name) !== undefined),
+    // The first segment comes with the first push, and releases before 0.3.0 write no ID.
+    isBegun: names.some((name) => name === "~wal-id" || parseSegmentName(name) !== undefined),
     isMarked: names.includes(MARK),
   };
 }
