@@ -188,6 +188,9 @@ test("a snapshot of the bucket restores a deleted tenant, whose blocks the inges
   await onAll((node) => node.stop());
   // The ingestion stamp stays valid only if modification times are kept exactly.
   execFileSync("cp", ["-a", bucket, snapshot]);
+  const usual = new Map(cluster.nodes.map((node) => [node, node.flags]));
+  const quick = ["-compactor.deletion-delay=1s", "-compactor.cleanup-interval=1s"];
+  for (const [node, flags] of usual) node.flags = [...flags, ...quick];
   await onAll((node) => node.start());
 
   await first.muninn.request("/compactor/delete_tenant", { method: "POST", tenant: "t" });
@@ -199,6 +202,7 @@ test("a snapshot of the bucket restores a deleted tenant, whose blocks the inges
   await onAll((node) => node.stop());
   await rm(bucket, { recursive: true });
   await rename(snapshot, bucket);
+  for (const [node, flags] of usual) node.flags = flags;
   await onAll((node) => node.start());
   await cluster.settled();
   const found = await first.api("t").samples("m[1m]", timestampMs);

@@ -66,7 +66,8 @@ test("Prometheus' blocks and Mimir's WAL outlast starts and the deletion of thei
   }
   const before = await filesBelow(data);
   for (const deletes of [false, true]) {
-    await using muninn = await Muninn.start({ dataDirectory: data });
+    const flags = deletes ? ["-compactor.deletion-delay=1s", "-compactor.cleanup-interval=1s"] : [];
+    await using muninn = await Muninn.start({ dataDirectory: data, flags });
     const samples = [{ timestampMs: Date.now(), value: 1 }];
     assert.equal(
       (await muninn.push("team-a", [{ labels: { __name__: "up" }, samples }])).status,

@@ -124,7 +124,8 @@ async function trackingMicroseconds(queries: readonly string[]): Promise<number>
     bucket: new MemoryBucket(clock),
     deletedTenants: {
       deletedAtMs: () => undefined,
-      isDeleting: async () => false,
+      isErasing: async () => false,
+      isHidden: async () => false,
       isCurrent: true,
     },
     name: () => "bench",

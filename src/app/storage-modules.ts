@@ -11,6 +11,7 @@ import { bucketMetrics } from "../objstore/metrics.ts";
 import { listDeletions } from "../replication/adoption.ts";
 import { watchBucketChanges } from "../replication/bucket-changes.ts";
 import { BucketGate, bucketSection } from "../replication/bucket-gate.ts";
+import { membersLacking } from "../replication/capabilities.ts";
 import {
   announcedDeletions,
   deletedByMs,
@@ -93,6 +94,7 @@ export const identityModules: readonly Module<Parts>[] = [
         ...machine,
         trust,
         announced: () => announcedDeletions(rings.compactor.view, rings.ingester.view),
+        canSuspend: () => membersLacking(rings.all, "suspend").length === 0,
         bucket: bucket.bucketFor("deleted-tenants"),
       });
       const start = async (): Promise<void> => {

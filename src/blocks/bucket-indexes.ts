@@ -50,7 +50,7 @@ export interface BucketIndexesDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly registry: Registry;
-  readonly deletedTenants?: Pick<DeletedTenants, "deletedAtMs" | "isDeleting">;
+  readonly deletedTenants?: Pick<DeletedTenants, "markedAtMs" | "isDeleting">;
   /** Changes when the bucket may have blocks that no index lists yet; "" at first. */
   readonly changes?: () => string;
 }
@@ -66,7 +66,7 @@ const CHANGE_INDEXED_MS = 86_400_000;
 
 interface Entry {
   /** The tenant's latest deletion when the entry was made. */
-  readonly deletedAtMs: number | undefined;
+  readonly markedAtMs: number | undefined;
   index: BucketIndex | undefined;
   /** `index` comes from a listing, so it may have blocks that the compactor has not seen. */
   isListed: boolean;
@@ -205,9 +205,7 @@ export class BucketIndexes {
   /** Nothing from before a tenant's deletion is used: store-gateways could still serve those blocks from their caches. */
   #known(tenant: string): Entry | undefined {
     const entry = this.#entries.get(tenant);
-    return entry?.deletedAtMs === this.#deps.deletedTenants?.deletedAtMs(tenant)
-      ? entry
-      : undefined;
+    return entry?.markedAtMs === this.#deps.deletedTenants?.markedAtMs(tenant) ? entry : undefined;
   }
 
   #entryOf(tenant: string, nowMs: number): Entry {
@@ -216,7 +214,7 @@ export class BucketIndexes {
     this.#dropIdle(nowMs);
     const { text, sinceMs } = this.#currentChanges();
     entry = {
-      deletedAtMs: this.#deps.deletedTenants?.deletedAtMs(tenant),
+      markedAtMs: this.#deps.deletedTenants?.markedAtMs(tenant),
       index: undefined,
       isListed: false,
       hasOwnLineage: false,

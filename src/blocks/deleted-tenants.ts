@@ -1,11 +1,16 @@
 /**
  * Which tenants were deleted, and when (docs/internals/formats/deleted-tenants.md). A tenant's deletion mark is not enough for that:
  * watching it costs one request per tenant, and it may be gone before a stopped ingester comes back.
+ *
+ *     request ── suspended: hidden, nothing is removed ── purge ── erasing ── the mark goes: the ID is free
+ *                   └── restore: the mark goes
  */
+
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import { within } from "../base/deadline.ts";
 import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
+import { mapConcurrently } from "../base/map-concurrently.ts";
 import { SharedWork } from "../base/shared-work.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { readBucketTimeMs } from "./bucket-time.ts";
@@ -13,6 +18,8 @@ import type { BucketTrust } from "./bucket-trust.ts";
 import { tenantDeletionMark } from "./layout.ts";
 
 const PREFIX = "__mimir_cluster/muninn-deleted-tenants/";
+const SUSPENDED_SUFFIX = ".suspended";
+const MARKS_READ_AT_ONCE = 4;
 /** How often deletions are listed. Compactors also announce them in their ring, so a listing is rarely the first to tell. */
 const POLL_MS = 5 * 60_000;
 /** The period after a failed listing. */
@@ -28,21 +35,51 @@ export interface DeletedTenantsDependencies {
   readonly trust?: BucketTrust;
   /** Returns a value that changes with each announced deletion. */
   readonly announced?: () => string;
+  /** Whether every member of the cluster hides a suspended tenant. Absent: yes. */
+  readonly canSuspend?: () => boolean;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** The time of each tenant's latest deletion. */
+interface DeletionRecord {
+  readonly tenant: string;
+  readonly atMs: number;
+  readonly isSuspension: boolean;
+}
+
+function keyOf({ tenant, atMs, isSuspension }: DeletionRecord): string {
+  return `${PREFIX}${tenant}@${atMs}${isSuspension ? SUSPENDED_SUFFIX : ""}`;
+}
+
+/** Oldest first. */
+async function listRecords(bucket: Bucket, signal?: AbortSignal): Promise<DeletionRecord[]> {
+  const records: DeletionRecord[] = [];
+  for await (const { key } of bucket.list(PREFIX, signal && { signal })) {
+    const [, tenant, time, suffix] =
+      /^(.+)@(\d+)(\.suspended)?$/.exec(key.slice(PREFIX.length)) ?? [];
+    if (tenant !== undefined) records.push({ tenant, atMs: Number(time), isSuspension: !!suffix });
+  }
+  return records.sort((left, right) => left.atMs - right.atMs);
+}
+
+/** The time of each tenant's latest deletion that cannot be taken back. */
 export async function listDeletedTenants(
   bucket: Bucket,
   signal: AbortSignal,
 ): Promise<Map<string, number>> {
-  const latest = new Map<string, number>();
-  for await (const { key } of bucket.list(PREFIX, { signal })) {
-    const [, tenant, time] = /^(.+)@(\d+)$/.exec(key.slice(PREFIX.length)) ?? [];
-    if (tenant !== undefined) latest.set(tenant, Math.max(Number(time), latest.get(tenant) ?? 0));
-  }
-  return latest;
+  const final = (await listRecords(bucket, signal)).filter(({ isSuspension }) => !isSuspension);
+  return new Map(final.map(({ tenant, atMs }) => [tenant, atMs]));
+}
+
+/** Whether ingesters and rulers were told to erase the tenant. `requestedAtMs`: of its mark, if that can be read. */
+export async function wasErased(
+  bucket: Bucket,
+  tenant: string,
+  requestedAtMs: number | undefined,
+): Promise<boolean> {
+  const own = (await listRecords(bucket)).filter((one) => one.tenant === tenant);
+  const sinceMs = requestedAtMs ?? own.at(-1)?.atMs ?? 0;
+  return own.some(({ atMs, isSuspension }) => !isSuspension && atMs >= sinceMs);
 }
 
 export async function hasDeletionMark(
@@ -55,7 +92,8 @@ export async function hasDeletionMark(
 
 export class DeletedTenants {
   readonly #deps: DeletedTenantsDependencies;
-  readonly #latest = new Map<string, { readonly atMs: number; isFinished: boolean }>();
+  readonly #latest = new Map<string, DeletionRecord & { isFinished: boolean }>();
+  readonly #deletedAtMs = new Map<string, number>();
   /** Tenants whose mark could not be read last time, so that this is logged once. */
   readonly #unreadable = new Set<string>();
   readonly #markChecks = new SharedWork<boolean>();
@@ -132,12 +170,33 @@ export class DeletedTenants {
     return atMs > this.#latestMs && (!this.isCurrent || this.isCutOff);
   }
 
-  /** When the tenant's latest deletion was requested, finished or not. */
+  /** The tenant's data from before this time is deleted for good. */
   deletedAtMs(tenant: string): number | undefined {
+    return this.#deletedAtMs.get(tenant);
+  }
+
+  /** When the tenant was last suspended or deleted for good. */
+  markedAtMs(tenant: string): number | undefined {
     return this.#latest.get(tenant)?.atMs;
   }
 
-  /** Whether the compactor still deletes whatever the tenant uploads. Asks the bucket only during a deletion. */
+  /** Whether the tenant was in its deletion delay when its mark was last read. */
+  isSuspended(tenant: string): boolean {
+    const latest = this.#latest.get(tenant);
+    return latest?.isSuspension === true && !latest.isFinished;
+  }
+
+  /** As `isSuspended`, but it notices a restore at once. Rejects if the bucket cannot tell. */
+  async isHidden(tenant: string): Promise<boolean> {
+    return this.isSuspended(tenant) && (await this.isDeleting(tenant));
+  }
+
+  /** Whether the deletion can no longer be taken back, and has not finished. */
+  async isErasing(tenant: string): Promise<boolean> {
+    return !this.isSuspended(tenant) && (await this.isDeleting(tenant));
+  }
+
+  /** Whether the tenant is suspended or being erased. Asks the bucket only during a deletion. */
   async isDeleting(tenant: string): Promise<boolean> {
     const deletion = this.#latest.get(tenant);
     if (deletion === undefined || deletion.isFinished) return false;
@@ -157,12 +216,12 @@ export class DeletedTenants {
     throw new OpError("object-storage-unavailable", message);
   }
 
-  /** As `isDeleting`, for loops over tenants, which one tenant must not stop. Undefined: the mark cannot be read. */
-  async tryIsDeleting(tenant: string): Promise<boolean | undefined> {
+  /** As `isErasing`, for loops over tenants, which one tenant must not stop. Undefined: the mark cannot be read. */
+  async tryIsErasing(tenant: string): Promise<boolean | undefined> {
     try {
-      const isDeleting = await this.isDeleting(tenant);
+      const isErasing = await this.isErasing(tenant);
       this.#unreadable.delete(tenant);
-      return isDeleting;
+      return isErasing;
     } catch (err) {
       if (!this.#unreadable.has(tenant) && !this.#stopped.signal.aborted) {
         this.#deps.logger.warn({ err, user: tenant }, "cannot check the tenant's deletion mark");
@@ -182,7 +241,7 @@ export class DeletedTenants {
   async wasDeletedSince(tenant: string, atMs: number, monotonicMs: number): Promise<boolean> {
     const { bucket, clock } = this.#deps;
     const { signal } = this.#stopped;
-    const record = await bucket.attributes(`${PREFIX}${tenant}@${atMs}`, signal);
+    const record = await bucket.attributes(keyOf({ tenant, atMs, isSuspension: false }), signal);
     const elapsedMs = clock.monotonicMs() - monotonicMs;
     const nowMs = await readBucketTimeMs(bucket, signal);
     if (record === undefined || record.modifiedMs >= nowMs) return false;
@@ -195,13 +254,33 @@ export class DeletedTenants {
     this.#listeners.push(listener);
   }
 
-  /** Announces a deletion whose mark is already in the bucket. Idempotent. */
-  async record(tenant: string, requestedAtMs: number): Promise<void> {
-    const atMs = Math.max(0, Math.floor(requestedAtMs));
-    if (atMs > (this.deletedAtMs(tenant) ?? -1)) {
+  /** Announces a request whose mark is already in the bucket. Idempotent. */
+  async suspend(tenant: string, requestedAtMs: number): Promise<void> {
+    // The mark has whole seconds, and other compactors take the time from it.
+    const atMs = Math.max(0, Math.floor(requestedAtMs / 1000) * 1000);
+    // Members of 0.4.0 hide a tenant only by erasing it.
+    const isSuspension = this.#deps.canSuspend?.() ?? true;
+    if (isSuspension) await this.#announce({ tenant, atMs, isSuspension });
+    else await this.erase(tenant, atMs, requestedAtMs);
+  }
+
+  /** Makes the deletion that was requested then final, unless it is. The record is later than the request, so that the ring changes. */
+  async erase(tenant: string, requestedAtMs: number, nowMs: number): Promise<void> {
+    const finalAtMs = this.deletedAtMs(tenant) ?? -1;
+    const isFinal = finalAtMs >= requestedAtMs;
+    await this.record(tenant, isFinal ? finalAtMs : Math.max(nowMs, requestedAtMs + 1));
+  }
+
+  /** Has every member erase the tenant's data from before this time. Its mark is already in the bucket. Idempotent. */
+  async record(tenant: string, atMs: number): Promise<void> {
+    await this.#announce({ tenant, atMs: Math.max(0, Math.floor(atMs)), isSuspension: false });
+  }
+
+  async #announce(record: DeletionRecord): Promise<void> {
+    if (this.#isNews(record)) {
       await this.#deps.trust?.mustBeTrusted();
-      await this.#deps.bucket.put(`${PREFIX}${tenant}@${atMs}`, new Uint8Array(0));
-      this.#learn(tenant, atMs);
+      await this.#deps.bucket.put(keyOf(record), new Uint8Array(0));
+      this.#learn(record);
     }
     await this.#notify();
   }
@@ -224,10 +303,13 @@ export class DeletedTenants {
     };
     this.#awaitedSinceMs ??= clock.monotonicMs();
     try {
-      const listed = [...(await listDeletedTenants(bucket, signal))];
-      const news = listed.filter(([tenant, atMs]) => atMs > (this.deletedAtMs(tenant) ?? -1));
+      const news = (await listRecords(bucket, signal)).filter((one) => this.#isNews(one));
       if (news.length > 0) await trust?.mustBeTrusted();
-      for (const [tenant, atMs] of news) this.#learn(tenant, atMs);
+      for (const one of news) this.#learn(one);
+      // A tenant that was restored long ago must not depend on the bucket at its first request.
+      void mapConcurrently(news, MARKS_READ_AT_ONCE, ({ tenant }) =>
+        this.isHidden(tenant).catch(() => undefined),
+      );
       await this.#notify();
       this.#lastListing = "succeeded";
       this.#awaitedSinceMs = undefined;
@@ -239,9 +321,16 @@ export class DeletedTenants {
     }
   }
 
-  #learn(tenant: string, atMs: number): void {
-    if (atMs <= (this.deletedAtMs(tenant) ?? -1)) return;
-    this.#latest.set(tenant, { atMs, isFinished: false });
+  #isNews({ tenant, atMs, isSuspension }: DeletionRecord): boolean {
+    return atMs > ((isSuspension ? this.markedAtMs(tenant) : this.deletedAtMs(tenant)) ?? -1);
+  }
+
+  #learn(record: DeletionRecord): void {
+    const { tenant, atMs, isSuspension } = record;
+    if (!this.#isNews(record)) return;
+    if (!isSuspension) this.#deletedAtMs.set(tenant, atMs);
+    if (atMs < (this.markedAtMs(tenant) ?? -1)) return;
+    this.#latest.set(tenant, { ...record, isFinished: false });
     this.#latestMs = Math.max(this.#latestMs, atMs);
     this.#tenants = undefined;
   }

@@ -23,7 +23,7 @@ export interface CleanerDependencies extends ReviewDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: CompactorMetrics;
-  readonly deletedTenants?: Pick<DeletedTenants, "record">;
+  readonly deletedTenants?: Pick<DeletedTenants, "suspend" | "erase">;
 }
 
 export class Cleaner {
@@ -61,7 +61,10 @@ export class Cleaner {
     this.#forgetMetrics(tenant);
     if (review.kind !== "deleted" || review.mark === "unreadable") return undefined;
     // The mark may be Mimir's, or that of a request that failed halfway.
-    await this.#deps.deletedTenants?.record(tenant, review.mark.requestedAtMs);
+    const { requestedAtMs, finishedAtMs } = review.mark;
+    const { deletedTenants } = this.#deps;
+    if (finishedAtMs === undefined) await deletedTenants?.suspend(tenant, requestedAtMs);
+    else await deletedTenants?.erase(tenant, requestedAtMs, finishedAtMs);
     if (review.plan.action) await this.#executor.apply(tenant, review.plan.action, signal);
     return undefined;
   }

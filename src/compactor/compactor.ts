@@ -53,7 +53,7 @@ export interface CompactorDependencies {
   readonly metrics: CompactorMetrics;
   readonly limits: ReviewDependencies["limits"];
   readonly ownership: Ownership;
-  readonly deletedTenants?: Pick<DeletedTenants, "record" | "deletedAtMs">;
+  readonly deletedTenants?: Pick<DeletedTenants, "suspend" | "erase" | "markedAtMs">;
 }
 
 export class Compactor {

@@ -34,7 +34,7 @@ export interface CompactorComponentDependencies {
   readonly logger: Logger;
   readonly registry: Registry;
   /** Tells queriers and ingesters of a deletion. */
-  readonly deletedTenants?: Pick<DeletedTenants, "record" | "deletedAtMs">;
+  readonly deletedTenants?: Pick<DeletedTenants, "suspend" | "erase" | "markedAtMs">;
   /** What queries in this process know of the bucket. */
   readonly indexes?: Pick<BucketIndexes, "reload"> | undefined;
   /** Absent: there are no other compactors. */

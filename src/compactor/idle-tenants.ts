@@ -22,7 +22,7 @@ export interface IdleTenantsOptions extends Pick<CompactorOptions, "firstLevelWa
 
 export interface IdleTenantsDependencies extends Pick<ReviewDependencies, "bucket" | "limits"> {
   readonly clock: Clock;
-  readonly deletedTenants?: { deletedAtMs(tenant: string): number | undefined };
+  readonly deletedTenants?: { markedAtMs(tenant: string): number | undefined };
 }
 
 interface Idle {
@@ -134,8 +134,8 @@ export class IdleTenants {
 
   #inputsOf(tenant: string): unknown[] {
     const { limits, deletedTenants } = this.#deps;
-    const deletedAtMs = deletedTenants?.deletedAtMs(tenant);
-    return [limits.forTenant(tenant), limits.doubt, deletedAtMs];
+    const markedAtMs = deletedTenants?.markedAtMs(tenant);
+    return [limits.forTenant(tenant), limits.doubt, markedAtMs];
   }
 
   async #fingerprintOf(tenant: string, isLarge: boolean, signal: AbortSignal): Promise<string> {

@@ -16,7 +16,7 @@ export interface CompactorRoutesDependencies {
   readonly bucket: Bucket;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly deletedTenants?: Pick<DeletedTenants, "record" | "deletedAtMs">;
+  readonly deletedTenants?: Pick<DeletedTenants, "suspend" | "markedAtMs">;
 }
 
 export function registerCompactorRoutes(
@@ -32,7 +32,7 @@ export function registerCompactorRoutes(
       // Asked again, it is still the first wish.
       const earlier = await readTenantDeletion(bucket, tenant);
       // Later than any earlier deletion whatever the clock says, or other processes would ignore it. The mark has whole seconds.
-      const afterMs = (deletedTenants?.deletedAtMs(tenant) ?? -Infinity) + 1000;
+      const afterMs = (deletedTenants?.markedAtMs(tenant) ?? -Infinity) + 1000;
       const requestedAtMs =
         typeof earlier === "object"
           ? earlier.requestedAtMs
@@ -45,15 +45,18 @@ export function registerCompactorRoutes(
         } as const;
         await new Executor({ bucket, clock, logger }).apply(tenant, action);
       }
-      await deletedTenants?.record(tenant, requestedAtMs);
+      await deletedTenants?.suspend(tenant, requestedAtMs);
       return reply.code(200).send();
     },
   );
 
-  app.get("/compactor/delete_tenant_status", options, async ({ tenant }) => ({
-    tenant_id: tenant,
-    blocks_deleted: (await listTenant(bucket, tenant)).blocks.size === 0,
-  }));
+  app.get("/compactor/delete_tenant_status", options, async ({ tenant }) => {
+    const mark = await readTenantDeletion(bucket, tenant);
+    // During the delay, ingesters keep their samples and may still upload them.
+    const isKept = mark === "unreadable" || (mark !== undefined && mark.finishedAtMs === undefined);
+    const isGone = !isKept && (await listTenant(bucket, tenant)).blocks.size === 0;
+    return { tenant_id: tenant, blocks_deleted: isGone };
+  });
 }
 
 /** A mark that is dated too early would lose its delay. */

@@ -282,6 +282,8 @@ export class Ingester implements LocalIngester {
   }
 
   async #push(tenant: string, sent: SeriesBatch | Uint8Array): Promise<PushResponse> {
+    const { deletedTenants } = this.#deps;
+    if (deletedTenants?.isSuspended(tenant)) await mustNotBeDeleting(tenant, deletedTenants);
     let rows = sent instanceof Uint8Array ? frameRows(sent) : batchRows(sent);
     this.#askLog(rows.size);
     const sizeBytes = this.#admission.enter(rows.size);
@@ -318,10 +320,8 @@ export class Ingester implements LocalIngester {
     if (this.#tenants.get(name) !== undefined) await this.#removeDeleted();
     const tenant = await this.#tenants.openForPush(name);
     if (this.#tenants.getLive(name) !== tenant) {
-      throw new OpError(
-        "unavailable",
-        `the earlier data of tenant ${name} is being removed; retry`,
-      );
+      const text = `the earlier data of tenant ${name} is being removed; retry`;
+      throw new OpError("unavailable", text);
     }
     let labelsFollow = false;
     try {
@@ -424,7 +424,7 @@ export class Ingester implements LocalIngester {
   // -------------------------------------------------------------------------------------------- read
 
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
-    const open = this.#tenantToRead(tenant);
+    const open = await this.#tenantToRead(tenant);
     const set = open
       ? await this.#turns.within(tenant, request, (own) => selectFrom(open, own))
       : emptySeriesSet();
@@ -433,26 +433,25 @@ export class Ingester implements LocalIngester {
   }
 
   async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {
-    const open = this.#tenantToRead(tenant);
-    return open
-      ? await this.#turns.within(tenant, request, (own) => labelNamesFrom(open, own))
-      : [];
+    const open = await this.#tenantToRead(tenant);
+    if (open === undefined) return [];
+    return await this.#turns.within(tenant, request, (own) => labelNamesFrom(open, own));
   }
 
   async labelValues(tenant: string, name: string, request: LabelsRequest): Promise<string[]> {
-    const open = this.#tenantToRead(tenant);
+    const open = await this.#tenantToRead(tenant);
     if (open === undefined) return [];
     return await this.#turns.within(tenant, request, (own) => labelValuesFrom(open, name, own));
   }
 
   async series(tenant: string, request: SeriesRequest): Promise<EncodedSeriesSet> {
-    const open = this.#tenantToRead(tenant);
+    const open = await this.#tenantToRead(tenant);
     if (open === undefined) return emptySeriesSet();
     return await this.#turns.within(tenant, request, (own) => seriesFrom(open, own));
   }
 
   async labelStatistics(tenant: string, request: LabelStatisticsRequest): Promise<LabelStatistics> {
-    const open = this.#tenantToRead(tenant);
+    const open = await this.#tenantToRead(tenant);
     if (open === undefined) return NO_STATISTICS;
     // The caller's share is for merging: it has no budget and cannot be cancelled.
     const scan = { ...request, share: undefined };
@@ -485,10 +484,11 @@ export class Ingester implements LocalIngester {
     return this.#turns.shareOf("", undefined).run(mapInSteps(this.#tenants.allLive(), viewOf));
   }
 
-  #tenantToRead(tenant: string): Tenant | undefined {
+  async #tenantToRead(tenant: string): Promise<Tenant | undefined> {
+    const isHidden = await this.#deps.deletedTenants?.isHidden(tenant);
     this.#mustRead();
     this.#deps.metrics.queries.inc();
-    return this.#tenants.getLive(tenant);
+    return isHidden ? undefined : this.#tenants.getLive(tenant);
   }
 
   /** Reads go on while the ingester shuts down. */

@@ -1,4 +1,4 @@
-/** While a tenant's deletion mark is in the bucket the compactor deletes whatever is uploaded, so the ingester keeps nothing of it. */
+/** A suspended tenant takes no pushes. Once it is being erased, the compactor deletes whatever is uploaded, so the ingester keeps nothing of it. */
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
@@ -23,9 +23,9 @@ export async function expireMarked(tenants: Tenants, deleted: DeletedTenants): P
   for (const tenant of tenants.allLive()) {
     const deletedAtMs = deleted.deletedAtMs(tenant.name);
     if (deletedAtMs === undefined) continue;
-    const isDeleting = await deleted.tryIsDeleting(tenant.name);
-    if (isDeleting) expire(tenant);
-    else if (isDeleting === false) await tenants.date(tenant, deletedAtMs);
+    const isErasing = await deleted.tryIsErasing(tenant.name);
+    if (isErasing) expire(tenant);
+    else if (isErasing === false) await tenants.date(tenant, deletedAtMs);
   }
 }
 
@@ -52,5 +52,5 @@ export async function isAfterDeletion(
   deleted: DeletedTenants | undefined,
 ): Promise<boolean> {
   if (writtenAtMs <= (deleted?.deletedAtMs(name) ?? Infinity) + NOTICE_MS) return false;
-  return !(await deleted?.tryIsDeleting(name));
+  return !(await deleted?.tryIsErasing(name));
 }

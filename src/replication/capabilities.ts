@@ -40,6 +40,8 @@ export const CAPABILITIES = [
   "sidecars",
   // Accepts frames with start timestamps, in pushes and in reads of last samples.
   "starts",
+  // Hides a deleted tenant without erasing it, until its deletion delay is over.
+  "suspend",
 ] as const;
 
 export type Capability = (typeof CAPABILITIES)[number];

@@ -9,7 +9,10 @@ import type { RuleSource, TenantRules } from "./store/source.ts";
 
 export interface CatalogDependencies {
   readonly source: RuleSource;
-  readonly deletedTenants: Pick<DeletedTenants, "isDeleting" | "onRefresh">;
+  readonly deletedTenants: Pick<
+    DeletedTenants,
+    "isDeleting" | "isSuspended" | "tryIsErasing" | "onRefresh"
+  >;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: TenantMetrics;
@@ -32,6 +35,8 @@ export class Catalog {
   readonly #waiting = new Map<string, Promise<void>>();
   readonly #stopped = new AbortController();
   readonly #tenants = new Map<string, TenantRules>();
+  /** Deleted tenants whose rules are kept for a restore. */
+  readonly #suspended = new Set<string>();
   readonly #reloadedMs = new Map<string, number>();
   #isReloadWaiting = false;
   #isRequestWaiting = false;
@@ -75,7 +80,7 @@ export class Catalog {
   /** Resolves after the first attempt. */
   async start(): Promise<void> {
     const { clock, deletedTenants } = this.#deps;
-    deletedTenants.onRefresh(async () => void this.#dropDeleted());
+    deletedTenants.onRefresh(async () => void this.#followDeletions());
     await this.#poll("initial");
     if (this.#stopped.signal.aborted) return;
     this.#timer = every(clock, this.#pollIntervalMs, () => this.#poll("periodic"));
@@ -173,15 +178,21 @@ export class Catalog {
       this.#reloadedMs.set(tenant, this.#deps.clock.nowMs());
   }
 
-  async #dropDeleted(): Promise<void> {
+  async #followDeletions(): Promise<void> {
     for (const tenant of this.#tenants.keys()) {
       if (await this.#isDeleting(tenant)) await this.refresh(tenant);
     }
+    for (const tenant of [...this.#suspended]) {
+      const isErasing = await this.#deps.deletedTenants.tryIsErasing(tenant);
+      if (isErasing || !(await this.#isDeleting(tenant))) await this.refresh(tenant);
+    }
   }
 
-  /** If the bucket cannot tell, the rules stay. */
+  /** If the bucket cannot tell, what was known last holds. */
   #isDeleting(tenant: string): Promise<boolean> {
-    return this.#deps.deletedTenants.isDeleting(tenant).catch(() => false);
+    const { deletedTenants } = this.#deps;
+    const wasDeleting = this.#suspended.has(tenant) || deletedTenants.isSuspended(tenant);
+    return deletedTenants.isDeleting(tenant).catch(() => wasDeleting);
   }
 
   async #take(tenant: string, rules: TenantRules | undefined): Promise<void> {
@@ -189,8 +200,12 @@ export class Catalog {
     const before = this.#tenants.get(tenant);
     if (rules === undefined || rules.groups.length + rules.problems.length === 0) {
       this.#tenants.delete(tenant);
+      this.#suspended.delete(tenant);
     } else if (await this.#isDeleting(tenant)) {
       this.#tenants.delete(tenant);
+      if (!(await this.#deps.deletedTenants.tryIsErasing(tenant)))
+        return void this.#suspended.add(tenant);
+      const wasKnown = this.#suspended.delete(tenant) || before !== undefined;
       const groups = await this.#remove(tenant).catch((err: unknown) => {
         // Rule storage may be read-only, which must not fail the load of other tenants.
         logger.warn(
@@ -201,9 +216,10 @@ export class Catalog {
       });
       if (groups !== undefined)
         logger.info({ tenant, groups }, "rules of a deleted tenant deleted");
-      if (groups !== undefined || before !== undefined) await onTenantDeleted(tenant);
+      if (groups !== undefined || wasKnown) await onTenantDeleted(tenant);
     } else {
       this.#tenants.set(tenant, rules);
+      this.#suspended.delete(tenant);
       const known = new Set(before?.problems.map(({ message }) => message));
       for (const { message } of rules.problems.filter((one) => !known.has(one.message))) {
         logger.warn(

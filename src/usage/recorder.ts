@@ -38,7 +38,10 @@ const JUMP_MS = 10 * 60_000;
 
 export interface UsageRecorderDependencies {
   readonly bucket: Bucket;
-  readonly deletedTenants: Pick<DeletedTenants, "deletedAtMs" | "isDeleting" | "isCurrent">;
+  readonly deletedTenants: Pick<
+    DeletedTenants,
+    "deletedAtMs" | "isErasing" | "isHidden" | "isCurrent"
+  >;
   /** The name of this process among the members. */
   readonly name: () => string;
   /** The other live members that serve queries or rules. */
@@ -135,11 +138,13 @@ export class UsageRecorder {
     const stored = await readStored(bucket, usageFile(tenant), RECORD_SCHEMA, signal);
     const nowMs = this.#timeOf(clock.monotonicMs());
     const record = decodeRecord(stored, this.#deletedAtMs(tenant), nowMs);
+    const isHidden = await this.#deps.deletedTenants.isHidden(tenant);
+    const uses: KnownUses["uses"] = isHidden ? new Map() : record.uses;
     if (roster.kind !== "valid" || this.#heartbeatMs === -Infinity) {
       const wallMs = clock.nowMs();
       const doubts = ["recording has not started: the bucket cannot be written"];
       const times = { nowMs: wallMs, startedMs: wallMs, untilMs: wallMs };
-      return { uses: record.uses, ...times, gap: undefined, doubts };
+      return { uses, ...times, gap: undefined, doubts };
     }
     const own = this.#recent.of(tenant);
     for (const [key, use] of own?.uses ?? []) addUse(record, key, this.#onBucketClock(use));
@@ -148,7 +153,7 @@ export class UsageRecorder {
     const { untilMs, doubts } = viewOf(roster.value, this.#run, peers(), nowMs);
     const reason = "the tenant's record was full, corrupt, deleted or not yet created";
     return {
-      uses: record.uses,
+      uses,
       nowMs,
       startedMs,
       gap:
@@ -257,7 +262,7 @@ export class UsageRecorder {
       ([key, recent]) => ({ key, recent, seenMs: recent.atMs, use: this.#onBucketClock(recent) }),
     );
     if (unsaved.length === 0 && lost === undefined) return;
-    if (await deletedTenants.isDeleting(tenant)) return this.#recent.forget(tenant);
+    if (await deletedTenants.isErasing(tenant)) return this.#recent.forget(tenant);
     const lostMs = lost === undefined ? 0 : this.#timeOf(lost.atMs);
     const { signal } = this.#stopped;
     const isWritten = await updateStored(

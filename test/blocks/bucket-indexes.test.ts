@@ -283,7 +283,7 @@ test("no request after a tenant's restore gets the empty index of its deletion",
     clock,
     logger: new MemoryLogger(),
     registry: new Registry(),
-    deletedTenants: { deletedAtMs: () => 1, isDeleting: async () => isDeleting },
+    deletedTenants: { markedAtMs: () => 1, isDeleting: async () => isDeleting },
   });
   const count = async (): Promise<number> => (await indexes.get("t")).blocks.length;
   assert.equal(await count(), 0);
@@ -305,7 +305,7 @@ test("a block that no index lists yet is found after its tenant's restore", asyn
     logger: new MemoryLogger(),
     registry: new Registry(),
     changes: () => "a@1",
-    deletedTenants: { deletedAtMs: () => 1, isDeleting: async () => isDeleting },
+    deletedTenants: { markedAtMs: () => 1, isDeleting: async () => isDeleting },
   });
   assert.equal((await indexes.get("t")).blocks.length, 0);
   isDeleting = false;

@@ -169,7 +169,7 @@ test("a tenant deletion is dated by the bucket's clock", async () => {
   const headers = { "x-scope-orgid": TENANT };
   await ahead.app.inject({ method: "POST", url: "/compactor/delete_tenant", headers });
   await ahead.app.close();
-  assert.equal(deletedTenants.deletedAtMs(TENANT), START_MS);
+  assert.equal(deletedTenants.markedAtMs(TENANT), START_MS);
 });
 
 test("a deleted tenant leaves nothing behind", async () => {

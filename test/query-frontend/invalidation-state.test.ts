@@ -46,7 +46,8 @@ class Frontend {
       },
       deletions: { of: async () => this.deletions },
       deletedTenants: {
-        deletedAtMs: (name) => (name === "b" ? this.tenantDeletedAtMs : undefined),
+        isSuspended: () => false,
+        markedAtMs: (name) => (name === "b" ? this.tenantDeletedAtMs : undefined),
       },
       limits: {
         forTenant: () => ({ ...defaultConfig().limits, compactorRetentionRawMs: this.retentionMs }),

@@ -2,10 +2,12 @@
  * The only code that marks or deletes in the bucket (test/structure/bucket-deletes.ts). It decides nothing: it checks that the mark
  * which an action was planned from is still there, touches only objects of our layout, and logs what it did and why.
  */
+
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import { filesId, foldersWithBlock, listBlockFiles } from "../../blocks/block-listing.ts";
 import { readBucketTimeMs } from "../../blocks/bucket-time.ts";
+import type { DeletedTenants } from "../../blocks/deleted-tenants.ts";
 import { encodeDeletionMark, readDeletionMark } from "../../blocks/deletion-mark.ts";
 import { changeDeletions, finishDeletions } from "../../blocks/deletions/deletions-store.ts";
 import {
@@ -38,6 +40,7 @@ export interface ExecutorDependencies {
   readonly bucket: Bucket;
   readonly clock: Pick<Clock, "nowMs">;
   readonly logger: Logger;
+  readonly deletedTenants?: Pick<DeletedTenants, "erase">;
   readonly metrics?: Pick<
     CompactorMetrics,
     "markedForDeletion" | "blocksRestored" | "blocksCleaned"
@@ -219,6 +222,7 @@ export class Executor {
       case "purge-tenant":
         // From here on the tenant cannot be restored.
         if (!(await noteProgress(action.blocks.length > 0))) return false;
+        await this.#deps.deletedTenants?.erase(tenant, requestedAtMs, clock.nowMs());
         // The index goes first: queries do not look for blocks that are about to go.
         await this.#deleteTenantFiles(tenant);
         // A block cannot be listed until these are gone.

@@ -28,7 +28,8 @@ export function planTenantDeletion(
   const isPurged = finishedAtMs !== undefined && mark.isPurging !== true;
   const isOver = isPurged && blocks.length === 0;
   let delayMs = isOver ? options.tenantCleanupDelayMs : 0;
-  if (mark.isPurging !== true && blocks.length > 0) delayMs = options.deletionDelayMs;
+  // A tenant without blocks has its delay too: ingesters and rulers have the rest.
+  if (mark.isPurging !== true && !isOver) delayMs = options.deletionDelayMs;
   const isAhead = times.doubt === undefined && isOfTheFuture({ timeMs: 0, modifiedMs }, times);
   const isBackdated = times.doubt === undefined && mark.isBackdated === true;
   // Blocks from after a purge have had no delay. The mark may be an old one from a backup, and the tenant ID reused.

@@ -38,7 +38,7 @@ export const compactorOptions = {
   deletionDelayMs: duration({
     yaml: "compactor.deletion_delay",
     default: "12h",
-    doc: "Delay before a marked block, or the blocks of a deleted tenant, are deleted from the bucket. Until then they can be restored.",
+    doc: "Delay before a marked block, or all data of a deleted tenant, is erased. Until then it can be restored.",
   }),
   retentionChangeDeletionDelayMs: duration({
     yaml: "compactor.retention_change_deletion_delay",

@@ -162,7 +162,7 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
   // ------------------------------------------------------------------------------------------- write
 
   async push(tenant: string, message: Uint8Array): Promise<readonly RejectedMetadata[]> {
-    if (this.#live(tenant) === undefined) {
+    if (this.#live(tenant) === undefined || this.#deps.deletedTenants?.isSuspended(tenant)) {
       await mustNotBeDeleting(tenant, this.#deps.deletedTenants);
     }
     const log = this.#mustRun();
@@ -242,6 +242,7 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
 
   async exemplars(tenant: string, request: ExemplarsRequest): Promise<Uint8Array> {
     this.#mustRun();
+    if (await this.#deps.deletedTenants?.isHidden(tenant)) return new Uint8Array(0);
     return await this.#turns.shareOf(tenant, request.signal).run(this.#exemplars(tenant, request));
   }
 
@@ -257,6 +258,7 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
 
   async metadata(tenant: string, { metric, signal }: MetadataRequest): Promise<Uint8Array> {
     this.#mustRun();
+    if (await this.#deps.deletedTenants?.isHidden(tenant)) return new Uint8Array(0);
     return await this.#turns.shareOf(tenant, signal).run(this.#metadata(tenant, metric));
   }
 
@@ -296,10 +298,10 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
     const { deletedTenants, clock } = this.#deps;
     if (page.records.length === 0) return;
     const isDeleted = (): boolean => page.createdAtMs <= (deletedTenants?.deletedAtMs(name) ?? -1);
-    const isDeleting = await deletedTenants?.isDeleting(name);
+    const isErasing = await deletedTenants?.isErasing(name);
     if (isDeleted()) return;
     // The peer drops these within seconds.
-    if (isDeleting) {
+    if (isErasing) {
       throw new OpError("unavailable", `a peer still has tenant ${name}, which is being deleted`);
     }
     const log = this.#mustRun();
@@ -385,8 +387,8 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
     for (const name of [...this.#tenants.keys()]) {
       const tenant = this.#live(name);
       if (tenant === undefined || deletedTenants?.deletedAtMs(name) === undefined) continue;
-      const isDeleting = await deletedTenants.tryIsDeleting(name);
-      if (isDeleting && this.#tenants.get(name) === tenant) this.#remove(tenant);
+      const isErasing = await deletedTenants.tryIsErasing(name);
+      if (isErasing && this.#tenants.get(name) === tenant) this.#remove(tenant);
     }
     if (this.#mustPurge) void this.maintain();
   }

@@ -3,6 +3,7 @@
  * of a result's time range. A result is stored only under the state that it was computed from, and
  * served only while that state holds, so it does not matter which changes came and went meanwhile.
  */
+
 import { createHash } from "node:crypto";
 import { minOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -10,6 +11,7 @@ import { SharedRounds } from "../../base/shared-rounds.ts";
 import { sparseLru } from "../../base/sparse-lru.ts";
 import { blockFacts, overlaps } from "../../blocks/block-facts.ts";
 import type { BucketIndex } from "../../blocks/bucket-index.ts";
+import type { DeletedTenants } from "../../blocks/deleted-tenants.ts";
 import type { KnownState } from "../../blocks/deletions/known-deletions.ts";
 import { blocksDigest, isOwnView, type TenantView } from "../../blocks/views.ts";
 import type { Limits } from "../../model/limits.ts";
@@ -40,7 +42,7 @@ export interface InvalidationSourceDependencies {
   readonly deletions: {
     of(tenant: string): Promise<Omit<KnownState, "cuts"> & Partial<KnownState>>;
   };
-  readonly deletedTenants?: { deletedAtMs(tenant: string): number | undefined };
+  readonly deletedTenants?: Pick<DeletedTenants, "markedAtMs" | "isSuspended">;
   /** Whether a query from this time on warns of samples that the ring knows to be out of reach. */
   readonly warnsFrom?: (tenant: string, minTimeMs: number) => boolean;
   /** Whether other processes serve reads. */
@@ -115,7 +117,9 @@ export class InvalidationSource {
       deletions.of(tenant),
     ]);
     if (index === undefined || warning !== undefined) return undefined;
-    const deletedAtMs = deletedTenants?.deletedAtMs(tenant);
+    // A restore changes the results, and nothing that they are cached by.
+    if (deletedTenants?.isSuspended(tenant)) return undefined;
+    const deletedAtMs = deletedTenants?.markedAtMs(tenant);
     const isJustDeleted = deletedAtMs !== undefined && this.#isNewDeletion(tenant, deletedAtMs);
     const { facts, removed } = blockFacts(index);
     const nowMs = clock.nowMs();

@@ -94,8 +94,8 @@ export class CopyStore {
     const deletedAtMs = deletedTenants.deletedAtMs(tenant);
     const live = copies.filter(({ createdAtMs }) => createdAtMs > (deletedAtMs ?? -1));
     if (live.length === 0) return unsure;
-    // The peer drops these within seconds, unless the deletion is taken back first.
-    if (await deletedTenants.isDeleting(tenant)) {
+    // The peer drops these within seconds.
+    if (await deletedTenants.isErasing(tenant)) {
       throw new OpError("unavailable", `a peer still has tenant ${tenant}, which is being deleted`);
     }
     // Before the read: a deletion that finishes later applies only to blocks with an earlier time.

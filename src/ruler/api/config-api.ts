@@ -18,7 +18,7 @@ export interface ConfigApiDependencies {
   readonly source: RuleSource;
   readonly parser: Pick<RuleParser, "group">;
   readonly limits: LimitsSource;
-  readonly deletedTenants: Pick<DeletedTenants, "isDeleting" | "refresh">;
+  readonly deletedTenants: Pick<DeletedTenants, "isDeleting" | "isHidden" | "refresh">;
   /** Throws if other rulers might not see a change. */
   readonly beforeChange?: () => Promise<void>;
   /** Tells the rulers. Never rejects. */
@@ -50,7 +50,10 @@ export class ConfigApi implements RuleConfigService {
   }
 
   async #get(tenant: string, { namespace, group }: ConfigRequest): Promise<ConfigResponse> {
-    const rules = await this.#deps.source.load(tenant, NEVER_ABORTED);
+    const { source, deletedTenants } = this.#deps;
+    const rules: TenantRules = (await deletedTenants.isHidden(tenant))
+      ? { groups: [], problems: [] }
+      : await source.load(tenant, NEVER_ABORTED);
     const groups = rules.groups.filter((one) => (namespace ?? one.namespace) === one.namespace);
     const found = groups.find(({ name }) => name === group);
     if (found === undefined) this.#checkComplete(rules, namespace);
@@ -78,8 +81,10 @@ export class ConfigApi implements RuleConfigService {
   }
 
   async #all(): Promise<ReadonlyMap<string, TenantRules>> {
-    const { source } = this.#deps;
-    return source.lastPoll ?? (await source.loadAll(NEVER_ABORTED));
+    const { source, deletedTenants } = this.#deps;
+    const all = new Map(source.lastPoll ?? (await source.loadAll(NEVER_ABORTED)));
+    for (const tenant of all.keys()) if (await deletedTenants.isHidden(tenant)) all.delete(tenant);
+    return all;
   }
 
   async tenants(): Promise<string[]> {
@@ -129,8 +134,9 @@ export class ConfigApi implements RuleConfigService {
   async #remove(tenant: string, request: ConfigRequest): Promise<ConfigResponse> {
     const { group } = request;
     const namespace = this.#namespaceToChange(tenant, request);
-    if ((await this.#change(tenant, (writer) => writer.remove(tenant, namespace, group))) > 0)
-      return {};
+    const remove = (writer: RuleWriter): Promise<number> => writer.remove(tenant, namespace, group);
+    const isHidden = await this.#deps.deletedTenants.isHidden(tenant);
+    if (!isHidden && (await this.#change(tenant, remove)) > 0) return {};
     const what = group === undefined ? "group namespace" : "group";
     throw new OpError("rule-group-not-found", `${what} does not exist`);
   }

@@ -2,6 +2,7 @@
 
 import { listTenant } from "../../../blocks/block-listing.ts";
 import type { EmptiedBlock } from "../../../blocks/bucket-index.ts";
+import { wasErased } from "../../../blocks/deleted-tenants.ts";
 import { losesSamples } from "../../../blocks/deletion-mark.ts";
 import { changeDeletions, readDeletionHistory } from "../../../blocks/deletions/deletions-store.ts";
 import { META_FILE } from "../../../blocks/layout.ts";
@@ -58,15 +59,20 @@ export async function restore(
       );
     }
     if (gone.length > 0) return refuse(`${tenant}: unmarked, but ${gone.length} blocks are gone`);
+    const isErased = await wasErased(storage.bucket, tenant, requestedAtMs || undefined);
+    if (isErased) {
+      err(
+        `${tenant}: its rule groups, exemplars, metadata and the samples that only ingesters had are gone: the delay was over once, or a member of 0.4.0 took part in the deletion`,
+      );
+    }
     if (brokenKeys.length > 0) {
       for (const key of brokenKeys) err(brokenLinkText(key));
       return refuse(
-        `${tenant}: unmarked, but queries cannot read the blocks behind these links until their targets are back; samples that only ingesters had are gone`,
+        `${tenant}: unmarked, but queries cannot read the blocks behind these links until their targets are back`,
       );
     }
-    out(
-      `${tenant}: restored with ${found.blocks.length} blocks; samples that only ingesters had are gone`,
-    );
+    if (isErased) return refuse(`${tenant}: unmarked, but only its ${left.size} blocks are back`);
+    out(`${tenant}: restored with ${found.blocks.length} blocks`);
     return EXIT.ok;
   }
   // A cleanup forgets these as soon as the request is abandoned.
