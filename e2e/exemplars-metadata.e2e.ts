@@ -182,7 +182,7 @@ test("one process responds as Prometheus does, also after kill -9 and a flush", 
       post,
     );
     assert.equal(deletion.status, 204, deletion.body);
-    assert.deepEqual(await stored(muninn, "c"), [["e"], ["d", "e"]]);
+    assert.deepEqual(await stored(muninn, "c"), [["e"], ["e"]]);
     assertOk(await muninn.request("/compactor/delete_tenant", post));
     assert.deepEqual(await stored(muninn, "b|c"), [["c"], ["c"]]);
   });

@@ -66,7 +66,7 @@ describe("retention and deletion", { concurrency: 2 }, () => {
     await untilAges(muninn, [4, 3]);
   });
 
-  test("series with a label are hidden, but listed while an ingester has them", async () => {
+  test("series with a label are hidden, and no longer listed", async () => {
     await using site = await ManualSite.create();
     await using muninn = await site.start(["-admin-api.enabled=true"]);
     await site.push(muninn, 0.02);
@@ -78,7 +78,7 @@ describe("retention and deletion", { concurrency: 2 }, () => {
     const paths = ["labels", "label/email/values", "series?match[]=m", "cardinality/label_names"];
     for (const path of paths) {
       const { body } = await muninn.request(`/prometheus/api/v1/${path}`, { tenant: "team-a" });
-      assert.match(body, /"(email|private)"/, path);
+      assert.doesNotMatch(body, /"(email|private)"|"error"/, path);
     }
   });
 

@@ -34,7 +34,7 @@ export class CardinalityCache {
     this.#store = store;
   }
 
-  /** Identical concurrent requests are coalesced. `about` names the endpoint. */
+  /** Identical concurrent requests are coalesced. `about` names the endpoint and the state of the deletions. */
   async get(
     call: Call,
     about: string,

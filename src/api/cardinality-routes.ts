@@ -44,7 +44,8 @@ export function cardinalityRoutes(
       const limits = deps.limits.forTenant(call.tenant);
       checkEnabled(call.tenant, limits);
       const ttlMs = limits.resultsCacheTtlForCardinalityQueryMs;
-      return await cache.get(call, name, ttlMs, (shared) => compute(shared, limits));
+      const about = `${name} ${await deps.statistics.deletionsVersion(call.tenant)}`;
+      return await cache.get(call, about, ttlMs, (shared) => compute(shared, limits));
     },
   });
   return [

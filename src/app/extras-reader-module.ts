@@ -1,10 +1,12 @@
 /** Reads exemplars and metadata from ingesters and sidecars. */
+
 import { DeletedExemplars } from "../querier/sources/extras/deleted-exemplars.ts";
 import { ExtrasReader } from "../querier/sources/extras/extras-reader.ts";
 import type { ExtrasSource } from "../querier/sources/extras/extras-source.ts";
 import { fromIngesters, lossWarnings } from "../querier/sources/extras/from-ingesters.ts";
 import { fromSidecars } from "../querier/sources/extras/from-sidecars.ts";
 import { ringLookBackMs } from "../querier/sources/ingesters/complete-since.ts";
+import { WithSidecars } from "../querier/sources/sidecars/with-sidecars.ts";
 import { exemplarLosses } from "../replication/losses.ts";
 import { moduleOf } from "./module.ts";
 import type { Parts } from "./parts.ts";
@@ -21,6 +23,8 @@ export const extrasReaderModule = module(
     "cluster",
     "rings",
     "rpc",
+    "bucketIndexes",
+    "ingesterReads",
     "queriers",
     "sidecarReads",
     "extrasClients",
@@ -72,10 +76,19 @@ export const extrasReaderModule = module(
           : extrasClients.sidecarFor(member),
     });
     const bucket = parts.bucket.bucketFor("querier");
+    const stored = new WithSidecars({
+      ...parts.sidecarReads,
+      others: parts.ingesterReads,
+      deletedTenants: parts.deletedTenants,
+      indexes: parts.bucketIndexes,
+      clock,
+    });
+    const { querier } = parts.queriers;
     return {
       part: new ExtrasReader({
         sources: [ingesters, sidecars],
         deleted: new DeletedExemplars({ deletions: parts.deletions, bucket, clock }),
+        deletedMetrics: { deletions: parts.deletions, stored, querier, clock },
         deletedTenants: parts.deletedTenants,
         deletions: parts.deletions,
         metadataRetentionMs: config.ingester.metadataRetainPeriodMs,

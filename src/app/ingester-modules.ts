@@ -1,10 +1,12 @@
 /** The ingester, and what only a process with one has. */
+
 import { instanceId, volumeFiles } from "../cluster/ring-names.ts";
 import { instanceAddress } from "../cluster/rings.ts";
 import { Ingester } from "../ingester/ingester.ts";
 import { registerLifecycleRoutes } from "../ingester/lifecycle-routes.ts";
 import { Lifecycler } from "../ingester/lifecycler.ts";
 import { ingesterMetrics, shippingMetrics } from "../ingester/metrics.ts";
+import { keptSinceMs } from "../model/retention.ts";
 import { headChunkMetrics } from "../tsdb/head-chunks/metrics.ts";
 import { walMetrics } from "../tsdb/wal/metrics.ts";
 import { extrasStoreModule } from "./extras-store-module.ts";
@@ -15,7 +17,7 @@ import type { Parts } from "./parts.ts";
 import { repairModule } from "./repair-module.ts";
 import { replayText } from "./replay-text.ts";
 import { localMetricLimit, localSeriesMax, tenantViews } from "./ring-shares.ts";
-import { bucketRecords, isFlushed, keptSinceMs, statePublisher } from "./state-publisher.ts";
+import { bucketRecords, isFlushed, statePublisher } from "./state-publisher.ts";
 
 const module = moduleOf<Parts>();
 
@@ -74,7 +76,7 @@ export const ingesterModules: readonly Module<Parts>[] = [
             coverage.noteUpload(tenant, meta);
             records.noteUpload();
           },
-          keptSinceMs: (tenant) => keptSinceMs(limits.forTenant(tenant), machine.clock.nowMs()),
+          keptSinceMs: (tenant) => keptSinceMs(limits, tenant, machine.clock.nowMs()),
           metrics: shippingMetrics(registry, () => part.oldestUnshippedMs),
         },
       });

@@ -147,7 +147,11 @@ export const queryModules: readonly Module<Parts>[] = [
         clock: machine.clock,
       });
       const part = new QuerierComponent(querierOptions(config), {
-        sources: [new WithoutDeleted(withSidecars, deletions)],
+        sources: [
+          new WithoutDeleted(withSidecars, deletions, (tenant) =>
+            withSidecars.inexactSinceMs(tenant),
+          ),
+        ],
         turns: machine.turns,
         openPool: machine.openQueryPool,
         limits,
@@ -301,9 +305,7 @@ function ringStatistics(
   { rings, rpc, limits, deletions }: Pick<Parts, "rings" | "rpc" | "limits" | "deletions">,
   { clock }: Pick<Machine, "clock">,
 ): RingStatistics {
-  return new RingStatistics(statisticsRing(rings, limits, clock), rpc.ingesterFor, (tenant) =>
-    deletions.tenantWarnings(tenant),
-  );
+  return new RingStatistics(statisticsRing(rings, limits, clock), rpc.ingesterFor, deletions);
 }
 
 /** What a quorum read does not tell: a member may have the wrong bucket, and a single process reads its ingester directly. */

@@ -11,7 +11,8 @@ import { blocksNotIn } from "../blocks/upload-proof.ts";
 import type { Rings } from "../cluster/rings.ts";
 import { inside } from "../config/defaults.ts";
 import type { Ingester } from "../ingester/ingester.ts";
-import type { Limits, LimitsSource } from "../model/limits.ts";
+import type { LimitsSource } from "../model/limits.ts";
+import { keptSinceMs } from "../model/retention.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { FileBucket } from "../objstore/file-bucket.ts";
 import { prefixed } from "../objstore/prefixed.ts";
@@ -121,7 +122,7 @@ export function bucketRecords(
       await records.refresh();
       return records.isCurrent;
     },
-    keptSinceMs: (tenant) => keptSinceMs(limits.forTenant(tenant), clock.nowMs()),
+    keptSinceMs: (tenant) => keptSinceMs(limits, tenant, clock.nowMs()),
   });
   return { records, coverage };
 }
@@ -136,13 +137,6 @@ function oldestUnuploadedMs(
     return [head.stats, ...unshipped].map(({ minTimeMs = Infinity }) => minTimeMs - aheadMs);
   });
   return minOf(timesMs);
-}
-
-/** The start of a tenant's longest retention in the bucket. */
-export function keptSinceMs(limits: Limits, nowMs: number): number {
-  const ofSeries = limits.compactorSeriesRetention.map(({ periodMs }) => periodMs);
-  const periodsMs = [limits.compactorBlocksRetentionPeriodMs, ...ofSeries];
-  return nowMs - maxOf(periodsMs.map((periodMs) => periodMs || Infinity));
 }
 
 /** Whether the bucket has every sample of this ingester. */

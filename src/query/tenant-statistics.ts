@@ -9,6 +9,8 @@ export type WithWarnings<Figures> = Figures & { readonly warnings: readonly stri
 
 /** A tenant's statistics from the ingesters, counting replicas once. */
 export interface TenantStatistics {
+  /** Figures from before this has changed may show deleted series. */
+  deletionsVersion(tenant: string): Promise<string>;
   userStats(tenant: string, signal: AbortSignal): Promise<WithWarnings<UserStats>>;
   labelStatistics(
     tenant: string,

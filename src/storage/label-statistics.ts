@@ -9,6 +9,13 @@ export const ACTIVE_SERIES_IDLE_MS = 20 * 60_000;
 /** Label values that are merged without a pause. */
 const STEP_VALUES = 2048;
 
+/** One selector of a pending deletion. The times are inclusive. */
+export interface DeletedSeries {
+  readonly matchers: readonly Matcher[];
+  readonly minTimeMs: number;
+  readonly maxTimeMs: number;
+}
+
 export interface LabelStatisticsRequest {
   /** All must hold; empty: all series. */
   readonly matchers: readonly Matcher[];
@@ -16,6 +23,8 @@ export interface LabelStatisticsRequest {
   readonly names: readonly string[];
   /** Only series with a sample since then. */
   readonly activeSinceMs?: number | undefined;
+  /** A series that these leave no sample does not count. */
+  readonly deleted?: readonly DeletedSeries[] | undefined;
   /** Values of a label that are told, the most frequent first; 0: all. */
   readonly valuesMax: number;
   /** Of the values told. More is an error; 0: any size. */

@@ -71,8 +71,6 @@ type Outcome<Answer> =
   | { readonly kind: "missing" };
 
 const WAITING_MAX = 10_000;
-/** As in Prometheus, label names and values include those of deleted series until the block is rewritten. */
-const LABELS = { appliesTombstones: false };
 
 export class StoreGateway implements StoreGatewayClient {
   readonly #options: StoreGatewayOptions;
@@ -158,7 +156,6 @@ export class StoreGateway implements StoreGatewayClient {
     return await this.#answer<LabelsRequest, string[]>(tenant, request, {
       read: (block, own) => block.labelNames(own),
       merge: mergeTexts,
-      use: LABELS,
     });
   }
 
@@ -170,7 +167,6 @@ export class StoreGateway implements StoreGatewayClient {
     return await this.#answer<LabelsRequest, string[]>(tenant, request, {
       read: (block, own) => block.labelValues(name, own),
       merge: mergeTexts,
-      use: LABELS,
     });
   }
 
@@ -190,12 +186,11 @@ export class StoreGateway implements StoreGatewayClient {
     how: {
       readonly read: (block: SeriesStore, request: Request) => Promise<Answer>;
       readonly merge: (answers: readonly Answer[], request: Request) => Promise<Answer>;
-      readonly use?: typeof LABELS;
     },
   ): Promise<BlocksResponse<Answer>> {
     return this.#turns.within(tenant, request, async (own) => {
       const read = (block: SeriesStore): Promise<Answer> => how.read(block, own);
-      const { answers, ...found } = await this.#read(tenant, own, read, how.use);
+      const { answers, ...found } = await this.#read(tenant, own, read);
       const startMs = this.#deps.clock.monotonicMs();
       const answer = await how.merge(answers, own);
       this.#observeStage("merge", startMs);
@@ -207,7 +202,6 @@ export class StoreGateway implements StoreGatewayClient {
     tenant: string,
     { blocks, versions, signal }: RequestedBlocks & { readonly signal?: AbortSignal | undefined },
     read: (block: SeriesStore) => Promise<Answer>,
-    { appliesTombstones } = { appliesTombstones: true },
   ): Promise<Found<Answer>> {
     const leave = await this.#enter(tenant, signal);
     const startMs = this.#deps.clock.monotonicMs();
@@ -216,12 +210,7 @@ export class StoreGateway implements StoreGatewayClient {
       const ids = this.#tombstoneIdsOf(tenant);
       const outcomes = await mapConcurrently(blocks, this.#options.blocksAtOnceMax, (ulid) => {
         signal?.throwIfAborted();
-        const use = {
-          tally,
-          appliesTombstones,
-          tombstonesId: ids?.get(ulid),
-          version: versions?.[ulid],
-        };
+        const use = { tally, tombstonesId: ids?.get(ulid), version: versions?.[ulid] };
         return this.#readBlock(tenant, ulid, use, read);
       });
       const answered = outcomes.filter((outcome) => outcome.kind === "answer");
@@ -230,7 +219,7 @@ export class StoreGateway implements StoreGatewayClient {
         blocks: answered.map(({ ulid }) => ulid),
         failures: outcomes.flatMap((one) => (one.kind === "failure" ? [one.failure] : [])),
         cost: tally.cost,
-        ...(appliesTombstones && { tombstones: Object.fromEntries(tally.tombstones) }),
+        tombstones: Object.fromEntries(tally.tombstones),
       };
     } finally {
       leave();

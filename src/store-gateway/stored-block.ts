@@ -63,7 +63,6 @@ interface Tombstoned {
 
 export interface BlockUse {
   readonly tally: ReadTally;
-  readonly appliesTombstones: boolean;
   /** According to the bucket index; the file is read again when this changes. Empty: none. Undefined: the block is not indexed yet. */
   readonly tombstonesId: string | undefined;
   /** According to the querier's bucket index, if that has it. */
@@ -154,12 +153,10 @@ export class StoredBlock {
 
   async #run<Result>(
     open: OpenBlock,
-    { tally, appliesTombstones, tombstonesId }: BlockUse,
+    { tally, tombstonesId }: BlockUse,
     run: (block: Block) => Promise<Result>,
   ): Promise<Result> {
-    const view: Tombstoned = appliesTombstones
-      ? await this.#tombstoned(open, tombstonesId, tally)
-      : { header: open.header };
+    const view = await this.#tombstoned(open, tombstonesId, tally);
     if (view.id !== undefined) tally.tombstones.set(this.ulid, view.id);
     const reading = { tally, isRenewed: false, contentId: open.contentId };
     try {

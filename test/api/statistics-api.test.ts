@@ -1,9 +1,11 @@
 /** `cardinality/…`, `status/tsdb` and `user_stats` over two real ingesters that hold the same series. */
+
 import assert from "node:assert/strict";
 import { request } from "node:http";
 import { after, before, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { OpError } from "../../src/base/errors.ts";
+import { SeriesCuts } from "../../src/blocks/deletions/series-cuts.ts";
 import { RingStatistics } from "../../src/querier/sources/ingesters/ring-statistics.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
 import { type QueryFixture, queryFixture } from "../querier/query-fixture.ts";
@@ -344,7 +346,16 @@ test("statistics warn if they may include a deleted tenant's series", async () =
   const statistics = new RingStatistics(
     { view: () => view, clock: new TestClock() },
     () => ingester,
-    (tenant) => [`${tenant} may be deleted`],
+    {
+      of: async (tenant) => ({
+        cuts: new SeriesCuts([]),
+        version: "",
+        warning: `${tenant} may be deleted`,
+      }),
+      tenantWarnings: (tenant) => [`${tenant} may be deleted`],
+      isHidden: async () => false,
+      versionOf: async () => "",
+    },
   );
   await using own = queryFixture([ingester], {}, statistics);
   for (const path of ["status/tsdb", "cardinality/label_names"]) {

@@ -53,7 +53,7 @@ test("tombstones apply when they appear, change and go, whatever the store-gatew
   assert.deepEqual(await countsWith([120, 30]), [90]);
   const request = { ...DAY, matcherSets: [UP], limit: 0, seriesMax: 0 };
   assert.equal((await queryable.series(TENANT, request)).seriesCount, 1);
-  assert.deepEqual(await queryable.labelValues(TENANT, "job", request), ["a", "b"]);
+  assert.deepEqual(await queryable.labelValues(TENANT, "job", request), ["b"]);
   const sharded = { ...DAY, shard: { index: 0, count: 1 } };
   assert.equal((await queryable.select(TENANT, sharded)).seriesCount, 1);
   assert.deepEqual(await countsWith([]), [120, 120]);

@@ -2,6 +2,7 @@ import { syncBuiltinESMExports } from "node:module";
 import zlib from "node:zlib";
 import runQuery, { type QueryJob } from "../../src/promql/engine/worker.ts";
 import { QueryThreads } from "../../src/querier/query-threads.ts";
+import { type ReadJob, runReadJob } from "../../src/querier/remote-read/read-job.ts";
 import { runSeriesJob, type SeriesJob } from "../../src/querier/series-job.ts";
 import { QUERIER_DEFAULTS } from "../../src/query/options.ts";
 
@@ -14,7 +15,8 @@ export function oneThread(): Disposable {
     replace(zlib, { gzip: withCallback(zlib.gzipSync), gunzip: withCallback(zlib.gunzipSync) }),
     replace(QUERIER_DEFAULTS, { threads: 0 }),
     replace(QueryThreads.prototype, {
-      runWithin: async (_tenant: string, job: QueryJob) => runQuery(job),
+      runWithin: async (_tenant: string, job: QueryJob | ReadJob) =>
+        "kind" in job ? runReadJob(job, () => {}) : runQuery(job),
       run: async (_tenant: string, job: SeriesJob) => runSeriesJob(job),
     }),
   ];

@@ -90,6 +90,7 @@ test("a query that would read too much is refused, with the selector that costs 
 
 test("who cannot be estimated is asked: an ingester does not answer, or not in time [slow]", async () => {
   const failing: TenantStatistics = {
+    deletionsVersion: async () => "",
     userStats: () => Promise.reject(new Error("not asked")),
     labelStatistics: () => Promise.reject(new OpError("too-many-unhealthy-instances", "gone")),
   };

@@ -77,19 +77,15 @@ function cutsIn(
   return removedWindows(parts, resolutionMs, cuts);
 }
 
-/** Of a set without chunks: the series that have not lost all of the time by one deletion. */
-export function* withoutLost(
+/** The labels of some of a set's series. */
+export function* seriesWhere(
   set: EncodedSeriesSet,
-  cuts: SeriesCuts,
-  { minTimeMs, maxTimeMs }: TimeSpan,
+  isKept: (series: number) => boolean,
 ): Work<EncodedSeriesSet> {
   const kept: number[] = [];
-  for (let series = 0; series < set.seriesCount; series++) {
-    if ((series + 1) % STEP_SERIES === 0) yield;
-    const spans = cuts.of(set, series);
-    if (spans.some((span) => span.minTimeMs <= minTimeMs && span.maxTimeMs >= maxTimeMs)) continue;
-    kept.push(series);
-  }
+  yield* inSteps(set.seriesCount, STEP_SERIES, (from, to) => {
+    for (let series = from; series < to; series++) if (isKept(series)) kept.push(series);
+  });
   return withoutChunks({ ...set, ...(yield* labelsOf(set, kept)) });
 }
 

@@ -39,7 +39,10 @@ export interface KnownDeletionsDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly limits: { forTenant(tenant: string): Limits };
-  readonly deletedTenants?: Pick<DeletedTenants, "deletedAtMs" | "hasMissed" | "isDeleting">;
+  readonly deletedTenants?: Pick<
+    DeletedTenants,
+    "deletedAtMs" | "markedAtMs" | "hasMissed" | "isHidden"
+  >;
   /** The names of those that cannot read the tenant's deletions. */
   readonly cutOffIngesters?: (tenant: string) => readonly string[];
   /** No ingester knows of a later deletion of the tenant. */
@@ -108,7 +111,18 @@ export class KnownDeletions {
     return { cuts, version, warning };
   }
 
-  /** For metadata and statistics, which series deletions do not change. */
+  /** Whether the tenant is in its deletion delay. Rejects if the bucket cannot tell. */
+  async isHidden(tenant: string): Promise<boolean> {
+    return (await this.#deps.deletedTenants?.isHidden(tenant)) === true;
+  }
+
+  /** Changes with each deletion and restore, of series or of the tenant. */
+  async versionOf(tenant: string): Promise<string> {
+    const [{ version }, isHidden] = await Promise.all([this.of(tenant), this.isHidden(tenant)]);
+    return [version, this.#deps.deletedTenants?.markedAtMs(tenant), isHidden].join(" ");
+  }
+
+  /** Those that do not depend on series deletions. */
   tenantWarnings(tenant: string): string[] {
     const { warning } = this.#missedBy(tenant, "");
     return warning === undefined ? [] : [warning];

@@ -1,7 +1,9 @@
 import { type CompiledMatcher, compileMatcher } from "../../model/compiled-matcher.ts";
+import type { Matcher } from "../../model/matchers.ts";
 import { parseSeriesSelector } from "../../promql/syntax/series-selector.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { matchersLeft } from "../../storage/external-labels.ts";
+import type { DeletedSeries } from "../../storage/label-statistics.ts";
 import type { SeriesDeletion } from "./series-deletions.ts";
 import { SeriesMatcher } from "./series-matcher.ts";
 import type { TimeSpan } from "./time-spans.ts";
@@ -11,6 +13,7 @@ export type ExternalLabels = Readonly<Record<string, string>>;
 /** Series as PromQL selects them, found in sets. */
 export class SeriesSelector {
   readonly text: string;
+  readonly parsed: readonly Matcher[];
   /** Those that `external` does not decide. */
   readonly matchers: readonly CompiledMatcher[];
   readonly #inSets: readonly SeriesMatcher[];
@@ -21,7 +24,8 @@ export class SeriesSelector {
    * Throws OpError "bad-data" for a text that selects no series.
    */
   constructor(text: string, external: ExternalLabels = {}) {
-    const left = matchersLeft(parseSeriesSelector(text), external);
+    this.parsed = parseSeriesSelector(text);
+    const left = matchersLeft(this.parsed, external);
     this.text = text;
     this.matchers = (left ?? []).map((matcher) => compileMatcher(matcher));
     this.#inSets = this.matchers.map((matcher) => new SeriesMatcher(matcher));
@@ -57,6 +61,10 @@ export class SeriesCuts {
 
   get areNone(): boolean {
     return this.#cuts.length === 0;
+  }
+
+  get selections(): DeletedSeries[] {
+    return this.#cuts.map(({ span, selector }) => ({ ...span, matchers: selector.parsed }));
   }
 
   /** Those that touch a time. */

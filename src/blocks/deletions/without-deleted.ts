@@ -10,20 +10,25 @@ import {
 } from "../../storage/queryable.ts";
 import { RESOLUTIONS_MS } from "../../tsdb/block/block-meta.ts";
 import { deletionsView } from "../views.ts";
-import { cutsThroughWindows, hasSelectedWindows, withoutCuts, withoutLost } from "./cut-series.ts";
+import { cutsThroughWindows, hasSelectedWindows, withoutCuts } from "./cut-series.ts";
 import type { KnownDeletions } from "./known-deletions.ts";
 import type { SeriesCuts } from "./series-cuts.ts";
+import { SurvivingSeries } from "./surviving-series.ts";
 import { withNeighbourWindows } from "./time-spans.ts";
 
-/**
- * A source of series without what its tenants have deleted. Names and values of labels may still be those of deleted series until their blocks are
- * written again, as in Prometheus.
- */
+/** A source of series without what its tenants have deleted. A series and its labels are listed as long as it has a sample left. */
 export class WithoutDeleted implements Queryable {
   readonly #source: Queryable;
   readonly #deletions: KnownDeletions;
+  readonly #inexactSinceMs: (tenant: string) => number;
 
-  constructor(source: Queryable, deletions: KnownDeletions) {
+  /** `inexactSinceMs`: see SurvivingSeries. */
+  constructor(
+    source: Queryable,
+    deletions: KnownDeletions,
+    inexactSinceMs: (tenant: string) => number = () => Infinity,
+  ) {
+    this.#inexactSinceMs = inexactSinceMs;
     this.#source = source;
     this.#deletions = deletions;
   }
@@ -65,22 +70,26 @@ export class WithoutDeleted implements Queryable {
   }
 
   async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {
-    await this.#cutsFor(tenant, request);
-    return await this.#source.labelNames(tenant, request);
+    const cuts = await this.#cutsFor(tenant, request);
+    if (cuts.areNone) return await this.#source.labelNames(tenant, request);
+    return await this.#surviving(tenant, cuts).labelNames(warningOnce(request));
   }
 
   async labelValues(tenant: string, name: string, request: LabelsRequest): Promise<string[]> {
-    await this.#cutsFor(tenant, request);
-    return await this.#source.labelValues(tenant, name, request);
+    const cuts = await this.#cutsFor(tenant, request);
+    if (cuts.areNone) return await this.#source.labelValues(tenant, name, request);
+    return await this.#surviving(tenant, cuts).labelValues(name, warningOnce(request));
   }
 
-  /** Series that were deleted for the whole of the time. */
   async series(tenant: string, request: SeriesRequest): Promise<EncodedSeriesSet> {
-    const cuts = await this.#cutsFor(tenant, request);
+    const all = await this.#cutsFor(tenant, request);
+    const cuts = request.minTimeMs < this.#inexactSinceMs(tenant) ? all.within(request) : all;
     if (cuts.areNone) return await this.#source.series(tenant, request);
-    // The first series may be deleted ones.
-    const found = await this.#source.series(tenant, { ...request, limit: 0 });
-    return await perform(withoutLost(found, cuts, request), request.share);
+    return await this.#surviving(tenant, cuts).series(warningOnce(request));
+  }
+
+  #surviving(tenant: string, cuts: SeriesCuts): SurvivingSeries {
+    return new SurvivingSeries(this.#source, tenant, cuts, this.#inexactSinceMs(tenant));
   }
 
   /** Warns if the deletions cannot be read. */
@@ -88,6 +97,16 @@ export class WithoutDeleted implements Queryable {
     const { cuts, version, warning } = await this.#deletions.of(tenant);
     request.reportView?.(deletionsView(tenant, version));
     if (warning !== undefined) request.warn?.(warning);
-    return cuts.within(request);
+    return cuts;
   }
+}
+
+/** For a request that takes several reads. */
+function warningOnce<Request extends MatchRequest>(request: Request): Request {
+  const told = new Set<string>();
+  const warn = (text: string): void => {
+    if (!told.has(text)) request.warn?.(text);
+    told.add(text);
+  };
+  return { ...request, warn };
 }

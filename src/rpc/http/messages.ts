@@ -71,6 +71,9 @@ const statisticsRequest = z.object({
   matchers: z.array(matcher),
   names: z.array(z.string()),
   activeSinceMs: z.number().optional(),
+  deleted: z
+    .array(z.object({ matchers: z.array(matcher), minTimeMs: z.number(), maxTimeMs: z.number() }))
+    .optional(),
   valuesMax: count,
   sizeMaxBytes: count,
 });
@@ -208,7 +211,8 @@ export function decodeSeriesRequest(body: Buffer, signal: AbortSignal): SeriesRe
 
 export function encodeStatisticsRequest(request: LabelStatisticsRequest): string {
   const { matchers, names, activeSinceMs, valuesMax, sizeMaxBytes } = request;
-  const body = { names, activeSinceMs, valuesMax, sizeMaxBytes };
+  const deleted = request.deleted?.map((one) => ({ ...one, matchers: matchersOf(one.matchers) }));
+  const body = { names, activeSinceMs, deleted, valuesMax, sizeMaxBytes };
   return JSON.stringify({ matchers: matchersOf(matchers), ...body });
 }
 

@@ -44,8 +44,8 @@ export function decodeBlocksRead(preamble: Buffer): BlocksRead {
 }
 
 export function encodeBlocksResponse(read: BlocksRead, result: readonly string[]): ListResponse {
-  const { blocks, failures, cost } = read;
-  return listResponse(result, { key: "answer", rest: { blocks, failures, cost } });
+  const { blocks, failures, cost, tombstones } = read;
+  return listResponse(result, { key: "answer", rest: { blocks, failures, cost, tombstones } });
 }
 
 export function* decodeBlocksResponse(body: Buffer): Work<BlocksResponse<string[]>> {

@@ -189,7 +189,7 @@ export class Block implements SeriesSource {
   async labelNames({ matcherSets, limit, signal, share }: LabelsRequest): Promise<string[]> {
     const context = { signal, share };
     const names = this.header.postings.names();
-    const refs = await this.#selectSome(matcherSets, context);
+    const refs = await this.#selectSurviving(matcherSets, context);
     if (refs === undefined) return cut(names, limit);
     const { labels } = await this.#entries(refs, ALL_TIME, context);
     const symbols = await perform(nameSymbols(labels), share);
@@ -206,7 +206,7 @@ export class Block implements SeriesSource {
     { matcherSets, limit, signal, share }: LabelsRequest,
   ): Promise<string[]> {
     const context = { signal, share };
-    const refs = await this.#selectSome(matcherSets, context);
+    const refs = await this.#selectSurviving(matcherSets, context);
     const { postings } = this.header;
     if (refs !== undefined && refs.length * ENTRY_BYTES < postings.sizeBytes(name)) {
       return cut(await this.#valuesOf(name, refs, context), limit);
@@ -353,6 +353,22 @@ export class Block implements SeriesSource {
     context: ReadContext,
   ): Promise<Uint32Array> {
     return (await this.#selectSome(sets, context)) ?? (await selectSeries(this, [], context));
+  }
+
+  /** As `#selectSome`, without the series that tombstones leave no sample. */
+  async #selectSurviving(
+    sets: readonly (readonly Matcher[])[],
+    context: ReadContext,
+  ): Promise<Uint32Array | undefined> {
+    const tombstones = this.#tombstones;
+    const some = await this.#selectSome(sets, context);
+    if (tombstones === undefined || tombstones.size === 0) return some;
+    const refs = some ?? (await selectSeries(this, [], context));
+    const cutRefs = refs.filter((ref) => tombstones.has(ref));
+    const left = (await this.#entries(cutRefs, { ...ALL_TIME, labelsWanted: [] }, context)).refs;
+    if (left.length === cutRefs.length) return some;
+    const surviving = await perform(RefSet.of(left), context.share);
+    return refs.filter((ref) => !tombstones.has(ref) || surviving.has(ref));
   }
 
   /** Undefined: the sets exclude nothing. */

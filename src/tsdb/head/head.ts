@@ -450,21 +450,19 @@ export class Head {
     return this.#read(request, (reader, sets) => seriesLabels(reader, sets, request));
   }
 
-  async labelStatistics({
-    matchers,
-    share,
-    ...request
-  }: LabelStatisticsRequest): Promise<LabelStatistics> {
-    const kernel = this.#kernel;
+  async labelStatistics(request: LabelStatisticsRequest): Promise<LabelStatistics> {
+    const [kernel, { share, deleted = [] }] = [this.#kernel, request];
     const census = await perform(this.census(request.activeSinceMs ?? -Infinity), share);
+    const matcherSets = [request, ...deleted].map(({ matchers }) => matchers);
+    const { labels, deletedCount } = await this.#read({ matcherSets, share }, (reader, sets) =>
+      labelStatistics(reader, sets, request),
+    );
     return {
-      seriesCount: census.activeSeries,
+      seriesCount: Math.max(0, census.activeSeries - deletedCount),
       chunkCount: census.chunks,
       minTimeMs: kernel.minTimeMs ?? null,
       maxTimeMs: kernel.maxTimeMs ?? null,
-      labels: await this.#read({ matcherSets: [matchers], share }, (reader, [compiled = []]) =>
-        labelStatistics(reader, compiled, request),
-      ),
+      labels,
     };
   }
 

@@ -5,6 +5,7 @@ import { inSteps, type Work } from "../../base/work.ts";
 import type { HeadReader } from "../../kernel/host/head-reader.ts";
 import type { CompiledMatcher } from "../../model/compiled-matcher.ts";
 import type { LabelStatistic, LabelStatisticsRequest } from "../../storage/label-statistics.ts";
+import { deletedRefs } from "./deleted-refs.ts";
 import { RefSet } from "./ref-set.ts";
 import { selectRefs } from "./select-refs.ts";
 
@@ -15,14 +16,25 @@ const STEP_REFS = 65_536;
 
 /**
  * How many series have which label, from the index alone; what changes between steps is counted as it is then.
+ * `sets`: the matchers of the request, and then those of each deletion.
  * Throws OpError "execution" when the texts of the answer are larger than the request allows.
  */
 export function* labelStatistics(
   reader: HeadReader,
-  matchers: readonly CompiledMatcher[],
+  [matchers = [], ...ofDeletions]: readonly (readonly CompiledMatcher[])[],
   request: Omit<LabelStatisticsRequest, "matchers">,
-): Work<LabelStatistic[]> {
-  const selected = yield* selectedSeries(reader, matchers, request.activeSinceMs);
+): Work<{ labels: LabelStatistic[]; deletedCount: number }> {
+  const { activeSinceMs, deleted = [] } = request;
+  let selected = yield* selectedSeries(reader, matchers, activeSinceMs);
+  let deletedCount = 0;
+  if (deleted.length > 0) {
+    const deletions = deleted.map((one, at) => ({ ...one, matchers: ofDeletions[at] ?? [] }));
+    const gone = yield* RefSet.of(yield* deletedRefs(reader, deletions, activeSinceMs));
+    const counted = yield* reader.liveRefs(reader.refEnd, activeSinceMs ?? -Infinity);
+    deletedCount = (yield* gone.filter(counted, true)).length;
+    const refs = selected === undefined ? counted : yield* selected.toRefs();
+    selected = yield* RefSet.of(yield* gone.filter(refs, false));
+  }
   const names = new Set(request.names);
   const all: LabelStatistic[] = [];
   let sizeLeftBytes = request.sizeMaxBytes > 0 ? request.sizeMaxBytes : Infinity;
@@ -37,7 +49,7 @@ export function* labelStatistics(
     if (sizeLeftBytes < 0) throw tooLarge(request.sizeMaxBytes);
     all.push({ name, ...counts, ...(yield* textsOf(reader, told)) });
   }
-  return all;
+  return { labels: all, deletedCount };
 }
 
 /** Of a label; where a matcher names its values, of no others. */

@@ -11,6 +11,7 @@ import { WithoutDeleted } from "../../../src/blocks/deletions/without-deleted.ts
 import { defaultConfig } from "../../../src/config/defaults.ts";
 import { readAggregates } from "../../../src/storage/aggregate-parts.ts";
 import { chunkBytes } from "../../../src/storage/opaque-chunks.ts";
+import type { Queryable } from "../../../src/storage/queryable.ts";
 import { type SelectRequest, UNKNOWN_VIEW } from "../../../src/storage/queryable.ts";
 import { decodeSpans } from "../../../src/storage/span-codec.ts";
 import { queryWindows } from "../../../src/tsdb/downsample/query-windows.ts";
@@ -34,6 +35,13 @@ const SELECTORS: Readonly<Record<string, (series: { job: string; pod: string }) 
   'up{pod=""}': ({ pod }) => pod === "",
   'up{job!~"a.*"}': ({ job }) => job !== "a",
 };
+/** Enough matchers that the series which none selects cannot be asked for exactly. */
+const WIDE: typeof SELECTORS = {
+  ...SELECTORS,
+  '{pod!=""}': ({ pod }) => pod !== "",
+  'up{job="b",pod=~"0|",x="",y=""}': ({ job, pod }) => job === "b" && pod !== "1",
+  'up{x="",y="",pod="1",job!="a"}': ({ job, pod }) => job !== "a" && pod === "1",
+};
 const SERIES = ["a", "b", "c"].flatMap((job) => ["", "0", "1"].map((pod) => ({ job, pod })));
 
 type Row = [labels: string, samples: [number, string][]];
@@ -43,7 +51,11 @@ function filled(rows: readonly Row[]): Row[] {
   return rows.filter(([, samples]) => samples.length > 0);
 }
 
-function without(source: MemoryQueryable, deletions: readonly SeriesDeletion[]): WithoutDeleted {
+function without(
+  source: MemoryQueryable,
+  deletions: readonly SeriesDeletion[],
+  inexactSinceMs = Infinity,
+): WithoutDeleted {
   const known = new KnownDeletions(KNOWN_DELETIONS_DEFAULTS, {
     bucket: new MemoryBucket(),
     clock: new TestClock(),
@@ -51,7 +63,7 @@ function without(source: MemoryQueryable, deletions: readonly SeriesDeletion[]):
     limits: { forTenant: () => ({ ...defaultConfig().limits, adminApiEnabled: true }) },
   });
   known.learn("t", { deletions, lastRequestedAtMs: 0 });
-  return new WithoutDeleted(source, known);
+  return new WithoutDeleted(source, known, () => inexactSinceMs);
 }
 
 test("a query has what was not deleted, and all of it [slow]", async () => {
@@ -102,6 +114,76 @@ test("a query has what was not deleted, and all of it [slow]", async () => {
         assert.deepEqual(filled(Object.entries(found)), filled(expected));
       },
     ),
+  );
+});
+
+test("a series and its labels are listed as long as it has a sample left [slow]", async () => {
+  const time = fc.integer({ min: 0, max: 20 });
+  const selectors = fc.uniqueArray(fc.constantFrom(...Object.keys(WIDE)), {
+    minLength: 1,
+    maxLength: 3,
+  });
+  const deletion = fc.record({
+    selectors,
+    from: fc.oneof(fc.constant(0), time),
+    to: fc.oneof(fc.constant(20), time),
+  });
+  const times = fc.uniqueArray(time, { minLength: 1, maxLength: 3 });
+  await fc.assert(
+    fc.asyncProperty(
+      fc.array(deletion, { maxLength: 4 }),
+      fc.array(times, { minLength: SERIES.length, maxLength: SERIES.length }),
+      fc.nat(2),
+      fc.boolean(),
+      async (wishes, allTimes, limit, isPrometheus) => {
+        const deletions = wishes.map(({ selectors, from, to }, i) => ({
+          id: String(i),
+          selectors,
+          minTimeMs: Math.min(from, to),
+          maxTimeMs: Math.max(from, to),
+          requestedAtMs: 0,
+        }));
+        const isLeft = (i: number, at: number): boolean =>
+          !deletions.some(
+            (one) =>
+              at >= one.minTimeMs &&
+              at <= one.maxTimeMs &&
+              one.selectors.some((text) => WIDE[text]!(SERIES[i]!)),
+          );
+        const stored = (keeps: typeof isLeft): MemoryQueryable => {
+          const all = SERIES.map(
+            ({ job, pod }, i): TestSeries => ({
+              labels: labelsOf({ __name__: "up", job, ...(pod === "" ? {} : { pod }) }),
+              chunks: allTimes[i]!.toSorted((a, b) => a - b)
+                .filter((at) => keeps(i, at))
+                .map((at) => [[at, 1]]),
+            }),
+          );
+          return new MemoryQueryable({ t: all.filter(({ chunks }) => chunks.length > 0) });
+        };
+        const [source, expected] = [stored(() => true), stored(isLeft)];
+        // Blocks and heads tell labels whatever the time, and a Prometheus also series.
+        const { labelNames, labelValues, series } = MemoryQueryable.prototype;
+        source.labelNames = (tenant, one) =>
+          labelNames.call(source, tenant, { ...one, ...EVERYTHING });
+        source.labelValues = (tenant, name, one) =>
+          labelValues.call(source, tenant, name, { ...one, ...EVERYTHING });
+        if (isPrometheus)
+          source.series = (tenant, one) => series.call(source, tenant, { ...one, ...EVERYTHING });
+        const request = { ...EVERYTHING, matcherSets: [], limit, seriesMax: 0 };
+        const listed = async (from: Queryable) => [
+          await from.labelNames("t", request),
+          await from.labelValues("t", "job", request),
+          await from.labelValues("t", "pod", request),
+          Object.keys(readSeriesSet(await from.series("t", request))).sort(),
+        ];
+        assert.deepEqual(
+          await listed(without(source, deletions, isPrometheus ? 0 : Infinity)),
+          await listed(expected),
+        );
+      },
+    ),
+    { numRuns: 300 },
   );
 });
 

@@ -79,7 +79,11 @@ describe("statistics of labels", () => {
     await fc.assert(
       fc.asyncProperty(seriesLists, matcherLists, since, names, async (list, all, from, asked) => {
         const request = { ...ALL, names: asked, activeSinceMs: from };
-        const answer = await statistics(headOf(list).reader, compileAll(all), request);
+        const { labels: answer } = await statistics(
+          headOf(list).reader,
+          [compileAll(all)],
+          request,
+        );
         const expected = matchingSeries(list, all)
           .map((ref) => list[ref] as PlainSeries)
           .filter(({ timeMs }) => timeMs >= (from ?? 0));
@@ -90,9 +94,41 @@ describe("statistics of labels", () => {
     );
   });
 
+  it("leave out the series that deletions leave no sample", async () => {
+    const time = fc.integer({ min: 995, max: 1025 });
+    const deletion = fc.record({ matchers: matcherLists, minTimeMs: time, maxTimeMs: time });
+    const deletions = fc.array(
+      deletion.filter((one) => one.minTimeMs <= one.maxTimeMs),
+      { maxLength: 3 },
+    );
+    const since = fc.option(time, { nil: undefined });
+    await fc.assert(
+      fc.asyncProperty(seriesLists, deletions, since, async (list, deleted, activeSinceMs) => {
+        const sets = [[], ...deleted.map(({ matchers }) => compileAll(matchers))];
+        const answer = await statistics(headOf(list).reader, sets, {
+          ...ALL,
+          deleted,
+          activeSinceMs,
+        });
+        const isActive = ({ timeMs }: PlainSeries) => timeMs >= (activeSinceMs ?? 0);
+        const isLeft = ({ timeMs }: PlainSeries, ref: number) =>
+          !deleted.some(
+            (one) =>
+              timeMs >= one.minTimeMs &&
+              timeMs <= one.maxTimeMs &&
+              matchingSeries(list, one.matchers).includes(ref),
+          );
+        const left = list.filter(isLeft).filter(isActive);
+        assert.deepEqual(sorted(answer.labels.map(paired)), sorted(counted(left)));
+        assert.equal(answer.deletedCount, list.filter(isActive).length - left.length);
+      }),
+      { numRuns: 200 },
+    );
+  });
+
   it("tell the most frequent values where not all are wanted", async () => {
     const request = { ...ALL, valuesMax: 1 };
-    const [job, pod] = await statistics(headWithPods(5).reader, [], request);
+    const [job, pod] = (await statistics(headWithPods(5).reader, [], request)).labels;
     assert.deepEqual(job, {
       name: "job",
       seriesCount: 5,
@@ -111,7 +147,7 @@ describe("statistics of labels", () => {
       code: "execution",
       message: /more than 30 bytes: narrow it with a selector, or raise -querier\.label-names-/,
     });
-    assert.equal((await statistics(headWithPods(4).reader, [], request)).length, 2);
+    assert.equal((await statistics(headWithPods(4).reader, [], request)).labels.length, 2);
   });
 
   it("let other work in between, also within a label; what goes meanwhile is left out [slow]", () => {
@@ -122,7 +158,7 @@ describe("statistics of labels", () => {
     const work = labelStatistics(kernel.reader, [], ALL);
     for (let step = 0; step < steps - 10; step++) work.next();
     truncate(kernel, 2000, true);
-    const [, pod] = finish(work);
+    const [, pod] = finish(work).labels;
     assert.equal(pod?.valueCount, 25_000);
     assert.ok(pod.values.length > 0 && pod.values.length < 10_000);
     assert.equal(pod.valueSeriesCounts.length, pod.values.length);

@@ -21,6 +21,7 @@ import { earliestMs } from "../../../query/window.ts";
 import { AHEAD_MS, extraAheadMs } from "../../../replication/write-quorums.ts";
 import { labelsOfTenant, requestOfTenant } from "../tenant-label.ts";
 import type { DeletedExemplars } from "./deleted-exemplars.ts";
+import { type DeletedMetricsDependencies, deletedMetrics } from "./deleted-metrics.ts";
 import type { ExtrasRequest, ExtrasSource } from "./extras-source.ts";
 import { ExemplarMerge, MetadataMerge } from "./merge-extras.ts";
 
@@ -30,6 +31,7 @@ const TENANTS_AT_ONCE = 4;
 export interface ExtrasReaderDependencies {
   readonly sources: readonly ExtrasSource[];
   readonly deleted: Pick<DeletedExemplars, "of">;
+  readonly deletedMetrics?: DeletedMetricsDependencies;
   readonly deletedTenants: Pick<DeletedTenants, "isDeleting">;
   readonly deletions: Pick<KnownDeletions, "tenantWarnings">;
   readonly queue: Pick<QueryQueue, "run">;
@@ -87,7 +89,7 @@ export class ExtrasReader implements ExtrasService {
   }
 
   metadata(name: string, query: MetadataQuery): Promise<Found<readonly MetricMetadata[]>> {
-    const { clock, metadataRetentionMs } = this.#deps;
+    const { clock, metadataRetentionMs, deletedMetrics: names } = this.#deps;
     return this.#run(name, query, async (signal, warn) => {
       const merge = new MetadataMerge();
       const share = this.#turns.shareOf(name, signal);
@@ -101,7 +103,8 @@ export class ExtrasReader implements ExtrasService {
           { ...request, partial: "accepted", pushedSinceMs },
           (member, ending) => member.metadata(tenant, { metric: query.metric, signal: ending }),
         );
-        await share.run(merge.add(batches));
+        const isDeleted = names && (await deletedMetrics(names, tenant, request));
+        await share.run(merge.add(batches, isDeleted));
       });
       return await share.run(merge.finish());
     });

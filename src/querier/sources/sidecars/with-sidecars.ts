@@ -39,6 +39,9 @@ export interface WithSidecarsDependencies {
   readonly clock: Clock;
 }
 
+/** A head has up to three hours, and a compaction may be late. */
+const PROMETHEUS_HEAD_MS = 4 * 3_600_000;
+
 /** Above the sidecar's own timeout and well below the query's, to allow a partial response. */
 const SIDECAR_TIMEOUT_MS = 15_000;
 
@@ -93,6 +96,12 @@ export class WithSidecars implements Queryable {
       (source, narrowed) => source.series(tenant, { ...request, ...narrowed }),
       (sets) => mergeSeries(sets, request),
     );
+  }
+
+  /** Prometheus lists a series of its head for any later time, since its open chunk has no end. */
+  inexactSinceMs(tenant: string): number {
+    const { sidecars, clock } = this.#deps;
+    return sidecars.of(tenant).length === 0 ? Infinity : clock.nowMs() - PROMETHEUS_HEAD_MS;
   }
 
   async #plan(tenant: string, request: MatchRequest): Promise<Reads> {
