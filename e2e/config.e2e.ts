@@ -2,11 +2,12 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFile, writeFile } from "node:fs/promises";
+import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { text as readText } from "node:stream/consumers";
 import { test } from "node:test";
 import { type TemporaryFolder, temporaryFolder } from "./harness/folder.ts";
+import { assertSum, push } from "./harness/installed.ts";
 import { Muninn } from "./harness/muninn.ts";
 import { delay } from "./harness/poll.ts";
 import { type Exit, Program } from "./harness/program.ts";
@@ -146,4 +147,24 @@ test("the blueprint's mimir.yaml loads verbatim, starts, and says that S3 cannot
     { labels: { __name__: "up" }, samples: [{ timestampMs: Date.now(), value: 1 }] },
   ]);
   assert.equal(answer.status, 200, answer.body);
+});
+
+test("with only Mimir's tsdb.dir on the volume, samples survive the loss of the working directory", async () => {
+  await using folder = await temporaryFolder("config");
+  const start = async (name: string): Promise<Muninn> => {
+    await mkdir(join(folder.path, name));
+    // The harness always passes -data-dir, as the second argument of Node.
+    const script = `cd "${folder.path}/${name}"; exec "$1" "$2" "\${@:4}"`;
+    return await Muninn.start({
+      dataDirectory: "unused",
+      flags: [`-blocks-storage.tsdb.dir=${folder.path}/volume`],
+      within: ["bash", "-c", script, "bash"],
+    });
+  };
+  const nowMs = Math.floor(Date.now() / 1000) * 1000;
+  await using first = await start("first");
+  await push(first.url, [nowMs]);
+  await first.stop("SIGKILL");
+  await using second = await start("second");
+  await assertSum(second.url, nowMs, 21);
 });

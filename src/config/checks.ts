@@ -15,6 +15,7 @@ import { inside } from "./defaults.ts";
 import type { Fault } from "./fault.ts";
 import type { Config } from "./schema.ts";
 import { joinFaults, listenFaults } from "./value-checks.ts";
+import { isWalInTsdb } from "./wal-place.ts";
 
 /** `isSet`: the operator gave this YAML path a value (in the file or by flag). */
 export function configFaults(config: Config, isSet: (yaml: string) => boolean): Fault[] {
@@ -60,7 +61,9 @@ function timeFaults({ tsdb, querier, server }: Config): Fault[] {
 function directoryFaults({ tsdb, ingester, storage }: Config): Fault[] {
   const directories = [
     { key: "blocks_storage.tsdb.dir", path: tsdb.dir },
-    { key: "ingester.wal.dir", path: ingester.wal.dir },
+    ...(isWalInTsdb({ tsdb, ingester })
+      ? []
+      : [{ key: "ingester.wal.dir", path: ingester.wal.dir }]),
   ];
   if (storage.backend === "filesystem") {
     const { filesystem, storagePrefix } = storage;

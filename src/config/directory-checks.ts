@@ -7,6 +7,7 @@ import { inside } from "./defaults.ts";
 import type { Fault } from "./fault.ts";
 import type { Config } from "./schema.ts";
 import type { Target } from "./targets.ts";
+import { isWalInTsdb } from "./wal-place.ts";
 
 type Name = "tsdb" | "wal" | "bucket" | "prometheus" | "sync" | "jobs" | "uploads";
 
@@ -92,7 +93,7 @@ function directoriesInUse(config: Config): Directory[] {
   const add = (name: Name, key: string, path: string): void => void found.push({ name, key, path });
   if (runs("ingester")) {
     add("tsdb", "blocks_storage.tsdb.dir", tsdb.dir);
-    add("wal", "ingester.wal.dir", ingester.wal.dir);
+    if (!isWalInTsdb(config)) add("wal", "ingester.wal.dir", ingester.wal.dir);
   }
   if (storage.backend === "filesystem") {
     const { filesystem, storagePrefix } = storage;

@@ -19,14 +19,16 @@ import type { Fault } from "./fault.ts";
 import { type Command, type CommandLine, parseCommandLine } from "./flags.ts";
 import { configKeys } from "./key-table.ts";
 import { reconcile } from "./mimir/reconcile.ts";
+import type { Option } from "./option.ts";
 import { type Disk, keepFormerPaths, pathFaults, pathMistake } from "./path-checks.ts";
 import { readMapping } from "./read-yaml.ts";
 import { inheritedByRuler, rulerFaults } from "./ruler-settings.ts";
-import { type Config, placedOptions } from "./schema.ts";
+import { type Config, placedOptions, schema } from "./schema.ts";
 import { type Setting, type Settings, settle } from "./setting.ts";
 import { tenantFaults } from "./tenant-checks.ts";
 import { unusedFaults } from "./unused-checks.ts";
 import { environmentWarnings, valueWarnings } from "./value-checks.ts";
+import { walInTsdb } from "./wal-place.ts";
 import { configWarnings } from "./warnings.ts";
 import { YamlFile } from "./yaml-file.ts";
 
@@ -87,6 +89,10 @@ async function load(input: LoadInput): Promise<LoadResult> {
   const classified = classify(given);
   const { winners, problems } = settle([...given.settings, ...inheritedByRuler(given.settings)]);
   const values = new Map([...winners].map(([option, { value }]) => [option, value]));
+  const byYaml = new Map([...winners].map(([option, setting]) => [option.yaml, setting]));
+  const isSet = (yaml: string): boolean => byYaml.has(yaml);
+  const walDir = await walInTsdb(buildConfig(values), isSet, input.disk);
+  if (walDir !== undefined) values.set(schema.ingester.wal.dir as Option, walDir);
   const config = buildConfig(values);
   const found = [...commandLine.problems, ...file.problems, ...refusals(given), ...problems];
   // The checks below compare values; with values missing they would find faults that are not there.
@@ -98,8 +104,6 @@ async function load(input: LoadInput): Promise<LoadResult> {
     });
     return { errors: [...found, ...causes], classified, partial: config };
   }
-  const byYaml = new Map([...winners].map(([option, setting]) => [option.yaml, setting]));
-  const isSet = (yaml: string): boolean => byYaml.has(yaml);
   const ofPaths =
     input.disk && (await pathFaults(config, byYaml, input.disk, input.mayLackFiles ?? false));
   let faults = [

@@ -5,6 +5,7 @@ import { clusterWarnings } from "./cluster-checks.ts";
 import type { Fault } from "./fault.ts";
 import { limitWarnings } from "./limit-warnings.ts";
 import type { Config } from "./schema.ts";
+import { isWalInTsdb } from "./wal-place.ts";
 
 type IsSet = (yaml: string) => boolean;
 
@@ -22,12 +23,14 @@ export function configWarnings(config: Config, isSet: IsSet): Fault[] {
   ];
 }
 
-/** Mimir keeps its log in tsdb.dir, so its files put only that directory on the persistent volume. */
-function walWarnings({ target, ingester }: Config, isSet: IsSet): Fault[] {
+/** An earlier release left its log in the working directory, where it stays in use. */
+function walWarnings(config: Config, isSet: IsSet): Fault[] {
+  const { target, ingester, tsdb } = config;
   const key = "blocks_storage.tsdb.dir";
   const isIngester = target.includes("all") || target.includes("ingester");
   if (!isIngester || !isSet(key) || isSet("data_dir") || isSet("ingester.wal.dir")) return [];
-  const message = `does not hold the write-ahead log, unlike in Mimir. The WAL is in ${ingester.wal.dir}, relative to the working directory, and recent samples are lost with it: set data_dir to a persistent directory (and move an existing WAL there)`;
+  if (isWalInTsdb(config)) return [];
+  const message = `does not hold the write-ahead log, unlike in Mimir. The WAL is in ${ingester.wal.dir}, relative to the working directory, and recent samples are lost with it: stop Muninn and move it to ${tsdb.dir}/~wal`;
   return [{ key, message }];
 }
 

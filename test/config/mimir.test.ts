@@ -14,6 +14,7 @@ import { whyInert } from "../../src/config/option.ts";
 import { printConfig, userLimits } from "../../src/config/print.ts";
 import { placedOptions } from "../../src/config/schema.ts";
 import { MIMIR_CONFIGS } from "../testkit/corpora.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 
 function load(file: string, ...argv: readonly string[]): Promise<LoadResult> {
   return loadConfig({
@@ -226,12 +227,23 @@ test("targets", async () => {
   assert.match(idle.warnings.join(), /Ignored: target=query-scheduler$/);
 });
 
-test("a file that moves only tsdb.dir is told where the write-ahead log stays", async () => {
-  const file = "blocks_storage: {tsdb: {dir: /data/tsdb}}";
-  const { config, warnings } = await good(file);
-  assert.equal(config.ingester.wal.dir, "./data/wal");
-  assert.match(warnings.join(), /The WAL is in \.\/data\/wal.*set data_dir/);
-  assert.deepEqual((await good(file, "-data-dir=/data")).warnings, []);
+test("a file that moves only tsdb.dir moves a new write-ahead log too, and an existing one stays", async () => {
+  const walOf = async (existing: string, ...flags: string[]): Promise<string[]> => {
+    const disk = new MemoryFileSystem();
+    await disk.makeDirectory(existing);
+    const argv = ["-blocks-storage.tsdb.dir=/data/tsdb", ...flags];
+    const realPath = async (path: string): Promise<string> => path;
+    const loaded = await loadConfig({ argv, readFile: async () => "", env: {}, disk, realPath });
+    assert.ok("config" in loaded);
+    return [loaded.config.ingester.wal.dir, ...loaded.warnings];
+  };
+  assert.deepEqual(await walOf("/data"), ["/data/tsdb/~wal"]);
+  assert.deepEqual(await walOf("/data", "-data-dir=/data"), ["/data/wal"]);
+  assert.deepEqual(await walOf("/data/tsdb/~wal", "-data-dir=/data"), ["/data/tsdb/~wal"]);
+  assert.match(
+    (await walOf("./data/wal")).join(),
+    /^\.\/data\/wal,.*move it to \/data\/tsdb\/~wal$/,
+  );
 });
 
 test("with a storage prefix the bucket's directory may hold the others", async () => {

@@ -124,7 +124,7 @@ export const ingesterOptions = {
       yaml: "ingester.wal.dir",
       default: "",
       underDataDir: "wal",
-      doc: "Directory of the write-ahead log, which all tenants share.",
+      doc: "Directory of the write-ahead log, which all tenants share. If `blocks_storage.tsdb.dir` is set and `data_dir` is not, a new log goes into `~wal` in that directory, and stays there.",
     }),
     sync: choice(["auto", "none", "interval", "commit"], {
       yaml: "ingester.wal.sync",
