@@ -1,7 +1,9 @@
 /** Before a member starts: its gossip and RPC ports have a secret, listen on loopback, or are left open on purpose. */
 import { errorMessage } from "../base/errors.ts";
 import { isClusterMember } from "./cluster-checks.ts";
-import { secretProblem } from "./options/cluster.ts";
+import { unexpandedProblem } from "./expand-env.ts";
+import type { Option } from "./option.ts";
+import { clusterOptions, secretProblem } from "./options/cluster.ts";
 import { bad, good, type Parsed } from "./parsed.ts";
 import type { Config } from "./schema.ts";
 
@@ -50,7 +52,8 @@ async function secretEntries(
     // Commas separate entries here too, so that the same text gives the same secret as in the option.
     for (const entry of line.split(",").map((one) => one.trim())) {
       if (entry === "") continue;
-      const problem = secretProblem(entry);
+      const problem =
+        unexpandedProblem(entry, clusterOptions.secret as Option) ?? secretProblem(entry);
       if (problem !== undefined) {
         return bad(`${secretFile}:${index + 1}: cluster.secret_file: the entry ${problem}`);
       }

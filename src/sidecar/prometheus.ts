@@ -7,7 +7,7 @@ import { must } from "../base/assert.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import { sortInSteps } from "../base/sort-in-steps.ts";
 import { compareText } from "../base/text-order.ts";
-import { type SplitUrl, splitUrl } from "../base/url-secrets.ts";
+import { type SplitUrl, secretMask, splitUrl } from "../base/url-secrets.ts";
 import { inSteps, perform, type Share, type Work } from "../base/work.ts";
 import { withoutOwnLabels } from "../blocks/own-labels.ts";
 import type { Labels } from "../model/labels.ts";
@@ -236,11 +236,15 @@ export class Prometheus implements SeriesStore {
     } catch (cause) {
       if (cause instanceof OpError && cause.code === "bad-request") throw cause;
       const [endpoint] = path.split("?");
+      // A proxy's error page may repeat the URL.
+      const { query } = this.#url;
+      const reason =
+        query === "" ? errorMessage(cause) : errorMessage(cause).replaceAll(query, secretMask);
       throw new OpError(
         "prometheus-unavailable",
-        `request to Prometheus failed at ${this.#url.base}/api/v1/${endpoint}: ${errorMessage(cause)}`,
+        `request to Prometheus failed at ${this.#url.base}/api/v1/${endpoint}: ${reason}`,
         {},
-        { cause },
+        query === "" ? { cause } : {},
       );
     }
   }

@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stringify } from "yaml";
+import type { CommandMachine } from "../../src/cli/command.ts";
+import { readExternalLabels } from "../../src/cli/tool/import/external-labels.ts";
 import { type LoadResult, loadConfig } from "../../src/config/load.ts";
 import { flagTexts, printConfig } from "../../src/config/print.ts";
 import { readRuntimeFiles, runtimeDefaults } from "../../src/config/runtime-file.ts";
@@ -78,6 +80,13 @@ test("a mistake beside a secret does not quote it", async () => {
   }
 });
 
+test("a syntax error in the prometheus.yml of an import does not show its passwords", async () => {
+  const fileSystem = new MemoryFileSystem();
+  await fileSystem.writeFileAtomic("p.yml", Buffer.from("password: hunter2\n  url: [a"));
+  const machine = { fileSystem } as Partial<CommandMachine> as CommandMachine;
+  await assert.rejects(readExternalLabels("p.yml", [], machine), /^(?!.*hunter2).*line 1: /s);
+});
+
 const FILE = `
 target: all,sidecar
 multitenancy_enabled: false
@@ -113,7 +122,7 @@ test("no route or log line shows a secret, and Prometheus gets its own [slow]", 
   const send = async (request: HttpRequest | HttpExchange) => {
     sent.push(request);
     // The sidecar joins its ring, and so is asked by queries, once it has the external labels.
-    if (!request.url.includes("status/config")) throw new Error("connect ECONNREFUSED");
+    if (!request.url.includes("status/config")) throw new Error(`no route for ${request.url}`);
     const yaml = "global: {external_labels: {site: a}}";
     return { status: 200, contentType: "", body: JSON.stringify({ data: { yaml } }) as never };
   };

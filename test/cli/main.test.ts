@@ -76,7 +76,7 @@ test("mistakes go to standard error, status 1, nothing else [slow]", async () =>
   assert.equal(out, "");
   assert.equal(
     err,
-    'command line: -no-such-flag: unknown flag\ncommand line: unexpected argument "word" (all options are flags)\n',
+    "command line: -no-such-flag: unknown flag\ncommand line: unexpected argument after -no-such-flag (all options are flags)\n",
   );
 });
 
@@ -95,11 +95,11 @@ test("a word before the flags is a command; an unknown one is told the known one
 test("-print.config reads the file; its warnings are not in the YAML [slow]", async () => {
   const file = join(root, "config/mimir-blueprint.yaml");
   const { code, out, err } = await ended(
-    start(launcher, `-config.file=${file}`, "-print.config=diff"),
+    start(launcher, `-config.file=${file}`, "-config.expand-env", "-print.config=diff"),
   );
   assert.equal(code, 0, err);
   assert.match(out, /^ {2}ingestion_rate: 100000$/m);
-  assert.match(err, /-config\.expand-env/);
+  assert.match(err, /MIMIR_AWS_SECRET_KEY is not set/);
   assert.doesNotMatch(out, /expand-env|MIMIR_AWS/);
 });
 

@@ -63,6 +63,7 @@ test("the file is read as editors save it, and no message shows an entry", async
   const flags = [JOIN, "-cluster.secret-file=/s"];
   for (const text of [`\uFEFFnone\r\n${SECRET}\r\n`, `# step one of three\nnone, ${SECRET} \n\n`])
     assert.equal(await outcome(flags, text), `0.0.0.0||none|${SECRET}`);
+  assert.match(await outcome(flags, "${MUNINN_CLUSTER_SECRET}"), /^\/s:1: .*-config\.expand-env/);
   assert.match(await outcome(flags, "\n"), /\/s has no entry/);
   assert.match(await outcome(flags, "none\nhidden\n"), /^\/s:2: (?!.*hidden).*16 characters/);
   assert.match(await outcome([JOIN, "-cluster.secret=hidden"]), /^(?!.*hidden).*16 characters/);

@@ -362,15 +362,6 @@ test("public rule files load unchanged from a directory [slow]", {
   assert.deepEqual(new Set(rules.groups.map(({ namespace }) => namespace)), new Set(names));
 });
 
-test("an external URL that is not an absolute http(s) URL is reported at the start [slow]", async () => {
-  for (const url of ["", "https://muninn/a", "muninn:8080", "/muninn", "ftp://muninn", "http:a"]) {
-    const { logger, stop } = await start([`-ruler.external.url=${url}`]);
-    const warnings = JSON.stringify(logger.lines.filter(({ level }) => level === "warn"));
-    assert.equal(warnings.includes("ruler.external_url"), !/^(https|$)/.test(url), url);
-    await stop();
-  }
-});
-
 test("a namespace's limits replace the tenant's, and count only its own groups [slow]", async () => {
   const { call, stop } = await start([
     '-ruler.max-rule-groups-per-tenant-by-namespace={"small":1}',

@@ -1,7 +1,8 @@
 /** The labels that a Prometheus adds to what it sends, from its configuration file and from flags. */
-import { parseDocument, visit } from "yaml";
+import { LineCounter, parseDocument, visit } from "yaml";
 import * as z from "zod";
 import { errorMessage } from "../../../base/errors.ts";
+import { yamlErrorText } from "../../../base/file-text.ts";
 import { CommandError, type CommandMachine } from "../../command.ts";
 import { readFlagFile } from "../words.ts";
 
@@ -56,10 +57,20 @@ async function readConfiguration(
   machine: CommandMachine,
 ): Promise<z.infer<typeof CONFIGURATION>> {
   const text = await readFlagFile("--prometheus-config", file, machine);
+  const lineCounter = new LineCounter();
   try {
     // Failsafe, because Prometheus keeps 1.10 and 007 as they are written.
-    const document = parseDocument(text, { schema: "failsafe", merge: true });
-    if (document.errors[0] !== undefined) throw document.errors[0];
+    const document = parseDocument(text, {
+      schema: "failsafe",
+      merge: true,
+      lineCounter,
+      prettyErrors: false,
+    });
+    // The parser's own message shows the lines around the error, which may hold a password.
+    const [syntax] = document.errors;
+    if (syntax !== undefined) {
+      throw new Error(`line ${lineCounter.linePos(syntax.pos[0]).line}: ${yamlErrorText(syntax)}`);
+    }
     visit(document, {
       Scalar(key, node) {
         const isNull = node.type === "PLAIN" && /^(?:~|null|Null|NULL)$/.test(node.source ?? "");
