@@ -10,7 +10,15 @@ import type { RulerClient } from "../../src/rpc/ruler.ts";
 import { RpcFixture } from "./http/rpc-fixture.ts";
 
 test("a query says that the frontend reads histograms", () => {
-  const request = { startMs: 0, endMs: 1000, stepMs: 1000, query: "h", limit: 0 };
+  const request = {
+    startMs: 0,
+    endMs: 1000,
+    stepMs: 1000,
+    query: "h",
+    limit: 0,
+    lookbackMs: 1,
+    timeoutMs: 1,
+  };
   const sent = Buffer.from(encodeQueryRequest(request));
   assert.deepEqual(JSON.parse(sent.toString()), { ...request, readsHistograms: true });
   assert.equal(decodeQueryRequest(Buffer.from(JSON.stringify(request))).query, "h");
