@@ -8,6 +8,7 @@ import type { Limits } from "../model/limits.ts";
 import type { PeerSamples } from "../replication/peer-samples.ts";
 import type { LocalData } from "../replication/repair/local-data.ts";
 import type { LocalIngester, PushResponse, RejectedSamples, SeriesBatch } from "../rpc/ingester.ts";
+import type { SenderProgress } from "../rpc/sender-progress.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../storage/encoded-series.ts";
 import {
   type LabelStatistics,
@@ -237,15 +238,10 @@ export class Ingester implements LocalIngester {
 
   /** When the oldest block was made that the bucket does not have yet. */
   get oldestUnshippedMs(): number | undefined {
-    let oldestMs: number | undefined;
-    for (const { name, blocks } of this.#tenants.all()) {
-      for (const { ulid } of blocks.metas) {
-        if (this.#shipping?.isShipped(name, ulid) === false) {
-          oldestMs = Math.min(oldestMs ?? Infinity, ulidTimeMs(ulid));
-        }
-      }
-    }
-    return oldestMs;
+    const unshipped = [...this.#tenants.all()].flatMap(({ name, blocks: { metas } }) =>
+      metas.filter(({ ulid }) => this.#shipping?.isShipped(name, ulid) === false),
+    );
+    return unshipped.map(({ ulid }) => ulidTimeMs(ulid)).sort((a, b) => a - b)[0];
   }
 
   get localData(): LocalData {
@@ -372,6 +368,7 @@ export class Ingester implements LocalIngester {
     });
     if (report.old !== undefined) this.#lateLog.note(tenant.name, report.old);
     tenant.lastPushMs = this.#deps.clock.monotonicMs();
+    if (!rows.isRuleResult) tenant.senders.note(report.newestMs);
     this.#shipping?.missedDeletions.noteWrite(tenant);
     // Views end with the next call of the head: the log copies before `append` returns.
     const logged = logReport(this.#wal as Wal, tenant.name, report);
@@ -469,6 +466,10 @@ export class Ingester implements LocalIngester {
   async lateSamples(tenant: string): Promise<LateSamples> {
     this.#mustRead();
     return mergeLateSamples([this.#lateLog.of(tenant), this.#tenants.removedHours.of(tenant)]);
+  }
+
+  senderProgress(tenant: string): SenderProgress | undefined {
+    return this.#tenants.getLive(tenant)?.senders.progress;
   }
 
   async allUserStats(): Promise<UserStats[]> {

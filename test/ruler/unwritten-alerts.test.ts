@@ -2,7 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { labelValue } from "../../src/model/labels.ts";
+import { during, push } from "../app/app-fixture.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { namedSeries } from "../testkit/remote-write.ts";
 import { everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+import { start } from "./whole-app.ts";
 
 const ONE = [sample({})];
 const README = [
@@ -110,4 +114,28 @@ test("alerts outlast a disk that stays full for longer than the outage tolerance
   assert.deepEqual(changes(world, "Watchdog"), ["firing from 10"]);
   const sent = world.sent.filter(({ labels }) => labelValue(labels, "alertname") === "Watchdog");
   assert.ok(sent.every((one, at) => secondOf(one.endsAtMs) > (sent[at + 1]?.second ?? 4500)));
+});
+
+test("the README's SenderSilent reaches Alertmanager from a process whose disk is full [slow]", async () => {
+  const disk = new MemoryFileSystem();
+  const { server, clock, call, data, posts, evaluate, stop } = await start(
+    ["-ruler.alertmanager-url=http://alertmanager.test"],
+    disk,
+  );
+  const send = () =>
+    during(clock, push(server, "t", clock.nowMs(), [namedSeries("up", {}, [[clock.nowMs(), 1]])]));
+  await send();
+  const rules = [{ record: "r", expr: "sum(up)" }, ...README];
+  await call("POST", "/prometheus/config/v1/rules/ns", { name: "g", interval: "10s", rules });
+  for (let second = 1; second <= 250; second++) {
+    if (second === 35) disk.capacityBytes = disk.usedBytes;
+    if (second % 5 === 0) await send();
+    await (second < 35 ? evaluate(1000) : clock.advance(1000));
+    // The rules' queries run in a real thread, and so does this one.
+    await data("query?query=up");
+  }
+  const names = posts.flatMap(({ body }) => body.match(/(?<="alertname":")\w+/g) ?? []);
+  assert.deepEqual(new Set(names), new Set(["Watchdog", "SenderSilent"]));
+  disk.capacityBytes = Infinity;
+  await stop();
 });
