@@ -153,6 +153,7 @@ const lastModules: readonly Module<Parts>[] = [
       "ruler?",
       "ingester?",
       "distributor?",
+      "deletions?",
     ],
     (context, parts) => {
       const { config, registry, overview } = context;

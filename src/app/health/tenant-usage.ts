@@ -1,6 +1,8 @@
 /** How much of each of its limits a tenant uses, for the tenants page. */
+
 import { every, type Timer } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
+import type { KnownDeletions } from "../../blocks/deletions/known-deletions.ts";
 import type { Distributor } from "../../distributor/distributor.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
 import { RingStatistics } from "../../querier/sources/ingesters/ring-statistics.ts";
@@ -17,6 +19,7 @@ const METRICS_ASKED = 100;
 
 export interface UsageParts extends ClusterParts {
   readonly distributor?: Distributor;
+  readonly deletions?: KnownDeletions;
 }
 
 export class TenantUsage implements UsageSource {
@@ -100,7 +103,7 @@ export class TenantUsage implements UsageSource {
     const { machine, config } = this.#context;
     const { rpc, limits, rings } = this.#parts;
     const ring = statisticsRing(rings, limits, machine.clock);
-    const statistics = new RingStatistics(ring, rpc.ingesterFor);
+    const statistics = new RingStatistics(ring, rpc.ingesterFor, this.#parts.deletions);
     const request = {
       matchers: [],
       names: [METRIC_NAME],

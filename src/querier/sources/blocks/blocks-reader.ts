@@ -201,7 +201,6 @@ export class BlocksReader {
     const done = await this.#list(scope, request, (client, part) =>
       client.series(scope.tenant, { ...request, ...part }),
     );
-    if (done.hasOtherTombstones) scope.reportView?.(UNKNOWN_VIEW);
     return mergeSeries(done.results, request);
   }
 
@@ -212,6 +211,7 @@ export class BlocksReader {
   ): Promise<BlocksRead<Result>> {
     const { done, warnings } = await this.#read(scope, partial, read);
     for (const warning of warnings) warn?.(warning);
+    if (done.hasOtherTombstones) scope.reportView?.(UNKNOWN_VIEW);
     return done;
   }
 
