@@ -80,7 +80,7 @@ export const writeLimits = {
     yaml: "limits.ha_max_clusters",
     flag: "distributor.ha-tracker.max-clusters",
     default: 0,
-    doc: "Maximum number of HA clusters (pairs) tracked for the tenant; samples of further clusters are rejected. Replicas are then limited to 16 times this number (at most 30,000), across all clusters. 0 rejects nothing: beyond 30,000 replicas of the tenant or 65,536 of all tenants, series are stored with their replica label. Mimir's default is 100.",
+    doc: "Maximum number of HA clusters (pairs) tracked for the tenant; samples of further clusters are rejected. Replicas are limited to 16 times this number, and to 30,000. 0 means 60,000 clusters, which is also the upper bound; the series of further replicas then keep their replica label. So do those beyond 65,536 replicas of all tenants. Mimir's default is 100.",
   }),
   haTrackerUpdateTimeoutMs: duration({
     yaml: "limits.ha_tracker_update_timeout",

@@ -15,7 +15,7 @@ import type { HaPair } from "../../kernel/host/ha-pairs.ts";
 import type { Limits, LimitsSource } from "../../model/limits.ts";
 import { Cluster, type HaTimeouts } from "./cluster.ts";
 import { type HaTrackerMetrics, newHaTrackerMetrics } from "./metrics.ts";
-import type { HaTrackerOptions } from "./options.ts";
+import { CLUSTERS_MAX, type HaTrackerOptions } from "./options.ts";
 import {
   type ElectedReplica,
   elect,
@@ -283,7 +283,7 @@ export class HaTracker {
   }
 }
 
-/** How many clusters the tenant may have. Without a limit, the pairs that the intake tells apart bound them. */
+/** How many clusters the tenant may have. */
 export function clustersMax({ haMaxClusters }: Limits): number {
-  return haMaxClusters > 0 ? haMaxClusters : Number.POSITIVE_INFINITY;
+  return haMaxClusters > 0 ? Math.min(haMaxClusters, CLUSTERS_MAX) : CLUSTERS_MAX;
 }

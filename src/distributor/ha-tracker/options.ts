@@ -10,3 +10,6 @@ export const HA_TRACKER_DEFAULTS: HaTrackerOptions = {
   cleanupPeriodMs: 30 * 60_000,
   idleMs: 30 * 60_000,
 };
+
+/** Of a tenant without a quota. Large bodies have kernels of their own, so the intake's limit on pairs does not bound them. */
+export const CLUSTERS_MAX = 60_000;

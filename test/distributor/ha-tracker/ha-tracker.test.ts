@@ -53,11 +53,11 @@ test("tenants and clusters have nothing to do with each other", () => {
   assert.equal(decide("e", "b"), "accept");
 });
 
-test("by default no cluster is refused [slow]", () => {
+test("a tenant without a limit has one after all [slow]", () => {
   const { decide } = newTracker();
-  for (let index = 0; index < 10_000; index++) decide(`c${index}`, "a");
-  assert.equal(decide("c9999", "a"), "accept");
-  assert.equal(decide("another", "a"), "accept");
+  for (let index = 0; index < 60_000; index++) decide(`c${index}`, "a");
+  assert.equal(decide("c59999", "a"), "accept");
+  assert.equal(decide("another", "a"), "too-many-clusters");
 });
 
 test("the store is written when the update timeout has passed, and not more often", async () => {
