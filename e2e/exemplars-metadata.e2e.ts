@@ -238,6 +238,7 @@ test("a query frontend reads the Prometheus beside a sidecar", {
   assert.equal((await request(`${prometheus.url}/api/v1/write`, write)).statusCode, 204);
   await using cluster = await Cluster.start({
     ...{ ingesters: 0, distributors: 0, queriers: 1, frontends: 1 },
+    flags: ["-admin-api.enabled=true"],
     flagsOf: {
       "querier-1": [
         "-target=querier,sidecar",
@@ -261,10 +262,19 @@ test("a query frontend reads the Prometheus beside a sidecar", {
     ]);
     assert.deepEqual(await api.get("query_exemplars", { query: 'a{cluster="us"}' }), []);
   }
-  await prometheus.program.stop("SIGKILL");
   const { muninn } = cluster.node("query-frontend-1");
   const get = (path: string): Promise<Answer> =>
     muninn.request(`/prometheus/api/v1/${path}`, { tenant: TENANT });
+  // Prometheus lists a series of its head for any later time.
+  const lists = ["label/__name__/values", "series?match[]=a"];
+  for (const path of lists) assert.match((await get(path)).body, /"a"/, path);
+  const post = { method: "POST", tenant: TENANT } as const;
+  await muninn.request("/prometheus/api/v1/admin/tsdb/delete_series?match[]=a", post);
+  await pollUntil("the deleted series to leave the lists", 30_000, async () => {
+    for (const path of lists) assert.doesNotMatch((await get(path)).body, /"a"|"error"/, path);
+    return true;
+  });
+  await prometheus.program.stop("SIGKILL");
   assert.equal((await get("query_exemplars?query=a")).status, 503);
   for (const path of ["query_exemplars?query=a&partial_response=true", "metadata"]) {
     assert.match((await get(path)).body, /"status":"success".*"warnings":.*may be missing/);
