@@ -98,7 +98,8 @@ test("three members: an HA failover, then statistics with one of them dead", asy
   await t.test("statistics are estimates, before and after the ring knows", async () => {
     assert.equal((await pushSeries(muninn, 0, 100)).status, 200);
     const get = async (path: string, accept = "application/json"): Promise<string> => {
-      const { status, body } = await muninn.request(path, { tenant: TENANT, headers: { accept } });
+      const whose = path.startsWith("/distributor/") ? {} : { tenant: TENANT };
+      const { status, body } = await muninn.request(path, { ...whose, headers: { accept } });
       assert.equal(status, 200, `${path}: ${body}`);
       return body;
     };

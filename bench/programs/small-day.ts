@@ -40,8 +40,8 @@ export const smallDay: BenchProgram = {
         ],
       }),
     );
-    const headers = { "x-scope-orgid": MUNINN.tenant ?? "" };
     const post = async (path: string, body: string | null = null): Promise<void> => {
+      const headers = path.startsWith("/ingester/") ? {} : { "x-scope-orgid": MUNINN.tenant ?? "" };
       const response = await fetch(server.url + path, { method: "POST", headers, body });
       assert.ok(response.ok, await response.text());
     };

@@ -1,6 +1,7 @@
 /**
  * The blueprint's own mimir.yaml, verbatim, in a running process: what each of its keys does.
  */
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,6 +13,7 @@ import { unavailable } from "../../src/objstore/errors.ts";
 import type { S3Options } from "../../src/objstore/s3/options.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { namedSeries, type SamplePairs, writeBody } from "../testkit/remote-write.ts";
+import { tenantHeader } from "../testkit/tenant-header.ts";
 import { settle, TestClock } from "../testkit/test-clock.ts";
 import { type AppFixture, during, newApp, portOf } from "./app-fixture.ts";
 
@@ -108,7 +110,7 @@ async function startWith(flags: readonly string[], changes: readonly Change[]): 
       return answer.status;
     },
     read: async (path) => {
-      const answer = await fetch(`${base}${path}`, { headers: tenant });
+      const answer = await fetch(`${base}${path}`, { headers: tenantHeader(path, "t") });
       return { status: answer.status, body: (await answer.text()).replaceAll("&quot;", '"') };
     },
     metric: async (name) => {

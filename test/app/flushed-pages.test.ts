@@ -1,9 +1,11 @@
 /** What the pages say of samples that have just been flushed to the bucket. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { namedSeries } from "../testkit/remote-write.ts";
+import { tenantHeader } from "../testkit/tenant-header.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { during, newApp, portOf, push } from "./app-fixture.ts";
 
@@ -18,7 +20,7 @@ test("a plan counts the series of flushed blocks, which is no use of the metric"
   const request = (path: string): Promise<Response> =>
     fetch(`http://127.0.0.1:${portOf(server)}${path}`, {
       method: "POST",
-      headers: { "x-scope-orgid": "t" },
+      headers: tenantHeader(path, "t"),
     });
   const series = ["a", "b", "c"].map((job) => namedSeries("up", { job }, [[clock.nowMs(), 1]]));
   await push(server, "t", 0, series);

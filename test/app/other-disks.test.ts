@@ -1,4 +1,5 @@
 /** A single process warns of the samples that another disk has not uploaded to its bucket, and only then. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OpError } from "../../src/base/errors.ts";
@@ -8,6 +9,7 @@ import { adopt } from "../../src/replication/adoption.ts";
 import { POLL_MS } from "../../src/replication/bucket-task.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { tenantHeader } from "../testkit/tenant-header.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { during, newApp, portOf, push } from "./app-fixture.ts";
 
@@ -29,7 +31,7 @@ function newSite() {
     });
     await during(clock, app.start());
     const call = (path: string, method = "GET"): Promise<Response> => {
-      const headers = { "x-scope-orgid": TENANT };
+      const headers = tenantHeader(path, TENANT);
       return during(clock, fetch(`http://127.0.0.1:${portOf(server)}${path}`, { method, headers }));
     };
     return {

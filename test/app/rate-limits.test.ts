@@ -4,6 +4,7 @@ import { must } from "../../src/base/assert.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import type { Limits } from "../../src/model/limits.ts";
 import { namedSeries, writeBody } from "../testkit/remote-write.ts";
+import { tenantHeader } from "../testkit/tenant-header.ts";
 import { type AppFixture, during, newApp, push } from "./app-fixture.ts";
 import { member, newNetwork } from "./member-fixture.ts";
 
@@ -39,7 +40,7 @@ for (const [changes, aheadMs, status, hint] of [
 test("the rate in the statistics is steady while a batch comes every 15 s [slow]", async () => {
   const { server, clock } = await alone({});
   const rateAt = async (url: string): Promise<number> => {
-    const headers = { "x-scope-orgid": "t", accept: "application/json" };
+    const headers = { ...tenantHeader(url, "t"), accept: "application/json" };
     const { body } = await during(clock, server.app.inject({ url, headers }));
     return Number(/"ingestionRate":([^,]+)/.exec(body)?.[1]);
   };

@@ -1,4 +1,5 @@
 /** A whole program on virtual time, whose rules use the real engine and head. */
+
 import assert from "node:assert/strict";
 import { setTimeout } from "node:timers/promises";
 import { loadConfig } from "../../src/config/load.ts";
@@ -6,6 +7,7 @@ import type { GroupStatus } from "../../src/query/rules-service.ts";
 import type { PostRequest } from "../../src/sys/http-poster.ts";
 import { during, newApp, portOf } from "../app/app-fixture.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { tenantHeader } from "../testkit/tenant-header.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { START_MS } from "./fixture.ts";
 
@@ -37,7 +39,7 @@ export async function start(flags: readonly string[] = [], disk = new MemoryFile
   ) => {
     const response = await fetch(`http://127.0.0.1:${portOf(server)}${path}`, {
       method,
-      headers: { "x-scope-orgid": "t", ...headers },
+      headers: { ...tenantHeader(path, "t"), ...headers },
       body: typeof body === "object" ? JSON.stringify(body) : (body ?? null),
     });
     return { status: response.status, headers: response.headers, text: await response.text() };
