@@ -102,34 +102,37 @@ test("the public port knows nothing of RPC, the RPC port nothing else; strangers
 });
 
 test("members at different steps of turning a secret on work together; one that skips a step is not ready", async () => {
-  const SECRET = "the secret of the cluster";
-  await using cluster = await Cluster.start({ all: 3, flags: [PATIENT_WRITES] });
-  const [a, b, c] = [cluster.node("all-1"), cluster.node("all-2"), cluster.node("all-3")];
-  const flagsOf = new Map(cluster.nodes.map((node) => [node, node.flags]));
-  const writer = new ClusterWriter({ tenant: TENANT, targets: () => [a.muninn] });
-  const reader = new ClusterReader(writer, a.api(TENANT));
-  const relaunch = async (node: ClusterNode, secret: string): Promise<void> => {
+  const secret = (entries: string): string[] => [
+    `-cluster.secret=${entries.replace("NEW", "the secret of the cluster")}`,
+  ];
+  await using cluster = await Cluster.start({
+    all: 3,
+    flags: [PATIENT_WRITES, "-memberlist.gossip-interval=40ms"],
+    flagsOf: {
+      "all-1": secret("none,NEW"),
+      "all-2": secret("NEW,none"),
+      "all-3": secret("NEW,none"),
+    },
+  });
+  const [a, c] = [cluster.node("all-1"), cluster.node("all-3")];
+  const relaunch = async (node: ClusterNode, entries: string): Promise<void> => {
     await node.stop();
-    node.flags = [...(flagsOf.get(node) ?? []), `-cluster.secret=${secret}`];
+    node.flags = [...node.flags.slice(0, -1), ...secret(entries)];
     await node.launch();
   };
-  const restart = async (node: ClusterNode, secret: string): Promise<void> => {
-    await relaunch(node, secret);
-    await node.muninn.ready();
-  };
-  await restart(a, `none,${SECRET}`);
+  const writer = new ClusterWriter({ tenant: TENANT, targets: () => [a.muninn] });
+  const reader = new ClusterReader(writer, cluster.node("all-2").api(TENANT));
   writer.start();
   await writer.acknowledges(5);
   reader.start();
-  await relaunch(c, SECRET);
+  await relaunch(c, "NEW");
   await untilRefused(c);
-  await writer.acknowledges(5);
-  await restart(c, `none,${SECRET}`);
-  await restart(b, `none,${SECRET}`);
-  await restart(c, `${SECRET},none`);
   await writer.acknowledges(5);
   await Promise.all([writer.stop(), reader.stop()]);
   assert.deepEqual([writer.refusals, reader.failures], [[], []]);
+
+  await relaunch(a, "NEW,none");
+  await cluster.settled();
   await writer.verify(c.api(TENANT));
 });
 

@@ -1,4 +1,4 @@
-/** Members that do not share a bucket say so, and lose no block once that is corrected. */
+/** A member that does not share the others' bucket does not start, and no block is lost once that is corrected. */
 import assert from "node:assert/strict";
 import { globSync } from "node:fs";
 import { mkdir, rm, symlink } from "node:fs/promises";
@@ -9,7 +9,6 @@ import type { ClusterNode } from "./harness/cluster-node.ts";
 import {
   assertComplete,
   push,
-  remoteRead,
   SERIES,
   TENANT,
   TIMEOUT_MS,
@@ -19,17 +18,23 @@ import {
 } from "./harness/completeness.ts";
 import { temporaryFolder } from "./harness/folder.ts";
 import { pollUntil } from "./harness/poll.ts";
-import {
-  assertNotSilent,
-  runCure,
-  trySamples,
-  untilComplete,
-  untilProblem,
-} from "./harness/warnings.ts";
+import { assertNotSilent, runCure, untilComplete, untilProblem } from "./harness/warnings.ts";
 
 const bucketAt = (...path: string[]) => [`-blocks-storage.filesystem.dir=${join(...path)}`];
 
-const MISMATCH = /not (that|the bucket) of all-/;
+/** Resolves with the output of a start that is refused. */
+async function refusalOf({ muninn }: ClusterNode): Promise<string> {
+  const { code } = await pollUntil("the refusal", TIMEOUT_MS, () => muninn.program.exit);
+  assert.equal(code, 1, muninn.program.output);
+  return muninn.program.output;
+}
+
+/** Restarts the first member of a cluster on an empty bucket, with the command that its refusal prints. */
+async function adoptAndStart(node: ClusterNode, bucket: string): Promise<void> {
+  await node.launch();
+  await runCure(await refusalOf(node), ...bucketAt(bucket));
+  await node.start();
+}
 
 function blocksIn(bucket: string): string[] {
   return globSync("*/meta.json", { cwd: join(bucket, TENANT) });
@@ -56,39 +61,27 @@ function untilIngested(node: ClusterNode, count: number): Promise<unknown> {
   );
 }
 
-test("members that first start on different buckets say so, and lose no block", async () => {
+test("of members that first start together, the one on another bucket is refused", async () => {
   await using folder = await temporaryFolder("buckets");
   const [shared, bare] = [join(folder.path, "shared"), join(folder.path, "bare")];
   await mkdir(bare);
-  await using cluster = await Cluster.start({
+  await using cluster = await Cluster.launch({
     all: 3,
     flags: bucketAt(shared),
     flagsOf: { "all-3": bucketAt(bare) },
   });
   const nodes = three(cluster);
   const [a, , c] = nodes;
-  await push(a);
-  for (const node of nodes) await untilIngested(node, SERIES);
-  // The order of the starts decides whose bucket is refused, if anyone's.
-  for (const { muninn } of nodes) await muninn.request("/ingester/flush", { method: "POST" });
-  await pollUntil("a member to name the mismatch", TIMEOUT_MS, async () => {
-    const results = await Promise.all(nodes.map(({ muninn }) => trySamples(muninn)));
-    return results.find(({ problem }) => MISMATCH.test(problem));
-  });
-  for (const { muninn } of nodes) await assertNotSilent(muninn, SERIES);
+  assert.match(await refusalOf(c), /is not the bucket of all-1, all-2, /);
 
-  const misplaced = blocksIn(bare);
-  await c.stop();
   await rm(bare, { recursive: true });
   await symlink(shared, bare);
   await c.start();
+  await cluster.settled();
+  await push(a);
+  for (const node of nodes) await untilIngested(node, SERIES);
   for (const node of nodes) await untilFlushed(node);
-  const stored = blocksIn(shared);
-  assert.equal(stored.length, 3);
-  assert.deepEqual(
-    misplaced.filter((name) => !stored.includes(name)),
-    [],
-  );
+  assert.equal(blocksIn(shared).length, 3);
   await untilSafe(nodes);
   for (const { muninn } of nodes) await untilComplete(muninn, SERIES);
 });
@@ -106,33 +99,22 @@ test("a running cluster and its bucket", async (t) => {
   await untilIngested(a, SERIES);
   await a.muninn.flush();
 
-  await t.test("a member that restarts on another one writes nothing there", async () => {
-    await c.stop();
-    c.flags = [...c.flags, ...bucketAt(bare)];
-    await c.start();
-    await cluster.settled();
-    await untilProblem(c.muninn, /not the bucket of all-1, all-2;/);
-    assert.equal((await remoteRead(c.muninn)).status, 503);
-    assert.match((await c.muninn.request("/status")).body, MISMATCH);
-    await push(c);
-    await untilIngested(c, SERIES);
-    await assert.rejects(c.muninn.flush(), MISMATCH);
-    await assertComplete([a, b], 2 * SERIES);
-    for (const [method, path] of [
-      ["POST", "/prometheus/api/v1/admin/tsdb/delete_series?match[]=m"],
-      ["POST", "/compactor/delete_tenant"],
-      ["POST", "/prometheus/config/v1/backfill"],
-      ["DELETE", "/prometheus/config/v1/rules/ns"],
-    ] as const) {
-      const { status, body } = await c.muninn.request(path, { method, tenant: TENANT });
-      assert.deepEqual([status, body.includes("changes are refused")], [503, true], path);
-    }
-    assert.deepEqual(blocksIn(bare), []);
-  });
+  await t.test(
+    "a member that restarts on another one is refused, and writes nothing there",
+    async () => {
+      await untilIngested(c, SERIES);
+      await c.stop();
+      c.flags = [...c.flags, ...bucketAt(bare)];
+      await c.launch();
+      assert.match(await refusalOf(c), /is not the bucket of all-1, all-2, /);
+      await push(a);
+      await assertComplete([a, b], 2 * SERIES);
+      assert.deepEqual(blocksIn(bare), []);
+    },
+  );
 
   await t.test("it uploads its blocks once that is corrected", async () => {
     const before = blocksIn(shared).length;
-    await c.stop();
     c.flags = [...c.flags, ...bucketAt(shared)];
     await c.start();
     await c.muninn.flush();
@@ -156,9 +138,8 @@ test("a running cluster and its bucket", async (t) => {
       await untilSafe([node]);
       await node.stop();
       node.flags = [...node.flags, ...bucketAt(moved)];
-      await node.start();
+      await (node === a ? adoptAndStart(a, moved) : node.start());
       await cluster.settled();
-      if (node === a) await runCure(await untilProblem(a.muninn, /adopt/), ...bucketAt(moved));
       for (const { muninn } of nodes) await assertNotSilent(muninn, 2 * SERIES);
     }
     await untilUploaded(moved, before);
@@ -168,20 +149,26 @@ test("a running cluster and its bucket", async (t) => {
 
 test("a flush to a directory that is not shared does not vouch for a disk", async () => {
   await using folder = await temporaryFolder("buckets");
-  const names = ["all-1", "all-2", "all-3"];
+  const [shared, own] = [join(folder.path, "shared"), join(folder.path, "own")];
   await using cluster = await Cluster.start({
     all: 3,
-    flags: ["-blocks-storage.tsdb.flush-blocks-on-shutdown=true"],
-    flagsOf: Object.fromEntries(names.map((name) => [name, bucketAt(folder.path, name)])),
+    flags: ["-blocks-storage.tsdb.flush-blocks-on-shutdown=true", ...bucketAt(shared)],
   });
   const [a, b, c] = three(cluster);
+  for (const node of [a, b]) {
+    await node.stop();
+    node.flags = [...node.flags, ...bucketAt(own)];
+    await (node === a ? adoptAndStart(a, own) : node.start());
+  }
+  await cluster.settled();
   await push(a);
   for (const node of [a, b, c]) await untilIngested(node, SERIES);
   for (const node of [a, b]) {
     await node.stop();
     await wipe(node);
-    await rm(join(folder.path, node.name), { recursive: true, force: true });
+    node.flags = [...node.flags, ...bucketAt(shared)];
   }
+  await rm(own, { recursive: true });
   await Promise.all([a.start(), b.start()]);
   await untilProblem(c.muninn, /all-1, all-2 left the ring or lost the disk/);
 });
@@ -193,18 +180,20 @@ test("nor does a flush to the bucket that all ingesters had before", async () =>
     distributors: 1,
     queriers: 1,
     flags: [
-      ...bucketAt(folder.path, "shared"),
+      ...bucketAt(folder.path, "own"),
       "-ingester.ring.replication-factor=1",
       "-blocks-storage.tsdb.flush-blocks-on-shutdown=true",
     ],
-    flagsOf: { "ingester-1": bucketAt(folder.path, "own") },
   });
   const [ingester, querier] = [cluster.node("ingester-1"), cluster.node("querier-1")];
   await push(cluster.node("distributor-1"));
   await ingester.stop();
   await wipe(ingester);
   await rm(join(folder.path, "own"), { recursive: true });
-  ingester.flags = [...ingester.flags, ...bucketAt(folder.path, "shared")];
+  await querier.stop();
+  for (const node of [ingester, querier])
+    node.flags = [...node.flags, ...bucketAt(folder.path, "shared")];
+  await querier.start();
   await ingester.start();
   await cluster.settled();
   await untilProblem(querier.muninn, /ingester-1 left the ring or lost the disk/);
@@ -217,15 +206,14 @@ test("nor does one by ingesters that agreed on a wrong bucket and have left", as
     distributors: 1,
     queriers: 1,
     flags: bucketAt(folder.path, "shared"),
-    flagsOf: {
-      "ingester-1": bucketAt(folder.path, "wrong"),
-      "ingester-2": bucketAt(folder.path, "wrong"),
-    },
   });
+  const wrong = [cluster.node("ingester-1"), cluster.node("ingester-2")];
   const right = [cluster.node("ingester-3"), cluster.node("ingester-4")];
-  for (const node of right) await node.stop();
+  for (const node of [...right, ...wrong]) await node.stop();
+  for (const node of wrong) node.flags = [...node.flags, ...bucketAt(folder.path, "wrong")];
+  await Promise.all(wrong.map((node) => node.start()));
   await push(cluster.node("distributor-1"));
-  for (const node of [cluster.node("ingester-1"), cluster.node("ingester-2")]) {
+  for (const node of wrong) {
     await node.muninn.request("/ingester/prepare-shutdown", { method: "POST" });
     await node.stop();
   }

@@ -128,6 +128,7 @@ export class Machines {
   static async create(stack: AsyncDisposableStack): Promise<Machines> {
     const folder = stack.use(await temporaryFolder("machines"));
     const port = await freePort();
+    await writeFile(join(folder.path, "cluster.secret"), "the secret of three machines\n");
     const machines = new Machines(folder.path, `http://127.0.0.1:${port}`);
     stack.defer(async () => {
       for (const machine of machines.#all.values()) await machine.kill();
@@ -161,6 +162,7 @@ export class Machines {
   /** The settings of a YAML block, in which 10.0.0.N is the machine muninn-N. */
   settingsOf(block: string | undefined): Settings {
     const here = (block ?? assert.fail("no YAML block"))
+      .replace("/etc/muninn/cluster.secret", join(this.path, "cluster.secret"))
       .replace(/endpoint: \S+/, "endpoint: 127.0.0.1")
       .replaceAll(/10\.0\.0\.(\d)/g, (address, number: string) => {
         const { place } = this.#all.get(`muninn-${number}`) ?? assert.fail(address);

@@ -18,6 +18,7 @@ import type { Parts } from "./parts.ts";
 import { repairModule } from "./repair-module.ts";
 import { replayText } from "./replay-text.ts";
 import { localMetricLimit, localSeriesMax, tenantViews } from "./ring-shares.ts";
+import { mustShareBucket } from "./shared-bucket.ts";
 import { bucketRecords, isFlushed, statePublisher } from "./state-publisher.ts";
 
 const module = moduleOf<Parts>();
@@ -112,6 +113,11 @@ export const ingesterModules: readonly Module<Parts>[] = [
         start: async () => {
           await lifecycler.enter(instanceAddress(context, "ingester", rpc.address));
           await bucketGate.publishAs(member);
+          await mustShareBucket(context, parts, "entered").catch(async (error: unknown) => {
+            // A new member leaves no trace, so that its bucket's ID does not count at later starts.
+            if (member.instance?.hasData === false) await member.leave({ unregister: true });
+            throw error;
+          });
           await part.start();
         },
         stop: async () => {

@@ -103,6 +103,7 @@ export interface Parts {
   readonly queryApi: CardinalityAnalysis;
   readonly rulerRing: {
     readonly clock: ClusterClock;
+    readonly member: RingMember;
     readonly activate: () => Promise<void>;
     readonly leave: () => Promise<void>;
   };

@@ -34,6 +34,7 @@ import { type Module, moduleOf } from "./module.ts";
 import { openBucket } from "./open-bucket.ts";
 import { querierOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
+import { RuleStorageCheck } from "./rule-storage-check.ts";
 import {
   areRulesShared,
   isRuleFederationOn,
@@ -79,7 +80,7 @@ export const rulerRingModule: Module<Parts> = module(
       await member.ready();
     };
     return {
-      part: { clock, activate, leave },
+      part: { clock, member, activate, leave },
       start: () => {
         entered = enter();
         // `activate` reports a failure, which turns only the ruler off.
@@ -96,26 +97,35 @@ export const rulerModules: readonly Module<Parts>[] = [
     return { part, stop: () => part.close() };
   }),
 
-  module("ruleSource", ["limits", "bucket", "bucketGate", "ruleParser"], (context, parts) => {
-    const { config, machine } = context;
-    const { limits, bucket, ruleParser } = parts;
-    const { backend, local } = config.rulerStorage;
-    if (backend === "local") {
-      const logger = machine.logger.child({ component: "ruler" });
-      const files = machine.fileSystem;
-      const record = new MountRecord(local.directory, config.dataDir, { files, logger });
-      return {
-        part: new LocalRules(local.directory, files, limits, ruleParser, { logger, record }),
+  module(
+    "ruleSource",
+    ["limits", "bucket", "bucketGate", "ruleParser", "cluster", "rings", "rulerRing"],
+    (context, parts) => {
+      const { config, machine } = context;
+      const { limits, bucket, ruleParser } = parts;
+      const { backend, local } = config.rulerStorage;
+      if (backend === "local") {
+        const logger = machine.logger.child({ component: "ruler" });
+        const files = machine.fileSystem;
+        const record = new MountRecord(local.directory, config.dataDir, { files, logger });
+        return {
+          part: new LocalRules(local.directory, files, limits, ruleParser, { logger, record }),
+        };
+      }
+      const storage = ruleBucketOptions(config);
+      const opened = openBucket(storage, limits, { ...machine, dataDir: config.dataDir }, 1);
+      const counted = bucket.instrumented(opened.bucket, "ruler-storage");
+      // Another installation's rules must not run here.
+      const rules = isDeepStrictEqual(storage, config.storage) ? bucket.gated(counted) : counted;
+      const part = new BucketRules(rules, machine.clock, NAME_BYTES_MAX[storage.backend]);
+      const check = new RuleStorageCheck(context, parts, counted);
+      const stop = (): Promise<void> => {
+        check.stop();
+        return opened.close();
       };
-    }
-    const storage = ruleBucketOptions(config);
-    const opened = openBucket(storage, limits, { ...machine, dataDir: config.dataDir }, 1);
-    const counted = bucket.instrumented(opened.bucket, "ruler-storage");
-    // Another installation's rules must not run here.
-    const rules = isDeepStrictEqual(storage, config.storage) ? bucket.gated(counted) : counted;
-    const part = new BucketRules(rules, machine.clock, NAME_BYTES_MAX[storage.backend]);
-    return { part, stop: () => opened.close(), discard: () => opened.close() };
-  }),
+      return { part, start: () => check.start(), stop, discard: stop };
+    },
+  ),
 
   module(
     "ruler",

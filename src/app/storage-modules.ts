@@ -22,9 +22,9 @@ import { Caches } from "./caches.ts";
 import { keepLabel } from "./cluster-label.ts";
 import { type Module, moduleOf } from "./module.ts";
 import { ObjectStorage } from "./object-storage.ts";
-import { sharesBucket } from "./open-bucket.ts";
 import { bucketIndexesOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
+import { mustShareBucket } from "./shared-bucket.ts";
 
 const module = moduleOf<Parts>();
 
@@ -71,7 +71,7 @@ export const identityModules: readonly Module<Parts>[] = [
     const part = new BucketGate({
       bucket: ungated,
       disk,
-      isShared: !cluster.isSingleProcess && sharesBucket(context),
+      isShared: !cluster.isSingleProcess,
       cluster,
       ring: rings.ingester,
       onHealth: (problem) => bucket.noteHealth(problem),
@@ -82,6 +82,14 @@ export const identityModules: readonly Module<Parts>[] = [
     const start = async (): Promise<void> => {
       if (disk) await importBucketFiles(files, dir, disk.section);
       await part.start(bucket.notice === undefined);
+      await mustShareBucket(
+        context,
+        { ...parts, bucketGate: part },
+        disk ? "entering" : "no-ingester",
+      ).catch((error: unknown) => {
+        part.stop();
+        throw error;
+      });
     };
     return { part, start, stop: async () => part.stop(), progress: () => bucket.progress };
   }),

@@ -59,7 +59,7 @@ export interface BucketGateDependencies {
         newId(): string;
       }
     | undefined;
-  /** False for a single process, and for a member whose bucket is in its data directory. */
+  /** False for a single process. */
   readonly isShared: boolean;
   readonly cluster: { readonly isSynced: boolean };
   readonly ring: {
@@ -96,6 +96,8 @@ export class BucketGate implements BucketGuard, BucketTrust {
   /** The error with which calls fail while the gate is closed. */
   #failure: Error | undefined;
   #isForeign = false;
+  /** The ID that the last check found, also in a bucket that it did not pass. Undefined if the bucket could not be read. */
+  found: { readonly id: string | undefined } | undefined;
   #checking: { readonly sinceMs: number; readonly done: Promise<void> } | undefined;
   /** Callbacks that reject the reads in flight when an outage is found. */
   readonly #reads = new Set<(error: Error) => void>();
@@ -287,6 +289,7 @@ export class BucketGate implements BucketGuard, BucketTrust {
     });
     const done = this.#decide()
       .catch((error: unknown) => {
+        this.found = undefined;
         const code = error instanceof OpError ? error.code : undefined;
         if (code === "object-storage-unavailable") return this.#fail(error as Error);
         if (code !== "object-storage-refused" || this.#isForeign)
@@ -324,7 +327,7 @@ export class BucketGate implements BucketGuard, BucketTrust {
     let id = await this.#readId();
     const objection = await this.#objectionTo(id);
     if (objection !== undefined) {
-      this.#isForeign = true;
+      [this.found, this.#isForeign] = [{ id }, true];
       return this.#fail(this.#unavailable(objection));
     }
     if (disk !== undefined) id ??= await createBucketId(bucket, disk.newId(), signal);
@@ -336,6 +339,7 @@ export class BucketGate implements BucketGuard, BucketTrust {
       await disk?.section.set({ ids: [...before.filter((one) => one !== id), id].slice(-IDS_MAX) });
     }
     [this.#id, this.#failure, this.#isForeign] = [id, undefined, false];
+    this.found = { id };
     onHealth(undefined);
   }
 

@@ -41,6 +41,8 @@ export interface ProcessOptions {
   readonly limits?: Partial<Config["limits"]>;
   readonly config?: Partial<Config>;
   readonly endpoint?: string;
+  /** Of a member, in place of the one that the site's members share. */
+  readonly rules?: MemoryBucket;
   /** Makes it a member of a cluster. */
   readonly member?: { readonly id: string; readonly join: string[] };
 }
@@ -51,6 +53,7 @@ export function newSite() {
   after(() => thread[Symbol.dispose]());
   const clock = new SleepingClock();
   const network = new SimNetwork({}, { clock, random: new SeededRandom(3) });
+  const rules = new MemoryBucket(clock);
   let seed = 0;
   const launch = (bucket: MemoryBucket, options: ProcessOptions = {}) => {
     const { disk = new MemoryFileSystem(), member } = options;
@@ -61,14 +64,17 @@ export function newSite() {
       machine: {
         clock,
         random: new SeededRandom(++seed),
-        openS3: () => bucket,
+        openS3: ({ bucketName }) => (bucketName === "rules" ? (options.rules ?? rules) : bucket),
         ...(member && { network: network.host(addressOf(member.id)), hostName: member.id }),
       },
     });
     const call = async (path: string, init: RequestInit = {}, tenant = TENANT) => {
       const url = `http://${HOST}:${portOf(server)}${path}`;
       const send = async () => {
-        const response = await fetch(url, { ...init, headers: { "x-scope-orgid": tenant } });
+        const response = await fetch(url, {
+          ...init,
+          headers: tenant === "" ? {} : { "x-scope-orgid": tenant },
+        });
         return { status: response.status, body: await response.text() };
       };
       return await during(clock, send());
@@ -84,7 +90,7 @@ export function newSite() {
         const { status, body } = await during(clock, push(server, tenant, clock.nowMs()));
         assert.equal(status, 200, body);
       },
-      flush: async () => (await call("/ingester/flush", { method: "POST" })).status < 300,
+      flush: async () => (await call("/ingester/flush", { method: "POST" }, "")).status < 300,
       /** One block of one sample. */
       upload: async (tenant = TENANT) => {
         await self.push(tenant);
@@ -119,7 +125,7 @@ export function newSite() {
     await during(clock, process.app.start());
     return process;
   };
-  return { clock, launch, start, newBucket: () => new MemoryBucket(clock) };
+  return { clock, rules, launch, start, newBucket: () => new MemoryBucket(clock) };
 }
 
 export type Site = ReturnType<typeof newSite>;
@@ -147,6 +153,7 @@ function configOf({ limits, config, endpoint = "", member }: ProcessOptions): Pa
         rpcListenAddress: HOST,
         rpcListenPort: 0,
       },
+      rulerStorage: { ...rulerStorage, backend: "s3", s3: { ...storage.s3, bucketName: "rules" } },
       memberlist: { ...memberlist, joinMembers: member.join },
       ring: { ...ring, instanceId: member.id, numTokens: 16 },
     }),

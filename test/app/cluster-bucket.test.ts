@@ -1,6 +1,7 @@
 /** The members of a cluster stay together, and on one bucket, while that moves. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { errorMessage } from "../../src/base/errors.ts";
 import { createBucketId } from "../../src/blocks/ingested.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { adopt } from "../../src/replication/adoption.ts";
@@ -14,6 +15,8 @@ import {
   newSite,
   type Process,
   type ProcessOptions,
+  type Site,
+  silence,
 } from "./bucket-fixture.ts";
 
 const NAMES = ["a", "b", "c"] as const;
@@ -34,7 +37,7 @@ async function newCluster() {
   for (const one of all()) assert.ok(await one.flush());
   const start = async (id: string, on: MemoryBucket, options?: ProcessOptions) => {
     const process = launch(id, on, options);
-    await during(site.clock, process.app.start());
+    await startOrStop(site, process);
     await site.clock.advance(5000);
     return process;
   };
@@ -46,17 +49,31 @@ async function newCluster() {
   return { ...site, bucket, members, all, start, restart };
 }
 
+/** A refused process stops, as the program does. */
+async function startOrStop({ clock }: Site, { app }: Process): Promise<void> {
+  const started = app.start().catch(async (error: unknown) => {
+    await app.stop();
+    throw error;
+  });
+  await during(clock, started);
+}
+
+function refusal(message: RegExp): { code: string; message: RegExp } {
+  return { code: "bucket-not-shared", message };
+}
+
 function peerCount({ app }: Process): number | undefined {
   return app.parts.cluster?.gossip?.liveCount;
 }
 
-test("a member with an empty bucket waits while its peers use another, until it is corrected [slow]", async () => {
+test("a member with an empty bucket does not start while its peers use another [slow]", async () => {
   const { bucket, newBucket, members, restart } = await newCluster();
   const mistyped = newBucket();
-  const astray = await restart("c", mistyped);
-  assert.match(astray.app.parts.bucket?.notice ?? "", /it is not the bucket of a, b/);
-  await astray.push();
-  assert.deepEqual([await astray.flush(), (await astray.putRules()).status], [false, 503]);
+  await assert.rejects(
+    restart("c", mistyped),
+    refusal(/is not the bucket of a, b, .*same blocks_storage/),
+  );
+  await members.a.push();
   assert.deepEqual(await keysOf(mistyped), []);
   assert.deepEqual(await members.a.read(), COMPLETE(2));
   assert.equal((await members.a.putRules()).status, 202);
@@ -69,19 +86,77 @@ test("a new member with another installation's bucket leaves it alone [slow]", a
   const theirs = newBucket();
   await createBucketId(theirs, "theirs");
   const before = await keysOf(theirs);
-  const added = await start("d", theirs);
-  assert.match(added.app.parts.bucket?.notice ?? "", /belongs to another installation/);
-  await added.push();
+  for (const target of ["all", "querier", "store-gateway", "compactor", "ruler"] as const) {
+    const started = start("d", theirs, { config: { target: [target] } });
+    await assert.rejects(started, refusal(/is not the bucket of a, b, c, /), target);
+  }
+  await members.a.push();
   assert.deepEqual([await keysOf(theirs), await members.a.read()], [before, COMPLETE(2)]);
 });
 
-for (const to of ["a copy", "an empty bucket", "an adopted bucket"] as const) {
+test("a member starts while the bucket is down, and when only a stray member runs [slow]", async () => {
+  const { bucket, newBucket, members, all, start, restart } = await newCluster();
+  const answer = silence(bucket);
+  await restart("c", bucket);
+  answer();
+  for (const one of all()) await one.stop();
+  await start("c", newBucket(), { disk: members.c.disk });
+  const back = await start("a", bucket, { disk: members.a.disk });
+  assert.match((await back.read()).warning, /is not that of c/);
+});
+
+test("a ruler with another rule storage does not start, unless that is a whole copy [slow]", async () => {
+  const { bucket, rules, start } = await newCluster();
+  const rulerStorage = { ...defaultConfig().rulerStorage, filesystem: { dir: "/rules" } };
+  await assert.rejects(
+    start("d", bucket, { config: { rulerStorage } }),
+    refusal(/rule storage of this ruler is not that of a, b, c.*same ruler_storage/),
+  );
+  await start("e", bucket, { rules: rules.copy() });
+});
+
+test("of four members that start together on their default directories, at most one runs [slow]", async () => {
+  const site = newSite();
+  const ids = ["a", "b", "c", "d"];
+  const config = { storage: defaultConfig().storage, rulerStorage: defaultConfig().rulerStorage };
+  const launch = (id: string, more: ProcessOptions["config"] = {}): Process =>
+    site.launch(site.newBucket(), {
+      config: { ...config, ...more },
+      member: { id, join: ids.map(addressOf) },
+    });
+  const starts = ids
+    .map((id) => launch(id))
+    .map(({ app }) =>
+      app.start().then(
+        () => "",
+        async (error: Error) => app.stop().then(() => error.message),
+      ),
+    );
+  const refused = (await during(site.clock, Promise.all(starts))).filter((text) => text !== "");
+  assert.ok(refused.length >= 3, refused.join("\n"));
+  for (const text of refused)
+    assert.match(text, /It is the default directory.*same blocks_storage/);
+});
+
+test("without ingesters, a second member on its default directory does not start [slow]", async () => {
+  const site = newSite();
+  const config = { storage: defaultConfig().storage, target: ["querier"] } as const;
+  const launch = (id: string): Process =>
+    site.launch(site.newBucket(), { config, member: { id, join: [addressOf("a")] } });
+  await startOrStop(site, launch("a"));
+  await assert.rejects(startOrStop(site, launch("b")), refusal(/It is the default directory/));
+});
+
+for (const to of ["a copy", "an adopted bucket"] as const) {
   test(`a rolling move to ${to} loses no sample and leaves no warning [slow]`, async () => {
     const { clock, bucket, newBucket, members, all, restart } = await newCluster();
     const next = to === "a copy" ? bucket.copy() : newBucket();
     for (const [at, name] of NAMES.entries()) {
+      if (to === "an adopted bucket" && at === 0) {
+        const text = await restart(name, next).then(() => "", errorMessage);
+        await adopt(next, { from: /adopt --from=(\w+)`/.exec(text)?.[1] ?? assert.fail(text) });
+      }
       const moved = await restart(name, next);
-      if (to === "an adopted bucket" && at === 0) await adopt(next, { from: moved.formerId() });
       await moved.push();
       await clock.advance(12_000);
       for (const one of all()) {

@@ -2,11 +2,14 @@
 import { SeededRandom } from "../../src/base/random.ts";
 import type { Config } from "../../src/config/config.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
+import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { SimNetwork } from "../testkit/sim-network.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { type AppFixture, newApp } from "./app-fixture.ts";
 
 const HOST = "127.0.0.1";
+/** The members on one network share a bucket. */
+const BUCKETS = new WeakMap<SimNetwork, MemoryBucket>();
 
 export interface MemberOptions {
   readonly clock: TestClock;
@@ -22,7 +25,7 @@ export interface MemberOptions {
 /** Ports of HTTP and RPC are real, and chosen by the system; gossip is simulated. */
 export function member(id: string, target: Config["target"], options: MemberOptions): AppFixture {
   const { clock, network, join = [], replicationFactor = 3, multitenancy = false } = options;
-  const { server, memberlist, ring, auth, queryFrontend } = defaultConfig();
+  const { server, memberlist, ring, auth, queryFrontend, storage } = defaultConfig();
   const config: Partial<Config> = {
     target,
     ...(options.limits && { limits: options.limits }),
@@ -33,12 +36,15 @@ export function member(id: string, target: Config["target"], options: MemberOpti
       rpcListenAddress: HOST,
       rpcListenPort: 0,
     },
+    storage: { ...storage, backend: "s3" },
     memberlist: { ...memberlist, joinMembers: join },
     queryFrontend: { ...queryFrontend, ...options.queryFrontend },
     ring: { ...ring, instanceId: id, replicationFactor },
     auth: { ...auth, multitenancyEnabled: multitenancy },
   };
-  const machine = { clock, network: network.host(id), hostName: id };
+  const bucket = BUCKETS.get(network) ?? new MemoryBucket(clock);
+  BUCKETS.set(network, bucket);
+  const machine = { clock, network: network.host(id), hostName: id, openS3: () => bucket };
   return newApp({ config, machine, explicit: options.explicit ?? [] });
 }
 

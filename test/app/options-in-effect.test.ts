@@ -15,6 +15,7 @@ import { during, get, newApp, push, until } from "./app-fixture.ts";
 
 /** Read before the program is built, or only in a situation that this test does not make. */
 const ELSEWHERE: Readonly<Record<string, string>> = {
+  "cluster.secretFile": "member-ports.ts, before the start",
   "log.level": "run.ts, for the logger",
   "log.format": "run.ts, for the logger",
   "runtimeConfig.reloadPeriodMs": "overrides.ts, when there are files",

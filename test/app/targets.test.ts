@@ -114,13 +114,14 @@ test("write, read and backend make a cluster, and a target that starts nothing i
   const url = "/prometheus/config/v1/rules/ns";
   const posted = ruler.server.app.inject({ method: "POST", url, payload });
   assert.equal((await during(clock, posted)).statusCode, 202);
-  // These members share no storage, so the ruler that took the group must evaluate it.
-  await until(clock, () => ruler.app.parts.ruler?.groups[0]?.isRestored === true);
+  await until(clock, () =>
+    [ruler, backend].some(({ app }) => app.parts.ruler?.groups[0]?.isRestored === true),
+  );
   const listed = JSON.parse(
     (await during(clock, get(read.server, "/prometheus/api/v1/rules"))).body,
   );
   assert.equal(listed.data.groups[0].name, "g");
-  assert.match(listed.warnings[0], /do not share ruler_storage/);
+  assert.equal(listed.warnings, undefined);
   assert.equal((await during(clock, get(ruler.server, "/prometheus/api/v1/alerts"))).status, 200);
   await during(clock, Promise.all(all.map(({ app }) => app.stop())));
 });
