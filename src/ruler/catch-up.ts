@@ -14,8 +14,6 @@ export interface CatchUpOptions {
 
 /** A group that is still late after this much work skips to the present. */
 const WORK_MS_MAX = 60_000;
-/** A shorter gap in a recorded series is harmless, because the query lookback bridges it. */
-const BRIDGED_MS = 2 * 60_000;
 /** A group that is on time waits only for an input that lags by more than this. */
 const INPUT_LAG_MS = 60_000;
 /** The most groups through which a gap is passed on. Without a limit, groups that read each other would renew it for ever. */
@@ -62,7 +60,7 @@ export class CatchUp {
     toMs: number,
   ): void {
     const nowMs = this.#clock.nowMs();
-    const isLong = this.#noteGap(fromMs, toMs);
+    const isLong = this.#noteGap(plan, fromMs, toMs);
     // After a long gap, alerting rules skip the times in which recorded series start again.
     const settledMs = Math.min(toMs + plan.lookbackMs, evaluationTimeMs(plan, nowMs));
     for (const one of rules) {
@@ -80,11 +78,11 @@ export class CatchUp {
   }
 
   /** Returns whether the gap is too long for the lookback. */
-  #noteGap(fromMs: number, toMs: number): boolean {
+  #noteGap(plan: GroupPlan, fromMs: number, toMs: number): boolean {
     const startMs = this.gap?.toMs === fromMs ? this.gap.fromMs : fromMs;
     const depth = this.#depth;
     this.#depth = 0;
-    if (toMs - startMs < BRIDGED_MS) return false;
+    if (toMs - startMs < bridgedMs(plan)) return false;
     this.gap = { fromMs: startMs, toMs, depth };
     return true;
   }
@@ -100,8 +98,11 @@ export class CatchUp {
       const shiftMs = plan.offsetMs - input.offsetMs;
       const endMs = gap.toMs + Math.max(0, shiftMs);
       // Skip the present only if the gap ends soon, since a wrong clock may have set its end.
-      const lastMs = Math.min(endMs, endMs > nowMs + BRIDGED_MS ? nowMs - plan.intervalMs : nowMs);
-      if (timeMs < gap.fromMs + shiftMs + BRIDGED_MS || timeMs > lastMs) continue;
+      const lastMs = Math.min(
+        endMs,
+        endMs > nowMs + bridgedMs(plan) ? nowMs - plan.intervalMs : nowMs,
+      );
+      if (timeMs < gap.fromMs + shiftMs + bridgedMs(plan) || timeMs > lastMs) continue;
       firstMs = Math.max(firstMs, nextTimeMs(plan, lastMs));
       this.#depth = Math.max(this.#depth, gap.depth + 1);
     }
@@ -130,4 +131,9 @@ export class CatchUp {
     this.#waitedMs = 0;
     this.#waitingSinceMs = undefined;
   }
+}
+
+/** A shorter gap in a recorded series is harmless, because the query lookback bridges it. */
+function bridgedMs({ lookbackMs }: GroupPlan): number {
+  return Math.min(2 * 60_000, lookbackMs / 2);
 }
