@@ -11,6 +11,7 @@ import { sendersRoute } from "../rpc/http/status-calls.ts";
 import { headChunkMetrics } from "../tsdb/head-chunks/metrics.ts";
 import { walMetrics } from "../tsdb/wal/metrics.ts";
 import { extrasStoreModule } from "./extras-store-module.ts";
+import { markNewWal } from "./listen-address.ts";
 import { type Module, moduleOf } from "./module.ts";
 import { sharesBucket } from "./open-bucket.ts";
 import { ingesterOptions, lifecyclerOptions } from "./options.ts";
@@ -118,6 +119,7 @@ export const ingesterModules: readonly Module<Parts>[] = [
             if (member.instance?.hasData === false) await member.leave({ unregister: true });
             throw error;
           });
+          await markNewWal(config, machine.fileSystem);
           await part.start();
         },
         stop: async () => {

@@ -56,10 +56,10 @@ function refusal(cause: string): OpError {
 
 /** Call before the WAL gets its ID, so that no crash leaves a new WAL without the mark. */
 export async function markNewWal(config: Config, files: FileSystem): Promise<void> {
-  // The ingester's start reports a directory that cannot be read.
-  const wal = await readWal(config, files).catch(() => undefined);
+  const wal = await readWal(config, files);
   if (wal === undefined || wal.isBegun || wal.isMarked) return;
-  await unlessMissing(files.writeFileAtomic(markPath(config), new Uint8Array(0)));
+  await files.makeDirectory(config.ingester.wal.dir);
+  await files.writeFileAtomic(markPath(config), new Uint8Array(0));
 }
 
 /** For a start that has failed. */

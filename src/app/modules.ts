@@ -30,7 +30,6 @@ import { TenantUsage } from "./health/tenant-usage.ts";
 import {
   checkMemberListenAddress,
   checkWalListenAddress,
-  markNewWal,
   unmarkUnusedWal,
 } from "./listen-address.ts";
 import { type Module, moduleOf } from "./module.ts";
@@ -69,7 +68,6 @@ const firstModules: readonly Module<Parts>[] = [
         created = await missingDirectories(machine.fileSystem, directories);
         try {
           for (const path of directories) locks.push(await machine.lockDirectory(path));
-          await markNewWal(config, machine.fileSystem);
         } catch (error) {
           await release(true);
           throw error;

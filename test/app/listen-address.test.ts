@@ -31,8 +31,6 @@ async function appOn(disk: MemoryFileSystem, ...flags: string[]): Promise<AppFix
     "-server.http-listen-port=0",
     ...flags,
   ]);
-  // As the real lock does.
-  await disk.makeDirectory(WAL);
   return newApp({ disk, config, explicit: [...explicit] });
 }
 

@@ -24,7 +24,7 @@ async function startApp(options: Parameters<typeof newApp>[0] = {}) {
   return { app, server, clock, routes, ask };
 }
 
-test("no route shows a tenant anything of another, or lets it act on the process", async () => {
+test("no route shows a tenant anything of another, or lets it act on the process [slow]", async () => {
   const { app, server, clock, routes, ask } = await startApp({ warnings: ["about private"] });
   for (const [tenant, name] of [
     ["team-a", "own"],

@@ -66,7 +66,7 @@ for (const [shape, ids] of Object.entries(SHAPES)) {
       await expectEverywhere(site, NOTHING);
       assert.deepEqual(await recent(site), [false, false, false]);
       assert.equal(await site.push("up"), 409);
-      assert.doesNotMatch((await site.first().call("/ruler/rule_groups")).body, /vector/);
+      assert.doesNotMatch((await site.first().call("/ruler/rule_groups", {}, "")).body, /vector/);
       const { code, text } = await site.restore();
       assert.equal(code, 0, text);
       assert.deepEqual(await site.first().read(), { count: 3, warning: "" });
