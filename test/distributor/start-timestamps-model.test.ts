@@ -124,7 +124,9 @@ test("a stream stores the same data however it is cut into rows and requests [sl
         if ((cut === "sample" || cut === "row") && at < stream.length - 1) continue;
         for (let times = cut === "retry" ? 2 : 1; times > 0; times--) {
           const status = await cluster.send(...rows.map((one) => rowOf(one, hasCreated)));
-          assert.ok(status < 300 || (!hasWindow && status === 400), String(status));
+          // The stream is a backlog, in which the standby may have to wait.
+          const isHeld = status === 503 && rows.flat().every(({ replica }) => replica === "b");
+          assert.ok(status < 300 || isHeld || (!hasWindow && status === 400), String(status));
         }
         rows = [];
         if (cut !== "other distributor") continue;
