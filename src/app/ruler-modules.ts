@@ -133,6 +133,7 @@ export const rulerModules: readonly Module<Parts>[] = [
       "limits",
       "bucket",
       "deletedTenants",
+      "deletions",
       "cluster",
       "rings",
       "rpc",
@@ -157,6 +158,7 @@ export const rulerModules: readonly Module<Parts>[] = [
         {
           queries: recordedRuleQueries(parts.querier.querier, parts.metricUsage, limits),
           appender: new SeriesAppender(forRuleResults(parts.appender)),
+          deletions: parts.deletions,
           limits,
           clock,
           metrics,

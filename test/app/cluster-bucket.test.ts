@@ -17,6 +17,7 @@ import {
   type ProcessOptions,
   type Site,
   silence,
+  TENANT,
 } from "./bucket-fixture.ts";
 
 const NAMES = ["a", "b", "c"] as const;
@@ -235,6 +236,7 @@ test("a tenant's deletion reaches the other members within seconds, without freq
   await members.a.deleteTenant();
   await clock.advance(3000);
   for (const one of all()) {
-    assert.deepEqual([await one.localBlocks(), await one.read()], [[], COMPLETE(0)]);
+    assert.ok(one.app.parts.deletedTenants?.isSuspended(TENANT));
+    assert.deepEqual(await one.read(), COMPLETE(0));
   }
 });

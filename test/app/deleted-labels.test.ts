@@ -94,6 +94,25 @@ for (const [shape, ids] of Object.entries(SHAPES)) {
     });
   }
 
+  test(`${shape} lists no series of a rule whose input was deleted [slow]`, async () => {
+    const site = await newInstallation(ids, { limits: { adminApiEnabled: true } });
+    await site.push("signups_count", { email: "ann@example.com" });
+    const body = "name: g\ninterval: 30s\nrules: [{record: copy, expr: signups_count}]";
+    const stored = await site
+      .first()
+      .call("/prometheus/config/v1/rules/ns", { method: "POST", body });
+    assert.equal(stored.status, 202);
+    const copies = [`${API}/series?match[]=copy`];
+    while ((await showing(site.first(), copies, PRIVATE)).length === 0) {
+      assert.ok(site.clock.monotonicMs() < 300_000, "the rule has not recorded");
+      await site.clock.advance(5000);
+    }
+    await deleteSeries(site, '{email!=""}');
+    await site.clock.advance(60_000);
+    assert.deepEqual(await showing(site.first(), listPaths(site.clock.nowMs()), PRIVATE), []);
+    await site.stop();
+  });
+
   test(`${shape} shows no label from a local block that outlasts the deletion [slow]`, async () => {
     const site = await newInstallation(ids, { limits: { adminApiEnabled: true } });
     const { bucket, clock } = site;

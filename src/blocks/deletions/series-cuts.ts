@@ -1,4 +1,5 @@
 import { type CompiledMatcher, compileMatcher } from "../../model/compiled-matcher.ts";
+import { type Labels, labelValue } from "../../model/labels.ts";
 import type { Matcher } from "../../model/matchers.ts";
 import { parseSeriesSelector } from "../../promql/syntax/series-selector.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
@@ -34,6 +35,12 @@ export class SeriesSelector {
 
   selects(set: EncodedSeriesSet, series: number): boolean {
     return !this.#isExcluded && this.#inSets.every((matcher) => matcher.matches(set, series));
+  }
+
+  selectsLabels(labels: Labels): boolean {
+    const matches = (matcher: CompiledMatcher): boolean =>
+      matcher.matches(labelValue(labels, matcher.name));
+    return !this.#isExcluded && this.matchers.every(matches);
   }
 }
 
@@ -90,6 +97,14 @@ export class SeriesCuts {
       if (selector.selects(set, series)) found = [...found, span];
     }
     return found;
+  }
+
+  /** Whether this sample is deleted. */
+  reaches(labels: Labels, timeMs: number): boolean {
+    return this.#cuts.some(
+      ({ span, selector }) =>
+        span.minTimeMs <= timeMs && timeMs <= span.maxTimeMs && selector.selectsLabels(labels),
+    );
   }
 
   /** The names and those that the deletions look at, sorted. */

@@ -320,7 +320,8 @@ export class GroupEvaluator {
       if (sampleMs <= state.writtenMs) series.set(key, labels);
       else ended.push([key, labels]);
     }
-    for (const [, labels] of ended) points.push({ labels, value: "stale" });
+    for (const [, labels] of ended)
+      points.push({ labels, value: "stale", lastMs: state.writtenMs });
     step.samples = output.size;
     signal.throwIfAborted();
     state.series = series;

@@ -4,6 +4,7 @@ import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import { FirstRuns } from "../../base/first-runs.ts";
 import { QueryGate } from "../../base/query-gate.ts";
+import type { KnownDeletions } from "../../blocks/deletions/known-deletions.ts";
 import { isDeletionWarning } from "../../blocks/deletions/known-deletions.ts";
 import { answerFor } from "../../http/errors.ts";
 import { parseTenant } from "../../http/tenancy.ts";
@@ -22,6 +23,8 @@ import { FIRST_QUICK_MS } from "./rule-state.ts";
 export interface Point {
   readonly labels: Labels;
   readonly value: number | Histogram | "stale";
+  /** Of a stale marker: the time of the series' last sample. */
+  readonly lastMs?: number;
 }
 
 export interface RuleResult extends VectorResult {
@@ -54,6 +57,7 @@ export interface LiveIoOptions {
 export interface LiveIoDependencies {
   readonly queries: VectorService;
   readonly appender: Pick<SeriesAppender, "append">;
+  readonly deletions?: Pick<KnownDeletions, "of">;
   readonly limits: LimitsSource;
   readonly clock: Clock;
   readonly metrics: TenantMetrics;
@@ -151,11 +155,20 @@ export class LiveIo implements RuleIo {
     const { metrics } = this.#deps;
     metrics.writes.inc({ user: tenant });
     try {
-      return await this.#append(tenant, points, timeMs);
+      return await this.#append(tenant, await this.#withoutDeleted(tenant, points), timeMs);
     } catch (error) {
       metrics.failedWrites.inc({ user: tenant, reason: reasonOf(error) });
       throw error;
     }
+  }
+
+  /** A marker after a deleted sample ends nothing, and would keep the labels of the series listed. */
+  async #withoutDeleted(tenant: string, points: readonly Point[]): Promise<readonly Point[]> {
+    if (points.every(({ lastMs }) => lastMs === undefined)) return points;
+    const cuts = (await this.#deps.deletions?.of(tenant))?.cuts;
+    return points.filter(
+      ({ labels, lastMs }) => lastMs === undefined || !cuts?.reaches(labels, lastMs),
+    );
   }
 
   async #append(tenant: string, points: readonly Point[], timestampMs: number): Promise<string[]> {

@@ -163,13 +163,12 @@ test("a series and its labels are listed as long as it has a sample left [slow]"
         };
         const [source, expected] = [stored(() => true), stored(isLeft)];
         // Blocks and heads tell labels whatever the time, and a Prometheus also series.
-        const { labelNames, labelValues, series } = MemoryQueryable.prototype;
-        source.labelNames = (tenant, one) =>
-          labelNames.call(source, tenant, { ...one, ...EVERYTHING });
+        const exact = stored(() => true);
+        source.labelNames = (tenant, one) => exact.labelNames(tenant, { ...one, ...EVERYTHING });
         source.labelValues = (tenant, name, one) =>
-          labelValues.call(source, tenant, name, { ...one, ...EVERYTHING });
+          exact.labelValues(tenant, name, { ...one, ...EVERYTHING });
         if (isPrometheus)
-          source.series = (tenant, one) => series.call(source, tenant, { ...one, ...EVERYTHING });
+          source.series = (tenant, one) => exact.series(tenant, { ...one, ...EVERYTHING });
         const request = { ...EVERYTHING, matcherSets: [], limit, seriesMax: 0 };
         const listed = async (from: Queryable) => [
           await from.labelNames("t", request),

@@ -4,7 +4,7 @@ import { readDeletionHistory } from "../../../blocks/deletions/deletions-store.t
 import type { KnownDeletions } from "../../../blocks/deletions/known-deletions.ts";
 import { SeriesSelector } from "../../../blocks/deletions/series-cuts.ts";
 import type { TimeSpan } from "../../../blocks/deletions/time-spans.ts";
-import { type Labels, labelValue } from "../../../model/labels.ts";
+import { type Labels } from "../../../model/labels.ts";
 import type { Bucket } from "../../../objstore/bucket.ts";
 
 /** The times that were deleted of a series. */
@@ -46,10 +46,7 @@ export class DeletedExemplars {
     const cuts = (await this.#cutsOf(tenant, version)).filter(
       (cut) => cut.minTimeMs <= maxTimeMs && cut.maxTimeMs >= minTimeMs,
     );
-    return (series) =>
-      cuts.filter(({ selector }) =>
-        selector.matchers.every((matcher) => matcher.matches(labelValue(series, matcher.name))),
-      );
+    return (series) => cuts.filter(({ selector }) => selector.selectsLabels(series));
   }
 
   async #cutsOf(tenant: string, version: string): Promise<History["cuts"]> {
