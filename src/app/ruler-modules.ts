@@ -42,6 +42,7 @@ import {
   ruleBucketOptions,
   rulerOptions,
 } from "./ruler-options.ts";
+import { senderProgressCalls } from "./sender-progress.ts";
 
 const module = moduleOf<Parts>();
 
@@ -143,6 +144,7 @@ export const rulerModules: readonly Module<Parts>[] = [
       "rulerRing",
       "rulerPeers",
       "metricUsage",
+      "ingester?",
     ],
     ({ config, explicit, machine, registry }, parts) => {
       const { limits, cluster, rings, rpc } = parts;
@@ -181,6 +183,7 @@ export const rulerModules: readonly Module<Parts>[] = [
       // A group that only this ruler can see must not be left to another.
       const isShared = areRulesShared(config, explicit);
       const alone = (): string[] => (clock.isStarting ? [] : [options.id]);
+      const senders = senderProgressCalls(parts, machine.clock);
       const part = new Ruler(options, {
         io,
         outages,
@@ -196,6 +199,7 @@ export const rulerModules: readonly Module<Parts>[] = [
         liveRulers: () => (isShared ? ring.live.map(({ instance }) => instance.id) : alone()),
         progressOf: async (id, tenant) =>
           (await parts.rulerPeers.live().get(id)?.progress(tenant)) ?? [],
+        senderProgress: senders.ask,
         join: parts.rulerRing.activate,
         refusedAmong: (tenants) =>
           refusedTenants(tenants, rings.ingester.view, limits, cluster.reachability?.responding()),
@@ -214,6 +218,7 @@ export const rulerModules: readonly Module<Parts>[] = [
         // In this order, so that no queued alert arrives after a newer one of the next owner.
         await notifier.stop();
         await parts.rulerRing.leave();
+        await senders.close();
       };
       const start = async (): Promise<void> => {
         if (rpc.address !== undefined) clock.start();

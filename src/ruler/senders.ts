@@ -7,7 +7,7 @@ import { type GroupPlan, tenantsReadBy } from "./plan.ts";
 export interface SendersDependencies {
   readonly clock: Clock;
   /** Asks each of the tenant's ingesters. One that knows no pace answers undefined. */
-  readonly senderProgress?: (tenant: string) => readonly Promise<SenderProgress | undefined>[];
+  readonly senderProgress: (tenant: string) => readonly Promise<SenderProgress | undefined>[];
 }
 
 interface Options {
@@ -66,7 +66,7 @@ export class Senders {
 
   /** An ingester has only some of the series, or may have been away, so the most advanced answer counts. */
   async #ask(tenant: string): Promise<SenderProgress | undefined> {
-    const { clock, senderProgress = () => [] } = this.#deps;
+    const { clock, senderProgress } = this.#deps;
     let merged: SenderProgress | undefined;
     const add = (one: SenderProgress | undefined): void => {
       if (one === undefined) return;

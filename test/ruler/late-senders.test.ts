@@ -1,7 +1,10 @@
 /** Recording waits for a tenant's samples when they stop, and alerts do not. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { during, push } from "../app/app-fixture.ts";
+import { namedSeries } from "../testkit/remote-write.ts";
 import { everyTen, START_MS, sample, secondOf, World } from "./fixture.ts";
+import { start } from "./whole-app.ts";
 
 const OFFSET = { query_offset: "10s" };
 const RECORD = { record: "r", expr: "complete" };
@@ -123,3 +126,28 @@ for (const [name, sentBy] of Object.entries<(second: number) => number[]>({
     }
   });
 }
+
+test("a rate is recorded right while the only sender is cut off for 45 s [slow]", async () => {
+  const { server, clock, call, data, evaluate, stop } = await start();
+  const rules = [{ record: "r", expr: "round(rate(c[30s]), 0.01)" }];
+  const backlog: [number, number][] = [];
+  const recorded = async (): Promise<string[]> =>
+    (await data("query?query=r[10m]")).result[0]?.values.map(([, one]: string[]) => one) ?? [];
+  for (let second = 0; second < 135; second++) {
+    backlog.push([clock.nowMs(), (clock.nowMs() - START_MS) / 100]);
+    if (second < 70 || second >= 115)
+      await during(
+        clock,
+        push(server, "t", clock.nowMs(), [namedSeries("c", {}, backlog.splice(0))]),
+      );
+    if (second === 45)
+      await call("POST", "/prometheus/config/v1/rules/ns", { name: "g", interval: "10s", rules });
+    await (second < 70 || second > 125 ? evaluate(1000) : clock.advance(1000));
+    // The rule's query runs in a real thread, and so does this one.
+    await recorded();
+  }
+  const values = await recorded();
+  assert.ok(values.length >= 8, values.join());
+  assert.deepEqual(new Set(values), new Set(["10"]));
+  await stop();
+});

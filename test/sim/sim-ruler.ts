@@ -90,6 +90,7 @@ export class SimRuler {
       deletedTenants: new DeletedTenants(shared),
       liveRulers: () => this.ring.live.map(({ instance }) => instance.id),
       progressOf: () => Promise.reject(new Error("no group of the model reads another")),
+      senderProgress: () => [],
       join: () => this.#member.ready(),
       refusedAmong: (tenants) =>
         refusedTenants(tenants, rings.ingester.view, limits, cluster.reachability?.responding()),
