@@ -148,6 +148,9 @@ test("Mimir's configuration is checked, and lists the blocks that were flushed",
   await write("mimir.yaml", { ...storage, ingester: { ring: { kvstore: { store: "consul" } } } });
   await assert.rejects(runBlock(check, { directory }), /not stored in Consul.*use memberlist/);
   await write("mimir.yaml", storage);
+  await assert.rejects(runBlock(check, { directory }), /cluster\.secret.*http_listen_address/s);
+  const own = { cluster: { secret: "none" }, server: { http_listen_address: "127.0.0.1" } };
+  await write("mimir.yaml", { ...storage, ...own });
   await runBlock(check, { directory });
 
   await using muninn = await Muninn.start({

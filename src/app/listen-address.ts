@@ -30,13 +30,20 @@ export function httpListenAddress(config: Config): string {
 }
 
 /** A member may have no disk that tells of an upgrade, and its senders are on other machines. */
-export function checkMemberListenAddress(config: Config, explicit: ReadonlySet<string>): void {
-  if (!isLoopbackByDefault(config)) return;
+export function memberAddressRefusal(
+  config: Config,
+  explicit: ReadonlySet<string>,
+): OpError | undefined {
+  if (!isLoopbackByDefault(config)) return undefined;
   const { bindAddr } = config.memberlist;
   const isLocal = bindAddr === "localhost" || isLoopback(bindAddr);
-  if (!isLocal && isClusterMember(config, (yaml) => explicit.has(yaml))) {
-    throw refusal("this member of a cluster would take HTTP requests from its own machine only");
-  }
+  if (isLocal || !isClusterMember(config, (yaml) => explicit.has(yaml))) return undefined;
+  return refusal("this member of a cluster would take HTTP requests from its own machine only");
+}
+
+export function checkMemberListenAddress(config: Config, explicit: ReadonlySet<string>): void {
+  const error = memberAddressRefusal(config, explicit);
+  if (error !== undefined) throw error;
 }
 
 /** Throws if the default would cut off the senders of an earlier release. Changes nothing. */

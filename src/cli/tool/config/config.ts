@@ -1,4 +1,5 @@
 /** `muninn tool config check`: what a server would make of its flags and files. It only reads those files. */
+import { memberAddressRefusal } from "../../../app/listen-address.ts";
 import { pushAll } from "../../../base/arrays.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { decodeText } from "../../../base/file-text.ts";
@@ -118,6 +119,8 @@ async function checkMemberPorts(
   if (file === undefined) return;
   const result = await protectMemberPorts(config, explicit, async () => file.text);
   if ("problem" in result) findings.errors.push(result.problem);
+  const refusal = memberAddressRefusal("value" in result ? result.value : config, explicit);
+  if (refusal !== undefined) findings.errors.push(`server.http_listen_address: ${refusal.message}`);
 }
 
 async function checkRuntimeFiles(
