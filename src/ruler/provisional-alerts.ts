@@ -139,10 +139,12 @@ export class ProvisionalAlerts {
     const mayEnd = isComplete || outageMs > this.#options.forOutageToleranceMs;
     for (const one of copy.rules) {
       if (one.rule.kind !== "alert") continue;
-      const before = one.alerts;
+      const { alerts: before, isMuted: wasMuted } = one;
       await copy.evaluate({ timeMs, signal, mayMiss: true, only: (rule) => rule === one.rule });
-      if (!mayEnd && parsedSelectors(one.rule, plan).length > 0)
-        one.alerts = stillFiring(before, one.alerts);
+      if (mayEnd || parsedSelectors(one.rule, plan).length === 0) continue;
+      one.alerts = stillFiring(before, one.alerts);
+      // The lack of samples may be why the rule fails.
+      one.isMuted &&= wasMuted;
     }
   }
 }

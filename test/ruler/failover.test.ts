@@ -349,7 +349,7 @@ test("a time that several rules miss is counted once", async () => {
   assert.deepEqual([missed, iterations], [18, 30]);
 });
 
-test("while only writes fail, and until senders have caught up, no alert starts or ends [slow]", async () => {
+test("while only writes fail, and until senders have caught up, alerts start but do not end [slow]", async () => {
   const world = await withRules([
     { record: "r", expr: "sent" },
     { alert: "A", expr: "sent" },
@@ -373,7 +373,9 @@ test("while only writes fail, and until senders have caught up, no alert starts 
     ended.map(({ endsAtMs }) => secondOf(endsAtMs)),
     [620],
   );
-  assert.deepEqual(startsOf(world), [10]);
+  assert.deepEqual(startsOf(world), [10, 40]);
+  const absent = resolved(world).find(({ labels }) => labels[0]?.value === "Absent");
+  assert.ok((absent?.second ?? 0) > 430, "the backlog resolves what only its lack had started");
 });
 
 test("an owner whose clock is behind does not take alerts back in time", async () => {
