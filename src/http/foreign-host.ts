@@ -38,7 +38,7 @@ export function foreignHostRefusal(
 }
 
 /** Programs behind a proxy have a foreign Host too, and must pass. */
-function isBrowser(headers: IncomingHttpHeaders): boolean {
+export function isBrowser(headers: IncomingHttpHeaders): boolean {
   const agent = headers["user-agent"] ?? "";
   if (BROWSER.test(agent) || headers.origin !== undefined) return true;
   // Only a secure origin gets these, and no page can add them. Node's fetch has the second, and Grafana passes on its user's.

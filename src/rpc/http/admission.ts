@@ -5,6 +5,7 @@
 import { timingSafeEqual } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import { OpError } from "../../base/errors.ts";
+import { isBrowser } from "../../http/foreign-host.ts";
 import { parseTenant, parseTenants } from "../../http/tenancy.ts";
 import { epochMismatch } from "../epoch.ts";
 import type { RpcServerOptions } from "./options.ts";
@@ -58,7 +59,7 @@ export class Admission {
   }
 
   #secretRefusal(headers: IncomingHttpHeaders): OpError | undefined {
-    if (this.#secrets === undefined) return undefined;
+    if (this.#secrets === undefined) return browserRefusal(headers);
     const sent = headers[SECRET_HEADER];
     if (sent !== undefined && this.#secrets.some((one) => one.is(sent))) return undefined;
     const what = sent === undefined ? "the call has no secret" : "the secret is wrong";
@@ -94,6 +95,15 @@ function labelOf(value: string): string {
   } catch {
     return JSON.stringify(short);
   }
+}
+
+/** A site that points its name at this machine reaches a port on loopback, and may set any header of ours. */
+function browserRefusal(headers: IncomingHttpHeaders): OpError | undefined {
+  if (!isBrowser(headers)) return undefined;
+  return new OpError(
+    "rpc-unauthorized",
+    "this port is for members, not for browsers; the pages are on -server.http-listen-port",
+  );
 }
 
 function versionRefusal(path: string): OpError | undefined {

@@ -80,6 +80,18 @@ test("the secret is asked for before anything else is said", async () => {
   assert.equal(warnings.length, 1, "a flood does not fill the log");
 });
 
+test("a browser neither learns the cluster's label nor gets in with it", async () => {
+  await using fixture = await RpcFixture.open(new MemoryIngester());
+  for (const sign of ["user-agent: Mozilla/5.0 (KHTML, like Gecko)", "origin: http://site.test"]) {
+    for (const label of ["", "blue"]) {
+      const head = `GET /rpc/v1/health HTTP/1.1\r\n${sign}\r\nx-muninn-cluster: ${label}`;
+      const answer = await ask(fixture.port, head);
+      assert.match(answer, /^HTTP\/1\.1 401 [^]*browser/, head);
+      assert.doesNotMatch(answer, /blue/);
+    }
+  }
+});
+
 test("a member of another cluster is told both names", async () => {
   await using fixture = await RpcFixture.open(new MemoryIngester());
   const error = await rejected(fixture.client({ clusterLabel: "red" }).pushFrame("t", FRAME));
