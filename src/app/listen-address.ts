@@ -5,12 +5,14 @@ import { unlessMissing } from "../base/own-files.ts";
 import { hasIngester } from "../cluster/ring-names.ts";
 import { isClusterMember } from "../config/cluster-checks.ts";
 import type { Config } from "../config/config.ts";
+import { isWalInTsdb } from "../config/wal-place.ts";
 import { isLoopback } from "../http/exposure.ts";
 import { discardFile } from "../tsdb/data-remover.ts";
 import { parseSegmentName } from "../tsdb/wal/format.ts";
 
 /** An empty file in the directory of a WAL that was begun when loopback was the default. */
 const MARK = "~loopback-default";
+const ID = "~wal-id";
 
 const CHOICES =
   "To accept other machines without credentials, add the flag -server.http-listen-address=:: or, under server: in the configuration file, the line http_listen_address: '::' (0.0.0.0 would leave out IPv6). " +
@@ -51,8 +53,9 @@ export async function checkWalListenAddress(config: Config, files: FileSystem): 
   if (!isLoopbackByDefault(config)) return;
   const wal = await readWal(config, files);
   if (wal?.isBegun === true && !wal.isMarked) {
+    const directory = isWalInTsdb(config) ? config.tsdb.dir : config.ingester.wal.dir;
     throw refusal(
-      `${config.ingester.wal.dir} was written by release 0.4.0 or earlier, which listened on all addresses. This release would listen on loopback only, and cut off senders on other machines`,
+      `${directory} was written by release 0.4.0 or earlier, which listened on all addresses. This release would listen on loopback only, and cut off senders on other machines`,
     );
   }
 }
@@ -85,10 +88,13 @@ async function readWal(
   files: FileSystem,
 ): Promise<Record<"isBegun" | "isMarked", boolean> | undefined> {
   if (!hasIngester(config)) return undefined;
-  const names = (await unlessMissing(files.list(config.ingester.wal.dir))) ?? [];
+  const namesIn = async (path: string) => (await unlessMissing(files.list(path))) ?? [];
+  const names = await namesIn(config.ingester.wal.dir);
+  // An earlier release kept this WAL outside of the volume, where only its ID outlasts the container.
+  const hadWal = isWalInTsdb(config) && (await namesIn(config.tsdb.dir)).includes(ID);
   return {
     // The first segment comes with the first push, and releases before 0.3.0 write no ID.
-    isBegun: names.some((name) => name === "~wal-id" || parseSegmentName(name) !== undefined),
+    isBegun: hadWal || names.some((name) => name === ID || parseSegmentName(name) !== undefined),
     isMarked: names.includes(MARK),
   };
 }

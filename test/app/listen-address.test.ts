@@ -124,6 +124,25 @@ test("the data directory of an earlier release is refused until one of the print
   await assert.rejects(run(disk), NEEDED);
 });
 
+test("an earlier release is also known by its blocks directory, if only that was on a volume", async () => {
+  const runOn = async (disk: MemoryFileSystem, ...flags: string[]): Promise<void> => {
+    const argv = ["-blocks-storage.tsdb.dir=/volume", "-server.http-listen-port=0", ...flags];
+    const loaded = await loadConfig({ argv, readFile: async () => "", env: {}, disk });
+    assert.ok("config" in loaded);
+    const { app, clock } = newApp({ disk, config: loaded.config, explicit: [...loaded.explicit] });
+    await during(clock, app.start()).finally(() => during(clock, app.stop()));
+  };
+  const fresh = new MemoryFileSystem();
+  await runOn(fresh);
+  await runOn(fresh);
+
+  const disk = new MemoryFileSystem();
+  await runOn(disk, "-ingester.wal.dir=/old-container/wal");
+  await assert.rejects(runOn(disk), { ...NEEDED, message: /^\/volume was written/ });
+  await runOn(disk, "-server.http-listen-address=localhost");
+  await assert.rejects(runOn(disk), NEEDED);
+});
+
 test("a member of a cluster needs an address, unless the cluster is on loopback", async () => {
   const disk = new MemoryFileSystem();
   for (const target of ["all", "distributor", "querier", "compactor"]) {
