@@ -1,5 +1,6 @@
 /** `muninn tool config check` on a disk in memory. */
 import assert from "node:assert/strict";
+import { dirname } from "node:path";
 import { test } from "node:test";
 import { CommandError } from "../../../src/cli/command.ts";
 import { tool } from "../../../src/cli/tool/tool.ts";
@@ -9,6 +10,7 @@ import { TestClock } from "../../testkit/test-clock.ts";
 async function check(files: Readonly<Record<string, string>>, ...words: readonly string[]) {
   const fileSystem = new MemoryFileSystem();
   for (const [path, text] of Object.entries(files)) {
+    await fileSystem.makeDirectory(dirname(path));
     await fileSystem.writeFileAtomic(path, Buffer.from(text));
   }
   const out: string[] = [];
@@ -69,6 +71,14 @@ test("a missing runtime file is reported, and is an error if the command line na
   assert.match(named.out, /Files not checked:\n {2}r\.yaml/);
   assert.equal((await check({}, "-runtime-config.file=r.yaml")).code, 1);
   assert.equal((await check({}, "m.yaml")).code, 1);
+});
+
+test("it names the listen address that an earlier release's data directory needs", async () => {
+  const files = { "/data/wal/~wal-id": "a" };
+  const { code, out } = await check(files, "-data-dir=/data");
+  assert.equal(code, 1, out);
+  assert.match(out, /Errors:\n.*-server\.http-listen-address=::/);
+  assert.equal((await check(files, "-data-dir=/data", "-server.http-listen-address=::")).code, 0);
 });
 
 test("nothing to check is wrong usage", async () => {

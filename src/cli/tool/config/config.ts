@@ -1,7 +1,7 @@
-/** `muninn tool config check`: what a server would make of its flags and files. It only reads those files. */
-import { memberAddressRefusal } from "../../../app/listen-address.ts";
+/** `muninn tool config check`: what a server would make of its flags and files. It changes nothing. */
+import { checkWalListenAddress, memberAddressRefusal } from "../../../app/listen-address.ts";
 import { pushAll } from "../../../base/arrays.ts";
-import { errorMessage } from "../../../base/errors.ts";
+import { errorMessage, OpError } from "../../../base/errors.ts";
 import { decodeText } from "../../../base/file-text.ts";
 import type { Classified } from "../../../config/classify.ts";
 import type { Config } from "../../../config/config.ts";
@@ -67,6 +67,7 @@ export async function configTool(
   await checkRuntimeFiles(config, read, findings);
   await checkCredentials(config, read, findings);
   if (isLoaded) await checkMemberPorts(loaded, read, findings);
+  if (isLoaded) await checkDataDirectory(config, machine, findings);
   for (const line of report(findings)) machine.out(line);
   return findings.errors.length === 0 ? EXIT.ok : EXIT.refused;
 }
@@ -121,6 +122,21 @@ async function checkMemberPorts(
   if ("problem" in result) findings.errors.push(result.problem);
   const refusal = memberAddressRefusal("value" in result ? result.value : config, explicit);
   if (refusal !== undefined) findings.errors.push(`server.http_listen_address: ${refusal.message}`);
+}
+
+async function checkDataDirectory(
+  config: Config,
+  { fileSystem }: CommandMachine,
+  findings: Findings,
+): Promise<void> {
+  try {
+    await checkWalListenAddress(config, fileSystem);
+  } catch (error) {
+    const text = errorMessage(error);
+    if (error instanceof OpError) findings.errors.push(`server.http_listen_address: ${text}`);
+    // The directory may be closed to the user who checks.
+    else findings.warnings.push(`the WAL's directory was not checked: ${text}`);
+  }
 }
 
 async function checkRuntimeFiles(
