@@ -5,8 +5,9 @@ import type { Fault } from "./fault.ts";
 import type { Config } from "./schema.ts";
 import type { Setting } from "./setting.ts";
 import type { Target } from "./targets.ts";
+import { ruleFolderFaults } from "./tenant-checks.ts";
 
-export type Disk = Pick<FileSystem, "stat">;
+export type Disk = Pick<FileSystem, "stat" | "list">;
 
 const MISTAKES: readonly (readonly [RegExp, string])[] = [
   [/^~/, '"~" is not expanded here; write the full path'],
@@ -113,7 +114,20 @@ export async function pathFaults(
       });
     }
   }
+  if (rulesIn("local") && !config.auth.multitenancyEnabled) {
+    const folders = await foldersIn(disk, config.rulerStorage.local.directory);
+    errors.push(...ruleFolderFaults(config, folders));
+  }
   return { errors, warnings };
+}
+
+/** Names only; none if the directory cannot be read. */
+async function foldersIn(disk: Disk, directory: string): Promise<string[]> {
+  const folders: string[] = [];
+  for (const name of await disk.list(directory).catch(() => [])) {
+    if ((await kindOfPath(disk, `${directory}/${name}`)) === "directory") folders.push(name);
+  }
+  return folders;
 }
 
 /** Those of these directories and their parents that do not exist, each before its parent. */

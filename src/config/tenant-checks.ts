@@ -22,6 +22,15 @@ export function overrideProblem(tenant: string, auth: Config["auth"]): string | 
   return tenantProblem(tenant, forAll) ?? unreachable(tenant, auth);
 }
 
+/** Rules of such a tenant would run without samples, so its alerts would never fire. Beside the right folder, it is a leftover. */
+export function ruleFolderFaults({ auth, rulerStorage }: Config, folders: string[]): Fault[] {
+  const tenant = folders.find((name) => name[0] !== "." && parseTenant(name).kind === "tenant");
+  const problem = tenant && !folders.includes(auth.noAuthTenant) && unreachable(tenant, auth);
+  if (!problem) return [];
+  const message = `${problem}; move the rule files to ${rulerStorage.local.directory}/${auth.noAuthTenant}`;
+  return [{ key: "ruler_storage.local.directory", other: "multitenancy_enabled", message }];
+}
+
 export function tenantFaults({ auth, compactor, ruler, sidecar, target }: Config): Fault[] {
   const lists = {
     "compactor.enabled_tenants": compactor.enabledTenants,

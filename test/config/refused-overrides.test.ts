@@ -6,6 +6,7 @@ import { loadConfig } from "../../src/config/load.ts";
 import { Overrides } from "../../src/config/overrides.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { plant } from "../testkit/plant-files.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 
 const SINGLE = "-auth.multitenancy-enabled=false";
@@ -65,4 +66,20 @@ test("an invalid relabel rule in the main file stops the start", async () => {
   assert.deepEqual("errors" in loaded && loaded.errors, [
     "m.yaml:1:34: limits.metric_relabel_configs: rule 2: the action hashmod needs target_label",
   ]);
+});
+
+test("without multi-tenancy, rule files that are all another tenant's stop the start", async () => {
+  const errorsWith = async (files: string[], ...flags: string[]): Promise<string> => {
+    const disk = new MemoryFileSystem();
+    await plant(disk, ["/r/README.md", "/r/..data/a.yaml", "/r/lost+found/1", ...files]);
+    const argv = ["-ruler-storage.backend=local", "-ruler-storage.local.directory=/r", ...flags];
+    const loaded = await loadConfig({ argv, readFile: async () => "", env: {}, disk });
+    return "errors" in loaded ? loaded.errors.join() : "";
+  };
+  const [fake, own] = ["/r/fake/a.yaml", "/r/anonymous/a.yaml"];
+  assert.match(await errorsWith([fake], SINGLE), /not "fake".* move .* to \/r\/anonymous/);
+  assert.equal(await errorsWith([fake]), "");
+  assert.equal(await errorsWith([fake], SINGLE, "-auth.no-auth-tenant=fake"), "");
+  assert.equal(await errorsWith([fake, own], SINGLE), "");
+  assert.equal(await errorsWith([], SINGLE), "");
 });
