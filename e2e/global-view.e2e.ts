@@ -256,3 +256,20 @@ test("every querier reads every sidecar, and says so when one is missing", {
     assert.match(reply.notes, /request to Prometheus failed/);
   });
 });
+
+test("an HA pair behind sidecars is counted once with default limits", {
+  skip: unlessInstalled("prometheus"),
+}, async () => {
+  await using stack = new AsyncDisposableStack();
+  const folder = stack.use(await temporaryFolder("sidecar-pair"));
+  const site = new Site(stack, folder.path);
+  const replica = async (name: string, target: string): Promise<ClusterNode> =>
+    site.node(name, target, await site.prometheus(name, { cluster: "eu", __replica__: name }));
+  const first = await replica("a", "sidecar,query-frontend,querier");
+  const second = await replica("b", "sidecar,querier");
+  for (const node of [first, second]) {
+    await node.muninn.ready();
+    await eventually(() => up(node, { dedup: "false" }), complete(["eu/", "eu/"]));
+    assert.deepEqual(await up(node), complete(["eu/"]));
+  }
+});

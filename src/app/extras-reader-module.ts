@@ -6,6 +6,7 @@ import type { ExtrasSource } from "../querier/sources/extras/extras-source.ts";
 import { fromIngesters, lossWarnings } from "../querier/sources/extras/from-ingesters.ts";
 import { fromSidecars } from "../querier/sources/extras/from-sidecars.ts";
 import { ringLookBackMs } from "../querier/sources/ingesters/complete-since.ts";
+import { withSidecarPairs } from "../querier/sources/sidecars/pair-limits.ts";
 import { WithSidecars } from "../querier/sources/sidecars/with-sidecars.ts";
 import { exemplarLosses } from "../replication/losses.ts";
 import { moduleOf } from "./module.ts";
@@ -93,7 +94,7 @@ export const extrasReaderModule = module(
         deletions: parts.deletions,
         metadataRetentionMs: config.ingester.metadataRetainPeriodMs,
         queue: parts.queriers.newQueue(),
-        limits,
+        limits: withSidecarPairs(limits, parts.sidecarReads.sidecars),
         clock,
         turns,
       }),

@@ -25,6 +25,7 @@ import { IngesterQueryable } from "../querier/sources/ingesters/ingester-queryab
 import { RingStatistics } from "../querier/sources/ingesters/ring-statistics.ts";
 import { withoutDeletedTenants } from "../querier/sources/ingesters/without-deleted-tenants.ts";
 import { optionalIngesters } from "../querier/sources/sidecars/optional-ingesters.ts";
+import { withSidecarPairs } from "../querier/sources/sidecars/pair-limits.ts";
 import { WithSidecars } from "../querier/sources/sidecars/with-sidecars.ts";
 import { QueryEstimates } from "../query/estimates.ts";
 import { federatedLimits } from "../query/tenants.ts";
@@ -154,7 +155,7 @@ export const queryModules: readonly Module<Parts>[] = [
         ],
         turns: machine.turns,
         openPool: machine.openQueryPool,
-        limits,
+        limits: withSidecarPairs(limits, sidecarReads.sidecars),
         clock: machine.clock,
         registry,
       });
@@ -214,7 +215,7 @@ export const queryModules: readonly Module<Parts>[] = [
         {
           querier,
           queue: queriers.newQueue(),
-          limits: federatedLimits(limits),
+          limits: federatedLimits(withSidecarPairs(limits, parts.sidecarReads.sidecars)),
           clock: machine.clock,
           turns: machine.turns,
           cache,
