@@ -19,7 +19,11 @@ export interface StreamsOptions {
 export type Answer = (message: StreamMessage) => StreamMessage | undefined;
 
 /** The other side accepted the connection, and then hung up or sent what no key of ours opens. */
-export class Rebuffed extends Error {}
+export class Rebuffed extends ProtocolError {
+  constructor(message: string) {
+    super("incomplete", message);
+  }
+}
 
 const ANSWER_TYPES: readonly number[] = [
   MESSAGE_TYPE.error,
