@@ -265,6 +265,31 @@ for (const quietMinutes of [2, 4, 23, 200]) {
   });
 }
 
+test("a lone delta counts after a short pause of a sender that exports every 5 s [slow]", async (t) => {
+  const { process, wait, assertAbout } = await setUp(t);
+  const { record, send } = process({}, { isDelta: true });
+  for (const quietSeconds of [0, 65, 75, 55]) {
+    wait(quietSeconds * 1000);
+    // The last of the exports that have no point.
+    await send();
+    record(1);
+    wait(5000);
+    await send();
+    for (const query of totalsOf("increase", "1m")) await assertAbout(query, 1, 20_000);
+  }
+});
+
+test("deltas of every export get no repeats, also if they start late [slow]", async (t) => {
+  const { post, wait, values, assertAbout } = await setUp(t);
+  for (const seconds of [10, 10, 50, 5, 55, 20, 1, 40]) {
+    wait(MINUTE_MS);
+    const point = { ...at(Date.now() - seconds * 1000), asInt: 60 };
+    assert.equal(await post(resourceMetrics({}, [sum(DELTA, point)])), "200");
+  }
+  assert.deepEqual(await values("count_over_time(m[5m])"), [5]);
+  await assertAbout("rate(m[5m])", 1);
+});
+
 test("a lone delta counts once if it starts at the previous point [slow]", async (t) => {
   const { post, wait, assertAbout } = await setUp(t, 30);
   for (const minutes of [1, 23, 4]) {

@@ -71,6 +71,8 @@ const REMEMBERED_POINTS_MAX = 1_024;
 const REMEMBERED_PUSHES_MAX = 64;
 /** More than the SDKs' default interval of a minute. */
 const PAUSE_MS = 90_000;
+/** With a shorter interval, a pause shows in a delta that starts this long after the previous one. */
+const UNCOVERED_MS = 15_000;
 /**
  * After a pause the old total is repeated before the delta. `increase` needs one such sample, but it extrapolates by the mean
  * distance between samples: with one it doubles a lone delta, and with 20 it adds 5 %. They are 1 ms apart, so a window has all or none.
@@ -113,7 +115,8 @@ export function advance(
       continue;
     }
     const base = total !== undefined && haveSameBounds(total, point) ? total : zeroFor(point);
-    const [isStart, endsPause] = [base !== total, point.timeMs - lastMs > PAUSE_MS];
+    const isStart = base !== total;
+    const endsPause = followsPause(point, lastMs, (timesMs.at(-2) ?? 0) - (timesMs.at(-3) ?? 0));
     if (isCounter && (isStart || endsPause)) {
       lastMs = endsPause ? Math.max(REPEATS, point.timeMs - REPEATS_LEAD_MS) : lastMs + 1;
       samples.push({ timeMs: lastMs, total: base, isStart, endsPause });
@@ -139,6 +142,13 @@ export function advance(
     unconfirmed: endsOfRuns(samples),
   };
   return { state: next, samples, undecidable, isRepeated };
+}
+
+/** A sender may start each delta at its first event, so a late start is no pause if the deltas keep their earlier distance. */
+function followsPause({ startMs, timeMs }: DataPoint, lastMs: number, earlierMs: number): boolean {
+  const gapMs = timeMs - lastMs;
+  const startsLate = startMs <= timeMs && startMs - lastMs > Math.max(UNCOVERED_MS, gapMs / 2);
+  return gapMs > PAUSE_MS || (startsLate && Math.abs(gapMs - earlierMs) > gapMs / 20);
 }
 
 /** `before` holds only if nobody else has written the series since. */
