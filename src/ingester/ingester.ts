@@ -32,7 +32,7 @@ import type { IngesterGauges, IngesterMetrics } from "./metrics.ts";
 import type { IngesterOptions } from "./options.ts";
 import { logBytes, PushAdmission } from "./push-admission.ts";
 import { logReport, rejectedOf, withGaps } from "./push-report.ts";
-import { batchRows, frameRows, type PushRows } from "./push-rows.ts";
+import { batchRows, frameRows, oldestMsOf, type PushRows } from "./push-rows.ts";
 import { recoverTenants } from "./recover.ts";
 import { SeriesLimit, type SeriesLimitDependencies } from "./series-limit.ts";
 import { Shipping, type Storage } from "./shipping.ts";
@@ -368,11 +368,11 @@ export class Ingester implements LocalIngester {
     });
     if (report.old !== undefined) this.#lateLog.note(tenant.name, report.old);
     tenant.lastPushMs = this.#deps.clock.monotonicMs();
-    if (!rows.isRuleResult) tenant.senders.note(report.newestMs);
     this.#shipping?.missedDeletions.noteWrite(tenant);
     // Views end with the next call of the head: the log copies before `append` returns.
     const logged = logReport(this.#wal as Wal, tenant.name, report);
     this.#count(tenant, report);
+    if (!rows.isRuleResult) tenant.senders.note(report.newestMs, () => oldestMsOf(rows));
     this.#seriesLimit.noteCreated(tenant, report.createdSeries);
     const rejected = report.refused.map((refusal) => this.#rejected(refusal, limits));
     await (admitted === undefined ? logged : Promise.all([logged, admitted]));

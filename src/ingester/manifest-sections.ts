@@ -21,6 +21,10 @@ const seen = z.object({
   ),
 });
 
+const senders = z.array(
+  z.object({ tenant: z.string(), sent_ms: z.number(), pause_ms: z.number() }),
+);
+
 export type BlockEntry = z.infer<typeof entry>;
 export type StoredSeen = z.infer<typeof seen>;
 
@@ -33,6 +37,7 @@ export interface Sections {
   readonly seen: Section<StoredSeen>;
   readonly lastWrite: Section<number>;
   readonly unchecked: Section<Record<string, number>>;
+  readonly senders: Section<z.infer<typeof senders>>;
 }
 
 export function sectionsOf(manifest: Manifest): Sections {
@@ -44,5 +49,6 @@ export function sectionsOf(manifest: Manifest): Sections {
     seen: manifest.section("series_deletions", seen),
     lastWrite: manifest.section("last_write", z.number()),
     unchecked: manifest.section("unchecked_blocks", z.record(z.string(), z.number())),
+    senders: manifest.section("senders", senders),
   };
 }

@@ -95,6 +95,15 @@ export function frameRows(frame: Uint8Array): PushRows {
   };
 }
 
+/** Decodes the rows, and returns the time of their oldest sample. */
+export function oldestMsOf(rows: PushRows): number {
+  const { timestampsMs } = rows.batch();
+  let oldestMs = Infinity;
+  for (const timeMs of timestampsMs.subarray(0, rows.size.sampleCount))
+    oldestMs = Math.min(oldestMs, Number(timeMs));
+  return oldestMs;
+}
+
 /** Throws "push-frame-malformed". */
 function decodeRows(frame: Uint8Array): SeriesBatch {
   const decoded = decodePushFrame(frame);

@@ -5,7 +5,7 @@ import { type SenderProgress, SILENT_PAUSES } from "../rpc/sender-progress.ts";
 /** The longest pause of each such stretch is kept, so that a burst of pushes counts once. */
 const STRETCH_MS = 10_000;
 /** The median of this many ignores the pauses of outages. */
-const STRETCHES = { least: 2, most: 7 };
+const STRETCHES = 7;
 /** Pushes count as the slowest for one to two such windows. */
 const WINDOW_MS = 1_000;
 /** After a silence, every queue of a Prometheus has retried within this time. */
@@ -13,9 +13,21 @@ const RETRY_MS = 6_000;
 /** After a silence, old samples count as its backlog for this long. Later ones are from a sender that is always late. */
 const BACKLOG_MS = 2 * 60_000;
 
+/** Longer pauses are remembered, up to this many, to find those that recur. */
+const GAPS = { leastMs: 2_000, most: 32 };
+/** How far a recurring gap may be off its period. */
+const JITTER_MS = 3_000;
+
+/** A time without samples, after the one at `fromMs`. */
+interface Gap {
+  readonly fromMs: number;
+  readonly lengthMs: number;
+}
+
 export class SenderPace {
   readonly #clock: Clock;
   readonly #pausesMs: number[] = [];
+  readonly #gaps: Gap[] = [];
   #sentMs = -Infinity;
   /** When `#sentMs` last rose, on the monotonic clock. */
   #arrivedMs: number | undefined;
@@ -28,8 +40,15 @@ export class SenderPace {
     this.#clock = clock;
   }
 
-  /** Records a sender's push by its newest accepted sample, which is -Infinity if there was none. */
-  note(newestMs: number): void {
+  /** Continues from the `progress` of an earlier run. */
+  resume({ sentMs, pauseMs }: Pick<SenderProgress, "sentMs" | "pauseMs">): void {
+    this.#sentMs = sentMs;
+    this.#arrivedMs = this.#clock.monotonicMs() - Math.max(0, this.#clock.nowMs() - sentMs);
+    this.#pausesMs.push(pauseMs, pauseMs);
+  }
+
+  /** Records a sender's push by its newest accepted sample, or -Infinity. `oldestMs` is slow, and called only after a silence. */
+  note(newestMs: number, oldestMs: () => number): void {
     if (newestMs === -Infinity) return;
     const [nowMs, wallMs] = [this.#clock.monotonicMs(), this.#clock.nowMs()];
     const sentMs = Math.min(newestMs, wallMs);
@@ -38,21 +57,28 @@ export class SenderPace {
     // A time in the future is from before the clock was set back.
     if (sentMs <= this.#sentMs && this.#sentMs <= wallMs) return;
     const pauseMs = nowMs - (this.#arrivedMs ?? nowMs);
-    if (pauseMs > STRETCH_MS && pauseMs > SILENT_PAUSES * (this.#usualPauseMs ?? Infinity))
-      this.#resumed = { atMs: nowMs, fromMs: this.#sentMs };
+    if (pauseMs > GAPS.leastMs) {
+      const fromMs = this.#sentMs;
+      const wasSilent =
+        pauseMs > STRETCH_MS && pauseMs > SILENT_PAUSES * (this.#nextPauseMs ?? Infinity);
+      if (wasSilent) this.#resumed = { atMs: nowMs, fromMs };
+      const isBacklog = wasSilent && oldestMs() - fromMs < pauseMs / 2;
+      if (!isBacklog) this.#gaps.push({ fromMs, lengthMs: sentMs - fromMs });
+      if (this.#gaps.length > GAPS.most) this.#gaps.shift();
+    }
     this.#sentMs = sentMs;
     this.#arrivedMs = nowMs;
     const stretch = this.#stretch;
     stretch.lengthMs += pauseMs;
     stretch.pauseMs = Math.max(stretch.pauseMs, pauseMs);
     if (stretch.lengthMs < STRETCH_MS) return;
-    if (this.#pausesMs.push(stretch.pauseMs) > STRETCHES.most) this.#pausesMs.shift();
+    if (this.#pausesMs.push(stretch.pauseMs) > STRETCHES) this.#pausesMs.shift();
     this.#stretch = { lengthMs: 0, pauseMs: 0 };
   }
 
   /** Undefined until the senders have shown their pace. */
   get progress(): SenderProgress | undefined {
-    const pauseMs = this.#usualPauseMs;
+    const pauseMs = this.#nextPauseMs;
     if (pauseMs === undefined) return undefined;
     const nowMs = this.#clock.monotonicMs();
     const { slowestMs, beforeMs } = this.#windowAt(nowMs);
@@ -63,9 +89,11 @@ export class SenderPace {
     return { sentMs: this.#sentMs, idleMs, pauseMs, ...(hasBacklog && { backlogMs }) };
   }
 
-  get #usualPauseMs(): number | undefined {
+  get #nextPauseMs(): number | undefined {
     const pauses = this.#pausesMs.toSorted((a, b) => a - b);
-    return pauses.length < STRETCHES.least ? undefined : pauses[pauses.length >> 1];
+    // One long pause is no pace yet, but a stretch of shorter ones is.
+    if (pauses.length < 2 && (pauses[0] ?? Infinity) >= STRETCH_MS) return undefined;
+    return recurringGapMs(this.#gaps, this.#sentMs) ?? pauses[pauses.length >> 1];
   }
 
   #windowAt(nowMs: number): { slowestMs: number; readonly beforeMs: number } {
@@ -75,4 +103,15 @@ export class SenderPace {
     this.#window = { index, slowestMs: Infinity, beforeMs };
     return this.#window;
   }
+}
+
+/** Returns the gap that began one and two periods before `sentMs`, if any did. A few targets or jobs have unequal gaps. */
+function recurringGapMs(gaps: readonly Gap[], sentMs: number): number | undefined {
+  let longestMs = 0;
+  for (const last of gaps) {
+    const beforeMs = 2 * last.fromMs - sentMs;
+    const before = gaps.find((one) => one !== last && Math.abs(one.fromMs - beforeMs) <= JITTER_MS);
+    longestMs = Math.max(longestMs, Math.min(last.lengthMs, before?.lengthMs ?? 0));
+  }
+  return longestMs > 0 ? longestMs : undefined;
 }

@@ -30,6 +30,7 @@ import { LocalBlocks } from "./local-blocks.ts";
 import type { IngesterMetrics } from "./metrics.ts";
 import type { IngesterInstanceLimits, IngesterOptions } from "./options.ts";
 import { SenderPace } from "./sender-pace.ts";
+import { resumePaces, savePaces } from "./stored-paces.ts";
 import { WalPairing } from "./wal-pairing.ts";
 
 export interface TenantsDependencies extends BlockInventoryDependencies, DiskStateDependencies {
@@ -181,6 +182,7 @@ export class Tenants {
     for (const tenant of this.all()) this.#noteAllChanged(tenant);
     const dateOf = (one: Tenant) =>
       one.undatedSinceMs === undefined ? one.storedCreatedAtMs : null;
+    resumePaces(this.disk, this.#open);
     await this.disk.finishRecovery(Array.from(this.all(), (one) => [one.name, dateOf(one)]));
     this.#isRecovered = true;
   }
@@ -459,7 +461,10 @@ export class Tenants {
   }
 
   async closeAll(): Promise<void> {
-    if (this.#isRecovered) await this.inventory.save();
+    if (this.#isRecovered) {
+      await this.inventory.save();
+      await savePaces(this.disk, this.#open);
+    }
     for (const { head, blocks } of this.#open.values()) {
       await head.files.close();
       await blocks.close();

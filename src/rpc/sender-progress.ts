@@ -4,11 +4,11 @@ export interface SenderProgress {
   readonly sentMs: number;
   /** How long ago it arrived. */
   readonly idleMs: number;
-  /** The usual pause before a newer one arrives. */
+  /** The expected pause before a newer one arrives. */
   readonly pauseMs: number;
   /** After a silence, how far the slowest of their queues has come. Absent if none is known to be delivering. */
   readonly backlogMs?: number | undefined;
 }
 
-/** Senders are silent after this many of their usual pauses. */
+/** Senders are silent after this many of their expected pauses. */
 export const SILENT_PAUSES = 1.5;

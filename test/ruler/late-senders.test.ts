@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { during, push } from "../app/app-fixture.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { namedSeries } from "../testkit/remote-write.ts";
 import { everyTen, START_MS, sample, secondOf, World } from "./fixture.ts";
 import { start } from "./whole-app.ts";
@@ -11,7 +12,11 @@ const RECORD = { record: "r", expr: "complete" };
 const SILENT = { alert: "SenderSilent", expr: "absent_over_time(up[30s])", for: "20s" };
 
 /** `sentBy` gives the second up to which each of the sender's queues has delivered. `r` is 1 if all had reached its time. */
-async function sending(sentBy: (second: number) => number[], rules: readonly object[] = [RECORD]) {
+async function sending(
+  sentBy: (second: number) => number[],
+  rules: readonly object[] = [RECORD],
+  { hasGaps = false } = {},
+) {
   const world = new World();
   let sent: number[] = [];
   const recorded = (at: number) => world.samples("r").findLast(([second]) => second <= at);
@@ -26,8 +31,11 @@ async function sending(sentBy: (second: number) => number[], rules: readonly obj
       await world.until(second);
       const before = sent;
       sent = sentBy(second);
-      for (const [at, one] of sent.entries())
-        if (one !== before[at]) world.senders.note(START_MS + one * 1000);
+      for (const [at, one] of sent.entries()) {
+        if (one === before[at]) continue;
+        const oldest = hasGaps ? one : (before[at] ?? one - 1) + 1;
+        world.senders.note(START_MS + one * 1000, () => START_MS + oldest * 1000);
+      }
     }
   };
   const values = (from: number) => world.samples("r").filter(([second]) => second >= from);
@@ -40,6 +48,7 @@ const dying = (second: number): number[] => [Math.min(second, 100)];
 for (const [name, sentBy] of Object.entries<(second: number) => number[]>({
   "for 45 s": (now) => [now > 100 && now < 145 ? 100 : now],
   "for 115 s": (now) => [now > 100 && now < 215 ? 100 : now],
+  "soon after its first push": (now) => [now > 12 && now < 57 ? 12 : now],
   "again and again": (now) => [now > 140 && now % 70 < 45 ? now - (now % 70) : now],
   "and its backlog is slow": (now) => [
     now > 100 ? Math.min(now, Math.max(100, 3 * now - 335)) : now,
@@ -127,27 +136,66 @@ for (const [name, sentBy] of Object.entries<(second: number) => number[]>({
   });
 }
 
-test("a rate is recorded right while the only sender is cut off for 45 s [slow]", async () => {
-  const { server, clock, call, data, evaluate, stop } = await start();
-  const rules = [{ record: "r", expr: "round(rate(c[30s]), 0.01)" }];
-  const backlog: [number, number][] = [];
-  const recorded = async (): Promise<string[]> =>
-    (await data("query?query=r[10m]")).result[0]?.values.map(([, one]: string[]) => one) ?? [];
-  for (let second = 0; second < 135; second++) {
-    backlog.push([clock.nowMs(), (clock.nowMs() - START_MS) / 100]);
-    if (second < 70 || second >= 115)
-      await during(
-        clock,
-        push(server, "t", clock.nowMs(), [namedSeries("c", {}, backlog.splice(0))]),
-      );
-    if (second === 45)
-      await call("POST", "/prometheus/config/v1/rules/ns", { name: "g", interval: "10s", rules });
-    await (second < 70 || second > 125 ? evaluate(1000) : clock.advance(1000));
-    // The rule's query runs in a real thread, and so does this one.
-    await recorded();
-  }
-  const values = await recorded();
-  assert.ok(values.length >= 8, values.join());
-  assert.deepEqual(new Set(values), new Set(["10"]));
-  await stop();
+/** The last second up to `now` that is at one of these phases of the period. */
+function lastAt(now: number, period: number, phases: readonly number[]): number {
+  return now - Math.min(...phases.map((phase) => (now + period - phase) % period));
+}
+
+for (const [name, period, phases] of [
+  ["three targets a minute", 60, [0, 12, 24]],
+  ["two jobs every five minutes", 300, [0, 20]],
+  ["for half a minute in five", 300, [0, 5, 10, 15, 20, 25, 30]],
+] as const) {
+  test(`rules are on time in a tenant with regular long and short pauses: ${name}`, async () => {
+    const sentBy = (now: number) => [lastAt(now, period, phases)];
+    const { world, until } = await sending(sentBy, [RECORD], { hasGaps: true });
+    for (const second of everyTen(3 * period, 6 * period)) {
+      await until(second);
+      assert.equal(world.samples("r").at(-1)?.[0], second - 10);
+    }
+  });
+}
+
+test("recording waits for a sample that is due after the shorter of two regular pauses", async () => {
+  const sentBy = (now: number) => [lastAt(now > 245 && now < 290 ? 245 : now, 60, [0, 12])];
+  const { world, until } = await sending(sentBy, [RECORD], { hasGaps: true });
+  await until(289);
+  assert.equal(world.samples("r").filter(([second]) => second > 252).length, 0);
+  await until(300);
+  assert.equal(world.samples("r").at(-1)?.[0], 290);
 });
+
+for (const restartSecond of [undefined, 65, 75]) {
+  const when = restartSecond === undefined ? "" : `, with a restart at second ${restartSecond}`;
+  test(`a rate is recorded right while the only sender is cut off from second 70 to 115${when} [slow]`, async () => {
+    const disk = new MemoryFileSystem();
+    let muninn = await start([], disk);
+    const { clock } = muninn;
+    const rules = [{ record: "r", expr: "round(rate(c[30s]), 0.01)" }];
+    const group = { name: "g", interval: "10s", rules };
+    const backlog: [number, number][] = [];
+    const recorded = async (): Promise<string[]> => {
+      const { result } = await muninn.data("query?query=r[10m]");
+      return result[0]?.values.map(([, one]: string[]) => one) ?? [];
+    };
+    for (let second = 0; second < 135; second++) {
+      backlog.push([clock.nowMs(), (clock.nowMs() - START_MS) / 100]);
+      if (second < 70 || second >= 115) {
+        const series = [namedSeries("c", {}, backlog.splice(0))];
+        await during(clock, push(muninn.server, "t", clock.nowMs(), series));
+      }
+      if (second === 45) await muninn.call("POST", "/prometheus/config/v1/rules/ns", group);
+      if (second === restartSecond) {
+        await muninn.stop();
+        muninn = await start([], disk, clock);
+      }
+      await (second < 65 || second > 125 ? muninn.evaluate(1000) : clock.advance(1000));
+      // The rule's query runs in a real thread, and so does this one.
+      await recorded();
+    }
+    const values = await recorded();
+    await muninn.stop();
+    assert.ok(values.length >= 8, values.join());
+    assert.deepEqual(new Set(values), new Set(["10"]));
+  });
+}

@@ -93,7 +93,7 @@ test("an alert ends while only the ruler's writes fail", async () => {
   await world.put([{ alert: "A", expr: "up" }], { query_offset: "10s" });
   for (let second = 5; second <= 220; second += 5) {
     await world.until(second);
-    world.senders.note(world.clock.nowMs());
+    world.senders.note(world.clock.nowMs(), () => world.clock.nowMs());
     if (second === 95) world.unwritable.add("a");
   }
   assert.deepEqual(changes(world, "A"), ["firing from 10", "resolved from 10"]);

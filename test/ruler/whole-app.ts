@@ -11,7 +11,11 @@ import { tenantHeader } from "../testkit/tenant-header.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { START_MS } from "./fixture.ts";
 
-export async function start(flags: readonly string[] = [], disk = new MemoryFileSystem()) {
+export async function start(
+  flags: readonly string[] = [],
+  disk = new MemoryFileSystem(),
+  time: TestClock = new TestClock(START_MS),
+) {
   const argv = [
     "-server.http-listen-address=127.0.0.1",
     "-server.http-listen-port=0",
@@ -28,7 +32,7 @@ export async function start(flags: readonly string[] = [], disk = new MemoryFile
     },
     close: async () => undefined,
   };
-  const machine = { clock: new TestClock(START_MS), httpPoster };
+  const machine = { clock: time, httpPoster };
   const { app, server, clock, logger } = newApp({ config: loaded.config, disk, machine });
   await during(clock, app.start());
   const call = async (
