@@ -113,6 +113,26 @@ for (const [shape, ids] of Object.entries(SHAPES)) {
     await site.stop();
   });
 
+  test(`${shape} does not keep an alert firing whose series was deleted [slow]`, async () => {
+    const site = await newInstallation(ids, { limits: { adminApiEnabled: true } });
+    await site.push("signups_count", { email: "ann@example.com" });
+    await site.push("signups_count", { job: "other" });
+    const body =
+      "name: g\ninterval: 30s\nrules: [{alert: A, expr: signups_count, keep_firing_for: 1h}]";
+    await site.first().call("/prometheus/config/v1/rules/ns", { method: "POST", body });
+    const paths = [`${API}/alerts`, `${API}/rules`, `${API}/series?match[]=ALERTS`];
+    while ((await showing(site.first(), paths, /ann@/)).length < paths.length) {
+      assert.ok(site.clock.monotonicMs() < 300_000, "the alert has not fired");
+      await site.clock.advance(5000);
+    }
+    await deleteSeries(site, '{email!=""}');
+    await deleteSeries(site, "signups_count");
+    await site.clock.advance(30_000);
+    assert.deepEqual(await showing(site.first(), paths, /ann@/), []);
+    assert.deepEqual(await showing(site.first(), paths, /other/), paths);
+    await site.stop();
+  });
+
   test(`${shape} shows no label from a local block that outlasts the deletion [slow]`, async () => {
     const site = await newInstallation(ids, { limits: { adminApiEnabled: true } });
     const { bucket, clock } = site;

@@ -33,13 +33,17 @@ export function listOf({ active, resolved }: Alerts): StoredAlert[] {
   return [...resolved.values(), ...active.values()];
 }
 
-/** Returns the alerts after the evaluation at `timeMs`. An alert in `earlier` keeps its start. Throws on duplicate label sets. */
+/**
+ * Returns the alerts after the evaluation at `timeMs`. An alert in `earlier` keeps its start. A deleted one is not kept firing,
+ * which would store its labels again. Throws on duplicate label sets.
+ */
 export function advance(
   before: Alerts,
   { forMs, keepFiringForMs }: Rule,
   matches: readonly Match[],
   timeMs: number,
   earlier?: Alerts["active"],
+  isDeleted?: (labels: Labels) => boolean,
 ): Alerts {
   if (matches.length + before.active.size === 0) return before;
   const active = new Map<string, StoredAlert>();
@@ -70,7 +74,10 @@ export function advance(
   for (const [key, alert] of before.active) {
     if (active.has(key)) continue;
     const keepFiringSinceMs = past(alert.keepFiringSinceMs);
-    const isKept = alert.firedAtMs !== undefined && timeMs - keepFiringSinceMs < keepFiringForMs;
+    const isKept =
+      alert.firedAtMs !== undefined &&
+      timeMs - keepFiringSinceMs < keepFiringForMs &&
+      isDeleted?.(alert.labels) !== true;
     if (isKept) active.set(key, { ...alert, keepFiringSinceMs });
     else if (alert.firedAtMs !== undefined) resolved.set(key, { ...alert, resolvedAtMs: timeMs });
     hasChanged ||= !isKept || alert.keepFiringSinceMs !== keepFiringSinceMs;

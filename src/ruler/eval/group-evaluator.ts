@@ -262,7 +262,10 @@ export class GroupEvaluator {
     checkLimit(result.length);
     const matches = await this.#matches(state.rule, result, step);
     const before = state.needsRestore ? await this.#restore(state, matches, step) : state.alerts;
-    const alerts = advance(before, state.rule, matches, timeMs, state.beforeDowntime);
+    const mayKeep = state.rule.keepFiringForMs > 0 && before.active.size > 0;
+    const cuts = mayKeep ? await this.#deps.io.deleted?.(this.#plan.stored.tenant) : undefined;
+    const isDeleted = (labels: Labels): boolean => cuts?.reaches(labels, state.writtenMs) === true;
+    const alerts = advance(before, state.rule, matches, timeMs, state.beforeDowntime, isDeleted);
     checkLimit(alerts.active.size);
     const commit = (): void => {
       // Another ruler's later alerts may have replaced these meanwhile.

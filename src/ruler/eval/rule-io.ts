@@ -6,6 +6,7 @@ import { FirstRuns } from "../../base/first-runs.ts";
 import { QueryGate } from "../../base/query-gate.ts";
 import type { KnownDeletions } from "../../blocks/deletions/known-deletions.ts";
 import { isDeletionWarning } from "../../blocks/deletions/known-deletions.ts";
+import type { SeriesCuts } from "../../blocks/deletions/series-cuts.ts";
 import { answerFor } from "../../http/errors.ts";
 import { parseTenant } from "../../http/tenancy.ts";
 import { CUSTOM_BUCKETS_SCHEMA, type Histogram } from "../../model/histogram.ts";
@@ -39,6 +40,8 @@ export interface RuleIo {
    * another reason; the others may be stored. Stale markers must follow the samples.
    */
   write(tenant: string, points: readonly Point[], timeMs: number): Promise<string[]>;
+  /** What the tenant's series deletions cover. */
+  deleted?(tenant: string): Promise<SeriesCuts | undefined>;
   /** Runs one rule when it is the tenant's turn. `isQuick`: it is expected to end soon. Undefined: it has not run here. */
   inTurn<Result>(
     tenant: string,
@@ -162,10 +165,14 @@ export class LiveIo implements RuleIo {
     }
   }
 
+  async deleted(tenant: string): Promise<SeriesCuts | undefined> {
+    return (await this.#deps.deletions?.of(tenant))?.cuts;
+  }
+
   /** A marker after a deleted sample ends nothing, and would keep the labels of the series listed. */
   async #withoutDeleted(tenant: string, points: readonly Point[]): Promise<readonly Point[]> {
     if (points.every(({ lastMs }) => lastMs === undefined)) return points;
-    const cuts = (await this.#deps.deletions?.of(tenant))?.cuts;
+    const cuts = await this.deleted(tenant);
     return points.filter(
       ({ labels, lastMs }) => lastMs === undefined || !cuts?.reaches(labels, lastMs),
     );
