@@ -130,7 +130,11 @@ test("an earlier release is also known by its blocks directory, if only that was
     const loaded = await loadConfig({ argv, readFile: async () => "", env: {}, disk });
     assert.ok("config" in loaded);
     const { app, clock } = newApp({ disk, config: loaded.config, explicit: [...loaded.explicit] });
-    await during(clock, app.start()).finally(() => during(clock, app.stop()));
+    try {
+      await during(clock, app.start());
+    } finally {
+      await during(clock, app.stop());
+    }
   };
   const fresh = new MemoryFileSystem();
   await runOn(fresh);
