@@ -1,5 +1,6 @@
 /** Paths that are mistyped, judged by what is on the disk. It runs before a start creates anything. */
 import { dirname } from "node:path";
+import { pushAll } from "../base/arrays.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Fault } from "./fault.ts";
 import type { Config } from "./schema.ts";
@@ -116,7 +117,7 @@ export async function pathFaults(
   }
   if (rulesIn("local") && !config.auth.multitenancyEnabled) {
     const folders = await foldersIn(disk, config.rulerStorage.local.directory);
-    errors.push(...ruleFolderFaults(config, folders));
+    pushAll(errors, ruleFolderFaults(config, folders));
   }
   return { errors, warnings };
 }
