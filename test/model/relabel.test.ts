@@ -113,5 +113,7 @@ test("a rule that cannot run or cannot do what it says is named", () => {
     'rule 6: source_labels: "a,b" is not a label name',
     'rule 7: target_label "a.b" is not a label name',
   ]);
-  assert.deepEqual(relabelProblems(rules.slice(5), "utf8"), []);
+  assert.deepEqual(relabelProblems(rules.slice(5), "utf8"), [
+    'rule 1: source_labels: "a,b" is not a label name',
+  ]);
 });
