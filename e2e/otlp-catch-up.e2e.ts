@@ -91,7 +91,7 @@ test("start times, target_info, units and bounds from -Inf", async () => {
 
 test("target_info covers requests that overlap in time, and is no rejected point", async () => {
   await using folder = await temporaryFolder("otlp-overlap");
-  const options = { dataDirectory: folder.path };
+  const options = { dataDirectory: folder.path, flags: ["-ingester.out-of-order-time-window=30m"] };
   await using muninn = await Muninn.start(options);
   const startMs = Date.now() - 3_000_000;
   const post = async (
