@@ -4,6 +4,7 @@ import { test } from "node:test";
 import * as z from "zod";
 import { DiskState } from "../../src/ingester/disk-state.ts";
 import { appliedDeletions } from "../../src/ingester/seen-deletions.ts";
+import { diskSection } from "../../src/replication/disk-records.ts";
 import { Manifest } from "../../src/tsdb/manifest.ts";
 import { DEFAULT_WAL_OPTIONS } from "../../src/tsdb/wal/options.ts";
 import { SILENT } from "../testkit/loggers.ts";
@@ -63,6 +64,17 @@ test("golden bytes of the manifest and the WAL's sequence file", async () => {
   assert.deepEqual(again.disk.sections.blocks.value, blocks);
   assert.deepEqual([again.disk.dateOf("a"), again.disk.dateOf("gone")], [0, NOW_MS + 1]);
   assert.deepEqual([...appliedDeletions(again.manifest)], [id]);
+});
+
+test("golden bytes of the senders' pace and a writer record's name", async () => {
+  const files = new MemoryFileSystem();
+  await files.makeDirectory("/data/tsdb");
+  const golden = readFileSync(new URL("testdata/manifest-v1-senders.txt", import.meta.url));
+  await files.writeFileAtomic(MANIFEST, golden);
+  const { disk, manifest } = await diskState(files);
+  const paces = [{ tenant: "a", sent_ms: NOW_MS, pause_ms: 15_000 }];
+  assert.deepEqual(disk.sections.senders.value, paces);
+  assert.equal(manifest.section("disk", diskSection).value?.writer_record, String(NOW_MS));
 });
 
 test("another owner's writes do not hide a restored blocks directory, and are kept", async () => {
