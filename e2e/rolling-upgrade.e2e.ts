@@ -126,8 +126,12 @@ async function startCluster(folder: string): Promise<Cluster> {
   const fixture = join(import.meta.dirname, `upgrade/${PREVIOUS.commit}.tar.gz`);
   execFileSync("tar", ["-xzf", fixture, "-C", folder]);
   const bucket = join(folder, "blocks");
-  // The test starts the same group anew.
-  for (const path of [`rules/${RULED_TENANT}`, "__mimir_cluster/muninn-ruler"]) {
+  // The test starts the same group anew, and the fixture's disk is no part of this cluster.
+  for (const path of [
+    `rules/${RULED_TENANT}`,
+    "__mimir_cluster/muninn-ruler",
+    "__mimir_cluster/muninn-writers",
+  ]) {
     await rm(join(bucket, path), { recursive: true, force: true });
   }
   return await Cluster.start({
