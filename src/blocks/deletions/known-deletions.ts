@@ -41,7 +41,7 @@ export interface KnownDeletionsDependencies {
   readonly limits: { forTenant(tenant: string): Limits };
   readonly deletedTenants?: Pick<
     DeletedTenants,
-    "deletedAtMs" | "markedAtMs" | "hasMissed" | "isHidden"
+    "deletedAtMs" | "markedAtMs" | "hasMissed" | "isHidden" | "isCurrent" | "refresh"
   >;
   /** The names of those that cannot read the tenant's deletions. */
   readonly cutOffIngesters?: (tenant: string) => readonly string[];
@@ -223,12 +223,14 @@ export class KnownDeletions {
   }
 
   async #read(tenant: string, entry: Entry): Promise<void> {
-    const { bucket, clock, logger } = this.#deps;
+    const { bucket, clock, logger, deletedTenants } = this.#deps;
     const beganAtMs = clock.monotonicMs();
     const before = entry.cuts;
     try {
       const list = await readDeletionList(bucket, tenant);
       const early = await this.#firstMisdated(list);
+      // This read ends the warning, and the tenant itself may have been deleted during the outage.
+      if (entry.failure && deletedTenants?.isCurrent === false) await deletedTenants.refresh();
       // Somebody may have deleted here meanwhile.
       if (entry.cuts !== before) return;
       update(entry, list, beganAtMs);
