@@ -229,8 +229,8 @@ export class KnownDeletions {
     try {
       const list = await readDeletionList(bucket, tenant);
       const early = await this.#firstMisdated(list);
-      // This read ends the warning, and the tenant itself may have been deleted during the outage.
-      if (entry.failure && deletedTenants?.isCurrent === false) await deletedTenants.refresh();
+      // The bucket is back, and the tenant itself may have been deleted meanwhile.
+      if (deletedTenants?.isCurrent === false) await deletedTenants.refresh();
       // Somebody may have deleted here meanwhile.
       if (entry.cuts !== before) return;
       update(entry, list, beganAtMs);

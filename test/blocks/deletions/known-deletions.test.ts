@@ -231,19 +231,21 @@ test("tenants that have deleted get a warning while an ingester is cut off from 
   listing.stop();
 });
 
-test("a tenant's deletion is known by the time the warning about the bucket ends", async () => {
-  const { deps, bucket, clock } = querier(false);
-  await new DeletedTenants(deps).record("t", 1);
-  const deletedTenants = new DeletedTenants(deps);
-  const deletions = new KnownDeletions(KNOWN_DELETIONS_DEFAULTS, { ...deps, deletedTenants });
-  bucket.before = DOWN;
-  await deletedTenants.refresh();
-  assert.match((await deletions.of("t")).warning ?? "", /cannot read the series deletions/);
-  bucket.before = () => undefined;
-  await clock.advance(KNOWN_DELETIONS_DEFAULTS.refreshPeriodMs);
-  assert.equal((await deletions.of("t")).warning, undefined);
-  assert.equal(deletedTenants.deletedAtMs("t"), 1);
-});
+for (const hasWarned of [true, false]) {
+  test(`the first read after an outage knows a tenant's deletion (it had warned: ${hasWarned})`, async () => {
+    const { deps, bucket, clock } = querier(false);
+    await new DeletedTenants(deps).record("t", 1);
+    const deletedTenants = new DeletedTenants(deps);
+    const deletions = new KnownDeletions(KNOWN_DELETIONS_DEFAULTS, { ...deps, deletedTenants });
+    bucket.before = DOWN;
+    await deletedTenants.refresh();
+    if (hasWarned) assert.match((await deletions.of("t")).warning ?? "", /cannot read the series/);
+    bucket.before = () => undefined;
+    await clock.advance(KNOWN_DELETIONS_DEFAULTS.refreshPeriodMs);
+    assert.equal((await deletions.of("t")).warning, undefined);
+    assert.equal(deletedTenants.deletedAtMs("t"), 1);
+  });
+}
 
 test("a querier without the bucket warns of a tenant deletion that only the ring shows", async () => {
   const { deps, bucket, clock } = querier(false);
