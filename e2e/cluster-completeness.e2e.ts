@@ -1,7 +1,7 @@
 /** Whatever has cost a replica samples, a result is complete or says that it is not. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { cp, readdir, rename, rm, stat, truncate, writeFile } from "node:fs/promises";
+import { cp, readdir, readFile, rename, rm, stat, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Cluster } from "./harness/cluster.ts";
@@ -145,16 +145,20 @@ for (const how of ["a snapshot", "a power cut"]) {
     const [a, b, c] = three(cluster);
     await push(a);
     await untilSafe([a]);
-    // Neither A's snapshot nor C knows that A has run since.
+    // Neither A's snapshot, nor its record in the bucket, nor C knows that A has run since.
     await a.stop();
     await c.stop();
     await cp(a.dataDirectory, folder.path, { recursive: true });
+    const { disk_id: id } = JSON.parse(await readFile(join(folder.path, "tokens"), "utf8"));
+    const record = join(cluster.bucket, `__mimir_cluster/muninn-writers/disk-${id}.json`);
+    const earlierRecord = await readFile(record);
     await a.start();
     await push(a);
     await Promise.all([a.kill(), b.kill()]);
     if (how === "a snapshot") {
       await wipe(a);
       await cp(folder.path, a.dataDirectory, { recursive: true });
+      await writeFile(record, earlierRecord);
     } else {
       const last = (await segments(a)).at(-1) ?? "";
       await truncate(last, Math.min(100, (await stat(last)).size));

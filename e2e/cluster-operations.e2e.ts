@@ -19,6 +19,7 @@ test("instances go out of service: read-only, flushed, unregistered, shut down",
   await using cluster = await Cluster.start({
     ingesters: 5,
     distributors: 1,
+    storeGateways: 1,
     flags: [PATIENT_WRITES],
   });
   const [distributor] = cluster.distributors;

@@ -67,6 +67,7 @@ const FLAGS = [
 ];
 
 const BUCKET_FLAG = /^-(?:blocks-storage|common\.storage)\.(?:backend|filesystem\.dir)=/;
+const bucketIn = (folder: TemporaryFolder): string => join(folder.path, "bucket");
 
 export class Cluster implements AsyncDisposable {
   readonly nodes: readonly ClusterNode[];
@@ -105,7 +106,7 @@ export class Cluster implements AsyncDisposable {
         const others = places.filter((other) => other !== place).slice(0, 3);
         const flags = [
           ...FLAGS,
-          ...(hasBucket ? [] : [`-blocks-storage.filesystem.dir=${join(folder.path, "bucket")}`]),
+          ...(hasBucket ? [] : [`-blocks-storage.filesystem.dir=${bucketIn(folder)}`]),
           ...others.map(({ host, gossipPort }) => `-memberlist.join=${host}:${gossipPort}`),
           ...(options.flags ?? []),
           ...(options.flagsOf?.[name] ?? []),
@@ -119,6 +120,11 @@ export class Cluster implements AsyncDisposable {
     }
     await Promise.all(nodes.map((node) => node.launch()));
     return new Cluster(nodes, folder);
+  }
+
+  /** The directory of the bucket, unless the flags name another. */
+  get bucket(): string {
+    return bucketIn(this.#folder);
   }
 
   node(name: string): ClusterNode {
