@@ -100,8 +100,11 @@ for (const preferPost of [false, true]) {
 
     test("status", async () => {
       assert.equal((await client.statusBuildinfo()).application, "Muninn");
-      assert.match((await client.status()).yaml, /^target:/);
-      assert.equal((await client.statusFlags()).target, "all");
+      // The settings may name other tenants.
+      await assert.rejects(client.status(), { httpStatus: 403 });
+      const operator = new PrometheusDriver({ endpoint: `${muninn.url}/prometheus`, preferPost });
+      assert.match((await operator.status()).yaml, /^target:/);
+      assert.equal((await operator.statusFlags()).target, "all");
       assert.equal((await client.statusTSDB()).headStats.numSeries, 2);
     });
 
