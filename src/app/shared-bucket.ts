@@ -2,6 +2,7 @@
 import type { Clock } from "../base/clock.ts";
 import { within } from "../base/deadline.ts";
 import { OpError } from "../base/errors.ts";
+import { readBucketId } from "../blocks/ingested.ts";
 import { instanceId } from "../cluster/ring-names.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { ADOPT, readAdoption } from "../replication/adoption.ts";
@@ -64,8 +65,13 @@ export async function mustShareBucket(
     const isRefused = rivals.length > 0 || isUnproven;
     if (!isRefused && !isAwaiting) return;
     if (machine.clock.monotonicMs() >= untilMs) {
-      if (isRefused) throw notShared(context, ungated.name, rivals);
-      return;
+      if (!isRefused) return;
+      // `found` may be from before the first ingester gave this bucket its ID.
+      const again = await currentId(ungated, machine.clock);
+      if (again === undefined) return;
+      const isNew = again.id !== found.id && again.id !== undefined;
+      if (isNew && peers.some((one) => idOf(one) === again.id)) return;
+      throw notShared(context, ungated.name, rivals);
     }
     await new Promise<void>((resolve) => void machine.clock.after(LOOK_MS, resolve));
   }
@@ -83,6 +89,15 @@ function rivalsOf(
     const theirs = stateOf(one).otherBucket === undefined ? idOf(one) : undefined;
     return theirs !== undefined && theirs !== id && (users.get(theirs)?.length ?? 0) >= ours;
   });
+}
+
+/** Undefined if the bucket does not say in time. */
+function currentId(bucket: Bucket, clock: Clock): Promise<{ id: string | undefined } | undefined> {
+  const reading = readBucketId(bucket, undefined).then(
+    (id) => ({ id }),
+    () => undefined,
+  );
+  return within(clock, READ_MS, reading);
 }
 
 /** The IDs of the buckets that this one succeeds; undefined if it does not say in time. */
