@@ -1,4 +1,4 @@
-/** A ruler that does not share the others' rule storage does not start (docs/internals/decisions/0038-shared-bucket.md). */
+/** A ruler that does not share the others' rule storage does not start (docs/internals/decisions/0035-shared-bucket.md). */
 import { resolve } from "node:path";
 import { every, type Timer } from "../base/clock.ts";
 import { within } from "../base/deadline.ts";

@@ -1,4 +1,4 @@
-/** A member that does not share the others' bucket does not start (docs/internals/decisions/0038-shared-bucket.md). */
+/** A member that does not share the others' bucket does not start (docs/internals/decisions/0035-shared-bucket.md). */
 import type { Clock } from "../base/clock.ts";
 import { within } from "../base/deadline.ts";
 import { OpError } from "../base/errors.ts";

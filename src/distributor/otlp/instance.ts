@@ -1,4 +1,4 @@
-/** The label `instance` of a resource that has no `service.instance.id` (docs/internals/decisions/0035-otlp-identity.md). */
+/** The label `instance` of a resource that has no `service.instance.id` (docs/internals/decisions/0033-otlp-identity.md). */
 import { hash } from "node:crypto";
 import { compareText } from "../../base/text-order.ts";
 
