@@ -1,5 +1,5 @@
 /**
- * While writes fail, a group waits, and a copy of its alerts goes on without writing (decision 0036). Senders probably cannot write
+ * While writes fail, a group waits, and a copy of its alerts goes on without writing (decision 0034). Senders probably cannot write
  * either, so these alerts start, but do not end for lack of samples. Once the group has caught up, its own alerts take over.
  */
 import type { Clock } from "../base/clock.ts";

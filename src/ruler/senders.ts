@@ -1,4 +1,4 @@
-/** Tells from the ingesters whether a tenant's senders still owe samples that a rule would read (decision 0036). */
+/** Tells from the ingesters whether a tenant's senders still owe samples that a rule would read (decision 0034). */
 import type { Clock } from "../base/clock.ts";
 import { DEFAULT_RULE_OFFSET_MS } from "../model/limits.ts";
 import { type SenderProgress, SILENT_PAUSES } from "../rpc/sender-progress.ts";
