@@ -30,6 +30,8 @@ export interface Task {
   readonly edits: Omit<BlockEdits, "ids">;
   /** The outputs have aggregates over windows of so many ms; 0: what the inputs have. */
   readonly downsampleToMs: number;
+  /** The output is a lossless copy of the inputs, which are raw blocks and lossless copies. */
+  readonly lossless?: boolean;
   /** Older copies to compare the output with. */
   readonly compared?: readonly ComparedCopy[];
 }
@@ -42,6 +44,8 @@ export interface ComparedCopy extends TaskInput {
 export interface TaskInput {
   readonly ulid: string;
   readonly directory: string;
+  /** Times to leave out of this input. Their ends are exclusive. */
+  readonly without?: readonly BlockRange[];
 }
 
 export type TaskAnswer = TaskSuccess | TaskFailure;
