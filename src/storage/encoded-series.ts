@@ -60,6 +60,8 @@ export const CHUNK_ENCODING = {
    * src/kernel/assembly/query/aggregates.ts. What answers a `select` gives these, never those of a block.
    */
   windows: Chunks.ENCODING_WINDOWS,
+  /** Floats in a lossless copy: docs/internals/formats/packed-chunk.md. It begins with the sample count, as XOR does. */
+  packed: Chunks.ENCODING_PACKED,
   /** Thanos' aggregates in a downsampled block: count, sum, min, max, counter, each a chunk of its own. */
   aggregates: 255,
 } as const;
@@ -70,10 +72,11 @@ export function isHistogramEncoding(encoding: number | undefined): boolean {
 
 /** Of the float samples in a block. */
 export function isFloatEncoding(encoding: number | undefined): boolean {
-  return encoding === CHUNK_ENCODING.xor || encoding === CHUNK_ENCODING.xor2;
+  const { xor, xor2, packed } = CHUNK_ENCODING;
+  return encoding === xor || encoding === xor2 || encoding === packed;
 }
 
-/** Of the chunks in a raw block that can be decoded. */
+/** Of the chunks in a raw block or a lossless copy that can be decoded. */
 export function isSampleEncoding(encoding: number | undefined): boolean {
   return isFloatEncoding(encoding) || isHistogramEncoding(encoding);
 }

@@ -25,6 +25,7 @@ export interface VerifyTask {
 const OWN_ENCODINGS: ReadonlySet<number> = new Set([
   CHUNK_ENCODING.raw,
   CHUNK_ENCODING.windows,
+  CHUNK_ENCODING.packed,
   CHUNK_ENCODING.aggregates,
 ]);
 

@@ -139,6 +139,7 @@ const DECODE_ERRORS: Readonly<Record<number, string>> = {
   [Chunks.ERROR_ORDER]: "its timestamps do not increase",
   [Chunks.ERROR_ENCODING]: "chunks of its encoding cannot be merged",
   [Chunks.ERROR_BITS]: "a value has more than 64 bits",
+  [Chunks.ERROR_PACKED]: "its header or a page is invalid",
 };
 
 interface ChunkExports {

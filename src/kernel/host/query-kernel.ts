@@ -404,6 +404,7 @@ const DECODE_ERRORS: Readonly<Record<number, string>> = {
   [Chunks.ERROR_ORDER]: "its timestamps do not increase",
   [Chunks.ERROR_ENCODING]: "its encoding is not supported",
   [Chunks.ERROR_BITS]: "a value has more than 64 bits",
+  [Chunks.ERROR_PACKED]: "its header or a page is invalid",
   [Chunks.ERROR_HISTOGRAM_LAYOUT]: "its schema, spans or buckets are invalid",
 };
 

@@ -6,6 +6,7 @@ export const ENCODING_FLOAT_HISTOGRAM: u32 = 3;
 export const ENCODING_XOR2: u32 = 4;
 export const ENCODING_RAW: u32 = 128;
 export const ENCODING_WINDOWS: u32 = 129;
+export const ENCODING_PACKED: u32 = 131;
 
 // An entry of the table of chunks to decode. It starts with the u32 offset of the chunk's bytes.
 export const TABLE_LENGTH: usize = 4; // u32
@@ -31,6 +32,7 @@ export const ERROR_TRUNCATED: i32 = -1;
 export const ERROR_ORDER: i32 = -2;
 export const ERROR_ENCODING: i32 = -3;
 export const ERROR_BITS: i32 = -4;
+export const ERROR_PACKED: i32 = -5;
 /** An unknown schema, or spans that are invalid. The other errors are those of columns.ts. */
 export const ERROR_HISTOGRAM_LAYOUT: i32 = -20;
 export const ERROR_TOO_LARGE: i32 = -21;

@@ -14,7 +14,7 @@ import { putF64 } from "../base/buffer";
 import { allocArea, releaseArea } from "../base/memory";
 import { INPUT_SLACK_BYTES, TABLE_ENTRY_BYTES } from "../../layout/chunks";
 
-const STALE_BITS: u64 = 0x7ff0000000000002;
+export const STALE_BITS: u64 = 0x7ff0000000000002;
 
 let timesAt: usize = 0;
 let valuesAt: usize = 0;

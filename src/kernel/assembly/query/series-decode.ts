@@ -17,11 +17,13 @@ import {
   tableBase,
 } from "../chunk/columns";
 import { decodeFingerprints } from "../chunk/histogram-fingerprints";
+import { decodePacked } from "../chunk/packed-decode";
 import { decodeXor } from "../chunk/xor-decode";
 import { decodeXor2 } from "../chunk/xor2-decode";
 import {
   ENCODING_FLOAT_HISTOGRAM,
   ENCODING_HISTOGRAM,
+  ENCODING_PACKED,
   ENCODING_RAW,
   ENCODING_WINDOWS,
   ENCODING_XOR,
@@ -46,7 +48,7 @@ export function decodeSeries(input: usize, inputLength: u32, chunkCount: u32, ke
   return decode(input, inputLength, chunkCount, keepStale, 0);
 }
 
-/** As `decodeSeries`, with histograms as fingerprints. The buffer `conflicts` gets the times at which chunks differ. */
+/** As `decodeSeries`, with histograms as fingerprints and packed chunks' summaries checked. The buffer `conflicts` gets the times at which chunks differ. */
 export function compareSeries(input: usize, inputLength: u32, chunkCount: u32, conflicts: usize): i32 {
   setBufferLength(conflicts, 0);
   return decode(input, inputLength, chunkCount, 1, conflicts);
@@ -87,6 +89,7 @@ function decode(input: usize, inputLength: u32, chunkCount: u32, keepStale: u32,
     let before = columnCount();
     let result: i32;
     if (encoding == ENCODING_XOR) result = decodeXor(input + offset, length);
+    else if (encoding == ENCODING_PACKED) result = decodePacked(input + offset, length, conflicts != 0);
     else if (encoding == ENCODING_XOR2) result = decodeXor2(input + offset, length);
     else if (encoding == ENCODING_RAW) result = decodeRaw(input + offset, length);
     else if (encoding == ENCODING_WINDOWS) result = decodeAggregates(input + offset, length);
