@@ -146,7 +146,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       "src/tsdb/block/",
       "test/lifecycle/",
     ],
-    tests: `adopted-bucket auto-resolution compacted-folder data-safety foreign-chunks foreign-deletions histogram-blocks
+    tests: `adopted-bucket compacted-folder data-safety foreign-chunks foreign-deletions histogram-blocks
       s3-kill`,
   },
   queries: {
@@ -161,7 +161,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       "src/usage/",
       "test/promql/",
     ],
-    tests: `auto-resolution cluster-cache exemplars-metadata histogram-storage hostile-queries look-back memcached
+    tests: `cluster-cache exemplars-metadata histogram-storage hostile-queries look-back memcached
       memory-budget metric-usage parse-query promql-differential promql-histograms query-client redis`,
   },
   sidecar: {

@@ -54,7 +54,7 @@ export function optionalLookbackMs(parameters: URLSearchParams): number | undefi
   return lookbackMs > 0 ? Math.trunc(lookbackMs) : undefined;
 }
 
-/** `max_source_resolution`, as in Thanos; "auto": by steps and ranges. undefined when absent. */
+/** `max_source_resolution`, as in Thanos; "auto" is exact, like 0. undefined when absent. */
 export function optionalResolutionMs(parameters: URLSearchParams): number | "auto" | undefined {
   const name = "max_source_resolution";
   const text = parameters.get(name) ?? "";

@@ -132,7 +132,7 @@ export interface QueryLimits {
   /** Names; series that differ in these alone are one. Empty: no series are merged. */
   readonly queryReplicaLabels: readonly string[];
   readonly queryPartialResponse: boolean;
-  /** Coarsest downsampled data that answers a query which does not say; auto: by its steps and ranges. */
+  /** Coarsest downsampled data that answers a query which does not say; auto is 0s. */
   readonly queryMaxSourceResolution: "auto" | "0s" | "5m" | "1h";
   readonly cardinalityAnalysisEnabled: boolean;
   readonly labelNamesAndValuesResultsMaxSizeBytes: number;

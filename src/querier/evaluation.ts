@@ -57,10 +57,9 @@ export function queryJobBuffers({ sets }: QueryJob): ArrayBuffer[] {
   return sets.flatMap((set) => transferList(set));
 }
 
-/** Throws the worker's failure, if any. Undefined: the query needs finer data. */
-export function unwrapResult(result: QueryAnswer): QuerySuccess | undefined {
+/** Throws the worker's failure, if any. */
+export function unwrapResult(result: QueryAnswer): QuerySuccess {
   if (result.ok) return result;
-  if (result.kind === "needs-finer-data") return undefined;
   // A bug or corrupt data: logged, and hidden from the client.
   if (result.kind === "internal") throw new Error(result.message);
   throw new OpError(result.kind, result.message);

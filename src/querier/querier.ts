@@ -7,7 +7,6 @@
  */
 
 import { Buffer } from "node:buffer";
-import { maxOf } from "../base/arrays.ts";
 import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Turns } from "../base/turns.ts";
@@ -21,13 +20,7 @@ import type { SelectorPlan } from "../promql/plan/reads.ts";
 import { QueryDeadline } from "../query/deadline.ts";
 import { fetchAll, selectLimits } from "../query/fetched.ts";
 import type { QuerierOptions } from "../query/options.ts";
-import {
-  emptyResult,
-  type PlannedQuery,
-  planRequest,
-  queriedMs,
-  withFinerResolution,
-} from "../query/planned-query.ts";
+import { emptyResult, type PlannedQuery, planRequest, queriedMs } from "../query/planned-query.ts";
 import { explained } from "../query/planning.ts";
 import type { QueryQueue } from "../query/queue.ts";
 import type {
@@ -155,7 +148,6 @@ export class Querier implements QueryService, VectorService {
     }
   }
 
-  /** With `auto`, tries the planned resolution and then finer ones, until the result is known to be accurate. */
   async #execute(
     caller: Caller,
     planned: PlannedQuery,
@@ -163,13 +155,7 @@ export class Querier implements QueryService, VectorService {
     stats: QueryStats,
   ): Promise<Evaluated> {
     const { turn } = caller;
-    const bounded = planned.plan.selectors.filter(({ hints }) => hints.isBounded);
-    // max_query_lookback cuts reads at chunk boundaries, which differ between resolutions.
-    if (bounded.some(({ minTimeMs }) => minTimeMs < planned.earliestMs)) {
-      return await this.#execute(caller, withFinerResolution(planned, 1), deadline, stats);
-    }
-    const { stage } = deadline;
-    const read = async (share: Share): Promise<Evaluated | undefined> => {
+    const read = async (share: Share): Promise<Evaluated> => {
       const { sets, lacksRaw } = await this.#fetch(caller, planned, { deadline, share }, stats);
       deadline.stage = stats.stage = "expression evaluation";
       const options = { ...planned.options, lacksRaw };
@@ -181,15 +167,7 @@ export class Querier implements QueryService, VectorService {
         stats,
       );
     };
-    const result = await this.#deps.turns.withShare(turn, deadline.signal, read, caller.isTyped);
-    if (result !== undefined) return result;
-    assert(bounded.length > 0, "only checked reads ask for finer data");
-    deadline.stage = stats.stage = stage;
-    // A discarded attempt must not count against the limits.
-    stats.fetchedSeries = stats.fetchedChunks = stats.fetchedChunkBytes = 0;
-    stats.resolutionsMs.clear();
-    const triedMs = maxOf(bounded.map(({ hints }) => hints.resolutionMaxMs));
-    return await this.#execute(caller, withFinerResolution(planned, triedMs), deadline, stats);
+    return await this.#deps.turns.withShare(turn, deadline.signal, read, caller.isTyped);
   }
 
   explain(tenant: string, original: QueryRequest): Explanation {
@@ -287,7 +265,7 @@ export class Querier implements QueryService, VectorService {
     sets: readonly EncodedSeriesSet[],
     { deadline, share }: { readonly deadline: QueryDeadline; readonly share: Share },
     stats: QueryStats,
-  ): Promise<Evaluated | undefined> {
+  ): Promise<Evaluated> {
     const { clock, threads } = this.#deps;
     const startMs = clock.monotonicMs();
     const job = { ...jobFor(request, window, sets, limits, options), isTyped };
@@ -299,7 +277,6 @@ export class Querier implements QueryService, VectorService {
       const outcome = (await run) as WorkerResult;
       cpuMs = (outcome.ok ? outcome.stats : outcome).cpuMs ?? 0;
       const result = unwrapResult(outcome);
-      if (result === undefined) return undefined;
       stats.peakSamples = result.stats.peakSamples;
       stats.decodedSamples = result.stats.decodedSamples;
       stats.cpuMs = cpuMs;

@@ -1,4 +1,5 @@
 /** The query frontend. Its result is the one that a querier gives for the unsplit query, byte for byte. */
+import { resolutionMaxMs } from "../query/planning.ts";
 import type { Explanation, QueryRequest, QueryResult, QueryService } from "../query/service.ts";
 import { newQueryStats, type QueryStats } from "../query/stats.ts";
 import { alignWindow } from "../query/window.ts";
@@ -45,7 +46,11 @@ export class QueryFrontend extends CachedLists implements QueryService {
     stats: QueryStats = newQueryStats(),
   ): Promise<QueryResult> {
     const limits = this.#deps.limits.forTenant(tenant);
-    const request = alignWindow(original, limits);
+    const request = {
+      ...alignWindow(original, limits),
+      // To a querier of 0.4.0, `auto` allows an estimate, which would be cached as exact.
+      resolutionMaxMs: resolutionMaxMs(original.resolutionMaxMs, limits),
+    };
     const nowMs = this.#deps.clock.nowMs();
     const share = this.#deps.turns?.shareOf(tenant, undefined);
     const memory = new ResultMemory(this.#deps.turns, tenant, signal);

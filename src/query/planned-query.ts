@@ -55,16 +55,6 @@ export function planRequest(
   return { request, window, isWithinLookback, plan, limits, earliestMs: earliest, options };
 }
 
-/** The same query with `auto` limited to resolutions below this one. */
-export function withFinerResolution(query: PlannedQuery, resolutionMs: number): PlannedQuery {
-  const options = { ...query.options, autoResolutionMaxMs: resolutionMs - 1 };
-  return {
-    ...query,
-    options,
-    plan: planned(query.request.query, query.window, query.limits, options),
-  };
-}
-
 export function emptyResult({ request }: PlannedQuery): QueryResult {
   const resultType = request.stepMs === 0 ? "vector" : "matrix";
   const body = Buffer.from(`{"resultType":"${resultType}","result":[]}`);

@@ -22,15 +22,14 @@ import { enabledExperiments } from "./experiments.ts";
 import type { Explanation } from "./service.ts";
 import type { QueryWindow } from "./window.ts";
 
-export interface EvaluationOptions extends Pick<QueryOptions, "autoResolutionMaxMs" | "lacksRaw"> {
+export interface EvaluationOptions extends Pick<QueryOptions, "lacksRaw"> {
   readonly lookbackMs: number;
   readonly samplesMax: number;
   readonly defaultSubqueryStepMs: number;
   readonly delayedNameRemoval: boolean;
   /** Series that differ only in these labels are deduplicated. */
   readonly replicaLabels: readonly string[];
-  /** Undefined: `auto`. */
-  readonly resolutionMaxMs: number | undefined;
+  readonly resolutionMaxMs: number;
   /** The parent query's range, for a split. */
   readonly whole?: WholeRange | undefined;
   readonly slice?: TimeSlice | undefined;
@@ -60,15 +59,12 @@ export function explained(query: QueryPlan): Explanation {
   return { plan, text: explainText(plan), selectors: query.selectors };
 }
 
-const LIMIT_RESOLUTIONS_MS = { auto: undefined, "0s": 0, "5m": 300_000, "1h": 3_600_000 } as const;
+const LIMIT_RESOLUTIONS_MS = { auto: 0, "0s": 0, "5m": 300_000, "1h": 3_600_000 } as const;
 
 /** The coarsest resolution to read: the request's, or else the tenant's. */
-export function resolutionMaxMs(
-  requested: number | "auto" | undefined,
-  limits: Limits,
-): number | undefined {
+export function resolutionMaxMs(requested: number | "auto" | undefined, limits: Limits): number {
   if (requested === undefined) return LIMIT_RESOLUTIONS_MS[limits.queryMaxSourceResolution];
-  return requested === "auto" ? undefined : requested;
+  return requested === "auto" ? 0 : requested;
 }
 
 /** Parses without planning. Throws like `planned`. */
@@ -113,7 +109,6 @@ export function engineOptions(
     delayedNameRemoval: options.delayedNameRemoval,
     replicaLabels: options.replicaLabels,
     resolutionMaxMs: options.resolutionMaxMs,
-    autoResolutionMaxMs: options.autoResolutionMaxMs,
     lacksRaw: options.lacksRaw,
     whole: options.whole,
     slice: options.slice,

@@ -75,11 +75,6 @@ export interface SelectHints {
   readonly resolutionMaxMs: number;
   /** What of downsampled windows answers the question; others may be left out. See `docs/query/downsampling.md`. */
   readonly aggregates: readonly Aggregate[];
-  /**
-   * The query will check its error against the spans. Raw data may only be replaced by an up-to-date copy that has them, and
-   * `counter` may be left out of chunks that have them.
-   */
-  readonly isBounded?: true | undefined;
   /** Up to that time the query reads these blocks, or what was made of them, from the bucket. An ingester may leave them out. */
   readonly listedBlocks?:
     | { readonly ulids: readonly string[]; readonly maxTimeMs: number }

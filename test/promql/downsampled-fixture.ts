@@ -12,7 +12,6 @@ import {
   type QueryResult,
   type RestResult,
 } from "../../src/promql/engine/engine.ts";
-import { NeedsFinerData } from "../../src/promql/functions/spans/accuracy.ts";
 import { encodePartialResult } from "../../src/promql/partial/partial-result.ts";
 import { planQuery, type QueryOptions, type QueryPlan } from "../../src/promql/plan/plan.ts";
 import type { SelectorPlan } from "../../src/promql/plan/reads.ts";
@@ -38,23 +37,6 @@ export const DAY = 24 * HOUR;
 const NO_LIMITS = { samplesMax: 0 };
 
 const kernel = new QueryKernel();
-
-/** Like the querier, tries finer resolutions until one is accurate enough. */
-async function refined(
-  options: QueryOptions,
-  ask: (attempt: QueryOptions) => Promise<QueryResult>,
-): Promise<QueryResult> {
-  for (const autoResolutionMaxMs of [HOUR, 5 * MINUTE, 0]) {
-    try {
-      return await ask({ ...options, autoResolutionMaxMs });
-    } catch (error) {
-      if (!(error instanceof NeedsFinerData)) throw error;
-    } finally {
-      kernel.release();
-    }
-  }
-  throw new Error("raw data needs no finer data");
-}
 
 function planOf(query: string, options: QueryOptions): QueryPlan {
   const parsing = { experimentalFunctions: ["all"] };
@@ -94,13 +76,10 @@ export function setOfAll(
 }
 
 /** The chunks of one series at a resolution of five minutes, as a query is given them. */
-export async function windowChunks(
-  samples: readonly Sample[],
-  isBounded: boolean,
-): Promise<ChunkFixture[]> {
+export async function windowChunks(samples: readonly Sample[]): Promise<ChunkFixture[]> {
   const raw = setOfAll([samples], () => ({ __name__: "m" }));
   const stored = await downsampled(raw, { fromMs: 0, toMs: 5 * MINUTE });
-  const set = finish(queryWindows(stored, 5 * MINUTE, AGGREGATES, isBounded));
+  const set = finish(queryWindows(stored, 5 * MINUTE, AGGREGATES));
   return Array.from(set.chunkEncodings, (encoding, chunk) => ({
     columns: columnsOf([
       [set.chunkMinTimesMs[chunk]!, 0],
@@ -120,7 +99,7 @@ export class DownsampledStore {
   readonly #parts = new Map<number, DownsampledStore>();
   /** Of the chunks that queries were given. */
   chunkBytes = 0;
-  /** The resolution that the last query settled on. */
+  /** The resolution that the last query asked for. */
   resolutionMs = 0;
 
   private constructor(
@@ -150,11 +129,13 @@ export class DownsampledStore {
 
   /** `rawFromMs` and `finestMs` stand for what has expired. */
   async ask(query: string, options: QueryOptions, store: StoreOptions = {}): Promise<QueryResult> {
-    return await refined(options, async (attempt) => {
-      const plan = planOf(query, attempt);
+    try {
+      const plan = planOf(query, options);
       this.resolutionMs = Math.max(0, ...plan.selectors.map(({ hints }) => hints.resolutionMaxMs));
       return evaluate(query, plan, await this.#setsFor(plan, store), kernel, NO_LIMITS);
-    });
+    } finally {
+      kernel.release();
+    }
   }
 
   /** An instant query, of which so many slices of the time are evaluated one by one. */
@@ -187,8 +168,7 @@ export class DownsampledStore {
       set = old.#sets.get(resolutionMs) as EncodedSeriesSet;
     }
     if (writer !== undefined) set = asWrittenBy(writer, set);
-    if (resolutionMs > 0)
-      set = finish(queryWindows(set, resolutionMs, hints.aggregates, hints.isBounded));
+    if (resolutionMs > 0) set = finish(queryWindows(set, resolutionMs, hints.aggregates));
     if (rawFromMs !== undefined && resolutionMs > 0) {
       const recent = this.#raw.map((samples) => samples.filter(([timeMs]) => timeMs >= rawFromMs));
       set = followedBy(set, setOfAll(recent, this.#labels));
@@ -214,7 +194,7 @@ export class DownsampledStore {
     const found = { ...set, chunkMinTimesMs };
     // As the querier does: a window that is cut would lose all its samples.
     if (!isFinest && deleted !== undefined && finish(cutsThroughWindows(found, cuts))) {
-      const finest = { ...hints, resolutionMaxMs: 0, isBounded: undefined };
+      const finest = { ...hints, resolutionMaxMs: 0 };
       return await this.#select({ ...selector, hints: finest }, store);
     }
     return finish(withoutCuts(found, cuts, isFinest));

@@ -58,7 +58,7 @@ for (const [range, stepMs, finest] of [
   ["1d", HOUR, "5m"],
 ] as const) {
   test(`over whole windows the answer from ${finest} data is that from samples: [${range}] [slow]`, async () => {
-    const options = graph(10, stepMs);
+    const options = { ...graph(10, stepMs), resolutionMaxMs: finest === "1h" ? HOUR : 5 * MINUTE };
     for (const name of EXACT) {
       const query = `${name}(m[${range}])`;
       const raw = await store.ask(query, { ...options, resolutionMaxMs: 0 });
@@ -83,7 +83,7 @@ test("rates are near those from samples, resets counted, also where raw samples 
     ["1d", 6 * HOUR, 17 * MINUTE, 0.01],
   ] as const) {
     const whole = graph(10, stepMs);
-    const options = { ...whole, startMs: whole.startMs + lateMs };
+    const options = { ...whole, startMs: whole.startMs + lateMs, resolutionMaxMs: 5 * MINUTE };
     for (const query of [`rate(m[${range}])`, `increase(m[${range}])`]) {
       const raw = await store.ask(query, { ...options, resolutionMaxMs: 0 });
       const differences = [];

@@ -261,7 +261,7 @@ test("downsampled floats and histograms at full resolution share a set, and a se
   const minutes = (fromMs: number) =>
     Array.from({ length: 120 }, (_, i) => fromMs + i * 60_000 + 1000);
   const floats = minutes(0).map((timeMs, i): [number, number] => [timeMs, 60 * i]);
-  const windows = await windowChunks(floats, false);
+  const windows = await windowChunks(floats);
   const histograms = (fromMs: number) =>
     mixedChunks(minutes(fromMs).map((timeMs, i) => [timeMs, counted(60 * i)]));
   const series = [
@@ -279,11 +279,4 @@ test("downsampled floats and histograms at full resolution share a set, and a se
   assert.deepEqual(valuesOf("histogram_count(rate(h[1h]))", 4 * HOUR), [1]);
   assert.deepEqual(valuesOf("avg_over_time(h[2h])", 2 * HOUR), [3570, 3570, 3570]);
   assert.deepEqual(valuesOf("avg_over_time(h[4h])", 4 * HOUR), [3570, 3570]);
-  // With `auto`, histograms are exact and so no reason to read finer data.
-  const checked = { ...series[0]!, chunks: await windowChunks(floats, true) };
-  const auto = run(at("sum_over_time(h[2h])", 2 * HOUR), [checked, series[1]!]);
-  assert.deepEqual(
-    [...pointsOf(auto).values()].map(([value]) => value),
-    [428_400, 428_400],
-  );
 });

@@ -6,15 +6,12 @@ import type { BucketIndex, IndexedBlock } from "../../src/blocks/bucket-index.ts
 import { allSamples, onlyGateway } from "../../src/querier/sources/all-samples.ts";
 import type { QueryRequest } from "../../src/query/service.ts";
 import { newQueryStats, resolutionTexts } from "../../src/query/stats.ts";
-import { emptySeriesSet } from "../../src/storage/encoded-series.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "../compactor/fixture.ts";
-import { assertWithinOnePercent } from "../promql/spans/same-result.ts";
 import { ask, frontendFixture } from "../query-frontend/frontend-fixture.ts";
 import { newGateway } from "../store-gateway/gateway-fixture.ts";
 import { encodedSeries } from "../testkit/encoded-series.ts";
 import { MemoryIngester } from "../testkit/memory-ingester.ts";
 import { MemoryQueryable } from "../testkit/memory-queryable.ts";
-import { seriesSet } from "../testkit/series-set.ts";
 
 const DAYS = 4;
 const SCRAPE_MS = 30_000;
@@ -53,7 +50,6 @@ await tenant.compactUntil(DAYS);
 const { bucket, clock } = tenant;
 const store = newGateway({ bucket, clock });
 let edit = (block: IndexedBlock): IndexedBlock[] => [block];
-let ingested = emptySeriesSet;
 const index = async (): Promise<BucketIndex> => {
   const whole = await store.indexes.get(TENANT);
   return { ...whole, blocks: whole.blocks.flatMap((block) => edit(block)) };
@@ -62,7 +58,7 @@ const samples = allSamples(
   { ingesterRetentionMs: HOUR_MS },
   {
     ...store,
-    ingesters: Object.assign(new MemoryQueryable({}), { select: async () => ingested() }),
+    ingesters: new MemoryQueryable({}),
     ingesterRing: { view: { members: [], losses: [], lastLossMs: 0, minSuccess: 1 } },
     indexes: { get: index, getSoon: index, reload: index },
     gatewaysFor: onlyGateway(store.gateway),
@@ -75,8 +71,6 @@ const fixture = frontendFixture(
 after(() => fixture[Symbol.asyncDispose]());
 beforeEach(() => {
   edit = (block) => [block];
-  ingested = emptySeriesSet;
-  fixture.setLimits({ maxFetchedSeriesPerQuery: 0 });
 });
 
 const GRAPH = { startMs: START_MS + DAY_MS, endMs: START_MS + 3.5 * DAY_MS, stepMs: 12 * HOUR_MS };
@@ -95,67 +89,20 @@ async function resolutionsOf(
   const { answer: raw } = await ask(fixture.querier, { ...question, resolutionMaxMs: 0 });
   assert.ok(auto !== undefined && raw !== undefined && raw.json.includes("metric"), failure);
   assert.deepEqual([auto.warnings, auto.infos], [raw.warnings, raw.infos]);
-  assertWithinOnePercent(auto.json, raw.json, query);
+  assert.equal(auto.json, raw.json, query);
   return resolutionTexts(stats).join();
 }
 
-test("rates come from 1 h data where that is accurate, and from finer data where not [slow]", async () => {
-  for (const [query, resolution] of [
-    [STEADY, "1h"],
-    ["rate(bursts_total[12h])", "1h"],
-    ["rate(requests_total[12h15s])", "1h"],
-    ["sum(rate(requests_total[1d] offset 17m))", "1h"],
-    ["rate(idle_total[12h])", "1h"],
-    ["rate(bursts_total[12h30m])", "5m"],
-    ["rate(requests_total[1d] offset 17m)", "raw"],
-    [BURSTY, "raw"],
-    [`topk(1, ${STEADY})`, "raw"],
-  ] as const) {
-    assert.equal(await resolutionsOf(query), resolution, query);
-  }
-  assert.equal(await resolutionsOf(STEADY, { replicaLabels: ["pod"] }), "1h");
-});
-
-test("split, sharded and cached queries are as accurate, also after an explicit resolution was cached [slow]", async () => {
+test("auto reads samples where they are left, also after an explicit resolution was cached [slow]", async () => {
   // Results from blocks that the frontend does not know are not cached.
   fixture.bucket.index = await index();
-  const frontend = fixture.frontendWith({ splitIntervalMs: DAY_MS, seriesPerShard: 0 });
-  for (const [query, resolution] of [
-    [`sum(${STEADY})`, /^1h$/],
-    [`sum(${BURSTY})`, /raw/],
-    ["sum(rate(signed_total[12h17m]))", /raw/],
-  ] as const) {
+  const frontend = fixture.frontendWith({ splitIntervalMs: DAY_MS });
+  for (const query of [STEADY, BURSTY]) {
     await ask(frontend, { query, ...GRAPH, resolutionMaxMs: HOUR_MS });
     await fixture.results.written();
-    assert.match(await resolutionsOf(query, {}, frontend), resolution);
+    assert.equal(await resolutionsOf(query, {}, frontend), "raw");
     await fixture.results.written();
     assert.equal(await resolutionsOf(query, {}, frontend), "", "from the cache");
-  }
-});
-
-test("a discarded attempt does not count towards the limits", async () => {
-  fixture.setLimits({ maxFetchedSeriesPerQuery: 1 });
-  assert.equal(await resolutionsOf(BURSTY), "raw");
-});
-
-test("late samples that only an ingester has are counted [slow]", async () => {
-  const late = { times: Float64Array.of(START_MS + 2.2 * DAY_MS + 1), values: Float64Array.of(0) };
-  ingested = () => seriesSet([encodedSeries(SERIES[0][0], late)]);
-  assert.equal(await resolutionsOf(STEADY), "raw,1h");
-});
-
-test("raw blocks answer where the downsampled ones are foreign, outdated or unreadable [slow]", async () => {
-  const other = (ulid = ""): string => `${ulid.slice(0, -4)}ZZZZ`;
-  for (const change of [
-    (block: IndexedBlock) => {
-      const { copyOf: _, ...foreign } = block;
-      return foreign;
-    },
-    (block: IndexedBlock) => ({ ...block, copyOf: other(block.copyOf) }),
-    (block: IndexedBlock) => ({ ...block, ulid: other(block.ulid) }),
-  ]) {
-    edit = (block) => [block.resolutionMs === 0 ? block : change(block)];
-    assert.equal(await resolutionsOf(STEADY), "raw");
   }
 });
 

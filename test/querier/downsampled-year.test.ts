@@ -150,7 +150,7 @@ for (const [query, tolerance] of [
 ] as const) {
   test(`a graph of a year from windows of an hour: ${query} [slow]`, async () => {
     const raw = await ask(query, 12 * HOUR_MS, "0s");
-    const coarse = await ask(query, 12 * HOUR_MS, query === "gauge" ? "1h" : "auto");
+    const coarse = await ask(query, 12 * HOUR_MS, "1h");
     assert.deepEqual([raw.resolutions, coarse.resolutions], [["raw"], ["1h"]]);
     assert.equal(coarse.points.length, 2 * (DAYS - 1) + 1);
     const worst = worstOf(coarse, raw);

@@ -97,14 +97,13 @@ test("max_source_resolution is the request's or the tenant's, and the statistics
     assert.deepEqual(data.stats.storage.blocks.resolutions, [want], path);
   };
   await check("10m", "", "raw");
-  await check("30m", "", "5m");
-  await check("6h", "", "1h");
+  await check("6h", "", "raw");
   await check("6h", "&max_source_resolution=0s", "raw");
   await check("6h", "&max_source_resolution=5m", "5m");
   await check("10m", "&max_source_resolution=1h", "1h");
-  api.setLimits({ queryMaxSourceResolution: "0s" });
-  await check("6h", "", "raw");
-  await check("6h", "&max_source_resolution=auto", "1h");
+  api.setLimits({ queryMaxSourceResolution: "1h" });
+  await check("6h", "", "1h");
+  await check("6h", "&max_source_resolution=auto", "raw");
   const wrong = await api.get(`query_range?query=hits&${range}&step=1h&max_source_resolution=-1`);
   assert.deepEqual([wrong.status, wrong.body.errorType], [400, "bad_data"]);
 });

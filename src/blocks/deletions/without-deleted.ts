@@ -63,7 +63,7 @@ export class WithoutDeleted implements Queryable {
     if (cuts.areNone) return set;
     // A window that is cut loses all its samples, so the finest data is read instead.
     if (hints?.resolutionMaxMs && (await perform(cutsThroughWindows(set, cuts), share))) {
-      const finest = { ...hints, resolutionMaxMs: 0, isBounded: undefined };
+      const finest = { ...hints, resolutionMaxMs: 0 };
       return await this.#select(tenant, { ...request, hints: finest }, all);
     }
     return await perform(withoutCuts(set, cuts, !hints?.resolutionMaxMs), share);

@@ -200,7 +200,7 @@ export const queryLimits = {
     yaml: "limits.query_max_source_resolution",
     flag: "querier.max-source-resolution",
     default: "auto",
-    doc: "The coarsest downsampled resolution that a query may use. `auto`: only where the result is within 1 % of the raw one; `0s`: raw samples, as long as they exist. A request's `max_source_resolution` takes precedence.",
+    doc: "The coarsest downsampled resolution that a query may use. `auto` and `0s`: exact results, wherever the samples are still stored. A request's `max_source_resolution` takes precedence.",
   }),
   cardinalityAnalysisEnabled: bool({
     yaml: "limits.cardinality_analysis_enabled",

@@ -11,12 +11,7 @@ const MARGIN_MIN_MS = 5 * 60_000;
 const MARGIN_WINDOWS = 3;
 
 /** The maximum distance of a sample that influences the choice. */
-export function dedupMarginMs({
-  resolutionMaxMs,
-  isBounded,
-}: Pick<SelectHints, "resolutionMaxMs" | "isBounded">): number {
-  // Such a query merges raw samples only.
-  if (isBounded === true) return MARGIN_MIN_MS;
+export function dedupMarginMs({ resolutionMaxMs }: Pick<SelectHints, "resolutionMaxMs">): number {
   return Math.max(MARGIN_MIN_MS, MARGIN_WINDOWS * resolutionMaxMs);
 }
 

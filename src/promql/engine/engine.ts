@@ -92,14 +92,14 @@ export interface RestResult extends Outcome {
 export interface PartResult extends Outcome {
   readonly table: LabelTable;
   readonly groups: readonly (readonly Group[])[];
-  /** Its negative values could cancel the approximate rates of another shard, or its histograms conflict: the query has to be evaluated whole. */
+  /** Its histograms conflict: the query has to be evaluated whole. */
   readonly needsWhole: boolean;
 }
 
 /**
  * Evaluates a planned query over the sets that its selectors asked for (one set per entry of `plan.selectors`, in
  * their order). Pure computation: no clock, no IO. Throws OpError "execution" (the query cannot be answered),
- * "not-implemented", or "corruption" (malformed chunks), and NeedsFinerData.
+ * "not-implemented", or "corruption" (malformed chunks).
  */
 export function evaluate(
   query: string,
@@ -128,14 +128,10 @@ export function evaluatePart(
   evaluator.groups = kept;
   const parts = queryParts(plan);
   for (const { expr, grid } of parts) evaluator.vector(expr, grid, () => {});
-  const needsWhole =
-    evaluator.needsWhole ||
-    (evaluator.hasNegative &&
-      plan.selectors.some(({ hints }) => hints.aggregates.includes("counter")));
   return {
     table: evaluator.labels,
     groups: parts.map(({ expr }) => kept.keptOf(expr)),
-    needsWhole,
+    needsWhole: evaluator.needsWhole,
     ...outcomeOf(evaluator),
   };
 }

@@ -1,6 +1,5 @@
 import { OpError } from "../../base/errors.ts";
 import type { QueryKernel } from "../../kernel/host/query-kernel.ts";
-import type { SelectHints } from "../../storage/queryable.ts";
 import { isDistinctWithoutNames } from "../plan/distinct.ts";
 import type { Grid } from "../plan/grid.ts";
 import { isOrdered } from "../plan/order.ts";
@@ -33,9 +32,6 @@ export interface EvalContext {
   readerOf(selector: VectorSelector): SeriesReader;
   /** While `run` runs, the selector's reader is what `narrow` makes of it. */
   withNarrowedReader<Result>(selector: VectorSelector, narrow: Narrow, run: () => Result): Result;
-  hintsOf(selector: VectorSelector): SelectHints;
-  /** Call with each result of a range function, to detect values that downsampled data cannot bound. */
-  checkSigns(result: QueryKernel): void;
   /** Pushes the series of an instant vector expression. */
   vector(expr: Expr, grid: Grid, emit: Emit): void;
   /** The times, in seconds, of the samples that a selector finds. */

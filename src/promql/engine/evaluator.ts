@@ -1,13 +1,11 @@
 import { must } from "../../base/assert.ts";
 import type { QueryKernel, Windows } from "../../kernel/host/query-kernel.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
-import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
-import type { SelectHints } from "../../storage/queryable.ts";
+import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { dedupMarginMs, withDedupMargin } from "../dedup/margin.ts";
 import { ReplicaReader } from "../dedup/replica-reader.ts";
 import { evaluateSmoothed } from "../functions/extended-ranges.ts";
 import { averageGroups, evaluateRangeFunction } from "../functions/range-functions.ts";
-import { NeedsFinerData } from "../functions/spans/accuracy.ts";
 import { evaluateVectorFunction } from "../functions/vector-functions.ts";
 import { type GroupSource, LOCAL_GROUPS } from "../partial/partial-groups.ts";
 import { selectorUse, selectorView } from "../plan/downsampled.ts";
@@ -59,8 +57,6 @@ export class Evaluator implements EvalContext {
   readonly lifetimes: LabelLifetimes;
   attempt = new Attempt();
   groups: GroupSource = LOCAL_GROUPS;
-  /** A range function gave a negative value, for which the plan's tolerance does not hold. */
-  hasNegative = false;
   needsWhole = false;
   readonly #sets: readonly EncodedSeriesSet[];
   readonly #readers = new Map<string, SeriesReader>();
@@ -93,8 +89,8 @@ export class Evaluator implements EvalContext {
   readerOf(selector: VectorSelector): SeriesReader {
     const part = must(this.plan.parts.get(selector), "the selector was planned");
     const reader = this.#readerOf(part);
-    const wantedMs =
-      this.plan.options.lacksRaw === true ? 0 : this.hintsOf(selector).resolutionMaxMs;
+    const { hints } = must(this.plan.selectors[part.index], "the read was planned");
+    const wantedMs = this.plan.options.lacksRaw === true ? 0 : hints.resolutionMaxMs;
     if (reader.resolutionMs > wantedMs) this.annotations.inform(COARSER, selector);
     return this.#narrowed.get(selector) ?? reader;
   }
@@ -106,24 +102,6 @@ export class Evaluator implements EvalContext {
     } finally {
       this.#narrowed.delete(selector);
     }
-  }
-
-  hintsOf(selector: VectorSelector): SelectHints {
-    const { index } = must(this.plan.parts.get(selector), "the selector was planned");
-    return must(this.plan.selectors[index], "the read was planned").hints;
-  }
-
-  /** Call with each result of a range function: negative values could cancel in a sum, and so magnify the error of the others. */
-  checkSigns({ values, presence }: QueryKernel): void {
-    if (this.plan.tolerance === undefined || this.hasNegative) return;
-    for (let s = 0; s < values.length; s++)
-      this.hasNegative ||= values[s]! < 0 && presence[s] === 1;
-    if (!this.hasNegative) return;
-    const isDownsampled = this.plan.selectors.some(
-      ({ hints }, i) =>
-        hints.isBounded === true && this.#sets[i]?.chunkEncodings.includes(CHUNK_ENCODING.windows),
-    );
-    if (isDownsampled) throw new NeedsFinerData("a value is negative");
   }
 
   /** Selectors that look at the same samples have one together, which knows the labels already. */
@@ -141,7 +119,7 @@ export class Evaluator implements EvalContext {
       const named = matchers.find(({ name, type }) => name === METRIC_NAME && type === "=");
       const plain = new SetReader(set, labelsWanted, times, named?.value, this.labels);
       // Where finer data has expired, windows are longer than the plan asked for.
-      const foundNearMs = dedupMarginMs({ ...hints, resolutionMaxMs: plain.resolutionMs });
+      const foundNearMs = dedupMarginMs({ resolutionMaxMs: plain.resolutionMs });
       reader = hasReplicas
         ? new ReplicaReader(plain, replicaLabels, Math.max(nearMs, foundNearMs))
         : plain;

@@ -1,7 +1,6 @@
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { QueryKernel } from "../../kernel/host/query-kernel.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
-import { NeedsFinerData } from "../functions/spans/accuracy.ts";
 import { encodePartialResult } from "../partial/partial-result.ts";
 import { planQuery, type QueryOptions, type QueryPlan } from "../plan/plan.ts";
 import { type ParseOptions, parseExpr } from "../syntax/parser.ts";
@@ -54,8 +53,8 @@ export interface QueryFailure {
   readonly message: string;
 }
 
-/** Codes of an OpError, except the last two. */
-type FailureKind = (typeof TOLD_KINDS)[number] | "internal" | "needs-finer-data";
+/** Codes of an OpError, except the last. */
+type FailureKind = (typeof TOLD_KINDS)[number] | "internal";
 
 const TOLD_KINDS = [
   "bad-data",
@@ -136,7 +135,6 @@ function runtimeLimit(error: unknown): string | undefined {
 }
 
 function classify(error: unknown): { kind: FailureKind; message: string } {
-  if (error instanceof NeedsFinerData) return { kind: "needs-finer-data", message: error.message };
   const limit = runtimeLimit(error);
   if (limit !== undefined) {
     return {

@@ -16,7 +16,6 @@ import {
   stepTimesMs,
 } from "../engine/eval-context.ts";
 import { type Group, newGroup } from "../engine/group.ts";
-import { groupKeys } from "../engine/grouping.ts";
 import { floatsOf } from "../engine/histogram-steps.ts";
 import type { LabelSet } from "../engine/label-table.ts";
 import { countPresent, type Emit } from "../engine/series.ts";
@@ -37,7 +36,6 @@ import { formatShort, quoteGo } from "../syntax/go-text.ts";
 import { valueType } from "../syntax/signatures.ts";
 import { checkModifier, overExtendedRange } from "./extended-ranges.ts";
 import { histogramAverage, loadPoints, runOverHistograms } from "./range-histograms.ts";
-import { checkWholeWindows, ErrorBudget } from "./spans/accuracy.ts";
 import { SpanRate } from "./spans/span-rate.ts";
 import { absentLabels } from "./vector-functions.ts";
 
@@ -90,7 +88,6 @@ export function evaluateRangeFunction(
       ? runOverHistograms(evaluator, call, windows, full)
       : { values: kernel.values, present: kernel.presence };
     if (row === undefined) return;
-    evaluator.checkSigns(kernel);
     const labels = keepsName || delayed ? full : evaluator.labels.dropMetadata(full);
     guard?.check(labels);
     if (!hasHistograms || floatsOf(row) !== undefined) informOfGauge?.(full);
@@ -110,9 +107,7 @@ export function evaluateRangeFunction(
     const hasHistograms = (): boolean => kernel.histograms.sampleCount > 0;
     if (run() === 0 && !hasHistograms()) return false;
     if (isWeighted) divideByCounts(evaluator, run, reload);
-    if (!maySkip || hasHistograms() || !emit.ignores?.(kernel.values, kernel.presence)) return true;
-    evaluator.checkSigns(kernel);
-    return false;
+    return !maySkip || hasHistograms() || !emit.ignores?.(kernel.values, kernel.presence);
   };
   const isCounter = info.range?.counter !== undefined;
   // Annotations can take a fixed name from the selector. A name that is not a counter's needs the type label.
@@ -135,21 +130,14 @@ function overSpans(
   run: () => number,
   use: (labels: LabelSet) => void,
 ): void {
-  const { kernel, plan } = evaluator;
+  const { kernel } = evaluator;
   const reader = evaluator.readerOf(input.selector);
-  const tolerance = evaluator.hintsOf(input.selector).isBounded && plan.tolerance;
-  // A shared result is also used outside of this sum.
-  const sum = plan.shared.has(call) ? undefined : tolerance?.sums.get(call);
-  const allowed =
-    tolerance && new ErrorBudget(tolerance.share, sum && groupKeys(evaluator.labels, sum));
   const { name } = call;
   assert(name === "rate" || name === "increase" || name === "irate", "a function of counters");
   const rate = new SpanRate(kernel, reader, {
     windows: windowsOf(input, grid),
     steps: grid.count,
     name,
-    isBounded: tolerance !== undefined,
-    lacksRaw: plan.options.lacksRaw === true,
     checkStop: () => {
       evaluator.budget.checkStop();
     },
@@ -163,11 +151,8 @@ function overSpans(
       if (reader.load(kernel, i, part) === 0 || run() === 0) kernel.presence.fill(0);
     });
     if (!kernel.presence.includes(1) && kernel.histograms.sampleCount === 0) continue;
-    const labels = reader.labels(i);
-    allowed?.add(labels, kernel, rate.errors);
-    use(labels);
+    use(reader.labels(i));
   }
-  allowed?.check();
 }
 
 /** The mean of windows with more and fewer samples: sums by counts. */
@@ -316,13 +301,11 @@ export function overColumns(
   const { kernel } = evaluator;
   const reader = evaluator.readerOf(input.selector);
   const range = loadRange(input, grid, options);
-  const isChecked = reader.resolutionMs > 0 && evaluator.hintsOf(input.selector).isBounded === true;
   kernel.prepare(grid.count);
   let i = 0;
   const reload = (shown: ShownAggregate): number => reader.load(kernel, i, { ...range, shown });
   for (; i < reader.seriesCount; i++) {
     evaluator.budget.checkStop();
-    if (isChecked) checkWholeWindows(kernel, reader, i, windowsOf(input, grid), grid.count);
     if (reader.load(kernel, i, range) === 0 || options.compute?.(reload) === false) continue;
     const isBare = options.dropsMetadata === true && kernel.histograms.sampleCount === 0;
     use(isBare ? reader.labelsWithoutMetadata(i) : reader.labels(i), false, reload);

@@ -23,28 +23,23 @@ export interface WindowUse {
   readonly run?: WindowFunction;
   /** Calculated from raw samples, as long as there are any. */
   readonly needsRaw?: boolean;
-  /** How its accuracy is checked. Absent: it cannot be, and `auto` reads raw data. */
-  readonly check?: "whole-windows" | "rate";
 }
 
 const MEAN: WindowUse = { aggregates: ["count", "sum"], shown: "mean" };
 const COUNTER: WindowUse = { aggregates: ["counter"], shown: "counter" };
-const RATE: WindowUse = { ...COUNTER, check: "rate" };
-const WHOLE = { check: "whole-windows" } as const;
 const APPROXIMATE: WindowUse = { ...MEAN, needsRaw: true };
 
 const WINDOW_USES: Readonly<Record<RangeInfo["downsampled"], WindowUse>> = {
   raw: APPROXIMATE,
   mean: MEAN,
   counter: COUNTER,
-  rate: RATE,
-  presence: { ...WHOLE, aggregates: ["count"], shown: "count" },
-  count: { ...WHOLE, aggregates: ["count"], shown: "count", run: "sum_over_time" },
-  sum: { ...WHOLE, aggregates: ["sum"], shown: "sum" },
+  presence: { aggregates: ["count"], shown: "count" },
+  count: { aggregates: ["count"], shown: "count", run: "sum_over_time" },
+  sum: { aggregates: ["sum"], shown: "sum" },
   // Divided by the same of the counts.
-  avg: { ...WHOLE, aggregates: ["count", "sum"], shown: "sum", run: "sum_over_time" },
-  min: { ...WHOLE, aggregates: ["min"], shown: "min" },
-  max: { ...WHOLE, aggregates: ["max"], shown: "max" },
+  avg: { aggregates: ["count", "sum"], shown: "sum", run: "sum_over_time" },
+  min: { aggregates: ["min"], shown: "min" },
+  max: { aggregates: ["max"], shown: "max" },
 };
 
 /** Of a function of range vectors. `selector`: its argument, unless that is a subquery. */
@@ -62,43 +57,14 @@ export function selectorUse(needsRaw: boolean): WindowUse {
 
 /** 5 minutes and an hour, as blocks have them. */
 const RESOLUTIONS_MS = [3_600_000, 300_000];
-/** Chosen without being asked, a resolution has at least so many windows in each step and each range. */
-const WINDOWS_MIN = 5;
-/** From so many windows in a range on, steps may be shorter. */
-const WINDOWS_PLENTY = 100;
-/** Asked for a resolution, a range still has so many. */
-const WINDOWS_MIN_ASKED = 2;
+/** A range spans at least so many windows. */
+const WINDOWS_MIN = 2;
 
-export interface Reading {
-  readonly use: WindowUse;
-  /** 0: an instant vector selector. */
-  readonly rangeMs: number;
-  /** Between windows of the selector; 0: there is one window. */
-  readonly stepMs: number;
-  readonly firstEndMs: number;
-}
-
-/** For a request that names the coarsest resolution it accepts. */
-export function askedHints({ use, rangeMs }: Reading, askedMs: number): SelectHints {
-  const limitMs = rangeMs === 0 ? askedMs : Math.min(askedMs, rangeMs / WINDOWS_MIN_ASKED);
+/** For a request that accepts resolutions up to `askedMs`. `rangeMs` 0: an instant vector selector. */
+export function selectHints(use: WindowUse, rangeMs: number, askedMs: number): SelectHints {
+  const limitMs = rangeMs === 0 ? askedMs : Math.min(askedMs, rangeMs / WINDOWS_MIN);
   const found = RESOLUTIONS_MS.find((resolutionMs) => !use.needsRaw && resolutionMs <= limitMs);
   return { resolutionMaxMs: found ?? 0, aggregates: use.aggregates };
-}
-
-/** The coarsest resolution, up to `maxMs`, that has a chance to pass the function's check. */
-export function autoHints(
-  { use, rangeMs, stepMs, firstEndMs }: Reading,
-  maxMs: number,
-): SelectHints {
-  const { aggregates, check } = use;
-  const limitMs = Math.max(Math.min(stepMs, rangeMs) / WINDOWS_MIN, rangeMs / WINDOWS_PLENTY);
-  const resolutionMaxMs = RESOLUTIONS_MS.find(
-    (resolutionMs) =>
-      resolutionMs <= Math.min(limitMs, maxMs) &&
-      (check === "rate" || [rangeMs, stepMs, firstEndMs].every((ms) => ms % resolutionMs === 0)),
-  );
-  if (resolutionMaxMs === undefined) return { resolutionMaxMs: 0, aggregates };
-  return { resolutionMaxMs, aggregates, isBounded: true };
 }
 
 /** In a range, the part of a window that lies outside is known to so much of the range. */

@@ -18,7 +18,6 @@ import { selectorUses } from "./selector-uses.ts";
 import { type QueryPart, shardableParts } from "./shardable.ts";
 import { type SharedExpr, sharedExprs } from "./shared.ts";
 import { sliceableParts, sliced, type TimeSlice } from "./sliceable.ts";
-import { type Tolerance, toleranceOf } from "./tolerance.ts";
 
 export interface QueryOptions {
   readonly startMs: number;
@@ -36,10 +35,8 @@ export interface QueryOptions {
    * selects leaves out no labels then, and has the samples around them too (`withDedupMargin`).
    */
   readonly replicaLabels?: readonly string[];
-  /** The coarsest downsampled data that may be read, as the request wants it. Absent: `auto`. */
+  /** The coarsest downsampled data that may be read, as the request wants it. Absent: samples, wherever they are left. */
   readonly resolutionMaxMs?: number | undefined;
-  /** Limits `auto` after coarser data has turned out not to be accurate enough. */
-  readonly autoResolutionMaxMs?: number | undefined;
   /** The storage had only downsampled data for part of the time. */
   readonly lacksRaw?: boolean | undefined;
   /** Absent: this is no piece of another query. */
@@ -69,8 +66,6 @@ export interface QueryPlan {
   readonly parts: ReadonlyMap<VectorSelector, ReadPart>;
   /** Expressions that stand in the query more than once. */
   readonly shared: ReadonlyMap<Expr, SharedExpr>;
-  /** Present if `auto` tries downsampled data for this query. */
-  readonly tolerance: Tolerance | undefined;
 }
 
 /** What can be left out without changing any answer; tests do. */
@@ -92,19 +87,7 @@ export function planQuery(query: Expr, options: QueryOptions, passes = ALL_PASSE
   const whole = passes.foldsConstants ? folded(complete) : complete;
   const { slice } = options;
   const expr = slice === undefined ? whole : sliced(whole, slice);
-  const allowed = options.resolutionMaxMs === undefined ? toleranceOf(expr) : undefined;
-  const isTried =
-    allowed !== undefined &&
-    usesOf(expr, whole, grid, { ...options, autoResolutionMaxMs: undefined }).some(
-      ({ hints }) => hints.isBounded,
-    );
-  const tolerance = isTried ? allowed : undefined;
-  const ownUses = usesOf(
-    expr,
-    whole,
-    grid,
-    isTried ? options : { ...options, autoResolutionMaxMs: 0 },
-  );
+  const ownUses = usesOf(expr, whole, grid, options);
   const uses = slice === undefined ? ownUses : ownUses.map(withEveryLabel);
   const reads = passes.joinsReads ? joinedReads(uses) : separateReads(uses);
   const shared = passes.sharesResults ? sharedExprs(expr, grid, reads.parts) : new Map();
@@ -117,7 +100,6 @@ export function planQuery(query: Expr, options: QueryOptions, passes = ALL_PASSE
     grid,
     ...reads,
     shared,
-    tolerance,
   };
 }
 

@@ -18,7 +18,7 @@ import {
 import { functionInfo } from "../syntax/functions.ts";
 import { valueType } from "../syntax/signatures.ts";
 import { isDistinctWithoutNames } from "./distinct.ts";
-import { askedHints, autoHints, selectorUse, type WindowUse, windowUse } from "./downsampled.ts";
+import { selectHints, selectorUse, type WindowUse, windowUse } from "./downsampled.ts";
 import { type Grid, sampleBounds, subqueryGrid, windowEnds } from "./grid.ts";
 import type { SelectorUse } from "./reads.ts";
 
@@ -26,7 +26,6 @@ export interface SelectOptions {
   readonly lookbackMs: number;
   readonly replicaLabels?: readonly string[];
   readonly resolutionMaxMs?: number | undefined;
-  readonly autoResolutionMaxMs?: number | undefined;
 }
 
 /** Aggregations that only look at grouping labels and values. */
@@ -152,35 +151,18 @@ class UsePlanner {
 
   /** `rangeMs` 0: an instant vector selector. */
   #select(selector: VectorSelector, grid: Grid, rangeMs: number, needs: Needs): void {
-    const {
-      lookbackMs,
-      resolutionMaxMs,
-      autoResolutionMaxMs = Infinity,
-      replicaLabels = [],
-    } = this.#options;
+    const { lookbackMs, resolutionMaxMs = 0, replicaLabels = [] } = this.#options;
     const ends = windowEnds(selector, grid);
     // Without a fixed metric name, dropping the name may make two series equal, which is an error that must be seen.
     const canDrop = needs.labels !== undefined && (!needs.namesDropped || hasFixedName(selector));
     const labels = canDrop ? { labelsWanted: needs.labels } : {};
-    const stepMs = grid.count > 1 ? ends.endStepMs : 0;
     // A range vector that nothing reads is shown as it is stored.
     const isSmoothed = selector.modifier === "smoothed";
     const use =
       rangeMs === 0
         ? selectorUse(needs.rawValues || isSmoothed)
         : (needs.range ?? selectorUse(true));
-    const reading = {
-      use: withCounts(use, replicaLabels),
-      rangeMs,
-      stepMs,
-      firstEndMs: ends.firstEndMs,
-    };
-    // Only rates are checked against the deduplicated raw samples.
-    const isAuto =
-      resolutionMaxMs === undefined && (replicaLabels.length === 0 || use.check === "rate");
-    const hints = isAuto
-      ? autoHints(reading, autoResolutionMaxMs)
-      : askedHints(reading, resolutionMaxMs ?? 0);
+    const hints = selectHints(withCounts(use, replicaLabels), rangeMs, resolutionMaxMs);
     const isInstant = rangeMs === 0 && !isSmoothed && ends.firstEndMs === ends.lastEndMs;
     this.uses.push({
       selector,

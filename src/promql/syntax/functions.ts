@@ -25,8 +25,6 @@ export interface FunctionInfo {
   readonly dependsOn: "arguments" | "step-time" | "request";
   /** Each step's result is independent of the series at other steps, so a range query can be split by time. */
   readonly splittable: boolean;
-  /** A small relative error of non-negative inputs stays small, so `auto` may read downsampled data below it. */
-  readonly boundsError: boolean;
   /** Keeps all input series in memory. */
   readonly holdsSeries: boolean;
   /** Defines the order of an instant query's result. */
@@ -43,7 +41,6 @@ export interface RangeInfo {
     | "raw"
     | "mean"
     | "counter"
-    | "rate"
     | "presence"
     | "count"
     | "sum"
@@ -68,7 +65,6 @@ const PER_SERIES: FunctionInfo = {
   shardable: true,
   dependsOn: "arguments",
   splittable: true,
-  boundsError: false,
   holdsSeries: false,
   sorts: false,
 };
@@ -76,9 +72,9 @@ const PER_SERIES: FunctionInfo = {
 const ACROSS_SERIES: FunctionInfo = { ...PER_SERIES, shardable: false, labels: "reads" };
 const NO_LABELS: FunctionInfo = { ...ACROSS_SERIES, name: "none", labels: "ignores" };
 const BUCKETS: FunctionInfo = { ...ACROSS_SERIES, holdsSeries: true };
-const RELABEL: FunctionInfo = { ...ACROSS_SERIES, name: "rewrites", boundsError: true };
+const RELABEL: FunctionInfo = { ...ACROSS_SERIES, name: "rewrites" };
 const DATE: FunctionInfo = { ...PER_SERIES, variadic: 1, dependsOn: "step-time" };
-const CLAMP: FunctionInfo = { ...PER_SERIES, args: ["vector", "scalar"], boundsError: true };
+const CLAMP: FunctionInfo = { ...PER_SERIES, args: ["vector", "scalar"] };
 const SORT: FunctionInfo = { ...PER_SERIES, name: "keeps", sorts: true };
 const SORT_BY_LABEL: FunctionInfo = {
   ...SORT,
@@ -99,14 +95,14 @@ function overRange(range: RangeInfo, others: Partial<FunctionInfo> = {}): Functi
 const RAW: RangeInfo = { downsampled: "raw" };
 const MEAN: RangeInfo = { downsampled: "mean" };
 const RATE = overRange({
-  downsampled: "rate",
+  downsampled: "counter",
   counter: "named",
   modifiers: ["anchored", "smoothed"],
 });
 const EXPERIMENTAL_RAW = overRange(RAW, { experimental: true });
 
 const FUNCTIONS = {
-  abs: { ...PER_SERIES, boundsError: true },
+  abs: PER_SERIES,
   absent: NO_LABELS,
   absent_over_time: { ...NO_LABELS, args: ["matrix"], range: { downsampled: "presence" } },
   acos: PER_SERIES,
@@ -188,7 +184,7 @@ const FUNCTIONS = {
   rate: RATE,
   resets: overRange({ ...RAW, counter: "any", modifiers: ["anchored"] }),
   round: { ...PER_SERIES, args: ["vector", "scalar"], variadic: 1 },
-  scalar: { ...SCALAR, args: ["vector"], boundsError: true },
+  scalar: { ...SCALAR, args: ["vector"] },
   sgn: PER_SERIES,
   sin: PER_SERIES,
   sinh: PER_SERIES,
@@ -196,7 +192,7 @@ const FUNCTIONS = {
   sort_by_label: SORT_BY_LABEL,
   sort_by_label_desc: SORT_BY_LABEL,
   sort_desc: SORT,
-  sqrt: { ...PER_SERIES, boundsError: true },
+  sqrt: PER_SERIES,
   start: REQUEST,
   stddev_over_time: overRange(RAW),
   stdvar_over_time: overRange(RAW),
@@ -210,7 +206,7 @@ const FUNCTIONS = {
   ts_of_last_over_time: EXPERIMENTAL_RAW,
   ts_of_max_over_time: EXPERIMENTAL_RAW,
   ts_of_min_over_time: EXPERIMENTAL_RAW,
-  vector: { ...NO_LABELS, args: ["scalar"], boundsError: true },
+  vector: { ...NO_LABELS, args: ["scalar"] },
   year: DATE,
 } satisfies Record<string, FunctionInfo>;
 

@@ -8,11 +8,9 @@
  *                   └ ingesters, for what they could not upload yet
  *
  * Raw samples in both tiers are deduplicated (merge.ts). Downsampled data cannot be, so ingesters
- * are not read for its range. With `auto` it is the reverse: raw blocks are read wherever ingesters
- * have samples that the bucket may lack.
+ * are not read for its range.
  */
 
-import { minOf } from "../../base/arrays.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { perform } from "../../base/work.ts";
 import { isUpload } from "../../blocks/block-source.ts";
@@ -59,9 +57,6 @@ export interface TieredDependencies {
   readonly blocks: Pick<BlocksReader, "plan" | "select" | "labelNames" | "labelValues" | "series">;
 }
 
-/** Limits the size of a request. Ingesters return the blocks that it does not name, which is only slower. */
-const LISTED_BLOCKS_MAX = 4096;
-
 const noTexts = (): string[] => [];
 
 interface TierPlan {
@@ -82,9 +77,7 @@ export class TieredQueryable implements Queryable {
 
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
     const resolutionMaxMs = request.hints?.resolutionMaxMs ?? 0;
-    const choice = request.hints?.isBounded
-      ? { resolutionMaxMs, copiesUntilMs: this.#deps.completeSinceMs(tenant, request.minTimeMs) }
-      : { resolutionMaxMs };
+    const choice = { resolutionMaxMs };
     const tiers = await this.#planTiers(tenant, request, choice);
     const range = tiers.scope
       ? withWindowMargins(tiers.scope.plan, request, resolutionMaxMs)
@@ -113,7 +106,7 @@ export class TieredQueryable implements Queryable {
     const warnings = [...tiers.warnings];
     const warn = (text: string): void => void warnings.push(text);
     const ingested = this.#recent(tiers, emptySeriesSet, warn, async () => {
-      const wanted = { ...withEveryLabel(this.#withoutShipped(request, scope)), ...recent };
+      const wanted = { ...withEveryLabel(request), ...recent };
       const set = await this.#deps.ingesters.select(tenant, wanted);
       request.observe?.(await perform(sourceRead("ingesters", set), request.share));
       const isCut = recent !== undefined && recent.minTimeMs > request.minTimeMs;
@@ -124,7 +117,7 @@ export class TieredQueryable implements Queryable {
       const mayBeAlone =
         request.labelsWanted !== undefined && blocks.range.maxTimeMs === request.maxTimeMs;
       const isAlone = mayBeAlone && (await ingested).seriesCount === 0;
-      return await this.#stored(blocks, isAlone ? request : withEveryLabel(request), ingested);
+      return await this.#old(blocks, isAlone ? request : withEveryLabel(request));
     };
     const [fromBlocks, fromIngesters] = await Promise.all([
       scope === undefined ? emptySeriesSet() : stored(scope),
@@ -133,41 +126,6 @@ export class TieredQueryable implements Queryable {
     const merged = await mergeSelected([fromBlocks, fromIngesters], request);
     if (warnings.length === 0) return merged;
     return { ...merged, warnings: [...(merged.warnings ?? []), ...warnings] };
-  }
-
-  /** After an import, ingesters keep blocks for hours that are downsampled already. Their samples would force a raw read. */
-  #withoutShipped(request: SelectRequest, scope: BlocksScope | undefined): SelectRequest {
-    const { hints } = request;
-    if (scope === undefined || hints?.isBounded !== true) return request;
-    const untilMs = aggregatesUntilMs(scope.plan);
-    if (untilMs === undefined) return request;
-    const ulids = scope.plan.shipped.flatMap(({ ulid, minTimeMs }) =>
-      minTimeMs <= untilMs ? ulid : [],
-    );
-    const listedBlocks = { ulids: ulids.slice(0, LISTED_BLOCKS_MAX), maxTimeMs: untilMs };
-    return { ...request, hints: { ...hints, listedBlocks } };
-  }
-
-  async #stored(
-    scope: BlocksScope,
-    request: SelectRequest,
-    ingested: Promise<EncodedSeriesSet>,
-  ): Promise<EncodedSeriesSet> {
-    const { tenant, range, choice, shard, plan } = scope;
-    if (choice.copiesUntilMs === undefined || aggregatesUntilMs(plan) === undefined) {
-      return await this.#old(scope, request);
-    }
-    const replan = (copiesUntilMs: number): Promise<BlocksScope> =>
-      this.#deps.blocks.plan(tenant, range, { ...choice, copiesUntilMs }, shard, scope.reportView);
-    const ingestedFromMs = minOf((await ingested).chunkMinTimesMs);
-    const withCopies = ingestedFromMs < choice.copiesUntilMs ? await replan(ingestedFromMs) : scope;
-    try {
-      return await this.#old(withCopies, { ...request, partial: "refused" });
-    } catch (error) {
-      if (!(error instanceof OpError) || isAborted(error)) throw error;
-      // A copy that cannot be read must not fail a query that the raw blocks can answer.
-      return await this.#old(await replan(-Infinity), request);
-    }
   }
 
   async #old(scope: BlocksScope, request: SelectRequest): Promise<EncodedSeriesSet> {
@@ -258,10 +216,7 @@ export class TieredQueryable implements Queryable {
     if (scope.plan.blocks.length === 0) {
       return { scope: undefined, recent: whole, isOld, warnings };
     }
-    const untilMs =
-      choice.copiesUntilMs === undefined
-        ? aggregatesUntilMs(scope.plan)
-        : scope.plan.lacksRawUntilMs;
+    const untilMs = aggregatesUntilMs(scope.plan);
     const fromMs = (untilMs ?? minTimeMs - 1) + 1;
     const recent = fromMs > maxTimeMs ? undefined : { minTimeMs: fromMs, maxTimeMs };
     const isSpare =

@@ -137,8 +137,6 @@ export function entryKeys(
     subqueryStepMs: options.defaultSubqueryStepMs,
     replicaLabels: options.replicaLabels,
     resolutions: plan.selectors.map(({ hints }) => hints.resolutionMaxMs),
-    // `auto` and an explicit resolution differ. This also retires the entries of versions whose `auto` was unchecked.
-    isChecked: plan.tolerance !== undefined,
     bounds: plan.usesBounds ? [startMs, endMs] : [],
     intervalMs,
   };

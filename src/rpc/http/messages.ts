@@ -49,7 +49,6 @@ const selectRequest = z.object({
     .object({
       resolutionMaxMs: z.number(),
       aggregates: z.array(z.enum(AGGREGATES)),
-      isBounded: z.literal(true).optional(),
       listedBlocks: z.object({ ulids: z.array(z.string()), maxTimeMs: z.number() }).optional(),
       newestOnly: z.literal(true).optional(),
     })

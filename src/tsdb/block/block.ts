@@ -135,10 +135,7 @@ export class Block implements SeriesSource {
     const set = await this.#cachedSelection(request, withWholeWindows(request, resolutionMs));
     return resolutionMs === 0
       ? set
-      : await perform(
-          queryWindows(set, resolutionMs, hints?.aggregates ?? MEAN, hints?.isBounded),
-          share,
-        );
+      : await perform(queryWindows(set, resolutionMs, hints?.aggregates ?? MEAN), share);
   }
 
   async #cachedSelection(request: SelectRequest, range: TimeRange): Promise<EncodedSeriesSet> {

@@ -16,7 +16,6 @@ export function* queryWindows(
   set: EncodedSeriesSet,
   resolutionMs: number,
   aggregates: readonly Aggregate[],
-  isBounded = false,
 ): Work<EncodedSeriesSet> {
   const output = new ByteWriter();
   const chunkMinTimesMs = set.chunkMinTimesMs.slice();
@@ -47,7 +46,7 @@ export function* queryWindows(
         chunkMinTimesMs[chunk] = beginMs;
         const leadMs = Math.max(0, Math.min(resolutionMs, pointMs - beginMs));
         writeWindowHeader(output, { resolutionMs, leadMs });
-        writeAggregates(output, wantedParts(parts, aggregates, isBounded));
+        writeAggregates(output, wantedParts(parts, aggregates));
       } else {
         output.append(bytes);
       }
@@ -66,18 +65,13 @@ export function* queryWindows(
   };
 }
 
-function wantedParts(
-  parts: AggregateParts,
-  aggregates: readonly Aggregate[],
-  isBounded: boolean,
-): AggregateParts {
+function wantedParts(parts: AggregateParts, aggregates: readonly Aggregate[]): AggregateParts {
   const names = new Set<keyof AggregateParts>(aggregates).add("timing");
   // Where copies overlap, the counts decide between them.
   if (aggregates.some((name) => name !== "counter")) names.add("count");
   if (names.has("counter")) {
     // Where spans are not stored, the query estimates them from the counter and the counts.
     names.add(parts.growth === undefined ? "count" : "growth");
-    if (isBounded && parts.growth !== undefined) names.delete("counter");
   }
   return Object.fromEntries([...names].map((name) => [name, parts[name]]));
 }

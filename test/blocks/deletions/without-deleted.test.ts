@@ -213,7 +213,7 @@ test("a limit on series is not passed on where the first ones may be deleted", a
 
 test("a deletion inside a downsampled window reads finer data, or else hides all of the window", async (t) => {
   const samples = Array.from({ length: 15 }, (_, i) => [i * MINUTE, i] as const);
-  const chunks = await windowChunks(samples, false);
+  const chunks = await windowChunks(samples);
   const read = async (selector: string, [from, to]: [number, number], maxTimeMs = HOUR) => {
     const source = new MemoryQueryable({ t: [] });
     const asked: unknown[] = [];
@@ -255,7 +255,7 @@ test("a deletion inside a downsampled window reads finer data, or else hides all
 
 test("a deleted spike leaves a downsampled counter before the block is rewritten", async (t) => {
   const samples = Array.from({ length: 15 }, (_, i) => [i * MINUTE, i === 7 ? 1e6 : i] as const);
-  const chunks = await windowChunks(samples, false);
+  const chunks = await windowChunks(samples);
   const source = new MemoryQueryable({ t: [] });
   t.mock.method(source, "select", async () => seriesSet([{ labels: { __name__: "m" }, chunks }]));
   const span = { minTimeMs: 7 * MINUTE, maxTimeMs: 7 * MINUTE };
@@ -267,8 +267,8 @@ test("a deleted spike leaves a downsampled counter before the block is rewritten
     maxTimeMs: HOUR,
   });
   const expected = [
-    ...(await windowChunks(samples.slice(0, 5), false)),
-    ...(await windowChunks(samples.slice(10), false)),
+    ...(await windowChunks(samples.slice(0, 5))),
+    ...(await windowChunks(samples.slice(10))),
   ];
   assert.deepEqual(
     Array.from(
@@ -306,7 +306,7 @@ for (const aggregate of ["counter", "sum"] as const) {
 
 test("downsampled data of a series with a pending deletion is not cacheable, whatever its time", async (t) => {
   const samples = Array.from({ length: 15 }, (_, i) => [i * MINUTE, i] as const);
-  const windows = await windowChunks(samples, false);
+  const windows = await windowChunks(samples);
   for (const [selector, chunks, fromMs, isCacheable] of [
     ["m", windows, 8 * MINUTE, false],
     ["m", windows, 9 * HOUR, false],

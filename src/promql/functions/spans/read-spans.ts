@@ -29,8 +29,6 @@ export interface SeriesSpans {
   readonly spans: Span[];
   /** Those made of raw samples. */
   readonly raw: Set<Span>;
-  /** Some chunk stores no spans, so they are a guess and their bounds mean nothing. */
-  isEstimated: boolean;
   /** Some chunk's time range leaves out windows that it has, as after a deletion. */
   isCut: boolean;
   /** For each guessed span, the times between which its last sample was taken. */
@@ -43,7 +41,6 @@ export function newLayer(): SeriesSpans {
   return {
     spans: [],
     raw: new Set(),
-    isEstimated: false,
     isCut: false,
     guessed: new Map(),
     chunks: [],
@@ -160,7 +157,6 @@ function addWindows(
   const { parts, resolutionMs, leadMs } = readWindowChunk(set, chunk);
   const { timing, growth, counter } = parts;
   if (needsGrowth && (timing === undefined ? counter : growth) === undefined) return false;
-  found.isEstimated ||= timing === undefined;
   const spans =
     timing === undefined ? estimateSpans(parts, resolutionMs, leadMs) : decodeSpans(timing, growth);
   const [first, last] = [spans[0], spans.at(-1)];

@@ -1,21 +1,9 @@
 /**
- * `increase` over spans, with bounds on what the raw samples give. Prometheus' formula needs the first and last samples of the range,
- * their number and the resets between them. Whole spans supply these exactly, so only the two spans at the ends add uncertainty.
+ * `increase` over spans. Prometheus' formula needs the first and last samples of the range,
+ * their number and the resets between them. Whole spans supply these exactly, so only the two spans at the ends are estimated.
  */
 import { growthOf, resetBetween, type Span } from "../../../storage/spans.ts";
 import { HOLE_INTERVALS } from "../../dedup/scrape-interval.ts";
-
-/** The true value lies in [low, high]. */
-export interface Estimate {
-  readonly low: number;
-  readonly best: number;
-  readonly high: number;
-}
-
-export interface Increase extends Estimate {
-  /** There is a result only with two samples or more. */
-  readonly count: Estimate;
-}
 
 /** The part of a range that has samples. It reaches an end of the range that cuts a span. */
 export interface Extent {
@@ -34,22 +22,22 @@ interface Ends {
   readonly tail: Span;
   readonly first: Sample;
   readonly last: Sample;
-  readonly count: Estimate;
+  readonly count: number;
 }
 
 /** A sample of a span. */
 interface Sample {
-  readonly index: Estimate;
-  readonly timeMs: Estimate;
-  readonly growth: Estimate;
+  readonly index: number;
+  readonly timeMs: number;
+  readonly growth: number;
 }
 
-type Side = keyof Estimate;
-
-const OPPOSITE = { low: "high", best: "best", high: "low" } as const;
-
-/** Generous for the floating-point error of a sum, relative to its largest term. */
-const ROUNDING = 1e-13;
+/** A sample's place in its span: it lies in [low, high]. */
+interface Place {
+  readonly low: number;
+  readonly best: number;
+  readonly high: number;
+}
 
 /** For ranges that move forward in time. */
 export class SpanIncrease {
@@ -75,14 +63,14 @@ export class SpanIncrease {
   /** Of (beginMs, endMs]. Undefined if it has no sample. */
   extent(beginMs: number, endMs: number): Extent | undefined {
     const ends = this.#ends(beginMs, endMs);
-    if (ends === undefined || ends.count.best < 1) return undefined;
+    if (ends === undefined || ends.count < 1) return undefined;
     const { head, tail, first, last, count } = ends;
-    const sampledMs = last.timeMs.best - first.timeMs.best;
+    const sampledMs = last.timeMs - first.timeMs;
     return {
       firstMs: Math.max(head.firstMs, beginMs),
       lastMs: Math.min(tail.lastMs, endMs),
-      intervalMs: count.best > 1 ? sampledMs / (count.best - 1) : undefined,
-      first: head.first + first.growth.best,
+      intervalMs: count > 1 ? sampledMs / (count - 1) : undefined,
+      first: head.first + first.growth,
       lastSpan: this.#to,
     };
   }
@@ -96,47 +84,32 @@ export class SpanIncrease {
     const tail = spans[this.#to]!;
     const first = firstAfter(head, beginMs);
     const last = lastUpTo(tail, endMs);
-    const count = difference(
-      last.index,
-      first.index,
-      this.#counts[this.#to]! - this.#counts[this.#from]! + 1,
-    );
+    const before = this.#counts[this.#to]! - this.#counts[this.#from]!;
+    const count = last.index - first.index + before + 1;
     return { head, tail, first, last, count };
   }
 
   /** Over (beginMs, endMs]. Undefined if there certainly are fewer than two samples. */
-  over(beginMs: number, endMs: number): Increase | undefined {
+  over(beginMs: number, endMs: number): number | undefined {
     const ends = this.#ends(beginMs, endMs);
-    if (ends === undefined || ends.count.high < 2) return undefined;
+    if (ends === undefined || ends.count < 2) return undefined;
     const { head, tail, first, last, count } = ends;
     const resets = this.#resetsBeforeTail();
     const growth =
       tail.lastMs <= endMs
-        ? difference(exactly(tail.last - head.first + resets + tail.resets), first.growth)
-        : difference(last.growth, first.growth, tail.first - head.first + resets);
-    const sampledMs = difference(last.timeMs, first.timeMs);
-    const toStartMs = difference(first.timeMs, exactly(beginMs));
-    const toEndMs = difference(exactly(endMs), last.timeMs);
-    const at = (side: Side): number => {
-      const opposite = OPPOSITE[side];
-      const average = (one: Side): number => sampledMs[one] / 1000 / (count[OPPOSITE[one]] - 1);
-      const slope = growth[side] / (sampledMs[opposite] / 1000);
-      // A counter is not extrapolated to below zero. After a reset in the head span, it may start as low as that.
-      const mayBeReset = side === "low" && head.resets !== 0 && first.index.high > 0;
-      const value = mayBeReset ? 0 : head.first + first.growth[side];
-      const before = slope * extension(toStartMs, average, side, mayCutHole(head, beginMs));
-      const after = slope * extension(toEndMs, average, side, mayCutHole(tail, endMs));
-      if (!Number.isFinite(slope)) return slope;
-      return growth[side] + (slope > 0 && value >= 0 ? Math.min(before, value) : before) + after;
-    };
-    const noise = ROUNDING * (Math.abs(resets) + Math.abs(tail.resets) + first.growth.high);
-    const isSure = sampledMs.low > 0 && count.low >= 2 && growth.low >= 0;
-    return {
-      low: isSure ? at("low") - noise : -Infinity,
-      best: at("best"),
-      high: isSure ? at("high") + noise : Infinity,
-      count,
-    };
+        ? tail.last - head.first + resets + tail.resets - first.growth
+        : last.growth - first.growth + (tail.first - head.first + resets);
+    const sampled = (last.timeMs - first.timeMs) / 1000;
+    const slope = growth / sampled;
+    if (!Number.isFinite(slope)) return slope;
+    // A hole spreads the estimated samples, so their distance does not mean that the series ends.
+    const extension = (distanceMs: number, isGuess: boolean): number =>
+      isGuess ? distanceMs / 1000 : extrapolated(distanceMs / 1000, sampled / (count - 1));
+    const before = slope * extension(first.timeMs - beginMs, mayCutHole(head, beginMs));
+    const after = slope * extension(endMs - last.timeMs, mayCutHole(tail, endMs));
+    // A counter is not extrapolated to below zero.
+    const value = head.first + first.growth;
+    return growth + (slope > 0 && value >= 0 ? Math.min(before, value) : before) + after;
   }
 
   #resetsBeforeTail(): number {
@@ -159,87 +132,66 @@ function mayCutHole(span: Span, timeMs: number): boolean {
   return hasHole && span.firstMs <= timeMs && timeMs < span.lastMs;
 }
 
-/** Seconds of extrapolation. `isGuess`: a hole spreads the estimated samples, so their distance does not mean that the series ends. */
-function extension(
-  distanceMs: Estimate,
-  average: (side: Side) => number,
-  side: Side,
-  isGuess: boolean,
-): number {
-  const whole = distanceMs[side] / 1000;
-  const half = average(side) / 2;
-  if (side === "best") return isGuess ? whole : extrapolated(whole, average(side));
-  if (distanceMs.low / 1000 >= average("high") * 1.1) return half;
-  if (distanceMs.high / 1000 < average("low") * 1.1) return whole;
-  return side === "low" ? Math.min(whole, half) : average(side) * 1.1;
-}
-
 function firstAfter(span: Span, timeMs: number): Sample {
-  if (timeMs < span.firstMs)
-    return { index: exactly(0), timeMs: exactly(span.firstMs), growth: exactly(0) };
-  const index = difference(indexUpTo(span, timeMs), exactly(-1));
-  return sampleAt(span, index, timeMs + 1, timeMs + span.intervalMaxMs);
+  if (timeMs < span.firstMs) return { index: 0, timeMs: span.firstMs, growth: 0 };
+  const { low, best, high } = placeUpTo(span, timeMs);
+  const next = { low: low + 1, best: best + 1, high: high + 1 };
+  return sampleAt(span, next, timeMs + 1, timeMs + span.intervalMaxMs);
 }
 
 function lastUpTo(span: Span, timeMs: number): Sample {
-  if (timeMs >= span.lastMs) {
-    return {
-      index: exactly(span.count - 1),
-      timeMs: exactly(span.lastMs),
-      growth: exactly(growthOf(span)),
-    };
-  }
-  return sampleAt(span, indexUpTo(span, timeMs), timeMs + 1 - span.intervalMaxMs, timeMs);
+  if (timeMs >= span.lastMs)
+    return { index: span.count - 1, timeMs: span.lastMs, growth: growthOf(span) };
+  return sampleAt(span, placeUpTo(span, timeMs), timeMs + 1 - span.intervalMaxMs, timeMs);
 }
 
 /** The last sample that is not after a time in [firstMs, lastMs), counted from both ends of the span. */
-function indexUpTo(span: Span, timeMs: number): Estimate {
+function placeUpTo(span: Span, timeMs: number): Place {
   const { intervalMinMs, intervalMaxMs } = span;
   const intervals = span.count - 1;
   const sinceMs = timeMs - span.firstMs;
   const untilMs = span.lastMs - timeMs;
-  return within(
-    Math.max(Math.floor(sinceMs / intervalMaxMs), intervals - Math.ceil(untilMs / intervalMinMs)),
-    Math.floor((intervals * sinceMs) / (sinceMs + untilMs)),
-    Math.min(Math.floor(sinceMs / intervalMinMs), intervals - Math.ceil(untilMs / intervalMaxMs)),
+  const low = Math.max(
+    Math.floor(sinceMs / intervalMaxMs),
+    intervals - Math.ceil(untilMs / intervalMinMs),
   );
+  const high = Math.min(
+    Math.floor(sinceMs / intervalMinMs),
+    intervals - Math.ceil(untilMs / intervalMaxMs),
+  );
+  const best = within(low, Math.floor((intervals * sinceMs) / (sinceMs + untilMs)), high);
+  return low > high
+    ? { low: Math.min(high, best), best, high: Math.max(low, best) }
+    : { low, best, high };
 }
 
-function sampleAt(span: Span, index: Estimate, earliestMs: number, latestMs: number): Sample {
-  const { firstMs, lastMs, intervalMinMs, intervalMaxMs, deviation, incrementMax } = span;
+/** On the span's straight line, as far as its intervals and its largest increment allow. */
+function sampleAt(
+  span: Span,
+  { low, best, high }: Place,
+  earliestMs: number,
+  latestMs: number,
+): Sample {
+  const { firstMs, lastMs, intervalMinMs, intervalMaxMs, incrementMax } = span;
   const intervals = span.count - 1;
-  const left = difference(exactly(intervals), index);
   const timeMs = within(
-    Math.max(earliestMs, firstMs + index.low * intervalMinMs, lastMs - left.high * intervalMaxMs),
-    firstMs + ((lastMs - firstMs) * index.best) / intervals,
-    Math.min(latestMs, firstMs + index.high * intervalMaxMs, lastMs - left.low * intervalMinMs),
+    Math.max(earliestMs, firstMs + low * intervalMinMs, lastMs - (intervals - low) * intervalMaxMs),
+    firstMs + ((lastMs - firstMs) * best) / intervals,
+    Math.min(latestMs, firstMs + high * intervalMaxMs, lastMs - (intervals - high) * intervalMinMs),
   );
   const total = growthOf(span);
-  const line = (side: Side): number => total * ((timeMs[side] - firstMs) / (lastMs - firstMs));
+  const line = total * ((timeMs - firstMs) / (lastMs - firstMs));
   const growth = span.isIrregular
-    ? within(-Infinity, line("best"), Infinity)
+    ? line
     : within(
-        Math.max(0, line("low") - deviation, total - left.high * incrementMax),
-        line("best"),
-        Math.min(total, line("high") + deviation, index.high * incrementMax),
+        Math.max(0, total - (intervals - low) * incrementMax),
+        line,
+        Math.min(total, high * incrementMax),
       );
-  return { index, timeMs, growth };
+  return { index: best, timeMs, growth };
 }
 
-function exactly(value: number): Estimate {
-  return { low: value, best: value, high: value };
-}
-
-/** Bounds cross by rounding, and in estimated spans; the guess then stands. */
-function within(low: number, guess: number, high: number): Estimate {
-  if (low > high) return { low: Math.min(high, guess), best: guess, high: Math.max(low, guess) };
-  return { low, best: Math.min(high, Math.max(low, guess)), high };
-}
-
-function difference(left: Estimate, right: Estimate, plus = 0): Estimate {
-  return {
-    low: left.low - right.high + plus,
-    best: left.best - right.best + plus,
-    high: left.high - right.low + plus,
-  };
+/** Limits cross by rounding, and in estimated spans; the guess then stands. */
+function within(low: number, guess: number, high: number): number {
+  return low > high ? guess : Math.min(high, Math.max(low, guess));
 }

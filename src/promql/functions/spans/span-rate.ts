@@ -1,11 +1,7 @@
 /** `rate`, `increase` and `irate` of series that have downsampled chunks. Results go where the kernel puts its own. */
-import { maxOf, minOf } from "../../../base/arrays.ts";
+import { maxOf } from "../../../base/arrays.ts";
 import type { QueryKernel, Windows } from "../../../kernel/host/query-kernel.ts";
-import type { Span } from "../../../storage/spans.ts";
-import { dedupMarginMs, withDedupMargin } from "../../dedup/margin.ts";
-import { HOLE_INTERVALS } from "../../dedup/scrape-interval.ts";
 import type { SeriesReader } from "../../engine/set-reader.ts";
-import { NeedsFinerData } from "./accuracy.ts";
 import { LatestRate } from "./latest-rate.ts";
 import { nextSeamMs, PiecewiseIncrease } from "./piecewise-increase.ts";
 import { firstWithoutHole, type Replicas, sourcesIn } from "./range-layers.ts";
@@ -26,15 +22,9 @@ export interface SpanRateOptions {
   readonly windows: Windows;
   readonly steps: number;
   readonly name: "rate" | "increase" | "irate";
-  /** Throw NeedsFinerData where the error is unknown. */
-  readonly isBounded: boolean;
-  /** The result is annotated as approximate, so estimated spans will do. */
-  readonly lacksRaw: boolean;
   /** Throws if the query is to stop. */
   readonly checkStop: () => void;
 }
-
-const RAW_NEAR_MS = dedupMarginMs({ resolutionMaxMs: 0 });
 
 /** With `rawAfterMs`, the end of the downsampled chunks, it loads only what follows. */
 type RunKernel = (rawAfterMs?: number) => void;
@@ -51,8 +41,6 @@ export class SpanRate {
   readonly #options: SpanRateOptions;
   readonly #request: SpanRequest;
   readonly #divisor: number;
-  /** How far each value of the last series may be from the raw one. */
-  readonly errors: Float64Array;
 
   constructor(kernel: QueryKernel, reader: SeriesReader, options: SpanRateOptions) {
     this.#kernel = kernel;
@@ -60,38 +48,28 @@ export class SpanRate {
     this.#options = options;
     this.#request = rangeSpans(options.windows, options.steps);
     this.#divisor = options.name === "rate" ? options.windows.rangeMs / 1000 : 1;
-    this.errors = new Float64Array(options.steps);
   }
 
   /** `runKernel` evaluates the series as samples, which is exact for raw chunks and a rough fallback for others. */
   run(series: number, runKernel: RunKernel): void {
     const { set } = this.#reader;
     const members = this.#reader.members(series);
-    this.errors.fill(0);
     if (!members.some((member) => hasWindows(set, member))) {
       runKernel();
       return;
     }
-    const { name, isBounded } = this.#options;
     const isSingle = members.length === 1 && !hasOverlaps(set, members[0]!);
-    if (isBounded || (isSingle && name !== "irate")) this.#runOnFirst(members, runKernel);
+    if (isSingle && this.#options.name !== "irate") this.#runOnOnly(members[0]!, runKernel);
     else this.#runByStep(members, runKernel);
   }
 
-  /** One source serves all steps: the only one or, for a bounded result, a complete preferred replica. */
-  #runOnFirst(members: readonly number[], runKernel: () => void): void {
-    const request =
-      members.length === 1 ? this.#request : withDedupMargin(this.#request, RAW_NEAR_MS);
-    const sources = this.#read(members, request)?.flat();
-    const isMixed = members.some((member) => hasHistograms(this.#reader.set, member, request));
-    const isPlain =
-      sources?.length === members.length &&
-      (members.length === 1 || isFirstComplete(sources, this.#request));
-    if (this.#options.isBounded && (!isPlain || isMixed || sources.some(({ isCut }) => isCut))) {
-      throw new NeedsFinerData("spans do not describe the series");
-    }
-    this.#prepare(isMixed || !isPlain, runKernel);
-    if (isPlain) this.#evaluate(sources[0]!);
+  /** One source serves all steps. */
+  #runOnOnly(member: number, runKernel: () => void): void {
+    const { set } = this.#reader;
+    const layers = readLayers(this.#kernel, set, member, this.#request);
+    const only = layers?.length === 1 ? layers[0] : undefined;
+    this.#prepare(only === undefined || hasHistograms(set, member, this.#request), runKernel);
+    if (only !== undefined) this.#evaluate(only);
   }
 
   /** Each step chooses its estimator by the data in its own range, so splitting a query changes no value. */
@@ -174,21 +152,15 @@ export class SpanRate {
     return replicas.every((layers) => layers !== undefined) ? replicas : undefined;
   }
 
-  #evaluate({ spans, isEstimated }: SeriesSpans): void {
-    const { windows, steps, isBounded, lacksRaw } = this.#options;
-    if (isBounded && isEstimated && !lacksRaw) throw new NeedsFinerData("there are no spans");
+  #evaluate({ spans }: SeriesSpans): void {
+    const { windows, steps } = this.#options;
     const { values, presence } = this.#kernel;
     const increases = new SpanIncrease(spans);
     for (let s = 0; s < steps; s++) {
       const endMs = windows.firstEndMs + s * windows.endStepMs;
       const increase = increases.over(endMs - windows.rangeMs, endMs);
-      presence[s] = increase !== undefined && increase.count.best >= 2 ? 1 : 0;
-      if (increase === undefined) continue;
-      const { low, best, high } = increase;
-      values[s] = best / this.#divisor;
-      if (!isBounded || isEstimated) continue;
-      this.errors[s] = Math.max(Math.abs(high - best), Math.abs(best - low)) / this.#divisor;
-      if (!Number.isFinite(this.errors[s])) throw new NeedsFinerData("the error is unknown");
+      presence[s] = increase === undefined ? 0 : 1;
+      if (increase !== undefined) values[s] = increase / this.#divisor;
     }
   }
 }
@@ -203,7 +175,7 @@ function increaseIn(
   if (sources.length === 0) return {};
   const whole = sources.length === 1 ? sources[0] : firstWithoutHole(sources, beginMs, endMs);
   const increase = whole && new SpanIncrease(whole.spans).over(beginMs, endMs);
-  if (increase !== undefined && increase.count.best >= 2) return { value: increase.best };
+  if (increase !== undefined) return { value: increase };
   if (sources.length === 1) return {};
   const found = joint.over(beginMs, endMs);
   return found === undefined ? { kernel: "always" } : { ...found, kernel: nanRule(sources) };
@@ -216,34 +188,4 @@ function nanRule(sources: readonly SeriesSpans[]): StepResult["kernel"] {
 
 function hasIrregularRaw({ raw }: SeriesSpans): boolean {
   return raw.values().some((span) => span.isIrregular);
-}
-
-/** The preferred replica has no hole, so deduplicating the raw samples would take nothing from the others. */
-function isFirstComplete(
-  replicas: readonly SeriesSpans[],
-  { minTimeMs, maxTimeMs }: SpanRequest,
-): boolean {
-  const { spans } = replicas[0]!;
-  const [first, last] = [spans[0], spans.at(-1)];
-  if (first === undefined || last === undefined || replicas.some((one) => one.isEstimated))
-    return false;
-  const shortestMs = minOf(replicas.map((one) => minOf(intervalsOf(one.spans))));
-  const longestMs = maxOf(intervalsOf(spans));
-  if (longestMs >= RAW_NEAR_MS || longestMs > HOLE_INTERVALS * shortestMs) return false;
-  const earliestMs = minOf(replicas.map((one) => one.spans[0]?.firstMs ?? Infinity));
-  const latestMs = maxOf(replicas.map((one) => one.spans.at(-1)?.lastMs ?? -Infinity));
-  return (
-    first.firstMs <= Math.max(earliestMs, minTimeMs - 2 * RAW_NEAR_MS) &&
-    last.lastMs >= Math.min(latestMs - longestMs, maxTimeMs)
-  );
-}
-
-/** Includes the shortest and the longest interval between samples. */
-function intervalsOf(spans: readonly Span[]): number[] {
-  const intervalsMs: number[] = [];
-  for (const [i, span] of spans.entries()) {
-    if (i > 0) intervalsMs.push(span.firstMs - spans[i - 1]!.lastMs);
-    if (span.count > 1) intervalsMs.push(span.intervalMinMs, span.intervalMaxMs);
-  }
-  return intervalsMs;
 }
