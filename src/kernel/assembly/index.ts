@@ -124,4 +124,6 @@ export { runEdgeWindow } from "./query/window-edges";
 export { runHistogramWindow } from "./query/window-histograms";
 export { allowRepeatedTimes } from "./chunk/xor-decode";
 export { xxhash64Modulo } from "./base/xxhash";
-export { encodeColumns, encodedBuffer, encodedTable } from "./chunk/xor-encode";
+export { encodedBuffer, encodedTable } from "./chunk/encoded";
+export { encodeColumns } from "./chunk/xor-encode";
+export { packColumns } from "./chunk/packed-encode";

@@ -16,7 +16,7 @@ export interface EncodedChunk {
   readonly length: number;
 }
 
-/** An XOR chunk. `bytes` are a view of kernel memory, good until the next call. */
+/** An XOR or packed chunk. `bytes` are a view of kernel memory, good until the next call. */
 export interface NewChunk {
   readonly minTimeMs: number;
   readonly maxTimeMs: number;
@@ -28,10 +28,12 @@ export interface Columns {
   readonly values: Float64Array;
 }
 
-/** Decodes chunks of one series into columns, and encodes columns as XOR chunks: for what writes blocks. */
+/** Decodes chunks of one series into columns, and encodes columns as XOR or packed chunks: for what writes blocks. */
 export class ChunkKernel {
   readonly #exports = instantiateKernel<ChunkExports>();
   readonly #conflicts = this.#exports.newBuffer();
+  /** A second instance, so that packing leaves the decoded columns alone. */
+  #packer: ChunkKernel | undefined;
 
   /**
    * Samples of chunks that are sorted by their first times; of two with the same time, that of the earlier chunk unless it is 0.
@@ -41,7 +43,7 @@ export class ChunkKernel {
     return this.#columns(this.#decode(chunks, false));
   }
 
-  /** As `decode`, with a hash in place of each histogram. Equal samples have equal bits. */
+  /** As `decode`, with a hash in place of each histogram. Equal samples have equal bits. Checks packed chunks' summaries too. */
   fingerprints(chunks: readonly EncodedChunk[]): Columns {
     return this.#columns(this.#decode(chunks, true));
   }
@@ -100,7 +102,10 @@ export class ChunkKernel {
   encode(count: number, samplesMax = CHUNK_SAMPLES): NewChunk[] {
     assert(count <= this.#exports.columnCount(), "only what is in the columns can be encoded");
     this.#exports.setColumnCount(count);
-    const chunkCount = this.#exports.encodeColumns(samplesMax);
+    return this.#encoded(this.#exports.encodeColumns(samplesMax));
+  }
+
+  #encoded(chunkCount: number): NewChunk[] {
     const { buffer } = this.#exports.memory;
     const table = new DataView(buffer, this.#exports.bufferAddress(this.#exports.encodedTable()));
     const encodedAt = this.#exports.bufferAddress(this.#exports.encodedBuffer());
@@ -116,13 +121,27 @@ export class ChunkKernel {
   }
 
   /** Samples made elsewhere, times ascending, as XOR chunks. */
-  encodeSamples({ times, values }: Columns, samplesMax = CHUNK_SAMPLES): NewChunk[] {
+  encodeSamples(columns: Columns, samplesMax = CHUNK_SAMPLES): NewChunk[] {
+    const count = columns.times.length;
+    this.#load(columns);
+    return this.encode(count, samplesMax);
+  }
+
+  /** Samples, stale markers included, as packed chunks: one, unless they are over 65,535 or span over 24 days. Good until the next `pack`. */
+  pack(columns: Columns): NewChunk[] {
+    this.#packer ??= new ChunkKernel();
+    this.#packer.#load(columns);
+    const chunkCount = this.#packer.#exports.packColumns();
+    assert(chunkCount >= 0, "the times to pack are ascending integers");
+    return this.#packer.#encoded(chunkCount);
+  }
+
+  #load({ times, values }: Columns): void {
     this.#exports.reserveColumns(times.length);
     this.#exports.setColumnCount(times.length);
     const columns = this.#columns(times.length);
     columns.times.set(times);
     columns.values.set(values);
-    return this.encode(times.length, samplesMax);
   }
 
   #columns(count: number): Columns {
@@ -154,6 +173,7 @@ interface ChunkExports {
   columnTimes(): number;
   columnValues(): number;
   encodeColumns(samplesMax: number): number;
+  packColumns(): number;
   encodedTable(): number;
   encodedBuffer(): number;
   newBuffer(): number;
