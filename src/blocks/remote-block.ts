@@ -5,6 +5,7 @@ import { objectSource } from "../objstore/object-source.ts";
 import { Block } from "../tsdb/block/block.ts";
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
 import { foldersWithBlock, listBlockFiles } from "./block-listing.ts";
+import { readTombstones } from "./bucket-tombstones.ts";
 import { blockFile, CHUNKS_DIRECTORY, INDEX_FILE, isDataFile, META_FILE } from "./layout.ts";
 
 const META_MAX_BYTES = 16 << 20;
@@ -13,6 +14,7 @@ export async function openRemoteBlock(
   bucket: Bucket,
   tenant: string,
   ulid: string,
+  { hidesDeleted = false } = {},
 ): Promise<Block> {
   const [folder = tenant] = await foldersWithBlock(bucket, tenant, ulid);
   const files = await listBlockFiles(bucket, folder, ulid);
@@ -34,5 +36,6 @@ export async function openRemoteBlock(
     meta: parseBlockMeta(bytes, metaKey),
     index: source(INDEX_FILE),
     segments: segments.map(source),
+    tombstones: hidesDeleted ? (await readTombstones(bucket, folder, ulid))?.tombstones : undefined,
   });
 }

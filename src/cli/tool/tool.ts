@@ -4,6 +4,7 @@ import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../comma
 const TOOL_HELP = `Usage: muninn tool <name> [flags]
 
   import    upload the history of a Prometheus to a tenant
+  export    write the history of a tenant as Prometheus blocks
   ring      inspect and repair the rings of a cluster
   block     inspect, dump or rewrite a block on this machine
   bucket    list, verify and mark the blocks in object storage
@@ -22,6 +23,10 @@ const TOOLS = new Map<string, () => Promise<Tool>>([
   [
     "import",
     () => import("./import/import.ts").then((m) => ({ help: m.IMPORT_HELP, run: m.importTool })),
+  ],
+  [
+    "export",
+    () => import("./export/export.ts").then((m) => ({ help: m.EXPORT_HELP, run: m.exportTool })),
   ],
   ["ring", () => import("./ring/ring.ts").then((m) => ({ help: m.RING_HELP, run: m.ringTool }))],
   [

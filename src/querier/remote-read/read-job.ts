@@ -120,7 +120,8 @@ class FrameList {
   }
 
   add({ set, minTimeMs, maxTimeMs }: ReadPart, queryIndex: number): void {
-    // Any chunk may hold samples outside its bounds (encoded-series.ts), so all are clipped.
+    // Any chunk may hold samples outside its bounds (encoded-series.ts), so all are clipped. That also turns packed chunks,
+    // which no client knows, into XOR.
     const clipped = new Uint8Array(set.chunkByteLengths.length).fill(1);
     const merged = this.#merger.merge(set, { minTimeMs, maxTimeMs, clipped });
     const reader = new SetReader(merged, undefined, { minTimeMs, maxTimeMs });

@@ -266,10 +266,12 @@ export class Block implements SeriesSource {
    */
   async *scan(
     symbols: "shared" | "per-batch" = "shared",
+    only?: { readonly refs: Uint32Array; readonly range: TimeRange },
   ): AsyncGenerator<ClippedSet & { readonly refs: Uint32Array }> {
     const texts: Texts | undefined =
       symbols === "shared" ? await this.header.allTexts() : undefined;
-    const refs = await selectSeries(this, []);
+    const refs = only?.refs ?? (await selectSeries(this, []));
+    const { minTimeMs, maxTimeMs } = only?.range ?? ALL_TIME;
     const { numChunks, numSeries } = this.meta.stats;
     // Others may not say how many there are.
     const chunksPerSeries = Math.max(1, numChunks / Math.max(1, numSeries));
@@ -277,11 +279,11 @@ export class Block implements SeriesSource {
     const batchSize = Math.min(seriesMax, Math.ceil(CHUNKS_PER_BATCH / chunksPerSeries));
     for (let from = 0, size = batchSize; from < refs.length; ) {
       let slice = refs.subarray(from, from + size);
-      let entries = await this.#entries(slice, ALL_TIME);
+      let entries = await this.#entries(slice, { minTimeMs, maxTimeMs });
       const firstLeftOut = entries.refs[seriesWithin(entries, BYTES_PER_BATCH)];
       if (firstLeftOut !== undefined) {
         slice = slice.subarray(0, slice.indexOf(firstLeftOut));
-        entries = await this.#entries(slice, ALL_TIME);
+        entries = await this.#entries(slice, { minTimeMs, maxTimeMs });
       }
       from += slice.length;
       size = Math.min(batchSize, 2 * slice.length);

@@ -9,6 +9,7 @@ import { type EncodedSeriesSet, isSampleEncoding } from "../../../storage/encode
 import { requestLeft } from "../../../storage/external-labels.ts";
 import { describeOpaqueChunk, findOpaqueChunk } from "../../../storage/opaque-chunks.ts";
 import type { Block } from "../../../tsdb/block/block.ts";
+import { isLossless } from "../../../tsdb/block/lossless.ts";
 import { SampleCodec } from "../../../tsdb/block/sample-codec.ts";
 import { chunksOf } from "../../../tsdb/block/series-chunks.ts";
 import { CommandError, type CommandMachine } from "../../command.ts";
@@ -22,7 +23,7 @@ export async function dump(
   range: BlockArguments,
   { out, err }: CommandMachine,
 ): Promise<void> {
-  if ((block.meta.thanos?.resolutionMs ?? 0) > 0) {
+  if ((block.meta.thanos?.resolutionMs ?? 0) > 0 && !isLossless(block.meta)) {
     throw new CommandError("a downsampled block has aggregates, not samples: dump the raw block");
   }
   const { minTimeMs, maxTimeMs } = block.meta;

@@ -45,12 +45,11 @@ function takesValue(flag: string): boolean {
   );
 }
 
-/** Throws a CommandError about words that make no sense. */
-export function parseBucketArguments(
-  verb: string,
+/** Sets the server's flags apart from the tool's own. */
+export function parseWithServerFlags<Options extends ParseArgsOptionsConfig>(
   argv: readonly string[],
-): BucketArguments & { readonly serverWords: readonly string[] } {
-  const options = FLAGS[verb] ?? {};
+  options: Options,
+) {
   const isServers = (word: string): boolean => {
     const [, dashes, name = ""] = /^(--?)([^-=][^=]*)/.exec(word) ?? [];
     if (dashes === "-") return !Object.hasOwn(options, name);
@@ -68,11 +67,28 @@ export function parseBucketArguments(
   );
   if (apart !== undefined)
     throw new CommandError(`${apart}: write its value after "=": ${apart}=VALUE`);
-  // A shell's completion and the listing of a bucket put a slash after a folder.
-  const [tenant, ...blocks] = positionals.map((word) => word.trim().replace(/(?<=.)\/$/, ""));
-  if (tenant !== undefined && parseTenant(tenant).kind !== "tenant") {
-    throw new CommandError(`"${tenant}" is not a valid tenant ID`);
-  }
+  return { values, positionals, serverWords };
+}
+
+/** A shell's completion and the listing of a bucket put a slash after a folder. */
+function folderName(word: string): string {
+  return word.trim().replace(/(?<=.)\/$/, "");
+}
+
+export function tenantOf(word: string): string {
+  const tenant = folderName(word);
+  if (parseTenant(tenant).kind === "tenant") return tenant;
+  throw new CommandError(`"${tenant}" is not a valid tenant ID`);
+}
+
+/** Throws a CommandError about words that make no sense. */
+export function parseBucketArguments(
+  verb: string,
+  argv: readonly string[],
+): BucketArguments & { readonly serverWords: readonly string[] } {
+  const { values, positionals, serverWords } = parseWithServerFlags(argv, FLAGS[verb] ?? {});
+  const tenant = positionals[0] === undefined ? undefined : tenantOf(positionals[0]);
+  const blocks = positionals.slice(1).map(folderName);
   for (const block of blocks) {
     if (!isUlid(block)) throw new CommandError(`"${block}" is not a block ID (a ULID)`);
   }

@@ -1,22 +1,14 @@
 /** `muninn tool bucket`: looks at blocks in object storage and marks them, without a server. */
 
-import { dirname } from "node:path";
-import { errorMessage, OpError } from "../../../base/errors.ts";
-import { decodeText } from "../../../base/file-text.ts";
-import type { Logger } from "../../../base/logger.ts";
-import type { Config } from "../../../config/config.ts";
-import { loadConfig } from "../../../config/load.ts";
-import { kindOfPath } from "../../../config/path-checks.ts";
 import type { Bucket } from "../../../objstore/bucket.ts";
-import { writeInGroupOf } from "../../../sys/privacy.ts";
-import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
+import type { CommandMachine, ExitCode } from "../../command.ts";
 import { verbOf } from "../words.ts";
 import { type BucketArguments, parseBucketArguments } from "./bucket-arguments.ts";
 import { inspect } from "./inspect.ts";
 import { lifecycle } from "./lifecycle.ts";
 import { ls } from "./ls.ts";
 import { mark } from "./mark.ts";
-import type { Storage } from "./storage.ts";
+import { configOf, mustHaveDirectory, type Storage, withStorage } from "./storage.ts";
 import { verify } from "./verify.ts";
 
 export const BUCKET_HELP = `Usage: muninn tool bucket ls [TENANT] [flags]
@@ -109,53 +101,13 @@ export async function bucketTool(
   const config = await configOf(serverWords, machine);
   for (const warning of unusedWords(verb, bucketArguments)) machine.err(`warning: ${warning}`);
   if (!bucketArguments.print) await mustHaveDirectory(config, bucketArguments, machine);
-  const logger = messagesTo(machine.err);
-  // The program that answers --help needs none of this.
-  const [{ openBlocksBucket }, { systemBucketMachine }, { Overrides }, { Registry }] =
-    await Promise.all([
-      import("../../../app/open-bucket.ts"),
-      import("./system-bucket.ts"),
-      import("../../../config/overrides.ts"),
-      import("prom-client"),
-    ]);
-  // A tenant can have a key for encryption of its own.
-  const limits = new Overrides(config, { ...machine, logger, registry: new Registry() });
-  if (config.storage.backend === "filesystem") await writeInGroupOf(config.storage.filesystem.dir);
-  const bucketMachine = systemBucketMachine(machine, logger);
-  const opened = openBlocksBucket(config, limits, bucketMachine);
-  try {
-    await limits.start();
+  return await withStorage(config, machine, async (storage) => {
     if (["ls", "verify", "dry-run"].includes(verb)) {
-      await warnIfEmpty(opened.bucket, bucketArguments.tenant, machine);
+      await warnIfEmpty(storage.bucket, bucketArguments.tenant, machine);
     }
-    return await run({ bucket: opened.bucket, config, limits, logger }, bucketArguments, machine);
-  } catch (error) {
-    if (!(error instanceof OpError) || error.code === "corruption") throw error;
-    machine.err(error.message);
-    return error.code.startsWith("object-storage") ? EXIT.failed : EXIT.refused;
-  } finally {
-    await limits.stop();
-    await opened.close();
-  }
-}
-
-async function configOf(argv: readonly string[], machine: CommandMachine): Promise<Config> {
-  const loaded = await loadConfig({
-    argv,
-    readFile: async (path) => decodeText(await machine.fileSystem.readFile(path)),
-    env: machine.env,
-    disk: machine.fileSystem,
+    return await run(storage, bucketArguments, machine);
   });
-  if ("errors" in loaded) throw new CommandError(loaded.errors.join("\n"));
-  for (const warning of loaded.warnings) {
-    if (ABOUT_BUCKET.test(warning)) machine.err(`warning: ${warning}`);
-  }
-  return loaded.config;
 }
-
-/** The other warnings concern only a server. */
-const ABOUT_BUCKET =
-  /^\S+(?: line)?: -?(?:(?:blocks.storage|common\.storage)\.(?:s3|gcs|azure|filesystem)\.|data.dir|config\.file)|^the environment variable/;
 
 function unusedWords(verb: string, { tenant, blocks, print, apply }: BucketArguments): string[] {
   return [
@@ -167,25 +119,6 @@ function unusedWords(verb: string, { tenant, blocks, print, apply }: BucketArgum
       : []),
     ...(print && apply ? ["--apply has no effect with --print: nothing is written"] : []),
   ];
-}
-
-/** A mistyped directory would read as an empty bucket, and a write would create it. */
-async function mustHaveDirectory(
-  { storage }: Config,
-  { from }: BucketArguments,
-  { fileSystem, err }: CommandMachine,
-): Promise<void> {
-  if (storage.backend !== "filesystem") return;
-  const { dir } = storage.filesystem;
-  const kind = await kindOfPath(fileSystem, dir);
-  if (kind === "directory" || kind === "unknown") return;
-  // A server that waits for the adoption has not created its new bucket.
-  const isNew = from !== undefined && kind === "missing";
-  if (isNew && (await kindOfPath(fileSystem, dirname(dir))) === "directory")
-    return err(`warning: directory ${dir} does not exist yet, and is taken for a new bucket`);
-  throw new CommandError(
-    `no server uses directory ${dir}, which ${kind === "missing" ? "does not exist" : "is not a directory"}: add the server's storage flags or its -config.file, or create the directory of a new bucket; nothing was changed`,
-  );
 }
 
 async function warnIfEmpty(
@@ -202,15 +135,3 @@ async function warnIfEmpty(
   );
 }
 
-/** What a bucket has to say to an operator. */
-function messagesTo(err: (line: string) => void): Logger {
-  const logger: Logger = {
-    debug: () => undefined,
-    info: () => undefined,
-    warn: (_, message) => err(message),
-    error: ({ err: cause }, message) =>
-      err(cause === undefined ? message : `${message}: ${errorMessage(cause)}`),
-    child: () => logger,
-  };
-  return logger;
-}

@@ -204,7 +204,11 @@ export class Importer {
     const endMs = this.#limits === undefined ? -Infinity : expiryMs(this.#limits, this.#nowMs);
     const wanted = all.filter(({ directory, meta }) => {
       const isRaw = (meta.thanos?.resolutionMs ?? 0) === 0;
-      if (!isRaw) this.#omit(`${directory} is left out: downsampled blocks cannot be uploaded.`);
+      if (!isRaw) {
+        this.#omit(
+          `${directory} is left out: downsampled blocks cannot be uploaded, but muninn tool export converts them.`,
+        );
+      }
       if (!isRaw || meta.maxTimeMs >= endMs) return isRaw;
       this.#tally.source += meta.stats.numSamples;
       this.#tally.expired += meta.stats.numSamples;

@@ -1,0 +1,145 @@
+/** Chooses the blocks of an export as a query would, and writes their samples as day blocks. */
+import { errorMessage, OpError } from "../../../base/errors.ts";
+import { unlessMissing } from "../../../base/own-files.ts";
+import type { IndexedBlock } from "../../../blocks/bucket-index.ts";
+import type { ChosenBlock } from "../../../blocks/choose-blocks.ts";
+import { hasDeletionMark } from "../../../blocks/deleted-tenants.ts";
+import { readDeletions } from "../../../blocks/deletions/deletions-store.ts";
+import { SeriesCuts } from "../../../blocks/deletions/series-cuts.ts";
+import type { TimeSpan } from "../../../blocks/deletions/time-spans.ts";
+import { openRemoteBlock } from "../../../blocks/remote-block.ts";
+import type { Matcher } from "../../../model/matchers.ts";
+import type { Bucket } from "../../../objstore/bucket.ts";
+import { leavingBlocks, planBlocks, RAW } from "../../../querier/sources/blocks/plan-blocks.ts";
+import { CHUNKS_DIRECTORY, META_FILE } from "../../../tsdb/block/block-files.ts";
+import { formatBlockMeta } from "../../../tsdb/block/format-block-meta.ts";
+import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
+import { readTenantBlocks, sizeOf } from "../bucket/tenant-blocks.ts";
+import { DaySplitter } from "../import/day-splitter.ts";
+import { type PartBlock, PartBlocks } from "../import/part-block.ts";
+import { Progress, timeText } from "../import/progress.ts";
+import type { Scratch } from "../import/spill.ts";
+import { harmless } from "../table.ts";
+import { SeriesExport } from "./series-export.ts";
+
+export interface ExportJob {
+  readonly bucket: Bucket;
+  readonly tenant: string;
+  readonly matchers: readonly Matcher[];
+  readonly range: TimeSpan;
+  readonly directory: string;
+  readonly scratch: Scratch;
+}
+
+type Chosen = ChosenBlock<IndexedBlock>;
+
+export async function exportTenant(job: ExportJob, machine: CommandMachine): Promise<ExitCode> {
+  const { bucket, tenant, range, directory, scratch } = job;
+  const { err } = machine;
+  // Read first: a deletion that finishes after the listing would be in neither.
+  const cuts = new SeriesCuts(await readDeletions(bucket, tenant));
+  const { index, listed } = await readTenantBlocks(bucket, tenant, machine.clock.nowMs());
+  if (await hasDeletionMark(bucket, tenant, new AbortController().signal)) {
+    throw new CommandError(`${tenant} is deleted; muninn tool bucket restore takes that back`);
+  }
+  const plan = planBlocks(index, range, RAW, leavingBlocks(index));
+  const chosen = plan.blocks.toSorted((left, right) => left.minTimeMs - right.minTimeMs);
+  const omissions = plan.damaged.map(({ ulid, message }) => `block ${ulid}: ${message}`);
+  const output = new Output(job);
+  const splitter = new DaySplitter({ nowMs: Infinity }, scratch, (part) => output.write(part));
+  const series = new SeriesExport({ matchers: job.matchers, cuts }, splitter);
+  const bytesOf = ({ block }: Chosen): number => sizeOf(listed.get(block.ulid));
+  const progress = new Progress(
+    "Exporting from",
+    chosen.reduce((sum, one) => sum + bytesOf(one), 0),
+    machine,
+  );
+  try {
+    await scratch.files.makeDirectory(directory);
+    let endMs = -Infinity;
+    for (const one of chosen) {
+      // Blocks that overlap share their day blocks, so that replicas are merged.
+      if (dayOf(one.minTimeMs) > dayOf(endMs)) await splitter.finish();
+      endMs = Math.max(endMs, one.maxTimeMs);
+      try {
+        const block = await openRemoteBlock(bucket, tenant, one.block.ulid, { hidesDeleted: true });
+        await series.add(block, one, progress.next(bytesOf(one)));
+      } catch (error) {
+        if (!(error instanceof OpError && error.code === "corruption")) throw error;
+        omissions.push(`part of block ${one.block.ulid}: ${error.message}`);
+      }
+    }
+    await splitter.finish();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
+    throw new CommandError(`cannot write to ${directory}: ${errorMessage(error)}`);
+  } finally {
+    await splitter.close();
+  }
+  for (const ulid of plan.keepingDeleted) {
+    err(`warning: the copy ${ulid} may have samples that tombstones deleted from its raw block`);
+  }
+  for (const [resolutionMs, span] of series.averaged) {
+    err(
+      `warning: from ${spanText(span)} only windows of ${resolutionMs / 60_000} minutes are left, so their means were written, not samples`,
+    );
+  }
+  if (series.firstOpaque !== undefined) {
+    omissions.push(`${series.opaqueChunks} chunks that cannot be cut: ${series.firstOpaque}`);
+  }
+  if (splitter.misdated > 0) omissions.push(`${splitter.misdated} samples from before 1970`);
+  for (const omission of omissions) err(harmless(`Left out ${omission}`));
+  if (output.blocks === 0) {
+    err(`${bucket.name} has no samples of the tenant ${tenant} that match: nothing was written`);
+    return EXIT.refused;
+  }
+  machine.out(
+    `${directory}: ${output.samples} samples in ${output.blocks} blocks, from ${spanText(output)}`,
+  );
+  return omissions.length === 0 ? EXIT.ok : EXIT.refused;
+}
+
+/** The directory of day blocks. A block's ID follows from its content, so a repeated export adds nothing. */
+class Output {
+  blocks = 0;
+  samples = 0;
+  minTimeMs = Infinity;
+  maxTimeMs = -Infinity;
+  readonly #job: ExportJob;
+  readonly #parts: PartBlocks;
+
+  constructor(job: ExportJob) {
+    this.#job = job;
+    this.#parts = new PartBlocks(job.scratch);
+  }
+
+  async write(part: Uint8Array): Promise<void> {
+    const block = await this.#parts.build(part, new Map());
+    const { ulid, stats, minTimeMs, maxTimeMs } = block.meta;
+    const path = `${this.#job.directory}/${ulid}`;
+    if (!(await unlessMissing(this.#job.scratch.files.stat(path)))) await this.#publish(block, path);
+    this.blocks++;
+    this.samples += stats.numSamples;
+    this.minTimeMs = Math.min(this.minTimeMs, minTimeMs);
+    this.maxTimeMs = Math.max(this.maxTimeMs, maxTimeMs - 1);
+  }
+
+  async #publish({ meta, files: contents }: PartBlock, path: string): Promise<void> {
+    const { files } = this.#job.scratch;
+    // Prometheus ignores a folder with this ending, and removes it.
+    const unfinished = `${path}.tmp-for-creation`;
+    await files.makeDirectory(`${unfinished}/${CHUNKS_DIRECTORY}`);
+    for (const [name, bytes] of contents) await files.writeFileAtomic(`${unfinished}/${name}`, bytes);
+    await files.writeFileAtomic(`${unfinished}/${META_FILE}`, formatBlockMeta(meta));
+    await files.rename(unfinished, path);
+    await files.syncDirectory(this.#job.directory);
+  }
+}
+
+function dayOf(timeMs: number): number {
+  return Math.floor(timeMs / 86_400_000);
+}
+
+function spanText({ minTimeMs, maxTimeMs }: TimeSpan): string {
+  return `${timeText(minTimeMs)} to ${timeText(maxTimeMs)}`;
+}

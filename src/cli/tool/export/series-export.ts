@@ -1,0 +1,164 @@
+/** Hands the series of a stored block to a day splitter, in chunks that Prometheus knows. */
+import { ByteWriter } from "../../../base/byte-writer.ts";
+import { OpError } from "../../../base/errors.ts";
+import type { IndexedBlock } from "../../../blocks/bucket-index.ts";
+import type { ChosenBlock } from "../../../blocks/choose-blocks.ts";
+import type { SeriesCuts } from "../../../blocks/deletions/series-cuts.ts";
+import { spansLeft, type TimeSpan, wholeWindows } from "../../../blocks/deletions/time-spans.ts";
+import { ChunkKernel, type Columns } from "../../../kernel/host/chunk-kernel.ts";
+import type { Matcher } from "../../../model/matchers.ts";
+import { readAggregates } from "../../../storage/aggregate-parts.ts";
+import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../../storage/encoded-series.ts";
+import { matchersLeft } from "../../../storage/external-labels.ts";
+import { chunkBytes, describeOpaqueChunk, opaqueEncoding } from "../../../storage/opaque-chunks.ts";
+import { chunkAt } from "../../../storage/reconcile.ts";
+import type { Block } from "../../../tsdb/block/block.ts";
+import { SampleCodec } from "../../../tsdb/block/sample-codec.ts";
+import type { OnProgress } from "../import/block-series.ts";
+import type { DaySplitter } from "../import/day-splitter.ts";
+
+const DAY_MS = 86_400_000;
+
+export interface Selection {
+  readonly matchers: readonly Matcher[];
+  /** Of the pending series deletions. */
+  readonly cuts: SeriesCuts;
+}
+
+interface Batch {
+  readonly set: EncodedSeriesSet;
+  readonly clipped: Uint8Array;
+  readonly chosen: ChosenBlock<IndexedBlock>;
+}
+
+export class SeriesExport {
+  /** By resolution, the time for which means stand in for samples. */
+  readonly averaged = new Map<number, TimeSpan>();
+  /** Chunks that were left out, because only a part is wanted and they cannot be decoded. */
+  opaqueChunks = 0;
+  firstOpaque: string | undefined;
+  readonly #selection: Selection;
+  readonly #splitter: DaySplitter;
+  readonly #codec = new SampleCodec();
+  readonly #kernel = new ChunkKernel();
+
+  constructor(selection: Selection, splitter: DaySplitter) {
+    this.#selection = selection;
+    this.#splitter = splitter;
+  }
+
+  async add(block: Block, chosen: Batch["chosen"], onProgress: OnProgress): Promise<void> {
+    const { labels: external } = chosen.block;
+    const matchers = matchersLeft(this.#selection.matchers, external);
+    if (matchers === undefined) return;
+    const cuts = this.#selection.cuts.inBlockWith(external);
+    const labels = new LabelWriter(external);
+    const refs = await block.refs(matchers);
+    let done = 0;
+    for await (const { set, clipped } of block.scan("per-batch", { refs, range: chosen })) {
+      for (let series = 0; series < set.seriesCount; series++) {
+        const batch = { set, clipped, chosen };
+        this.#addSeries(batch, series, labels.of(set, series), cuts.of(set, series));
+        if (this.#splitter.needsFlush) await this.#splitter.flush();
+      }
+      done += set.seriesCount;
+      onProgress(done / refs.length);
+    }
+  }
+
+  #addSeries(batch: Batch, series: number, labels: Uint8Array, cuts: readonly TimeSpan[]): void {
+    const { set, clipped, chosen } = batch;
+    const copied = [];
+    const end = set.chunkOffsets[series + 1] as number;
+    for (let at = set.chunkOffsets[series] as number; at < end; at++) {
+      const chunk = chunkAt(set, at);
+      const minTimeMs = Math.max(chunk.minTimeMs, chosen.minTimeMs);
+      const maxTimeMs = Math.min(chunk.maxTimeMs, chosen.maxTimeMs);
+      const left = minTimeMs > maxTimeMs ? [] : spansLeft({ minTimeMs, maxTimeMs }, cuts);
+      if (left.length === 0) continue;
+      const isWhole =
+        clipped[at] === 0 &&
+        left[0]?.minTimeMs === chunk.minTimeMs &&
+        left[0].maxTimeMs === chunk.maxTimeMs;
+      const { packed, aggregates } = CHUNK_ENCODING;
+      const isPrometheus = chunk.encoding !== packed && chunk.encoding !== aggregates;
+      if (isPrometheus && isWhole && isWithinDay(chunk)) copied.push(chunk);
+      else if (opaqueEncoding(set, at) !== undefined) {
+        this.opaqueChunks++;
+        this.firstOpaque ??= describeOpaqueChunk(set, at);
+      } else if (chunk.encoding === aggregates) {
+        const { resolutionMs } = chosen.block;
+        // A window's mean would still show its deleted samples.
+        const windows = cuts.map((cut) => wholeWindows(cut, resolutionMs));
+        const means = this.#means(chunkBytes(set, at), spansLeft({ minTimeMs, maxTimeMs }, windows));
+        this.#splitter.addSamples(labels, means);
+        this.#noteAveraged(resolutionMs, { minTimeMs, maxTimeMs });
+      } else {
+        const parts = left.map((span) => ({ ...chunk, ...span }));
+        this.#splitter.addSamples(labels, this.#codec.decode(parts));
+      }
+    }
+    this.#splitter.addChunks(labels, copied);
+  }
+
+  #means(bytes: Uint8Array, spans: readonly TimeSpan[]): Columns {
+    const { count, sum } = readAggregates(bytes);
+    if (count === undefined || sum === undefined) {
+      throw new OpError("corruption", "a downsampled chunk lacks its counts or sums");
+    }
+    const counts = this.#kernel.decodePoints(count).values.slice();
+    const { times, values } = this.#kernel.decodePoints(sum);
+    const isWanted = (_: number, at: number): boolean =>
+      spans.some((span) => span.minTimeMs <= times[at]! && times[at]! <= span.maxTimeMs);
+    return {
+      times: times.filter(isWanted),
+      values: values.map((total, at) => total / (counts[at] as number)).filter(isWanted),
+    };
+  }
+
+  #noteAveraged(resolutionMs: number, span: TimeSpan): void {
+    const known = this.averaged.get(resolutionMs) ?? span;
+    this.averaged.set(resolutionMs, {
+      minTimeMs: Math.min(known.minTimeMs, span.minTimeMs),
+      maxTimeMs: Math.max(known.maxTimeMs, span.maxTimeMs),
+    });
+  }
+}
+
+function isWithinDay({ minTimeMs, maxTimeMs }: TimeSpan): boolean {
+  return minTimeMs >= 0 && Math.floor(minTimeMs / DAY_MS) === Math.floor(maxTimeMs / DAY_MS);
+}
+
+/** Writes labels as a day splitter takes them. As in a query, an external label replaces the series' own. */
+class LabelWriter {
+  readonly #external: readonly (readonly [name: Buffer, value: Buffer])[];
+  readonly #output = new ByteWriter();
+
+  constructor(external: IndexedBlock["labels"]) {
+    this.#external = Object.entries(external)
+      .filter(([, value]) => value !== "")
+      .map(([name, value]) => [Buffer.from(name), Buffer.from(value)]);
+  }
+
+  /** Valid until the next call. */
+  of({ labels, labelOffsets, symbolBytes, symbolOffsets }: EncodedSeriesSet, series: number): Uint8Array {
+    const textAt = (at: number): Uint8Array => {
+      const symbol = labels[at] as number;
+      return symbolBytes.subarray(symbolOffsets[symbol], symbolOffsets[symbol + 1]);
+    };
+    const texts: Uint8Array[] = this.#external.flat();
+    const end = 2 * (labelOffsets[series + 1] as number);
+    for (let at = 2 * (labelOffsets[series] as number); at < end; at += 2) {
+      const name = textAt(at);
+      if (!this.#external.some(([other]) => other.equals(name))) texts.push(name, textAt(at + 1));
+    }
+    const output = this.#output;
+    output.length = 0;
+    output.uvarint(texts.length / 2);
+    for (const text of texts) {
+      output.uvarint(text.length);
+      output.append(text);
+    }
+    return output.written;
+  }
+}
