@@ -8,7 +8,7 @@ import type { SelectorPlan } from "../../src/promql/plan/reads.ts";
 import { parseFloatGo } from "../../src/promql/syntax/go-text.ts";
 import { parseExpr } from "../../src/promql/syntax/parser.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
-import { type AnySample, mixedChunks } from "../testkit/encoded-series.ts";
+import { type AnySample, mixedChunks, packedChunks } from "../testkit/encoded-series.ts";
 import { type SeriesFixture, seriesSet } from "../testkit/series-set.ts";
 import type {
   Command,
@@ -22,6 +22,8 @@ import { expectedNumbers, type ShownHistogram, shownNumbers } from "./script-his
 
 export interface EngineSettings {
   readonly delayedNameRemoval: boolean;
+  /** Floats are stored as a lossless copy has them. */
+  readonly isPacked?: boolean;
 }
 
 /** Series that `load` made, encoded when they are first selected. */
@@ -30,6 +32,11 @@ export class ScriptStorage {
     string,
     { labels: LabelMap; samples: AnySample[]; fixture?: SeriesFixture }
   >();
+  readonly #isPacked: boolean;
+
+  constructor(isPacked = false) {
+    this.#isPacked = isPacked;
+  }
 
   load(gapMs: number, series: readonly ScriptSeries[]): void {
     // A series that comes twice in one load: the later one counts.
@@ -55,7 +62,10 @@ export class ScriptStorage {
         ([time]) => time >= plan.minTimeMs && time <= plan.maxTimeMs,
       );
       if (!matches || !inside) continue;
-      entry.fixture ??= { labels: entry.labels, chunks: mixedChunks(entry.samples) };
+      entry.fixture ??= {
+        labels: entry.labels,
+        chunks: this.#isPacked ? packedChunks(entry.samples) : mixedChunks(entry.samples),
+      };
       found.push(narrowed(entry.fixture, plan.labelsWanted));
     }
     // In the order of their labels, as blocks have them.
@@ -98,9 +108,9 @@ export function runScript(
   report: (report: Report) => void,
 ): void {
   const kernel = new QueryKernel();
-  let storage = new ScriptStorage();
+  let storage = new ScriptStorage(settings.isPacked);
   for (const command of commands) {
-    if (command.kind === "clear") storage = new ScriptStorage();
+    if (command.kind === "clear") storage = new ScriptStorage(settings.isPacked);
     else if (command.kind === "load") storage.load(command.gapMs, command.series);
     else report({ command, problem: runEval(command, storage, kernel, settings) });
   }
@@ -120,7 +130,7 @@ function planned(command: Question, settings: EngineSettings): QueryPlan | Error
       stepMs,
       lookbackMs: 300_000,
       subqueryStepMs: 60_000,
-      ...settings,
+      delayedNameRemoval: settings.delayedNameRemoval,
     };
     return planQuery(expr, options);
   });

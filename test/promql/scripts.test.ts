@@ -4,32 +4,37 @@ import { readdirSync } from "node:fs";
 import path from "node:path";
 import test from "node:test";
 import { PROMQL_SCRIPTS } from "../testkit/corpora.ts";
-import { type Report, runScript } from "./script-runner.ts";
+import { type EngineSettings, type Report, runScript } from "./script-runner.ts";
 import { readScript, upstreamScripts } from "./upstream-scripts.ts";
 
 /** Answers in them were given by Prometheus 3.5.3, or follow from the rules of 3.14. */
 const OWN = new URL("./scripts/", import.meta.url).pathname;
 
-for (const file of readdirSync(OWN).filter((name) => name.endsWith(".test"))) {
-  test(`script ${file}`, () => {
-    const reports = run(path.join(OWN, file), file.includes("delayed"));
-    assert.ok(reports.length > 0, "a script evaluates something");
-    assert.equal(problemsOf(reports).join("\n"), "");
+for (const [isPacked, storage] of [
+  [false, ""],
+  [true, " over a lossless copy"],
+] as const) {
+  for (const file of readdirSync(OWN).filter((name) => name.endsWith(".test"))) {
+    test(`script ${file}${storage}`, () => {
+      const delayedNameRemoval = file.includes("delayed");
+      const reports = run(path.join(OWN, file), { delayedNameRemoval, isPacked });
+      assert.ok(reports.length > 0, "a script evaluates something");
+      assert.equal(problemsOf(reports).join("\n"), "");
+    });
+  }
+
+  test(`Prometheus' scripts${storage} [slow]`, { skip: PROMQL_SCRIPTS.skip }, async (t) => {
+    for (const file of upstreamScripts()) {
+      await t.test(path.basename(file), () => {
+        assert.equal(problemsOf(run(file, { delayedNameRemoval: true, isPacked })).join("\n"), "");
+      });
+    }
   });
 }
 
-test("Prometheus' scripts [slow]", { skip: PROMQL_SCRIPTS.skip }, async (t) => {
-  for (const file of upstreamScripts()) {
-    await t.test(path.basename(file), () => {
-      assert.equal(problemsOf(run(file, true)).join("\n"), "");
-    });
-  }
-});
-
-function run(file: string, delayedNameRemoval: boolean): Report[] {
+function run(file: string, settings: EngineSettings): Report[] {
   const reports: Report[] = [];
-  const commands = readScript(file);
-  runScript(commands, { delayedNameRemoval }, (report) => reports.push(report));
+  runScript(readScript(file), settings, (report) => reports.push(report));
   return reports;
 }
 

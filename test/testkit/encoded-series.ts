@@ -1,6 +1,7 @@
 import { ChunkKernel, type Columns } from "../../src/kernel/host/chunk-kernel.ts";
 import { encodeHistogramChunks } from "../../src/kernel/host/histogram-chunks.ts";
 import type { Histogram } from "../../src/model/histogram.ts";
+import { CHUNK_ENCODING } from "../../src/storage/encoded-series.ts";
 import { STALE_HISTOGRAM, sampleColumns } from "./histograms.ts";
 import { type ChunkFixture, cutChunks, type SeriesFixture } from "./series-set.ts";
 import { columnsOf } from "./xor.ts";
@@ -49,5 +50,23 @@ export function mixedChunks(samples: readonly AnySample[], samplesMax = 120): Ch
       encoding: chunk.encoding,
       bytes: chunk.bytes,
     }));
+  });
+}
+
+/** As `mixedChunks`, with floats packed as in a lossless copy. */
+export function packedChunks(samples: readonly AnySample[]): ChunkFixture[] {
+  return mixedChunks(samples, 1000).flatMap((chunk): ChunkFixture[] => {
+    if (chunk.encoding !== undefined) return [chunk];
+    const { timestampsMs, values } = chunk.columns;
+    return kernel
+      .pack({ times: Float64Array.from(timestampsMs, Number), values })
+      .map((packed) => ({
+        columns: {
+          timestampsMs: BigInt64Array.of(BigInt(packed.minTimeMs), BigInt(packed.maxTimeMs)),
+          values: new Float64Array(2),
+        },
+        encoding: CHUNK_ENCODING.packed,
+        bytes: packed.bytes.slice(),
+      }));
   });
 }

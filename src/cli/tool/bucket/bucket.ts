@@ -134,4 +134,3 @@ async function warnIfEmpty(
       : `warning: ${bucket.name} has nothing of the tenant ${tenant}`,
   );
 }
-

@@ -117,7 +117,8 @@ class Output {
     const block = await this.#parts.build(part, new Map());
     const { ulid, stats, minTimeMs, maxTimeMs } = block.meta;
     const path = `${this.#job.directory}/${ulid}`;
-    if (!(await unlessMissing(this.#job.scratch.files.stat(path)))) await this.#publish(block, path);
+    if (!(await unlessMissing(this.#job.scratch.files.stat(path))))
+      await this.#publish(block, path);
     this.blocks++;
     this.samples += stats.numSamples;
     this.minTimeMs = Math.min(this.minTimeMs, minTimeMs);
@@ -129,7 +130,8 @@ class Output {
     // Prometheus ignores a folder with this ending, and removes it.
     const unfinished = `${path}.tmp-for-creation`;
     await files.makeDirectory(`${unfinished}/${CHUNKS_DIRECTORY}`);
-    for (const [name, bytes] of contents) await files.writeFileAtomic(`${unfinished}/${name}`, bytes);
+    for (const [name, bytes] of contents)
+      await files.writeFileAtomic(`${unfinished}/${name}`, bytes);
     await files.writeFileAtomic(`${unfinished}/${META_FILE}`, formatBlockMeta(meta));
     await files.rename(unfinished, path);
     await files.syncDirectory(this.#job.directory);

@@ -90,7 +90,10 @@ export class SeriesExport {
         const { resolutionMs } = chosen.block;
         // A window's mean would still show its deleted samples.
         const windows = cuts.map((cut) => wholeWindows(cut, resolutionMs));
-        const means = this.#means(chunkBytes(set, at), spansLeft({ minTimeMs, maxTimeMs }, windows));
+        const means = this.#means(
+          chunkBytes(set, at),
+          spansLeft({ minTimeMs, maxTimeMs }, windows),
+        );
         this.#splitter.addSamples(labels, means);
         this.#noteAveraged(resolutionMs, { minTimeMs, maxTimeMs });
       } else {
@@ -141,7 +144,10 @@ class LabelWriter {
   }
 
   /** Valid until the next call. */
-  of({ labels, labelOffsets, symbolBytes, symbolOffsets }: EncodedSeriesSet, series: number): Uint8Array {
+  of(
+    { labels, labelOffsets, symbolBytes, symbolOffsets }: EncodedSeriesSet,
+    series: number,
+  ): Uint8Array {
     const textAt = (at: number): Uint8Array => {
       const symbol = labels[at] as number;
       return symbolBytes.subarray(symbolOffsets[symbol], symbolOffsets[symbol + 1]);
