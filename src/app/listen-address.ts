@@ -2,11 +2,14 @@
 import { OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import { unlessMissing } from "../base/own-files.ts";
+import type { Cluster } from "../cluster/cluster.ts";
 import { hasIngester } from "../cluster/ring-names.ts";
+import type { Rings } from "../cluster/rings.ts";
 import { isClusterMember } from "../config/cluster-checks.ts";
 import type { Config } from "../config/config.ts";
 import { isWalInTsdb } from "../config/wal-place.ts";
 import { isLoopback } from "../http/exposure.ts";
+import { isEarlierSource, SOURCE_FILE } from "../sidecar/source-id.ts";
 import { discardFile } from "../tsdb/data-remover.ts";
 import { parseSegmentName } from "../tsdb/wal/format.ts";
 
@@ -14,6 +17,9 @@ import { parseSegmentName } from "../tsdb/wal/format.ts";
 const MARK = "~loopback-default";
 const ID = "~wal-id";
 
+const OWN_MACHINE_ONLY = "would take HTTP requests from its own machine only";
+const EARLIER_RELEASE =
+  "release 0.4.0 or earlier, which listened on all addresses. This release would listen on loopback only, and cut off senders on other machines";
 const CHOICES =
   "To accept other machines without credentials, add the flag -server.http-listen-address=:: or, under server: in the configuration file, the line http_listen_address: '::' (0.0.0.0 would leave out IPv6). " +
   "For this machine only, add -server.http-listen-address=localhost or the line http_listen_address: localhost instead. " +
@@ -31,16 +37,20 @@ export function httpListenAddress(config: Config): string {
   return address === "auto" ? "" : address;
 }
 
-/** A member may have no disk that tells of an upgrade, and its senders are on other machines. */
+/** A member or a lone ruler may have no disk that tells of an upgrade, and its clients may be on other machines. */
 export function memberAddressRefusal(
   config: Config,
   explicit: ReadonlySet<string>,
 ): OpError | undefined {
   if (!isLoopbackByDefault(config)) return undefined;
+  if (!isClusterMember(config, (yaml) => explicit.has(yaml))) {
+    const { target } = config;
+    const isLoneRuler = target.length === 1 && target[0] === "ruler";
+    return isLoneRuler ? refusal(`this ruler ${OWN_MACHINE_ONLY}`) : undefined;
+  }
   const { bindAddr } = config.memberlist;
   const isLocal = bindAddr === "localhost" || isLoopback(bindAddr);
-  if (isLocal || !isClusterMember(config, (yaml) => explicit.has(yaml))) return undefined;
-  return refusal("this member of a cluster would take HTTP requests from its own machine only");
+  return isLocal ? undefined : refusal(`this member of a cluster ${OWN_MACHINE_ONLY}`);
 }
 
 export function checkMemberListenAddress(config: Config, explicit: ReadonlySet<string>): void {
@@ -49,15 +59,27 @@ export function checkMemberListenAddress(config: Config, explicit: ReadonlySet<s
 }
 
 /** Throws if the default would cut off the senders of an earlier release. Changes nothing. */
-export async function checkWalListenAddress(config: Config, files: FileSystem): Promise<void> {
-  if (!isLoopbackByDefault(config)) return;
+export async function checkDiskListenAddress(config: Config, files: FileSystem): Promise<void> {
+  const path = isLoopbackByDefault(config) ? await earlierPath(config, files) : undefined;
+  if (path !== undefined) throw refusal(`${path} was written by ${EARLIER_RELEASE}`);
+}
+
+/** The same for a member without an ingester, which learns of the upgrade from the others. */
+export function checkClusterListenAddress(config: Config, cluster: Cluster, rings: Rings): void {
+  if (!isLoopbackByDefault(config) || hasIngester(config)) return;
+  const entries = rings.all.flatMap(({ view }) => view.members);
+  const isMixed = entries.some(({ instance }) => instance.metadata["muninn"]?.startsWith("0.4."));
+  if (isMixed || cluster.hasUpgradedPeer) throw refusal(`this cluster has run ${EARLIER_RELEASE}`);
+}
+
+/** Returns a path of this process that release 0.4.0 or earlier has written, if there is one. */
+export async function earlierPath(config: Config, files: FileSystem): Promise<string | undefined> {
   const wal = await readWal(config, files);
-  if (wal?.isBegun === true && !wal.isMarked) {
-    const directory = isWalInTsdb(config) ? config.tsdb.dir : config.ingester.wal.dir;
-    throw refusal(
-      `${directory} was written by release 0.4.0 or earlier, which listened on all addresses. This release would listen on loopback only, and cut off senders on other machines`,
-    );
-  }
+  if (wal?.isBegun === true && !wal.isMarked)
+    return isWalInTsdb(config) ? config.tsdb.dir : config.ingester.wal.dir;
+  const file = `${config.sidecar.tsdbPath}/${SOURCE_FILE}`;
+  const isEarlier = config.target.includes("sidecar") && (await isEarlierSource(file, files));
+  return isEarlier ? file : undefined;
 }
 
 function refusal(cause: string): OpError {

@@ -28,8 +28,10 @@ import { extrasWriteModules } from "./extras-modules.ts";
 import { NodeHealth } from "./health/node-health.ts";
 import { TenantUsage } from "./health/tenant-usage.ts";
 import {
+  checkClusterListenAddress,
+  checkDiskListenAddress,
   checkMemberListenAddress,
-  checkWalListenAddress,
+  earlierPath,
   unmarkUnusedWal,
 } from "./listen-address.ts";
 import { type Module, moduleOf } from "./module.ts";
@@ -64,7 +66,6 @@ const firstModules: readonly Module<Parts>[] = [
     return {
       part: undefined,
       start: async () => {
-        await checkWalListenAddress(config, machine.fileSystem);
         created = await missingDirectories(machine.fileSystem, directories);
         try {
           for (const path of directories) locks.push(await machine.lockDirectory(path));
@@ -87,7 +88,10 @@ const firstModules: readonly Module<Parts>[] = [
     const part = new HttpServer(httpOptions(config), { ...machine, registry });
     return {
       part,
-      start: async () => void (await part.listen()),
+      start: async () => {
+        await checkDiskListenAddress(config, machine.fileSystem);
+        await part.listen();
+      },
       // `traffic` has done so already, unless the start did not come that far.
       stop: () => part.shutdown(),
     };
@@ -105,7 +109,8 @@ const firstModules: readonly Module<Parts>[] = [
       part,
       start: async () => {
         await restoreLabel(context, part, parts);
-        await part.start();
+        const earlier = await earlierPath(context.config, context.machine.fileSystem);
+        await part.start({ isUpgraded: earlier !== undefined });
       },
       stop: () => part.stop(),
       progress: () => part.progress,
@@ -116,7 +121,15 @@ const firstModules: readonly Module<Parts>[] = [
     const part = new Rings(context, cluster);
     return {
       part,
-      start: () => part.start(),
+      start: async () => {
+        await part.start();
+        try {
+          checkClusterListenAddress(context.config, cluster, part);
+        } catch (error) {
+          part.stop();
+          throw error;
+        }
+      },
       stop: async () => part.stop(),
       progress: () => "waiting for the heartbeats of running members; this clock may be ahead",
     };

@@ -3,14 +3,12 @@
  * gossip, so rings work the same there.
  */
 
-import { createHash } from "node:crypto";
 import { maxOf } from "../base/arrays.ts";
 import { must } from "../base/assert.ts";
 import type { Timer } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import { addressText } from "../base/network.ts";
-import { bucketPlace } from "../config/bucket-settings.ts";
 import { isClusterMember } from "../config/cluster-checks.ts";
 import type { Config } from "../config/config.ts";
 import { Gossip } from "../gossip/gossip.ts";
@@ -23,7 +21,6 @@ import type { ValueType } from "../gossip/kv/value-type.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
 import type { Member } from "../gossip/membership/member.ts";
 import { newGossipMetrics } from "../gossip/metrics.ts";
-import { GOSSIP_DEFAULTS, type GossipOptions } from "../gossip/options.ts";
 import { publishReplacedEntries } from "../replication/replaced-entries.ts";
 import { RingSnapshot, type RingSnapshotOptions } from "../replication/ring-snapshot.ts";
 import { ringOf } from "../ring/descriptor.ts";
@@ -31,13 +28,13 @@ import { type Instance, isMember } from "../ring/instance.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
 import { Bootstrap, type BootstrapResult } from "./bootstrap.ts";
 import type { Context } from "./context.ts";
-import { interfaceChoice } from "./interfaces.ts";
 import { changeLabel } from "./label-change.ts";
 import { addressesOf, isLiveAt, others, parseMeta } from "./members.ts";
+import { clusterLabel, gossipOptions, ingesterId, type MetaFlags, metaOf } from "./own-gossip.ts";
 import { Reachability } from "./reachability.ts";
 import { type Refusal, Refusals } from "./refusal.ts";
-import { hasIngester, instanceId, RING_KEYS, tokensFile } from "./ring-names.ts";
-import { gossipKeys, tokenFingerprints } from "./secrets.ts";
+import { RING_KEYS, tokensFile } from "./ring-names.ts";
+import { tokenFingerprints } from "./secrets.ts";
 
 /** How long to wait for an urgent change to reach the other members. */
 const NOTIFY_TIMEOUT_MS = 3_000;
@@ -47,6 +44,7 @@ const NOTIFY_CONCURRENCY = 64;
 /** Bootstrap retry intervals: during startup, and afterwards in the background. */
 const RETRY_MS_MAX = 500;
 const BACKGROUND_RETRY_MS = 5_000;
+
 export class Cluster {
   readonly store: KvStore;
   /** Undefined in single-process mode. */
@@ -65,6 +63,7 @@ export class Cluster {
   readonly #startedAtMs: number;
   readonly #snapshots: readonly RingSnapshot[];
   readonly #refusals: Refusals | undefined;
+  readonly #flags: MetaFlags = {};
   #refusal: Refusal | undefined;
   #failures: JoinOutcome["failures"] = [];
   #hasStarted = false;
@@ -212,8 +211,14 @@ export class Cluster {
     });
   }
 
-  /** Starts listening and bootstraps from the seeds. */
-  async start(): Promise<void> {
+  /** Whether a running member has said that its disk is from release 0.4.0 or earlier. */
+  get hasUpgradedPeer(): boolean {
+    const peers = this.gossip === undefined ? [] : others(this.gossip);
+    return peers.some(({ meta }) => parseMeta(meta)["upgraded"] === "yes");
+  }
+
+  /** Starts listening and bootstraps from the seeds. `isUpgraded` is for the others' `hasUpgradedPeer`. */
+  async start({ isUpgraded = false } = {}): Promise<void> {
     const { gossip } = this;
     if (gossip === undefined) return;
     const { logger } = this.#context.machine;
@@ -226,6 +231,7 @@ export class Cluster {
       const where = `${this.#config.bindAddr}:${this.#config.bindPort}`;
       throw cannotGossip(error, where);
     }
+    if (isUpgraded) this.#advertise(gossip, "upgraded");
     logger.info(
       { address: addressText(gossip.address), node: gossip.status.nodeName, label: this.label },
       "gossip is listening",
@@ -304,8 +310,14 @@ export class Cluster {
   #markSynced(gossip: Gossip): void {
     this.#isSynced = true;
     this.#reviewRefusals();
-    if (!this.#isStopped)
-      void gossip.updateMeta(metaOf(this.#context, this.#startedAtMs, true), NOTIFY_TIMEOUT_MS);
+    this.#advertise(gossip, "settled");
+  }
+
+  #advertise(gossip: Gossip, flag: keyof MetaFlags): void {
+    if (this.#isStopped) return;
+    this.#flags[flag] = "yes";
+    const meta = metaOf(this.#context, this.#startedAtMs, this.#flags);
+    void gossip.updateMeta(meta, NOTIFY_TIMEOUT_MS);
   }
 
   /** Logs the result. False if no member has responded. */
@@ -412,81 +424,4 @@ function cannotGossip(error: unknown, where: string): unknown {
     {},
     { cause: error },
   );
-}
-
-function gossipOptions(context: Context, label: string, startedAtMs: number): GossipOptions {
-  const { config, machine } = context;
-  const { memberlist } = config;
-  const name = memberlist.nodeName === "" ? machine.hostName : memberlist.nodeName;
-  const isRandom = memberlist.nodeName === "" && memberlist.randomizeNodeName;
-  const suffix = isRandom ? `-${machine.random.uint32().toString(16).padStart(8, "0")}` : "";
-  const interfaces = interfaceChoice(config, config.ring);
-  // 0.0.0.0 stands for all addresses, but its socket has only those of IPv4.
-  const needsIpv6 =
-    memberlist.bindAddr === "0.0.0.0" &&
-    (interfaces.prefersIpv6 || memberlist.advertiseAddr.includes(":"));
-  return {
-    ...GOSSIP_DEFAULTS,
-    nodeName: name + suffix,
-    meta: metaOf(context, startedAtMs, false),
-    clusterLabel: label,
-    acceptUnlabelled: memberlist.clusterLabelVerificationDisabled,
-    bind: { host: needsIpv6 ? "::" : memberlist.bindAddr, port: memberlist.bindPort },
-    interfaces,
-    advertise: { host: memberlist.advertiseAddr, port: memberlist.advertisePort },
-    ...gossipKeys(config),
-    compress: memberlist.compressionEnabled,
-    streamTimeoutMs: memberlist.streamTimeoutMs,
-    membership: {
-      ...GOSSIP_DEFAULTS.membership,
-      gossipIntervalMs: memberlist.gossipIntervalMs,
-      gossipNodes: memberlist.gossipNodes,
-      pushPullIntervalMs: memberlist.pullPushIntervalMs,
-      retransmitMultiplier: memberlist.retransmitFactor,
-      // A member with a fixed name that returns at a new address would count as dead for minutes, and stop rules.
-      deadReclaimMs: 1,
-    },
-  };
-}
-
-/** This member's gossip metadata, for the status pages and for bootstrapping members. */
-function metaOf(context: Context, startedAtMs: number, isSynced: boolean): Uint8Array {
-  const { target, ring, memberlist } = context.config;
-  const zone = ring.instanceAvailabilityZone;
-  const ingester = ingesterId(context);
-  const isRuler = target.some((name) => name === "all" || name === "ruler");
-  const ruler = instanceId("ruler", context.config, context.machine.hostName);
-  const texts = {
-    // Others expect a ruler to record which metrics it reads.
-    role: target.filter((name) => name !== "ruler" || context.config.ruler.enabled).join(","),
-    ...(zone === "" ? {} : { zone }),
-    ...(ingester === undefined ? {} : { ingester }),
-    started_ms: String(startedAtMs),
-    tokens: tokenFingerprints(context.config),
-    ...(memberlist.clusterLabel === "" && {
-      label: clusterLabel(context.config, context.explicit),
-    }),
-    ...(isRuler && ruler !== ingester ? { ruler } : {}),
-    ...(isSynced ? { settled: "yes" } : {}),
-  };
-  return new TextEncoder().encode(JSON.stringify(texts));
-}
-
-/** Undefined if this process has no ingester. */
-function ingesterId({ config, machine }: Context): string | undefined {
-  return hasIngester(config) ? instanceId("ingester", config, machine.hostName) : undefined;
-}
-
-/**
- * Members that share a bucket share the label. A default local directory is not a shared bucket.
- */
-export function clusterLabel(
-  { memberlist, storage }: Config,
-  explicit: ReadonlySet<string>,
-): string {
-  if (memberlist.clusterLabel !== "") return memberlist.clusterLabel;
-  const isShared = explicit.has("blocks_storage.filesystem.dir");
-  const place = [storage.backend, ...bucketPlace(storage, isShared), storage.storagePrefix];
-  const hash = createHash("sha256").update(JSON.stringify(place)).digest("hex").slice(0, 12);
-  return `muninn-${hash}`;
 }

@@ -8,7 +8,11 @@ import { shortHash } from "../rpc/sidecar.ts";
 
 export const SOURCE_FILE = "muninn.sidecar.json";
 
-const sourceFile = z.object({ version: z.literal(1), source: z.string().regex(/^\w{1,64}$/) });
+const sourceFile = z.object({
+  version: z.literal(1),
+  source: z.string().regex(/^\w{1,64}$/),
+  loopback_default: z.boolean().optional(),
+});
 
 export interface SourceIdDependencies {
   readonly files: FileSystem;
@@ -17,13 +21,22 @@ export interface SourceIdDependencies {
   readonly hostName: string;
 }
 
+async function readSource(file: string, files: FileSystem): Promise<z.infer<typeof sourceFile>> {
+  return sourceFile.parse(JSON.parse(new TextDecoder().decode(await files.readFile(file))));
+}
+
+/** Reports whether release 0.4.0 or earlier wrote this file. One that cannot be read is left to `sourceIdOf`. */
+export async function isEarlierSource(file: string, files: FileSystem): Promise<boolean> {
+  const stored = await readSource(file, files).catch(() => undefined);
+  return stored !== undefined && stored.loopback_default !== true;
+}
+
 /** Makes one if there is none. Rejects if the file cannot be read. */
 export async function sourceIdOf(directory: string, deps: SourceIdDependencies): Promise<string> {
   const { files, random, logger, hostName } = deps;
   const file = `${directory}/${SOURCE_FILE}`;
   try {
-    const text = new TextDecoder().decode(await files.readFile(file));
-    return sourceFile.parse(JSON.parse(text)).source;
+    return (await readSource(file, files)).source;
   } catch (cause) {
     if ((cause as { code?: unknown }).code !== "ENOENT") {
       throw new Error(`${file} cannot be read; restore or remove it: ${errorMessage(cause)}`, {
@@ -33,7 +46,7 @@ export async function sourceIdOf(directory: string, deps: SourceIdDependencies):
   }
   const source = shortHash(Array.from({ length: 4 }, () => random.uint32()));
   try {
-    const text = JSON.stringify({ version: 1, source });
+    const text = JSON.stringify({ version: 1, source, loopback_default: true });
     await files.writeFileAtomic(file, new TextEncoder().encode(text));
     return source;
   } catch (error) {

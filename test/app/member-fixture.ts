@@ -1,4 +1,5 @@
 /** Processes of a cluster, side by side in one. */
+import type { FileSystem } from "../../src/base/file-system.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import type { Config } from "../../src/config/config.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
@@ -20,11 +21,15 @@ export interface MemberOptions {
   readonly limits?: Config["limits"];
   readonly multitenancy?: boolean;
   readonly queryFrontend?: Partial<Config["queryFrontend"]>;
+  readonly server?: Partial<Config["server"]>;
+  readonly memberlist?: Partial<Config["memberlist"]>;
+  readonly disk?: FileSystem;
 }
 
 /** Ports of HTTP and RPC are real, and chosen by the system; gossip is simulated. */
 export function member(id: string, target: Config["target"], options: MemberOptions): AppFixture {
   const { clock, network, join = [], replicationFactor = 3, multitenancy = false } = options;
+  const { disk } = options;
   const { server, memberlist, ring, auth, queryFrontend, storage } = defaultConfig();
   const config: Partial<Config> = {
     target,
@@ -35,9 +40,10 @@ export function member(id: string, target: Config["target"], options: MemberOpti
       httpListenPort: 0,
       rpcListenAddress: HOST,
       rpcListenPort: 0,
+      ...options.server,
     },
     storage: { ...storage, backend: "s3" },
-    memberlist: { ...memberlist, joinMembers: join },
+    memberlist: { ...memberlist, joinMembers: join, ...options.memberlist },
     queryFrontend: { ...queryFrontend, ...options.queryFrontend },
     ring: { ...ring, instanceId: id, replicationFactor },
     auth: { ...auth, multitenancyEnabled: multitenancy },
@@ -45,7 +51,7 @@ export function member(id: string, target: Config["target"], options: MemberOpti
   const bucket = BUCKETS.get(network) ?? new MemoryBucket(clock);
   BUCKETS.set(network, bucket);
   const machine = { clock, network: network.host(id), hostName: id, openS3: () => bucket };
-  return newApp({ config, machine, explicit: options.explicit ?? [] });
+  return newApp({ config, machine, explicit: options.explicit ?? [], ...(disk && { disk }) });
 }
 
 export function newNetwork(): { readonly clock: TestClock; readonly network: SimNetwork } {

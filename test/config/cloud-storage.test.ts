@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ruleBucketOptions } from "../../src/app/ruler-options.ts";
-import { clusterLabel } from "../../src/cluster/cluster.ts";
+import { clusterLabel } from "../../src/cluster/own-gossip.ts";
 import { type Loaded, type LoadResult, loadConfig } from "../../src/config/load.ts";
 import { printConfig } from "../../src/config/print.ts";
 import { accountOf } from "../../src/objstore/azure/account.ts";

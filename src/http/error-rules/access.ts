@@ -21,7 +21,7 @@ export const ACCESS_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "listen-address-needed": rule(
     500,
     "internal",
-    "At start: a member of a cluster, or a data directory of release 0.4.0 or earlier, needs credentials or `-server.http-listen-address`. The message has the lines to add.",
+    "At start: a member of a cluster, a lone ruler, or a data directory of release 0.4.0 or earlier, needs credentials or `-server.http-listen-address`. The message has the lines to add.",
   ),
   "authentication-busy": rule(
     503,

@@ -1,5 +1,5 @@
 /** `muninn tool config check`: what a server would make of its flags and files. It changes nothing. */
-import { checkWalListenAddress, memberAddressRefusal } from "../../../app/listen-address.ts";
+import { checkDiskListenAddress, memberAddressRefusal } from "../../../app/listen-address.ts";
 import { pushAll } from "../../../base/arrays.ts";
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import { decodeText } from "../../../base/file-text.ts";
@@ -130,7 +130,7 @@ async function checkDataDirectory(
   findings: Findings,
 ): Promise<void> {
   try {
-    await checkWalListenAddress(config, fileSystem);
+    await checkDiskListenAddress(config, fileSystem);
   } catch (error) {
     const text = errorMessage(error);
     if (error instanceof OpError) findings.errors.push(`server.http_listen_address: ${text}`);
