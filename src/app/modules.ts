@@ -66,6 +66,8 @@ const firstModules: readonly Module<Parts>[] = [
     return {
       part: undefined,
       start: async () => {
+        // Before the locks, which would change the directories.
+        await checkDiskListenAddress(config, machine.fileSystem);
         created = await missingDirectories(machine.fileSystem, directories);
         try {
           for (const path of directories) locks.push(await machine.lockDirectory(path));
@@ -89,6 +91,7 @@ const firstModules: readonly Module<Parts>[] = [
     return {
       part,
       start: async () => {
+        // A sidecar has no data directory.
         await checkDiskListenAddress(config, machine.fileSystem);
         await part.listen();
       },
