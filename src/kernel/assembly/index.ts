@@ -127,3 +127,4 @@ export { xxhash64Modulo } from "./base/xxhash";
 export { encodedBuffer, encodedTable } from "./chunk/encoded";
 export { encodeColumns } from "./chunk/xor-encode";
 export { packColumns } from "./chunk/packed-encode";
+export { lookedUpSteps, lookUp } from "./lookup/lookup";

@@ -3,18 +3,16 @@ import { OpError } from "../../base/errors.ts";
 import * as Chunks from "../layout/chunks.ts";
 import * as Query from "../layout/query.ts";
 import { instantiateKernel } from "./module.ts";
-import {
-  type EdgeWindows,
-  type HistogramExports,
-  QueryHistograms,
-  type RowResult,
-} from "./query-histograms.ts";
+import type { QueryExports } from "./query-exports.ts";
+import { type EdgeWindows, QueryHistograms, type RowResult } from "./query-histograms.ts";
 
 /**
  * The query side of the kernel: decodes the chunks of one series at a time into columns and runs functions over
  * sliding windows of them. One instance per query worker; its memory holds one series and one row of steps.
  *
  *     load(chunks of a series) ─► columns ─► run(function, windows) ─► values and presence of every step
+ *
+ * If `load` is told the function, it looks packed chunks up instead, and fills the columns only if they are asked for.
  *
  * Views that methods give are of kernel memory: they are valid until the next call of any method that may grow
  * it (`load`, `loadColumns`, `prepare`, `run`, those of `histograms`), and the caller may write to them.
@@ -27,6 +25,9 @@ export class QueryKernel {
   #heldBytes = 0;
   #decodedSamples = 0;
   #hasHistogramChunks = false;
+  #hasPackedChunks = false;
+  /** Set while the loaded series is not in the columns. */
+  #lookedUp: LookedUp | undefined;
   #steps = 0;
   #outputAt = 0;
   #bytes: Uint8Array;
@@ -48,8 +49,14 @@ export class QueryKernel {
     return this.#exports.memory.buffer.byteLength;
   }
 
+  /** Whether the loaded series has not been decoded. */
+  get isLookedUp(): boolean {
+    return this.#lookedUp !== undefined;
+  }
+
   /** Samples in the columns now. */
   get sampleCount(): number {
+    this.#fillColumns();
     return this.#exports.columnCount();
   }
 
@@ -73,6 +80,8 @@ export class QueryKernel {
       this.#steps,
     );
     this.#hasHistogramChunks = false;
+    this.#hasPackedChunks = false;
+    this.#lookedUp = undefined;
     const held = this.#hold(source.data);
     return held === undefined
       ? this.#loadCopied(source, fromChunk, toChunk, range)
@@ -82,6 +91,7 @@ export class QueryKernel {
   /** Lets go of the chunk bytes that `load` holds. Call when a query is done, or has failed: what it decoded is not the next one's. */
   release(): void {
     this.#decodedSamples = 0;
+    this.#lookedUp = undefined;
     for (const { at, sizeBytes } of this.#held.values()) this.#exports.releaseArea(at, sizeBytes);
     this.histograms.release();
     this.#held.clear();
@@ -122,7 +132,7 @@ export class QueryKernel {
       this.#describe(tableAt, chunks++, source, chunk, chunkByteOffsets[chunk]!);
     }
     // The kernel checks that each chunk lies inside of the data.
-    return this.#decode(held.at, data.length, chunks, range);
+    return this.#read(held.at, data.length, chunks, range);
   }
 
   #loadCopied(source: ChunkSource, fromChunk: number, toChunk: number, range: SampleRange): number {
@@ -150,7 +160,7 @@ export class QueryKernel {
       this.#describe(tableAt, described++, source, chunk, copied);
       copied += length;
     }
-    return this.#decode(inputAt, total, chunks, range);
+    return this.#read(inputAt, total, chunks, range);
   }
 
   /** Entry `index` of the table of chunks (layout/chunks.ts). */
@@ -167,9 +177,48 @@ export class QueryKernel {
     const encoding = source.chunkEncodings[chunk]!;
     this.#words[word + Chunks.TABLE_ENCODING / 4] = encoding;
     if (isHistogramEncoding(encoding)) this.#hasHistogramChunks = true;
+    else if (encoding === Chunks.ENCODING_PACKED) this.#hasPackedChunks = true;
     const double = word >>> 1;
     this.#doubles[double + Chunks.TABLE_MIN_TIME / 8] = source.chunkMinTimesMs[chunk]!;
     this.#doubles[double + Chunks.TABLE_MAX_TIME / 8] = source.chunkMaxTimesMs[chunk]!;
+  }
+
+  #read(inputAt: number, inputLength: number, chunks: number, range: SampleRange): number {
+    const { runs } = range;
+    let samples = -1;
+    if (runs !== undefined && this.#hasPackedChunks && !this.#hasHistogramChunks) {
+      this.histograms.clear();
+      samples = this.#lookUp({ inputAt, inputLength, chunks, range, runs });
+    }
+    if (samples < 0) samples = this.#decode(inputAt, inputLength, chunks, range);
+    this.#decodedSamples += samples;
+    return samples;
+  }
+
+  /** Gives the number of samples, or -1 if the series has to be decoded. */
+  #lookUp(series: LookedUp): number {
+    const { fn, windows } = series.runs;
+    const samples = this.#exports.lookUp(
+      series.inputAt,
+      series.inputLength,
+      series.chunks,
+      series.range.keepStale ? 1 : 0,
+      FUNCTION_NUMBERS[fn],
+      this.#steps,
+      windows.firstEndMs,
+      windows.endStepMs,
+      windows.rangeMs,
+    );
+    this.#refresh();
+    if (samples >= 0) this.#lookedUp = series;
+    return samples;
+  }
+
+  #fillColumns(): void {
+    const series = this.#lookedUp;
+    this.#lookedUp = undefined;
+    if (series !== undefined)
+      this.#decode(series.inputAt, series.inputLength, series.chunks, series.range);
   }
 
   #decode(inputAt: number, inputLength: number, chunks: number, range: SampleRange): number {
@@ -182,7 +231,6 @@ export class QueryKernel {
       if (samples >= 0) samples += this.sampleCount;
     }
     if (samples < 0) throw malformed(DECODE_ERRORS[samples] ?? `error ${samples}`);
-    this.#decodedSamples += samples;
     return samples;
   }
 
@@ -195,6 +243,7 @@ export class QueryKernel {
 
   /** Fills the columns with samples made elsewhere (a subquery's points); times must grow strictly. */
   loadColumns(timesMs: ArrayLike<number>, values: Float64Array, count: number): void {
+    this.#lookedUp = undefined;
     this.histograms.clear();
     this.#exports.reserveColumns(count);
     this.#exports.setColumnCount(count);
@@ -207,6 +256,7 @@ export class QueryKernel {
 
   /** Times and values of the decoded samples. */
   columns(): { times: Float64Array; values: Float64Array } {
+    this.#fillColumns();
     this.#refresh();
     const count = this.#exports.columnCount();
     const { buffer } = this.#exports.memory;
@@ -232,6 +282,13 @@ export class QueryKernel {
 
   /** Runs a function over the windows of the decoded columns. Gives the number of steps that have a value. */
   run(fn: WindowFunction, windows: Windows): number {
+    const series = this.#lookedUp;
+    if (series !== undefined) {
+      const isDone = series.runs.fn === fn && series.runs.windows === windows;
+      if (isDone || this.#lookUp({ ...series, runs: { fn, windows } }) >= 0)
+        return this.#exports.lookedUpSteps();
+      this.#fillColumns();
+    }
     const present = this.#exports.runWindow(
       FUNCTION_NUMBERS[fn],
       this.#steps,
@@ -296,6 +353,22 @@ interface SampleRange extends WindowView {
   readonly keepStale: boolean;
   /** The histogram records of the series loaded before stay valid. */
   readonly keepsRecords?: boolean;
+  /** What will run next, on the steps prepared. Packed chunks are then looked up instead of decoded. Not for downsampled data. */
+  readonly runs?: WindowRun | undefined;
+}
+
+export interface WindowRun {
+  readonly fn: WindowFunction;
+  readonly windows: Windows;
+}
+
+/** The chunks in the kernel's table, and the run whose result is in the output. */
+interface LookedUp {
+  readonly inputAt: number;
+  readonly inputLength: number;
+  readonly chunks: number;
+  readonly range: SampleRange;
+  readonly runs: WindowRun;
 }
 
 /** How downsampled data becomes samples; see the head of src/kernel/assembly/query/aggregates.ts. */
@@ -410,35 +483,4 @@ const DECODE_ERRORS: Readonly<Record<number, string>> = {
 
 function malformed(why: string): OpError {
   return new OpError("corruption", `malformed chunk: ${why}`);
-}
-
-interface QueryExports extends HistogramExports {
-  showAggregates(
-    shown: number,
-    spacingMs: number,
-    firstEndMs: number,
-    endStepMs: number,
-    rangeMs: number,
-    steps: number,
-  ): void;
-  columnCount(): number;
-  columnTimes(): number;
-  columnValues(): number;
-  setColumnCount(count: number): void;
-  reserveColumns(count: number): void;
-  inputArea(size: number): number;
-  tableArea(chunkCount: number): number;
-  outputArea(steps: number): number;
-  allocArea(size: number): number;
-  releaseArea(at: number, size: number): void;
-  decodeSeries(inputAt: number, inputLength: number, chunkCount: number, keepStale: number): number;
-  runWindow(
-    fn: number,
-    steps: number,
-    firstEndMs: number,
-    endStepMs: number,
-    rangeMs: number,
-    evalStartMs: number,
-    evalStepMs: number,
-  ): number;
 }

@@ -69,7 +69,7 @@ export class ReplicaReader implements SeriesReader {
     const group = this.#groups[series]!;
     if (group.length === 1) return this.#reader.load(kernel, group[0]!, range);
     const nearMs = this.#nearMs;
-    const wide = withDedupMargin(range, nearMs);
+    const wide = withDedupMargin({ ...range, runs: undefined }, nearMs);
     const trim = this.#floatTrimmer(kernel, group, wide);
     const loaded = this.#columnsOf(kernel, group, trim ? { ...wide, lookbackMs: undefined } : wide);
     const hasHistograms = loaded.some(({ histograms }) => histograms !== undefined);

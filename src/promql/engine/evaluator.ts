@@ -1,5 +1,5 @@
 import { must } from "../../base/assert.ts";
-import type { QueryKernel, Windows } from "../../kernel/host/query-kernel.ts";
+import type { QueryKernel, WindowFunction, Windows } from "../../kernel/host/query-kernel.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { dedupMarginMs, withDedupMargin } from "../dedup/margin.ts";
@@ -247,14 +247,15 @@ export class Evaluator implements EvalContext {
     };
     const minTimeMs = ends.firstEndMs - rangeMs + 1;
     const view = selectorView(selectorUse(false), rangeMs);
+    const fn: WindowFunction = wantTimes ? "instant_time" : "instant";
     const range = {
       minTimeMs,
       maxTimeMs: ends.lastEndMs,
       keepStale: true,
       lookbackMs: rangeMs,
+      runs: reader.resolutionMs === 0 ? { fn, windows } : undefined,
       ...view,
     };
-    const fn = wantTimes ? "instant_time" : "instant";
     kernel.prepare(grid.count);
     for (let i = 0; i < reader.seriesCount; i++) {
       this.budget.checkStop();

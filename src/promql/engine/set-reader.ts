@@ -1,4 +1,4 @@
-import type { QueryKernel, WindowView } from "../../kernel/host/query-kernel.ts";
+import type { QueryKernel, WindowRun, WindowView } from "../../kernel/host/query-kernel.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { refuseUnknownEncodings } from "../../storage/opaque-chunks.ts";
@@ -21,6 +21,8 @@ export interface LoadRange extends WindowView {
   readonly keepsRecords?: boolean;
   /** The series' downsampled chunks end by this time, and only what follows is loaded. */
   readonly rawAfterMs?: number;
+  /** What will run over the series next, unless the reader has downsampled data. */
+  readonly runs?: WindowRun | undefined;
 }
 
 /** The series that a selector has found. */

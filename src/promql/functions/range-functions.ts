@@ -3,6 +3,7 @@ import {
   isWindowFunction,
   type ShownAggregate,
   type WindowFunction,
+  type WindowRun,
   type Windows,
 } from "../../kernel/host/query-kernel.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
@@ -62,7 +63,8 @@ export function evaluateRangeFunction(
   const use = windowUse(call.name);
   const isDownsampled =
     input.kind === "matrix-selector" && evaluator.readerOf(input.selector).resolutionMs > 0;
-  const run = runnerFor(evaluator, call, input, grid, isDownsampled ? use.run : undefined);
+  const windows = windowsOf(input, grid);
+  const run = runnerFor(evaluator, call, windows, grid, isDownsampled ? use.run : undefined);
   const info = functionInfo(call.name);
   const keepsName = info.name === "keeps";
   const delayed = evaluator.plan.options.delayedNameRemoval;
@@ -72,7 +74,6 @@ export function evaluateRangeFunction(
   const informOfGauge = isCounterFunction ? gaugeNotice(evaluator, input) : undefined;
   const isWeighted = isDownsampled && call.name === "avg_over_time";
   const { kernel } = evaluator;
-  const windows = windowsOf(input, grid);
   if (input.kind === "matrix-selector" && modifier !== undefined) {
     overExtendedRange(evaluator, call, input, grid, (full, row) => {
       const labels = delayed ? full : evaluator.labels.dropMetadata(full);
@@ -119,7 +120,8 @@ export function evaluateRangeFunction(
     (!isCounterFunction || hasCounterSuffix(input.selector.metric));
   // Not if labels decide about an error or an annotation.
   const maySkip = guard === undefined && (!isCounterFunction || dropsMetadata);
-  const options = { isCounter, windowUse: use, dropsMetadata, compute };
+  const runs = isWindowFunction(call.name) ? { fn: call.name, windows } : undefined;
+  const options = { isCounter, windowUse: use, dropsMetadata, compute, runs };
   overColumns(evaluator, input, grid, emitResult, options);
 }
 
@@ -200,7 +202,10 @@ export function averageGroups(evaluator: EvalContext, call: Call, grid: Grid): G
     group.counts.set(kernel.values);
     groups.push(group);
   };
-  overColumns(evaluator, input, grid, gather, { windowUse: windowUse(call.name) });
+  overColumns(evaluator, input, grid, gather, {
+    windowUse: windowUse(call.name),
+    runs: { fn: "sum_over_time", windows },
+  });
   return groups;
 }
 
@@ -208,12 +213,11 @@ export function averageGroups(evaluator: EvalContext, call: Call, grid: Grid): G
 function runnerFor(
   evaluator: EvalContext,
   call: Call,
-  input: Expr,
+  windows: Windows,
   grid: Grid,
   inPlace: WindowFunction | undefined,
 ): () => number {
   const { kernel } = evaluator;
-  const windows = windowsOf(input, grid);
   const scalars = call.args
     .filter((arg) => valueType(arg) === "scalar")
     .map((arg) => evaluator.scalar(arg, grid));
@@ -267,6 +271,7 @@ type Compute = (reload: (shown: ShownAggregate) => void) => boolean;
 interface LoadOptions {
   /** Runs before the labels are made. */
   readonly compute?: Compute;
+  readonly runs?: WindowRun | undefined;
   readonly isCounter?: boolean;
   readonly windowUse?: WindowUse;
   /** Series without histograms may come without their metric name and the like. */
@@ -300,7 +305,8 @@ export function overColumns(
   }
   const { kernel } = evaluator;
   const reader = evaluator.readerOf(input.selector);
-  const range = loadRange(input, grid, options);
+  const runs = reader.resolutionMs === 0 ? options.runs : undefined;
+  const range = { ...loadRange(input, grid, options), runs };
   kernel.prepare(grid.count);
   let i = 0;
   const reload = (shown: ShownAggregate): number => reader.load(kernel, i, { ...range, shown });
@@ -347,7 +353,7 @@ function absentOverTime(
       const { presence } = kernel;
       for (let s = 0; s < present.length; s++) if (presence[s] === 1) present[s] = 0;
     },
-    { windowUse: windowUse("absent_over_time") },
+    { windowUse: windowUse("absent_over_time"), runs: { fn: "present_over_time", windows } },
   );
   if (countPresent(present) === 0) return;
   emit({

@@ -45,24 +45,32 @@ const CACHE_LINE: u64 = 64;
  * `keepStale` 0 drops staleness markers. Gives the number of samples, or an error code.
  */
 export function decodeSeries(input: usize, inputLength: u32, chunkCount: u32, keepStale: u32): i32 {
-  return decode(input, inputLength, chunkCount, keepStale, 0);
+  return decodeEntries(input, inputLength, tableBase(), tableEnd(chunkCount), keepStale);
+}
+
+/** As `decodeSeries`, for the table's entries from the address `first` up to `end`. */
+export function decodeEntries(input: usize, inputLength: u32, first: usize, end: usize, keepStale: u32): i32 {
+  return decode(input, inputLength, first, end, keepStale, 0);
+}
+
+export function tableEnd(chunkCount: u32): usize {
+  return tableBase() + <usize>chunkCount * TABLE_ENTRY_BYTES;
 }
 
 /** As `decodeSeries`, with histograms as fingerprints and packed chunks' summaries checked. The buffer `conflicts` gets the times at which chunks differ. */
 export function compareSeries(input: usize, inputLength: u32, chunkCount: u32, conflicts: usize): i32 {
   setBufferLength(conflicts, 0);
-  return decode(input, inputLength, chunkCount, 1, conflicts);
+  return decode(input, inputLength, tableBase(), tableEnd(chunkCount), 1, conflicts);
 }
 
-function decode(input: usize, inputLength: u32, chunkCount: u32, keepStale: u32, conflicts: usize): i32 {
+function decode(input: usize, inputLength: u32, first: usize, end: usize, keepStale: u32, conflicts: usize): i32 {
   emptyColumns();
   resetAggregates();
   forgetRawWindows();
-  touchChunks(input, inputLength, chunkCount);
+  touchChunks(input, inputLength, first, end);
   let windowsEnd: f64 = -Infinity;
   let resolution: f64 = 0;
-  const end = tableBase() + <usize>chunkCount * TABLE_ENTRY_BYTES;
-  let next = tableBase();
+  let next = first;
   // The raw chunks before this entry have been decoded.
   let ahead = next;
   while (next < end) {
@@ -107,7 +115,7 @@ function decode(input: usize, inputLength: u32, chunkCount: u32, keepStale: u32,
       windowsEnd = max<f64>(windowsEnd, maxTime);
     }
     if (minTime <= windowsEnd && tailOverlaps(before)) {
-      if (encoding == ENCODING_WINDOWS) before = dropThinnerWindows(before, input, tableBase(), entry);
+      if (encoding == ENCODING_WINDOWS) before = dropThinnerWindows(before, input, first, entry);
       dropCoveredWindows(before, resolution);
     }
     // The zero of a window is an aggregate of real samples.
@@ -132,10 +140,9 @@ let touched: u32 = 0;
  * Chunks of a series lie apart, one in each file that was written. Touched one after the other, before any is decoded, their cache misses
  * overlap.
  */
-function touchChunks(input: usize, inputLength: u32, chunkCount: u32): void {
+function touchChunks(input: usize, inputLength: u32, first: usize, entriesEnd: usize): void {
   let sum: u32 = 0;
-  let entry = tableBase();
-  for (let i: u32 = 0; i < chunkCount; i++, entry += TABLE_ENTRY_BYTES) {
+  for (let entry = first; entry < entriesEnd; entry += TABLE_ENTRY_BYTES) {
     const offset = load<u32>(entry);
     const end = min<u64>(inputLength, <u64>offset + load<u32>(entry, TABLE_LENGTH));
     for (let at = <u64>offset; at < end; at += CACHE_LINE) sum += load<u8>(input + <usize>at);

@@ -8,7 +8,7 @@ import {
   outputValues,
   scratchArea,
 } from "../chunk/columns";
-import { endStep, firstEnd, putStep, range, steps, timeAt } from "./window-state";
+import { endStep, finite, firstEnd, putStep, range, steps, timeAt } from "./window-state";
 
 /** min_over_time and max_over_time. NaN counts only if alone; of equal values (0 and -0) the first. */
 export function extremes(isMax: bool): u32 {
@@ -17,6 +17,28 @@ export function extremes(isMax: bool): u32 {
   return isWhole && perWindow + <f64>steps < <f64>columnCount()
     ? extremesOfGroups(isMax, <u32>perWindow)
     : extremesOfSamples(isMax);
+}
+
+/** The same of the values [from, to). */
+export function extremeOf(values: usize, from: u32, to: u32, isMax: bool): f64 {
+  const start = values + (<usize>from << 3);
+  const end = values + (<usize>to << 3);
+  // Negated values make a minimum a maximum.
+  const sign = f64x2.splat(isMax ? 0.0 : -0.0);
+  let even = f64x2.splat(-Infinity);
+  let odd = even;
+  let at = start;
+  for (; at + 32 <= end; at += 32) {
+    even = f64x2.pmax(even, v128.xor(v128.load(at), sign));
+    odd = f64x2.pmax(odd, v128.xor(v128.load(at, 16), sign));
+  }
+  for (; at < end; at += 8) even = f64x2.pmax(even, v128.xor(v128.load64_splat(at), sign));
+  even = f64x2.pmax(even, odd);
+  const best = f64x2.extract_lane(v128.xor(f64x2.pmax(even, v128.shuffle<f64>(even, even, 1, 0)), sign), 0);
+  if (best != 0 && finite(best)) return best;
+  // The lanes do not tell which zero came first, or whether there was only NaN.
+  for (at = start; at < end; at += 8) if (load<f64>(at) == best) return load<f64>(at);
+  return NaN;
 }
 
 /** By a deque of candidates whose values are monotonic. */

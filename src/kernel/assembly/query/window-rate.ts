@@ -12,8 +12,7 @@ export function extrapolated(isCounter: bool, isRate: bool): u32 {
   const out = outputValues();
   const presence = outputPresence();
   const count = columnCount();
-  const rangeSeconds = range / 1000;
-  const rangeFactor = isRate ? rangeSeconds : 1;
+  const rangeFactor = isRate ? range / 1000 : 1;
   // Indexes of samples below their predecessor, in order; those not above `low` have left the window.
   const resets = isCounter ? scratchArea(<usize>count * 4) : 0;
   let resetsFrom: u32 = 0;
@@ -44,24 +43,9 @@ export function extrapolated(isCounter: bool, isRate: bool): u32 {
     }
     const firstTime = timeAt(times, low);
     const lastTime = timeAt(times, high - 1);
-    const toStart = firstTime - begin;
-    const toEnd = end - lastTime;
-    const sampled = lastTime - firstTime;
     const intervals = <f64>(<i32>(high - low - 1));
-    // The ordinary case is cheap: samples reach clearly to both bounds, and the counter's zero is clearly
-    // further away than the start. Whatever is near one of these limits is calculated exactly as Prometheus does.
-    let factor: f64;
-    if (
-      (toStart > toEnd ? toStart : toEnd) * intervals < sampled * 1.09 &&
-      (!isCounter || !(result > 0 && first >= 0) || sampled * first > toStart * result * 1.000001)
-    ) {
-      factor = (sampled + toStart + toEnd) / sampled;
-    } else {
-      factor = extrapolationFactor(toStart, toEnd, sampled, intervals, isCounter ? first : -1, result);
-    }
-    // A division of its own, as in Prometheus: unit tests of rules compare the last bit.
-    if (isRate) factor /= rangeSeconds;
-    present += putStep(out, presence, s, result * factor);
+    const value = extrapolate(result, first, firstTime - begin, end - lastTime, lastTime - firstTime, intervals, isCounter, rangeFactor);
+    present += putStep(out, presence, s, value);
 
     // Scrapes are regular, so the next windows mostly lie as many samples apart as the last two.
     const stride = high - highBefore;
@@ -76,6 +60,35 @@ export function extrapolated(isCounter: bool, isRate: bool): u32 {
     high += done * stride;
   }
   return present;
+}
+
+/** Extends `result`, the growth from a window's first sample to its last, to the window's bounds. Times in milliseconds. */
+// @ts-ignore: decorator
+@inline
+export function extrapolate(
+  result: f64,
+  first: f64,
+  toStart: f64,
+  toEnd: f64,
+  sampled: f64,
+  intervals: f64,
+  isCounter: bool,
+  perSeconds: f64,
+): f64 {
+  // The ordinary case is cheap: samples reach clearly to both bounds, and the counter's zero is clearly
+  // further away than the start. Whatever is near one of these limits is calculated exactly as Prometheus does.
+  let factor: f64;
+  if (
+    toStart * intervals < sampled * 1.09 &&
+    toEnd * intervals < sampled * 1.09 &&
+    (sampled * first > toStart * result * 1.000001 || !isCounter || !(result > 0 && first >= 0))
+  ) {
+    factor = (sampled + toStart + toEnd) / sampled;
+  } else {
+    factor = extrapolationFactor(toStart, toEnd, sampled, intervals, isCounter ? first : -1, result);
+  }
+  // A division of its own, as in Prometheus: unit tests of rules compare the last bit.
+  return result * (factor / perSeconds);
 }
 
 /**
@@ -126,7 +139,7 @@ function regularSteps(from: u32, stepsMax: u32, low: u32, size: u32, stride: u32
 }
 
 /** Writes the indexes of the samples after `first` that are below their predecessor, and returns their number. */
-function findResets(values: usize, first: u32, count: u32, resets: usize): u32 {
+export function findResets(values: usize, first: u32, count: u32, resets: usize): u32 {
   let found: u32 = 0;
   for (let from = first + 1; from < count; from += 8) {
     if (from + 8 <= count) {

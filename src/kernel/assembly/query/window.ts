@@ -92,11 +92,15 @@ export function runWindow(
   if (fn == FN_MIN || fn == FN_MAX) return extremes(fn == FN_MAX);
   if (fn == FN_CHANGES || fn == FN_RESETS) return transitions(fn == FN_RESETS);
   if (fn == FN_QUANTILE) return quantiles();
-  if (endStep > 0 && range / endStep > DIRECT_OVERLAP_MAX) {
+  if (isSliding()) {
     if (fn == FN_SUM || fn == FN_AVG) return slidingSums(fn == FN_AVG);
     if (fn == FN_STDDEV || fn == FN_STDVAR) return slidingVariances(fn == FN_STDDEV);
   }
   return direct(fn);
+}
+
+export function isSliding(): bool {
+  return endStep > 0 && range / endStep > DIRECT_OVERLAP_MAX;
 }
 
 function instant(fn: u32): u32 {
@@ -181,7 +185,8 @@ function direct(fn: u32): u32 {
   return present;
 }
 
-function evaluate(fn: u32, times: usize, values: usize, low: u32, high: u32, step: u32): f64 {
+/** Functions that need no times. */
+export function ofValues(fn: u32, values: usize, low: u32, high: u32): f64 {
   switch (fn) {
     case FN_SUM:
       return sum(values, low, high);
@@ -199,10 +204,23 @@ function evaluate(fn: u32, times: usize, values: usize, low: u32, high: u32, ste
       return sqrt(varianceOf(values, low, high));
     case FN_STDVAR:
       return varianceOf(values, low, high);
+    case FN_MAD:
+      return medianDeviation(values, low, high);
+    default:
+      return NaN;
+  }
+}
+
+function evaluate(fn: u32, times: usize, values: usize, low: u32, high: u32, step: u32): f64 {
+  switch (fn) {
     case FN_IRATE:
-      return instantRate(times, values, high, true);
     case FN_IDELTA:
-      return instantRate(times, values, high, false);
+      return instantRate(
+        timeAt(values, high - 2),
+        timeAt(values, high - 1),
+        timeAt(times, high - 1) - timeAt(times, high - 2),
+        fn == FN_IRATE,
+      );
     case FN_DERIV:
       return regression(times, values, low, high, timeAt(times, low), 0, false);
     case FN_PREDICT_LINEAR:
@@ -222,19 +240,15 @@ function evaluate(fn: u32, times: usize, values: usize, low: u32, high: u32, ste
     case FN_TIME_OF_MIN:
     case FN_TIME_OF_MAX:
       return timeOfExtreme(times, values, low, high, fn == FN_TIME_OF_MAX);
-    case FN_MAD:
-      return medianDeviation(values, low, high);
     default:
-      return NaN;
+      return ofValues(fn, values, low, high);
   }
 }
 
-function instantRate(times: usize, values: usize, high: u32, isRate: bool): f64 {
-  const last = timeAt(values, high - 1);
-  const before = timeAt(values, high - 2);
+export function instantRate(before: f64, last: f64, apartMs: f64, isRate: bool): f64 {
   let result = last;
   if (!isRate || !(last < before)) result = last - before;
-  if (isRate) result /= (timeAt(times, high - 1) - timeAt(times, high - 2)) / 1000;
+  if (isRate) result /= apartMs / 1000;
   return result;
 }
 
