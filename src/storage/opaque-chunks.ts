@@ -55,9 +55,8 @@ function opaqueAggregate(bytes: Uint8Array): number | undefined {
   return undefined;
 }
 
-/** Names the chunk's series, time range and encoding, for an error message. */
-export function describeOpaqueChunk(set: EncodedSeriesSet, chunk: number): string {
-  const series = set.chunkOffsets.findIndex((offset) => offset > chunk) - 1;
+/** The series' labels, for an error message. */
+export function formatSeries(set: EncodedSeriesSet, series: number): string {
   const text = (at: number): string => {
     const symbol = set.labels[at] as number;
     return decodeText(set.symbolBytes, set.symbolOffsets[symbol], set.symbolOffsets[symbol + 1]);
@@ -67,9 +66,16 @@ export function describeOpaqueChunk(set: EncodedSeriesSet, chunk: number): strin
   for (let i = set.labelOffsets[series] as number; i < end; i++) {
     labels.push({ name: text(2 * i), value: text(2 * i + 1) });
   }
+  return formatLabels(labels);
+}
+
+/** Names the chunk's series, time range and encoding, for an error message. */
+export function describeOpaqueChunk(set: EncodedSeriesSet, chunk: number): string {
+  const series = set.chunkOffsets.findIndex((offset) => offset > chunk) - 1;
   const encoding = opaqueEncoding(set, chunk) ?? (set.chunkEncodings[chunk] as number);
   // A query may have asked for none of the labels.
-  const subject = labels.length === 0 ? "a selected series" : `series ${formatLabels(labels)}`;
+  const hasLabels = set.labelOffsets[series] !== set.labelOffsets[series + 1];
+  const subject = hasLabels ? `series ${formatSeries(set, series)}` : "a selected series";
   const range = `${timeText(set.chunkMinTimesMs[chunk] as number)} to ${timeText(set.chunkMaxTimesMs[chunk] as number)}`;
   return `${subject} has a chunk from ${range} with unsupported encoding ${encoding} (${ENCODING_NAMES[encoding] ?? "unknown"})`;
 }

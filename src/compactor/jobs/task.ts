@@ -3,25 +3,27 @@
  * comes out is plain data.
  */
 
+import { assert } from "../../base/assert.ts";
 import { CorruptionError, errorMessage, OpError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import { withoutOwnLabels } from "../../blocks/own-labels.ts";
-import { opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import type { Block } from "../../tsdb/block/block.ts";
 import { verifyWrittenBlock } from "../../tsdb/block/block-digest.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { type LocalBlock, openLocalBlock } from "../../tsdb/block/local-block.ts";
-import { ChunkMerger } from "../../tsdb/block/merge-chunks.ts";
+import { isLossless, windowMsOf } from "../../tsdb/block/lossless.ts";
 import { samplesWithoutNaN } from "../../tsdb/block/sample-counts.ts";
 import type { SeriesSource } from "../../tsdb/block/series-source.ts";
 import { downsample } from "../../tsdb/downsample/downsample.ts";
 import { containsCopy } from "../merge/contains-copy.ts";
 import { expectedDigests, UnsupportedChunksError } from "../merge/expected-digests.ts";
 import { type MergeOutput, mergeBlocks } from "../merge/merge-blocks.ts";
+import { mergeSource } from "../merge/merge-source.ts";
 import { SeriesEdits } from "../merge/series-edits.ts";
 import type { BlockEdits, BlockRange } from "../plan/edits.ts";
 import { type VerifyTask, verifyUpload } from "../upload/verify-upload.ts";
 import { StructureCheck } from "./verify-block.ts";
+import { verifyCopies } from "./verify-copy.ts";
 
 export interface Task {
   readonly range: BlockRange;
@@ -83,37 +85,94 @@ export async function runTask(files: FileSystem, task: Task | VerifyTask): Promi
   }
 }
 
-async function run(
-  files: FileSystem,
-  { range, inputs, outputs, edits, downsampleToMs }: Task,
-): Promise<BlockMeta[]> {
+async function run(files: FileSystem, task: Task): Promise<BlockMeta[]> {
   const open: LocalBlock[] = [];
   try {
-    for (const { directory } of inputs) open.push(await openLocalBlock(files, directory));
-    const blocks = open.map(({ block }) => block);
-    const seriesEdits = editsFor(blocks[0] as Block, edits, range);
-    const digests = await expectedDigests(blocks, {
-      shardCount: outputs.length,
-      edits: seriesEdits,
-      downsamples: downsampleToMs > 0,
-    });
-    const sources = blocks.map((block): SeriesSource => {
-      if (downsampleToMs === 0) return mergeSource(block);
-      const fromMs = block.meta.thanos?.resolutionMs ?? 0;
-      return downsample(block, { fromMs, toMs: downsampleToMs, minTimeMs: range.minTimeMs });
-    });
-    const metas = await mergeBlocks(files, sources, outputs, seriesEdits);
-    for (const [i, digest] of digests.entries()) {
-      const { directory } = outputs[i] as MergeOutput;
-      await verifyWrittenBlock(files, directory, digest, {
-        check: new StructureCheck(metas[i] as BlockMeta, directory),
-        ...(downsampleToMs > 0 && { samplesOf: samplesWithoutNaN }),
-      });
+    const blocks: Block[] = [];
+    for (const { directory, without = [] } of task.inputs) {
+      const local = await openLocalBlock(files, directory);
+      open.push(local);
+      blocks.push(
+        local.block.without(without.map((one) => ({ ...one, maxTimeMs: one.maxTimeMs - 1 }))),
+      );
     }
-    return metas;
+    checkKinds(task, blocks);
+    const edits = editsFor(blocks[0] as Block, task.edits, task.range);
+    return await (task.lossless === true ? copy : merge)(files, task, blocks, edits);
   } finally {
     for (const local of open) await local.close();
   }
+}
+
+/** Packed chunks must never get into a raw block, nor aggregates into a block that passes for exact. */
+function checkKinds(
+  { lossless = false, downsampleToMs, outputs }: Task,
+  blocks: readonly Block[],
+): void {
+  assert(
+    outputs.every(({ description }) => isLossless(description) === lossless),
+    "the outputs of a lossless task, and no others, are described as lossless",
+  );
+  for (const block of blocks) {
+    if (lossless) assert(windowMsOf(block.meta) === 0, "a lossless copy is made from samples");
+    else assert(downsampleToMs > 0 || !isLossless(block.meta), "a lossless copy stays one");
+  }
+}
+
+async function merge(
+  files: FileSystem,
+  { range, inputs, outputs, downsampleToMs }: Task,
+  blocks: readonly Block[],
+  edits: SeriesEdits,
+): Promise<BlockMeta[]> {
+  const downsamples = downsampleToMs > 0;
+  const digests = await expectedDigests(blocks, { shardCount: outputs.length, edits, downsamples });
+  const sources = blocks.map((block): SeriesSource => {
+    if (!downsamples) return mergeSource(block);
+    return downsample(block, {
+      fromMs: windowMsOf(block.meta),
+      toMs: downsampleToMs,
+      minTimeMs: range.minTimeMs,
+      isByDay: isLossless(block.meta),
+    });
+  });
+  const metas = await mergeBlocks(files, sources, outputs, edits, inputs.some(isCut));
+  for (const [i, digest] of digests.entries()) {
+    const { directory } = outputs[i] as MergeOutput;
+    await verifyWrittenBlock(files, directory, digest, {
+      check: new StructureCheck(metas[i] as BlockMeta, directory),
+      ...(downsamples && { samplesOf: samplesWithoutNaN }),
+    });
+  }
+  return metas;
+}
+
+async function copy(
+  files: FileSystem,
+  { inputs, outputs }: Task,
+  blocks: readonly Block[],
+  edits: SeriesEdits,
+): Promise<BlockMeta[]> {
+  try {
+    const metas = await mergeBlocks(
+      files,
+      blocks.map(mergeSource),
+      outputs,
+      edits,
+      inputs.some(isCut),
+    );
+    const directories = outputs.map(({ directory }) => directory);
+    await verifyCopies(files, directories, blocks, edits);
+    return metas;
+  } catch (error) {
+    // That pass throws an error that lists every block in the way.
+    if (errorCode(error) === "unsupported-chunk-encoding") await expectedDigests(blocks, { edits });
+    throw error;
+  }
+}
+
+function isCut({ without = [] }: TaskInput): boolean {
+  return without.length > 0;
 }
 
 /** All blocks of a job have the same external labels. */
@@ -146,26 +205,6 @@ async function containedCopies(
   } finally {
     await made.close();
   }
-}
-
-/**
- * As the block's own batches, except that an opaque chunk cut by a tombstone is no error: `expectedDigests` has established that
- * the job deletes the rest of it.
- */
-function mergeSource(block: Block): SeriesSource {
-  return {
-    symbols: () => block.symbols(),
-    async *batches() {
-      let merger: ChunkMerger | undefined;
-      for await (const { set, clipped: tombstoned } of block.scan()) {
-        const clipped = tombstoned.map((flags, chunk) =>
-          Number(flags !== 0 && opaqueEncoding(set, chunk) === undefined),
-        );
-        if (clipped.includes(1)) merger ??= new ChunkMerger();
-        yield merger?.merge(set, { clipped }) ?? set;
-      }
-    },
-  };
 }
 
 async function failureOf(

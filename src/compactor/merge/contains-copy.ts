@@ -1,14 +1,18 @@
 import { CHUNK_ENCODING, isHistogramEncoding } from "../../storage/encoded-series.ts";
 import { opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import type { Block } from "../../tsdb/block/block.ts";
+import { isLossless } from "../../tsdb/block/lossless.ts";
 import {
   decodeWholeChunk,
   representedSamples,
   windowCounts,
 } from "../../tsdb/block/sample-counts.ts";
+import { joinedRanges } from "../../tsdb/block/tombstones.ts";
+import { SampleComparer } from "./compare-samples.ts";
 import { eachSeries } from "./merge-series.ts";
 import type { SeriesCursor } from "./series-cursor.ts";
 import type { SeriesEdits } from "./series-edits.ts";
+import { type ChunkPart, eachStoredSeries, StoredSeries } from "./stored-series.ts";
 
 /** The samples of one series, in the finest units that its chunks show. */
 interface Contents {
@@ -26,6 +30,9 @@ export async function containsCopy(
   older: Block,
   edits: SeriesEdits,
 ): Promise<boolean> {
+  if (isLossless(older.meta)) {
+    return isLossless(block.meta) && (await containsSamples(block, older, edits));
+  }
   const resolutionMs = older.meta.thanos?.resolutionMs ?? 1;
   let isContained = true;
   await eachSeries([older, block], ([first, second]) => {
@@ -51,6 +58,21 @@ export async function containsCopy(
           ),
       );
     return undefined;
+  });
+  return isContained;
+}
+
+async function containsSamples(block: Block, older: Block, edits: SeriesEdits): Promise<boolean> {
+  const [olderSeries, newSeries] = [new StoredSeries(older), new StoredSeries(block)];
+  const comparer = new SampleComparer();
+  let isContained = true;
+  await eachStoredSeries([olderSeries, newSeries], (members) => {
+    const [found, wanted]: [ChunkPart[], ChunkPart[]] = [[], []];
+    for (const member of members) {
+      if (member.rank === 0) olderSeries.take(member, joinedRanges(edits.cutsOf(member)), wanted);
+      else newSeries.take(member, [], found);
+    }
+    isContained &&= comparer.contains(found, wanted);
   });
   return isContained;
 }

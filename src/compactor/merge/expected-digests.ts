@@ -1,32 +1,26 @@
-/**
- * What the outputs of a job must contain, computed from its sources in a pass of its own. To catch bugs in the merge it shares none
- * of its chunk deduplication, cutting, symbol mapping or downsampling. It does share `eachSeries`, so it checks that grouping too,
- * and the rule for which downsampled windows a deletion removes.
- */
-import { Buffer } from "node:buffer";
+/** What the outputs of a job must contain, computed from its sources in a pass of its own. */
 import { OpError } from "../../base/errors.ts";
-import {
-  type EncodedSeriesSet,
-  isFloatEncoding,
-  isSampleEncoding,
-} from "../../storage/encoded-series.ts";
-import { chunkBytes, describeOpaqueChunk, opaqueEncoding } from "../../storage/opaque-chunks.ts";
+import { isFloatEncoding, isSampleEncoding } from "../../storage/encoded-series.ts";
+import { describeOpaqueChunk, opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import { shardOfSeries } from "../../storage/series-shard.ts";
 import type { Block } from "../../tsdb/block/block.ts";
-import { BlockDigest, seriesIdOf } from "../../tsdb/block/block-digest.ts";
+import { BlockDigest } from "../../tsdb/block/block-digest.ts";
 import {
   decodeWholeChunk,
   representedSamples,
   samplesWithoutNaN,
   windowCounts,
 } from "../../tsdb/block/sample-counts.ts";
-import type { SeriesSource } from "../../tsdb/block/series-source.ts";
-import { joinedRanges, remainingRanges, type TimeRange } from "../../tsdb/block/tombstones.ts";
-import { readAggregates } from "../../tsdb/downsample/aggregate-chunk.ts";
-import { removedWindows } from "../../tsdb/downsample/window-extents.ts";
-import { eachSeries } from "./merge-series.ts";
+import { joinedRanges } from "../../tsdb/block/tombstones.ts";
 import type { SeriesCursor } from "./series-cursor.ts";
 import type { SeriesEdits } from "./series-edits.ts";
+import {
+  type ChunkPart,
+  eachStoredSeries,
+  isCopy,
+  overlappingParts,
+  StoredSeries,
+} from "./stored-series.ts";
 
 export interface ExpectedOutputs {
   readonly shardCount?: number;
@@ -53,93 +47,16 @@ export async function expectedDigests(
   const digests = Array.from({ length: shardCount }, () => new BlockDigest());
   const sources = blocks.map((block) => new StoredSeries(block));
   const counter = new SampleCounter(downsamples);
-  await eachSeries(sources, (members) => {
+  await eachStoredSeries(sources, (members, id) => {
     const first = members[0] as SeriesCursor;
-    const id = seriesIdOf(first.set, first.series).slice();
     const cuts = joinedRanges(edits?.cutsOf(first) ?? []);
     const parts: ChunkPart[] = [];
-    for (const member of members) {
-      const other = member === first ? id : seriesIdOf(member.set, member.series);
-      if (other.some((word, i) => word !== id[i])) throw groupingError("joined different series");
-      (sources[member.rank] as StoredSeries).take(member, cuts, parts);
-    }
+    for (const member of members) (sources[member.rank] as StoredSeries).take(member, cuts, parts);
     const shard = shardCount === 1 ? 0 : shardOfSeries(first.set, first.series, shardCount);
     (digests[shard] as BlockDigest).addId(id, counter.count(parts));
-    return undefined;
   });
-  if (!sources.every(({ isDone }) => isDone)) throw groupingError("skipped series");
   counter.throwIfUnsupported();
   return digests;
-}
-
-function groupingError(what: string): OpError {
-  return new OpError("block-verification", `the merge ${what}, so its sources are kept`);
-}
-
-/** A time range of a chunk that no deletion or tombstone covers. */
-interface ChunkPart extends TimeRange {
-  readonly block: Block;
-  readonly set: EncodedSeriesSet;
-  readonly chunk: number;
-  readonly cutBy: "tombstone" | "deletion request" | undefined;
-}
-
-/** A block's series with their chunks as stored. */
-class StoredSeries implements SeriesSource {
-  readonly #block: Block;
-  #tombstoned: Uint8Array = new Uint8Array(0);
-  #untaken = 0;
-  #isRead = false;
-
-  constructor(block: Block) {
-    this.#block = block;
-  }
-
-  get isDone(): boolean {
-    return this.#isRead && this.#untaken === 0;
-  }
-
-  symbols(): AsyncIterable<readonly Uint8Array[]> {
-    return this.#block.symbols();
-  }
-
-  async *batches(): AsyncGenerator<EncodedSeriesSet> {
-    for await (const { set, clipped } of this.#block.scan()) {
-      this.#tombstoned = clipped;
-      this.#untaken += set.seriesCount;
-      yield set;
-    }
-    this.#isRead = true;
-  }
-
-  /** Appends what `cuts` leave of a series of the current batch. */
-  take({ set, series }: SeriesCursor, cuts: readonly TimeRange[], parts: ChunkPart[]): void {
-    this.#untaken--;
-    const end = set.chunkOffsets[series + 1] as number;
-    for (let chunk = set.chunkOffsets[series] as number; chunk < end; chunk++) {
-      const whole = {
-        minTimeMs: set.chunkMinTimesMs[chunk] as number,
-        maxTimeMs: set.chunkMaxTimesMs[chunk] as number,
-      };
-      for (const { minTimeMs, maxTimeMs } of remainingRanges(
-        whole,
-        this.#cutsIn(set, chunk, cuts),
-      )) {
-        let cutBy: ChunkPart["cutBy"];
-        if (minTimeMs > whole.minTimeMs || maxTimeMs < whole.maxTimeMs) cutBy = "deletion request";
-        if (this.#tombstoned[chunk] !== 0) cutBy = "tombstone";
-        parts.push({ minTimeMs, maxTimeMs, block: this.#block, set, chunk, cutBy });
-      }
-    }
-  }
-
-  #cutsIn(set: EncodedSeriesSet, chunk: number, cuts: readonly TimeRange[]): readonly TimeRange[] {
-    const resolutionMs = this.#block.meta.thanos?.resolutionMs ?? 0;
-    if (cuts.length === 0 || resolutionMs === 0) return cuts;
-    if (isSampleEncoding(set.chunkEncodings[chunk]) || opaqueEncoding(set, chunk) !== undefined)
-      return cuts;
-    return joinedRanges(removedWindows(readAggregates(chunkBytes(set, chunk)), resolutionMs, cuts));
-  }
 }
 
 /** Counts the distinct samples of a series, and notes the chunks for which that is impossible. */
@@ -153,16 +70,7 @@ class SampleCounter {
   }
 
   count(parts: ChunkPart[]): number {
-    parts.sort((left, right) => left.minTimeMs - right.minTimeMs);
-    let count = 0;
-    for (let from = 0, to = 0; from < parts.length; from = to) {
-      let endMs = (parts[from] as ChunkPart).maxTimeMs;
-      for (; to < parts.length && (parts[to] as ChunkPart).minTimeMs <= endMs; to++) {
-        endMs = Math.max(endMs, (parts[to] as ChunkPart).maxTimeMs);
-      }
-      count += this.#countOverlapping(parts.slice(from, to));
-    }
-    return count;
+    return overlappingParts(parts).reduce((sum, group) => sum + this.#countOverlapping(group), 0);
   }
 
   throwIfUnsupported(): void {
@@ -213,16 +121,6 @@ class SampleCounter {
     }
     return final + open.length;
   }
-}
-
-function isCopy(a: ChunkPart, b: ChunkPart): boolean {
-  return (
-    a.minTimeMs === b.minTimeMs &&
-    a.maxTimeMs === b.maxTimeMs &&
-    a.cutBy === b.cutBy &&
-    a.set.chunkEncodings[a.chunk] === b.set.chunkEncodings[b.chunk] &&
-    Buffer.compare(chunkBytes(a.set, a.chunk), chunkBytes(b.set, b.chunk)) === 0
-  );
 }
 
 function countWholeWindows(part: ChunkPart, resolutionMs: number): number {

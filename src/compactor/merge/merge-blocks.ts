@@ -10,10 +10,12 @@ import { CHUNK_ENCODING } from "../../storage/encoded-series.ts";
 import { shardOfSeries } from "../../storage/series-shard.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { type BlockDescription, BlockWriter } from "../../tsdb/block/block-writer.ts";
+import { isLossless } from "../../tsdb/block/lossless.ts";
 import { ChunkMerger } from "../../tsdb/block/merge-chunks.ts";
+import { ChunkPacker } from "../../tsdb/block/pack-chunks.ts";
 import type { SeriesSource } from "../../tsdb/block/series-source.ts";
 import { WindowCutter } from "../../tsdb/downsample/cut-windows.ts";
-import { areReplicas, type ChunkRef, mergedChunks } from "./merge-chunks.ts";
+import { areConsecutive, areReplicas, type ChunkRef, mergedChunks } from "./merge-chunks.ts";
 import { eachSeries } from "./merge-series.ts";
 import { mergeSymbols } from "./merge-symbols.ts";
 import { SeriesBatch } from "./series-batch.ts";
@@ -26,21 +28,27 @@ export interface MergeOutput {
   readonly description: BlockDescription;
 }
 
-/** The blocks are on disk when this resolves; if it rejects, nothing is left of them. Those without series are written too. */
+/**
+ * The blocks are on disk when this resolves; if it rejects, nothing is left of them. Those without series are written too. The floats
+ * of a block that is described as a lossless copy are packed. `hasUnusedSymbols`: the sources lack series whose symbols they list.
+ */
 export async function mergeBlocks(
   files: FileSystem,
   sources: readonly SeriesSource[],
   outputs: readonly MergeOutput[],
   edits: SeriesEdits,
+  hasUnusedSymbols = false,
 ): Promise<BlockMeta[]> {
   const shards: Shard[] = [];
   try {
     const merger = new ChunkMerger();
-    for (const output of outputs) {
-      const writer = await BlockWriter.create(files, output.directory);
-      shards.push(new Shard(writer, output.description, merger));
+    let packer: ChunkPacker | undefined;
+    for (const { directory, description } of outputs) {
+      const writer = await BlockWriter.create(files, directory);
+      const packs = isLossless(description) ? (packer ??= new ChunkPacker()) : undefined;
+      shards.push(new Shard(writer, description, merger, packs));
     }
-    await new Merge(sources, shards, edits).run();
+    await new Merge(sources, shards, edits).run(hasUnusedSymbols);
     const metas: BlockMeta[] = [];
     for (const shard of shards) metas.push(await shard.finish());
     return metas;
@@ -55,11 +63,18 @@ class Shard {
   readonly #writer: BlockWriter;
   readonly #description: BlockDescription;
   readonly #merger: ChunkMerger;
+  readonly #packer: ChunkPacker | undefined;
 
-  constructor(writer: BlockWriter, description: BlockDescription, merger: ChunkMerger) {
+  constructor(
+    writer: BlockWriter,
+    description: BlockDescription,
+    merger: ChunkMerger,
+    packer: ChunkPacker | undefined,
+  ) {
     this.#writer = writer;
     this.#description = description;
     this.#merger = merger;
+    this.#packer = packer;
   }
 
   get resolutionMs(): number {
@@ -73,7 +88,8 @@ class Shard {
   async flush(): Promise<void> {
     if (this.batch.isEmpty) return;
     const { set, clipped } = this.batch.take();
-    await this.#writer.add(this.#merger.merge(set, { clipped }));
+    const merged = this.#merger.merge(set, { clipped });
+    await this.#writer.add(this.#packer?.pack(merged) ?? merged);
   }
 
   async finish(): Promise<BlockMeta> {
@@ -99,19 +115,18 @@ class Merge {
     this.#cutter = new WindowCutter(shards[0]?.resolutionMs ?? 0);
   }
 
-  async run(): Promise<void> {
-    const isWhole = this.#shards.length === 1 && this.#edits.areNone;
+  async run(hasUnusedSymbols: boolean): Promise<void> {
+    const isWhole = this.#shards.length === 1 && this.#edits.areNone && !hasUnusedSymbols;
     if (isWhole) await this.#copySymbols();
     else await this.#findSymbols();
     await eachSeries(this.#sources, (members) => {
       const [first] = members as [SeriesCursor, ...SeriesCursor[]];
       const cuts = this.#edits.cutsOf(first);
       const shard = this.#shards[this.#shardOf(first)] as Shard;
-      if (cuts.length === 0 && areReplicas(members)) {
-        const { set, series } = first;
-        const from = set.chunkOffsets[series] as number;
-        shard.batch.addChunks(set, from, set.chunkOffsets[series + 1] as number);
-      } else if (!this.#addParts(shard.batch, members, cuts)) return undefined;
+      if (cuts.length === 0 && areConsecutive(members)) {
+        for (const member of members) addWhole(shard.batch, member);
+      } else if (cuts.length === 0 && areReplicas(members)) addWhole(shard.batch, first);
+      else if (!this.#addParts(shard.batch, members, cuts)) return undefined;
       shard.batch.endSeries(first);
       return shard.batch.isFull ? shard.flush() : undefined;
     });
@@ -125,9 +140,9 @@ class Merge {
   async #findSymbols(): Promise<void> {
     const use = new SymbolUse(this.#shards.length);
     for await (const texts of mergeSymbols(this.#sources)) use.add(texts);
-    await eachSeries(this.#sources, ([first]) => {
-      if (first === undefined || this.#edits.isGone(first)) return undefined;
-      use.note(this.#shardOf(first), first);
+    await eachSeries(this.#sources, (members) => {
+      const first = members[0] as SeriesCursor;
+      if (!this.#edits.isGone(members)) use.note(this.#shardOf(first), first);
       return undefined;
     });
     for (const [index, shard] of this.#shards.entries()) {
@@ -160,6 +175,10 @@ class Merge {
     }
     return added > 0;
   }
+}
+
+function addWhole(batch: SeriesBatch, { set, series }: SeriesCursor): void {
+  batch.addChunks(set, set.chunkOffsets[series] as number, set.chunkOffsets[series + 1] as number);
 }
 
 interface ChunkPart {

@@ -17,6 +17,19 @@ export function areReplicas(members: readonly SeriesCursor[]): boolean {
   return first === undefined || others.every((other) => hasSameChunks(first, other));
 }
 
+/** Each member's chunks begin after those of the members before it, as in blocks of consecutive times. */
+export function areConsecutive(members: readonly SeriesCursor[]): boolean {
+  let endMs = -Infinity;
+  for (const { set, series } of members) {
+    const end = set.chunkOffsets[series + 1] as number;
+    for (let chunk = set.chunkOffsets[series] as number; chunk < end; chunk++) {
+      if ((set.chunkMinTimesMs[chunk] as number) <= endMs) return false;
+      endMs = set.chunkMaxTimesMs[chunk] as number;
+    }
+  }
+  return true;
+}
+
 function hasSameChunks(left: SeriesCursor, right: SeriesCursor): boolean {
   const from = left.set.chunkOffsets[left.series] as number;
   const otherFrom = right.set.chunkOffsets[right.series] as number;

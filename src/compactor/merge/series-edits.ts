@@ -4,7 +4,7 @@ import {
   SeriesSelector,
 } from "../../blocks/deletions/series-cuts.ts";
 import type { TimeSpan } from "../../blocks/deletions/time-spans.ts";
-import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type { BlockEdits, BlockRange } from "../plan/edits.ts";
 import type { SeriesCursor } from "./series-cursor.ts";
 
@@ -41,12 +41,23 @@ export class SeriesEdits {
     return this.#deletions.areNone && this.#rules.length === 0 && !this.#othersExpired;
   }
 
-  /** Nothing of the series stays, whatever its samples. */
-  isGone(cursor: SeriesCursor): boolean {
-    return this.cutsOf(cursor).some(
-      ({ minTimeMs, maxTimeMs }) =>
-        minTimeMs <= this.#range.minTimeMs && maxTimeMs >= this.#range.maxTimeMs - 1,
-    );
+  /** Nothing stays of the series at which these cursors stand, whatever the samples in its chunks. */
+  isGone(members: readonly SeriesCursor[]): boolean {
+    const cuts = this.cutsOf(members[0] as SeriesCursor);
+    const isCut = (fromMs: number, toMs: number): boolean =>
+      cuts.some(({ minTimeMs, maxTimeMs }) => minTimeMs <= fromMs && maxTimeMs >= toMs);
+    if (isCut(this.#range.minTimeMs, this.#range.maxTimeMs - 1)) return true;
+    // In a merged copy, a deletion often covers a series' life but not the block's range.
+    return members.every(({ set, series }) => {
+      const end = set.chunkOffsets[series + 1] as number;
+      for (let chunk = set.chunkOffsets[series] as number; chunk < end; chunk++) {
+        // Windows can begin before their chunk's time in the index.
+        if (set.chunkEncodings[chunk] === CHUNK_ENCODING.aggregates) return false;
+        const firstMs = set.chunkMinTimesMs[chunk] as number;
+        if (!isCut(firstMs, set.chunkMaxTimesMs[chunk] as number)) return false;
+      }
+      return true;
+    });
   }
 
   /** What goes of the series at which the cursor stands. */

@@ -88,7 +88,11 @@ export async function verifyWrittenBlock(
     if (!(error instanceof OpError && error.code === "corruption")) throw error;
     problem = error.message;
   }
-  throw new OpError(
+  throw verificationFailure(directory, problem);
+}
+
+export function verificationFailure(directory: string, problem: string): OpError {
+  return new OpError(
     "block-verification",
     `the new block ${directory} failed verification, so its source is kept: ${problem}`,
     { directory },

@@ -20,6 +20,7 @@ import { RefSet } from "../head/ref-set.ts";
 import { BlockHeader, type Texts } from "./block-header.ts";
 import type { BlockMeta } from "./block-meta.ts";
 import { type HashedSeries, refsOfShard } from "./hashed-series.ts";
+import { windowMsOf } from "./lossless.ts";
 import { ChunkMerger } from "./merge-chunks.ts";
 import { readChunks } from "./read-chunks.ts";
 import type { ReadContext } from "./read-ranges.ts";
@@ -29,7 +30,7 @@ import { type EntryFilter, readSeriesEntries, type SeriesEntries } from "./serie
 import type { SeriesSource } from "./series-source.ts";
 import { nameSymbols, readLabelTexts, valueTexts } from "./series-texts.ts";
 import { type ClippedSet, withoutTombstonedWindows } from "./tombstoned-windows.ts";
-import type { TimeRange, Tombstones } from "./tombstones.ts";
+import { joinedRanges, type TimeRange, type Tombstones } from "./tombstones.ts";
 
 export interface BlockFiles {
   readonly meta: BlockMeta;
@@ -71,6 +72,7 @@ export class Block implements SeriesSource {
   readonly index: ByteSource;
   readonly segments: readonly ByteSource[];
   readonly #tombstones: Tombstones | undefined;
+  #without: readonly TimeRange[] | undefined;
   readonly #patterns: PatternCache | undefined;
   readonly #selections: SelectionCache | undefined;
 
@@ -98,6 +100,16 @@ export class Block implements SeriesSource {
   withoutTombstones(): Block {
     const { meta, index, segments } = this;
     return new Block({ meta, index, segments }, this.header, this.#patterns);
+  }
+
+  /** The block as if tombstones covered these times in every series. Chunks within them are not read. */
+  without(ranges: readonly TimeRange[]): Block {
+    if (ranges.length === 0) return this;
+    const { meta, index, segments } = this;
+    const files = { meta, index, segments, tombstones: this.#tombstones };
+    const block = new Block(files, this.header, this.#patterns);
+    block.#without = joinedRanges(ranges.concat(this.#without ?? []));
+    return block;
   }
 
   /** Series that satisfy all matchers, by the refs under which tombstones name them. */
@@ -131,7 +143,7 @@ export class Block implements SeriesSource {
   /** As a head answers it: series in the order of their labels. */
   async select(request: SelectRequest): Promise<EncodedSeriesSet> {
     const { share, hints } = request;
-    const resolutionMs = this.meta.thanos?.resolutionMs ?? 0;
+    const resolutionMs = windowMsOf(this.meta);
     const set = await this.#cachedSelection(request, withWholeWindows(request, resolutionMs));
     return resolutionMs === 0
       ? set
@@ -254,7 +266,7 @@ export class Block implements SeriesSource {
 
   /** All batches share one symbol table, that of the block. Deleted samples are not in them. */
   async *batches(): AsyncGenerator<EncodedSeriesSet> {
-    const merger = this.#tombstones && new ChunkMerger();
+    const merger = (this.#tombstones ?? this.#without) && new ChunkMerger();
     for await (const { set, clipped } of this.scan()) {
       yield merger?.merge(set, { clipped }) ?? set;
     }
@@ -317,7 +329,7 @@ export class Block implements SeriesSource {
       chunkMaxTimesMs,
       ...chunks,
     };
-    const resolutionMs = this.meta.thanos?.resolutionMs ?? 0;
+    const resolutionMs = windowMsOf(this.meta);
     return withoutTombstonedWindows({ set, clipped: entries.clipped }, resolutionMs);
   }
 
@@ -333,7 +345,8 @@ export class Block implements SeriesSource {
       limit,
       labelsWanted,
       tombstones: this.#tombstones,
-      resolutionMs: this.meta.thanos?.resolutionMs,
+      without: this.#without,
+      resolutionMs: windowMsOf(this.meta),
       ...(goOn && { goOn }),
     };
     return await readSeriesEntries(this, refs, filter, context);

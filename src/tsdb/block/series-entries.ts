@@ -8,7 +8,7 @@ import { readFrames } from "./read-frames.ts";
 import type { ReadContext } from "./read-ranges.ts";
 import { SectionReader } from "./section-reader.ts";
 import type { OpenIndex } from "./select-series.ts";
-import { remainingRanges, type TimeRange, type Tombstones } from "./tombstones.ts";
+import { joinedRanges, remainingRanges, type TimeRange, type Tombstones } from "./tombstones.ts";
 
 /** Few entries are longer than the guess. A million chunks need less than the limit. */
 const FRAME_SIZES = { guessBytes: 512, limitBytes: 16 * 1024 * 1024 };
@@ -83,6 +83,8 @@ export class ChunkEdges {
 export interface EntryFilter extends TimeRange {
   /** Samples that were deleted. */
   readonly tombstones?: Tombstones | undefined;
+  /** Times that count as deleted in every series. They ascend and do not touch. */
+  readonly without?: readonly TimeRange[] | undefined;
   /** Of a downsampled block. */
   readonly resolutionMs?: number | undefined;
   /** Other labels are left out, as far as the header knows their names. Absent: all. */
@@ -190,7 +192,7 @@ class EntryDecoder {
     const begin = reader.at;
     const series = this.#seriesCount;
     const labelsEnd = this.#addLabels(reader, this.#labelOffsets[series] as number);
-    this.#addChunks(reader, this.#filter.tombstones?.get(ref));
+    this.#addChunks(reader, this.#deletedOf(ref));
     if (reader.at !== end) reader.fail("the length of a series is wrong", begin);
     if (this.#chunkCount === this.#chunkOffsets[series]) return;
     if (series === this.#refs.length) {
@@ -202,6 +204,12 @@ class EntryDecoder {
     this.#labelOffsets[series + 1] = labelsEnd;
     this.#chunkOffsets[series + 1] = this.#chunkCount;
     this.#seriesCount = series + 1;
+  }
+
+  #deletedOf(ref: number): readonly TimeRange[] | undefined {
+    const { tombstones, without } = this.#filter;
+    const own = tombstones?.get(ref);
+    return own && without ? joinedRanges(own.concat(without)) : (own ?? without);
   }
 
   /** From label `first` of the column on; where they end. */

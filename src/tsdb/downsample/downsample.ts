@@ -7,6 +7,7 @@ import {
 } from "../../storage/encoded-series.ts";
 import { chunkBytes, opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import { ChunkList } from "../block/merge-chunks.ts";
+import { dayOf } from "../block/pack-chunks.ts";
 import type { SeriesSource } from "../block/series-source.ts";
 import { type AggregateParts, readAggregates, writeAggregates } from "./aggregate-chunk.ts";
 import { WindowSpans } from "./window-spans.ts";
@@ -19,10 +20,13 @@ export interface DownsampleOptions {
   readonly toMs: number;
   /** Of the source block. A chunk that only tells its first window must not begin earlier. */
   readonly minTimeMs?: number;
+  /** Chunks end with each UTC day, so that the result does not depend on how many days were merged into the source. */
+  readonly isByDay?: boolean;
 }
 
 /** As Prometheus and Thanos make theirs, about. */
 const WINDOWS_PER_CHUNK = 120;
+const SAMPLES_PER_CHUNK = 120;
 
 /**
  * The same series with their samples summed up in windows of `toMs`, in chunks that Thanos reads: docs/internals/formats/downsampled-chunk.md. One series is
@@ -48,6 +52,7 @@ class Downsampler {
   readonly #fromMs: number;
   readonly #toMs: number;
   readonly #minTimeMs: number;
+  readonly #isByDay: boolean;
   readonly #windowsPerChunk: number;
   readonly #table: WindowTable;
   readonly #chunk = new ByteWriter();
@@ -57,10 +62,14 @@ class Downsampler {
   /** The end of the last copied chunk, which the next chunk must not overlap. */
   #copiedUntilMs = -Infinity;
 
-  constructor({ fromMs, toMs, minTimeMs = -Infinity }: DownsampleOptions, windowsPerChunk: number) {
+  constructor(
+    { fromMs, toMs, minTimeMs = -Infinity, isByDay = false }: DownsampleOptions,
+    windowsPerChunk: number,
+  ) {
     this.#fromMs = fromMs;
     this.#toMs = toMs;
     this.#minTimeMs = minTimeMs;
+    this.#isByDay = isByDay;
     this.#spans = new WindowSpans(toMs);
     this.#windowsPerChunk = windowsPerChunk;
     this.#table = new WindowTable(toMs);
@@ -73,12 +82,13 @@ class Downsampler {
     const output = new ChunkList();
     const chunkOffsets = new Uint32Array(set.seriesCount + 1);
     for (let series = 0; series < set.seriesCount; series++) {
-      this.#copiedUntilMs = -Infinity;
       const end = set.chunkOffsets[series + 1] as number;
       for (let chunk = set.chunkOffsets[series] as number; chunk < end; chunk++) {
         this.#read(set, chunk, output);
+        if (chunk + 1 < end && !(this.#isByDay && endsDay(set, chunk))) continue;
+        this.#flush(output);
+        this.#copiedUntilMs = -Infinity;
       }
-      this.#flush(output);
       chunkOffsets[series + 1] = output.count;
     }
     return { ...set, chunkOffsets, ...output.columns() };
@@ -108,7 +118,26 @@ class Downsampler {
       this.#spans.addChunk(parts);
     } else {
       const encoded = { encoding, data: set.data, offset, length, minTimeMs, maxTimeMs };
-      this.#readSamples(this.#kernel.decode([encoded]), output);
+      const samples = this.#kernel.decode([encoded]);
+      if (encoding === CHUNK_ENCODING.packed) this.#readDay(samples, output);
+      else this.#readSamples(samples, output);
+    }
+  }
+
+  /** A NaN must not get a whole day copied, so such a day is read in pieces as long as raw chunks. */
+  #readDay(day: Columns, output: ChunkList): void {
+    if (!day.values.includes(Number.NaN)) {
+      this.#readSamples(day, output);
+      return;
+    }
+    // Flushing overwrites the kernel's columns.
+    const [times, values] = [day.times.slice(), day.values.slice()];
+    for (let from = 0; from < times.length; from += SAMPLES_PER_CHUNK) {
+      const to = from + SAMPLES_PER_CHUNK;
+      this.#readSamples(
+        { times: times.subarray(from, to), values: values.subarray(from, to) },
+        output,
+      );
     }
   }
 
@@ -218,6 +247,13 @@ class Downsampler {
     // The kernel's memory is written to by the next one.
     return (chunk?.bytes ?? new Uint8Array(0)).slice();
   }
+}
+
+/** The next chunk begins on a later day. */
+function endsDay(set: EncodedSeriesSet, chunk: number): boolean {
+  return (
+    dayOf(set.chunkMinTimesMs[chunk + 1] as number) > dayOf(set.chunkMaxTimesMs[chunk] as number)
+  );
 }
 
 const STALE_BITS = 0x7ff0000000000002n;
