@@ -1,6 +1,6 @@
 import type { ByteSource } from "../../base/byte-source.ts";
 import { CorruptionError } from "../../base/errors.ts";
-import { freeLargeBytes } from "../../base/free-bytes.ts";
+import { freeBytes } from "../../base/free-bytes.ts";
 import { inSteps, perform, type Work } from "../../base/work.ts";
 import { CHUNK_ENCODING } from "../../storage/encoded-series.ts";
 import { checkAddressable } from "../../storage/select-limits.ts";
@@ -9,14 +9,22 @@ import { SEGMENT_REFS, segmentFile } from "./block-files.ts";
 import { readFrames } from "./read-frames.ts";
 import type { ReadContext } from "./read-ranges.ts";
 import type { SectionReader } from "./section-reader.ts";
+import { FRAME_BYTES_MAX } from "./segment-writer.ts";
+import { ENCODING_PACKED_VALUES, TimesGaps } from "./shared-times.ts";
 
-/** The index does not say how long a chunk is. Beyond this, a chunk is read again, whole. */
-const CHUNK_BYTES_GUESSED = 4096;
+interface ChunkSizes {
+  /** The index does not say how long a chunk is. Beyond this, a chunk is read again, whole. */
+  readonly guessedBytes: number;
+  /** For the memory budget: a chunk and its entries in the columns. */
+  readonly typicalBytes: number;
+}
+
+const SHORT_CHUNKS: ChunkSizes = { guessedBytes: 4096, typicalBytes: 256 };
+const DAY_CHUNKS: ChunkSizes = { guessedBytes: 65_536, typicalBytes: 2048 };
 /** Room for all chunks is estimated from at least this many. Unused room is not free: V8 counts it, and collects sooner. */
 const SAMPLE_CHUNKS = 256;
-const CHUNK_BYTES_EXPECTED_MAX = 2048;
-/** For the memory budget: a chunk and its entries in the columns. */
-const CHUNK_BYTES_TYPICAL = 256;
+/** Smaller buffers are cheaper to leave to the collector. */
+const FREED_BYTES_MIN = 65_536;
 const STEP_CHUNKS = 32_768;
 /** A checksum, and the length and encoding of the next chunk. */
 const FRAMING_BYTES_MAX = 9;
@@ -34,19 +42,52 @@ export interface ReadChunks {
 export interface ChunkReadOptions extends ReadContext {
   /** Size of the largest chunk, where it is known. */
   readonly chunkBytesMax?: number | undefined;
+  /** The block is a lossless copy, whose chunks hold a day each. */
+  readonly hasDayChunks?: boolean;
   /** Called with the bytes had so far; may throw. */
   readonly onBytes?: (sizeBytes: number) => void;
 }
 
-/** Chunks by their refs, from the segments of a block. */
+/** Chunks by their refs, from the segments of a block. Packed chunks get their shared times back, in a second round of reads. */
 export async function readChunks(
   segments: readonly ByteSource[],
   refs: Float64Array,
   options: ChunkReadOptions = {},
 ): Promise<ReadChunks> {
+  const { signal, share, chunkBytesMax = Infinity, onBytes } = options;
+  const { guessedBytes, typicalBytes } = options.hasDayChunks ? DAY_CHUNKS : SHORT_CHUNKS;
+  await share?.reserve(typicalBytes * refs.length);
+  const gaps = new TimesGaps(segments);
+  const chunks = await readStored(
+    segments,
+    refs,
+    new ChunkColumns(refs.length, guessedBytes / 2, { gaps, onBytes }),
+    { signal, share, guessBytes: Math.min(chunkBytesMax, guessedBytes) },
+  );
+  if (gaps.isEmpty) return chunks;
+  const timesRefs = gaps.refs();
+  const times = await readStored(
+    segments,
+    timesRefs,
+    new ChunkColumns(timesRefs.length, gaps.lengthBytesMax),
+    { signal, share, guessBytes: gaps.lengthBytesMax + FRAME_BYTES_MAX },
+  );
+  await perform(gaps.fill(chunks.data, timesRefs, times), share);
+  free(times.data);
+  return chunks;
+}
+
+interface StoredReadOptions extends ReadContext {
+  readonly guessBytes: number;
+}
+
+async function readStored(
+  segments: readonly ByteSource[],
+  refs: Float64Array,
+  result: ChunkColumns,
+  options: StoredReadOptions,
+): Promise<ReadChunks> {
   const order = await perform(ascending(refs), options.share);
-  await options.share?.reserve(CHUNK_BYTES_TYPICAL * refs.length);
-  const result = new ChunkColumns(refs.length, options);
   for (let from = 0; from < order.length; ) {
     const segment = Math.floor((refs[order[from] as number] as number) / SEGMENT_REFS);
     // The first ref of the next segment.
@@ -74,7 +115,7 @@ async function readSegment(
   refs: Float64Array,
   order: Uint32Array,
   result: ChunkColumns,
-  { chunkBytesMax = CHUNK_BYTES_GUESSED, signal, share }: ChunkReadOptions,
+  { guessBytes, signal, share }: StoredReadOptions,
 ): Promise<void> {
   const begins = new Float64Array(order.length);
   const base = Math.floor((refs[order[0] as number] as number) / SEGMENT_REFS) * SEGMENT_REFS;
@@ -95,7 +136,7 @@ async function readSegment(
     what: "a chunk",
     // The encoding.
     uncountedBytes: 1,
-    guessBytes: Math.min(chunkBytesMax, CHUNK_BYTES_GUESSED),
+    guessBytes,
     limitBytes: CHUNK_BYTES_LIMIT,
   };
   await readFrames(
@@ -112,6 +153,8 @@ class ChunkColumns {
   readonly #offsets: Uint32Array;
   readonly #lengths: Uint32Array;
   readonly #onBytes: ChunkReadOptions["onBytes"];
+  readonly #gaps: TimesGaps | undefined;
+  readonly #expectedBytesMax: number;
   #data = new Uint8Array(0);
   #dataBytes = 0;
   #chunkCount = 0;
@@ -121,7 +164,13 @@ class ChunkColumns {
   #runBegin = 0;
   #runEnd = 0;
 
-  constructor(count: number, { onBytes }: ChunkReadOptions) {
+  constructor(
+    count: number,
+    expectedBytesMax: number,
+    { gaps, onBytes }: { gaps?: TimesGaps; onBytes?: ChunkReadOptions["onBytes"] } = {},
+  ) {
+    this.#expectedBytesMax = expectedBytesMax;
+    this.#gaps = gaps;
     this.#encodings = new Uint8Array(count);
     this.#offsets = new Uint32Array(count);
     this.#lengths = new Uint32Array(count);
@@ -136,6 +185,10 @@ class ChunkColumns {
     if (encoding === CHUNK_ENCODING.raw || encoding === CHUNK_ENCODING.windows) {
       reader.fail(`a chunk has unsupported encoding ${encoding}`, begin - 1);
     }
+    if (encoding === ENCODING_PACKED_VALUES && this.#gaps !== undefined) {
+      this.#addPacked(chunk, reader, end, this.#gaps);
+      return;
+    }
     const gap = begin - this.#runEnd;
     const isNeighbour = bytes === this.#runSource && gap >= 0 && gap <= FRAMING_BYTES_MAX;
     if (!isNeighbour || end - this.#runBegin > RUN_BYTES_MAX) {
@@ -144,40 +197,57 @@ class ChunkColumns {
       this.#runBegin = begin;
     }
     this.#runEnd = end;
+    this.#list(chunk, encoding, this.#dataBytes + begin - this.#runBegin, end - begin);
+  }
+
+  /** Its values go to their final place at once, behind a gap for its times. */
+  #addPacked(chunk: number, reader: SectionReader, end: number, gaps: TimesGaps): void {
+    this.#copyRun();
+    const offset = this.#dataBytes;
+    const gapBytes = gaps.add(reader, end, offset);
+    this.#list(chunk, CHUNK_ENCODING.packed, offset, gapBytes + end - reader.at);
+    this.#append(reader.bytes.subarray(reader.at, end), gapBytes);
+  }
+
+  #list(chunk: number, encoding: number, offset: number, lengthBytes: number): void {
     this.#encodings[chunk] = encoding;
-    this.#lengths[chunk] = end - begin;
-    this.#offsets[chunk] = this.#dataBytes + begin - this.#runBegin;
+    this.#lengths[chunk] = lengthBytes;
+    this.#offsets[chunk] = offset;
     this.#chunkCount++;
-    this.#chunkBytes += end - begin;
+    this.#chunkBytes += lengthBytes;
     this.#onBytes?.(this.#chunkBytes);
   }
 
   #copyRun(): void {
     if (this.#runSource === undefined) return;
-    const sizeBytes = this.#dataBytes + this.#runEnd - this.#runBegin;
+    this.#append(this.#runSource.subarray(this.#runBegin, this.#runEnd), 0);
+    this.#runSource = undefined;
+  }
+
+  #append(bytes: Uint8Array, gapBytes: number): void {
+    const sizeBytes = this.#dataBytes + gapBytes + bytes.length;
     checkAddressable(sizeBytes, "chunks");
     if (sizeBytes > this.#data.length) this.#grow(sizeBytes);
-    this.#data.set(this.#runSource.subarray(this.#runBegin, this.#runEnd), this.#dataBytes);
+    this.#data.set(bytes, this.#dataBytes + gapBytes);
     this.#dataBytes = sizeBytes;
-    this.#runSource = undefined;
   }
 
   #grow(neededBytes: number): void {
     const old = this.#data;
     const chunksLeft = this.#lengths.length - this.#chunkCount;
-    const eachBytes = Math.min((1.25 * neededBytes) / this.#chunkCount, CHUNK_BYTES_EXPECTED_MAX);
+    const eachBytes = Math.min((1.25 * neededBytes) / this.#chunkCount, this.#expectedBytesMax);
     const aheadChunks =
       this.#chunkCount < SAMPLE_CHUNKS ? Math.min(chunksLeft, SAMPLE_CHUNKS) : chunksLeft;
     const restBytes = chunksLeft === 0 ? 0 : Math.max(old.length / 2, eachBytes * aheadChunks);
     this.#data = new Uint8Array(Math.min(neededBytes + Math.ceil(restBytes), 2 ** 32 - 1));
     this.#data.set(old.subarray(0, this.#dataBytes));
-    freeLargeBytes([old]);
+    free(old);
   }
 
   /** Frees what was read. Left to the collector, it causes a major collection every few queries. */
   release(bytes: Uint8Array): void {
     this.#copyRun();
-    if (bytes.byteLength === bytes.buffer.byteLength) freeLargeBytes([bytes]);
+    if (bytes.byteLength === bytes.buffer.byteLength) free(bytes);
   }
 
   finish(): ReadChunks {
@@ -188,6 +258,10 @@ class ChunkColumns {
       data: this.#data.subarray(0, this.#dataBytes),
     };
   }
+}
+
+function free(bytes: Uint8Array): void {
+  if (bytes.length >= FREED_BYTES_MIN) freeBytes([bytes]);
 }
 
 /** Order of the refs. Blocks are mostly written so that it is the given one. */
