@@ -15,6 +15,7 @@ import { IntakeTarget } from "./intake-target.ts";
 import { IntakeV2Target } from "./intake-v2-target.ts";
 import { Lz4Target } from "./lz4-target.ts";
 import { OtlpTarget } from "./otlp-target.ts";
+import { PackedTarget } from "./packed-target.ts";
 import { PushFrameTarget } from "./push-frame-target.ts";
 import { type FuzzTarget, RUNS_PER_BATCH } from "./target.ts";
 import { TemplateTarget } from "./template-target.ts";
@@ -28,6 +29,7 @@ const TARGETS: Readonly<Record<string, new (seed: number) => FuzzTarget>> = {
   "push-frame": PushFrameTarget,
   gossip: GossipTarget,
   xor2: Xor2Target,
+  packed: PackedTarget,
   "histogram-chunk": HistogramChunkTarget,
   "histogram-message": HistogramMessageTarget,
   "histogram-wal": HistogramWalTarget,

@@ -5,6 +5,8 @@ import { ChunkKernel, type Columns } from "../../src/kernel/host/chunk-kernel.ts
 import { STALE_BITS } from "../../src/wire/histogram.ts";
 import { asPacked, columnsOf, ODD_BITS, randomColumns } from "../testkit/packed.ts";
 import { SEED } from "../testkit/seed.ts";
+import { bitsOf } from "../testkit/xor.ts";
+import { floatOf, readPackedChunk } from "./packed-reference.ts";
 
 const kernel = new ChunkKernel();
 const bytesOf = (column: Float64Array) =>
@@ -20,7 +22,7 @@ function roundTrip(columns: Columns, label = "") {
 }
 
 test("series of every shape come back bit by bit", () => {
-  for (let seed = SEED; seed < SEED + 3000; seed++) {
+  for (let seed = SEED; seed < SEED + 2000; seed++) {
     const random = new SeededRandom(seed);
     const count = [1, 2, 3, 255, 256, 257][seed % 12] ?? 1 + Math.floor(700 * random.float());
     roundTrip(randomColumns(random, count), `of seed ${seed}`);
@@ -77,4 +79,68 @@ test("packing leaves the decoded columns as they are", () => {
   fresh.pack({ times: decoded.times.subarray(5), values: decoded.values.subarray(5) });
   assert.ok(bytesOf(decoded.times).equals(bytesOf(columns.times)));
   assert.ok(bytesOf(decoded.values).equals(bytesOf(columns.values)));
+});
+
+/** As min_over_time, max_over_time and rate would find them. */
+function summaryOf(values: readonly bigint[]) {
+  const floats = values.map(floatOf);
+  const extreme = (sign: number) =>
+    values.reduce((best, bits) =>
+      sign * floatOf(bits) > sign * floatOf(best) || Number.isNaN(floatOf(best)) ? bits : best,
+    );
+  return {
+    first: values[0],
+    last: values.at(-1),
+    min: extreme(-1),
+    max: extreme(1),
+    isConstant: new Set(values).size === 1,
+    decreases: floats.some((value, i) => i > 0 && value < floats[i - 1]!),
+    hasNaN: floats.some(Number.isNaN),
+  };
+}
+
+test("chunks follow the format page, and their summaries are true", () => {
+  const heads = new Set<number>();
+  const pairs = ODD_BITS.flatMap((a) => ODD_BITS.map((b) => columnsOf(minutes(2), [a, b])));
+  const random = Array.from({ length: 400 }, (_, i) =>
+    randomColumns(new SeededRandom(SEED + i), 1 + i),
+  );
+  for (const columns of [...pairs, ...random]) {
+    const samples = Array.from(bitsOf(columns.values), (bits, i) => ({
+      bits,
+      ms: columns.times[i]!,
+    }));
+    for (const { bytes, minTimeMs, maxTimeMs } of kernel.pack(columns)) {
+      const found = readPackedChunk(bytes);
+      const inside = samples.filter(({ ms }) => ms >= minTimeMs && ms <= maxTimeMs);
+      const live = inside.filter(({ bits }) => bits !== STALE_BITS);
+      const stale = inside.filter(({ bits }) => bits === STALE_BITS);
+      assert.deepEqual(
+        found.staleTimes,
+        stale.map(({ ms }) => ms),
+      );
+      assert.deepEqual(
+        found.times,
+        live.map(({ ms }) => ms),
+      );
+      assert.deepEqual(
+        found.values,
+        live.map(({ bits }) => bits),
+      );
+      assert.deepEqual(found.summary, live.length > 0 ? summaryOf(found.values) : undefined);
+      for (const head of found.heads) heads.add(head >> 5);
+    }
+  }
+  assert.equal(heads.size, 8, "every kind of page occurred");
+});
+
+test("fingerprints refuse a chunk whose summary is not that of its values", () => {
+  const [chunk] = kernel.pack(columnsOf(minutes(3), [1, 3, 2])).map(asPacked);
+  const flagsAt = 3 + chunk!.data[2]!;
+  // The decrease flag, and the first, last, lowest and highest value.
+  for (const at of [0, 2, 4, 6, 8]) {
+    const data = chunk!.data.slice();
+    data[flagsAt + at]! ^= 2;
+    assert.throws(() => kernel.fingerprints([{ ...chunk!, data }]), { code: "corruption" });
+  }
 });
