@@ -1,12 +1,15 @@
 /**
  * npm run bench -- NAME… [options]
  *
- *   NAME          a program of bench/programs, or "all"; without a name they are listed
+ *   NAME          a program of bench/programs, "history" or "all"; without a name they are listed
  *   --scale=N     size of the load, 1 = the size of the budgets (default)
  *   --smoke       a size of seconds, to see that everything works; the figures mean nothing
  *   --no-peers    Muninn only; by default each peer that is installed is measured in the same run
- *   --baseline=D  a built checkout of another revision, which `start`, `memory` and the isolation programs measure too
+ *   --without=P   leave out one peer, such as Prometheus
+ *   --baseline=D  a built checkout of another revision, which `start`, `memory`, `history` and the isolation programs measure too
  *   --write       put the figures into docs/guarantees/performance.md
+ *
+ * README.md has the options of `history`.
  *
  * Every figure is CPU, memory or time of the server's process as the kernel counts it; the sender runs here, on the
  * same machine, with bodies made beforehand.
@@ -14,9 +17,10 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism, cpus, totalmem } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { type Figure, FigureTable, format } from "./figure.ts";
+import { HISTORY_PROGRAMS } from "./history/programs.ts";
 import { withResults } from "./performance-page.ts";
 import { machineCpuSeconds, ownCpuSeconds } from "./process-usage.ts";
 import { auth } from "./programs/auth.ts";
@@ -38,10 +42,10 @@ import { newSeries } from "./programs/new-series.ts";
 import { noRules } from "./programs/no-rules.ts";
 import { ordinaryLoad } from "./programs/ordinary-load.ts";
 import { paced } from "./programs/paced.ts";
+import type { BenchProgram } from "./programs/program.ts";
 import { otlpIngest, remoteWrite2 } from "./programs/protocols.ts";
 import { queries } from "./programs/queries.ts";
 import { query24h } from "./programs/query-24h.ts";
-import { query90d } from "./programs/query-90d.ts";
 import { recovery } from "./programs/recovery.ts";
 import { repair } from "./programs/repair.ts";
 import { replication } from "./programs/replication.ts";
@@ -94,7 +98,7 @@ const PROGRAMS = [
   frontend,
   frontendHop,
   shards,
-  query90d,
+  ...HISTORY_PROGRAMS,
   rules,
   ruleGroups,
   noRules,
@@ -112,48 +116,75 @@ const { positionals, values } = parseArgs({
     scale: { type: "string", default: "1" },
     smoke: { type: "boolean", default: false },
     peers: { type: "boolean", default: true },
+    without: { type: "string" },
     baseline: { type: "string" },
+    keep: { type: "string" },
+    "keep-buckets": { type: "string" },
+    only: { type: "string" },
+    profile: { type: "string" },
+    "prometheus-data": { type: "string" },
     write: { type: "boolean", default: false },
   },
 });
 
-const chosen = PROGRAMS.filter(
-  ({ name }) => positionals.includes(name) || positionals.includes("all"),
-);
-const unknown = positionals.filter(
-  (name) => name !== "all" && PROGRAMS.every((program) => program.name !== name),
-);
+const named = (name: string): readonly BenchProgram[] => {
+  if (name === "all") return PROGRAMS;
+  return name === "history" ? HISTORY_PROGRAMS : PROGRAMS.filter((one) => one.name === name);
+};
+const chosen = PROGRAMS.filter((one) => positionals.some((name) => named(name).includes(one)));
+const unknown = positionals.filter((name) => named(name).length === 0);
 if (chosen.length === 0 || unknown.length > 0) {
   if (unknown.length > 0) console.error(`no such program: ${unknown.join(", ")}\n`);
   console.error("npm run bench -- NAME… [--scale=N] [--smoke] [--no-peers] [--write]\n");
   for (const { name, what } of PROGRAMS) console.error(`  ${name.padEnd(28)}${what}`);
+  console.error(`  ${"history".padEnd(28)}all whose names begin so`);
   console.error(`  ${"all".padEnd(28)}all of them`);
   process.exit(unknown.length > 0 ? 1 : 0);
 }
 
-const peers = values.peers ? PEERS.filter((kind) => Server.isInstalled(kind)) : [];
-const missing = values.peers ? PEERS.filter((kind) => !Server.isInstalled(kind)) : [];
+const wanted = values.peers ? PEERS.filter(({ name }) => name !== values.without) : [];
+if (values.peers && values.without !== undefined && wanted.length === PEERS.length) {
+  throw new Error(`--without takes ${PEERS.map(({ name }) => name).join(" or ")}`);
+}
+const peers = wanted.filter((kind) => Server.isInstalled(kind));
+const missing = wanted.filter((kind) => !Server.isInstalled(kind));
 for (const { name } of missing) console.log(`${name} is not installed: no figures of it`);
 
 const scale = values.smoke ? SMOKE_SCALE : Number(values.scale);
 if (values.write && scale !== 1) throw new Error("--write takes figures of full size only");
+if (values.write && (values.only ?? values.profile) !== undefined) {
+  throw new Error("--write goes with neither --only nor --profile");
+}
+// npm runs the script in the project's root.
+const pathOf = (path?: string) => path && resolve(process.env["INIT_CWD"] ?? "", path);
+const history = {
+  keep: pathOf(values.keep),
+  keepBuckets: pathOf(values["keep-buckets"]),
+  only: values.only?.split(","),
+  profile: pathOf(values.profile),
+  prometheusData: pathOf(values["prometheus-data"]),
+};
 const figures: Figure[] = [];
 for (const program of chosen) {
   console.log(`\n=== ${program.name}: ${program.what}`);
   const table = new FigureTable();
   const others = watchOthers();
-  await program.run({ servers: [MUNINN, ...peers], table, scale, baseline: values.baseline });
+  const { baseline } = values;
+  await program.run({ servers: [MUNINN, ...peers], table, scale, baseline, history });
   const percent = others();
   figures.push(...table.figures);
   console.log(`other programs took ${format(percent)} % of the machine meanwhile`);
-  if (values.write) record(program.name, table.figures, percent);
+  if (values.write && table.figures.length > 0) record(program.name, table.figures, percent);
 }
 
 console.log("");
 for (const { id, unit, budget, values: byServer } of figures) {
   const ours = byServer.get(MUNINN.name) ?? Number.NaN;
   const verdict = budget === undefined ? "" : ours <= budget ? "  within budget" : "  OVER BUDGET";
-  const all = [...byServer].map(([server, value]) => `${server} ${format(value)}`).join(" · ");
+  const all = [...byServer]
+    .sort(([a], [b]) => Number(b === MUNINN.name) - Number(a === MUNINN.name))
+    .map(([server, value]) => `${server} ${format(value)}`)
+    .join(" · ");
   console.log(
     `${id.padEnd(23)} ${all} ${unit}${budget === undefined ? "" : ` · budget ${format(budget)}`}${verdict}`,
   );

@@ -43,6 +43,27 @@ export function mainThreadCpuMs(pid: number): number {
   return Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, "utf8"), 10) / 1e6;
 }
 
+/** Returns a function that tells the CPU of all threads since, in ms, to the nanosecond. It misses threads that have ended. */
+export function cpuStopwatch(pids: readonly number[]): () => number {
+  const began = threadRunMs(pids);
+  return () => [...threadRunMs(pids)].reduce((sum, [id, ms]) => sum + ms - (began.get(id) ?? 0), 0);
+}
+
+function threadRunMs(pids: readonly number[]): Map<string, number> {
+  const times = new Map<string, number>();
+  for (const pid of pids) {
+    for (const id of readdirSync(`/proc/${pid}/task`)) {
+      try {
+        const text = readFileSync(`/proc/${pid}/task/${id}/schedstat`, "utf8");
+        times.set(id, Number.parseInt(text, 10) / 1e6);
+      } catch {
+        // The thread has just ended.
+      }
+    }
+  }
+  return times;
+}
+
 export function residentBytes(pid: number): number {
   const status = readFileSync(`/proc/${pid}/status`, "utf8");
   return Number(/^VmRSS:\s+(\d+)/m.exec(status)?.[1]) * 1024;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 const MAIN = join(import.meta.dirname, "../bench/main.ts");
-const TIMEOUT_MS = 120_000;
+const TIMEOUT_MS = 300_000;
 
 function run(...args: readonly string[]): { status: number | null; output: string } {
   const { status, stdout, stderr } = spawnSync(process.execPath, [MAIN, ...args], {
@@ -52,7 +52,6 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   frontend: ["frontend-cold", "frontend-warm", "dashboard-rate"],
   "frontend-hop": ["hop-querier", "hop-cpu"],
   shards: ["shards-whole", "shards", "shards-apart"],
-  "query-90d": ["query-90d-raw-cpu", "query-90d-cpu"],
   rules: ["rules-cpu"],
   "rule-groups": ["rule-groups-missed", "rule-groups-late", "rule-groups-p99-ratio"],
   "no-rules": ["no-rules-cpu", "no-rules-memory"],
@@ -60,7 +59,26 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   import: ["import-time", "import-memory"],
 };
 
-for (const [program, rows] of Object.entries(ROWS)) {
+/** These run as one, to share their data. */
+const HISTORY_ROWS: Readonly<Record<string, readonly string[]>> = {
+  "history-smooth": ["smooth-cpu"],
+  "history-rough": ["rough-topk"],
+  "history-cold": ["cold-one"],
+  "history-panels": ["panels-budget"],
+  "history-histograms": ["native-quantile"],
+  "history-members": ["members-cpu"],
+  "history-year": ["year-one", "year-cold-one"],
+  "history-year-rough": ["year-rough-one"],
+  "history-s3": ["s3-year-requests", "s3-month-cpu-time"],
+  "history-bytes": ["bytes-smooth-raw", "bytes-rough-copy"],
+  "history-recorded": [],
+  "history-compaction": ["copy-month-cpu", "copy-wide-memory"],
+};
+
+for (const [program, rows] of Object.entries({
+  ...ROWS,
+  history: Object.values(HISTORY_ROWS).flat(),
+})) {
   test(`bench ${program}`, () => {
     const { status, output } = run(program, "--smoke");
     assert.equal(status, 0, output);
@@ -72,6 +90,9 @@ test("the list of programs is the one above", () => {
   const { status, output } = run();
   assert.equal(status, 0, output);
   const listed = [...output.matchAll(/^ {2}(\S+) /gm)].map(([, name]) => name);
-  assert.deepEqual(new Set(listed), new Set([...Object.keys(ROWS), "all"]));
+  assert.deepEqual(
+    new Set(listed),
+    new Set([...Object.keys({ ...ROWS, ...HISTORY_ROWS }), "history", "all"]),
+  );
   assert.equal(run("nothing-like-that").status, 1);
 });

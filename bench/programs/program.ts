@@ -1,5 +1,6 @@
 /** A benchmark program: measures one server after the other with the same load. */
 import type { FigureTable } from "../figure.ts";
+import type { HistoryOptions } from "../history/options.ts";
 import type { ServerKind } from "../servers/server.ts";
 
 export interface BenchContext {
@@ -9,6 +10,7 @@ export interface BenchContext {
   readonly scale: number;
   /** A checkout of another revision, built, for programs that measure a change beside it. */
   readonly baseline?: string | undefined;
+  readonly history?: HistoryOptions;
 }
 
 export interface BenchProgram {

@@ -43,7 +43,7 @@ export function baselineOf(checkout: string): ServerKind {
   };
 }
 
-const PROMETHEUS: ServerKind = {
+export const PROMETHEUS: ServerKind = {
   name: "Prometheus",
   program: "prometheus",
   writePath: "/api/v1/write",
@@ -64,7 +64,7 @@ const PROMETHEUS: ServerKind = {
   },
 };
 
-const VICTORIA_METRICS: ServerKind = {
+export const VICTORIA_METRICS: ServerKind = {
   name: "VictoriaMetrics",
   program: "victoria-metrics",
   writePath: "/api/v1/write",
@@ -85,16 +85,19 @@ const VICTORIA_METRICS: ServerKind = {
 
 export const PEERS: readonly ServerKind[] = [PROMETHEUS, VICTORIA_METRICS];
 
+export function withFlags(kind: ServerKind, flags: readonly string[]): ServerKind {
+  return {
+    ...kind,
+    arguments: async (folder, port) => [...(await kind.arguments(folder, port)), ...flags],
+  };
+}
+
 /** For what only Prometheus is compared in, and needs `flags` for. */
 export function withPrometheusOnly(
   servers: readonly ServerKind[],
   flags: readonly string[],
 ): ServerKind[] {
-  const prometheus: ServerKind = {
-    ...PROMETHEUS,
-    arguments: async (folder, port) => [...(await PROMETHEUS.arguments(folder, port)), ...flags],
-  };
   return servers
     .filter((kind) => kind !== VICTORIA_METRICS)
-    .map((kind) => (kind === PROMETHEUS ? prometheus : kind));
+    .map((kind) => (kind === PROMETHEUS ? withFlags(kind, flags) : kind));
 }

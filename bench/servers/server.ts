@@ -85,6 +85,10 @@ export class Server implements AsyncDisposable {
     return this.#program.pid;
   }
 
+  get output(): string {
+    return this.#program.output;
+  }
+
   get writeUrl(): string {
     return this.url + this.kind.writePath;
   }

@@ -1,0 +1,109 @@
+/** Measures a list of panels on every server, and sets Muninn's CPU against a peer's. */
+import type { FigureTable } from "../figure.ts";
+import type { BenchContext } from "../programs/program.ts";
+import { baselineOf, MUNINN, PROMETHEUS, VICTORIA_METRICS } from "../servers/kinds.ts";
+import type { ServerKind } from "../servers/server.ts";
+import { Answers } from "./answers.ts";
+import type { DataSet } from "./data-sets.ts";
+import { ask, meanCpuMs, pathOf } from "./measure.ts";
+import { chosen } from "./options.ts";
+import { describe, type Panel, unseen } from "./panels.ts";
+import { profiled } from "./profile.ts";
+import { startMembers, startOn } from "./running.ts";
+import { Store } from "./store.ts";
+
+/** The CPU over which a panel is measured. */
+const BUDGET_MS = 500;
+/** Enough for the query to outweigh the start in a profile. */
+const PROFILE_BUDGET_MS = 5000;
+
+/** One pass over the panels. */
+export interface Pass {
+  /** The prefix of its figures' ids. */
+  readonly id: string;
+  readonly what: string;
+  /** Every request has selectors that the server has not seen. */
+  readonly isCold?: boolean;
+  /** Budgets for the ratios. */
+  readonly mean?: number;
+  readonly worst?: number;
+}
+
+export interface Comparison {
+  readonly set: DataSet;
+  readonly panels: readonly Panel[];
+  readonly passes: readonly Pass[];
+  readonly hasMembers?: boolean;
+}
+
+export function muninns({ baseline }: BenchContext): ServerKind[] {
+  return baseline === undefined ? [MUNINN] : [MUNINN, baselineOf(baseline)];
+}
+
+export async function comparePanels(context: BenchContext, comparison: Comparison): Promise<void> {
+  const { table, scale, history: options = {} } = context;
+  const { set, passes, hasMembers = false } = comparison;
+  const panels = chosen(comparison.panels, options);
+  const store = new Store(set, options);
+  const raw = await store.raw();
+  const answers = new Answers(store);
+  const peer = set.floats === undefined ? PROMETHEUS : VICTORIA_METRICS;
+  const peers = [...new Set([PROMETHEUS, peer])].filter((kind) => context.servers.includes(kind));
+  for (const kind of [...peers, ...(hasMembers ? [MUNINN] : muninns(context))]) {
+    const isCluster = hasMembers && kind === MUNINN;
+    const isProfiled = kind === MUNINN && !isCluster && options.profile !== undefined;
+    // The compactor's work stays out of the profile.
+    if (isProfiled) await store.bucket(kind);
+    const profile = isProfiled ? profiled(kind, options.profile) : undefined;
+    {
+      await using running = await (isCluster
+        ? startMembers(store)
+        : startOn(store, profile?.kind ?? kind));
+      const fullMs = isProfiled ? PROFILE_BUDGET_MS : BUDGET_MS * running.processes.length;
+      const budgetMs = scale < 0.1 ? fullMs * scale : fullMs;
+      for (const { id: prefix, what, isCold = false } of passes) {
+        const pathsOf = (panel: Panel) => (): string => pathOf(isCold ? unseen(panel) : panel, raw);
+        // V8 needs a round of all panels to settle on its code. The peers have only caches to fill.
+        if (!peers.includes(kind)) {
+          for (const panel of panels) await meanCpuMs(running, pathsOf(panel), budgetMs);
+        }
+        for (const panel of panels) {
+          const id = `${prefix}-${panel.id}`;
+          const nextPath = pathsOf(panel);
+          answers.check(kind, id, pathOf(panel, raw), await ask(running, nextPath()));
+          if (kind !== PROMETHEUS) await meanCpuMs(running, nextPath, budgetMs / 2);
+          const row = { id, what: `${what}: ${describe(panel)}`, unit: "CPU ms" };
+          table.add(kind.name, row, await meanCpuMs(running, nextPath, budgetMs));
+        }
+      }
+    }
+    profile?.print();
+  }
+  if (peers.includes(peer)) for (const pass of passes) addRatios(table, pass, panels, peer);
+  answers.assertRight();
+}
+
+function addRatios(
+  table: FigureTable,
+  pass: Pass,
+  panels: readonly Panel[],
+  peer: ServerKind,
+): void {
+  const ids = panels.map(({ id }) => `${pass.id}-${id}`);
+  const measured = table.figures.filter(({ id }) => ids.includes(id));
+  const what = `${pass.what}: CPU ÷ that of ${peer.name}`;
+  const rowOf = (name: "mean" | "worst", meaning: string) => ({
+    id: `${pass.id}-${name}`,
+    what: `${what}, ${meaning}`,
+    unit: "×",
+    budgetBeside: () => pass[name],
+  });
+  for (const server of measured[0]?.values.keys() ?? []) {
+    const ratios = measured.map(
+      ({ values }) => (values.get(server) as number) / (values.get(peer.name) as number),
+    );
+    const mean = Math.exp(ratios.reduce((sum, ratio) => sum + Math.log(ratio), 0) / ratios.length);
+    table.add(server, rowOf("mean", `geometric mean of ${ratios.length} queries`), mean);
+    table.add(server, rowOf("worst", "worst query"), Math.max(...ratios));
+  }
+}

@@ -1,0 +1,52 @@
+/** Asks a panel's query, and measures its CPU. */
+import assert from "node:assert/strict";
+import { request } from "undici";
+import { type QueryResult, seconds } from "../../e2e/harness/query.ts";
+import { must } from "../../src/base/assert.ts";
+import { cpuStopwatch } from "../process-usage.ts";
+import type { Panel } from "./panels.ts";
+import type { Running } from "./running.ts";
+import type { RawData } from "./store.ts";
+
+let turn = 0;
+
+export function pathOf({ query, stepMs }: Panel, { startMs, endMs }: RawData): string {
+  if (stepMs === undefined) return `query?${new URLSearchParams({ query, time: seconds(endMs) })}`;
+  const range = { start: seconds(startMs + stepMs), end: seconds(endMs), step: seconds(stepMs) };
+  return `query_range?${new URLSearchParams({ query, ...range })}`;
+}
+
+export async function ask({ kind, processes }: Running, path: string): Promise<Buffer> {
+  const { url } = must(processes[turn++ % processes.length], "a process");
+  const more = new URLSearchParams(kind.queryParameters);
+  const { statusCode, body } = await request(`${url}${kind.queryPrefix}/api/v1/${path}&${more}`, {
+    headers: { "x-scope-orgid": kind.tenant },
+  });
+  const answer = Buffer.from(await body.arrayBuffer());
+  if (statusCode !== 200) assert.fail(`${kind.name} answers ${path} with ${statusCode}: ${answer}`);
+  return answer;
+}
+
+export function resultOf(answer: Buffer): QueryResult {
+  return (JSON.parse(answer.toString()) as { data: QueryResult }).data;
+}
+
+/**
+ * Repeats a query until the server has spent `budgetMs` of CPU on it, and returns the mean, which includes garbage collection.
+ * A budget of CPU gives a busy machine as many repetitions as an idle one.
+ */
+export async function meanCpuMs(
+  running: Running,
+  nextPath: () => string,
+  budgetMs: number,
+): Promise<number> {
+  const spentMs = cpuStopwatch(running.processes.map(({ pid }) => pid));
+  let [runs, cpuMs] = [0, 0];
+  while (cpuMs < budgetMs) {
+    const batch = runs === 0 ? 1 : Math.min(runs, Math.ceil(((budgetMs - cpuMs) * runs) / cpuMs));
+    for (let i = 0; i < batch; i++) await ask(running, nextPath());
+    runs += batch;
+    cpuMs = spentMs();
+  }
+  return cpuMs / runs;
+}
