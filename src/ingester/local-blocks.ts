@@ -274,16 +274,22 @@ export class LocalBlocks {
     }
   }
 
-  overlaps(range: TimeRange): boolean {
-    return this.#held.some(({ block }) => overlap(block.meta, range));
+  overlaps(range: TimeRange, isWanted: (block: Block) => boolean): boolean {
+    return this.#held.some(({ block }) => overlap(block.meta, range) && isWanted(block));
   }
 
   /**
    * Runs `read` on each block that may have samples in [minTimeMs, maxTimeMs], oldest first. Which ones these are is settled before the
    * first await, and none of them goes away meanwhile.
    */
-  async read<Answer>(range: TimeRange, read: (block: Block) => Promise<Answer>): Promise<Answer[]> {
-    const overlapping = this.#held.filter(({ block }) => overlap(block.meta, range));
+  async read<Answer>(
+    range: TimeRange,
+    read: (block: Block) => Promise<Answer>,
+    isWanted: (block: Block) => boolean = () => true,
+  ): Promise<Answer[]> {
+    const overlapping = this.#held.filter(
+      ({ block }) => overlap(block.meta, range) && isWanted(block),
+    );
     const answers = await Promise.allSettled(overlapping.map((held) => this.#read(held, read)));
     return answers.map((answer) => {
       if (answer.status === "rejected") throw answer.reason;

@@ -3,7 +3,7 @@
  * both: which blocks are asked is settled in the tick in which the read of the head begins, and a trim waits for that read.
  */
 
-import { type EncodedSeriesSet, emptySeriesSet } from "../storage/encoded-series.ts";
+import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
 import {
   mergeSelected,
   mergeSeries,
@@ -18,16 +18,14 @@ export async function selectFrom(
   { head, blocks }: Tenant,
   request: SelectRequest,
 ): Promise<EncodedSeriesSet> {
-  if (!blocks.overlaps(request)) return await head.select(request);
-  const wide = withEveryLabel(request);
   const { ulids, maxTimeMs = -Infinity } = request.hints?.listedBlocks ?? {};
   const listed = new Set(ulids);
-  const isInBucket = ({ meta }: Block): boolean =>
-    listed.has(meta.ulid) && Math.min(meta.maxTimeMs - 1, request.maxTimeMs) <= maxTimeMs;
+  const isNeeded = ({ meta }: Block): boolean =>
+    !listed.has(meta.ulid) || Math.min(meta.maxTimeMs - 1, request.maxTimeMs) > maxTimeMs;
+  if (!blocks.overlaps(request, isNeeded)) return await head.select(request);
+  const wide = withEveryLabel(request);
   const [ofBlocks, ofHead] = await Promise.all([
-    blocks.read(request, async (block) =>
-      isInBucket(block) ? emptySeriesSet() : await block.select(wide),
-    ),
+    blocks.read(request, (block) => block.select(wide), isNeeded),
     head.select(wide),
   ]);
   return mergeSelected([...ofBlocks, ofHead], request);

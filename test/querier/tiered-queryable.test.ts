@@ -220,3 +220,60 @@ test("blocks without a series of the shard are not read", async () => {
   const asked = store.gateways.flatMap((gateway) => gateway.asked).sort();
   assert.deepEqual(asked, ["2", "4", "external", "unsplit"]);
 });
+
+/** One uploaded block, [0, 100), of which the ingester skips its copy if it is listed. It also has `late`. */
+function withUpload(late: readonly TestSeries[] = []) {
+  const [head, whole] = [late, [...samples(0, 100), ...late]].map(
+    (series) => new MemoryQueryable({ t: series }),
+  ) as [MemoryQueryable, MemoryQueryable];
+  const listed: string[] = [];
+  const select: MemoryQueryable["select"] = (tenant, request) => {
+    const ulids = request.hints?.listedBlocks?.ulids.join() ?? "";
+    listed.push(ulids);
+    return (ulids === "" ? whole : head).select(tenant, request);
+  };
+  const store = new TieredFixture([Object.assign(new MemoryQueryable({}), { select })]);
+  store.completeSinceMs = 2000;
+  store.add(indexed("up", 0, 100, { isIngested: true }), samples(0, 100));
+  return { store, listed };
+}
+
+test("ingesters skip the uploaded blocks that the plan covers, and still give late samples", async () => {
+  const late = [testSeries({ __name__: "late" }, 5, 10, [1])];
+  const { store, listed } = withUpload(late);
+  const expected = new Map([
+    ["late", [5]],
+    ["m", times(0, 100)],
+  ]);
+  assert.deepEqual(samplesOf(await store.queryable.select("t", range(0, 1000))), expected);
+  store.add(indexed("merged", 0, 200, { compactionLevel: 2 }), samples(0, 100));
+  store.mark("up", ["merged"]);
+  assert.deepEqual(samplesOf(await store.queryable.select("t", range(0, 1000))), expected);
+  assert.deepEqual(listed, ["up", "up"]);
+});
+
+test("an ingester's copy is read where the bucket's is leaving, damaged or not in the plan", async () => {
+  const changes: ((store: TieredFixture) => void)[] = [
+    (store) => store.mark("up"),
+    (store) => (store.index = { ...store.index, damagedBlocks: [{ ulid: "x", message: "lost" }] }),
+    (store) => {
+      store.add(indexed("half", 0, 50, { compactionLevel: 2 }), samples(0, 50));
+      store.mark("up", ["half"]);
+    },
+  ];
+  for (const change of changes) {
+    const { store, listed } = withUpload();
+    change(store);
+    const set = await store.queryable.select("t", range(0, 1000));
+    assert.deepEqual([listed, samplesOf(set).get("m")], [[""], times(0, 100)]);
+  }
+});
+
+test("ingesters are asked again if a listed block turns out to be missing", async () => {
+  const { store, listed } = withUpload();
+  store.add(indexed("other", 100, 200), samples(100, 200));
+  for (const { blocks } of store.gateways) blocks.delete("up");
+  const request = { ...range(0, 1000), partial: "accepted", labelsWanted: [] } as const;
+  const set = await store.queryable.select("t", request);
+  assert.deepEqual([listed, samplesOf(set)], [["up", ""], new Map([["m", times(0, 200)]])]);
+});

@@ -8,7 +8,7 @@
  *                   └ ingesters, for what they could not upload yet
  *
  * Raw samples in both tiers are deduplicated (merge.ts). Downsampled data cannot be, so ingesters
- * are not read for its range.
+ * are not read for its range. Ingesters skip the uploaded blocks that the plan covers.
  */
 
 import { errorMessage, OpError } from "../../base/errors.ts";
@@ -32,6 +32,7 @@ import type {
 } from "../../storage/queryable.ts";
 import type { BlocksReader, BlocksScope } from "./blocks/blocks-reader.ts";
 import { clipSeriesSet } from "./blocks/clip.ts";
+import { withListedBlocks } from "./blocks/listed-blocks.ts";
 import { damagedBlocksWarnings, describeTimes } from "./blocks/missing-blocks.ts";
 import {
   aggregatesUntilMs,
@@ -103,29 +104,48 @@ export class TieredQueryable implements Queryable {
       request.observe?.(await perform(sourceRead("ingesters", set), request.share));
       return set;
     }
-    const warnings = [...tiers.warnings];
-    const warn = (text: string): void => void warnings.push(text);
-    const ingested = this.#recent(tiers, emptySeriesSet, warn, async () => {
-      const wanted = { ...withEveryLabel(request), ...recent };
-      const set = await this.#deps.ingesters.select(tenant, wanted);
-      request.observe?.(await perform(sourceRead("ingesters", set), request.share));
-      const isCut = recent !== undefined && recent.minTimeMs > request.minTimeMs;
-      return isCut ? await perform(clipSeriesSet(set, recent), request.share) : set;
-    });
-    const stored = async (blocks: BlocksScope): Promise<EncodedSeriesSet> => {
+    const warnings = new Set(tiers.warnings);
+    const warn = (text: string): void => void warnings.add(text);
+    const ingest = (wanted: SelectRequest): Promise<EncodedSeriesSet> =>
+      this.#recent(tiers, emptySeriesSet, warn, async () => {
+        const set = await this.#deps.ingesters.select(tenant, {
+          ...withEveryLabel(wanted),
+          ...recent,
+        });
+        request.observe?.(await perform(sourceRead("ingesters", set), request.share));
+        const isCut = recent !== undefined && recent.minTimeMs > request.minTimeMs;
+        return isCut ? await perform(clipSeriesSet(set, recent), request.share) : set;
+      });
+    const sets =
+      scope === undefined ? [await ingest(request)] : await this.#both(scope, request, ingest);
+    const merged = await mergeSelected(sets, request);
+    if (warnings.size === 0) return merged;
+    return { ...merged, warnings: [...(merged.warnings ?? []), ...warnings] };
+  }
+
+  /** What the blocks have, and what the ingesters have besides. */
+  async #both(
+    scope: BlocksScope,
+    request: SelectRequest,
+    ingest: (request: SelectRequest) => Promise<EncodedSeriesSet>,
+  ): Promise<EncodedSeriesSet[]> {
+    const listing = withListedBlocks(request, scope);
+    const ingested = ingest(listing);
+    const read = { isAlone: false, hasMissed: false };
+    const stored = async (): Promise<EncodedSeriesSet> => {
       // Blocks may leave out labels if no merge follows. Waiting for the ingesters pays only where they may have nothing.
       const mayBeAlone =
-        request.labelsWanted !== undefined && blocks.range.maxTimeMs === request.maxTimeMs;
-      const isAlone = mayBeAlone && (await ingested).seriesCount === 0;
-      return await this.#old(blocks, isAlone ? request : withEveryLabel(request));
+        request.labelsWanted !== undefined && scope.range.maxTimeMs === request.maxTimeMs;
+      read.isAlone = mayBeAlone && (await ingested).seriesCount === 0;
+      const watched = { ...scope, onMissing: () => void (read.hasMissed = true) };
+      return await this.#old(watched, read.isAlone ? request : withEveryLabel(request));
     };
-    const [fromBlocks, fromIngesters] = await Promise.all([
-      scope === undefined ? emptySeriesSet() : stored(scope),
-      ingested,
-    ]);
-    const merged = await mergeSelected([fromBlocks, fromIngesters], request);
-    if (warnings.length === 0) return merged;
-    return { ...merged, warnings: [...(merged.warnings ?? []), ...warnings] };
+    const [fromBlocks, fromIngesters] = await Promise.all([stored(), ingested]);
+    if (!read.hasMissed || listing === request) return [fromBlocks, fromIngesters];
+    // The ingesters' own copies may be all that is left of a missing block.
+    const all = await ingest(request);
+    const lacksLabels = read.isAlone && fromBlocks.seriesCount > 0 && all.seriesCount > 0;
+    return [lacksLabels ? await this.#old(scope, withEveryLabel(request)) : fromBlocks, all];
   }
 
   async #old(scope: BlocksScope, request: SelectRequest): Promise<EncodedSeriesSet> {

@@ -83,6 +83,8 @@ export interface BlocksScope {
   readonly shard?: SeriesShard | undefined;
   readonly plan: BlocksPlan;
   readonly reportView?: ReportView | undefined;
+  /** Called if a planned block could not be read, also if others stood in for it. */
+  readonly onMissing?: () => void;
 }
 
 interface Read<Result> {
@@ -234,6 +236,7 @@ export class BlocksReader {
     let last = plan;
     if (done.missing.length > 0) {
       scope.reportView?.(UNKNOWN_VIEW);
+      scope.onMissing?.();
       last = await this.#renewedPlan(scope, done.missing);
       if (areIncompatible(plan, last)) done = newRead();
       missing = await readSuccessors(last, done);
