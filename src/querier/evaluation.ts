@@ -60,7 +60,7 @@ export function queryJobBuffers({ sets }: QueryJob): ArrayBuffer[] {
 /** Throws the worker's failure, if any. */
 export function unwrapResult(result: QueryAnswer): QuerySuccess {
   if (result.ok) return result;
-  // A bug or corrupt data: logged, and hidden from the client.
+  // A bug: logged, and hidden from the client.
   if (result.kind === "internal") throw new Error(result.message);
   throw new OpError(result.kind, result.message);
 }

@@ -9,6 +9,7 @@
 import { Buffer } from "node:buffer";
 import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
+import { OpError } from "../base/errors.ts";
 import type { Turns } from "../base/turns.ts";
 import type { Share } from "../base/work.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
@@ -72,6 +73,8 @@ interface Caller {
   readonly isTyped: boolean;
   readonly hidden?: VectorRequest["hidden"];
   readonly nowMs?: number | undefined;
+  /** See SelectHints. */
+  readonly checksChunks?: true;
 }
 
 type Evaluated = QueryResult & {
@@ -167,7 +170,17 @@ export class Querier implements QueryService, VectorService {
         stats,
       );
     };
-    return await this.#deps.turns.withShare(turn, deadline.signal, read, caller.isTyped);
+    const { stage } = deadline;
+    try {
+      return await this.#deps.turns.withShare(turn, deadline.signal, read, caller.isTyped);
+    } catch (error) {
+      const isMalformed = error instanceof OpError && error.code === "corruption";
+      if (!isMalformed || caller.checksChunks) throw error;
+    }
+    // Merged sets do not say which block a chunk came from, so the store-gateways look for it.
+    deadline.stage = stats.stage = stage;
+    stats.fetchedSeries = stats.fetchedChunks = stats.fetchedChunkBytes = 0;
+    return await this.#execute({ ...caller, checksChunks: true }, planned, deadline, stats);
   }
 
   explain(tenant: string, original: QueryRequest): Explanation {
@@ -213,7 +226,7 @@ export class Querier implements QueryService, VectorService {
 
   /** One set per selector, in order. */
   async #fetch(
-    { tenant, hidden, nowMs }: Caller,
+    { tenant, hidden, nowMs, checksChunks }: Caller,
     { request, plan, limits, earliestMs, options }: PlannedQuery,
     { deadline, share }: { readonly deadline: QueryDeadline; readonly share: Share },
     stats: QueryStats,
@@ -239,6 +252,7 @@ export class Querier implements QueryService, VectorService {
       if (minTimeMs > selector.maxTimeMs) return emptySeriesSet();
       const set = await queryable.select(tenant, {
         ...selector,
+        hints: { ...selector.hints, readBytesMax: request.whole?.readBytesMax, checksChunks },
         minTimeMs,
         limits: selectLimits(limits),
         signal,

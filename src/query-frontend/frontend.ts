@@ -19,7 +19,7 @@ export interface QueryFrontendDependencies extends CachedListsDependencies, Shar
 
 function pipeline(options: QueryFrontendOptions, deps: QueryFrontendDependencies): Handler {
   const split = splitStage(options, deps.queue, deps.cache?.metrics);
-  const cache = cacheStage(deps.cache);
+  const cache = cacheStage(deps.cache, deps.clock);
   const shard = shardStage(options, deps);
   const schedule: Handler = ({ tenant, request, signal, stats }) =>
     deps.querier.query(tenant, request, signal, stats);

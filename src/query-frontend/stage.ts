@@ -20,12 +20,16 @@ export interface FrontendQuery {
   readonly memory: ResultMemory;
   /** Set by the split stage for the cache stage, which passes each missing window on as a query of its own. */
   readonly splits?: Splits | undefined;
+  /** It covers several splits. */
+  readonly isJoined?: boolean;
 }
 
 export interface Splits {
   readonly planned: PlannedQuery;
   readonly intervalMs: number;
   readonly windows: readonly Split[];
+  /** Of the whole query. */
+  readonly timeoutMs: number;
 }
 
 export type Handler = (query: FrontendQuery) => Promise<QueryResult>;

@@ -61,6 +61,8 @@ export interface ParentQuery {
   readonly nowMs: number;
   /** Number of splits that run together; default 1. */
   readonly pieces?: number;
+  /** See SelectHints. The frontend runs the query again in smaller jobs if it fails. */
+  readonly readBytesMax?: number;
 }
 
 export interface QueryResult {

@@ -79,6 +79,10 @@ export interface SelectHints {
   readonly listedBlocks?:
     | { readonly ulids: readonly string[]; readonly maxTimeMs: number }
     | undefined;
+  /** A store-gateway may fail with "max-chunks-bytes-per-query" rather than read more bytes of chunk files. */
+  readonly readBytesMax?: number | undefined;
+  /** A chunk could not be decoded. A store-gateway decodes those that it sends, and reports their block as corrupt. */
+  readonly checksChunks?: true | undefined;
   /** Of each series the newest sample in the time is enough; others may be there too. */
   readonly newestOnly?: true | undefined;
 }

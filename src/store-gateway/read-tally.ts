@@ -1,5 +1,6 @@
 /** What one request reads, counted on the way: from the bucket, and in all. */
 import type { ByteSource } from "../base/byte-source.ts";
+import { OpError } from "../base/errors.ts";
 import type { BucketCost } from "../rpc/store-gateway.ts";
 
 /** Parts of a block, under the names that Mimir's metrics have for them. */
@@ -12,6 +13,12 @@ export class ReadTally {
   bytes = 0;
   readonly #fetched = new Map<DataType, number>();
   readonly #touched = new Map<DataType, number>();
+  readonly #chunkBytesMax: number;
+
+  /** A read of chunks that would pass `chunkBytesMax` fails before it begins. */
+  constructor(chunkBytesMax = Infinity) {
+    this.#chunkBytesMax = chunkBytesMax;
+  }
 
   get cost(): BucketCost {
     return { requests: this.requests, bytes: this.bytes };
@@ -42,9 +49,15 @@ export class ReadTally {
 
   /** Counts what is read of the source. */
   inAll(source: ByteSource, typeAt: (offsetBytes: number) => DataType): ByteSource {
-    return counted(source, (offsetBytes, lengthBytes) =>
-      add(this.#touched, typeAt(offsetBytes), lengthBytes),
-    );
+    return counted(source, (offsetBytes, lengthBytes) => {
+      const type = typeAt(offsetBytes);
+      const limit = this.#chunkBytesMax;
+      if (type === "chunks" && (this.#touched.get(type) ?? 0) + lengthBytes > limit) {
+        const message = `the request would read more than the ${limit} bytes of chunks that it allows`;
+        throw new OpError("max-chunks-bytes-per-query", message, { limit });
+      }
+      add(this.#touched, type, lengthBytes);
+    });
   }
 }
 

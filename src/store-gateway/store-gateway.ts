@@ -40,6 +40,7 @@ import { byMajority } from "../tsdb/block/majority.ts";
 import { SelectionCache } from "../tsdb/block/selection-cache.ts";
 import { BlockSources } from "./block-sources.ts";
 import { BlockSync, type BlockSyncDependencies } from "./block-sync.ts";
+import { checkChunks } from "./check-chunks.ts";
 import { type StoreGatewayMetrics, storeGatewayMetrics } from "./metrics.ts";
 import type { StoreGatewayOptions } from "./options.ts";
 import type { RangeCache } from "./range-cache.ts";
@@ -141,7 +142,11 @@ export class StoreGateway implements StoreGatewayClient {
   ): Promise<BlocksResponse<EncodedSeriesSet>> {
     const isMerged = request.blocks.length > 1;
     return await this.#answer<SelectRequest, EncodedSeriesSet>(tenant, request, {
-      read: (block, own) => block.select(isMerged ? withEveryLabel(own) : own),
+      read: async (block, own) => {
+        const set = await block.select(isMerged ? withEveryLabel(own) : own);
+        if (own.hints?.checksChunks) await perform(checkChunks(set), own.share);
+        return set;
+      },
       merge: async (sets, own) => {
         const set = await mergeSelected(sets, own, byMajority(own));
         return isMerged ? await perform(projectLabels(set, own.labelsWanted), own.share) : set;
@@ -200,12 +205,12 @@ export class StoreGateway implements StoreGatewayClient {
 
   async #read<Answer>(
     tenant: string,
-    { blocks, versions, signal }: RequestedBlocks & { readonly signal?: AbortSignal | undefined },
+    { blocks, versions, signal, hints }: RequestedBlocks & Pick<SelectRequest, "signal" | "hints">,
     read: (block: SeriesStore) => Promise<Answer>,
   ): Promise<Found<Answer>> {
     const leave = await this.#enter(tenant, signal);
     const startMs = this.#deps.clock.monotonicMs();
-    const tally = new ReadTally();
+    const tally = new ReadTally(hints?.readBytesMax);
     try {
       const ids = this.#tombstoneIdsOf(tenant);
       const outcomes = await mapConcurrently(blocks, this.#options.blocksAtOnceMax, (ulid) => {

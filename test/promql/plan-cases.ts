@@ -137,16 +137,4 @@ export const PLAN_SECTIONS: readonly PlanSection[] = [
       { shows: "Under `@` there is one window.", query: "max_over_time(sum(m)[1h:1m] @ end())" },
     ],
   },
-  {
-    title: "Downsampled data",
-    text: "The plan shows the resolution that is tried first. Finer data is read if it is not accurate enough\n([downsampling.md](../query/downsampling.md)).",
-    cases: [
-      { shows: "A month in steps of 6 hours.", query: "sum by (job) (rate(m[6h]))", over: "month" },
-      {
-        shows: "Equality needs raw samples, not means.",
-        query: "count(m == 3)",
-        over: "month",
-      },
-    ],
-  },
 ];

@@ -161,15 +161,24 @@ test("an info is told only if it is about the steps that are wanted", async () =
   const half = testSeries({ __name__: "half" }, START_MS + 2 * HOUR_MS, MINUTE_MS, [1, 2, 3, 4]);
   await using fixture = opened(new MemoryIngester({ t: [half] }));
   const question = { ...QUESTION, query: "rate(half[5m])" };
-  assert.equal(await askedSteps(fixture, question), STEPS);
   // The hour in which the series is, with it, and then without it.
   const hour = {
     ...question,
     startMs: START_MS + 2 * HOUR_MS,
     endMs: START_MS + 3 * HOUR_MS - MINUTE_MS,
   };
+  assert.equal(await askedSteps(fixture, hour), 60);
+  assert.equal(await askedSteps(fixture, question), STEPS - 60);
   assert.equal(await askedSteps(fixture, hour), 0);
   assert.equal(await askedSteps(fixture, { ...hour, startMs: hour.startMs + 30 * MINUTE_MS }), 30);
+  // The info of a joined job may be about any of its hours.
+  const query = "rate(half[6m])";
+  assert.equal(await askedSteps(fixture, { ...question, query }), STEPS);
+  assert.equal(await askedSteps(fixture, { ...question, query }), 0);
+  assert.equal(
+    await askedSteps(fixture, { ...question, query, endMs: hour.startMs - MINUTE_MS }),
+    60,
+  );
 });
 
 test("tenants have nothing in common, whatever they call themselves", async () => {

@@ -13,10 +13,14 @@ const days = splitWindow({ startMs: 12 * stepMs, endMs: 20.5 * DAY_MS, stepMs },
 const typical = typicalWindow(days);
 assert.ok(typical);
 
-/** Days of each question. */
-function lengths(samples: number, windows = days): number[] {
-  const joined = joinWindows(windows, typical ?? assert.fail(), samples);
-  return joined.map(({ startMs, endMs }) => (endMs + stepMs - startMs) / DAY_MS);
+/** Days of each job. */
+function lengths(daysMax: number, windows = days): number[] {
+  const jobs = joinWindows(windows, daysMax * DAY_MS, DAY_MS);
+  assert.deepEqual(
+    jobs.flatMap(({ parts }) => parts),
+    windows,
+  );
+  return jobs.map(({ window: { startMs, endMs } }) => (endMs + stepMs - startMs) / DAY_MS);
 }
 
 test("the newest whole day is typical", () => {
@@ -24,15 +28,16 @@ test("the newest whole day is typical", () => {
   assert.equal(typicalWindow([]), undefined);
 });
 
-test("neighbours with little to read are one question, up to eight days", () => {
-  assert.deepEqual(lengths(0), [7.5, 8, 4 + 13 / 24]);
-  assert.deepEqual(lengths(400_000).slice(0, 3), [2.5, 2, 2]);
-  assert.equal(lengths(1_000_000).length, days.length);
+test("neighbours are one job, or else are cut where merged blocks end", () => {
+  assert.deepEqual(lengths(21), [481 / 24]);
+  assert.deepEqual(lengths(11), [7.5, 8, 4 + 13 / 24]);
+  assert.deepEqual(lengths(2.5).slice(0, 3), [1.5, 2, 2]);
+  for (const daysMax of [0, 0.3, 1.9]) assert.equal(lengths(daysMax).length, days.length);
 });
 
-test("no step between two questions is asked for", () => {
+test("no step between two jobs is asked for", () => {
   const apart = days.filter((_, i) => i !== 3);
-  assert.deepEqual(lengths(0, apart), [2.5, 8, 8, 13 / 24]);
+  assert.deepEqual(lengths(Infinity, apart), [2.5, 397 / 24]);
 });
 
 test("even windows have the same steps, and lengths that differ by one step at most", () => {

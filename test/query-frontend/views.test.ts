@@ -46,8 +46,11 @@ test("only splits with the frontend's views are cached [slow]", async (t) => {
     };
     t.mock.method(fixture.querier, "query", reporting);
     const question = { query: "m", startMs: 0, endMs: 47 * HOUR_MS, stepMs: HOUR_MS };
-    await ask(fixture.frontend, question);
-    await fixture.results.written();
+    // The first run joins both days, and the second no longer if that kept them out of the cache.
+    for (let run = 0; run < 2; run++) {
+      await ask(fixture.frontend, question);
+      await fixture.results.written();
+    }
     const stats = newQueryStats();
     await ask(fixture.frontend, question, stats);
     assert.equal(stats.cachedSteps, cachedSteps, name);

@@ -31,6 +31,19 @@ test("a selection is served from the cache while the range overlaps the same chu
   assert.equal(answer.chunkByteLengths.length, 2 * answer.seriesCount);
 });
 
+test("a select stops before it reads more bytes of chunks than its hint allows, over all its blocks", async () => {
+  const { gateway, bucket } = newGateway({ isCached: false });
+  const blocks = [ulid(1), ulid(2)];
+  for (const one of blocks) await putBlock(bucket, { tenant: "t", ulid: one }, fixtures(4));
+  const request = { ...EVERYTHING, matchers: [], blocks: blocks.slice(1) };
+  const readBytesMax = 1.5 * (await gateway.select("t", request)).answer.data.length;
+  const hints = { resolutionMaxMs: 0, aggregates: [], readBytesMax };
+  await assert.rejects(gateway.select("t", { ...request, hints, blocks }), {
+    code: "max-chunks-bytes-per-query",
+  });
+  await gateway.select("t", { ...request, hints });
+});
+
 test("limits hold for a cached selection", async () => {
   const { gateway, request } = await warmGateway();
   for (const [limit, code] of [

@@ -87,7 +87,7 @@ export const queryFrontendOptions = {
     flag: "query-frontend.split-queries-by-interval",
     default: "24h",
     aliases: ["query_frontend.split_queries_by_interval"],
-    doc: "Split range queries by this interval. The split queries run concurrently and are cached separately. 0 disables it.",
+    doc: "Split range queries by this interval. Splits are cached separately, and adjacent ones run together if they are small. 0 disables it.",
   }),
   parallelizeShardableQueries: bool({
     yaml: "frontend.parallelize_shardable_queries",

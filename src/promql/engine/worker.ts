@@ -62,6 +62,7 @@ const TOLD_KINDS = [
   "not-implemented",
   "max-estimated-memory-consumption-per-query",
   "canceled",
+  "corruption",
 ] as const;
 
 /** One kernel a thread. It is made anew when a query has left it with a large memory. */

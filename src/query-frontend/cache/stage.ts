@@ -1,7 +1,9 @@
 /** Serves the splits of a range query from the results cache, runs the gaps, and stores their results. */
+import type { Clock } from "../../base/clock.ts";
 import type { Share } from "../../base/work.ts";
 import { AnnotationPositions } from "../../promql/engine/annotation-positions.ts";
 import { hasFigures } from "../../promql/engine/monotonicity-info.ts";
+import { JobSizes } from "../split/job-sizes.ts";
 import { evenWindows } from "../split/join-windows.ts";
 import type { MatrixText } from "../split/matrix-text.ts";
 import { mergeSplits, type SplitResult, SplitRunner, stepsOf } from "../split/split-runner.ts";
@@ -19,12 +21,13 @@ interface CachedResult extends Omit<SplitResult, "matrix"> {
 }
 
 /** Without a cache every split is a gap. */
-export function cacheStage(cache: FrontendCache | undefined): Stage {
+export function cacheStage(cache: FrontendCache | undefined, clock: Clock): Stage {
+  const sizes = new JobSizes();
   return async (query, next) => {
     const { splits, stats, share, memory, signal } = query;
     if (splits === undefined) return await next(query);
     const { planned } = splits;
-    const runner = new SplitRunner(query, planned, next);
+    const runner = new SplitRunner({ ...query, splits }, { next, sizes, clock });
     const entries = new CachedExtents({ ...query, planned }, cache);
     // Cached infos name a node of the query, since another text of it has other positions.
     const positions = new AnnotationPositions(planned.request.query, planned.plan.expr);
@@ -39,14 +42,21 @@ export function cacheStage(cache: FrontendCache | undefined): Stage {
     stats.cachedBytes += textBytes;
     runner.count(textBytes);
     await memory.reserve(textBytes);
+    const isWanted = (result: SplitResult): boolean =>
+      isUncached || (isDivisible(result) && entries.hasViews(result.views));
     const [cached, fresh] = await Promise.all([
       Promise.all(hits.map((hit) => readHit(hit, positions, share))),
-      runner.runJoined(isUncached && windows.length === 2 ? evenWindows(windows) : windows),
+      runner.runJoined(
+        isUncached && windows.length === 2 ? evenWindows(windows) : windows,
+        isWanted,
+      ),
     ]);
     for (const { window } of cached) stats.cachedSteps += stepsOf(window);
 
     const isUsable = usableTest(planned.window, cached, fresh);
-    const redone = await runner.run(cached.flatMap((hit) => (isUsable(hit) ? [] : [hit.window])));
+    const redone = await runner.runJoined(
+      cached.flatMap((hit) => (isUsable(hit) ? [] : [hit.window])),
+    );
     const storable = fresh.filter(({ views }) => entries.hasViews(views));
     const added = new Map(gaps.flatMap((gap) => extentFor(gap, storable, positions)));
     const stored = entries.store(lookups, added);
@@ -102,6 +112,11 @@ function isQueryWarning(text: string): boolean {
 /** Figures in an info that count the steps of `source` are wrong for a part of them. */
 function hasOwnFigures(infos: readonly string[], source: Extent, part: Extent): boolean {
   return isWithin(source, part) || !infos.some(hasFigures);
+}
+
+/** Otherwise one day's annotation keeps all days of a joined result out of the cache. */
+function isDivisible({ warnings, infos }: SplitResult): boolean {
+  return warnings.every(isQueryWarning) && !infos.some(hasFigures);
 }
 
 function extentFor(

@@ -64,7 +64,7 @@ class Sharder {
     const { result, isWorthwhile } = await this.#counted(query, () =>
       this.#runParts(query, parts, next),
     );
-    if (!isWorthwhile) this.#cardinality.markUnsharded(query.tenant, query.request.query);
+    if (!isWorthwhile) this.#cardinality.markUnsharded(query.tenant, textOf(query));
     if (result !== undefined) return result;
     const stats = newQueryStats();
     try {
@@ -82,14 +82,14 @@ class Sharder {
     try {
       return await run(query);
     } finally {
-      this.#cardinality.record(query.tenant, query.request.query, query.stats.fetchedSeries);
+      this.#cardinality.record(query.tenant, textOf(query), query.stats.fetchedSeries);
     }
   }
 
   /** undefined: the query runs unsharded. */
   async #partsOf(query: FrontendQuery): Promise<PartitionedQuery | undefined> {
     const { tenant, request, limits, nowMs } = query;
-    const estimated = this.#cardinality.of(tenant, request.query);
+    const estimated = this.#cardinality.of(tenant, textOf(query));
     const mayShard = this.#shardCount(query, estimated ?? Infinity) > 1;
     if (estimated === UNSHARDED || !(mayShard || maySlice(query))) return undefined;
     const planned = planRequest(request, limits, this.#options, nowMs);
@@ -122,10 +122,8 @@ class Sharder {
   }
 
   /** The number of series that the index has for the query; 0 if unknown. */
-  async #estimate(
-    { tenant, request, signal }: FrontendQuery,
-    planned: PlannedQuery,
-  ): Promise<number> {
+  async #estimate(query: FrontendQuery, planned: PlannedQuery): Promise<number> {
+    const { tenant, request, signal } = query;
     if (this.#options.seriesPerShard === 0 || this.#estimates.count >= ESTIMATES_MAX) return 0;
     const key = `${tenant}\n${request.query}`;
     const series = await this.#estimates.get(key, signal, async (shared) => {
@@ -133,7 +131,7 @@ class Sharder {
       return reads.reduce((sum, read) => sum + read.series, 0);
     });
     // Not estimated again: the next result replaces it.
-    this.#cardinality.record(tenant, request.query, Math.max(1, series));
+    this.#cardinality.record(tenant, textOf(query), Math.max(1, series));
     return series;
   }
 
@@ -151,6 +149,11 @@ class Sharder {
         deadline.race(runPartitioned({ ...query, signal: deadline.signal }, parts, next)),
     );
   }
+}
+
+/** Joined splits may have too many partial results for shards, while each split needs shards to pass its limits. */
+function textOf({ request, isJoined }: FrontendQuery): string {
+  return `${isJoined === true ? "joined" : "plain"} ${request.query}`;
 }
 
 function maySlice({ request, limits }: FrontendQuery): boolean {

@@ -1,11 +1,12 @@
-/** Joins adjacent splits that read few samples, since each repeats parsing and block lookup. */
+/** Joins adjacent splits into jobs, since each job repeats parsing and the lookups in its blocks. */
 import { maxOf } from "../../base/arrays.ts";
 import type { QueryWindow } from "../../query/window.ts";
 
-/** About 20 ms of work, against 1 to 2 ms of overhead per split. */
-const SAMPLES_WANTED = 1_000_000;
-/** Other windows may read more than the probe. */
-const JOINED_MAX = 8;
+export interface Job {
+  readonly window: QueryWindow;
+  /** The windows that it joins, in time order. */
+  readonly parts: readonly QueryWindow[];
+}
 
 /** The window to probe: the newest of the longest. */
 export function typicalWindow(windows: readonly QueryWindow[]): QueryWindow | undefined {
@@ -13,23 +14,40 @@ export function typicalWindow(windows: readonly QueryWindow[]): QueryWindow | un
   return windows.findLast((window) => lengthMs(window) === longestMs);
 }
 
-/** `samples`: the number that `typical` read. `windows` are in time order. */
+/**
+ * `windows` are in time order. Adjacent ones that are too long for one job are cut at multiples of
+ * `intervalMs` times a power of two, which is where merged blocks end.
+ */
 export function joinWindows(
   windows: readonly QueryWindow[],
-  typical: QueryWindow,
-  samples: number,
-): QueryWindow[] {
-  const times = Math.min(JOINED_MAX, SAMPLES_WANTED / Math.max(1, samples));
-  const joined: QueryWindow[] = [];
-  for (const window of windows) {
-    const last = joined.at(-1);
-    const both = last && { ...last, endMs: window.endMs };
-    const isNext = last?.endMs === window.startMs - window.stepMs;
-    if (isNext && both && lengthMs(both) <= times * lengthMs(typical))
-      joined[joined.length - 1] = both;
-    else joined.push(window);
+  lengthMaxMs: number,
+  intervalMs: number,
+): Job[] {
+  const unitMs = intervalMs * 2 ** Math.floor(Math.log2(lengthMaxMs / intervalMs));
+  const unitOf = ({ startMs }: QueryWindow): number => Math.floor(startMs / unitMs);
+  const fits = (window: QueryWindow): boolean => lengthMs(window) <= lengthMaxMs;
+  return joined(windows, () => true).flatMap((run) =>
+    fits(run.window)
+      ? run
+      : joined(run.parts, (both, next) => fits(both) && unitOf(both) === unitOf(next)),
+  );
+}
+
+function joined(
+  windows: readonly QueryWindow[],
+  mayJoin: (both: QueryWindow, next: QueryWindow) => boolean,
+): Job[] {
+  const jobs: { window: QueryWindow; parts: QueryWindow[] }[] = [];
+  for (const next of windows) {
+    const last = jobs.at(-1);
+    const { startMs, endMs, stepMs } = next;
+    const both = { startMs: last?.window.startMs ?? startMs, endMs, stepMs };
+    if (last?.window.endMs === startMs - stepMs && mayJoin(both, next)) {
+      last.window = both;
+      last.parts.push(next);
+    } else jobs.push({ window: next, parts: [next] });
   }
-  return joined;
+  return jobs;
 }
 
 /** As many windows over the same steps, equally long, so that they finish together. `windows` are adjacent and in time order. */
@@ -43,6 +61,6 @@ export function evenWindows(windows: readonly QueryWindow[]): QueryWindow[] {
   return windows.map((_, i) => ({ startMs: startOf(i), endMs: startOf(i + 1) - stepMs, stepMs }));
 }
 
-function lengthMs({ startMs, endMs, stepMs }: QueryWindow): number {
+export function lengthMs({ startMs, endMs, stepMs }: QueryWindow): number {
   return endMs - startMs + stepMs;
 }

@@ -28,7 +28,8 @@ export function splitStage(
     }
     const planned = planRequest(request, limits, options, nowMs);
     if (!isSplittable(planned)) return await next(query);
-    const splits = splitsOf(planned, splitIntervalMs);
+    const timeoutMs = Math.min(options.timeoutMs, request.timeoutMs ?? Infinity);
+    const splits = { ...splitsOf(planned, splitIntervalMs), timeoutMs };
     return await queue.run(
       { tenant, signal: signal, timeoutMs: request.timeoutMs, stats },
       (deadline) => deadline.race(next({ ...query, signal: deadline.signal, splits })),
@@ -36,7 +37,7 @@ export function splitStage(
   };
 }
 
-function splitsOf(planned: PlannedQuery, configuredMs: number): Splits {
+function splitsOf(planned: PlannedQuery, configuredMs: number): Omit<Splits, "timeoutMs"> {
   const { window, plan } = planned;
   const step = readRange(plan, { ...window, endMs: window.startMs });
   const spanMs = step === undefined ? 0 : step.maxTimeMs - step.minTimeMs;

@@ -46,6 +46,7 @@ const queryFields = z.object({
       endMs: z.number(),
       nowMs: z.number(),
       pieces: count.exactOptional(),
+      readBytesMax: count.exactOptional(),
     } satisfies Record<keyof ParentQuery, z.ZodType>)
     .exactOptional(),
   shard: queryShard.optional(),
