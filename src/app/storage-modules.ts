@@ -98,11 +98,13 @@ export const identityModules: readonly Module<Parts>[] = [
     "deletedTenants",
     ["bucket", "bucketGate", "rings"],
     ({ machine }, { bucket, bucketGate: trust, rings }) => {
+      // A sidecar hides no tenant itself, and its entry outlasts it until it is forgotten.
+      const others = rings.all.filter((ring) => ring !== rings.sidecar);
       const part = new DeletedTenants({
         ...machine,
         trust,
         announced: () => announcedDeletions(rings.compactor.view, rings.ingester.view),
-        canSuspend: () => membersLacking(rings.all, "suspend").length === 0,
+        canSuspend: () => membersLacking(others, "suspend").length === 0,
         bucket: bucket.bucketFor("deleted-tenants"),
       });
       const start = async (): Promise<void> => {
