@@ -4,7 +4,11 @@ import { pause } from "../base/turns.ts";
 import { instanceId } from "../cluster/ring-names.ts";
 import type { Distributor } from "../distributor/distributor.ts";
 import type { DistributorOptions } from "../distributor/options.ts";
-import { DeltaConverter, WAIT_MAX_MS } from "../distributor/otlp/deltas/converter.ts";
+import {
+  type ConverterDependencies,
+  DeltaConverter,
+  WAIT_MAX_MS,
+} from "../distributor/otlp/deltas/converter.ts";
 import { forwardToOwner } from "../distributor/otlp/deltas/owner.ts";
 import { OtlpHandler } from "../distributor/otlp/handler.ts";
 import { newestSamples } from "../replication/newest-samples.ts";
@@ -33,11 +37,13 @@ export function wireOtlp(
     timeoutMs: options.remoteTimeoutMs,
     clock,
   };
+  const lastSamples: ConverterDependencies["lastSamples"] = (tenant, batch) =>
+    newestSamples(tenant, batch, reads);
   const converter = new DeltaConverter(config.distributor.otlpDeltaStateSizeBytes, {
     ...common,
     clock,
     registry,
-    lastSamples: (tenant, batch) => newestSamples(tenant, batch, reads),
+    lastSamples,
   });
   // The owner waits for its turn, reads and writes.
   const pool = new OtlpPool(rpc.clientOptions, clock, WAIT_MAX_MS + 2 * options.remoteTimeoutMs);
@@ -55,6 +61,7 @@ export function wireOtlp(
     limits,
     noteGarbage,
     converter,
+    lastSamples,
     forward: (request) => forwardToOwner(request, owners),
   });
   let isRunning = false;

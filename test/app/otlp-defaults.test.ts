@@ -60,7 +60,9 @@ async function setUp(t: TestContext, agoMinutes = 25) {
       const isNear = Math.abs(value / expected - 1) < 0.1 && others.length === 0;
       assert.ok(isNear, `${query}, ${laterMs} ms later: ${value} instead of ${expected}`);
     },
-    restart: async (): Promise<void> => {
+    restart: async (flushes = false): Promise<void> => {
+      const flushed = flushes ? running.app.parts.ingester?.ingester.flush() : undefined;
+      if (flushed) await during(clock, flushed);
       await during(clock, running.app.stop());
       running = await start();
     },
@@ -241,6 +243,65 @@ for (const ageMinutes of [0, 20, 3000]) {
     await assertAbout("rate(m[5m])", 1);
   });
 }
+
+/** The exports of a process that started two days ago, and gives all its series that start, or each a little less. */
+function oldProcess(resource: object, stepMs = 0) {
+  const startMs = Date.now() - 3000 * MINUTE_MS;
+  return (totals: Record<string, number>, name = "m"): object => {
+    const metrics = Object.entries(totals).flatMap(([code, count], index) => {
+      const own = { ...at(startMs - index * stepMs), attributes: attributes({ code }) };
+      const of = (fields: object): object => ({
+        aggregationTemporality: CUMULATIVE,
+        dataPoints: [{ ...own, count, sum: count, ...fields }],
+      });
+      return [
+        sum(CUMULATIVE, { ...own, asInt: count }, name),
+        { name: "classic", histogram: of({ explicitBounds: [10], bucketCounts: [count, 0] }) },
+        { name: "native", exponentialHistogram: of({ positive: { bucketCounts: [count] } }) },
+      ];
+    });
+    return resourceMetrics({ "service.name": "s", ...resource }, metrics);
+  };
+}
+
+for (const [name, resource, stepMs] of [
+  ["a named process", { "service.instance.id": "i" }, 0],
+  ["a bare SDK with a start for each instrument", { "telemetry.sdk.name": "opentelemetry" }, 5],
+] as const) {
+  test(`the first export of a new attribute set counts, days after the start of ${name} [slow]`, async (t) => {
+    const { post, wait, values, assertAbout } = await setUp(t);
+    const exportOf = oldProcess(resource, stepMs);
+    for (let minute = 0; minute < 5; minute++) {
+      wait(MINUTE_MS);
+      const sent = exportOf({ ok: 1e6, ...(minute >= 2 && { error: 50 }) });
+      assert.deepEqual([await post(sent), await post(sent)], ["200", "200"]);
+    }
+    for (const query of totalsOf("increase", "5m")) await assertAbout(query, 50);
+    assert.deepEqual(await values("sum(resets(m[1h]) + resets(native[1h]))"), [0]);
+  });
+}
+
+test("an old counter has no spike when Muninn first sees it among others [slow]", async (t) => {
+  const { post, wait, values, restart } = await setUp(t, 300);
+  const exportOf = oldProcess({ "service.instance.id": "i" });
+  const send = async (...all: object[]): Promise<void> => {
+    wait(MINUTE_MS);
+    for (const one of all) assert.equal(await post(one), "200");
+    assert.deepEqual(await values("min_over_time(m[5h]) == 0"), []);
+  };
+  // A Collector splits the first export.
+  await send(exportOf({ a: 1e6 }), exportOf({ b: 1e6, c: 1e6 }));
+  await send(exportOf({ a: 1e6, b: 1e6, c: 1e6 }));
+  // After an outage, the head no longer has the series, and one of them comes later.
+  wait(280 * MINUTE_MS);
+  await restart(true);
+  await send(exportOf({ a: 2e6, b: 2e6 }));
+  await send(exportOf({ a: 2e6, b: 2e6, c: 2e6 }));
+  // A Collector renames a metric.
+  wait(MINUTE_MS);
+  assert.equal(await post(exportOf({ a: 2e6, b: 2e6, c: 2e6, d: 1 }, "n")), "200");
+  assert.deepEqual(await values("sum(min_over_time(n{code!='d'}[5m]))"), [6e6]);
+});
 
 for (const quietMinutes of [2, 4, 23, 200]) {
   test(`a lone delta counts once in every window, after ${quietMinutes} quiet minutes [slow]`, async (t) => {

@@ -6,14 +6,16 @@ import type { Admission } from "../admission.ts";
 import type { Distributor } from "../distributor.ts";
 import type { PushOutcome } from "../push-outcome.ts";
 import { errorOf } from "../routes.ts";
-import type { Converted, DeltaConverter } from "./deltas/converter.ts";
+import type { Converted, ConverterDependencies, DeltaConverter } from "./deltas/converter.ts";
 import { lossOf } from "./loss.ts";
+import type { NewCounters } from "./new-counters.ts";
 import type { OtlpBody, OtlpOptions, OtlpReceiver } from "./receiver.ts";
 
 export interface OtlpDependencies {
   readonly distributor: Distributor;
   readonly limits: LimitsSource;
   readonly converter: Pick<DeltaConverter, "convert">;
+  readonly lastSamples?: ConverterDependencies["lastSamples"];
   /** Resolves to undefined if this distributor adds up the tenant's deltas. */
   readonly forward: (request: ForwardedExport) => Promise<ExportResult | undefined>;
   /** Lets the event loop turn. */
@@ -39,6 +41,7 @@ export class OtlpHandler {
   readonly #options: OtlpOptions;
   readonly #deps: OtlpDependencies;
   #receiver: OtlpReceiver | undefined;
+  #newCounters: NewCounters | undefined;
 
   constructor(options: OtlpOptions, deps: OtlpDependencies) {
     this.#options = options;
@@ -50,21 +53,25 @@ export class OtlpHandler {
     body: OtlpBody,
     { admission, isForwarded = false, reserve }: Context,
   ): Promise<PartialLoss | undefined> {
-    const { distributor, limits, converter, forward, pause, noteGarbage } = this.#deps;
+    const { distributor, limits, converter, lastSamples, forward, pause, noteGarbage } = this.#deps;
     const { tenant, bytes } = body;
     if (this.#receiver === undefined) {
-      const code = await import("./receiver.ts");
+      const [code, counters] = await Promise.all([
+        import("./receiver.ts"),
+        import("./new-counters.ts"),
+      ]);
       this.#receiver ??= new code.OtlpReceiver(this.#options, pause);
+      this.#newCounters ??= lastSamples && new counters.NewCounters({ distributor, lastSamples });
     }
     const translation = await this.#receiver.translate(body, {
       limits: limits.forTenant(tenant),
       validTimes: distributor.validTimesOf(tenant),
     });
     noteGarbage?.(translation.body.buffer.byteLength);
-    const push = async (series: Buffer, freeSamples = 0): Promise<PushOutcome> => {
-      admission.resize(bytes.length + series.length);
+    const push = async (all: Buffer, freeSamples = 0): Promise<PushOutcome> => {
+      admission.resize(bytes.length + all.length);
       const context = { admission, freeSamples, format: "1.0-uncompressed" } as const;
-      const outcome = await distributor.push(tenant, series, context);
+      const outcome = await distributor.push(tenant, all, context);
       return isForwarded ? withExamples(outcome) : outcome;
     };
     const { deltas } = translation;
@@ -72,12 +79,14 @@ export class OtlpHandler {
     if (forwarded !== undefined) return forwarded.loss && partialLoss(forwarded.loss);
     // Not while it holds its streams: those that wait for them hold memory.
     await reserve?.(translation.body.length);
+    const series = (await this.#newCounters?.withStarts(tenant, translation)) ?? translation.body;
     const { outcome, omission, hasStoredBefore }: Converted = deltas
       ? await converter.convert(tenant, deltas, (totals, repeatedSamples) =>
-          push(Buffer.concat([totals, translation.body]), repeatedSamples),
+          push(Buffer.concat([totals, series]), repeatedSamples),
         )
-      : { outcome: await push(translation.body) };
+      : { outcome: await push(series) };
     if (outcome.counts === undefined || outcome.status > 400) throw errorOf(outcome);
+    this.#newCounters?.remember(tenant, translation);
     const omissions = [...translation.omissions, ...(omission ? [omission] : [])];
     const loss = lossOf(
       { ...translation, omissions },

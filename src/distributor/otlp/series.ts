@@ -27,6 +27,14 @@ export interface Family {
   readonly nameLabels: Record<Suffix, Uint8Array | undefined>;
 }
 
+/** Series whose start is too old for a zero. */
+export interface OldCounters {
+  /** Where each ends in the output. */
+  readonly ends: number[];
+  /** Of their earliest point. */
+  timeMs: number;
+}
+
 type Suffix = "" | "_sum" | "_count" | "_bucket";
 type BoundName = "le" | "quantile";
 
@@ -38,6 +46,9 @@ export type PointLabels = Pick<
 export class SeriesWriter {
   /** Floats and histograms written for points. */
   samples = 0;
+  /** Series written for points. */
+  seriesCount = 0;
+  #oldCounters: OldCounters = { ends: [], timeMs: Infinity };
   readonly #reader: ProtoReader;
   readonly #out: ProtoWriter;
   readonly #labels: PointLabels;
@@ -56,6 +67,13 @@ export class SeriesWriter {
     this.#out = out;
     this.#labels = labels;
     this.#limits = limits;
+  }
+
+  /** Returns those written since the last call. */
+  takeOldCounters(): OldCounters {
+    const taken = this.#oldCounters;
+    this.#oldCounters = { ends: [], timeMs: Infinity };
+    return taken;
   }
 
   isNative({ kind }: Family): boolean {
@@ -184,24 +202,21 @@ export class SeriesWriter {
   #close(opened: number, family: Family, point: DataPoint, exemplars: readonly Exemplar[]): void {
     const out = this.#out;
     for (const exemplar of exemplars) writeExemplar(out, this.#reader, exemplar);
-    if (
-      this.#limits.otelCreatedTimestampZeroIngestionEnabled &&
-      family.isCounter &&
-      !point.isStale
-    ) {
-      const ageMs = point.timeMs - point.startMs;
-      if (point.startMs > 0 && ageMs > 0 && ageMs <= START_AGE_MAX_MS) {
-        out.byte((6 << 3) | VARINT);
-        out.varint(point.startMs);
-      }
-    }
+    const wantsZero =
+      this.#limits.otelCreatedTimestampZeroIngestionEnabled && family.isCounter && !point.isStale;
+    const ageMs = wantsZero && point.startMs > 0 ? point.timeMs - point.startMs : 0;
+    if (ageMs > 0 && ageMs <= START_AGE_MAX_MS) writeStart(out, point.startMs);
     this.#end(opened);
+    if (ageMs <= START_AGE_MAX_MS) return;
+    this.#oldCounters.ends.push(out.length);
+    this.#oldCounters.timeMs = Math.min(this.#oldCounters.timeMs, point.timeMs);
   }
 
   #end(opened: number): void {
     const out = this.#out;
     const length = out.length;
     out.close(opened, SERIES_LENGTH_BYTES);
+    this.seriesCount++;
     // A long series has moved, and its labels with it.
     if (out.length !== length) this.#labelsStart = -1;
   }
@@ -220,7 +235,17 @@ export class SeriesWriter {
 
 const TARGET_INFO_LABEL = Buffer.from("\x0a\x17\x0a\x08__name__\x12\x0btarget_info");
 
-function writeSample(out: ProtoWriter, timeMs: number, value: number, isStale: boolean): void {
+export function writeStart(out: ProtoWriter, startMs: number): void {
+  out.byte((6 << 3) | VARINT);
+  out.varint(startMs);
+}
+
+export function writeSample(
+  out: ProtoWriter,
+  timeMs: number,
+  value: number,
+  isStale: boolean,
+): void {
   out.byte(0x12);
   out.byte(10 + varintSize(timeMs));
   out.byte((1 << 3) | FIXED64);

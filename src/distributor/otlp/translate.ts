@@ -1,4 +1,5 @@
 /** An OTLP request in protobuf becomes an uncompressed remote write 1.0 request, by Prometheus' rules (docs/send/opentelemetry.md). */
+import { crc32 } from "node:zlib";
 import type { OtlpLimits } from "../../model/limits.ts";
 import type { Attribute } from "../../wire/otlp/attributes.ts";
 import { type DataPoint, readDataPoint } from "../../wire/otlp/data-point.ts";
@@ -20,13 +21,15 @@ import { deltaProblem } from "./deltas/totals.ts";
 import { explicitProblem, nativeProblem } from "./histograms.ts";
 import { CACHE_ENTRIES_MAX, LabelTranslator } from "./labels.ts";
 import { metricName, type NameRules, nameRules, unitName } from "./names.ts";
-import { type Family, SeriesWriter } from "./series.ts";
+import { type Family, type OldCounters, SeriesWriter } from "./series.ts";
 import { joinedRuns, PointTimes, sampleTimes, type TimeSpan } from "./target-times.ts";
 
 export interface Translation {
   readonly body: Buffer;
   /** Points to be converted to cumulative, which `body` lacks. They refer to the request's bytes. */
   readonly deltas: RequestDeltas | undefined;
+  /** The resources that have a start time. */
+  readonly exports: readonly ResourceExport[];
   /** Data points in `body` and `deltas`, and the samples in `body`. */
   readonly points: number;
   readonly samples: number;
@@ -34,6 +37,16 @@ export interface Translation {
   readonly endsWithTargets: boolean;
   /** What is not in `body`, with the first example of each reason. */
   readonly omissions: readonly Omission[];
+}
+
+/** What one occurrence of a resource has in `body`. */
+export interface ResourceExport {
+  readonly resourceHash: number;
+  readonly span: Span;
+  readonly seriesCount: number;
+  /** The start times of its points, some more than once. */
+  readonly startsMs: readonly number[];
+  readonly oldCounters: OldCounters;
 }
 
 export interface Omission {
@@ -88,6 +101,8 @@ class Translator {
   /** A resource may occur several times, in any order of time. The keys are its encoded labels. */
   readonly #targets = new Map<string, TimeSpan[]>();
   readonly #pointTimes = new PointTimes();
+  readonly #exports: ResourceExport[] = [];
+  #startsMs: number[] = [];
   #deltas: RequestDeltas | undefined;
   #points = 0;
   #endsWithTargets = true;
@@ -118,6 +133,7 @@ class Translator {
     return {
       body: this.#out.written,
       deltas: this.#deltas,
+      exports: this.#exports,
       points: this.#points,
       samples: this.#series.samples,
       endsWithTargets: this.#endsWithTargets,
@@ -129,6 +145,7 @@ class Translator {
     const reader = this.#reader;
     const { attributes, scopes } = readResource(reader, span);
     this.#labels.setResource(attributes ?? []);
+    const [start, countBefore] = [this.#out.length, this.#series.seriesCount];
     for (let scopeSpan = scopes.next(); scopeSpan !== undefined; scopeSpan = scopes.next()) {
       const scope = readScope(reader, scopeSpan);
       this.#labels.setScope(scope);
@@ -143,6 +160,7 @@ class Translator {
       }
       if (this.#isSliceOver(MESSAGE_COST_BYTES * (scope.attributes?.length ?? 0))) yield;
     }
+    this.#noteExport(attributes ?? [], start, countBefore);
     this.#noteTarget();
     if (this.#isSliceOver(MESSAGE_COST_BYTES * (attributes?.length ?? 0))) yield;
   }
@@ -182,7 +200,11 @@ class Translator {
     if (isConverted) {
       this.#deltas ??= new RequestDeltas(this.#reader, this.#labels, this.#options);
       this.#deltas.add(family, point, { span, ...source });
-    } else this.#series.write(family, point);
+    } else {
+      this.#series.write(family, point);
+      const isNewStart = point.startMs > 0 && point.startMs !== this.#startsMs.at(-1);
+      if (isNewStart && !family.isDelta) this.#startsMs.push(point.startMs);
+    }
     this.#points++;
     if (this.#isValidTime(point.timeMs)) this.#pointTimes.add(point.timeMs);
   }
@@ -261,6 +283,18 @@ class Translator {
     return family;
   }
 
+  #noteExport(resource: readonly Attribute[], start: number, countBefore: number): void {
+    if (this.#startsMs.length === 0) return;
+    this.#exports.push({
+      resourceHash: resourceHash(resource),
+      span: { start, end: this.#out.length },
+      seriesCount: this.#series.seriesCount - countBefore,
+      startsMs: this.#startsMs,
+      oldCounters: this.#series.takeOldCounters(),
+    });
+    this.#startsMs = [];
+  }
+
   #noteTarget(): void {
     const spans = this.#pointTimes.takeSpans();
     const key = spans.length === 0 ? undefined : this.#labels.targetInfo()?.toString("latin1");
@@ -297,6 +331,13 @@ class Translator {
     this.#sliceEnd = done + this.#options.sliceBytes;
     return true;
   }
+}
+
+/** The same for any order of the attributes. */
+function resourceHash(attributes: readonly Attribute[]): number {
+  let hash = 0;
+  for (const { source, start, end } of attributes) hash += crc32(source.subarray(start, end));
+  return hash;
 }
 
 function metadataType({ kind, isDelta, isCounter }: Family): number {

@@ -63,9 +63,10 @@ export class DeltaConverter {
   /** Requests that share a stream run one after the other. */
   async convert(tenant: string, deltas: RequestDeltas, push: PushTotals): Promise<Converted> {
     const { clock, distributor } = this.#deps;
-    // With a margin, since time passes until it is checked.
-    const validFromMs = Math.max(1, distributor.validTimesOf(tenant).minTimeMs + WAIT_MAX_MS);
-    const rows = await distributor.rowsOf(tenant, probeBody(deltas, validFromMs));
+    const rows = await distributor.rowsOf(
+      tenant,
+      probeBody(deltas, validFromMs(distributor, tenant)),
+    );
     const probed = probedStreams(deltas, rows);
     const keys = probed.streams.map(({ key }) => `${key}${tenant}`);
     const earlier = new Set(keys.flatMap((key) => this.#turns.get(key) ?? []));
@@ -127,6 +128,14 @@ export class DeltaConverter {
     }
     return { outcome, omission, hasStoredBefore };
   }
+}
+
+/** The earliest time of a probe. It has a margin, since time passes until it is checked. */
+export function validFromMs(
+  distributor: Pick<Distributor, "validTimesOf">,
+  tenant: string,
+): number {
+  return Math.max(1, distributor.validTimesOf(tenant).minTimeMs + WAIT_MAX_MS);
 }
 
 function shownName({ family }: RequestStream): string {

@@ -19,7 +19,7 @@ export interface Probed {
 }
 
 /** Ingesters skip a stored sample that equals the probe's, so its value is one that no counter has. */
-const PROBE_FRACTION = 1 / Math.PI;
+export const PROBE_FRACTION = 1 / Math.PI;
 const ID_BYTES = 16;
 
 /** A remote write request without samples before `validFromMs`. */
@@ -32,14 +32,20 @@ export function probeBody(deltas: RequestDeltas, validFromMs: number): Buffer {
   return writer.body();
 }
 
-/** Takes the decoded `probeBody`. */
-export function probedStreams(deltas: RequestDeltas, { batch, replicas }: Rows): Probed {
-  const { streams } = deltas;
-  const rowsOf = streams.map((): number[] => []);
+/** The rows of each of `count` probes, by the number that it carries. */
+export function rowsByProbe(batch: SeriesBatch, count: number): number[][] {
+  const rowsOf = Array.from({ length: count }, (): number[] => []);
   for (let row = 0; row < batch.seriesCount; row++) {
     const probes = batch.values.subarray(batch.sampleOffsets[row], batch.sampleOffsets[row + 1]);
     for (const probe of probes) rowsOf[Math.floor(probe)]?.push(row);
   }
+  return rowsOf;
+}
+
+/** Takes the decoded `probeBody`. */
+export function probedStreams(deltas: RequestDeltas, { batch, replicas }: Rows): Probed {
+  const { streams } = deltas;
+  const rowsOf = rowsByProbe(batch, streams.length);
   const ids = Buffer.from(batch.ids.buffer, batch.ids.byteOffset, batch.ids.byteLength);
   const merged = new Map<string, ProbedStream>();
   for (const [at, stream] of streams.entries()) {
