@@ -16,6 +16,9 @@ import type { S3Encryption, S3Options } from "../objstore/s3/options.ts";
 import type { Machine } from "./machine.ts";
 import type { Context } from "./module.ts";
 
+/** Long enough for the panels of a dashboard to share their blocks' files. */
+const KEPT_OPEN_MS = 100;
+
 export type Storage = Config["storage"] & Pick<S3Options, "section">;
 
 export type BucketMachine = Pick<
@@ -88,11 +91,15 @@ export function openBucket(
       ? undefined
       : new MountRecord(dir, dataDir, { files, logger }, storage.storagePrefix);
   const mount = new MountWatch(files, dir, { record });
-  const directory = new FileBucket(dir, { ...machine, files, mount }, storage.storagePrefix);
+  const directory = new FileBucket(
+    dir,
+    { ...machine, files, mount, keptOpenMs: KEPT_OPEN_MS },
+    storage.storagePrefix,
+  );
   return {
     bucket: prefixed(directory, storage.storagePrefix),
     mount,
-    close: async () => undefined,
+    close: () => directory.close(),
   };
 }
 

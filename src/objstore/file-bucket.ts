@@ -7,6 +7,7 @@
  *
  * Whatever is reached through a dangling or looping symbolic link is unavailable, never absent: its volume may come back.
  */
+import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { type ByteSource, memorySource } from "../base/byte-source.ts";
 import type { Clock } from "../base/clock.ts";
@@ -16,14 +17,18 @@ import type { MountWatch } from "../base/mount-watch.ts";
 import type { Random } from "../base/random.ts";
 import { compareText } from "../base/text-order.ts";
 import type { Bucket, ListedObject, ListOptions, ObjectAttributes } from "./bucket.ts";
-import { missing, refused, tooLarge, tooShort, unavailable } from "./errors.ts";
+import { missing, tooLarge, tooShort, unavailable } from "./errors.ts";
+import { bucketError, codeOf, isMissing } from "./file-errors.ts";
 import { checkKey } from "./keys.ts";
+import { OpenFiles } from "./open-files.ts";
 
 export interface FileBucketDeps {
   readonly files: FileSystem;
   readonly clock: Clock;
   readonly random: Random;
   readonly mount?: MountWatch;
+  /** For so long, range reads may share a file that another process has replaced or deleted. Absent: 0. */
+  readonly keptOpenMs?: number;
   /** Rejects with "data-dir-locked" while another process (or this one) has the lock of that directory. */
   readonly lockDirectory: (path: string) => Promise<{ release(): Promise<void> }>;
 }
@@ -34,6 +39,7 @@ const TEMPORARY = /^~muninn\.[0-9a-f]{2,16}$/;
 /** Followed by the name of the link that this folder is about to replace. */
 const DETACHED = `${OURS}detached.`;
 const BLOCK_FOLDER = /^[0-9A-Z]{26}$/;
+const BLOCK_PATH = /^.*\/[0-9A-Z]{26}\//;
 const LOCK_RETRY_MS = 5;
 const LOCK_WAIT_MAX_MS = 30_000;
 
@@ -47,6 +53,7 @@ export class FileBucket implements Bucket {
   readonly name: string;
   readonly #directory: string;
   readonly #deps: FileBucketDeps;
+  readonly #open: OpenFiles;
   /** Parts in the key of a tenant's folder. */
   readonly #tenantDepth: number;
   /** The last conditional write of this process: the next one waits for it. */
@@ -58,6 +65,11 @@ export class FileBucket implements Bucket {
     this.name = `directory ${directory}`;
     this.#directory = directory;
     this.#deps = deps;
+    this.#open = new OpenFiles(deps.files, deps.clock, deps.keptOpenMs ?? 0);
+  }
+
+  async close(): Promise<void> {
+    await this.#open.forget("");
   }
 
   async get(
@@ -80,15 +92,13 @@ export class FileBucket implements Bucket {
     lengthBytes: number,
     signal?: AbortSignal,
   ): Promise<Uint8Array | undefined> {
-    return await this.#reading(key, signal, (path) =>
-      this.#withFile(path, async (file) => {
-        const bytes = new Uint8Array(lengthBytes);
-        const count = await file.read(bytes, offsetBytes);
-        if (count === lengthBytes) return bytes;
-        const { sizeBytes } = await this.#statFile(path);
-        throw tooShort(path, offsetBytes, lengthBytes, sizeBytes);
-      }),
-    );
+    return await this.#reading(key, signal, async (path) => {
+      // It is returned only if every byte was read, so it need not be zeroed.
+      const bytes = new Uint8Array(Buffer.allocUnsafeSlow(lengthBytes).buffer);
+      if ((await this.#open.read(path, bytes, offsetBytes)) === lengthBytes) return bytes;
+      const { sizeBytes } = await this.#statFile(path);
+      throw tooShort(path, offsetBytes, lengthBytes, sizeBytes);
+    });
   }
 
   async getStream(
@@ -317,6 +327,7 @@ export class FileBucket implements Bucket {
       await this.#detach(key);
       await this.#deps.mount?.markAll(this.#deps.random);
       await files.remove(this.#path(key));
+      await this.#open.forget(this.#path(key));
       // Folders exist for their objects only.
       let folder = parentOf(key);
       while (folder !== "" && (await files.removeEmptyDirectory(this.#path(folder)))) {
@@ -342,6 +353,7 @@ export class FileBucket implements Bucket {
       }
       signal?.throwIfAborted();
       await files.rename(temporary, this.#path(key));
+      await this.#open.forget(this.#path(key));
     } catch (error) {
       await files.remove(temporary);
       throw error;
@@ -413,17 +425,10 @@ export class FileBucket implements Bucket {
 
   async #statFile(path: string): Promise<FileStat> {
     const stat = await this.#deps.files.stat(path);
+    // Whoever sees a block's new meta.json must also see its new files.
+    await this.#open.forget(BLOCK_PATH.exec(path)?.[0] ?? path);
     if (stat.isDirectory) throw Object.assign(new Error(`EISDIR: ${path}`), { code: "EISDIR" });
     return stat;
-  }
-
-  async #withFile<T>(path: string, run: (file: FileHandle) => Promise<T>): Promise<T> {
-    const file = await this.#deps.files.open(path, "read");
-    try {
-      return await run(file);
-    } finally {
-      await file.close();
-    }
   }
 
   async #reading<T>(
@@ -446,8 +451,8 @@ export class FileBucket implements Bucket {
     try {
       return await run();
     } catch (error) {
-      if (MISSING.has(codeOf(error))) return undefined;
-      throw this.#explained(doing, error);
+      if (isMissing(error)) return undefined;
+      throw bucketError(this.name, doing, error);
     }
   }
 
@@ -455,44 +460,12 @@ export class FileBucket implements Bucket {
     try {
       return await run();
     } catch (error) {
-      throw this.#explained(doing, error);
+      throw bucketError(this.name, doing, error);
     }
-  }
-
-  /** What the disk says becomes an error of the bucket; everything else (an abort, a broken source) stays what it is. */
-  #explained(doing: string, error: unknown): unknown {
-    const code = codeOf(error);
-    if (error instanceof OpError || !/^E[A-Z0-9]+$/.test(code)) return error;
-    const reason = REFUSALS.get(code);
-    if (reason !== undefined) return refused(this.name, doing, reason, error);
-    return unavailable(this.name, doing, error);
   }
 }
 
 const ATTEMPTS_MAX = 100;
-
-const MISSING: ReadonlySet<string> = new Set([
-  "ENOENT",
-  "ENOTDIR",
-  "EISDIR",
-  "ENAMETOOLONG",
-  "ELOOP",
-]);
-
-const REFUSALS: ReadonlyMap<string, string> = new Map([
-  ["EACCES", "permission denied (check the permissions of the directory)"],
-  ["EPERM", "permission denied (check the permissions of the directory)"],
-  ["EROFS", "the file system is mounted read-only"],
-  ["ENOTDIR", "an object has the name of a folder"],
-  ["EEXIST", "an object has the name of a folder"],
-  ["EISDIR", "a folder has the name of the object"],
-  ["ENAMETOOLONG", "a part of the key is longer than the file system allows"],
-]);
-
-function codeOf(error: unknown): string {
-  const { code } = (error ?? {}) as { code?: unknown };
-  return typeof code === "string" ? code : "";
-}
 
 function parentOf(key: string): string {
   return key.slice(0, Math.max(key.lastIndexOf("/"), 0));

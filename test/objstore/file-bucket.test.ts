@@ -21,6 +21,7 @@ function open(name: string, seed = 1): FileBucket {
     clock: new SystemClock(),
     random: new SeededRandom(seed),
     lockDirectory: lockDataDirectory,
+    keptOpenMs: 100,
   });
 }
 
@@ -113,4 +114,45 @@ test("a full disk is said, and what was there stays", async () => {
   await assert.rejects(bucket.put("object", noise(5000)), hasCode("object-storage-unavailable"));
   assert.deepEqual(await bucket.get("object", 10), text("old"));
   assert.equal(disk.usedBytes, 3);
+});
+
+test("range reads share an open file briefly, and never after a change that this process has seen", async (t) => {
+  const [files, clock] = [new NodeFileSystem(), new TestClock()];
+  const deps = { files, clock, random: new SeededRandom(2), lockDirectory: lockDataDirectory };
+  const [ours, theirs] = [
+    new FileBucket(join(folder, "kept"), { ...deps, keptOpenMs: 100 }),
+    open("kept"),
+  ];
+  let openCount = 0;
+  const openFile = files.open.bind(files);
+  const opens = t.mock.method(files, "open", async (path: string, mode: "read" | "write") => {
+    const file = await openFile(path, mode);
+    const close = file.close.bind(file);
+    openCount++;
+    return Object.assign(file, { close: () => close().then(() => void openCount--) });
+  });
+  const block = `t/${"0".repeat(26)}`;
+  const [key, meta] = [`${block}/chunks/000001`, `${block}/meta.json`];
+  const read = async () => (await ours.getRange(key, 0, 1))?.join();
+  assert.equal(await read(), undefined);
+  await theirs.put(meta, text("{}"));
+  await theirs.put(key, Uint8Array.of(1));
+  assert.deepEqual([await read(), await read(), opens.mock.callCount()], ["1", "1", 2]);
+  await theirs.put(key, Uint8Array.of(2));
+  await clock.advance(100);
+  assert.equal(await read(), "2");
+  await theirs.put(key, Uint8Array.of(3));
+  await ours.get(meta, 10);
+  assert.equal(await read(), "3");
+  await ours.put(key, Uint8Array.of(4));
+  assert.equal(await read(), "4");
+  await theirs.delete(key);
+  await clock.advance(100);
+  assert.equal(await read(), undefined);
+  await theirs.put(key, Uint8Array.of(5));
+  assert.equal(await read(), "5");
+  await ours.delete(key);
+  assert.equal(await read(), undefined);
+  await ours.close();
+  assert.equal(openCount, 0);
 });
