@@ -31,6 +31,6 @@ export const STORE_GATEWAY_DEFAULTS: StoreGatewayOptions = {
   headerIdleTimeoutMs: 20 * MINUTE_MS,
   concurrentMax: 200,
   waitMaxMs: 5_000,
-  blocksAtOnceMax: 16,
+  blocksAtOnceMax: 32,
   selectionCacheBytes: 64 * 2 ** 20,
 };

@@ -26,7 +26,7 @@ export class PostingsRanges {
   readonly ends: number[] = [];
   sizeBytes = 0;
 
-  constructor(places: readonly PostingsPlace[] = []) {
+  constructor(places: readonly Pick<PostingsPlace, "begin" | "end">[] = []) {
     for (const place of places) this.add(place);
   }
 
@@ -34,7 +34,7 @@ export class PostingsRanges {
     return this.begins.length;
   }
 
-  add({ begin, end }: PostingsPlace): void {
+  add({ begin, end }: Pick<PostingsPlace, "begin" | "end">): void {
     this.begins.push(begin);
     this.ends.push(end);
     this.sizeBytes += end - begin;
@@ -68,13 +68,38 @@ export async function selectSeries(
   }
   // The shortest first: where nothing is left, the rest need not be read.
   required.sort((a, b) => a.sizeBytes - b.sizeBytes);
+  const all = [...required, ...excluded];
+  const small = await readSmall(block.index, all, context);
   let refs: Uint32Array | undefined;
-  for (const [index, ranges] of [...required, ...excluded].entries()) {
-    const found = await readUnion(block, ranges, context);
+  for (const [index, ranges] of all.entries()) {
+    const found = small.get(ranges) ?? (await readUnion(block, ranges, context));
     refs = await perform(combine(refs, found, index < required.length), context.share);
     if (refs.length === 0) break;
   }
   return refs ?? new Uint32Array(0);
+}
+
+/** The lists of the first matchers that are small together, in one round of requests. */
+async function readSmall(
+  index: ByteSource,
+  all: readonly PostingsRanges[],
+  context: ReadContext,
+): Promise<ReadonlyMap<PostingsRanges, Uint32Array[]>> {
+  const found = new Map<PostingsRanges, Uint32Array[]>();
+  const places: { begin: number; end: number; lists: Uint32Array[] }[] = [];
+  let sizeBytes = 0;
+  for (const ranges of all) {
+    sizeBytes += ranges.sizeBytes;
+    if (places.length + ranges.count > DIRECT_LISTS || sizeBytes > DIRECT_BYTES) break;
+    const lists: Uint32Array[] = [];
+    found.set(ranges, lists);
+    for (const [i, begin] of ranges.begins.entries())
+      places.push({ begin, end: ranges.ends[i] as number, lists });
+  }
+  places.sort((left, right) => left.begin - right.begin);
+  const visit = (i: number, refs: Uint32Array): void => void places[i]?.lists.push(refs);
+  await readPostings(index, new PostingsRanges(places), visit, context);
+  return found;
 }
 
 function* combine(
