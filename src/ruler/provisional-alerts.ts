@@ -3,14 +3,19 @@
  * either, so these alerts start, but do not end for lack of samples. Once the group has caught up, its own alerts take over.
  */
 import type { Clock } from "../base/clock.ts";
+import type { VectorRequest } from "../query/vector-service.ts";
 import { type Alerts, alertsOf } from "./eval/alerts.ts";
 import { type EvaluatorDependencies, GroupEvaluator } from "./eval/group-evaluator.ts";
-import type { RuleIo } from "./eval/rule-io.ts";
+import { labelsKey } from "./eval/label-sets.ts";
+import { testsAbsence } from "./eval/rule-inputs.ts";
+import type { RuleIo, RuleResult } from "./eval/rule-io.ts";
 import type { RuleState } from "./eval/rule-state.ts";
 import { parsedSelectors } from "./inputs.ts";
 import type { Outages } from "./outages.ts";
 import { evaluationTimeMs, type GroupPlan, nextTimeMs, tenantsReadBy } from "./plan.ts";
+import type { Rule } from "./rules/types.ts";
 import type { Senders } from "./senders.ts";
+import type { StoredGroup } from "./store/source.ts";
 
 type Options = EvaluatorDependencies["options"] & { readonly forOutageToleranceMs: number };
 
@@ -35,6 +40,8 @@ export class ProvisionalAlerts {
   #readableSinceMs: number | undefined;
   /** The group's cursor when its alerts were copied, and the last time that the copy has evaluated. */
   #span: { readonly fromMs: number; toMs: number } | undefined;
+  /** The rule that is being evaluated on incomplete data, and the last time when it was complete. */
+  #confirmation: { readonly rule: Rule; readonly timeMs: number } | undefined;
 
   constructor(group: GroupEvaluator, options: Options, deps: Dependencies) {
     this.#group = group;
@@ -88,7 +95,7 @@ export class ProvisionalAlerts {
       Math.min(nextTimeMs(plan, nowMs - REACH_MS), evaluationTimeMs(plan, nowMs)),
     );
     for (; timeMs <= nowMs; timeMs += plan.intervalMs) {
-      await this.#evaluate(copy, timeMs, timeMs - span.fromMs, signal);
+      await this.#evaluate(copy, timeMs, span.fromMs, signal);
       span.toMs = timeMs;
       // Slow rules skip to the present.
       if (clock.nowMs() - nowMs > REACH_MS) break;
@@ -112,12 +119,32 @@ export class ProvisionalAlerts {
   #newCopy(): GroupEvaluator {
     const { io, clock } = this.#deps;
     const unwritten: RuleIo = {
-      query: io.query.bind(io),
+      query: (group, request, signal) => this.#query(group, request, signal),
       inTurn: io.inTurn.bind(io),
       write: () => Promise.resolve([]),
     };
     const options = this.#options;
     return new GroupEvaluator(this.plan, { io: unwritten, clock, options, onRule: () => {} });
+  }
+
+  /** Rates fall and timestamps age when samples are refused, so a series must also be in the result from before that. */
+  async #query(
+    group: StoredGroup,
+    request: VectorRequest,
+    signal: AbortSignal,
+  ): Promise<RuleResult> {
+    const { io } = this.#deps;
+    const { rule, timeMs } = this.#confirmation ?? {};
+    const result = await io.query(group, request, signal);
+    if (timeMs === undefined || request.query !== rule?.expr || result.samples.length === 0)
+      return result;
+    if (testsAbsence(rule, this.plan.limits)) return result;
+    const { samples } = await io.query(group, { ...request, timeMs }, signal);
+    const confirmed = new Set(samples.map(({ labels }) => labelsKey(labels)));
+    return {
+      ...result,
+      samples: result.samples.filter(({ labels }) => confirmed.has(labelsKey(labels))),
+    };
   }
 
   #begin(copy: GroupEvaluator, cursorMs: number): { fromMs: number; toMs: number } {
@@ -128,20 +155,30 @@ export class ProvisionalAlerts {
   async #evaluate(
     copy: GroupEvaluator,
     timeMs: number,
-    outageMs: number,
+    fromMs: number,
     signal: AbortSignal,
   ): Promise<void> {
     const { outages, senders } = this.#deps;
     const { plan } = copy;
+    const reachedMs = await senders.reachedMs(plan);
+    const hasReached = reachedMs !== undefined && reachedMs >= timeMs - plan.offsetMs;
     const isComplete =
-      !tenantsReadBy(plan).some((tenant) => outages.isRefused(tenant)) &&
-      (await senders.haveReached(plan, timeMs));
-    const mayEnd = isComplete || outageMs > this.#options.forOutageToleranceMs;
+      hasReached && !tenantsReadBy(plan).some((tenant) => outages.isRefused(tenant));
+    const completeMs =
+      hasReached || reachedMs === undefined
+        ? undefined
+        : Math.max(reachedMs, fromMs - plan.offsetMs);
+    const mayEnd = isComplete || timeMs - fromMs > this.#options.forOutageToleranceMs;
     for (const one of copy.rules) {
       if (one.rule.kind !== "alert") continue;
       const { alerts: before, isMuted: wasMuted } = one;
+      const readsSamples = parsedSelectors(one.rule, plan).length > 0;
+      this.#confirmation =
+        readsSamples && completeMs !== undefined
+          ? { rule: one.rule, timeMs: completeMs }
+          : undefined;
       await copy.evaluate({ timeMs, signal, mayMiss: true, only: (rule) => rule === one.rule });
-      if (mayEnd || parsedSelectors(one.rule, plan).length === 0) continue;
+      if (mayEnd || !readsSamples) continue;
       one.alerts = stillFiring(before, one.alerts);
       // The lack of samples may be why the rule fails.
       one.isMuted &&= wasMuted;

@@ -1,4 +1,5 @@
 /** Tells from the ingesters whether a tenant's senders still owe samples that a rule would read (decision 0034). */
+import { minOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
 import { DEFAULT_RULE_OFFSET_MS } from "../model/limits.ts";
 import { type SenderProgress, SILENT_PAUSES } from "../rpc/sender-progress.ts";
@@ -49,10 +50,10 @@ export class Senders {
     });
   }
 
-  /** Reports whether samples are known to have arrived up to the time that this evaluation reads. */
-  async haveReached(plan: GroupPlan, timeMs: number): Promise<boolean> {
+  /** Returns the time up to which the samples that a group reads have arrived, or undefined if that is not known. */
+  async reachedMs(plan: GroupPlan): Promise<number | undefined> {
     const all = await this.#of(plan);
-    return all.every((one) => one !== undefined && one.sentMs >= timeMs - plan.offsetMs);
+    return all.includes(undefined) ? undefined : minOf(all.map((one) => one?.sentMs ?? Infinity));
   }
 
   #of(plan: GroupPlan): Promise<(SenderProgress | undefined)[]> {

@@ -16,7 +16,12 @@ const README = [
 ];
 
 /** Writes fail from second 95 to `until`. A target is down throughout, and its sender delivers the backlog unless it has died. */
-async function fullDisk(rules: readonly object[], until: number, hasDied = false): Promise<World> {
+async function fullDisk(
+  rules: readonly object[],
+  until: number,
+  hasDied = false,
+  begin = (world: World): Promise<unknown> => world.put(rules),
+): Promise<World> {
   const world = new World();
   const now = () => secondOf(world.clock.nowMs());
   const lastAt = (at: number) => (hasDied || now() < until + 20 ? Math.min(at, 90) : at);
@@ -27,7 +32,7 @@ async function fullDisk(rules: readonly object[], until: number, hasDied = false
     .set("vector(time()) < 200", (at) => (at < 200 ? ONE : []));
   world.failState(() => world.writeFault !== undefined && now() < until);
   await world.start("a");
-  await world.put(rules);
+  await begin(world);
   await world.until(95);
   world.writeFault = UNAVAILABLE;
   world.hasQuorum = false;
@@ -70,6 +75,27 @@ for (const [kind, first] of [
     if (first.length > 0) assert.equal(world.samples("r").length, 90);
   });
 }
+
+test("on a full disk, a rate that falls for lack of samples starts no alert, but one that was low does", async () => {
+  const rules = [{ alert: "Low", expr: "rate(c[1m]) < 5", for: "2m" }, ...README.slice(1, 2)];
+  const world = await fullDisk([], 600, false, async (world) => {
+    const isStored = (at: number) => at <= 120 || secondOf(world.clock.nowMs()) >= 620;
+    world.scripts.set("rate(c[1m]) < 5", (at) => [
+      sample({ job: "low" }),
+      ...(isStored(at) ? [] : [sample({ job: "busy" })]),
+    ]);
+    await world.put(rules);
+    for (let second = 5; second <= 90; second += 5) {
+      await world.until(second);
+      world.senders.note(world.clock.nowMs(), () => world.clock.nowMs());
+    }
+  });
+  await world.until(590);
+  const low = world.sent.filter(({ labels }) => labelValue(labels, "alertname") === "Low");
+  assert.deepEqual(new Set(low.map(({ labels }) => labelValue(labels, "job"))), new Set(["low"]));
+  assert.deepEqual(changes(world, "Low"), ["firing from 130"]);
+  assert.deepEqual(changes(world, "SenderSilent"), ["firing from 270"]);
+});
 
 test("an alert that started on a full disk goes on if it was true", async () => {
   const world = await fullDisk(README, 400, true);

@@ -29,6 +29,17 @@ export function selectorsOf({ expr }: Rule, limits: Limits): Selectors {
   return selectors;
 }
 
+/** Reports whether the expression asks for missing series. Throws an OpError if it does not parse. */
+export function testsAbsence({ expr }: Rule, limits: Limits): boolean {
+  const nodes = [parsedQuery(expr, limits)];
+  for (const node of nodes) {
+    if (node.kind === "call" && node.name.startsWith("absent")) return true;
+    if (node.kind === "binary" && node.op === "unless") return true;
+    for (const input of inputsOf(node)) nodes.push(input);
+  }
+  return false;
+}
+
 /** Of a rule's series, only the name and the rule's own labels are known in advance. */
 export function maySelect(selectors: Selectors, rule: Rule): boolean {
   const mayMatch = (matcher: Matcher): boolean => {
