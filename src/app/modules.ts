@@ -141,7 +141,12 @@ const firstModules: readonly Module<Parts>[] = [
   // Listens before the ingester has replayed its log: callers are told so, and do not wait for a connection.
   module("rpc", ["cluster", "rings", "http"], (context, { cluster, rings, http }) => {
     const part = new Rpc(context, { cluster, rings, httpMetrics: http.metrics, files: http.files });
-    return { part, start: () => part.start(), stop: () => part.stop() };
+    return {
+      part,
+      start: () => part.start(),
+      stop: () => part.stop(),
+      progress: () => part.progress,
+    };
   }),
 ];
 

@@ -36,11 +36,12 @@ import type { QuerierServer } from "../rpc/querier/server.ts";
 import type { RepairPeer } from "../rpc/repair.ts";
 import type { StoreGatewayClient } from "../rpc/store-gateway.ts";
 import type { Context } from "./module.ts";
+import { untilAccepted } from "./rpc-acceptance.ts";
 import { rpcExposureWarning, watchClientTls, watchServerTls } from "./rpc-security.ts";
 
 export interface RpcDependencies {
   readonly cluster: Cluster;
-  readonly rings: Pick<Rings, "ingester" | "storeGateway" | "catchUp">;
+  readonly rings: Pick<Rings, "all" | "ingester" | "storeGateway" | "catchUp">;
   readonly httpMetrics: Pick<HttpMetrics, "forRoute">;
   readonly files: FileWatcher;
 }
@@ -54,6 +55,8 @@ interface LocalIngester {
 export class Rpc {
   /** Tells callers that two addresses are of one process. */
   readonly processId: string;
+  /** Why `start` is waiting. */
+  progress: string | undefined;
   readonly #context: Context;
   readonly #deps: RpcDependencies;
   readonly #routes: RpcRoute[] = [];
@@ -127,11 +130,17 @@ export class Rpc {
 
   async start(): Promise<void> {
     const { cluster, rings, httpMetrics } = this.#deps;
-    if (cluster.isSingleProcess) return;
+    const { gossip } = cluster;
+    if (gossip === undefined) return;
     const { machine, registry } = this.#context;
     const logger = machine.logger.child({ component: "rpc" });
     const common = { clock: machine.clock, logger, registry };
     const clientOptions = await this.#readClientOptions();
+    const acceptance = { gossip, rings: rings.all, options: clientOptions, clock: machine.clock };
+    await untilAccepted(acceptance, (text) => {
+      if (this.progress === undefined) logger.warn({}, `not ready: ${text}`);
+      this.progress = text;
+    });
     this.#options = clientOptions;
     this.#pool = new IngesterPool(clientOptions, this.#guardOptions, common);
     rings.ingester.onChange(() => this.#closeUncalled());

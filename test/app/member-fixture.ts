@@ -23,6 +23,7 @@ export interface MemberOptions {
   readonly queryFrontend?: Partial<Config["queryFrontend"]>;
   readonly server?: Partial<Config["server"]>;
   readonly memberlist?: Partial<Config["memberlist"]>;
+  readonly ingesterClient?: Config["ingesterClient"];
   readonly disk?: FileSystem;
 }
 
@@ -33,6 +34,7 @@ export function member(id: string, target: Config["target"], options: MemberOpti
   const { server, memberlist, ring, auth, queryFrontend, storage } = defaultConfig();
   const config: Partial<Config> = {
     target,
+    ...(options.ingesterClient && { ingesterClient: options.ingesterClient }),
     ...(options.limits && { limits: options.limits }),
     server: {
       ...server,

@@ -80,6 +80,12 @@ export function unreachable(peer: Peer, cause: unknown): OpError {
   );
 }
 
+/** Includes a closed connection, which is all that Node's server answers to a certificate that it does not trust. */
+export function mayBeTlsRefusal({ cause }: OpError): boolean {
+  const code = codeOf(cause);
+  return code.startsWith("ERR_SSL_") || [CERTIFICATE, NO_TLS, CLOSED].includes(REASONS[code] ?? "");
+}
+
 /** A name with several addresses fails with all their errors at once. */
 function codeOf(error: unknown): string {
   if (error instanceof AggregateError) return codeOf(error.errors[0]);
