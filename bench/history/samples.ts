@@ -6,9 +6,9 @@ import type { LoadSeries } from "../loadgen/profile.ts";
 import { LATENCY_BOUNDS, valueAt } from "../loadgen/value.ts";
 
 export const DAY_MS = 86_400_000;
+export const STALE_BITS = 0x7ff0000000000002n;
 
 const SEED = 1;
-const STALE_BITS = 0x7ff0000000000002n;
 const SCRAPE_OFFSET_MAX_MS = 14_000;
 const JITTER_MS = 32;
 const POD_LIFE_MS = 5 * DAY_MS;

@@ -41,6 +41,8 @@ function temporaryRoot(): string {
   if (temporary !== undefined) return temporary;
   const folder = mkdtempSync(join(tmpdir(), "muninn-history-"));
   process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
+  // Exit handlers do not run when a signal ends the process, and this is gigabytes.
+  for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
   temporary = folder;
   return folder;
 }
@@ -70,10 +72,10 @@ export class Store {
 
   /** Its data directory, after a forced merge. */
   async victoriaMetrics(): Promise<string> {
-    const { endMs, samples } = await this.raw();
+    const { endMs } = await this.raw();
     return await prepared(join(this.folder, "victoria-metrics"), async (draft) => {
       await using server = await Server.start(VICTORIA_METRICS);
-      await fillVictoriaMetrics(server, must(this.set.floats, "floats")(endMs), samples);
+      await fillVictoriaMetrics(server, must(this.set.floats, "floats")(endMs));
       await server.stop();
       copyFolder(join(server.folder, "data"), draft);
     });
