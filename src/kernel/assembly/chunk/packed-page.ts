@@ -1,6 +1,7 @@
 /** Reads the pages of a packed chunk (docs/internals/formats/packed-chunk.md). Integer arithmetic wraps at 64 bits. */
 import { cursor, moveTo, nextByte, nextSection, nextSigned, nextVarint, nextWord } from "./packed-cursor";
 import * as F from "./packed-format";
+import { isNarrow, unpackNarrow } from "./packed-narrow";
 
 export { PAGE_SHIFT, PAGE_VALUES } from "./packed-format";
 
@@ -13,6 +14,8 @@ export class Page {
   mask: u64;
   /** 10^e, or 0 if the integers are the bits of floats. */
   scale: f64;
+  /** What the unpacked values still have to be divided by, unless it is 1. */
+  unpackedScale: f64;
   head: u32;
   width: u32;
   count: i32;
@@ -75,16 +78,49 @@ function field(fields: usize, bit: u32, mask: u64): i64 {
   return <i64>((load<u64>(fields + (bit >> 3)) >> <u64>(bit & 7)) & mask);
 }
 
-/** Writes the page's values to `out`, which has room for one more. False if its patches are malformed. */
-export function unpackPage(page: Page, out: usize): bool {
+/**
+ * Writes the page's values to `out`, which has room for one more. False if its patches are malformed. A caller that needs few of them
+ * may offer to do their divisions: see `unpackedScale`.
+ */
+export function unpackPage(page: Page, out: usize, mayDivideLater: bool = false): bool {
   const isPatched = (page.head & F.HEAD_PATCHED) != 0;
   const end = out + (<usize>page.count << 3);
   moveTo(page.patches);
   const outliers = isPatched ? nextVarint() : 0;
-  const isRead = page.head & F.HEAD_LINE ? unpackLine(page, out, end, outliers) : unpackDeltas(page, out, end, outliers);
-  if (!isRead) return false;
-  if (page.scale != 0) toDecimals(out, end, page.scale);
-  return !isPatched || correct(page, out, end);
+  if (isNarrow(page)) {
+    unpackNarrow(page, out);
+    if (!addOutliers(page, out, end, outliers)) return false;
+  } else {
+    const isRead = page.head & F.HEAD_LINE ? unpackLine(page, out, end, outliers) : unpackDeltas(page, out, end, outliers);
+    if (!isRead) return false;
+    if (page.scale != 0) toFloats(out, end);
+  }
+  const corrections = isPatched ? nextVarint() : 0;
+  page.unpackedScale = 1;
+  if (page.scale > 1) {
+    if (mayDivideLater && corrections == 0) page.unpackedScale = page.scale;
+    else divide(out, end, page.scale);
+  }
+  return !isPatched || correct(page, out, end, corrections);
+}
+
+/** To floats. An outlier among deltas moves all values from there on. */
+// @ts-ignore: decorator
+@inline
+function addOutliers(page: Page, out: usize, end: usize, outliers: u64): bool {
+  const isLine = (page.head & F.HEAD_LINE) != 0;
+  let sum: i64 = 0;
+  for (let from = isLine ? out : out + 8; ; outliers--) {
+    const stop = outliers == 0 ? end : patchedPlace(page, from, end, nextVarint());
+    if (stop == 0) return false;
+    if (sum != 0) for (let at = from, shift = <f64>sum; at < stop; at += 8) store<f64>(at, load<f64>(at) + shift);
+    if (outliers == 0) break;
+    sum += page.divisor * nextSigned();
+    store<f64>(stop, load<f64>(stop) + <f64>sum);
+    if (isLine) sum = 0;
+    from = stop + 8;
+  }
+  return true;
 }
 
 /** Returns the place `gap` values after `from`, or 0 if that or the cursor is out of bounds. */
@@ -147,20 +183,20 @@ function unpackDeltas(page: Page, out: usize, end: usize, outliers: u64): bool {
 
 // @ts-ignore: decorator
 @inline
-function toDecimals(out: usize, end: usize, scale: f64): void {
+function toFloats(out: usize, end: usize): void {
   const rounder = f64x2.splat(F.ROUNDER);
-  if (scale == 1) {
-    for (let at = out; at < end; at += 16) v128.store(at, f64x2.sub(i64x2.add(v128.load(at), rounder), rounder));
-    return;
-  }
-  const scales = f64x2.splat(scale);
-  for (let at = out; at < end; at += 16) {
-    v128.store(at, f64x2.div(f64x2.sub(i64x2.add(v128.load(at), rounder), rounder), scales));
-  }
+  for (let at = out; at < end; at += 16) v128.store(at, f64x2.sub(i64x2.add(v128.load(at), rounder), rounder));
 }
 
-function correct(page: Page, out: usize, end: usize): bool {
-  for (let at = out, left = nextVarint(); left > 0; left--, at += 8) {
+// @ts-ignore: decorator
+@inline
+function divide(out: usize, end: usize, scale: f64): void {
+  const scales = f64x2.splat(scale);
+  for (let at = out; at < end; at += 16) v128.store(at, f64x2.div(v128.load(at), scales));
+}
+
+function correct(page: Page, out: usize, end: usize, corrections: u64): bool {
+  for (let at = out, left = corrections; left > 0; left--, at += 8) {
     if (cursor > page.end) return false;
     const code = nextVarint();
     at = patchedPlace(page, at, end, code >> 2);

@@ -70,7 +70,7 @@ export function valueOf(segment: Segment, index: i32): f64 {
   if (index == segment.count - 1) return segment.last;
   const page = changetype<Page>(PAGE);
   if (!seekPage(segment, index >> PAGE_SHIFT)) return 0;
-  return isDirect(page) ? valueAt(page, index & (PAGE_VALUES - 1)) : timeAt(unpackedPage(), index);
+  return isDirect(page) ? valueAt(page, index & (PAGE_VALUES - 1)) : scaled(timeAt(unpackedPage(), index), page.unpackedScale);
 }
 
 /** For a step, the sample at one edge of its window. */
@@ -94,8 +94,8 @@ export function foundAt(at: usize): Found {
 export function fetchValues(segment: Segment, a: usize, aEnd: usize, b: usize, bEnd: usize): void {
   const base = segment.base;
   if (segment.values != 0) {
-    pick(a, aEnd, segment.values, base, i32.MAX_VALUE);
-    pick(b, bEnd, segment.values, base, i32.MAX_VALUE);
+    pick(a, aEnd, segment.values, 1, base, i32.MAX_VALUE);
+    pick(b, bEnd, segment.values, 1, base, i32.MAX_VALUE);
     return;
   }
   const isConstant = (segment.flags & PACKED_CONSTANT) != 0;
@@ -112,8 +112,9 @@ export function fetchValues(segment: Segment, a: usize, aEnd: usize, b: usize, b
       b = pickDirectly(b, bEnd, pageBase);
     } else {
       const values = unpackedPage();
-      a = pick(a, aEnd, values, base, pageBase + PAGE_VALUES);
-      b = pick(b, bEnd, values, base, pageBase + PAGE_VALUES);
+      const scale = changetype<Page>(PAGE).unpackedScale;
+      a = pick(a, aEnd, values, scale, base, pageBase + PAGE_VALUES);
+      b = pick(b, bEnd, values, scale, base, pageBase + PAGE_VALUES);
     }
   }
 }
@@ -127,9 +128,17 @@ function repeat(at: usize, end: usize, value: f64, until: i32): usize {
 
 // @ts-ignore: decorator
 @inline
-function pick(at: usize, end: usize, values: usize, base: i32, until: i32): usize {
+function scaled(value: f64, scale: f64): f64 {
+  // A division would change a NaN's bits.
+  if (scale == 1) return value;
+  return value / scale;
+}
+
+// @ts-ignore: decorator
+@inline
+function pick(at: usize, end: usize, values: usize, scale: f64, base: i32, until: i32): usize {
   for (; at < end && foundAt(at).index < until; at += FOUND_BYTES) {
-    foundAt(at).value = timeAt(values, foundAt(at).index - base);
+    foundAt(at).value = scaled(timeAt(values, foundAt(at).index - base), scale);
   }
   return at;
 }
@@ -154,9 +163,9 @@ function seekPage(segment: Segment, number: i32): bool {
   return nextPage != 0;
 }
 
-/** Returns a column of the segment's values, of which only the current page is valid. */
+/** Returns a column of the segment's values, of which only the current page is valid, and not yet scaled. */
 function unpackedPage(): usize {
-  if (!isPageUnpacked && !unpackPage(changetype<Page>(PAGE), valuesArea)) isDamaged = true;
+  if (!isPageUnpacked && !unpackPage(changetype<Page>(PAGE), valuesArea, true)) isDamaged = true;
   isPageUnpacked = true;
   return valuesArea - (<usize>pageNumber << (PAGE_SHIFT + 3));
 }
