@@ -356,6 +356,49 @@ test("of equal extremes the first counts, whether samples leave windows together
   );
 });
 
+/** Runs over windows of 40 samples, one sample apart: as `steps` steps, and as one query for each. */
+function togetherAndAlone(fn: WindowFunction, values: readonly number[], parameter = 0) {
+  const kernel = new QueryKernel();
+  kernel.loadColumns([...values.keys()], Float64Array.from(values), values.length);
+  const run = (firstEndMs: number, steps: number) => {
+    kernel.prepare(steps);
+    kernel.setParameters(new Float64Array(steps).fill(parameter));
+    const endStepMs = steps > 1 ? 1 : 0;
+    kernel.run(fn, { firstEndMs, endStepMs, rangeMs: 40, evalStartMs: 0, evalStepMs: 0 });
+    return [...kernel.values];
+  };
+  return { together: run(0, values.length), alone: values.flatMap((_, end) => run(end, 1)) };
+}
+
+test("a quantile has the same bits whether it is selected or read from sorted values", () => {
+  const value = fc.oneof(fc.constantFrom(0, -0, NaN, Infinity, -Infinity, 1, -1), fc.double());
+  const values = fc.array(value, { minLength: 50, maxLength: 90 });
+  fc.assert(
+    fc.property(values, fc.constantFrom(0, 0.3, 0.5, 0.95, 1), (list, q) => {
+      const { together, alone } = togetherAndAlone("quantile_over_time", list, q);
+      assert.deepEqual(alone, together);
+    }),
+    { numRuns: 60 },
+  );
+});
+
+test("sums of whole numbers round as a compensated sum does, however large they get", () => {
+  const numbers = fc.array(fc.double({ min: -1, max: 2, noNaN: true }), {
+    minLength: 50,
+    maxLength: 70,
+  });
+  fc.assert(
+    fc.property(numbers, fc.integer({ min: 44, max: 54 }), fc.nat(99), (list, bits, fractionAt) => {
+      const values = list.map((x, i) =>
+        i === fractionAt ? 0.1 : Math.round(Math.sin(i + x) ** 2 * 2 ** bits),
+      );
+      const wanted = values.map((_, end) => kahan(values.slice(Math.max(0, end - 39), end + 1)));
+      assert.deepEqual(togetherAndAlone("sum_over_time", values).alone, wanted);
+    }),
+    { numRuns: 60 },
+  );
+});
+
 test("long overlapping windows keep small terms beside large ones", () => {
   const kernel = new QueryKernel();
   const count = 500;

@@ -8,6 +8,7 @@ import {
   outputValues,
   scratchArea,
 } from "../chunk/columns";
+import { selectRank } from "./select";
 import { endStep, finite, firstEnd, putStep, range, steps, timeAt } from "./window-state";
 
 /** min_over_time and max_over_time. NaN counts only if alone; of equal values (0 and -0) the first. */
@@ -131,7 +132,7 @@ function extremesOfGroups(isMax: bool, perWindow: u32): u32 {
   return present;
 }
 
-/** quantile_over_time: the window's values are kept sorted, NaN first, as samples come and go. */
+/** quantile_over_time of windows that overlap much: their values are kept sorted, NaN first, as samples come and go. */
 export function quantiles(): u32 {
   const times = columnTimes();
   const values = columnValues();
@@ -186,6 +187,16 @@ function sortedPosition(sorted: usize, size: u32, value: f64): u32 {
   return low;
 }
 
+/** Of the values [low, high). */
+export function quantileIn(q: f64, values: usize, low: u32, high: u32): f64 {
+  return selectQuantile(q, values + (<usize>low << 3), high - low, scratchArea(<usize>(high - low) << 3));
+}
+
+function selectQuantile(q: f64, values: usize, size: u32, scratch: usize): f64 {
+  if (q >= 0 && q <= 1) selectRank(values, size, <u32>floor(q * (<f64>size - 1)), scratch);
+  return quantileOf(q, scratch, size);
+}
+
 function quantileOf(q: f64, sorted: usize, size: u32): f64 {
   if (q != q) return NaN;
   if (q < 0) return -Infinity;
@@ -201,18 +212,9 @@ function quantileOf(q: f64, sorted: usize, size: u32): f64 {
 /** Median of the absolute deviations from the median; NaN if a value is. */
 export function medianDeviation(values: usize, low: u32, high: u32): f64 {
   for (let i = low; i < high; i++) if (isNaN(timeAt(values, i))) return NaN;
-  const sorted = scratchArea(<usize>(high - low) * 8);
-  let size: u32 = 0;
-  for (let i = low; i < high; i++) size = insertSorted(sorted, size, timeAt(values, i));
-  const median = quantileOf(0.5, sorted, size);
-  size = 0;
-  for (let i = low; i < high; i++) size = insertSorted(sorted, size, abs(timeAt(values, i) - median));
-  return quantileOf(0.5, sorted, size);
-}
-
-function insertSorted(sorted: usize, size: u32, value: f64): u32 {
-  const at = sortedPosition(sorted, size, value);
-  memory.copy(sorted + (<usize>(at + 1) << 3), sorted + (<usize>at << 3), <usize>(size - at) << 3);
-  store<f64>(sorted + (<usize>at << 3), value);
-  return size + 1;
+  const size = high - low;
+  const scratch = scratchArea(<usize>size << 3);
+  const median = selectQuantile(0.5, values + (<usize>low << 3), size, scratch);
+  for (let i: u32 = 0; i < size; i++) store<f64>(scratch + (<usize>i << 3), abs(timeAt(values, low + i) - median));
+  return selectQuantile(0.5, scratch, size, scratch);
 }

@@ -73,9 +73,25 @@ export function infinite(x: f64): bool {
 export function kahanAdd(value: f64): void {
   const total = kahanTotal + value;
   if (infinite(total)) kahanRest = 0;
-  else if (abs(kahanTotal) >= abs(value)) kahanRest += kahanTotal - total + value;
-  else kahanRest += value - total + kahanTotal;
+  else kahanRest += roundingError(kahanTotal, value, total);
   kahanTotal = total;
+}
+
+/** What `sum`, which is `a + b`, lacks of the exact result. */
+// @ts-ignore: decorator
+@inline
+export function roundingError(a: f64, b: f64, sum: f64): f64 {
+  if (abs(a) >= abs(b)) return a - sum + b;
+  return b - sum + a;
+}
+
+/** The first index in [from, to) whose time is after `time`, or `to`. */
+// @ts-ignore: decorator
+@inline
+export function firstAfter(times: usize, from: u32, to: u32, time: f64): u32 {
+  while (from + 8 <= to && timeAt(times, from + 7) <= time) from += 8;
+  while (from < to && timeAt(times, from) <= time) from++;
+  return from;
 }
 
 /** The index of the first sample after the beginning of the first window. A chunk often begins long before a short range. */

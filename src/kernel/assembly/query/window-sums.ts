@@ -12,6 +12,7 @@ import { columnCount, columnTimes, columnValues, outputPresence, outputValues, s
 import {
   endStep,
   finite,
+  firstAfter,
   firstEnd,
   infinite,
   kahanAdd,
@@ -19,6 +20,7 @@ import {
   kahanTotal,
   putStep,
   range,
+  roundingError,
   setKahan,
   steps,
   timeAt,
@@ -43,19 +45,12 @@ function enterWindow(times: usize, count: u32, s: u32): bool {
   const begin = end - range;
   const newest = Math.floor(end / range) * range;
   const isNew = newest != multiple;
-  let at = low;
-  while (at < count && timeAt(times, at) <= begin) at++;
-  low = at;
+  low = firstAfter(times, low, count, begin);
   if (isNew) {
     multiple = newest;
-    at = max(middle, low);
-    while (at < count && timeAt(times, at) <= newest) at++;
-    middle = at;
-    high = at;
+    high = middle = firstAfter(times, max(middle, low), count, newest);
   }
-  at = high;
-  while (at < count && timeAt(times, at) <= end) at++;
-  high = at;
+  high = firstAfter(times, high, count, end);
   return isNew;
 }
 
@@ -79,18 +74,21 @@ export function slidingSums(isAverage: bool): u32 {
   beforeFirstWindow();
   for (let s: u32 = 0; s < steps; s++) {
     if (enterWindow(times, count, s)) {
-      setKahan(0, 0);
-      for (let i = middle; i > low; i--) {
-        kahanAdd(timeAt(values, i - 1));
-        store<f64>(frontTotals + (<usize>(i - 1) << 3), kahanTotal);
-        store<f64>(frontRests + (<usize>(i - 1) << 3), kahanRest);
+      let total: f64 = 0;
+      let rest: f64 = 0;
+      for (let i = middle, first = low; i > first; i--) {
+        const value = timeAt(values, i - 1);
+        rest += roundingError(total, value, total + value);
+        total += value;
+        store<f64>(frontTotals + (<usize>(i - 1) << 3), total);
+        store<f64>(frontRests + (<usize>(i - 1) << 3), rest);
       }
       backEnd = middle;
       backTotal = 0;
       backRest = 0;
     }
-    setKahan(backTotal, backRest);
-    while (backEnd < high) kahanAdd(timeAt(values, backEnd++));
+    addAll(values, backEnd, high, backTotal, backRest);
+    backEnd = high;
     backTotal = kahanTotal;
     backRest = kahanRest;
     if (low >= high) continue;
@@ -169,23 +167,46 @@ export function slidingVariances(isDeviation: bool): u32 {
   return present;
 }
 
-export function sum(values: usize, low: u32, high: u32): f64 {
-  // kahanAdd with locals: this loop is the hot one.
-  let total: f64 = 0;
-  let rest: f64 = 0;
-  for (let i = low; i < high; i++) {
-    const value = timeAt(values, i);
-    const next = total + value;
-    if (infinite(next)) rest = 0;
-    else if (abs(total) >= abs(value)) rest += total - next + value;
-    else rest += value - next + total;
-    total = next;
+/** Continues a compensated sum with the values [low, high). The rest is meaningless if the total is not finite. */
+function addAll(values: usize, low: u32, high: u32, total: f64, rest: f64): void {
+  let at = values + (<usize>low << 3);
+  const end = values + (<usize>high << 3);
+  // Small whole numbers add up without rounding, in any order.
+  for (; end - at >= 64 && floor(total) == total && abs(total) < WHOLE_MAX; at += 64) {
+    const a = v128.load(at);
+    const b = v128.load(at, 16);
+    const c = v128.load(at, 32);
+    const d = v128.load(at, 48);
+    if (!i64x2.all_true(v128.and(v128.and(areWhole(a), areWhole(b)), v128.and(areWhole(c), areWhole(d))))) break;
+    const pair = f64x2.add(f64x2.add(a, b), f64x2.add(c, d));
+    total += f64x2.extract_lane(pair, 0) + f64x2.extract_lane(pair, 1);
   }
-  return infinite(total) ? total : total + rest;
+  for (; at < end; at += 8) {
+    const value = load<f64>(at);
+    rest += roundingError(total, value, total + value);
+    total += value;
+  }
+  setKahan(total, rest);
+}
+
+/** 2^49: the sum of nine such numbers is exact. */
+const WHOLE_MAX: f64 = 562949953421312;
+
+// @ts-ignore: decorator
+@inline
+function areWhole(pair: v128): v128 {
+  return f64x2.eq(f64x2.floor(f64x2.pmin(f64x2.abs(pair), f64x2.splat(WHOLE_MAX))), f64x2.abs(pair));
+}
+
+export function sum(values: usize, low: u32, high: u32): f64 {
+  addAll(values, low, high, 0, 0);
+  return infinite(kahanTotal) ? kahanTotal : kahanTotal + kahanRest;
 }
 
 /** The plain mean, and an incremental one from the sample on that would overflow the sum. */
 export function average(values: usize, low: u32, high: u32): f64 {
+  addAll(values, low, high, 0, 0);
+  if (finite(kahanTotal)) return kahanTotal / <f64>(high - low) + kahanRest / <f64>(high - low);
   setKahan(timeAt(values, low), 0);
   let incremental = false;
   let count: f64 = 1;

@@ -20,12 +20,13 @@ import {
   outputValues,
   scratchArea,
 } from "../chunk/columns";
-import { extremes, medianDeviation, quantiles } from "./window-order";
+import { extremes, medianDeviation, quantileIn, quantiles } from "./window-order";
 import { extrapolated } from "./window-rate";
 import {
   endStep,
   evalStart,
   evalStep,
+  firstAfter,
   firstEnd,
   firstInWindows,
   infinite,
@@ -73,6 +74,9 @@ import {
 /** Windows that overlap more than this many times share partial sums. It must not depend on how many steps there are. */
 const DIRECT_OVERLAP_MAX: f64 = 4;
 
+/** Keeping a sample in sorted order costs about as much as passing it in this many selections of a quantile. */
+const SELECTIONS_MAX: u32 = 16;
+
 /** Runs `fn` for every step over the columns. Gives the number of steps that have a value. */
 export function runWindow(
   fn: u32,
@@ -91,7 +95,7 @@ export function runWindow(
   if (fn == FN_INSTANT || fn == FN_INSTANT_TIME) return instant(fn);
   if (fn == FN_MIN || fn == FN_MAX) return extremes(fn == FN_MAX);
   if (fn == FN_CHANGES || fn == FN_RESETS) return transitions(fn == FN_RESETS);
-  if (fn == FN_QUANTILE) return quantiles();
+  if (fn == FN_QUANTILE && steps > SELECTIONS_MAX && range > SELECTIONS_MAX * endStep) return quantiles();
   if (isSliding()) {
     if (fn == FN_SUM || fn == FN_AVG) return slidingSums(fn == FN_AVG);
     if (fn == FN_STDDEV || fn == FN_STDVAR) return slidingVariances(fn == FN_STDDEV);
@@ -170,15 +174,14 @@ function direct(fn: u32): u32 {
   const count = columnCount();
   const leastSamples: u32 =
     fn == FN_IRATE || fn == FN_IDELTA || fn == FN_DERIV || fn == FN_PREDICT_LINEAR ? 2 : 1;
-  if (fn == FN_MAD) scratchArea(<usize>count * 8);
   let low = firstInWindows(times, count);
   let high = low;
   let present: u32 = 0;
   for (let s: u32 = 0; s < steps; s++) {
     const end = firstEnd + endStep * <f64>s;
     const begin = end - range;
-    while (high < count && timeAt(times, high) <= end) high++;
-    while (low < high && timeAt(times, low) <= begin) low++;
+    high = firstAfter(times, high, count, end);
+    low = firstAfter(times, low, high, begin);
     if (high < low + leastSamples) continue;
     present += putStep(out, presence, s, evaluate(fn, times, values, low, high, s));
   }
@@ -233,6 +236,8 @@ function evaluate(fn: u32, times: usize, values: usize, low: u32, high: u32, ste
         timeAt(outputParameters(), step),
         true,
       );
+    case FN_QUANTILE:
+      return quantileIn(timeAt(outputParameters(), step), values, low, high);
     case FN_TIME_OF_FIRST:
       return timeAt(times, low) / 1000;
     case FN_TIME_OF_LAST:
