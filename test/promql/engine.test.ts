@@ -70,6 +70,24 @@ test("two series whose labels were left out are still two series", () => {
   );
 });
 
+test("each answer has the times of its own grid, whatever was answered before", () => {
+  const timesOf = (options: QueryOptions): number[] =>
+    JSON.parse(json(ask("m_total", counters(1), options))).result[0].values.map(
+      ([time]: [number]) => time,
+    );
+  const short = { ...OPTIONS, endMs: 11 * MINUTE };
+  assert.deepEqual(timesOf(short), [600, 660]);
+  assert.deepEqual(timesOf({ ...short, endMs: 12 * MINUTE }), [600, 660, 720]);
+  assert.deepEqual(timesOf({ ...short, stepMs: 30_000 }), [600, 630, 660]);
+  assert.deepEqual(
+    timesOf({ ...short, startMs: 9 * MINUTE + 30_000, stepMs: 30_000, endMs: 10.5 * MINUTE }),
+    [570, 600, 630],
+  );
+  assert.deepEqual(timesOf(short), [600, 660]);
+  assert.match(json(ask("m_total / 7", counters(300), INSTANT)), /"value":\[600,"5.71/);
+  assert.deepEqual(timesOf(short), [600, 660]);
+});
+
 test("the sample limit counts what is held, and what streams through is not held", () => {
   const tooMany = (query: string, samplesMax: number, options = OPTIONS) =>
     assert.throws(

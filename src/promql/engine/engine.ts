@@ -261,7 +261,9 @@ function gridSeries(evaluator: Evaluator, expr: Expr, grid: Grid): GridSeries[] 
 }
 
 function allSteps(count: number): Uint32Array {
-  return Uint32Array.from({ length: count }, (_, step) => step);
+  const steps = new Uint32Array(count);
+  for (let s = 0; s < count; s++) steps[s] = s;
+  return steps;
 }
 
 function pointsByType(series: Series, grid: Grid): Omit<GridSeries, "labels"> {

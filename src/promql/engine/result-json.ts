@@ -186,6 +186,7 @@ function numberTexts(values: Float64Array, checkSize: (bytes: number) => void): 
   if (values.length === 0) return out;
   points ??= new PointsJson();
   points.setHeads([""]);
+  headsGrid = "";
   for (const text of points.write(new Uint32Array(values.length), values)) out.append(text);
   out.literal(SEPARATOR);
   return out;
@@ -193,6 +194,8 @@ function numberTexts(values: Float64Array, checkSize: (bytes: number) => void): 
 
 /** Makes the text of points; one a thread. */
 let points: PointsJson | undefined;
+/** The grid whose times `points` has. A dashboard's panels share theirs, and writing them is most of a small query's evaluation. */
+let headsGrid = "";
 
 function writeGrid(
   out: ByteBuilder,
@@ -202,10 +205,12 @@ function writeGrid(
 ): void {
   const metric = new MetricWriter(table);
   out.text('{"resultType":"matrix","result":[');
-  if (series.length > 0) {
+  const gridKey = `${grid.startMs} ${grid.stepMs} ${grid.count}`;
+  if (series.length > 0 && gridKey !== headsGrid) {
     points ??= new PointsJson();
     const times = Array.from({ length: grid.count }, (_, s) => grid.startMs + s * grid.stepMs);
     points.setHeads(times.map((timeMs) => `[${formatTimestamp(timeMs)},"`));
+    headsGrid = gridKey;
   }
   const pointCount = series.reduce((sum, { values }) => sum + values.length, 0);
   let pointsDone = 0;
