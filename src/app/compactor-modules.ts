@@ -1,7 +1,10 @@
 /** The compactor and its member of the ring. */
+import { others } from "../cluster/members.ts";
+import { processesWithoutLossless } from "../cluster/old-members.ts";
 import { instanceId } from "../cluster/ring-names.ts";
 import { CompactorComponent } from "../compactor/component.ts";
 import { ringOwnership } from "../compactor/ownership.ts";
+import { membersLacking } from "../replication/capabilities.ts";
 import { deletionState } from "../replication/deletion-state.ts";
 import { compactorOptions } from "./compactor-options.ts";
 import { membership } from "./membership.ts";
@@ -44,6 +47,10 @@ export const compactorModules: readonly Module<Parts>[] = [
         limits,
         deletedTenants,
         indexes: bucketIndexes,
+        oldMembers: () => [
+          ...membersLacking(rings.all, "lossless"),
+          ...(cluster.gossip ? processesWithoutLossless(others(cluster.gossip)) : []),
+        ],
         bucket: bucket.bucketFor("compactor"),
         ...(cluster.isSingleProcess
           ? {}

@@ -3,6 +3,7 @@ import { contentIdOf } from "./block-version.ts";
 import type { BucketIndex, DamagedBlock, IndexedBlock } from "./bucket-index.ts";
 import { tombstonesId } from "./bucket-tombstones.ts";
 import { type ChosenRange, groupOf } from "./choose-blocks.ts";
+import { placeOf } from "./merged-copies.ts";
 import { successionOf } from "./successors.ts";
 
 interface Fact extends ChosenRange {
@@ -45,9 +46,14 @@ function factOf(block: IndexedBlock, isMarked: boolean, replaced: ReadonlySet<st
   const uploaded = Math.floor(uploadedAtMs / 1000);
   const parts = [ulid, minTimeMs, maxTimeMs, uploaded, groupOf(block), tombstonesId(tombstones)];
   // Releases compare the same blocks differently, and the outcome decides which of them a query reads.
-  const lineage = [block.unrelated, block.lacks, block.keepsDeleted].map((ulids = []) =>
+  const lists = (block.members ?? [block]).flatMap((one) => [
+    one.unrelated,
+    one.lacks,
+    one.keepsDeleted,
+  ]);
+  const lineage = lists.map((ulids = []) =>
     ulids
-      .filter((other) => !replaced.has(other))
+      .filter((other) => !replaced.has(placeOf(other).ulid))
       .sort()
       .join("+"),
   );

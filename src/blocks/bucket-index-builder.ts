@@ -8,6 +8,7 @@ import type { Bucket } from "../objstore/bucket.ts";
 import { TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
+import { isLossless } from "../tsdb/block/lossless.ts";
 import { type ListedBlock, listTenant, type TenantListing } from "./block-listing.ts";
 import { hintedShippedUntilMs, OUT_OF_ORDER_HINT } from "./block-source.ts";
 import { blockVersion, isVersionOf } from "./block-version.ts";
@@ -32,8 +33,10 @@ import {
   INDEX_FILE,
   isDataFile,
   META_FILE,
+  NO_COMPACT_MARK_FILE,
 } from "./layout.ts";
-import { changedSince, type Descent, withLineage } from "./lineage.ts";
+import { changedSince, withLineage } from "./lineage.ts";
+import { indexedMembersOf, membersOf, placeOf, withMembers } from "./merged-copies.ts";
 import { OUT_OF_ORDER_LABEL, SHARD_LABEL, withoutOwnLabels } from "./own-labels.ts";
 import { withMarkedUploads, withMisdatedEnds } from "./upload-ends.ts";
 import { readUploadEnds } from "./upload-ends-store.ts";
@@ -114,7 +117,12 @@ export async function buildBucketIndex(
     const read = files.has(META_FILE) ? known.get(ulid) : undefined;
     if (read !== undefined) {
       if ("message" in read) return { ...read, ...(range && { range }) };
-      return await withTombstones(bucket, read, files.get(TOMBSTONES_FILE), signal);
+      return await withTombstones(
+        bucket,
+        withSuspicion(read, block),
+        files.get(TOMBSTONES_FILE),
+        signal,
+      );
     }
     const wasComplete =
       indexed === "unreadable"
@@ -131,12 +139,12 @@ export async function buildBucketIndex(
     found.filter((one): one is IndexedBlock => one !== undefined && !("message" in one)),
     { listed, earlier: earlier?.blocks ?? [], effort, signal },
   );
-  const changed = changedSince(previous?.lacksResolutions ? [] : (previous?.blocks ?? []), whole);
-  const descentOf = (ulid: string): Promise<Descent | undefined> =>
+  const before = previous?.lacksResolutions ? [] : (previous?.blocks ?? []);
+  const descentOf = (ulid: string): Promise<BlockMeta | undefined> =>
     readDescent(bucket, tenant, listed.get(ulid) as ListedBlock, signal);
   const blocks = await withLabelConflicts(
-    await withLineage(whole, changed, descentOf, comparesAll),
-    comparesAll ? new Set(listed.keys()) : changed,
+    await withMembersCompared(before, whole, descentOf, comparesAll),
+    comparesAll ? new Set(listed.keys()) : changedSince(before, whole),
     descentOf,
   );
   const hasDownsampledInRoot = blocks.some(({ ulid, resolutionMs }) => {
@@ -164,13 +172,42 @@ export async function buildBucketIndex(
   };
 }
 
+/** Compares the members of merged copies in their place. */
+async function withMembersCompared(
+  before: readonly IndexedBlock[],
+  blocks: readonly IndexedBlock[],
+  descentOf: (ulid: string) => Promise<BlockMeta | undefined>,
+  comparesAll: boolean | undefined,
+): Promise<IndexedBlock[]> {
+  const members = blocks.flatMap(indexedMembersOf);
+  const changed = changedSince(before.flatMap(indexedMembersOf), members);
+  const merged = new Map<string, Promise<BlockMeta[] | undefined>>();
+  const memberOf = async (name: string): Promise<BlockMeta | undefined> => {
+    const { ulid, position } = placeOf(name);
+    if (ulid === name) return await descentOf(ulid);
+    if (!merged.has(ulid))
+      merged.set(
+        ulid,
+        descentOf(ulid).then((meta) => meta && membersOf(meta)),
+      );
+    return (await merged.get(ulid))?.[position];
+  };
+  return withMembers(blocks, await withLineage(members, changed, memberOf, comparesAll));
+}
+
+function withSuspicion(block: IndexedBlock, { marks }: ListedBlock): IndexedBlock {
+  if (block.isLossless !== true) return block;
+  const { isSuspect: _, ...rest } = block;
+  return marks.has(NO_COMPACT_MARK_FILE) ? { ...rest, isSuspect: true } : rest;
+}
+
 /** Undefined if the block is gone or its meta.json is corrupt. */
 async function readDescent(
   bucket: Bucket,
   tenant: string,
   block: ListedBlock,
   signal: AbortSignal | undefined,
-): Promise<Descent | undefined> {
+): Promise<BlockMeta | undefined> {
   try {
     const meta = await readListedMeta(bucket, tenant, block, signal);
     return meta && { ...meta, content: contentOf(meta, block.files) };
@@ -303,10 +340,13 @@ function readMeta(bytes: Uint8Array, key: string, ulid: string): BlockMeta {
   throw new CorruptionError(fault, { file: key, offsetBytes: 0 });
 }
 
-function indexedBlock(
-  { ulid, minTimeMs, maxTimeMs, compaction, thanos }: BlockMeta,
-  uploadedAtMs: number,
-): IndexedBlock {
+function indexedBlock(meta: BlockMeta, uploadedAtMs: number): IndexedBlock {
+  const { ulid, minTimeMs, maxTimeMs, compaction, thanos, origin } = meta;
+  const members = origin?.members?.map((member) => {
+    const of = copyOf(member);
+    const range = { minTimeMs: member.minTimeMs, maxTimeMs: member.maxTimeMs };
+    return { ...range, compactionLevel: member.compaction.level, ...(of && { copyOf: of }) };
+  });
   const labels = thanos?.labels ?? {};
   const raw = copyOf({ compaction });
   const isHinted = compaction.hints?.includes(OUT_OF_ORDER_HINT) ?? false;
@@ -325,6 +365,8 @@ function indexedBlock(
     resolutionMs: thanos?.resolutionMs ?? 0,
     labels: withoutOwnLabels(labels),
     ...(raw && { copyOf: raw }),
+    ...(isLossless(meta) && { isLossless: true }),
+    ...(members && { members }),
     ...(shippedUntilMs !== undefined && { shippedUntilMs }),
   };
 }

@@ -8,7 +8,12 @@ import { gunzip, gzip } from "node:zlib";
 import * as z from "zod";
 import { CorruptionError, errorMessage } from "../base/errors.ts";
 import type { Bucket } from "../objstore/bucket.ts";
-import type { BucketIndex, IndexedBlock, IndexedDeletionMark } from "./bucket-index.ts";
+import type {
+  BucketIndex,
+  IndexedBlock,
+  IndexedDeletionMark,
+  IndexedMember,
+} from "./bucket-index.ts";
 import { bucketIndexFile, isUlid } from "./layout.ts";
 import { SHARD_LABEL, withoutOwnLabels } from "./own-labels.ts";
 
@@ -24,23 +29,30 @@ const time = z.number().int();
 const count = z.number().int().min(0);
 const ulid = z.string().refine(isUlid, "is not a ULID");
 
-const blockSchema = z.object({
-  block_id: ulid,
+/** A block has these keys too. */
+const memberSchema = z.object({
   min_time: time,
   max_time: time,
+  compaction_level: count.optional(),
+  copy_of: z.string().optional(),
+  unrelated: z.array(z.string()).optional(),
+  lacks: z.array(z.string()).optional(),
+  keeps_deleted: z.array(z.string()).optional(),
+});
+
+const blockSchema = memberSchema.extend({
+  block_id: ulid,
   segments_format: z.string().optional(),
   segments_num: count.optional(),
   uploaded_at: time,
   compactor_shard_id: z.string().optional(),
   source: z.string().optional(),
-  compaction_level: count.optional(),
   out_of_order: z.boolean().optional(),
   labels: z.record(z.string(), z.string()).nullish(),
   resolution_ms: count.optional(),
-  copy_of: z.string().optional(),
-  unrelated: z.array(z.string()).optional(),
-  lacks: z.array(z.string()).optional(),
-  keeps_deleted: z.array(z.string()).optional(),
+  lossless: z.boolean().optional(),
+  members: z.array(memberSchema).min(1).optional(),
+  no_compact: z.boolean().optional(),
   other_labels: z.array(z.string()).optional(),
   ingested: z.boolean().optional(),
   shipped_until: time.optional(),
@@ -89,6 +101,7 @@ const indexSchema = z.object({
 
 type IndexJson = z.infer<typeof indexSchema>;
 type BlockJson = z.infer<typeof blockSchema>;
+type MemberJson = z.infer<typeof memberSchema>;
 
 /**
  * Undefined: the tenant has none. Throws a CorruptionError if it is damaged or of a later version, and what the bucket throws.
@@ -251,23 +264,20 @@ function blockToJson(block: IndexedBlock): BlockJson {
   const { compactorShardId, labels, tombstones, emptyTombstonesMs, chunkTimes } = block;
   return {
     block_id: block.ulid,
-    min_time: block.minTimeMs,
-    max_time: block.maxTimeMs,
+    ...memberToJson(block),
     ...(block.segmentCount === 0
       ? {}
       : { segments_format: SEGMENTS_FORMAT, segments_num: block.segmentCount }),
     uploaded_at: toSeconds(block.uploadedAtMs),
     ...(compactorShardId === "" ? {} : { compactor_shard_id: compactorShardId }),
     source: block.source,
-    compaction_level: block.compactionLevel,
     ...(block.isOutOfOrder ? { out_of_order: true } : {}),
     // Mimir groups jobs by these labels and wants the shard among them.
     labels: compactorShardId === "" ? labels : { ...labels, [SHARD_LABEL]: compactorShardId },
     resolution_ms: block.resolutionMs,
-    ...(block.copyOf && { copy_of: block.copyOf }),
-    ...(block.unrelated && { unrelated: [...block.unrelated] }),
-    ...(block.lacks && { lacks: [...block.lacks] }),
-    ...(block.keepsDeleted && { keeps_deleted: [...block.keepsDeleted] }),
+    ...(block.isLossless && { lossless: true }),
+    ...(block.members && { members: block.members.map(memberToJson) }),
+    ...(block.isSuspect && { no_compact: true }),
     ...(block.otherLabels && { other_labels: [...block.otherLabels] }),
     ...(block.version && { files_version: block.version }),
     ...(chunkTimes && { measured_index: chunkTimes.indexId }),
@@ -288,20 +298,17 @@ function blockFromJson(json: BlockJson): IndexedBlock {
   const range = times && { minTimeMs: times[0], maxTimeMs: times[1] };
   return {
     ulid: json.block_id,
-    minTimeMs: json.min_time,
-    maxTimeMs: json.max_time,
+    ...memberFromJson(json),
     segmentCount: json.segments_num ?? 0,
     uploadedAtMs: json.uploaded_at * 1000,
-    compactionLevel: json.compaction_level ?? 0,
     compactorShardId: json.compactor_shard_id ?? "",
     source: json.source ?? "",
     isOutOfOrder: json.out_of_order ?? false,
     resolutionMs: json.resolution_ms ?? 0,
     labels: withoutOwnLabels(json.labels ?? {}),
-    ...(json.copy_of && { copyOf: json.copy_of }),
-    ...(json.unrelated && { unrelated: json.unrelated }),
-    ...(json.lacks && { lacks: json.lacks }),
-    ...(json.keeps_deleted && { keepsDeleted: json.keeps_deleted }),
+    ...(json.lossless && { isLossless: true }),
+    ...(json.members && { members: json.members.map(memberFromJson) }),
+    ...(json.no_compact && { isSuspect: true }),
     ...(json.other_labels && { otherLabels: json.other_labels }),
     ...(json.files_version && { version: json.files_version }),
     ...(indexId && { chunkTimes: { indexId, ...(range && { range }) } }),
@@ -314,6 +321,30 @@ function blockFromJson(json: BlockJson): IndexedBlock {
         modifiedMs: json.tombstones.modified_ms,
       },
     }),
+  };
+}
+
+function memberToJson(member: IndexedMember): MemberJson {
+  return {
+    min_time: member.minTimeMs,
+    max_time: member.maxTimeMs,
+    compaction_level: member.compactionLevel,
+    ...(member.copyOf && { copy_of: member.copyOf }),
+    ...(member.unrelated && { unrelated: [...member.unrelated] }),
+    ...(member.lacks && { lacks: [...member.lacks] }),
+    ...(member.keepsDeleted && { keeps_deleted: [...member.keepsDeleted] }),
+  };
+}
+
+function memberFromJson(json: MemberJson): IndexedMember {
+  return {
+    minTimeMs: json.min_time,
+    maxTimeMs: json.max_time,
+    compactionLevel: json.compaction_level ?? 0,
+    ...(json.copy_of && { copyOf: json.copy_of }),
+    ...(json.unrelated && { unrelated: json.unrelated }),
+    ...(json.lacks && { lacks: json.lacks }),
+    ...(json.keeps_deleted && { keepsDeleted: json.keeps_deleted }),
   };
 }
 

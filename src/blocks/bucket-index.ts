@@ -47,6 +47,12 @@ export interface IndexedBlock {
   readonly shippedUntilMs?: number;
   /** 0: raw. */
   readonly resolutionMs: number;
+  /** Stored with a resolution of 5 m, but has every sample. A query's plan presents it with a resolution of 0. */
+  readonly isLossless?: true;
+  /** Of a merged copy: the day copies in it, oldest first. They have the lineage (merged-copies.ts). */
+  readonly members?: readonly IndexedMember[];
+  /** Of a lossless copy: it has a no-compact mark, so it may be corrupt. */
+  readonly isSuspect?: true;
   /** External labels (of a Prometheus pair, a Thanos sidecar), without the block's own. */
   readonly labels: Readonly<Record<string, string>>;
   /** Of a downsampled block: the ULID of the raw block it was made from, if it says so. */
@@ -68,6 +74,11 @@ export interface IndexedBlock {
   /** Of its files (block-version.ts). Absent in the indexes of other writers. */
   readonly version?: string;
 }
+
+export type IndexedMember = Pick<
+  IndexedBlock,
+  "minTimeMs" | "maxTimeMs" | "compactionLevel" | "copyOf" | "unrelated" | "lacks" | "keepsDeleted"
+>;
 
 export interface ChunkTimes {
   /** Modification time and size of the index file that was read. */

@@ -34,14 +34,12 @@ export interface ChosenBlock<Block extends ChoosableBlock> extends ChosenRange {
 
 /**
  * Ordered by group, then by resolution as it was preferred, then as `blocks`. A block is there more than once if it is needed on both
- * sides of something better. With `prefersRaw`, downsampled blocks only fill the times that have no raw data. Blocks in
- * `outdated` only fill the times that have no other block.
+ * sides of something better. Blocks in `outdated` only fill the times that have no other block.
  */
 export function chooseBlocks<Block extends ChoosableBlock>(
   blocks: readonly Block[],
   range: ChosenRange,
   resolutionMaxMs: number,
-  prefersRaw = false,
   outdated: ReadonlySet<Block> = new Set(),
 ): ChosenBlock<Block>[] {
   const inRange = blocks.filter(
@@ -51,7 +49,7 @@ export function chooseBlocks<Block extends ChoosableBlock>(
       block.maxTimeMs > range.minTimeMs,
   );
   return [...Map.groupBy(inRange, groupOf).values()].flatMap((group) =>
-    chooseOfGroup(group, range, resolutionMaxMs, prefersRaw, outdated),
+    chooseOfGroup(group, range, resolutionMaxMs, outdated),
   );
 }
 
@@ -74,7 +72,6 @@ function chooseOfGroup<Block extends ChoosableBlock>(
   group: readonly Block[],
   range: ChosenRange,
   resolutionMaxMs: number,
-  prefersRaw: boolean,
   outdated: ReadonlySet<Block>,
 ): ChosenBlock<Block>[] {
   const byResolution = Map.groupBy(group, ({ resolutionMs }) => resolutionMs);
@@ -84,7 +81,7 @@ function chooseOfGroup<Block extends ChoosableBlock>(
   const peersOf = (resolutionMs: number, isOutdated: boolean): Block[] =>
     (byResolution.get(resolutionMs) ?? []).filter((block) => outdated.has(block) === isOutdated);
   const rounds = [
-    ...[...new Set(prefersRaw ? [0, ...preferred] : preferred)].map((one) => peersOf(one, false)),
+    ...preferred.map((one) => peersOf(one, false)),
     ...byPreference(preferred, 0).map((one) => peersOf(one, true)),
   ];
   for (const peers of rounds) {

@@ -115,7 +115,8 @@ export function sourcesOf({
 }
 
 function historyOf({ ulid, tombstones }: IndexedBlock, descent: Descent): History {
-  return withTombstonesHint({ ...descent, ulid }, tombstonesId(tombstones));
+  // A member's own record has the ULID that it had as a block.
+  return withTombstonesHint({ ulid, ...descent }, tombstonesId(tombstones));
 }
 
 async function relationOf(
@@ -138,7 +139,7 @@ async function relationOf(
   const ofFine = new Set(sourcesOf({ ...fineMeta, ulid: fine.copyOf ?? fine.ulid }));
   const ofCoarse = new Set(sourcesOf({ ...coarseMeta, ulid: coarse.copyOf ?? coarse.ulid }));
   if (ofFine.isDisjointFrom(ofCoarse)) return "unrelated";
-  // Thanos merges copies, so several finer blocks may stand for one together. Ours are never merged.
+  // Thanos merges copies, so several finer blocks may stand for one together. Ours are compared day by day.
   const hasAll =
     ofCoarse.isSubsetOf(ofFine) ||
     (coarse.copyOf === undefined && ofCoarse.isSubsetOf(await sourcesBeside({ fine, coarse })));

@@ -6,6 +6,16 @@ import { parseMeta } from "./members.ts";
 
 const TOO_OLD = /^0\.[1-3]\./;
 
+/** Those of release 0.4.0, also if they are in no ring, or not yet. */
+export function processesWithoutLossless(
+  processes: ReturnType<FirstHeartbeatsDependencies["processes"]>,
+): string[] {
+  return processes.flatMap(({ name, meta }) => {
+    const texts = parseMeta(meta);
+    return "role" in texts && !("lossless" in texts) ? `process ${name}` : [];
+  });
+}
+
 /** Entries alone prove nothing: those of a cluster that was stopped for the upgrade are still in the ring. */
 export function refuseOldMembers({
   rings,

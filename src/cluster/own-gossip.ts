@@ -58,6 +58,7 @@ export function metaOf(context: Context, startedAtMs: number, flags: MetaFlags):
     ...(zone === "" ? {} : { zone }),
     ...(ingester === undefined ? {} : { ingester }),
     started_ms: String(startedAtMs),
+    lossless: "yes",
     ...(context.config.server.rpcTls.certFile !== "" && { tls: "yes" }),
     tokens: tokenFingerprints(context.config),
     ...(memberlist.clusterLabel === "" && {

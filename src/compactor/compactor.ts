@@ -45,7 +45,7 @@ const JOBS_A_TURN = 4;
 const MIGRATIONS_A_TURN = 16;
 const EXPIRY_PERIOD_MS = 24 * 3_600_000;
 
-export interface CompactorDependencies {
+export interface CompactorDependencies extends Pick<ReviewDependencies, "oldMembers"> {
   readonly bucket: Bucket;
   readonly runner: JobRunner;
   readonly clock: Clock;
@@ -237,6 +237,7 @@ export class Compactor {
       ...(lastSuccessMs === undefined ? {} : { lastSuccessMs }),
       ...this.#desk.status,
       deletions: this.#cleaner.reports.all,
+      oldMembers: this.#deps.oldMembers?.() ?? [],
     };
   }
 

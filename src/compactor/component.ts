@@ -39,6 +39,8 @@ export interface CompactorComponentDependencies {
   readonly indexes?: Pick<BucketIndexes, "reload"> | undefined;
   /** Absent: there are no other compactors. */
   readonly ownership?: Ownership;
+  /** Members that cannot read lossless copies. */
+  readonly oldMembers?: () => readonly string[];
   /** Absent: threads on the machine's disk, which `files` must be then. */
   readonly workshop?: Workshop;
 }

@@ -24,6 +24,8 @@ const OF_PREVIOUS_RELEASE = [
 const CAPABILITIES = [
   // Hides a deleted tenant without erasing it, until its deletion delay is over.
   "suspend",
+  // Reads lossless copies.
+  "lossless",
 ] as const;
 
 export type Capability = (typeof CAPABILITIES)[number];

@@ -1,4 +1,5 @@
 /** Proof is about the content that a job read, not about a ULID. */
+
 import assert from "node:assert/strict";
 import test from "node:test";
 import { folderFor } from "../../src/blocks/layout.ts";
@@ -8,6 +9,7 @@ import { text } from "../blocks/bucket-fixture.ts";
 import { cutChunks } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
+import { addHourCopies } from "./lossy-copies.ts";
 import { deleteSeries } from "./observed-round.ts";
 import { compactAndClean, DAY, listing, uploadHours } from "./small-day.ts";
 import { A, B, editMeta, liveCounts, putAll, saved, settle } from "./stored-data.ts";
@@ -117,6 +119,7 @@ test("new modification times and another spelling of meta.json void no mark", as
 async function downsampled(): Promise<{ tenant: TestTenant; raw: string }> {
   const tenant = new TestTenant();
   tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
+  tenant.afterCompaction = addHourCopies;
   const raw = await uploadHours(tenant);
   await tenant.compactUntil(1);
   return { tenant, raw };

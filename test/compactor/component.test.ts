@@ -12,7 +12,7 @@ import { cutChunks } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
 
-test("threads on a real disk merge and downsample a day [slow]", async () => {
+test("threads on a real disk merge and copy a day [slow]", async () => {
   const tenant = new TestTenant();
   tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
   const samples = (fromMs: number): [number, number][] =>
@@ -44,8 +44,8 @@ test("threads on a real disk merge and downsample a day [slow]", async () => {
     assert.deepEqual(await readFile(join(directory, "of-others"), "utf8"), "x");
     const blocks = await tenant.blocks();
     const resolutions = new Set(blocks.map(({ thanos }) => thanos?.resolutionMs));
-    assert.deepEqual(resolutions, new Set([0, 300_000, 3_600_000]));
-    assert.equal(blocks.length, 3);
+    assert.deepEqual(resolutions, new Set([0, 300_000]));
+    assert.equal(blocks.length, 2);
     assert.ok(blocks.every(({ stats }) => stats.numSeries === 1));
     assert.equal(component.compactor.status.waiting.length, 0);
     assert.deepEqual((await component.compactor.plannedJobs(TENANT)).jobs, []);

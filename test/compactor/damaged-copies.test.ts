@@ -1,9 +1,11 @@
 /** A downsampled block that has lost a file is made again, and then gives way to the new copy. */
+
 import assert from "node:assert/strict";
 import test from "node:test";
 import { blockFile, downsampledFolder } from "../../src/blocks/layout.ts";
 import { resolutionOf } from "../../src/compactor/plan/stream.ts";
 import { blocksQueryable, HOUR_MS, TENANT, TestTenant } from "./fixture.ts";
+import { addHourCopies } from "./lossy-copies.ts";
 import { sampleCounts, uploadHours } from "./small-day.ts";
 import { settle } from "./stored-data.ts";
 
@@ -17,6 +19,7 @@ for (const [resolutionMs, path, isLate] of [
   test(`a copy at ${resolutionMs} ms without ${path} is replaced${isLate ? " after a late block" : ""} [slow]`, async () => {
     const tenant = new TestTenant();
     tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
+    tenant.afterCompaction = addHourCopies;
     await uploadHours(tenant);
     await tenant.compactUntil(1);
     const damaged = (await tenant.blocks()).find((block) => resolutionOf(block) === resolutionMs);

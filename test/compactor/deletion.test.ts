@@ -23,6 +23,7 @@ import { cutChunks } from "../testkit/series-set.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { columnsOf } from "../testkit/xor.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
+import { addHourCopies } from "./lossy-copies.ts";
 
 const tenant = new TestTenant();
 tenant.limits = { ...tenant.limits, adminApiEnabled: true };
@@ -134,6 +135,7 @@ test("downsampled blocks are made again of the samples that are left [slow]", as
   await other.clock.advance(2 * DAY_MS);
   const compactor = other.compactor();
   await compactor.compact();
+  await addHourCopies(other);
   const whole = (await other.blocks()).map(({ stats }) => stats.numSeries);
   assert.deepEqual(whole, [2, 2, 2]);
   const wished = {

@@ -9,6 +9,7 @@ import { text, ulid } from "../blocks/bucket-fixture.ts";
 import { newGateway } from "../store-gateway/gateway-fixture.ts";
 import { applyAction, writeTenantDeletion } from "../testkit/marks.ts";
 import { blocksQueryable, DAY_MS, HOUR_MS, TENANT, TestTenant } from "./fixture.ts";
+import { addHourCopies } from "./lossy-copies.ts";
 import { compactAndClean, DAY, listing, uploadHours } from "./small-day.ts";
 
 const INDEX = "t/bucket-index.json.gz";
@@ -24,6 +25,7 @@ async function indexJson(tenant: TestTenant) {
 async function compacted(): Promise<TestTenant> {
   const tenant = new TestTenant();
   tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
+  tenant.afterCompaction = addHourCopies;
   await uploadHours(tenant);
   await tenant.compactUntil(1);
   return tenant;

@@ -56,6 +56,10 @@ export class TestTenant {
   options = OPTIONS;
   logger: Logger = SILENT;
   limitsDoubt: string | undefined;
+  /** Members that cannot read lossless copies. */
+  oldMembers: readonly string[] = [];
+  /** Runs in `compactUntil`, before the cleanup. */
+  afterCompaction: ((tenant: TestTenant) => Promise<void>) | undefined;
   /** By which the wall clock of compactors is wrong. */
   skewMs = 0;
   readonly wallClock: Clock = {
@@ -111,6 +115,7 @@ export class TestTenant {
           return doubt();
         },
       },
+      oldMembers: () => this.oldMembers,
       ownership: { ownsTenant: () => true, ownsJob: () => true },
     });
   }
@@ -121,6 +126,7 @@ export class TestTenant {
     const compactor = this.compactor();
     await compactor.compact();
     await compactor.compact();
+    await this.afterCompaction?.(this);
     await compactor.clean();
   }
 

@@ -2,7 +2,9 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import test from "node:test";
+import { copyOf } from "../../src/blocks/copy-of.ts";
 import { decodeDeletionMark, encodeDeletionMark } from "../../src/blocks/deletion-mark.ts";
+import { membersOf } from "../../src/blocks/merged-copies.ts";
 import { expiryId } from "../../src/compactor/plan/expiry.ts";
 import { parseBlockMeta } from "../../src/tsdb/block/block-meta-json.ts";
 import { formatBlockMeta } from "../../src/tsdb/block/format-block-meta.ts";
@@ -12,7 +14,9 @@ const page = readFileSync(
   new URL("../../docs/internals/formats/replacements.md", import.meta.url),
   "utf8",
 );
-const [META = "", MARK = ""] = [...page.matchAll(/```json\n(.*?)```/gs)].map(([, json]) => json);
+const [META = "", MARK = "", MERGED = ""] = [...page.matchAll(/```json\n(.*?)```/gs)].map(
+  ([, json]) => json,
+);
 const [OLD, NEW] = ["01JAZZ0000000000000000000A", "01JAZZ0000000000000000000B"] as const;
 const edits = {
   deletions: [],
@@ -25,6 +29,18 @@ test("the origin in meta.json, version 1", () => {
   const cuts = [`${expiryId(edits.expiry)} ${OLD}`];
   assert.deepEqual(meta.origin, { inputs: [OLD], ancestors: [OLD], replaces: [OLD], edits, cuts });
   assert.deepEqual(parsed(formatBlockMeta(meta)), JSON.parse(META));
+});
+
+test("the members of a merged copy in meta.json", () => {
+  const meta = parseBlockMeta(text(MERGED), "meta.json");
+  assert.deepEqual(
+    membersOf(meta).map((one) => [one.ulid, one.minTimeMs, copyOf(one), one.origin?.ancestors]),
+    [
+      [NEW, 1_767_225_600_000, OLD, [OLD]],
+      [`${OLD.slice(0, -1)}D`, 1_767_312_000_000, `${OLD.slice(0, -1)}C`, [`${OLD.slice(0, -1)}C`]],
+    ],
+  );
+  assert.deepEqual(parsed(formatBlockMeta(meta)), JSON.parse(MERGED));
 });
 
 test("an origin of a later version, or of another block, is ignored", () => {

@@ -1,4 +1,5 @@
 /** Restores, copies and wrong clocks that meet downsampling, marks and retries. */
+
 import assert from "node:assert/strict";
 import test from "node:test";
 import { copyOfHint } from "../../src/blocks/copy-of.ts";
@@ -11,6 +12,7 @@ import { histogram } from "../testkit/histograms.ts";
 import { writeTenantDeletion } from "../testkit/marks.ts";
 import type { SeriesFixture } from "../testkit/series-set.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
+import { addHourCopies } from "./lossy-copies.ts";
 import { deleteSeries } from "./observed-round.ts";
 import { compactAndClean, DAY, listing, uploadHours } from "./small-day.ts";
 import { A, B, editMeta, liveCounts, putAll, saved, settle } from "./stored-data.ts";
@@ -20,6 +22,7 @@ const YEAR_MS = 365 * DAY_MS;
 async function downsampled(): Promise<TestTenant> {
   const tenant = new TestTenant();
   tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
+  tenant.afterCompaction = addHourCopies;
   await uploadHours(tenant);
   await tenant.compactUntil(3);
   return tenant;

@@ -1,9 +1,11 @@
 /** An external label that is corrected in only some of the blocks that share an ancestor. */
+
 import assert from "node:assert/strict";
 import test from "node:test";
 import { readDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import type { BlockMeta } from "../../src/tsdb/block/block-meta.ts";
 import { blocksQueryable, DAY_MS, HOUR_MS, TENANT, TestTenant } from "./fixture.ts";
+import { addHourCopies } from "./lossy-copies.ts";
 import { deleteSeries } from "./observed-round.ts";
 import { DAY, sampleCounts, uploadHours } from "./small-day.ts";
 import { relabel, relabelAll, settle } from "./stored-data.ts";
@@ -12,6 +14,7 @@ import { relabel, relabelAll, settle } from "./stored-data.ts";
 async function compacted(): Promise<TestTenant> {
   const tenant = new TestTenant();
   tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
+  tenant.afterCompaction = addHourCopies;
   await uploadHours(tenant);
   await uploadHours(tenant, 2 * HOUR_MS);
   await relabelAll(tenant, "dev");

@@ -1,8 +1,10 @@
 /** A copy that has yet to be made again after an edit must not change what the raw block answers. */
+
 import assert from "node:assert/strict";
 import test from "node:test";
 import { queryFixture } from "../querier/query-fixture.ts";
 import { blocksQueryable, DAY_MS, HOUR_MS, START_MS, TestTenant } from "./fixture.ts";
+import { addHourCopies } from "./lossy-copies.ts";
 import { deleteSeries } from "./observed-round.ts";
 import { uploadHours } from "./small-day.ts";
 import { settle } from "./stored-data.ts";
@@ -11,6 +13,7 @@ async function downsampledDay(): Promise<TestTenant> {
   const tenant = new TestTenant();
   tenant.options = { ...tenant.options, retentionChangeDelayMs: tenant.options.deletionDelayMs };
   tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
+  tenant.afterCompaction = addHourCopies;
   await uploadHours(tenant);
   await tenant.compactUntil(3);
   return tenant;
@@ -68,5 +71,5 @@ test("nothing is downsampled while the tenant's settings are unknown", async () 
   assert.equal((await tenant.blocks()).length, 1);
   tenant.limitsDoubt = undefined;
   await settle(tenant, 2);
-  assert.equal((await tenant.blocks()).length, 3);
+  assert.equal((await tenant.blocks()).length, 2);
 });

@@ -1,4 +1,5 @@
 /** Only some of a day's blocks come back from a backup. They must neither hide other blocks nor be taken for redundant. */
+
 import assert from "node:assert/strict";
 import test from "node:test";
 import { planBlocks } from "../../src/querier/sources/blocks/plan-blocks.ts";
@@ -7,8 +8,9 @@ import { queryFixture } from "../querier/query-fixture.ts";
 import { cutChunks } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";
 import { blocksQueryable, DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
+import { addHourCopies } from "./lossy-copies.ts";
 import { deleteSeries } from "./observed-round.ts";
-import { compactAndClean, DAY, listing, uploadHours } from "./small-day.ts";
+import { compactAndClean, DAY, listing, sampleCounts, uploadHours } from "./small-day.ts";
 import { A, B, editMeta, flipByte, liveCounts, putAll, saved, settle } from "./stored-data.ts";
 
 const WRONG_RULE = [{ selector: '{job="a"}', periodMs: DAY_MS }];
@@ -17,6 +19,7 @@ function newTenant(): TestTenant {
   const tenant = new TestTenant();
   tenant.options = { ...tenant.options, retentionChangeDelayMs: tenant.options.deletionDelayMs };
   tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
+  tenant.afterCompaction = addHourCopies;
   return tenant;
 }
 
@@ -240,7 +243,6 @@ test("a block that comes back with other external labels does not give way to it
     const { index } = await listing(tenant);
     const { blocks } = planBlocks(index, DAY, {
       resolutionMaxMs: HOUR_MS,
-      copiesUntilMs: Infinity,
     });
     assert.deepEqual(blocks.map(({ block }) => block.labels["site"] ?? "").sort(), ["", "eu"]);
   }
@@ -271,7 +273,8 @@ for (const [restored, left] of [
     const { blocks } = planBlocks((await listing(tenant)).index, DAY, { resolutionMaxMs: 0 });
     assert.deepEqual(
       new Set(blocks.map(({ block }) => block.resolutionMs)),
-      new Set([RESOLUTIONS_MS[restored], RESOLUTIONS_MS[left]]),
+      // A lossless copy is read as raw data.
+      new Set([0, left === "hour" ? HOUR_MS : 0]),
     );
     for (const days of [0, 2]) {
       if (days > 0) await settle(tenant, days);
@@ -405,8 +408,11 @@ test("a raw block does not expire in favour of a corrupt copy", async () => {
   await tenant.compactUntil(3);
   const corrupt = await corruptOne(tenant, RESOLUTIONS_MS.fiveMinutes);
   tenant.limits = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
-  await settle(tenant, 3);
+  await tenant.compactor().clean();
   assert.deepEqual(await liveCounts(tenant, corrupt), { [A]: 120, [B]: 120 });
+  await settle(tenant, 3);
+  assert.deepEqual(await liveCounts(tenant, corrupt), {});
+  assert.deepEqual(await sampleCounts(blocksQueryable(tenant)), [120, 120]);
 });
 
 test("restored copies are not given up because a corrupt raw block could make them again [slow]", async () => {

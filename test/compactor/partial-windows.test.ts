@@ -1,4 +1,5 @@
 /** Deletions and tombstones that begin or end inside downsampled windows, against a plain model of the samples. */
+
 import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
@@ -32,6 +33,7 @@ import { TestClock } from "../testkit/test-clock.ts";
 import { description, NO_LIMITS } from "../tsdb/block/fixtures.ts";
 import { asWrittenBy, downsampled, type OtherWriter } from "../tsdb/downsample/fixtures.ts";
 import { blocksQueryable, DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
+import { addLossyCopies } from "./lossy-copies.ts";
 import { deleteSeries } from "./observed-round.ts";
 import { settle } from "./stored-data.ts";
 
@@ -362,13 +364,15 @@ test("the compactor cuts the only copy that is left, and comes to rest", async (
     tenant.options = { ...tenant.options, retentionChangeDelayMs: tenant.options.deletionDelayMs };
     tenant.limits = {
       ...tenant.limits,
-      compactorDownsamplingEnabled: true,
       compactorRetentionRawMs: DAY_MS,
-      compactorRetention5mMs: resolutionMs === HOUR_MS ? DAY_MS : 0,
+      compactorRetention1hMs: 365 * DAY_MS,
+      compactorRetention5mMs: resolutionMs === HOUR_MS ? DAY_MS : 365 * DAY_MS,
     };
+    tenant.afterCompaction = addLossyCopies;
     await tenant.upload(seriesOf(samples), { fromMs: 0, toMs: LENGTH_MS });
     await tenant.compactUntil(1);
     await settle(tenant, 2);
+    tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
     for (const { minTimeMs, maxTimeMs } of cuts) {
       await deleteSeries(tenant, "m", minTimeMs - START_MS, maxTimeMs - START_MS);
     }

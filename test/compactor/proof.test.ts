@@ -1,8 +1,10 @@
 /** A block goes only on proof, and comes back when the proof fails. */
+
 import assert from "node:assert/strict";
 import test from "node:test";
 import { readBucketIndex } from "../../src/blocks/bucket-index-json.ts";
 import { changeDeletions } from "../../src/blocks/deletions/deletions-store.ts";
+import { membersOf } from "../../src/blocks/merged-copies.ts";
 import { text, ulid } from "../blocks/bucket-fixture.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { applyAction } from "../testkit/marks.ts";
@@ -43,7 +45,7 @@ for (const [what, days] of [
     await settle(tenant);
     assert.deepEqual(await liveCounts(tenant), { [A]: 360, [B]: 360 });
     const copies = (await tenant.blocks()).filter(({ thanos }) => thanos?.resolutionMs === 300_000);
-    assert.equal(copies.length, what === "one day" ? 1 : 3);
+    assert.equal(copies.flatMap(membersOf).length, what === "one day" ? 1 : 3);
   });
 }
 

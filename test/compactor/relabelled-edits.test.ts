@@ -1,8 +1,10 @@
 /** Selectors see external labels, so an edit that was applied under a wrong label has not been applied. */
+
 import assert from "node:assert/strict";
 import test from "node:test";
 import { readDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { DAY_MS, HOUR_MS, TENANT, TestTenant } from "./fixture.ts";
+import { addHourCopies } from "./lossy-copies.ts";
 import { deleteSeries } from "./observed-round.ts";
 import { compactAndClean, uploadHours } from "./small-day.ts";
 import { relabelAll, settle } from "./stored-data.ts";
@@ -31,6 +33,7 @@ for (const [what, edit] of Object.entries(EDITS)) {
       tenant.options = { ...tenant.options, retentionChangeDelayMs: 0 };
       const limits = { compactorDownsamplingEnabled: true, compactorRetentionRawMs };
       tenant.limits = { ...tenant.limits, ...limits };
+      tenant.afterCompaction = addHourCopies;
       await uploadHours(tenant);
       await relabelAll(tenant, "prd");
       await tenant.compactUntil(1);

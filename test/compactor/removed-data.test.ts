@@ -1,4 +1,5 @@
 /** Tombstones, marks, retention and deletions, from the bucket to the query. */
+
 import assert from "node:assert/strict";
 import test from "node:test";
 import { Registry } from "prom-client";
@@ -15,6 +16,7 @@ import { newGateway, UP } from "../store-gateway/gateway-fixture.ts";
 import { SILENT } from "../testkit/loggers.ts";
 import { writeTenantDeletion } from "../testkit/marks.ts";
 import { blocksQueryable, DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
+import { addHourCopies } from "./lossy-copies.ts";
 import { compactAndClean, DAY, sampleCounts, uploadHours } from "./small-day.ts";
 
 async function withBlock(limits: Partial<Limits> = {}) {
@@ -72,6 +74,7 @@ test("a store-gateway finds the tombstones of a block that is not indexed; damag
 test("downsampled blocks are made again, once, when their source gets tombstones", async () => {
   const { tenant, block } = await withBlock({ compactorDownsamplingEnabled: true });
   await compactAndClean(tenant);
+  await addHourCopies(tenant);
   await putTombstones(tenant, block, [120]);
   await tenant.compactUntil(0);
   const blocks = await tenant.blocks();
@@ -175,6 +178,7 @@ for (const [kind, limits] of Object.entries(RETENTIONS)) {
   test(`expired blocks are not queried while they wait for deletion: ${kind}`, async () => {
     const { tenant, queryable } = await withBlock({ compactorDownsamplingEnabled: true });
     await compactAndClean(tenant);
+    await addHourCopies(tenant);
     assert.deepEqual(await sampleCounts(queryable), [120, 120]);
     tenant.limits = { ...tenant.limits, ...limits };
     await compactAndClean(tenant);
@@ -238,6 +242,7 @@ test("copies from before tombstones are replaced, however many merges came in be
   const tenant = new TestTenant();
   const limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
   tenant.limits = limits;
+  tenant.afterCompaction = addHourCopies;
   const block = await uploadHours(tenant);
   await tenant.compactUntil(3);
   tenant.limits = { ...limits, compactorDownsamplingEnabled: false };

@@ -1,10 +1,12 @@
 /** A block that comes back from a backup when the period of its resolution is over, beside copies that were cut since. */
+
 import assert from "node:assert/strict";
 import test from "node:test";
 import { planBlocks } from "../../src/querier/sources/blocks/plan-blocks.ts";
 import { cutChunks } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";
 import { DAY_MS, HOUR_MS, START_MS, TestTenant } from "./fixture.ts";
+import { addHourCopies } from "./lossy-copies.ts";
 import { deleteSeries } from "./observed-round.ts";
 import { compactAndClean, DAY, listing, uploadHours } from "./small-day.ts";
 import { editMeta, putAll, saved, settle } from "./stored-data.ts";
@@ -13,6 +15,7 @@ async function downsampled(replicas = 1): Promise<TestTenant> {
   const tenant = new TestTenant();
   tenant.options = { ...tenant.options, retentionChangeDelayMs: tenant.options.deletionDelayMs };
   tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
+  tenant.afterCompaction = addHourCopies;
   for (let i = 0; i < replicas; i++) await uploadHours(tenant);
   await tenant.compactUntil(3);
   return tenant;
@@ -115,8 +118,8 @@ for (const hours of [2, 4]) {
     const firstHour = { minTimeMs: START_MS, maxTimeMs: START_MS + HOUR_MS };
     const { blocks } = planBlocks(index, firstHour, { resolutionMaxMs: 0 });
     assert.deepEqual(
-      blocks.map(({ block }) => block.resolutionMs).sort((a, b) => a - b),
-      [0, 300_000],
+      blocks.map(({ block }) => (block.isLossless ? "lossless" : block.resolutionMs)).sort(),
+      [0, "lossless"],
     );
     // Only the restored block has job a, and only the others have c and d.
     const read = await seriesRead(tenant);
@@ -130,6 +133,7 @@ for (const hours of [2, 4]) {
 test("the copies of a block that names no sources are read", async () => {
   const tenant = new TestTenant();
   tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
+  tenant.afterCompaction = addHourCopies;
   await editMeta(tenant, await uploadHours(tenant), (meta) => {
     meta.compaction.sources = [];
   });

@@ -47,7 +47,8 @@ for (const [what, [wrong, left]] of Object.entries(WRONG)) {
     const blocks = await tenant.blocks({ withMarked: true });
     assert.deepEqual(
       blocks.map(({ stats }) => stats.numSeries),
-      Array(9).fill(2),
+      // Three raw blocks, a merged copy of two days, and a copy of the third.
+      Array(5).fill(2),
     );
   });
 
@@ -67,10 +68,10 @@ test("downsampled blocks that lost series come back when raw data has expired [s
   const seriesCounts = async () => (await tenant.blocks()).map(({ stats }) => stats.numSeries);
   tenant.limits = { ...right, ...WRONG["one series"]?.[0] };
   await settle(tenant, 2);
-  assert.deepEqual(await seriesCounts(), Array(6).fill(1));
+  assert.deepEqual(await seriesCounts(), [1, 1]);
   tenant.limits = right;
   await settle(tenant);
-  assert.deepEqual(await seriesCounts(), Array(6).fill(2));
+  assert.deepEqual(await seriesCounts(), [2, 2]);
 });
 
 test("a block that is copied in again after a wrong series retention stays", async () => {
@@ -93,11 +94,11 @@ test("what expires day by day has the usual delay, and is listed as pending [slo
   const { pending } = await compactor.plannedJobs(TENANT);
   assert.deepEqual(
     pending.map((one) => [one.reason, one.dueAtMs]),
-    Array(3).fill(["retention", dueAtMs]),
+    Array(2).fill(["retention", dueAtMs]),
   );
   assert.deepEqual(
     compactor.status.deletions.map((one) => [one.pendingCount, one.nextDueMs]),
-    [[3, dueAtMs]],
+    [[2, dueAtMs]],
   );
   await tenant.clock.advance(12 * HOUR_MS);
   await compactor.clean();

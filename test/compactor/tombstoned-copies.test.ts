@@ -1,14 +1,17 @@
 /** Samples that tombstones deleted from a block must not return from a downsampled copy that was made before. */
+
 import assert from "node:assert/strict";
 import test from "node:test";
 import { changeDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { openRemoteBlock } from "../../src/blocks/remote-block.ts";
 import type { Limits } from "../../src/model/limits.ts";
+import { LOSSLESS_HINT } from "../../src/tsdb/block/lossless.ts";
 import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
 import { queryFixture } from "../querier/query-fixture.ts";
 import { UP } from "../store-gateway/gateway-fixture.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { blocksQueryable, DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
+import { addHourCopies } from "./lossy-copies.ts";
 import { deleteSeries } from "./observed-round.ts";
 import { uploadHours } from "./small-day.ts";
 import { editMeta, putAll, saved, settle } from "./stored-data.ts";
@@ -44,6 +47,7 @@ async function downsampledDay(
     tenant.limits = { ...tenant.limits, ...limits };
   };
   set(ON);
+  tenant.afterCompaction = addHourCopies;
   await upload(tenant);
   await tenant.compactUntil(3);
   return {
@@ -184,7 +188,13 @@ test("queries warn of a copy without a record that has samples which tombstones 
   for (const { ulid, thanos } of await tenant.blocks()) {
     if (thanos?.resolutionMs === 0) continue;
     await editMeta(tenant, `downsampled/${ulid}`, (meta) => {
-      Object.assign(meta, { muninn: undefined, compaction: { ...meta.compaction, hints: [] } });
+      Object.assign(meta, {
+        muninn: undefined,
+        compaction: {
+          ...meta.compaction,
+          hints: (meta.compaction.hints ?? []).filter((hint) => hint === LOSSLESS_HINT),
+        },
+      });
     });
   }
   await putTombstones(60);

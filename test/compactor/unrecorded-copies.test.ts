@@ -1,4 +1,5 @@
 /** Downsampled copies of releases that did not record what they were made from. */
+
 import assert from "node:assert/strict";
 import test from "node:test";
 import { copyOfHint } from "../../src/blocks/copy-of.ts";
@@ -6,13 +7,14 @@ import { RESOLUTIONS_MS } from "../../src/tsdb/block/block-meta.ts";
 import { ulid } from "../blocks/bucket-fixture.ts";
 import { mixedChunks } from "../testkit/encoded-series.ts";
 import { DAY_MS, HOUR_MS, START_MS, TestTenant } from "./fixture.ts";
+import { addLossyCopies } from "./lossy-copies.ts";
 import { editMeta, saved, settle } from "./stored-data.ts";
 
 const { raw: RAW, fiveMinutes: FIVE_MINUTES, hour: HOUR } = RESOLUTIONS_MS;
 
 async function downsampled(minutes: readonly number[]): Promise<TestTenant> {
   const writer = new TestTenant();
-  writer.limits = { ...writer.limits, compactorDownsamplingEnabled: true };
+  writer.afterCompaction = addLossyCopies;
   const chunks = mixedChunks(minutes.map((minute) => [START_MS + minute * 60_000, 1] as const));
   await writer.upload([{ labels: { __name__: "up" }, chunks }], { fromMs: 0, toMs: 2 * HOUR_MS });
   await writer.compactUntil(3);
@@ -80,8 +82,8 @@ test("a raw block does not expire on the word of a cut copy that names it", asyn
 });
 
 test("an upgrade downsamples nothing again before it is due to expire", async () => {
-  const tenant = await upgraded(["whole", RAW], ["whole", FIVE_MINUTES], ["whole", HOUR]);
-  tenant.limits = { ...tenant.limits, compactorRetentionRawMs: 30 * DAY_MS };
+  const tenant = await upgraded(["whole", FIVE_MINUTES], ["whole", HOUR]);
+  tenant.limits = { ...tenant.limits, compactorRetention5mMs: 30 * DAY_MS };
   const blocks = await tenant.blocks();
   await settle(tenant, 2);
   assert.deepEqual(await tenant.blocks(), blocks);
@@ -103,6 +105,7 @@ test("what is made of a copy without sources has none either, since it may be of
   await editMeta(tenant, `downsampled/${ulid(1)}`, (meta) => {
     Object.assign(meta, { compaction: { level: 2, sources: [] } });
   });
-  assert.deepEqual(await samplesAtRest(tenant), [0, 2, 2]);
+  tenant.limits = { ...tenant.limits, compactorRetention5mMs: DAY_MS };
+  assert.deepEqual(await samplesAtRest(tenant), [0, 0, 2]);
   for (const { compaction } of await tenant.blocks()) assert.deepEqual(compaction.sources, []);
 });

@@ -1,4 +1,5 @@
 /** Bugs planted in the merge, the downsampler and the writer, each of which yields a block with valid checksums. */
+
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { CursorQueue } from "../../src/compactor/merge/cursor-queue.ts";
@@ -13,6 +14,7 @@ import { injectFault } from "../testkit/inject-fault.ts";
 import { cutChunks } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";
 import { DAY_MS, HOUR_MS, START_MS, TestTenant } from "./fixture.ts";
+import { addLossyCopies } from "./lossy-copies.ts";
 import { deleteSeries, observedRound } from "./observed-round.ts";
 
 async function upload(tenant: TestTenant, offsetMs = 0): Promise<void> {
@@ -37,12 +39,19 @@ const JOBS = {
     const compactorSeriesRetention = [{ selector: '{job="b"}', periodMs: DAY_MS }];
     tenant.limits = { ...tenant.limits, compactorSeriesRetention };
   },
-  downsampling: async (tenant) => {
+  "lossless copy": async (tenant) => {
     tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
+  },
+  downsampling: async (tenant) => {
+    const retention = { compactorRetentionRawMs: DAY_MS };
+    tenant.limits = { ...tenant.limits, ...retention, compactorDownsamplingEnabled: true };
+    await tenant.compactUntil(1);
+    tenant.limits = { ...tenant.limits, compactorRetention5mMs: DAY_MS };
   },
   "deletion from aggregates": async (tenant) => {
     const retention = { compactorRetentionRawMs: DAY_MS, compactorRetention1hMs: DAY_MS };
-    tenant.limits = { ...tenant.limits, ...retention, compactorDownsamplingEnabled: true };
+    tenant.limits = { ...tenant.limits, ...retention, compactorRetention5mMs: 365 * DAY_MS };
+    tenant.afterCompaction = addLossyCopies;
     await tenant.compactUntil(1);
     await deleteSeries(tenant, '{job="b"}', 1_000_000, 1_300_000);
   },
@@ -128,7 +137,8 @@ for (const job of ALL) {
 
 test("a lone sample in a block that begins inside its window is downsampled to an hour", async () => {
   const tenant = new TestTenant();
-  tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
+  const periods = { compactorRetentionRawMs: DAY_MS, compactorRetention5mMs: DAY_MS };
+  tenant.limits = { ...tenant.limits, ...periods, compactorDownsamplingEnabled: true };
   const chunks = cutChunks(columnsOf([[START_MS + 7000, 1]]));
   await tenant.upload([{ labels: { __name__: "up" }, chunks }], { fromMs: 7000, toMs: HOUR_MS });
   await tenant.clock.advance(3 * DAY_MS);

@@ -90,7 +90,7 @@ test("an expired raw block comes back if its copy is corrupt when it is due", as
   await tenant.clock.advance(4 * DAY_MS);
   for (let round = 0; round < 3; round++) await compactAndClean(tenant);
   const copies = await ulids(tenant);
-  assert.deepEqual([copies.length, copies.includes(raw)], [2, false]);
+  assert.deepEqual([copies.length, copies.includes(raw)], [1, false]);
   for (const ulid of copies) await flipByte(tenant, `t/downsampled/${ulid}/chunks/000001`);
   await tenant.clock.advance(8 * DAY_MS);
   for (let round = 0; round < 3; round++) await tenant.compactor().clean();

@@ -1,7 +1,10 @@
 /** A year of a small tenant, in virtual time: what was written can be asked for as if nobody had touched it. */
+
 import assert from "node:assert/strict";
 import test from "node:test";
+import { membersOf } from "../../src/blocks/merged-copies.ts";
 import { RESOLUTIONS_MS } from "../../src/tsdb/block/block-meta.ts";
+import { isLossless } from "../../src/tsdb/block/lossless.ts";
 import { type QueryFixture, queryFixture } from "../querier/query-fixture.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { labelsOf, MemoryQueryable } from "../testkit/memory-queryable.ts";
@@ -103,13 +106,15 @@ async function compactedYear(): Promise<{ tenant: TestTenant; truth: Truth }> {
   return { tenant, truth };
 }
 
-test("a year of a small tenant: one block a day and resolution, and the same answers as before [slow]", async () => {
+test("a year of a small tenant: one raw block a day, few copies, and the same answers as before [slow]", async () => {
   const { tenant, truth } = await compactedYear();
   const blocks = await tenant.blocks({ withMarked: true });
   const counts = Map.groupBy(blocks, ({ thanos }) => thanos?.resolutionMs);
-  for (const resolutionMs of Object.values(RESOLUTIONS_MS)) {
-    assert.equal(counts.get(resolutionMs)?.length, DAYS, `blocks of ${resolutionMs} ms`);
-  }
+  assert.equal(counts.get(RESOLUTIONS_MS.raw)?.length, DAYS);
+  const copies = (await tenant.blocks()).filter(isLossless);
+  assert.equal(copies.flatMap(membersOf).length, DAYS);
+  assert.ok(copies.length <= 16, `${copies.length} copies`);
+  assert.equal(counts.get(RESOLUTIONS_MS.hour), undefined);
 
   await using before = queryFixture([truth.queryable()]);
   await using after = queryFixture([blocksQueryable(tenant)]);
@@ -130,7 +135,6 @@ test("a year of a small tenant: one block a day and resolution, and the same ans
     const raw = `step=${step}&max_source_resolution=0s`;
     assert.deepEqual(await ask(after, query, raw), await ask(before, query, raw), query);
   }
-  // Windows of whole hours lose nothing by summing up.
   const query = "sum(count_over_time(requests_total[1d]))";
   const exact = await ask(before, query, "step=1d");
   assert.deepEqual(await ask(after, query, "step=1d&max_source_resolution=1h"), exact);

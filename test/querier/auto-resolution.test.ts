@@ -1,4 +1,5 @@
 /** `auto` through the compactor, store-gateway, ingesters, querier and frontend. */
+
 import assert from "node:assert/strict";
 import { after, beforeEach, test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
@@ -7,6 +8,7 @@ import { allSamples, onlyGateway } from "../../src/querier/sources/all-samples.t
 import type { QueryRequest } from "../../src/query/service.ts";
 import { newQueryStats, resolutionTexts } from "../../src/query/stats.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "../compactor/fixture.ts";
+import { addLossyCopies } from "../compactor/lossy-copies.ts";
 import { ask, frontendFixture } from "../query-frontend/frontend-fixture.ts";
 import { newGateway } from "../store-gateway/gateway-fixture.ts";
 import { encodedSeries } from "../testkit/encoded-series.ts";
@@ -36,7 +38,7 @@ const SERIES = [
 ] as const;
 
 const tenant = new TestTenant();
-tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
+tenant.afterCompaction = addLossyCopies;
 for (let day = 0; day < DAYS; day++) {
   const scrapes = Float64Array.from({ length: PER_DAY }, (_, i) => day * PER_DAY + i);
   const times = scrapes.map((scrape) => START_MS + scrape * SCRAPE_MS);

@@ -1,10 +1,12 @@
 /** A year of a tenant in its bucket, downsampled by the compactor, as the query API answers it. */
+
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import type { BucketIndex, IndexedBlock } from "../../src/blocks/bucket-index.ts";
 import type { Columns } from "../../src/kernel/host/chunk-kernel.ts";
 import { allSamples, onlyGateway } from "../../src/querier/sources/all-samples.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "../compactor/fixture.ts";
+import { addLossyCopies } from "../compactor/lossy-copies.ts";
 import { instance } from "../ring/fixture.ts";
 import { newGateway } from "../store-gateway/gateway-fixture.ts";
 import { encodedSeries } from "../testkit/encoded-series.ts";
@@ -50,7 +52,7 @@ class Target {
 
 async function yearInBucket(): Promise<TestTenant> {
   const tenant = new TestTenant();
-  tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
+  tenant.afterCompaction = addLossyCopies;
   const target = new Target();
   for (let day = 0; day < DAYS; day += BLOCK_DAYS) {
     const range = { fromMs: day * DAY_MS, toMs: (day + BLOCK_DAYS) * DAY_MS };

@@ -1,4 +1,5 @@
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
+import { decodeWholeChunk } from "../../src/tsdb/block/sample-counts.ts";
 import { samplesOfChunk } from "./mixed-series.ts";
 import { bitsOf, decodeXor, STALE_NAN_BITS } from "./xor.ts";
 
@@ -50,6 +51,11 @@ function readChunk(
     return Array.from(values, (value, i) => [Number(timestampsMs[i]), value, bits[i]]);
   }
   const encoding = set.chunkEncodings[chunk] as number;
+  if (encoding === CHUNK_ENCODING.packed) {
+    const { times, values } = decodeWholeChunk(set, chunk);
+    const bits = bitsOf(values);
+    return Array.from(values, (value, i) => [times[i] as number, value, bits[i]]);
+  }
   if (encoding === CHUNK_ENCODING.histogram || encoding === CHUNK_ENCODING.floatHistogram) {
     return samplesOfChunk(encoding, bytes).map(([timeMs, value]) => [
       timeMs,

@@ -6,9 +6,11 @@ import { losesSamples, type MarkCause } from "../../blocks/deletion-mark.ts";
 import { META_FILE } from "../../blocks/layout.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import type { Inventory } from "../inventory.ts";
+import { DayCopies, isMerged } from "../plan/day-copies.ts";
 import { type Wishes, withdrawnEdit } from "../plan/edits.ts";
 import { covers } from "../plan/redundant.ts";
 import { expiredBlocks } from "../plan/retention.ts";
+import { streamKey } from "../plan/stream.ts";
 import { ManualEdits, successorsOf, undoText } from "./manual-edits.ts";
 
 export type Finding =
@@ -102,8 +104,17 @@ export class MarkReview {
     });
     const untrusted = { has: (ulid: string) => unsound.has(ulid) || notToCompact.has(ulid) };
     const marked = { has: (ulid: string) => marks.get(ulid)?.cause.reason === "retention" };
-    const expired = expiredBlocks(blocks, untrusted, this.#options, this.#options.nowMs, marked);
-    return new Map(expired.map(({ ulid, copy }) => [ulid, copy]));
+    const days = new DayCopies(blocks, untrusted);
+    const { nowMs } = this.#options;
+    const expired = expiredBlocks(
+      days.blocks,
+      days.heldBy(untrusted),
+      this.#options,
+      nowMs,
+      marked,
+    );
+    const all = [...expired, ...days.wholeExpired(expired)];
+    return new Map(all.map(({ ulid, copy }) => [ulid, copy && days.holderOf(copy)]));
   }
 
   #replacement(meta: BlockMeta, cause: Replaced): Finding {
@@ -149,7 +160,9 @@ export class MarkReview {
     const { marks, unsound, listed } = this.#inventory;
     const successor = this.#metas.get(ulid);
     if (successor === undefined) return listed.has(ulid) ? "has no readable meta.json" : "is gone";
-    if (!covers(successor, block)) return "does not cover its time range and labels";
+    // A piece of a merged copy has only some of its days.
+    const isPiece = isMerged(block) && streamKey(successor) === streamKey(block);
+    if (!isPiece && !covers(successor, block)) return "does not cover its time range and labels";
     const fault = unsound.get(ulid);
     const isReplaced = losslessSuccessors(marks.get(ulid)?.cause) !== undefined;
     return fault !== undefined && isReplaced && this.of(ulid).verdict !== "fails"

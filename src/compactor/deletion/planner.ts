@@ -12,7 +12,8 @@ import { DELETION_MARK_FILE, META_FILE, NO_COMPACT_MARK_FILE } from "../../block
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import type { Inventory, StoredMark } from "../inventory.ts";
 import type { CompactorOptions } from "../options.ts";
-import { editsOf, isTouchedBy, lossesOf, type Wishes } from "../plan/edits.ts";
+import { dayCopiesOf } from "../plan/day-copies.ts";
+import { editsOf, isTouchedBy, lossesOf, NO_EDITS, type Wishes } from "../plan/edits.ts";
 import { expiryTimesMs } from "../plan/expiry.ts";
 import { hasBeenThrough } from "../plan/hints.ts";
 import type { Job } from "../plan/job.ts";
@@ -157,7 +158,7 @@ export function planReplacement(
   const isCopy = job.kind === "downsample";
   const replaced = new Set(made.flatMap(({ origin }) => origin?.replaces ?? []));
   const older = [...(job.outdated ?? []), ...(job.compared ?? [])];
-  const applied = editsOf(job, wishes, nowMs);
+  const applied = job.pieces ? NO_EDITS : editsOf(job, wishes, nowMs);
   const atMs = maxOf(expiryTimesMs(job, wishes.retention, nowMs));
   return (isCopy ? older.filter(({ ulid }) => replaced.has(ulid)) : job.blocks).map((block) => {
     // An outdated copy can be made again from its raw block. A compared one may have the only copy of what the edits cut.
@@ -223,8 +224,7 @@ function blockedBy(
       listed.get(meta.ulid)?.marks.has(NO_COMPACT_MARK_FILE) &&
       !rewritable.has(meta.ulid) &&
       !marks.has(meta.ulid) &&
-      isTouchedBy(meta, deletion) &&
-      !hasBeenThrough(meta, deletion.id),
+      awaits(meta, deletion),
   );
   return (
     block &&
@@ -459,7 +459,13 @@ function finishedDeletions(
     (deletion) =>
       afterGaps(deletion.requestedAtMs, times.gaps) + options.deletionSettlingMs <= times.nowMs &&
       damaged.every(({ range }) => range !== undefined && !isTouchedBy(range, deletion)) &&
-      metas.every((meta) => !isTouchedBy(meta, deletion) || hasBeenThrough(meta, deletion.id)),
+      !metas.some((meta) => awaits(meta, deletion)),
+  );
+}
+
+function awaits(block: BlockMeta, deletion: SeriesDeletion): boolean {
+  return dayCopiesOf(block).some(
+    (one) => isTouchedBy(one, deletion) && !hasBeenThrough(one, deletion.id),
   );
 }
 

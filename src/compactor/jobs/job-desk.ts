@@ -62,7 +62,7 @@ export class JobDesk {
     }
   }
 
-  get status(): Omit<CompactorStatus, "round" | "deletions"> {
+  get status(): Omit<CompactorStatus, "round" | "deletions" | "oldMembers"> {
     return {
       running: [...this.#running],
       finished: this.#finished,

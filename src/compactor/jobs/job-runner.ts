@@ -17,15 +17,16 @@ import { isTombstones } from "../../blocks/cuts.ts";
 import { type BlockUpload, stageBlock, uploadBlock } from "../../blocks/upload-block.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import { BLOCK_LAYOUT } from "../../tsdb/block/block-files.ts";
-import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
+import type { BlockMeta, BlockOrigin } from "../../tsdb/block/block-meta.ts";
 import { formatBlockMeta } from "../../tsdb/block/format-block-meta.ts";
 import type { MergeOutput } from "../merge/merge-blocks.ts";
 import { type BlockEdits, editsOf, excusedFrom, NO_EDITS, type Wishes } from "../plan/edits.ts";
-import type { Job } from "../plan/job.ts";
+import { type Job, writesLossless } from "../plan/job.ts";
 import { resolutionOf } from "../plan/stream.ts";
 import { recordedEditsSince } from "../plan/successors.ts";
 import { blockSizeBytes, downloadBlock, hasChanged } from "./download-block.ts";
 import { describeOutputs, originOf } from "./outputs.ts";
+import { describePieces } from "./pieces.ts";
 import { type ComparedCopy, errorCode, type Task, type TaskFailure } from "./task.ts";
 import type { Workshop } from "./workshop.ts";
 
@@ -70,8 +71,8 @@ export class JobRunner {
 
   /** Rejects only with the signal's reason. */
   async run(work: TenantJob, signal: AbortSignal): Promise<JobOutcome> {
-    const { files, clock, random } = this.#deps;
-    const directory = `${this.#directory}/${newUlid(clock.nowMs(), random)}`;
+    const { files } = this.#deps;
+    const directory = `${this.#directory}/${this.#nextUlid()}`;
     try {
       return await this.#run({ ...work, directory }, signal);
     } catch (error) {
@@ -84,8 +85,8 @@ export class JobRunner {
   }
 
   async #run(work: JobWork, signal: AbortSignal): Promise<JobOutcome> {
-    const { tenant, job, wishes, plannedAtMs, directory } = work;
-    const { bucket, files, clock, random } = this.#deps;
+    const { tenant, job, directory } = work;
+    const { bucket, files } = this.#deps;
     const shortage = await this.#shortage(job);
     if (shortage !== undefined) return { kind: "disk-full", message: shortage };
     const inputs = job.blocks.map((meta) => ({
@@ -101,42 +102,80 @@ export class JobRunner {
       });
       if (damage !== undefined) return { kind: "damaged", ulid: meta.ulid, message: damage };
     }
+    const made = job.pieces
+      ? await this.#regroup(work, inputs, signal)
+      : await this.#compact(work, inputs, tombstones, signal);
+    if (!Array.isArray(made)) return outcomeOfTask(made);
+    if (await this.#haveChanged(tenant, tombstones, signal)) return { kind: "outdated" };
+    const uploads = made.map((meta) => uploadOf(work, meta));
+    for (const upload of uploads) await stageBlock(upload, this.#deps, signal);
+    // That may have taken hours, and a block cannot be taken back once it is visible.
+    if (await this.#haveChanged(tenant, tombstones, signal)) return { kind: "outdated" };
+    for (const upload of uploads) await uploadBlock(upload, this.#deps, signal);
+    return { kind: "done", blocks: made };
+  }
+
+  async #compact(
+    work: JobWork,
+    inputs: Task["inputs"],
+    tombstones: ReadonlyMap<BlockMeta, string>,
+    signal: AbortSignal,
+  ): Promise<BlockMeta[] | TaskFailure> {
+    const { job, wishes, plannedAtMs } = work;
     // Downsampling cuts nothing: that is left to rewrites.
     const inForce = editsOf(job, wishes, plannedAtMs);
     const edits = job.kind === "downsample" ? NO_EDITS : inForce;
-    const outputs: MergeOutput[] = describeOutputs(job, edits, () =>
-      newUlid(clock.nowMs(), random),
-    ).map((description) => ({ directory: `${directory}/out/${description.ulid}`, description }));
+    const lossless = writesLossless(job);
     const task: Task = {
       range: { minTimeMs: job.minTimeMs, maxTimeMs: job.maxTimeMs },
       inputs,
-      outputs,
+      outputs: describeOutputs(job, edits, () => this.#nextUlid()).map((one) =>
+        outputOf(work, one),
+      ),
       edits,
       compared: await this.#downloadCompared(work, inForce, signal),
-      downsampleToMs: job.kind === "downsample" ? (job.resolutionMs ?? 0) : 0,
+      lossless,
+      downsampleToMs: job.kind === "downsample" && !lossless ? (job.resolutionMs ?? 0) : 0,
     };
     const answer = await this.#deps.workshop.run(task, signal);
-    if (!answer.ok) return outcomeOfTask(answer);
-    if (await this.#haveChanged(tenant, tombstones, signal)) return { kind: "outdated" };
+    if (!answer.ok) return answer;
     const contained = new Set([...(answer.contained ?? []), ...containedByRecord(job, inForce)]);
     const origin = originOf(job, inForce, tombstones, [...contained]);
     // A downsampled block may have older copies of its own resolution.
     const hasCopies = job.hasCopies === true || job.blocks.some((one) => resolutionOf(one) > 0);
     // An empty copy keeps the job from being done again. Another empty block is the record that its copies have deleted samples.
     const keepsEmpty = job.kind === "downsample" || (hasCopies && origin.cuts?.some(isTombstones));
-    const made = answer.blocks
+    return answer.blocks
       .filter(({ stats }) => keepsEmpty || stats.numSeries > 0)
-      .map((meta) => {
-        const content = contentOf(meta);
-        const contents = { ...origin.contents, [meta.ulid]: content };
-        return { ...meta, origin: { ...origin, contents }, content };
-      });
-    const uploads = made.map((meta) => uploadOf(tenant, outputs, meta));
-    for (const upload of uploads) await stageBlock(upload, this.#deps, signal);
-    // That may have taken hours, and a block cannot be taken back once it is visible.
-    if (await this.#haveChanged(tenant, tombstones, signal)) return { kind: "outdated" };
-    for (const upload of uploads) await uploadBlock(upload, this.#deps, signal);
-    return { kind: "done", blocks: made };
+      .map((meta) => withOrigin(meta, origin));
+  }
+
+  /** Merges or splits lossless copies, and leaves nothing out. */
+  async #regroup(
+    work: JobWork,
+    sources: Task["inputs"],
+    signal: AbortSignal,
+  ): Promise<BlockMeta[] | TaskFailure> {
+    const { job } = work;
+    const made: BlockMeta[] = [];
+    for (const { description, origin, without } of describePieces(job, () => this.#nextUlid())) {
+      const task: Task = {
+        range: { minTimeMs: description.minTimeMs, maxTimeMs: description.maxTimeMs },
+        inputs: sources.map((input) => ({ ...input, without })),
+        outputs: [outputOf(work, description)],
+        edits: NO_EDITS,
+        lossless: true,
+        downsampleToMs: 0,
+      };
+      const answer = await this.#deps.workshop.run(task, signal);
+      if (!answer.ok) return answer;
+      made.push(withOrigin(answer.blocks[0] as BlockMeta, origin));
+    }
+    return made;
+  }
+
+  #nextUlid(): string {
+    return newUlid(this.#deps.clock.nowMs(), this.#deps.random);
   }
 
   /** One that is corrupt is not compared, and so is kept. */
@@ -192,13 +231,22 @@ function containedByRecord(job: Job, inForce: BlockEdits): string[] {
   return (job.compared ?? []).filter(isContained).map(({ ulid }) => ulid);
 }
 
-function uploadOf(tenant: string, outputs: readonly MergeOutput[], meta: BlockMeta): BlockUpload {
-  const output = outputs.find(({ description }) => description.ulid === meta.ulid);
+function withOrigin(meta: BlockMeta, origin: BlockOrigin): BlockMeta {
+  const content = contentOf(meta);
+  const contents = { ...origin.contents, [meta.ulid]: content };
+  return { ...meta, origin: { ...origin, contents }, content };
+}
+
+function outputOf({ directory }: JobWork, description: MergeOutput["description"]): MergeOutput {
+  return { directory: `${directory}/out/${description.ulid}`, description };
+}
+
+function uploadOf({ tenant, directory }: JobWork, meta: BlockMeta): BlockUpload {
   return {
     tenant,
     ulid: meta.ulid,
     resolutionMs: meta.thanos?.resolutionMs,
-    directory: output?.directory ?? "",
+    directory: `${directory}/out/${meta.ulid}`,
     metaJson: formatBlockMeta(meta),
   };
 }

@@ -8,6 +8,7 @@ import { SHARD_LABEL } from "../../blocks/own-labels.ts";
 import type { SeriesShard } from "../../storage/series-shard.ts";
 import type { BlockMeta, BlockOrigin, Contents } from "../../tsdb/block/block-meta.ts";
 import type { BlockDescription } from "../../tsdb/block/block-writer.ts";
+import { LOSSLESS_HINT } from "../../tsdb/block/lossless.ts";
 import { type BlockEdits, lossesOf, NO_EDITS } from "../plan/edits.ts";
 import { expiryId } from "../plan/expiry.ts";
 import { hintsAfter } from "../plan/hints.ts";
@@ -59,7 +60,7 @@ export function describeOutputs(
 }
 
 /** Enough for a year of daily merges of late blocks. A copy of a forgotten ancestor is compared instead. */
-const ANCESTORS_MAX = 1000;
+export const ANCESTORS_MAX = 1000;
 
 /** `tombstones`: the id of those that each input had. `contained`: ULIDs of the compared copies that the output contains. */
 export function originOf(
@@ -131,5 +132,6 @@ function isCopy({ kind }: Job): boolean {
 
 function hintsOfCopy(source: BlockMeta): readonly string[] {
   const hints = source.compaction.hints ?? [];
-  return resolutionOf(source) === 0 ? [...hints, copyOfHint(source.ulid)] : hints;
+  if (resolutionOf(source) === 0) return [...hints, copyOfHint(source.ulid), LOSSLESS_HINT];
+  return hints.filter((hint) => hint !== LOSSLESS_HINT);
 }

@@ -13,7 +13,7 @@ import { pushAll } from "../../base/arrays.ts";
 import { copyOf } from "../../blocks/copy-of.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { type Job, jobOf } from "./job.ts";
-import { groupKey, resolutionOf, shardOf } from "./stream.ts";
+import { groupKey, overlaps, resolutionOf, shardOf } from "./stream.ts";
 
 export interface CompactionOptions {
   /** Ascending; each is a multiple of the one before. */
@@ -186,10 +186,6 @@ class WindowPlanner {
 }
 
 type TimeRange = Pick<BlockMeta, "minTimeMs" | "maxTimeMs">;
-
-function overlaps(left: TimeRange, right: TimeRange): boolean {
-  return left.minTimeMs < right.maxTimeMs && left.maxTimeMs > right.minTimeMs;
-}
 
 function windowStart({ minTimeMs }: BlockMeta, rangeMs: number): number {
   return Math.floor(minTimeMs / rangeMs) * rangeMs;

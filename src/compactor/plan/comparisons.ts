@@ -3,13 +3,14 @@
  * and compared with them. The result has a record, so that happens once.
  */
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
+import { isLossless } from "../../tsdb/block/lossless.ts";
 import { type Job, jobOf } from "./job.ts";
 import { covers } from "./redundant.ts";
 import { groupKey, resolutionOf, seriesKey } from "./stream.ts";
 
 /** `blocks`: sound, without tombstones, and in no other job. Sources and ULIDs only choose what to compare. */
 export function planComparisons(blocks: readonly BlockMeta[]): Job[] {
-  const copies = blocks.filter((block) => resolutionOf(block) > 0);
+  const copies = blocks.filter((block) => resolutionOf(block) > 0 && !isLossless(block));
   return [
     ...Map.groupBy(copies, (copy) => `${resolutionOf(copy)} ${seriesKey(copy)}`).values(),
   ].flatMap(comparisonsIn);

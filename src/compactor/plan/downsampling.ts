@@ -1,11 +1,11 @@
 /**
- * Which blocks to downsample: raw ones to 5 minutes, those to an hour. A block's turn comes when its day is over and merged, however long
- * the block is, so that short ones (the beginning of a cluster, an outage) are not forgotten.
+ * Which blocks to copy: raw ones losslessly, and those copies to an hour when they expire. A block's turn comes when its day is over and
+ * merged, however long the block is, so that short ones (the beginning of a cluster, an outage) are not forgotten.
  */
 import { isOfOtherContent } from "../../blocks/content.ts";
 import { copyOf } from "../../blocks/copy-of.ts";
 import { keepsTombstoned, keepsTombstonedOfAncestors } from "../../blocks/cuts.ts";
-import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
+import { type BlockMeta, RESOLUTIONS_MS } from "../../tsdb/block/block-meta.ts";
 import { isFresh } from "./compactions.ts";
 import { isPending, type Wishes } from "./edits.ts";
 import { type Job, jobOf } from "./job.ts";
@@ -25,6 +25,8 @@ export interface Untouchable {
   readonly planned: readonly Job[];
   /** ULIDs of blocks with a mark that keeps them from being downsampled. */
   readonly marked: ReadonlySet<string>;
+  /** Those of `marked` that are corrupt lossless copies, which a new copy may replace. */
+  readonly corrupt?: ReadonlySet<string>;
   readonly successors: Successors;
 }
 
@@ -37,7 +39,7 @@ export interface Parents {
 
 export function planDownsampling(
   blocks: readonly BlockMeta[],
-  { planned, marked, successors }: Untouchable,
+  { planned, marked, corrupt, successors }: Untouchable,
   { needsItsCopy, isStored }: Parents,
   options: DownsamplingOptions,
   nowMs: number,
@@ -60,7 +62,7 @@ export function planDownsampling(
     // Where samples have expired there is nothing that it could be merged with.
     const isWaiting = isFresh(block, options, nowMs) && !isOver(0);
     if (nowMs < dayEndMs + 2 * settlingMs || isWaiting) return [];
-    if (!needsCopy(block, successors, isOver)) return [];
+    if (!needsCopy(block, successors, options, nowMs)) return [];
     // Two versions of a block would replace each other's copies for ever.
     const ownerOf = (copy: BlockMeta): string | undefined => {
       const parent = parentOf(copy, block);
@@ -85,7 +87,10 @@ export function planDownsampling(
       keepsTombstonedOfAncestors(block, copy) &&
       block.origin?.replaces.includes(parentOf(copy, block) ?? "") !== true;
     const older = copies.filter(
-      (copy) => !untouchable.has(copy.ulid) && ownerOf(copy) === undefined && !isNewer(copy),
+      (copy) =>
+        (!untouchable.has(copy.ulid) || corrupt?.has(copy.ulid)) &&
+        ownerOf(copy) === undefined &&
+        !isNewer(copy),
     );
     const outdated = older.filter((copy) => successors.isOutdatedBy(copy, block, isStored));
     const compared = older.filter((copy) => !outdated.includes(copy));
@@ -98,12 +103,42 @@ export function planDownsampling(
   });
 }
 
-export function needsCopy(
+/** Whether the block is to have a copy at the next resolution, now or once it has been rewritten. An existing 1 h copy is kept up to date. */
+export function wantsCopy(
   block: BlockMeta,
+  successors: Successors,
+  { retention, isLosslessHeld }: Wishes,
+  nowMs: number,
+): boolean {
+  const isOver = isResolutionOver(block, retention, nowMs);
+  const { raw, fiveMinutes, hour } = RESOLUTIONS_MS;
+  // An expired raw block reaches 1 h through a lossless copy, which replaces any outdated one on the way.
+  if (resolutionOf(block) === raw) return !isLosslessHeld && (!isOver(fiveMinutes) || isOver(raw));
+  return isDue(block, successors, isOver) || successors.olderCopies(block, hour).length > 0;
+}
+
+/** It is about to expire, and no raw block stays in its place. */
+function isDue(
+  copy: BlockMeta,
   successors: Successors,
   isOver: (resolutionMs: number) => boolean,
 ): boolean {
+  return isOver(resolutionOf(copy)) && successors.rawFor(copy) === undefined;
+}
+
+export function needsCopy(
+  block: BlockMeta,
+  successors: Successors,
+  wishes: Wishes,
+  nowMs: number,
+): boolean {
+  const isOver = isResolutionOver(block, wishes.retention, nowMs);
+  if (!wantsCopy(block, successors, wishes, nowMs)) return false;
   if (successors.proofFor(block, isOver) !== undefined) return false;
-  // A copy without a record is made again only when the block is due to expire.
-  return isOver(resolutionOf(block)) || !successors.hasLikelyCopy(block, isOver);
+  // A 1 h copy that proves nothing is made again only when the block is due to expire.
+  return (
+    resolutionOf(block) === 0 ||
+    isDue(block, successors, isOver) ||
+    !successors.hasLikelyCopy(block, isOver)
+  );
 }

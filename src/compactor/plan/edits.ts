@@ -25,6 +25,8 @@ export interface Wishes {
   readonly retention: Retention;
   /** The clock or the settings are in doubt: nothing expires. */
   readonly isExpiryPaused?: boolean;
+  /** A member of the cluster cannot read lossless copies: none is written. */
+  readonly isLosslessHeld?: boolean;
 }
 
 export function editsOf(

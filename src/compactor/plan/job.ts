@@ -1,5 +1,6 @@
 import { maxOf, minOf } from "../../base/arrays.ts";
-import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
+import { type BlockMeta, RESOLUTIONS_MS } from "../../tsdb/block/block-meta.ts";
+import { isLossless } from "../../tsdb/block/lossless.ts";
 
 /**
  * What a compactor can do with blocks of one group. All compactors plan the same jobs from the same blocks; the ring says whose
@@ -7,8 +8,8 @@ import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
  */
 export interface Job {
   /**
-   * merge: one block out of many. split: one for each shard. rewrite: one block without what was deleted or has expired.
-   * downsample: one block with aggregates over longer windows.
+   * merge: one block out of many. split: one for each shard, or each piece of a merged copy. rewrite: one block without what was deleted or has expired.
+   * downsample: a lossless copy of a raw block, or a 1 h copy of that.
    */
   readonly kind: "merge" | "split" | "rewrite" | "downsample";
   /** The same whoever plans it, and as long as it is about the same group and time. */
@@ -19,6 +20,8 @@ export interface Job {
   readonly blocks: readonly BlockMeta[];
   /** For "split". */
   readonly shardCount?: number;
+  /** For "merge" and "split" of lossless copies: the members of each result. */
+  readonly pieces?: readonly (readonly BlockMeta[])[];
   /** For "downsample": of the result. */
   readonly resolutionMs?: number;
   /** For "downsample": copies of earlier versions of the block, which the result replaces. */
@@ -37,6 +40,12 @@ export function jobOf(
   const maxTimeMs = maxOf(blocks.map((block) => block.maxTimeMs));
   const key = `${kind} ${group} ${minTimeMs}-${maxTimeMs}`;
   return { kind, key, minTimeMs, maxTimeMs, blocks, ...more };
+}
+
+export function writesLossless({ kind, resolutionMs, blocks }: Job): boolean {
+  return kind === "downsample"
+    ? resolutionMs === RESOLUTIONS_MS.fiveMinutes
+    : blocks.some(isLossless);
 }
 
 /** Two of its blocks were made from the same inputs. Compactors that both merge them leave two such blocks again. */

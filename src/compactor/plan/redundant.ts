@@ -65,7 +65,7 @@ export function redundantBlocks(
         }
         continue;
       }
-      // Downsampled blocks are never merged, so this one is `older` less some edits.
+      // Nothing is merged into a day's copy, so this one is `older` less some edits.
       const lost = lostBy(older, edits);
       if (replaces.includes(ulid) && isInForce(lost, older)) {
         add(older, copy, `rewrite into ${copy.ulid}`, lost);

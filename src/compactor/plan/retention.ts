@@ -19,7 +19,7 @@ export interface ExpiredBlock {
   /** When its period ended. */
   readonly atMs: number;
   readonly evidence: string;
-  /** The ULID of the coarser block in whose favour it goes. */
+  /** The ULID of the block in whose favour it goes. */
   readonly copy?: string;
 }
 
@@ -49,9 +49,13 @@ export function expiredBlocks(
     const isUnwanted = (resolutionMs: number): boolean =>
       isOver(resolutionMs) ||
       !(retention.isDownsampled || retention.byResolution.get(resolutionMs));
-    const proof = successors.proofFor(block, isUnwanted, marked?.has(ulid));
+    const proof =
+      successors.proofFor(block, isUnwanted, marked?.has(ulid)) ?? successors.rawFor(block);
     if (proof === undefined) return [];
-    const copy = proof === "unneeded" ? "no coarser copy is retained" : `its copy is ${proof.ulid}`;
+    const copy =
+      proof === "unneeded"
+        ? "no coarser copy is retained"
+        : `its ${resolutionOf(proof) === 0 ? "raw block" : "copy"} is ${proof.ulid}`;
     const ownMs = retention.byResolution.get(resolutionOf(block)) ?? 0;
     const all = expired(ownMs, ` for its resolution; ${copy}`);
     return proof === "unneeded" ? all : all.map((one) => ({ ...one, copy: proof.ulid }));

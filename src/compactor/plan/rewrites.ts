@@ -1,8 +1,7 @@
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
-import { needsCopy, type Untouchable } from "./downsampling.ts";
+import { needsCopy, type Untouchable, wantsCopy } from "./downsampling.ts";
 import { isPending, type Wishes } from "./edits.ts";
 import { type Job, jobOf } from "./job.ts";
-import { isResolutionOver } from "./retention.ts";
 import { groupKey } from "./stream.ts";
 import { nextResolutionOf } from "./successors.ts";
 
@@ -22,8 +21,8 @@ export function planRewrites(
     for (const block of blocks) {
       const resolutionMs = nextResolutionOf(block);
       if (resolutionMs === undefined || marked.has(block.ulid)) continue;
-      const isOver = isResolutionOver(block, wishes.retention, nowMs);
-      if (!pending.has(block) && !needsCopy(block, successors, isOver)) continue;
+      const isCopied = pending.has(block) ? wantsCopy : needsCopy;
+      if (!isCopied(block, successors, wishes, nowMs)) continue;
       for (const { ulid } of successors.olderCopies(block, resolutionMs)) busy.add(ulid);
     }
   }

@@ -1,11 +1,12 @@
-/** The coarser copies of blocks: raw samples are downsampled to 5 minutes, those to an hour. */
+/** The coarser copies of blocks: a raw block gets a lossless copy, stored at 5 minutes, and that one of an hour. */
 
-import { isChangedSince } from "../../blocks/content.ts";
+import { isChangedSince, isOfOtherContent } from "../../blocks/content.ts";
 import { copyOf, mayBeCut } from "../../blocks/copy-of.ts";
 import { editsSince } from "../../blocks/cuts.ts";
 import { type BlockMeta, RESOLUTIONS_MS } from "../../tsdb/block/block-meta.ts";
+import { isLossless } from "../../tsdb/block/lossless.ts";
 import type { Wishes } from "./edits.ts";
-import { isExpiryInForce } from "./expiry.ts";
+import { isExpiryInForce, isPast } from "./expiry.ts";
 import { hasBeenThrough, hasOwnExpiry, isAsEdited, ownDeletions } from "./hints.ts";
 import { resolutionOf, seriesKey } from "./stream.ts";
 
@@ -27,6 +28,11 @@ export class Successors {
   readonly #isExpiryInForce: (copy: BlockMeta) => boolean;
   readonly #pendingDeletions: ReadonlySet<string>;
   readonly #isDamaged: (ulid: string) => boolean;
+  readonly #wantsLossless: boolean;
+  /** Raw blocks whose period is not over. */
+  readonly #staying: readonly BlockMeta[];
+  /** The same, by their own ULID and those of their ancestors. */
+  #byVersion: Map<string, { readonly raw: BlockMeta }[]> | undefined;
 
   /** A damaged copy can be replaced, but stands in for no block. */
   constructor(
@@ -36,6 +42,11 @@ export class Successors {
     isDamaged: (ulid: string) => boolean = () => false,
   ) {
     this.#isDamaged = isDamaged;
+    this.#wantsLossless = retention.isDownsampled;
+    const rawMs = retention.byResolution.get(RESOLUTIONS_MS.raw) ?? 0;
+    this.#staying = blocks.filter(
+      (block) => resolutionOf(block) === 0 && !isPast(block.maxTimeMs, rawMs, nowMs),
+    );
     this.#pendingDeletions = new Set(deletions.map(({ id }) => id));
     this.#isExpiryInForce = (block) => isExpiryInForce(block, retention, nowMs);
     const coarse = blocks.filter((block) => resolutionOf(block) > 0);
@@ -66,11 +77,32 @@ export class Successors {
     return this.#find(block, isOver, isProof);
   }
 
-  /** Neither has a record, as Thanos and earlier releases wrote them: enough to save work, never to delete. */
+  /** A raw block that is kept for longer and has every sample of this lossless or 5 m copy, which therefore needs no 1 h copy. */
+  rawFor(copy: BlockMeta): BlockMeta | undefined {
+    if (resolutionOf(copy) !== RESOLUTIONS_MS.fiveMinutes) return undefined;
+    this.#byVersion ??= Map.groupBy(
+      this.#staying.flatMap((raw) => versionsOf(raw).map((ulid) => ({ ulid, raw }))),
+      ({ ulid }) => ulid,
+    );
+    const hasAll = (raw: BlockMeta): boolean =>
+      !this.#isDamaged(raw.ulid) &&
+      seriesKey(raw) === seriesKey(copy) &&
+      !isOfOtherContent(copy, raw) &&
+      recordedEditsSince(copy, raw)?.length === 0;
+    return this.#byVersion.get(copyOf(copy) ?? "")?.find(({ raw }) => hasAll(raw))?.raw;
+  }
+
+  /**
+   * Neither has a record, as Thanos and earlier releases wrote them, or the copy was made through a 5 m copy of the same raw block.
+   * That is enough to save work, never to delete.
+   */
   hasLikelyCopy(block: BlockMeta, isOver: (resolutionMs: number) => boolean): boolean {
     const isLikely = (copy: BlockMeta): boolean =>
-      copy.origin === undefined && looksMadeOf(copy, block) && !mayBeCut(copy, block);
-    if (block.origin !== undefined) return false;
+      (copy.origin !== undefined) === isLossless(block) &&
+      !isOfOtherContent(copy, block) &&
+      looksMadeOf(copy, block) &&
+      !mayBeCut(copy, block);
+    if (block.origin !== undefined && !isLossless(block)) return false;
     const found = this.#find(block, isOver, isLikely);
     if (found === undefined || found === "unneeded") return found !== undefined;
     // Only a new copy replaces that of another version of the block, as after a restore.
@@ -143,8 +175,13 @@ export class Successors {
 
   #ofSameTime(block: BlockMeta, resolutionMs: number): BlockMeta[] {
     const copies = this.#groups.get(successorKey(block, resolutionMs))?.get(block.minTimeMs) ?? [];
+    // A 5 m copy of an earlier release is no reason to give up the exact samples.
+    const mustBeLossless = this.#wantsLossless && resolutionMs === RESOLUTIONS_MS.fiveMinutes;
     return copies.filter(
-      ({ ulid, maxTimeMs }) => maxTimeMs === block.maxTimeMs && !this.#isDamaged(ulid),
+      (copy) =>
+        copy.maxTimeMs === block.maxTimeMs &&
+        !this.#isDamaged(copy.ulid) &&
+        (!mustBeLossless || isLossless(copy)),
     );
   }
 }

@@ -5,15 +5,18 @@
 import { keepsTombstoned } from "../../blocks/cuts.ts";
 import type { DeletionMark } from "../../blocks/deletion-mark.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
-import { type CompactionOptions, isOfTheFuture, planCompactions } from "./compactions.ts";
+import { isLossless } from "../../tsdb/block/lossless.ts";
+import { type CompactionOptions, isFresh, isOfTheFuture, planCompactions } from "./compactions.ts";
 import { planComparisons } from "./comparisons.ts";
+import { planCopyMerges, splitOf } from "./copy-merges.ts";
+import { DayCopies, dayCopiesOf } from "./day-copies.ts";
 import { planDownsampling } from "./downsampling.ts";
 import type { Wishes } from "./edits.ts";
-import type { Job } from "./job.ts";
+import { type Job, writesLossless } from "./job.ts";
 import { type RedundantBlock, redundantBlocks } from "./redundant.ts";
 import { type ExpiredBlock, expiredBlocks } from "./retention.ts";
 import { planRewrites } from "./rewrites.ts";
-import { resolutionOf, streamKey } from "./stream.ts";
+import { overlaps, resolutionOf, seriesKey, streamKey } from "./stream.ts";
 import { Successors } from "./successors.ts";
 
 export interface TenantBlocks {
@@ -45,7 +48,79 @@ export interface TenantPlan {
   readonly ofTheFuture: readonly string[];
 }
 
-export function planTenant(
+/** Plans for the members of merged copies as for any other block. A merged copy is split before anything happens to one of them. */
+export function planTenant(tenant: TenantBlocks, options: PlanOptions, nowMs: number): TenantPlan {
+  const { blocks, notToCompact, unsound, tombstoned } = tenant;
+  const isUntrusted = (ulid: string): boolean =>
+    notToCompact.has(ulid) || (unsound?.has(ulid) ?? false);
+  const days = new DayCopies(blocks, { has: isUntrusted });
+  const plan = planDays(
+    {
+      ...tenant,
+      blocks: days.blocks,
+      notToCompact: days.heldBy(notToCompact),
+      notToDownsample: days.heldBy(tenant.notToDownsample),
+      unsound: days.heldBy(unsound),
+      tombstoned: days.heldBy(tombstoned),
+    },
+    options,
+    nowMs,
+  );
+  const isStored = ({ ulid }: { readonly ulid: string }): boolean => days.holderOf(ulid) === ulid;
+  const whole = days.wholeExpired(plan.expired);
+  const touched = new Set(
+    [...plan.redundant, ...plan.expired, ...plan.jobs.flatMap(blocksOf)].map(({ ulid }) => ulid),
+  );
+  const toSplit = days.merged.filter(
+    (block) =>
+      !notToCompact.has(block.ulid) &&
+      !whole.some((one) => one.block === block) &&
+      dayCopiesOf(block).some(({ ulid }) => touched.has(ulid)),
+  );
+  // A job has to see every older copy of its day, or one would outlive it.
+  const waits = ({ kind, blocks: [first] }: Job): boolean =>
+    first !== undefined &&
+    (kind === "downsample" || !isRaw(first)) &&
+    (!isStored(first) ||
+      toSplit.some((block) => overlaps(block, first) && seriesKey(block) === seriesKey(first)));
+  // The members that are left are those of corrupt blocks, which are the operator's to delete.
+  const ready = plan.jobs
+    .filter((job) => !waits(job))
+    .map(({ outdated, compared, ...job }) => ({
+      ...job,
+      ...(outdated && { outdated: outdated.filter(isStored) }),
+      ...(compared && { compared: compared.filter(isStored) }),
+    }));
+  const expiredRaw = new Set(plan.expired.map(({ block }) => block).filter(isRaw));
+  const changing = days.blocks.filter(
+    (block) =>
+      (touched.has(block.ulid) && !expiredRaw.has(block)) || isFresh(block, options, nowMs),
+  );
+  const isSettled = ({ ulid }: BlockMeta): boolean =>
+    !isUntrusted(ulid) && !tombstoned?.has(ulid) && !tenant.notToDownsample?.has(ulid);
+  const copies = blocks.filter((block) => isLossless(block) && isSettled(block));
+  const merges = options.retention.isDownsampled
+    ? planCopyMerges(copies, changing, options, nowMs)
+    : [];
+  return {
+    redundant: plan.redundant
+      .filter(isStored)
+      .map((one) => ({ ...one, successor: days.holderOf(one.successor) })),
+    expired: [...plan.expired.filter(isStored), ...whole].map((one) =>
+      one.copy === undefined ? one : { ...one, copy: days.holderOf(one.copy) },
+    ),
+    jobs: [...ready, ...toSplit.map(splitOf), ...merges].filter(
+      (job) => !(options.isLosslessHeld && writesLossless(job)),
+    ),
+    ofTheFuture: plan.ofTheFuture,
+  };
+}
+
+function blocksOf({ blocks, outdated = [], compared = [] }: Job): BlockMeta[] {
+  return [...blocks, ...outdated, ...compared];
+}
+
+function planDays(
   {
     blocks,
     notToCompact,
@@ -76,9 +151,17 @@ export function planTenant(
   const compactions = planCompactions(usable, options, nowMs);
   const editable = kept.filter(({ ulid }) => !notToCompact.has(ulid) || rewritable?.has(ulid));
   const leftAlone = new Set([...notToCompact, ...notToDownsample]);
-  const marked = new Set([...leftAlone, ...overlapping(kept, leftAlone)]);
-  // A copy that has lost a file is made again. One with a no-compact mark is the operator's to deal with.
-  const isDamaged = (ulid: string): boolean => isUntrusted(ulid) && !notToCompact.has(ulid);
+  const corrupt = new Set(
+    kept
+      .filter(
+        (block) => isLossless(block) && notToCompact.has(block.ulid) && unsound?.has(block.ulid),
+      )
+      .map(({ ulid }) => ulid),
+  );
+  const marked = new Set([...leftAlone, ...overlapping(kept, leftAlone.difference(corrupt))]);
+  // A copy that has lost a file is made again. A lossy one with a no-compact mark is the operator's to deal with.
+  const isDamaged = (ulid: string): boolean =>
+    corrupt.has(ulid) || (isUntrusted(ulid) && !notToCompact.has(ulid));
   const successors = new Successors(kept, options, nowMs, isDamaged);
   const rewrites = planRewrites(
     editable,
@@ -103,7 +186,12 @@ export function planTenant(
   const downsampling = options.retention.isDownsampled
     ? planDownsampling(
         kept,
-        { planned, marked: new Set([...marked, ...waiting.map(({ ulid }) => ulid)]), successors },
+        {
+          planned,
+          marked: new Set([...marked, ...waiting.map(({ ulid }) => ulid)]),
+          corrupt,
+          successors,
+        },
         { needsItsCopy, isStored },
         options,
         nowMs,
@@ -126,9 +214,9 @@ function isRaw(block: BlockMeta): boolean {
 /** A query reads one resolution per moment, so downsampling these blocks would hide the marked ones that they overlap. */
 function overlapping(blocks: readonly BlockMeta[], marked: ReadonlySet<string>): string[] {
   const others = blocks.filter(({ ulid }) => marked.has(ulid));
-  const overlaps = (a: BlockMeta, b: BlockMeta): boolean =>
-    a.minTimeMs < b.maxTimeMs && b.minTimeMs < a.maxTimeMs && streamKey(a) === streamKey(b);
+  const hides = (a: BlockMeta, b: BlockMeta): boolean =>
+    overlaps(a, b) && streamKey(a) === streamKey(b);
   return blocks
-    .filter((block) => others.some((other) => overlaps(block, other)))
+    .filter((block) => others.some((other) => hides(block, other)))
     .map(({ ulid }) => ulid);
 }

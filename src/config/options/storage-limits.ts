@@ -45,19 +45,19 @@ export const storageLimits = {
     yaml: "limits.compactor_retention_raw",
     flag: "compactor.retention-raw",
     default: "0",
-    doc: "Retention period of raw blocks. With downsampling, a raw block is not deleted before its 5m block exists. 0 uses `compactor_blocks_retention_period`.",
+    doc: "Retention period of raw blocks. With downsampling, a raw block is not deleted before its lossless copy is verified. 0 uses `compactor_blocks_retention_period`.",
   }),
   compactorRetention5mMs: retention({
     yaml: "limits.compactor_retention_5m",
     flag: "compactor.retention-5m",
     default: "0",
-    doc: "Like the retention period of raw blocks, for blocks downsampled to 5m.",
+    doc: "Like the retention period of raw blocks, for lossless copies and for blocks downsampled to 5m.",
   }),
   compactorRetention1hMs: retention({
     yaml: "limits.compactor_retention_1h",
     flag: "compactor.retention-1h",
     default: "0",
-    doc: "Like the retention period of raw blocks, for blocks downsampled to 1h.",
+    doc: "Like the retention period of raw blocks, for blocks downsampled to 1h. They are made when a lossless copy expires.",
   }),
   compactorSeriesRetention: structure("list of retention rules", seriesRetention, {
     yaml: "limits.compactor_series_retention",
@@ -70,7 +70,7 @@ export const storageLimits = {
     yaml: "limits.compactor_downsampling_enabled",
     flag: "compactor.downsampling-enabled",
     default: true,
-    doc: "Downsample each day to 5m and 1h resolution, for queries over long time ranges.",
+    doc: "Keep a lossless copy of each day, for queries over long time ranges, and downsample it to 1h when it expires.",
   }),
   adminApiEnabled: bool({
     yaml: "limits.admin_api_enabled",

@@ -46,15 +46,28 @@ export const editsSchema = z
     }),
   );
 
-const originSchema = z.object({
-  version: z.literal(ORIGIN_VERSION),
-  block: z.string(),
+const recordSchema = z.object({
   inputs: z.array(z.string()),
   ancestors: z.array(z.string()),
   replaces: z.array(z.string()),
   edits: editsSchema,
   cuts: z.array(z.string()).optional(),
   contents: z.record(z.string(), z.string()).optional(),
+});
+
+const memberSchema = recordSchema.extend({
+  block: z.string(),
+  minTime: time,
+  maxTime: time,
+  level: count,
+  sources: z.array(z.string()),
+  hints: z.array(z.string()),
+});
+
+const originSchema = recordSchema.extend({
+  version: z.literal(ORIGIN_VERSION),
+  block: z.string(),
+  members: z.array(memberSchema).min(1).optional(),
 });
 
 const metaSchema = z.object({
@@ -124,6 +137,17 @@ export function parseBlockMeta(bytes: Uint8Array, file: string): BlockMeta {
 function readOrigin(section: unknown, ulid: string): BlockOrigin | undefined {
   const record = section === undefined ? undefined : originSchema.safeParse(section).data;
   if (record?.block !== ulid) return undefined;
+  const members = record.members?.map((member) => ({
+    ulid: member.block,
+    minTimeMs: member.minTime,
+    maxTimeMs: member.maxTime,
+    compaction: { level: member.level, sources: member.sources, hints: member.hints },
+    origin: readRecord(member),
+  }));
+  return { ...readRecord(record), ...(members && { members }) };
+}
+
+function readRecord(record: z.infer<typeof recordSchema>): BlockOrigin {
   const { inputs, ancestors, replaces, edits, cuts, contents } = record;
   return {
     inputs,

@@ -34,7 +34,14 @@ export interface BlockOrigin {
   readonly cuts?: readonly string[];
   /** Of the blocks named above, as far as it is known. */
   readonly contents?: Contents;
+  /** Of a merged copy: the day copies in it, oldest first (blocks/merged-copies.ts). */
+  readonly members?: readonly CopyMember[];
 }
+
+export type CopyMember = Pick<
+  BlockMeta,
+  "ulid" | "minTimeMs" | "maxTimeMs" | "compaction" | "origin"
+>;
 
 /** What was left out on purpose. */
 export interface AppliedEdits {

@@ -1,6 +1,6 @@
 /** Writes meta.json; block-meta-json.ts reads it. Apart from it, because threads that write blocks need no library to check what they read. */
 import { CHUNKS_DIRECTORY } from "./block-files.ts";
-import type { AppliedEdits, BlockMeta, ThanosSection } from "./block-meta.ts";
+import type { AppliedEdits, BlockMeta, CopyMember, ThanosSection } from "./block-meta.ts";
 
 export const META_VERSION = 1;
 export const ORIGIN_VERSION = 1;
@@ -33,10 +33,17 @@ export function formatBlockMeta(meta: BlockMeta): Uint8Array {
         block: meta.ulid,
         ...origin,
         edits: editsJson(origin.edits),
+        members: origin.members?.map(memberJson),
       },
     }),
   };
   return new TextEncoder().encode(`${JSON.stringify(json, undefined, "\t")}\n`);
+}
+
+function memberJson({ ulid, minTimeMs, maxTimeMs, compaction, origin }: CopyMember): object {
+  const { level, sources, hints = [] } = compaction;
+  const record = origin && { ...origin, edits: editsJson(origin.edits) };
+  return { block: ulid, minTime: minTimeMs, maxTime: maxTimeMs, level, sources, hints, ...record };
 }
 
 export function editsJson({ deletions, expiry }: AppliedEdits): object {

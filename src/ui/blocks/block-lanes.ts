@@ -1,4 +1,5 @@
 /** A tenant's blocks as lanes of a time line: raw samples by compaction level, then the downsampled ones. */
+import { isLossless } from "../../tsdb/block/lossless.ts";
 import { formatBytes, formatDuration, formatNumberOf } from "../format.ts";
 import { rangeText } from "./block-texts.ts";
 import { type BucketBlock, resolutionOf, sizeOf } from "./blocks-source.ts";
@@ -38,6 +39,7 @@ const LEVELS_MAX = 1000;
 /** Levels of raw blocks; downsampled ones are in one lane each, behind them. */
 function laneKey(block: BucketBlock): number {
   const resolutionMs = resolutionOf(block);
+  if (isLossless(block.meta)) return LEVELS_MAX + 1;
   if (resolutionMs > 0) return LEVELS_MAX + resolutionMs;
   return Math.min(block.meta.compaction.level, LEVELS_MAX);
 }
@@ -45,6 +47,7 @@ function laneKey(block: BucketBlock): number {
 function laneTitle(block: BucketBlock | undefined): string {
   if (block === undefined) return "";
   const resolutionMs = resolutionOf(block);
+  if (isLossless(block.meta)) return "Lossless copies";
   if (resolutionMs > 0) return `Downsampled to ${formatDuration(resolutionMs)}`;
   const { level } = block.meta.compaction;
   return level <= 1 ? "Raw, as uploaded by ingesters" : `Raw, compacted to level ${level}`;

@@ -3,7 +3,7 @@ import { copyOf } from "../../blocks/copy-of.ts";
 import { formatBytes, formatCount, formatDuration, formatTime } from "../format.ts";
 import { type Html, html } from "../html.ts";
 import { rangeText, resolutionText } from "./block-texts.ts";
-import { type BucketBlock, resolutionOf, type TenantBlocks } from "./blocks-source.ts";
+import { type BucketBlock, type TenantBlocks } from "./blocks-source.ts";
 import { sizeText } from "./blocks-table.ts";
 
 const SOURCES_MAX = 50;
@@ -48,7 +48,7 @@ function facts(block: BucketBlock, nowMs: number): Html {
   const labels = Object.entries(thanos?.labels ?? {}).map(([name, value]) => `${name}="${value}"`);
   const rows: readonly (readonly [name: string, value: string | undefined])[] = [
     ["Time (UTC)", `${rangeText(meta)} (${formatDuration(meta.maxTimeMs - meta.minTimeMs)})`],
-    ["Resolution", resolutionText(resolutionOf(block))],
+    ["Resolution", resolutionText(block)],
     ["Level", String(compaction.level)],
     ["Series", formatCount(stats.numSeries)],
     ["Samples", formatCount(stats.numSamples)],

@@ -1,4 +1,6 @@
+import { isLossless } from "../../tsdb/block/lossless.ts";
 import { formatDuration } from "../format.ts";
+import { type BucketBlock, resolutionOf } from "./blocks-source.ts";
 import type { TimeRange } from "./time-lanes.ts";
 
 const DAY_MS = 86_400_000;
@@ -18,6 +20,8 @@ function minuteText(timeMs: number): string {
 }
 
 /** "raw", "5m", "1h". */
-export function resolutionText(resolutionMs: number): string {
+export function resolutionText(block: BucketBlock): string {
+  if (isLossless(block.meta)) return "lossless";
+  const resolutionMs = resolutionOf(block);
   return resolutionMs === 0 ? "raw" : formatDuration(resolutionMs);
 }

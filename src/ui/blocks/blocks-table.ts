@@ -56,7 +56,7 @@ function columnsOf({ nowMs, hrefOf }: BlocksTableOptions): readonly Column<Bucke
       sortBy: resolutionOf,
       cell: (block) => {
         const resolutionMs = resolutionOf(block);
-        return html`<span class="swatch ${resolutionTone(resolutionMs)}"></span>${resolutionText(resolutionMs)}`;
+        return html`<span class="swatch ${resolutionTone(resolutionMs)}"></span>${resolutionText(block)}`;
       },
     },
     {

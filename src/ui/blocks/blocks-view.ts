@@ -1,4 +1,5 @@
 /** A tenant's blocks on a time line, with what a legend, a choice of times and the details of one block need. */
+import { isLossless } from "../../tsdb/block/lossless.ts";
 import { formatBytes, formatCount, formatNumberOf, formatSome, formatTime } from "../format.ts";
 import { type Html, html } from "../html.ts";
 import { blockLanes } from "./block-lanes.ts";
@@ -84,9 +85,10 @@ ${WINDOW_RANGES.map(({ name }) => link(name, { range: name }, name === window.ra
 
 /** Only of what is there. */
 function legend(blocks: readonly BucketBlock[]): Html | undefined {
-  const resolutions = new Set(blocks.map(resolutionOf));
+  const resolutions = new Set(blocks.filter(({ meta }) => !isLossless(meta)).map(resolutionOf));
   const entries: readonly (readonly [isThere: boolean, tone: string, text: string])[] = [
     [resolutions.has(0), "raw", "Raw samples"],
+    [blocks.some(({ meta }) => isLossless(meta)), "minutes", "Lossless copies"],
     [resolutions.has(300_000), "minutes", "5 minute windows"],
     [resolutions.has(3_600_000), "hours", "1 hour windows"],
     [

@@ -2,9 +2,9 @@ import type { CompactorView, JobView, PlannedJob } from "./compactor-source.ts";
 
 export const JOB_TEXT: Readonly<Record<JobView["kind"], string>> = {
   merge: "Merge",
-  split: "Split by series",
+  split: "Split by series or time",
   rewrite: "Rewrite without deleted or expired data",
-  downsample: "Downsample",
+  downsample: "Copy or downsample",
 };
 
 const OUTCOME_ADVICE: Readonly<Record<string, string>> = {

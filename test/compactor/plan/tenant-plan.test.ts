@@ -6,6 +6,7 @@ import { type Retention, seriesExpiry } from "../../../src/compactor/plan/expiry
 import { hintsAfter } from "../../../src/compactor/plan/hints.ts";
 import { type PlanOptions, planTenant } from "../../../src/compactor/plan/tenant-plan.ts";
 import type { BlockMeta } from "../../../src/tsdb/block/block-meta.ts";
+import { LOSSLESS_HINT } from "../../../src/tsdb/block/lossless.ts";
 import { block, HOUR_MS, RANGES_MS, shown } from "./blocks.ts";
 
 const DAY_MS = 24 * HOUR_MS;
@@ -53,6 +54,7 @@ const day = block("day 0-24", { level: 3 });
 const ofDay = { sources: ["day"], hints: [copyOfHint("day")] };
 const fiveMinutes = block("five 0-24", {
   ...ofDay,
+  hints: [...ofDay.hints, LOSSLESS_HINT],
   resolutionMs: 300_000,
   origin: { inputs: ["day"], ancestors: ["day"], replaces: [] },
 });
@@ -78,9 +80,7 @@ test("a day is downsampled when it is over and merged, whatever the length of th
   assert.deepEqual(plan([short, block("more 22-24")], { nowHour: 28, retention }).jobs, [
     "merge 20-24: short more",
   ]);
-  assert.deepEqual(plan([day, fiveMinutes], { nowHour: 28, retention }).jobs, [
-    "downsample 0-24 to 60m: five",
-  ]);
+  assert.deepEqual(plan([day, fiveMinutes], { nowHour: 28, retention }).jobs, []);
   assert.deepEqual(plan([day, fiveMinutes, hour], { nowHour: 28, retention }).jobs, []);
 });
 
@@ -92,7 +92,7 @@ test("late data makes the aggregates of its day anew", () => {
   ]);
   const again = block("five2 0-24", {
     sources: ["day", "late"],
-    hints: [copyOfHint("day2")],
+    hints: [copyOfHint("day2"), LOSSLESS_HINT],
     resolutionMs: 300_000,
     origin: { inputs: ["day2"], ancestors: ["day2", "day"], replaces: ["five"] },
   });
@@ -218,7 +218,8 @@ test("what was made of a block that is written again is made again, and written 
     block("day2 0-24", made),
     block("e2 0-24", {
       ...made,
-      hints: [...made.hints, copyOfHint("day2")],
+      hints: [...made.hints, copyOfHint("day2"), LOSSLESS_HINT],
+      origin: { ancestors: ["day2", "day"] },
       resolutionMs: 300_000,
     }),
   ];
@@ -301,7 +302,9 @@ test("of two results of one downsampling job neither is marked, since either may
 
 for (const [name, history] of Object.entries({
   "made after an upload reset the level": { sources: ["upload"] },
-  "made with tombstones that are gone": { hints: [...ofDay.hints, "muninn:without:tombstones-1"] },
+  "made with tombstones that are gone": {
+    hints: [...ofDay.hints, LOSSLESS_HINT, "muninn:without:tombstones-1"],
+  },
 })) {
   test(`a block does not expire in favour of a copy of its own level that was ${name}`, () => {
     const retention = { isDownsampled: true, byResolution: new Map([[0, DAY_MS]]) };
@@ -312,10 +315,9 @@ for (const [name, history] of Object.entries({
 
 test("a copy without a record that queries do not trust is made again", () => {
   const jobsBeside = (level: number): number => {
-    const copy = block("five 0-24", { ...ofDay, resolutionMs: 300_000, level });
+    const copy = block("five 0-24", { ...ofDay, resolutionMs: 300_000, level: 3 });
     const last = block("hour 0-24", { ...ofDay, resolutionMs: 3_600_000, level });
-    return plan([day, copy, last], { nowHour: 100, retention: { isDownsampled: true } }).jobs
-      .length;
+    return plan([copy, last], { nowHour: 100, retention: { isDownsampled: true } }).jobs.length;
   };
   assert.deepEqual([jobsBeside(3), jobsBeside(4)], [0, 1]);
 });

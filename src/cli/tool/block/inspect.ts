@@ -1,6 +1,8 @@
 /** `muninn tool block inspect`: what is in a block, and what takes the room. */
+
 import { formatDuration } from "../../../base/duration.ts";
 import type { Block } from "../../../tsdb/block/block.ts";
+import { isLossless } from "../../../tsdb/block/lossless.ts";
 import type { CommandMachine } from "../../command.ts";
 import { type Column, harmless, percent, tableLines } from "../table.ts";
 import type { BlockArguments } from "./block-arguments.ts";
@@ -41,12 +43,13 @@ export async function inspect(
 function metaLines({ meta }: Block): string[] {
   const { stats, compaction, thanos } = meta;
   const resolutionMs = thanos?.resolutionMs ?? 0;
+  const resolution = resolutionMs === 0 ? "raw samples" : formatDuration(resolutionMs);
   const labels = Object.entries(thanos?.labels ?? {}).map(([name, value]) => `${name}="${value}"`);
   const duration = formatDuration(meta.maxTimeMs - meta.minTimeMs);
   return [
     `block       ${harmless(meta.ulid)}`,
     `time        ${timeText(meta.minTimeMs)} to ${timeText(meta.maxTimeMs)} (${duration})`,
-    `resolution  ${resolutionMs === 0 ? "raw samples" : formatDuration(resolutionMs)}`,
+    `resolution  ${isLossless(meta) ? "lossless copy" : resolution}`,
     `compaction  level ${compaction.level}, of ${compaction.sources.length} source blocks`,
     `made by     ${harmless(thanos?.source || "Prometheus")}`,
     `labels      ${labels.length === 0 ? "none" : harmless(labels.join(", "))}`,

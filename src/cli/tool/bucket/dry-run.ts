@@ -1,6 +1,6 @@
 /** `muninn tool bucket dry-run`: what a compactor with the given settings would delete or restore. Changes nothing. */
 import { listTenants } from "../../../blocks/tenants.ts";
-import { editsOf, lossesOf } from "../../../compactor/plan/edits.ts";
+import { pendingLosses } from "../../../compactor/plan/day-copies.ts";
 import { isResolutionOver } from "../../../compactor/plan/retention.ts";
 import { resolutionOf } from "../../../compactor/plan/stream.ts";
 import type { Review, TenantReview } from "../../../compactor/review.ts";
@@ -134,7 +134,7 @@ function tenantRows({ inventory, plan, times: { nowMs } }: TenantReview): Row[] 
         ),
       ];
     }
-    const lost = lossesOf(block, editsOf(block, wishes, nowMs));
+    const lost = pendingLosses(block, wishes, nowMs);
     return [
       ...wishes.deletions
         .filter(({ id }) => lost.deletions.includes(id))

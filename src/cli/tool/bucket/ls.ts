@@ -124,7 +124,7 @@ function blockRows({ index, listed }: TenantBlocks, nowMs: number): Row[] {
         block.ulid,
         timeText(block.minTimeMs),
         timeText(block.maxTimeMs),
-        block.resolutionMs === 0 ? "raw" : formatDuration(block.resolutionMs),
+        resolutionText(block),
         String(block.compactionLevel),
         block.compactorShardId,
         block.source,
@@ -136,6 +136,7 @@ function blockRows({ index, listed }: TenantBlocks, nowMs: number): Row[] {
         from: isoTime(block.minTimeMs),
         until: isoTime(block.maxTimeMs),
         resolution_ms: block.resolutionMs,
+        ...(block.isLossless && { lossless: true }),
         level: block.compactionLevel,
         shard: block.compactorShardId,
         source: block.source,
@@ -160,4 +161,9 @@ function timeText(timeMs: number): string {
 function isoTime(timeMs: number): string {
   const date = new Date(timeMs);
   return Number.isNaN(date.getTime()) ? "" : date.toISOString();
+}
+
+function resolutionText({ resolutionMs, isLossless }: IndexedBlock): string {
+  if (isLossless) return "lossless";
+  return resolutionMs === 0 ? "raw" : formatDuration(resolutionMs);
 }

@@ -9,7 +9,7 @@ import { META_FILE } from "../../../blocks/layout.ts";
 import { Executor } from "../../../compactor/deletion/executor.ts";
 import { ManualEdits, undoText } from "../../../compactor/deletion/manual-edits.ts";
 import { missingFile } from "../../../compactor/inventory.ts";
-import { editsOf, lossesOf } from "../../../compactor/plan/edits.ts";
+import { dayCopiesOf, pendingLosses } from "../../../compactor/plan/day-copies.ts";
 import { hasBeenThrough } from "../../../compactor/plan/hints.ts";
 import type { Review, TenantReview } from "../../../compactor/review.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
@@ -212,7 +212,7 @@ function finalLosses(
   const ofEmptied = [...emptied, ...inventory.emptied]
     .filter(({ ulid, deletions }) => deletions.includes(id) && !present.has(ulid))
     .map((block) => lossText(block, "the block is gone"));
-  const ofRewritten = metas.flatMap((meta) => {
+  const ofRewritten = metas.flatMap(dayCopiesOf).flatMap((meta) => {
     const inputs = meta.origin?.inputs ?? meta.compaction.parents?.map(({ ulid }) => ulid) ?? [];
     const gone = inputs
       .map((input) => input.split(" ")[0] as string)
@@ -251,7 +251,7 @@ function whyAgain({ inventory, plan, times }: TenantReview, ulid: string): strin
   if (mark !== undefined) return `mark it again: ${mark.evidence}`;
   const block = inventory.metas.find((meta) => meta.ulid === ulid);
   if (block === undefined) return undefined;
-  const lost = lossesOf(block, editsOf(block, plan.wishes, times.nowMs));
+  const lost = pendingLosses(block, plan.wishes, times.nowMs);
   const [id] = lost.deletions;
   if (id !== undefined)
     return `apply a series deletion to it again; abandon that with --series-deletion=${id}`;

@@ -1,25 +1,15 @@
 /** Chooses the blocks that a query reads from the bucket index. */
 import { maxOf } from "../../../base/arrays.ts";
 import type { BucketIndex, DamagedBlock, IndexedBlock } from "../../../blocks/bucket-index.ts";
-import {
-  type ChosenBlock,
-  type ChosenRange,
-  chooseBlocks,
-  groupOf,
-  outside,
-} from "../../../blocks/choose-blocks.ts";
+import type { ChosenBlock, ChosenRange } from "../../../blocks/choose-blocks.ts";
 import { withNeighbourWindows } from "../../../blocks/deletions/time-spans.ts";
 import { labelConflicts } from "../../../blocks/label-conflicts.ts";
-import {
-  byLineage,
-  isUncutCopy,
-  outdatedCopies,
-  rawBlocksApart,
-  withoutStaleCopies,
-} from "../../../blocks/lineage.ts";
+import { placeOf } from "../../../blocks/merged-copies.ts";
 import { shardNamed } from "../../../blocks/own-labels.ts";
-import { successionOf } from "../../../blocks/successors.ts";
 import { haveCommonSeries, type SeriesShard } from "../../../storage/series-shard.ts";
+import { IndexPlan } from "./index-plan.ts";
+
+const DAY_MS = 86_400_000;
 
 export interface BlocksPlan {
   readonly blocks: readonly ChosenBlock<IndexedBlock>[];
@@ -31,7 +21,9 @@ export interface BlocksPlan {
   readonly keepingDeleted: ReadonlySet<string>;
   /** By ULID, the blocks whose samples another block has under other external labels. */
   readonly labelConflicts: ReadonlyMap<string, string>;
-  /** The last time for which only downsampled blocks are left; undefined if there is none. */
+  /** ULIDs of `gone` lossless copies with samples in the range that no raw block has. */
+  readonly lost: readonly string[];
+  /** The last time for which only lossy copies are left; undefined if there is none. */
   readonly lacksRawUntilMs: number | undefined;
   /** The ingesters' own blocks in the range that the plan accounts for, also those that were replaced or have expired. */
   readonly shipped: readonly IndexedBlock[];
@@ -39,96 +31,84 @@ export interface BlocksPlan {
 
 export interface ResolutionChoice {
   readonly resolutionMaxMs: number;
-  /** If present, a raw block gives way only to a copy made from it, and only if it ends by this time. */
-  readonly copiesUntilMs?: number;
 }
 
 export const RAW: ResolutionChoice = { resolutionMaxMs: 0 };
 
-/** A block marked for deletion is read unless its recorded successors are in the index. `gone` blocks are not. */
+const NONE: ReadonlySet<string> = new Set();
+const PLANS = new WeakMap<BucketIndex, IndexPlan>();
+
+/**
+ * A block marked for deletion is read unless its recorded successors are in the index. `gone` blocks are not. A lossless copy is
+ * presented with a resolution of 0.
+ */
 export function planBlocks(
   index: BucketIndex,
   range: ChosenRange,
-  choice: ResolutionChoice,
-  gone: ReadonlySet<string> = new Set(),
+  { resolutionMaxMs }: ResolutionChoice,
+  gone: ReadonlySet<string> = NONE,
 ): BlocksPlan {
-  const { blocks, deletionMarks, damagedBlocks = [], hiddenBlocks = [] } = index;
-  const { replaced } = successionOf(index);
+  const whole = planOf(index);
+  const plan = gone.size === 0 ? whole : new IndexPlan(index, gone);
   const overlaps = ({ minTimeMs, maxTimeMs }: ChosenRange): boolean =>
     minTimeMs <= range.maxTimeMs && maxTimeMs > range.minTimeMs;
-  const current = blocks.filter(
-    (block) => overlaps(block) && !replaced.has(block.ulid) && !gone.has(block.ulid),
-  );
-  const marked = new Set(deletionMarks.map(({ ulid }) => ulid));
+  // A copy's chunks hold whole days, and a merged index has the series of many.
+  const isShort = range.maxTimeMs - range.minTimeMs < DAY_MS - 1;
+  const exact = within(isShort ? plan.rawFirst : plan.copiesFirst, range);
+  const coarse = plan.coarse(resolutionMaxMs);
+  const blocks = coarse === undefined ? exact : within(coarse, range);
+  const isRead = (member: IndexedBlock, ulid: string): boolean =>
+    blocks.some(
+      (one) =>
+        one.block.ulid === ulid &&
+        within([one], { ...member, maxTimeMs: member.maxTimeMs - 1 }).length > 0,
+    );
+  const keepingDeleted = plan.keepingDeleted.filter(overlaps).flatMap((member) => {
+    const { ulid } = placeOf(member.ulid);
+    return ulid === member.ulid || isRead(member, ulid) ? ulid : [];
+  });
+  const needed = plan === whole ? [] : within(whole.rawFirst, range).map(({ block }) => block);
   const leaving = leavingBlocks(index);
-  const keepingDeleted = new Set(
-    current
-      .filter(({ keepsDeleted }) => keepsDeleted?.some((ulid) => !replaced.has(ulid)))
-      .map(({ ulid }) => ulid),
-  );
-  const staying = current.filter(({ ulid }) => !marked.has(ulid) && !keepingDeleted.has(ulid));
-  const { resolutionMaxMs, copiesUntilMs } = choice;
-  // A finer block of another set is read beside a copy anyway, so it does not outdate that copy.
-  const sets = byLineage(withoutStaleCopies(current)).map((set) => ({
-    set,
-    outdated: outdatedCopies(set),
-  }));
-  const apart = rawBlocksApart(sets.map(({ set }) => set));
-  const choose = (prefersRaw: boolean): BlocksPlan["blocks"] =>
-    sets
-      .flatMap(({ set, outdated }) =>
-        chooseBlocks(set, range, resolutionMaxMs, prefersRaw, outdated),
-      )
-      .flatMap((one) => outside(one, apart.get(one.block) ?? []));
-  const rawFirst = choose(true);
   return {
-    blocks:
-      copiesUntilMs === undefined && resolutionMaxMs > 0
-        ? choose(false)
-        : withCopies(rawFirst, staying, choice),
-    lacksRawUntilMs: aggregatesUntilMs({ blocks: rawFirst }),
-    shipped: [...blocks, ...hiddenBlocks].filter(
-      (block) =>
-        block.isIngested &&
-        block.compactionLevel === 1 &&
-        block.resolutionMs === 0 &&
-        overlaps(block),
-    ),
+    blocks,
+    lacksRawUntilMs: aggregatesUntilMs({ blocks: exact }),
+    lost: needed.flatMap(({ ulid, isLossless }) => (isLossless && gone.has(ulid) ? ulid : [])),
+    shipped: plan.shipped.filter(overlaps),
     leaving,
-    keepingDeleted,
-    labelConflicts: labelConflicts(current),
-    damaged: damagedBlocks.filter(
+    keepingDeleted: new Set(keepingDeleted),
+    labelConflicts: labelConflicts(plan.current.filter((one) => one.otherLabels && overlaps(one))),
+    damaged: (index.damagedBlocks ?? []).filter(
       (block) => !leaving.has(block.ulid) && (block.range === undefined || overlaps(block.range)),
     ),
   };
 }
 
-export function leavingBlocks({ deletionMarks }: BucketIndex): BlocksPlan["leaving"] {
-  return new Set(deletionMarks.flatMap(({ ulid, successors }) => (successors ? [] : ulid)));
+/** The blocks that have the exact samples of a range, and the time to read from each: raw blocks, or else lossless copies. */
+export function exactBlocks(index: BucketIndex, range: ChosenRange): BlocksPlan["blocks"] {
+  return within(planOf(index).rawFirst, range).filter(({ block }) => block.resolutionMs === 0);
 }
 
-/** Any other downsampled block of the same time may lack late samples, or still have deleted ones. */
-function withCopies(
-  chosen: BlocksPlan["blocks"],
-  blocks: readonly IndexedBlock[],
-  { resolutionMaxMs, copiesUntilMs = -Infinity }: ResolutionChoice,
-): BlocksPlan["blocks"] {
-  const coarsestFirst = blocks
-    .filter(
-      ({ copyOf, resolutionMs, tombstones }) =>
-        copyOf !== undefined && resolutionMs <= resolutionMaxMs && tombstones === undefined,
-    )
-    .sort((left, right) => right.resolutionMs - left.resolutionMs);
-  const copies = Map.groupBy(coarsestFirst, ({ copyOf }) => copyOf);
-  return chosen.map((one) => {
-    const fine = one.block;
-    if (fine.maxTimeMs > copiesUntilMs || fine.tombstones !== undefined) return one;
-    // A block can come back under its ULID with other external labels.
-    const copy = copies
-      .get(fine.ulid)
-      ?.find((coarse) => isUncutCopy({ fine, coarse }) && groupOf(coarse) === groupOf(fine));
-    return copy === undefined ? one : { ...one, block: copy };
-  });
+function planOf(index: BucketIndex): IndexPlan {
+  const plan = PLANS.get(index) ?? new IndexPlan(index, NONE);
+  PLANS.set(index, plan);
+  return plan;
+}
+
+function within(chosen: BlocksPlan["blocks"], range: ChosenRange): BlocksPlan["blocks"] {
+  return chosen
+    .filter((one) => one.minTimeMs <= range.maxTimeMs && one.maxTimeMs >= range.minTimeMs)
+    .map(({ block, ...part }) => {
+      const minTimeMs = Math.max(part.minTimeMs, range.minTimeMs);
+      const maxTimeMs = Math.min(part.maxTimeMs, range.maxTimeMs);
+      const isCut =
+        minTimeMs > Math.max(block.minTimeMs, range.minTimeMs) ||
+        maxTimeMs < Math.min(block.maxTimeMs - 1, range.maxTimeMs);
+      return { block, minTimeMs, maxTimeMs, isCut };
+    });
+}
+
+export function leavingBlocks({ deletionMarks }: BucketIndex): BlocksPlan["leaving"] {
+  return new Set(deletionMarks.flatMap(({ ulid, successors }) => (successors ? [] : ulid)));
 }
 
 /**
@@ -155,10 +135,12 @@ export function onlyUploads(
   };
 }
 
-/** Whether mixing the two plans could count both raw samples and their aggregates. */
+/** Whether mixing the two plans could count both raw samples and their aggregates, or take a part of a block for all of it. */
 export function areIncompatible(plan: BlocksPlan, other: BlocksPlan): boolean {
-  const isRaw = [...plan.blocks, ...other.blocks].every(({ block }) => block.resolutionMs === 0);
-  return !isRaw && textOf(plan) !== textOf(other);
+  const isPlain = [...plan.blocks, ...other.blocks].every(
+    ({ block, isCut }) => block.resolutionMs === 0 && !isCut,
+  );
+  return !isPlain && textOf(plan) !== textOf(other);
 }
 
 function textOf({ blocks }: BlocksPlan): string {
