@@ -16,8 +16,8 @@ interface SavedBlock {
 
 interface Backup {
   readonly blocks: readonly SavedBlock[];
-  /** Those that it is known to have at every resolution. */
-  readonly slots: readonly SavedSlot[];
+  /** Those that it is known to have at each resolution. */
+  readonly slots: ReadonlyMap<Resolution, readonly SavedSlot[]>;
 }
 
 export class Backups {
@@ -42,7 +42,8 @@ export class Backups {
       const folder = key.slice(0, -"meta.json".length);
       if (!store.marked.has(meta.ulid)) blocks.push({ ...meta, folder });
     }
-    this.#backups.push({ blocks, slots: isAtRest ? model.atAllResolutions() : [] });
+    const known = isAtRest ? RESOLUTIONS : [];
+    this.#backups.push({ blocks, slots: new Map(known.map((one) => [one, model.storedAt(one)])) });
   }
 
   async restore(pick: number, resolutions: readonly Resolution[]): Promise<void> {
@@ -59,7 +60,8 @@ export class Backups {
       model.restored({ fromMs: minTime, untilMs: maxTime, isBackup: true });
     }
     const finest = RESOLUTIONS.find((resolution) => resolutions.includes(resolution));
-    for (const { k, site, hourMs, blockEndMs } of backup.slots) {
+    const slots = (finest && backup.slots.get(finest)) ?? [];
+    for (const { k, site, hourMs, blockEndMs } of slots) {
       model.writeAgain([{ k, site, hourMs }], blockEndMs, finest);
     }
   }

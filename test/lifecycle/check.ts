@@ -52,8 +52,8 @@ export async function checkQueries(world: World, { isAtRest = false } = {}): Pro
     const raw = [...(lasts ?? [])].filter(([, { slot, value }]) => value === valuesOf(slot)[2]);
     // Downsampled blocks have all histograms.
     const isFloat = ([key]: [string, unknown]): boolean => !key.includes('k="h"');
-    const floats = new Map([...model.verdicts("raw")].filter(isFloat));
-    if (lasts) comparePresence(new Map(raw.filter(isFloat)), floats, "raw");
+    const floats = new Map([...model.verdicts("exact")].filter(isFloat));
+    if (lasts) comparePresence(new Map(raw.filter(isFloat)), floats, "exact");
   }
   // While the compactor has work, a coarse block may lack late samples.
   if (isAtRest) {

@@ -90,7 +90,7 @@ const FEATURES: Record<string, readonly Weighted[]> = {
 };
 
 export function drawLife(seed: number): Life {
-  const life = drawAnyLife(seed);
+  const life = seed % 3 === 0 ? drawHistory(seed) : drawAnyLife(seed);
   return { ...life, steps: oneFaultAtATime(life.steps) };
 }
 
@@ -121,6 +121,58 @@ function drawAnyLife(seed: number): Life {
   if (dice.chance(0.3)) steps.splice(dice.between(3, steps.length), 0, ...wrongServerClock(dice));
   if (dice.chance(0.2)) steps.splice(dice.between(3, steps.length), 0, ...restoredTenant(dice));
   return life;
+}
+
+/** Weeks of blocks whose copies are merged, and then everything that makes a compactor take one day out again. */
+function drawHistory(seed: number): Life {
+  const dice = new Dice(seed);
+  const set = (change: Partial<Settings>): Step => ({ do: "settings", change });
+  const rest: Step = { do: "rest" };
+  const hoursAgo = (): number => 24 * dice.oneOf([3, 4, 8, 9, 10, 12, 17, 18, 25]);
+  const old = (): Step => ({ ...block(dice), endsHoursAgo: hoursAgo() + dice.between(0, 3) });
+  const days = (): number => dice.oneOf([2, 9, 11, 20, 30]);
+  const deletion = (): Step => {
+    const until = hoursAgo();
+    return { do: "delete series", selector: selector(dice), hoursAgo: [until + 30, until] };
+  };
+  const copyJob = (): RunStep => ({ ...run(dice), do: "compact" });
+  const change = (): Step[] =>
+    dice.oneOf<Step[]>([
+      [old()],
+      [old(), old()],
+      [deletion()],
+      [deletion(), run(dice), { do: "abandon deletions" }],
+      [set({ raw: days() })],
+      [set({ raw: 2, fiveMinutes: days() })],
+      [set({ period: days() })],
+      [set({ series: [[selector(dice), days()]] })],
+      [set({ series: [[selector(dice), days()]] }), run(dice), { do: "undo settings" }],
+      [set({ downsampling: dice.chance(0.5) })],
+      [damage(dice), run(dice), { do: "repair" }],
+      [{ do: "unmark" }],
+    ]);
+  const work = (): Step[] =>
+    dice.oneOf<Step[]>([
+      [run(dice)],
+      [rest],
+      [{ ...copyJob(), interruption: { by: "crash", atWrite: dice.between(0, 30) } }, run(dice)],
+      [
+        {
+          ...copyJob(),
+          interruption: { by: "pause", atWrite: dice.between(0, 20), meanwhile: run(dice) },
+        },
+      ],
+    ]);
+  const blocks = Array.from({ length: dice.between(5, 8) }, old);
+  const steps = dice.chance(0.2)
+    ? [rest, { do: "tombstones" } as const, old(), ...work(), set({ raw: 2 })]
+    : Array.from({ length: dice.between(3, 5) }, () => [...work(), ...change()]).flat();
+  return {
+    seed,
+    hour: dice.between(0, 23),
+    settings: { downsampling: true, shards: dice.oneOf([0, 0, 0, 2]) },
+    steps: [...blocks, { do: "wait", minutes: 30 }, ...steps, ...work()],
+  };
 }
 
 function restoredTenant(dice: Dice): Step[] {
@@ -251,6 +303,8 @@ function partialRestore(dice: Dice): Step[] {
   ]);
   return [
     set({ downsampling: true }),
+    // Only data that has expired at the finer resolutions has a 1 h copy to back up.
+    ...(resolutions.join() === "hour" ? [set({ raw: 2, fiveMinutes: 2 })] : []),
     backUp(),
     ...changes,
     ...(dice.chance(0.4) ? [set({ raw: 2 }), rest, ...some({ do: "undo settings" })] : []),

@@ -17,14 +17,15 @@ test("a drawn life keeps the invariants", async () => {
 });
 
 test("drawn lives keep the invariants, and the model leaves little open [slow]", async () => {
-  const sum = { decided: 0, open: 0 };
+  const sum = { decided: 0, open: 0, merged: 0 };
   for (let seed = SEED; seed < SEED + 4; seed++) {
     const { failure, tally } = await runLife(drawLife(seed));
     assert.equal(failure, undefined, `npm run lifecycle -- --seed ${seed} --shrink`);
     sum.decided += tally.must + tally["must not"];
     sum.open += tally.may;
+    sum.merged += tally.merged;
   }
-  assert.ok(sum.decided > sum.open, JSON.stringify(sum));
+  assert.ok(sum.decided > sum.open && sum.merged > 0, JSON.stringify(sum));
 });
 
 test("a seed replays exactly [slow]", async () => {

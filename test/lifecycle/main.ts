@@ -47,7 +47,7 @@ for (let seed = first; seed < first + count; seed++) {
 const seconds = (performance.now() - beganMs) / 1000;
 const { user, system } = process.cpuUsage();
 console.log(
-  `${count} runs in ${seconds.toFixed(1)} s (${((user + system) / 1e6).toFixed(1)} s of CPU), ${sum.steps} steps, ${sum.queries} queries, of which ${sum.refused} ` +
+  `${count} runs in ${seconds.toFixed(1)} s (${((user + system) / 1e6).toFixed(1)} s of CPU), ${sum.steps} steps, ${sum.merged} merged copies, ${sum.queries} queries, of which ${sum.refused} ` +
     `failed or warned during a fault. Series hours: ${sum.must} required, ${sum["must not"]} forbidden, ${sum.may} optional`,
 );
 if (failed.length > 0) {

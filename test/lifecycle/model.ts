@@ -35,7 +35,7 @@ export interface Slot extends Series {
 
 export type Verdict = "must" | "may" | "must not";
 
-/** What retention takes: the raw samples, their 5 m windows, or everything. */
+/** What retention takes: the raw blocks, their lossless copies, or everything. */
 const LEVELS = ["raw", "fiveMinutes", "all"] as const;
 type Level = (typeof LEVELS)[number];
 
@@ -147,17 +147,21 @@ export class Model {
     }
   }
 
-  /** Just after a rest: the slots that the bucket has at every resolution. */
-  atAllResolutions(): SavedSlot[] {
+  /** Just after a rest: the slots that the bucket has at this resolution. The 1 h copy is made when the others have expired. */
+  storedAt(resolution: Resolution): SavedSlot[] {
     const { downsampling, hour } = this.#settings;
     const nowMs = this.#nowMs();
+    const isStored = ({ expiry }: Copy): boolean =>
+      resolution === "hour"
+        ? expiry.raw.mustBeHidden && expiry.fiveMinutes.mustBeHidden
+        : LEVELS.every((level) => expiry[level].mayBeHiddenFromMs === Number.POSITIVE_INFINITY);
     return this.#copies.filter(
       (copy) =>
         downsampling &&
         copy.blockEndMs + DOWNSAMPLED_AFTER_MS <= nowMs &&
         !isOver(hour, nowMs + SKEW_MS - copy.hourMs) &&
         this.#verdict(copy, "all") === "must" &&
-        LEVELS.every((level) => copy.expiry[level].mayBeHiddenFromMs === Number.POSITIVE_INFINITY),
+        isStored(copy),
     );
   }
 
@@ -331,18 +335,20 @@ export class Model {
     return this.#hasStranded || this.#faultUntilMs >= this.#knownUntilMs;
   }
 
-  /** By `slotKey`. Slots that are not listed must not be returned. "raw": as raw samples. */
-  verdicts(level: "raw" | "all"): Map<string, Verdict> {
+  /** By `slotKey`. Slots that are not listed must not be returned. "exact": as samples, and not as windows. */
+  verdicts(what: "exact" | "all"): Map<string, Verdict> {
     const verdicts = new Map<string, Verdict>();
-    for (const copy of this.#copies) {
-      const [key, verdict] = [slotKey(copy), this.#verdict(copy, level)];
-      const other = verdicts.get(key);
-      if (other !== "must" && (other !== "may" || verdict === "must")) verdicts.set(key, verdict);
+    for (const level of what === "all" ? [what] : (["raw", "fiveMinutes"] as const)) {
+      for (const copy of this.#copies) {
+        const [key, verdict] = [slotKey(copy), this.#verdict(copy, level)];
+        const other = verdicts.get(key);
+        if (other !== "must" && (other !== "may" || verdict === "must")) verdicts.set(key, verdict);
+      }
     }
     return verdicts;
   }
 
-  #verdict(copy: Copy, level: "raw" | "all"): Verdict {
+  #verdict(copy: Copy, level: Level): Verdict {
     const expiries = [copy.expiry.all, copy.expiry[level]];
     if (copy.pending.size > 0 || copy.deleted === "yes") return "must not";
     const readerMs = this.#nowMs() + this.readerAheadMs;

@@ -48,6 +48,8 @@ export async function runLife(life: Life, logger: Logger = SILENT): Promise<Repo
       tally.steps++;
     }
     await run.end();
+    const metas = [...world.store.backup].filter(([key]) => key.endsWith("/meta.json"));
+    tally.merged = metas.filter(([, json]) => Buffer.from(json).includes('"members"')).length;
     return { tally };
   } catch (thrown) {
     const error = world.store.violation ?? thrown;

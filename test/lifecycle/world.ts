@@ -23,7 +23,7 @@ const FIRST_DAY_MS = Date.UTC(2026, 0, 10);
 const INGESTER_HOLDS_MS = 18 * HOUR_MS;
 
 export function newTally() {
-  return { steps: 0, queries: 0, refused: 0, must: 0, may: 0, "must not": 0 };
+  return { steps: 0, queries: 0, refused: 0, merged: 0, must: 0, may: 0, "must not": 0 };
 }
 
 export type Tally = ReturnType<typeof newTally>;
