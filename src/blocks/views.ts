@@ -13,10 +13,30 @@ export interface TenantView {
   readonly deletionsVersion: string;
 }
 
+const DIGESTS = new WeakMap<BucketIndex, Map<string, string>>();
+/** For each index. */
+const DIGESTS_MAX = 1024;
+
 /** Of the blocks that overlap the range. */
 export function blocksDigest(index: BucketIndex, range: ChosenRange): string {
-  const facts = blockFacts(index).facts.filter((fact) => overlaps(fact, range));
-  return digestOf(facts.map(({ text }) => text).join());
+  const { facts } = blockFacts(index);
+  // Two ranges overlap the same blocks if as many lie before them, and as many after them.
+  let [before, after] = [0, 0];
+  for (const { minTimeMs, maxTimeMs } of facts) {
+    if (maxTimeMs < range.minTimeMs) before++;
+    if (minTimeMs > range.maxTimeMs) after++;
+  }
+  const key = `${before} ${after}`;
+  const digests = DIGESTS.get(index) ?? new Map<string, string>();
+  DIGESTS.set(index, digests);
+  let digest = digests.get(key);
+  if (digest === undefined) {
+    const overlapping = facts.filter((fact) => overlaps(fact, range));
+    digest = digestOf(overlapping.map(({ text }) => text).join());
+    if (digests.size === DIGESTS_MAX) digests.clear();
+    digests.set(key, digest);
+  }
+  return digest;
 }
 
 export function blocksView(tenant: string, index: BucketIndex, range: ChosenRange): string {
