@@ -238,8 +238,11 @@ export class BlocksReader {
       scope.reportView?.(UNKNOWN_VIEW);
       scope.onMissing?.();
       last = await this.#renewedPlan(scope, done.missing);
+      const lost = done.missing.filter(
+        ({ ulid, isGone }) => last.lost.includes(ulid) && !(isGone && last.leaving.has(ulid)),
+      );
       if (areIncompatible(plan, last)) done = newRead();
-      missing = await readSuccessors(last, done);
+      missing = lost.concat(await readSuccessors(last, done));
     }
     metrics.checks.inc();
     metrics.found.inc(plan.blocks.length);
@@ -269,7 +272,7 @@ export class BlocksReader {
     return { done, warnings: [...warnings, missingBlocksWarning(missing)] };
   }
 
-  /** Without the blocks that were deleted as their marks asked, so that another resolution can fill in. */
+  /** Without the blocks that were deleted as their marks asked, nor unreadable lossless copies, so that others can fill in. */
   async #renewedPlan(scope: BlocksScope, missing: readonly MissingBlock[]): Promise<BlocksPlan> {
     const { tenant, range, choice, isUploads, shard } = scope;
     const { indexes } = this.#deps;
@@ -282,7 +285,12 @@ export class BlocksReader {
       return known;
     });
     const leaving = leavingBlocks(index);
-    const gone = missing.filter(({ ulid, isGone }) => isGone && leaving.has(ulid));
+    const copies = new Set(
+      scope.plan.blocks.flatMap(({ block }) => (block.isLossless ? block.ulid : [])),
+    );
+    const gone = missing.filter(
+      ({ ulid, isGone }) => copies.has(ulid) || (isGone && leaving.has(ulid)),
+    );
     const plan = planBlocks(index, range, choice, new Set(gone.map(({ ulid }) => ulid)));
     return onlyBlocksOf(isUploads ? this.#onlyUploads(tenant, plan) : plan, shard);
   }
