@@ -1,5 +1,5 @@
 /** Turns floats into integers n with value = n / 10^e, checked bit by bit. */
-import { PROBES, probeIndex, varintBytes, zigzag } from "./packed-fit";
+import { probe, PROBES, probeIndex, varintBytes, zigzag } from "./packed-fit";
 import * as F from "./packed-format";
 
 /** A distance of more last bits than this takes as much room as the float itself. */
@@ -34,10 +34,14 @@ export function exactExponent(value: f64): u32 {
   return F.EXPONENT_BITS;
 }
 
-/** The exponent at which the probes take the fewest bits, corrections included. */
+/** The exponent at which the probes take the fewest bits after the point, corrections included. May be EXPONENT_BITS. */
 export function likelyExponent(values: usize, count: i32): u32 {
-  let best: u32 = 0;
-  let bestBits = i32.MAX_VALUE;
+  let best = F.EXPONENT_BITS;
+  let bestBits = 0;
+  for (let i = 0; i < PROBES; i++) {
+    const binaryExponent = <i32>((probe(values, i, count) >> 52) & 2047) - 1023;
+    bestBits += max<i32>(0, min<i32>(72, 52 - binaryExponent));
+  }
   for (let exponent: u32 = 0; exponent <= F.EXPONENT_MAX; exponent++) {
     const scale = F.powerOfTen(exponent);
     // A decimal digit is 10/3 bits.

@@ -68,6 +68,7 @@ export function fit(best: Fit, integers: usize, count: i32): void {
   const floor = usualFloor(integers, count);
   let lowest = i64.MAX_VALUE;
   let lowestUsual = i64.MAX_VALUE;
+  let highest = i64.MIN_VALUE;
   let commons = 0;
   for (let at = integers; at < end; at += 8) {
     const value = load<i64>(at);
@@ -75,14 +76,34 @@ export function fit(best: Fit, integers: usize, count: i32): void {
       if (value < lowest) lowest = value;
       if (value >= floor) lowestUsual = value;
     }
+    highest = max<i64>(highest, value);
     commons += <i32>(value == common);
   }
   best.reference = common;
   if (commons == count) return;
+  const width = bitLength(highest - lowest);
+  if (lowest == lowestUsual && width <= <i32>F.WIDTH_MAX && fillsWidth(integers, count, lowest, width)) {
+    best.reference = lowest;
+    best.width = width;
+    best.bytes = (width * count + 7) >> 3;
+    return;
+  }
   best.bytes = i32.MAX_VALUE;
   tryReference(best, integers, count, lowest);
   if (lowestUsual != lowest) tryReference(best, integers, count, lowestUsual);
   if (commons > count >> 1 && common != lowest && common != lowestUsual) tryReference(best, integers, count, common);
+}
+
+/** Whether so many probes need the highest bit that a narrower width would not pay for its outliers. */
+function fillsWidth(integers: usize, count: i32, reference: i64, width: i32): bool {
+  let widest = 0;
+  let bits = 0;
+  for (let i = 0; i < PROBES; i++) {
+    const length = bitLength(probe(integers, i, count) - reference);
+    widest += <i32>(length == width);
+    bits += length;
+  }
+  return widest >= 3 && bits >= (width - 2) * PROBES;
 }
 
 /** Values below this are far from most others, like a counter's reset among its deltas. */
