@@ -20,7 +20,7 @@ import { RefSet } from "../head/ref-set.ts";
 import { BlockHeader, type Texts } from "./block-header.ts";
 import type { BlockMeta } from "./block-meta.ts";
 import { type HashedSeries, refsOfShard } from "./hashed-series.ts";
-import { windowMsOf } from "./lossless.ts";
+import { isLossless, windowMsOf } from "./lossless.ts";
 import { ChunkMerger } from "./merge-chunks.ts";
 import { readChunks } from "./read-chunks.ts";
 import type { ReadContext } from "./read-ranges.ts";
@@ -288,7 +288,7 @@ export class Block implements SeriesSource {
     // Others may not say how many there are.
     const chunksPerSeries = Math.max(1, numChunks / Math.max(1, numSeries));
     const seriesMax = texts === undefined ? SERIES_PER_SYMBOL_LOOKUP : SERIES_PER_BATCH;
-    const batchSize = Math.min(seriesMax, Math.ceil(CHUNKS_PER_BATCH / chunksPerSeries));
+    const batchSize = Math.min(seriesMax, Math.ceil(chunksPerBatch(this.meta) / chunksPerSeries));
     for (let from = 0, size = batchSize; from < refs.length; ) {
       let slice = refs.subarray(from, from + size);
       let entries = await this.#entries(slice, { minTimeMs, maxTimeMs });
@@ -319,6 +319,7 @@ export class Block implements SeriesSource {
     const chunks = await readChunks(this.segments, entries.chunkRefs, {
       ...options,
       ...(chunkBytesMax && { chunkBytesMax }),
+      hasDayChunks: isLossless(this.meta),
     });
     const { chunkOffsets, chunkMinTimesMs, chunkMaxTimesMs } = entries;
     const set = {
@@ -413,6 +414,12 @@ export class Block implements SeriesSource {
     }
     return { refs: kept.slice(0, count), hashes: hashed.slice(0, count) };
   }
+}
+
+/** A packed chunk grows by its shared times, which are smaller than the largest chunk. A batch gains at most 32 MiB that way. */
+function chunksPerBatch(meta: BlockMeta): number {
+  const timesBytesMax = isLossless(meta) ? (meta.thanos?.indexStats?.chunkMaxBytes ?? 0) : 0;
+  return Math.min(CHUNKS_PER_BATCH, (4 * BYTES_PER_BATCH) / timesBytesMax);
 }
 
 /** How many of the first series have about so many bytes of chunks; at least one. A chunk is taken to end where the next begins. */

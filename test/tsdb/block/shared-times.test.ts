@@ -7,6 +7,7 @@ import { crc32c } from "../../../src/kernel/host/crc32c.ts";
 import { CHUNK_ENCODING } from "../../../src/storage/encoded-series.ts";
 import { chunkBytes } from "../../../src/storage/opaque-chunks.ts";
 import { Block } from "../../../src/tsdb/block/block.ts";
+import { LOSSLESS_HINT } from "../../../src/tsdb/block/lossless.ts";
 import { readChunks } from "../../../src/tsdb/block/read-chunks.ts";
 import { type Segment, SegmentWriter } from "../../../src/tsdb/block/segment-writer.ts";
 import { TimesSharer } from "../../../src/tsdb/block/shared-times.ts";
@@ -95,18 +96,8 @@ test("equal times are shared, and regular or unique ones cost nothing more", asy
 
 test("the times of a series' 32 days take one more read", async () => {
   const series = scraped(3, 5, 32);
-  const { meta, index, segments } = await blockOf(series);
   const reads: string[] = [];
-  const counted = segments.map(
-    (source): ByteSource => ({
-      ...source,
-      read: (offset, length) => {
-        reads.push(source.name);
-        return source.read(offset, length);
-      },
-    }),
-  );
-  const block = await Block.open({ meta, index, segments: counted });
+  const block = await losslessCopy(series, reads);
   const { set } = await block.selectRefs((await block.refs([])).subarray(12, 13), ALL_TIME);
   assert.deepEqual(
     Array.from(set.chunkEncodings, (_, chunk) => chunkBytes(set, chunk)),
@@ -237,4 +228,48 @@ test("damaged times and wrong references are corruption in a file of the block",
       expected,
     );
   }
+});
+
+async function losslessCopy(series: readonly SeriesFixture[], reads: string[] = []) {
+  const { meta, index, segments } = await blockOf(series, { batchSize: 500 });
+  const counted = segments.map(
+    (source): ByteSource => ({
+      ...source,
+      read: (offset, length) => {
+        reads.push(source.name);
+        return source.read(offset, length);
+      },
+    }),
+  );
+  const compaction = { ...meta.compaction, hints: [LOSSLESS_HINT] };
+  return await Block.open({ meta: { ...meta, compaction }, index, segments: counted });
+}
+
+/** A constant with some 50 KB of times. */
+function sparse(count: number): SeriesFixture[] {
+  const random = new SeededRandom(SEED);
+  const times = Float64Array.from(
+    { length: 30_000 },
+    (_, i) => 10_000 * i + Math.floor(9000 * random.float()),
+  );
+  const chunk = packed({ times, values: new Float64Array(times.length) });
+  return Array.from({ length: count }, (_, i) => ({
+    labels: { i: `${1000 + i}` },
+    chunks: [chunk],
+  }));
+}
+
+test("a lossless copy's long chunk takes one read", async () => {
+  const reads: string[] = [];
+  const block = await losslessCopy(sparse(1), reads);
+  assert.ok((await scanned(block))[0]!.length > 40_000);
+  assert.equal(reads.length, 1);
+});
+
+test("a scan's batches stay small though shared times make chunks grow", async () => {
+  const block = await losslessCopy(sparse(1000));
+  const sizes: number[] = [];
+  for await (const { set } of block.scan()) sizes.push(set.data.length);
+  assert.ok(sizes.reduce((a, b) => a + b) > 45 * 2 ** 20);
+  assert.ok(Math.max(...sizes) < 33 * 2 ** 20);
 });
