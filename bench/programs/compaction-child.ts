@@ -1,6 +1,7 @@
-/** One merge in a process of its own, whose memory is that of the merge: `node compaction-child.ts TASK.json`. */
+/** Tasks in a process of their own, whose memory is theirs: `node compaction-child.ts TASKS.json [CHECKOUT]`. */
 import { readFile } from "node:fs/promises";
-import { runTask, type Task } from "../../src/compactor/jobs/task.ts";
+import { resolve } from "node:path";
+import type * as Tasks from "../../src/compactor/jobs/task.ts";
 import { NodeFileSystem } from "../../src/sys/node-file-system.ts";
 import { peakResidentBytes } from "../process-usage.ts";
 
@@ -12,12 +13,16 @@ export interface MergeUsage {
   readonly peakBytes: number;
 }
 
-const task = JSON.parse(await readFile(process.argv[2] ?? "", "utf8")) as Task;
+const [file = "", checkout = resolve(import.meta.dirname, "../..")] = process.argv.slice(2);
+const { runTask } = (await import(resolve(checkout, "src/compactor/jobs/task.ts"))) as typeof Tasks;
+const tasks = JSON.parse(await readFile(file, "utf8")) as Tasks.Task[];
 const idleBytes = process.memoryUsage.rss();
 const beganMs = performance.now();
 const before = process.cpuUsage();
-const answer = await runTask(new NodeFileSystem(), task);
-if (!answer.ok) throw new Error(answer.message);
+for (const task of tasks) {
+  const answer = await runTask(new NodeFileSystem(), task);
+  if (!answer.ok) throw new Error(answer.message);
+}
 const { user, system } = process.cpuUsage(before);
 const usage: MergeUsage = {
   seconds: (performance.now() - beganMs) / 1000,

@@ -1,17 +1,15 @@
 /** A merge as a compactor's thread does it, verification included: how quick, and how much memory for small and large blocks. */
-import { execFile } from "node:child_process";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import type { Task, TaskInput } from "../../src/compactor/jobs/task.ts";
 import { NodeFileSystem } from "../../src/sys/node-file-system.ts";
 import { writeBlock } from "../../src/tsdb/block/block-writer.ts";
 import { blockSource } from "../loadgen/block-source.ts";
 import { folderBytes } from "../process-usage.ts";
 import { MUNINN } from "../servers/kinds.ts";
-import type { MergeUsage } from "./compaction-child.ts";
+import { measureCopies } from "./compaction-copies.ts";
+import { describe, measureTasks } from "./compaction-tasks.ts";
 import { type BenchContext, type BenchProgram, scaled } from "./program.ts";
 
 const RANGES = 3;
@@ -19,7 +17,6 @@ const REPLICAS = 2;
 const RANGE_MS = 7_200_000;
 const ROUNDS = 480;
 const START_MS = 1_765_994_400_000 - (1_765_994_400_000 % RANGE_MS);
-const CHILD = fileURLToPath(new URL("./compaction-child.ts", import.meta.url));
 
 const SPEED = {
   id: "merge-speed",
@@ -40,14 +37,16 @@ const SMALL = {
 
 export const compaction: BenchProgram = {
   name: "compaction",
-  what: "speed and memory of a merge of blocks",
-  async run({ table, scale }: BenchContext) {
+  what: "speed and memory of a merge of blocks, and the cost of lossless copies",
+  async run(context: BenchContext) {
+    const { table, scale } = context;
     const small = await merge(scaled(25_000, scale, 250));
     table.add(MUNINN.name, SMALL, small.peakBytes / 2 ** 20);
     const large = await merge(scaled(100_000, scale, 1000));
     table.add(MUNINN.name, SPEED, (large.readBytes + large.writtenBytes) / 1e6 / large.seconds);
     table.add(MUNINN.name, CPU, large.cpuSeconds / (large.readBytes / 1e9));
     table.add(MUNINN.name, MEMORY, large.peakBytes / 2 ** 20);
+    await measureCopies(context);
   },
 };
 
@@ -64,10 +63,7 @@ async function merge(seriesCount: number) {
       edits: { deletions: [] },
       downsampleToMs: 0,
     };
-    const file = join(folder, "task.json");
-    await writeFile(file, JSON.stringify(task));
-    const { stdout } = await promisify(execFile)(process.execPath, [CHILD, file]);
-    const usage = JSON.parse(stdout) as MergeUsage;
+    const usage = await measureTasks(folder, [task]);
     return {
       ...usage,
       readBytes: folderBytes(join(folder, "in")),
@@ -93,13 +89,4 @@ async function writeInputs(folder: string, seriesCount: number): Promise<TaskInp
     }
   }
   return inputs;
-}
-
-function describe(number: number) {
-  const ulid = `01HZZZZZZZ00000000000000${String(number).padStart(2, "0")}`;
-  return {
-    ulid,
-    compaction: { level: 1, sources: [ulid] },
-    thanos: { labels: {}, resolutionMs: 0, source: "bench" },
-  };
 }
