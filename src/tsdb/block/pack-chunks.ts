@@ -23,16 +23,16 @@ export function dayOf(timeMs: number): number {
 export class ChunkPacker {
   readonly #kernel = new ChunkKernel();
 
-  /** The chunks of each series must ascend without overlap. Throws OpError "corruption". */
+  /** The set itself if it needs no packing. The chunks of each series must ascend without overlap. Throws OpError "corruption". */
   pack(set: EncodedSeriesSet): EncodedSeriesSet {
+    if (!needsPacking(set)) return set;
     const output = new ChunkList();
     const chunkOffsets = new Uint32Array(set.seriesCount + 1);
     for (let series = 0; series < set.seriesCount; series++) {
       const end = set.chunkOffsets[series + 1] as number;
       for (let from = set.chunkOffsets[series] as number; from < end; ) {
         const to = endOfRun(set, from, end);
-        const isCopied = !isPackable(set, from) || isPacked(set, from, to);
-        const packed = isCopied ? undefined : this.#packRun(set, from, to);
+        const packed = isFinal(set, from, to) ? undefined : this.#packRun(set, from, to);
         if (packed === undefined) copyChunks(output, set, from, to);
         for (const { minTimeMs, maxTimeMs, bytes } of packed ?? []) {
           output.add(minTimeMs, maxTimeMs, CHUNK_ENCODING.packed, bytes);
@@ -76,6 +76,18 @@ export class ChunkPacker {
   }
 }
 
+function needsPacking(set: EncodedSeriesSet): boolean {
+  for (let series = 0; series < set.seriesCount; series++) {
+    const end = set.chunkOffsets[series + 1] as number;
+    for (let from = set.chunkOffsets[series] as number; from < end; ) {
+      const to = endOfRun(set, from, end);
+      if (!isFinal(set, from, to)) return true;
+      from = to;
+    }
+  }
+  return false;
+}
+
 /** A packed chunk has no place for start times, which the third byte of an XOR2 chunk announces. */
 function isPackable(set: EncodedSeriesSet, chunk: number): boolean {
   const encoding = set.chunkEncodings[chunk];
@@ -97,8 +109,9 @@ function endOfRun(set: EncodedSeriesSet, from: number, end: number): number {
   return to;
 }
 
-/** The run is in as few packed chunks as can hold it. */
-function isPacked(set: EncodedSeriesSet, from: number, to: number): boolean {
+/** The run cannot be packed, or is in as few packed chunks as can hold it. */
+function isFinal(set: EncodedSeriesSet, from: number, to: number): boolean {
+  if (!isPackable(set, from)) return true;
   let samples = 0;
   for (let chunk = from; chunk < to; chunk++) {
     if (set.chunkEncodings[chunk] !== CHUNK_ENCODING.packed) return false;
