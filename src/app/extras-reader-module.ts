@@ -94,7 +94,7 @@ export const extrasReaderModule = module(
         deletions: parts.deletions,
         metadataRetentionMs: config.ingester.metadataRetainPeriodMs,
         queue: parts.queriers.newQueue(),
-        limits: withSidecarPairs(limits, parts.sidecarReads.sidecars),
+        limits: withSidecarPairs(limits, parts.sidecarReads.sidecars, parts.bucketIndexes),
         clock,
         turns,
       }),

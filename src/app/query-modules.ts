@@ -155,7 +155,7 @@ export const queryModules: readonly Module<Parts>[] = [
         ],
         turns: machine.turns,
         openPool: machine.openQueryPool,
-        limits: withSidecarPairs(limits, sidecarReads.sidecars),
+        limits: withSidecarPairs(limits, sidecarReads.sidecars, bucketIndexes),
         clock: machine.clock,
         registry,
       });
@@ -215,7 +215,8 @@ export const queryModules: readonly Module<Parts>[] = [
         {
           querier,
           queue: queriers.newQueue(),
-          limits: federatedLimits(withSidecarPairs(limits, parts.sidecarReads.sidecars)),
+          limits: federatedLimits(withSidecarPairs(limits, parts.sidecarReads.sidecars, indexes)),
+          indexes,
           clock: machine.clock,
           turns: machine.turns,
           cache,

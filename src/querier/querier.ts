@@ -171,16 +171,27 @@ export class Querier implements QueryService, VectorService {
       );
     };
     const { stage } = deadline;
+    const again = (nextCaller: Caller, next: PlannedQuery): Promise<Evaluated> => {
+      deadline.stage = stats.stage = stage;
+      stats.fetchedSeries = stats.fetchedChunks = stats.fetchedChunkBytes = 0;
+      return this.#execute(nextCaller, next, deadline, stats);
+    };
+    let result: Evaluated;
     try {
-      return await this.#deps.turns.withShare(turn, deadline.signal, read, caller.isTyped);
+      result = await this.#deps.turns.withShare(turn, deadline.signal, read, caller.isTyped);
     } catch (error) {
       const isMalformed = error instanceof OpError && error.code === "corruption";
       if (!isMalformed || caller.checksChunks) throw error;
+      // Merged sets do not say which block a chunk came from, so the store-gateways look for it.
+      return await again({ ...caller, checksChunks: true }, planned);
     }
-    // Merged sets do not say which block a chunk came from, so the store-gateways look for it.
-    deadline.stage = stats.stage = stage;
-    stats.fetchedSeries = stats.fetchedChunks = stats.fetchedChunkBytes = 0;
-    return await this.#execute({ ...caller, checksChunks: true }, planned, deadline, stats);
+    // A tenant's first read loads its bucket index, which may show that it has replicas.
+    const { tenant, nowMs } = caller;
+    const labels =
+      planned.request.replicaLabels ?? this.#deps.limits.forTenant(tenant).queryReplicaLabels;
+    const hasRead = planned.request.given === undefined;
+    if (!hasRead || labels.length <= planned.options.replicaLabels.length) return result;
+    return await again(caller, this.#plan(tenant, planned.request, nowMs));
   }
 
   explain(tenant: string, original: QueryRequest): Explanation {

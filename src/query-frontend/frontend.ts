@@ -1,7 +1,9 @@
 /** The query frontend. Its result is the one that a querier gives for the unsplit query, byte for byte. */
+import type { BucketIndexes } from "../blocks/bucket-indexes.ts";
 import { resolutionMaxMs } from "../query/planning.ts";
 import type { Explanation, QueryRequest, QueryResult, QueryService } from "../query/service.ts";
 import { newQueryStats, type QueryStats } from "../query/stats.ts";
+import { tenantsOf } from "../query/tenants.ts";
 import { alignWindow } from "../query/window.ts";
 import { CachedLists, type CachedListsDependencies } from "./cache/cached-lists.ts";
 import { cacheStage } from "./cache/stage.ts";
@@ -15,6 +17,7 @@ export interface QueryFrontendOptions extends SplitOptions, ShardOptions {}
 export interface QueryFrontendDependencies extends CachedListsDependencies, ShardDependencies {
   /** The querier of this process, or the scheduler in front of remote ones. */
   readonly querier: QueryService;
+  readonly indexes?: Pick<BucketIndexes, "getSoon">;
 }
 
 function pipeline(options: QueryFrontendOptions, deps: QueryFrontendDependencies): Handler {
@@ -45,6 +48,9 @@ export class QueryFrontend extends CachedLists implements QueryService {
     signal: AbortSignal,
     stats: QueryStats = newQueryStats(),
   ): Promise<QueryResult> {
+    const { indexes } = this.#deps;
+    // The index tells whether the tenant has replicas, which must not be put in different shards.
+    if (indexes) await Promise.all(tenantsOf(tenant).map((one) => indexes.getSoon(one)));
     const limits = this.#deps.limits.forTenant(tenant);
     const request = {
       ...alignWindow(original, limits),
