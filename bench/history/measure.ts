@@ -11,19 +11,21 @@ import type { RawData } from "./store.ts";
 let turn = 0;
 
 export function pathOf({ query, stepMs }: Panel, { startMs, endMs }: RawData): string {
-  if (stepMs === undefined) return `query?${new URLSearchParams({ query, time: seconds(endMs) })}`;
+  if (stepMs === undefined)
+    return `query?${new URLSearchParams({ query, time: seconds(endMs) }).toString()}`;
   const range = { start: seconds(startMs + stepMs), end: seconds(endMs), step: seconds(stepMs) };
-  return `query_range?${new URLSearchParams({ query, ...range })}`;
+  return `query_range?${new URLSearchParams({ query, ...range }).toString()}`;
 }
 
 export async function ask({ kind, processes }: Running, path: string): Promise<Buffer> {
   const { url } = must(processes[turn++ % processes.length], "a process");
-  const more = new URLSearchParams(kind.queryParameters);
+  const more = new URLSearchParams(kind.queryParameters).toString();
   const { statusCode, body } = await request(`${url}${kind.queryPrefix}/api/v1/${path}&${more}`, {
     headers: { "x-scope-orgid": kind.tenant },
   });
   const answer = Buffer.from(await body.arrayBuffer());
-  if (statusCode !== 200) assert.fail(`${kind.name} answers ${path} with ${statusCode}: ${answer}`);
+  if (statusCode !== 200)
+    assert.fail(`${kind.name} answers ${path} with ${statusCode}: ${answer.toString()}`);
   return answer;
 }
 
