@@ -180,3 +180,23 @@ test("long rows are summed bit for bit as short ones", () => {
     );
   }
 });
+
+test("a sum of long rows has each series at the steps of its life only", () => {
+  const steps = 5000;
+  const group = newGroup("sum", steps, NAMES);
+  const wanted = Array.from<number | undefined>({ length: steps });
+  const lives = [
+    [0, 0],
+    [0, 1],
+    [7, 30],
+    [20, 4500],
+    [2047, 2049],
+    [4999, 5000],
+  ] as const;
+  for (const [from, to] of lives) {
+    const values = Float64Array.from({ length: steps }, (_, s) => s + from);
+    FOLDS.sum?.(group, 0, values, new Uint8Array(steps).fill(1, from, to));
+    for (let s = from; s < to; s++) wanted[s] = (wanted[s] ?? 0) + s + from;
+  }
+  assert.deepEqual(finished("sum", group), wanted);
+});

@@ -26,13 +26,15 @@ export class RowSums {
 
   add(sums: Sums, values: Float64Array, present: Uint8Array): void {
     const [doubles, flags] = [this.#doubles, this.#flags];
-    for (let from = 0; from < present.length; from += ROW_STEPS) {
-      const steps = Math.min(ROW_STEPS, present.length - from);
-      doubles.set(part(sums.values, from));
-      doubles.set(part(sums.second, from), ROW_STEPS);
-      doubles.set(part(values, from), 2 * ROW_STEPS);
-      flags.set(part(present, from));
-      flags.set(part(sums.present, from), ROW_STEPS);
+    // Series that come and go live for few of a query's steps.
+    const end = present.lastIndexOf(1) + 1;
+    for (let from = Math.max(0, present.indexOf(1)); from < end; from += ROW_STEPS) {
+      const steps = Math.min(ROW_STEPS, end - from);
+      doubles.set(part(sums.values, from, steps));
+      doubles.set(part(sums.second, from, steps), ROW_STEPS);
+      doubles.set(part(values, from, steps), 2 * ROW_STEPS);
+      flags.set(part(present, from, steps));
+      flags.set(part(sums.present, from, steps), ROW_STEPS);
       this.#kernel.addRow(this.#at, steps);
       sums.values.set(doubles.subarray(0, steps), from);
       sums.second.set(doubles.subarray(ROW_STEPS, ROW_STEPS + steps), from);
@@ -41,6 +43,10 @@ export class RowSums {
   }
 }
 
-function part(row: Float64Array | Uint8Array, from: number): Float64Array | Uint8Array {
-  return row.length <= ROW_STEPS ? row : row.subarray(from, from + ROW_STEPS);
+function part(
+  row: Float64Array | Uint8Array,
+  from: number,
+  steps: number,
+): Float64Array | Uint8Array {
+  return row.length === steps ? row : row.subarray(from, from + steps);
 }

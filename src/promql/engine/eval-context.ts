@@ -135,7 +135,9 @@ export function listedInOrder(context: EvalContext, expr: Expr, grid: Grid): Ser
 }
 
 export function stepTimesMs(grid: Grid): Float64Array {
-  return Float64Array.from({ length: grid.count }, (_, step) => grid.startMs + step * grid.stepMs);
+  const times = new Float64Array(grid.count);
+  for (let s = 0; s < times.length; s++) times[s] = grid.startMs + s * grid.stepMs;
+  return times;
 }
 
 /**

@@ -10,9 +10,9 @@ import { isSliding } from "../query/window";
 import { findResets } from "../query/window-rate";
 import { endStep, firstEnd, range, setWindows, steps, timeAt } from "../query/window-state";
 import { recall, remember, useMemoFor } from "./edge-memo";
-import { clip, Edge, enter, locate } from "./edges";
+import { clip, Edge, enter, locate, stepsBefore } from "./edges";
 import { finishExtremes, listExtremes } from "./extremes";
-import { finishInstantRates, finishLatest, finishRates, finishResets, finishWindows } from "./results";
+import { finishInstantRates, finishLatest, finishRates, finishResets, finishWindows, limitSteps } from "./results";
 import { beginSegments, FOUND_BYTES, fetchValues, foundAt, isDamaged, nextSegment, Segment, valueOf, valuesOf } from "./segment";
 import * as C from "../../layout/chunks";
 import * as Q from "../../layout/query";
@@ -83,6 +83,8 @@ let lastTime: f64 = 0;
 let lastValue: f64 = 0;
 let secondLastTime: f64 = 0;
 let secondLastValue: f64 = 0;
+/** The size of the part of each edge's list that lies before the series. */
+let skippedBytes: usize = 0;
 let markerCount: i32 = 0;
 let present: u32 = 0;
 
@@ -105,7 +107,7 @@ export function lookUp(
   fn = windowFunction;
   needs = needsOf(fn);
   const areExact = isExact(firstEnd) && isExact(range) && isExact(endStep) && isExact(endStep * <f64>steps);
-  if (needs == COLUMNS || keepStale != ((needs & MARKERS) != 0) || !areExact || endStep < 0) return -1;
+  if (needs == COLUMNS || keepStale != ((needs & MARKERS) != 0) || !areExact || endStep < 0 || range < 0) return -1;
   beginSeries();
   const end = tableEnd(chunkCount);
   let until: f64 = -Infinity;
@@ -222,6 +224,11 @@ function visit(segment: Segment, minTime: f64, maxTime: f64): bool {
 function collect(segment: Segment, low: Edge, high: Edge): void {
   const from = segment.from;
   const to = segment.to;
+  if (total == 0) {
+    skippedBytes = high.inside - high.list;
+    low.next = min(low.inside, low.list + skippedBytes);
+    high.next = high.inside;
+  }
   const lows = fillFromEarlier(low, segment.fromTime);
   const highs = fillFromEarlier(high, segment.fromTime);
   if (needs & RESETS) listResets(segment);
@@ -266,19 +273,21 @@ function listResets(segment: Segment): void {
   }
 }
 
-function finishEdge(edge: Edge): usize {
+function finishEdge(edge: Edge, listBytes: usize): usize {
   if (edge.origin == Infinity) return 0;
-  edge.end = edge.inside = edge.list + <usize>steps * FOUND_BYTES;
+  edge.end = edge.inside = edge.list + listBytes;
   fillFromEarlier(edge, Infinity);
-  return edge.list;
+  return edge.list + skippedBytes;
 }
 
 function finish(): u32 {
   memory.fill(outputPresence(), 0, steps);
   if (total == 0) return 0;
   if (needs & EXTREMES) return finishExtremes(collected, fn == Q.FN_MAX);
-  const low = finishEdge(changetype<Edge>(LOW));
-  const high = finishEdge(changetype<Edge>(HIGH));
+  const listBytes = stepsBefore(changetype<Edge>(HIGH), lastTime + range) - changetype<Edge>(HIGH).list;
+  limitSteps(<u32>(skippedBytes / FOUND_BYTES), <u32>(listBytes / FOUND_BYTES));
+  const low = finishEdge(changetype<Edge>(LOW), listBytes);
+  const high = finishEdge(changetype<Edge>(HIGH), listBytes);
   if (needs & SECOND_LAST) return finishInstantRates(low, high, fn == Q.FN_IRATE);
   if (!(needs & FIRST)) return finishLatest(fn, high, collected);
   if (!(needs & RESETS) && fn != Q.FN_DELTA) return finishWindows(fn, low, high, bufferAddress(collected));

@@ -1,9 +1,9 @@
-/** The value of each step, from the samples that were found at its edges. `low` and `high` are lists of Found. */
+/** The value of each step, from the samples that were found at its edges. `low` and `high` are lists of Found from `fromStep` on. */
 import { bufferAddress, bufferLength } from "../base/buffer";
 import { isStale, outputPresence, outputValues } from "../chunk/columns";
 import { instantRate, ofValues } from "../query/window";
 import { extrapolate } from "../query/window-rate";
-import { endStep, firstEnd, putStep, range, steps } from "../query/window-state";
+import { endStep, firstEnd, putStep, range } from "../query/window-state";
 import { FOUND_BYTES, foundAt } from "./segment";
 import * as Q from "../../layout/query";
 
@@ -11,16 +11,25 @@ import * as Q from "../../layout/query";
 export const RESET_BYTES: usize = 12;
 export const RESET_VALUE: usize = 4;
 
+let fromStep: u32 = 0;
+let toStep: u32 = 0;
+
+/** Only the steps [from, to) can have a value. Series that come and go live for few of a query's steps. */
+export function limitSteps(from: u32, to: u32): void {
+  fromStep = from;
+  toStep = to;
+}
+
 export function finishRates(low: usize, high: usize, resets: usize, isCounter: bool, isRate: bool): u32 {
   const out = outputValues();
   const presence = outputPresence();
-  const stepCount = steps;
+  const stepCount = toStep;
   const stepMs = endStep;
   const rangeMs = range;
   const perSeconds = isRate ? rangeMs / 1000 : 1;
-  let end = firstEnd;
+  let end = firstEnd + stepMs * <f64>fromStep;
   let present: u32 = 0;
-  for (let s: u32 = 0; s < stepCount; s++, end += stepMs, low += FOUND_BYTES, high += FOUND_BYTES) {
+  for (let s = fromStep; s < stepCount; s++, end += stepMs, low += FOUND_BYTES, high += FOUND_BYTES) {
     const first = foundAt(low);
     const last = foundAt(high);
     const intervals = last.index - first.index;
@@ -41,7 +50,7 @@ export function finishRates(low: usize, high: usize, resets: usize, isCounter: b
 export function finishResets(low: usize, high: usize, resets: usize): u32 {
   let until = resets;
   let present: u32 = 0;
-  for (let s: u32 = 0; s < steps; s++, low += FOUND_BYTES, high += FOUND_BYTES) {
+  for (let s = fromStep; s < toStep; s++, low += FOUND_BYTES, high += FOUND_BYTES) {
     if (foundAt(high).index < foundAt(low).index) continue;
     while (load<i32>(resets) <= foundAt(low).index) resets += RESET_BYTES;
     while (load<i32>(until) <= foundAt(high).index) until += RESET_BYTES;
@@ -52,9 +61,9 @@ export function finishResets(low: usize, high: usize, resets: usize): u32 {
 
 /** irate and idelta. `low` has the samples before the last ones. */
 export function finishInstantRates(low: usize, high: usize, isRate: bool): u32 {
-  let begin = firstEnd - range;
+  let begin = firstEnd + endStep * <f64>fromStep - range;
   let present: u32 = 0;
-  for (let s: u32 = 0; s < steps; s++, begin += endStep, low += FOUND_BYTES, high += FOUND_BYTES) {
+  for (let s = fromStep; s < toStep; s++, begin += endStep, low += FOUND_BYTES, high += FOUND_BYTES) {
     const before = foundAt(low);
     if (before.index < 0 || before.time <= begin) continue;
     const value = instantRate(before.value, foundAt(high).value, foundAt(high).time - before.time, isRate);
@@ -67,7 +76,7 @@ export function finishInstantRates(low: usize, high: usize, isRate: bool): u32 {
 export function finishLatest(fn: u32, high: usize, markers: usize): u32 {
   const out = outputValues();
   const presence = outputPresence();
-  const stepCount = steps;
+  const stepCount = toStep;
   const stepMs = endStep;
   const rangeMs = range;
   const wantsTime = fn == Q.FN_INSTANT_TIME || fn == Q.FN_TIME_OF_LAST;
@@ -75,9 +84,9 @@ export function finishLatest(fn: u32, high: usize, markers: usize): u32 {
   let marker = bufferAddress(markers);
   const markersEnd = marker + bufferLength(markers);
   let staleSince: f64 = -Infinity;
-  let end = firstEnd;
+  let end = firstEnd + stepMs * <f64>fromStep;
   let present: u32 = 0;
-  for (let s: u32 = 0; s < stepCount; s++, end += stepMs, high += FOUND_BYTES) {
+  for (let s = fromStep; s < stepCount; s++, end += stepMs, high += FOUND_BYTES) {
     const last = foundAt(high);
     for (; marker < markersEnd && load<f64>(marker) <= end; marker += 8) staleSince = load<f64>(marker);
     if (last.index < 0 || last.time <= end - rangeMs || last.time < staleSince) continue;
@@ -92,7 +101,7 @@ export function finishWindows(fn: u32, low: usize, high: usize, values: usize): 
   const out = outputValues();
   const presence = outputPresence();
   let present: u32 = 0;
-  for (let s: u32 = 0; s < steps; s++, low += FOUND_BYTES, high += FOUND_BYTES) {
+  for (let s = fromStep; s < toStep; s++, low += FOUND_BYTES, high += FOUND_BYTES) {
     const first = foundAt(low);
     const until = foundAt(high).index + 1;
     if (until <= first.index) continue;
