@@ -15,7 +15,7 @@ import { mergeInstants } from "./instant-replicas.ts";
 import { withDedupMargin } from "./margin.ts";
 import { type MergeOptions, mergeReplicas } from "./merge-replicas.ts";
 import { picksByType } from "./mixed-types.ts";
-import { type ReplicaSamples, splitMarkers } from "./track.ts";
+import { countBefore, type ReplicaSamples, splitMarkers } from "./track.ts";
 import { readCoverage } from "./window-coverage.ts";
 import { WindowPicks } from "./window-picks.ts";
 
@@ -119,8 +119,12 @@ export class ReplicaReader implements SeriesReader {
     return group.flatMap((member): LoadedMember[] => {
       if (this.#reader.load(kernel, member, memberRange) === 0) return [];
       const { times, values } = kernel.columns();
-      const floats = { member, times: times.slice(), values: values.slice() };
-      if (kernel.histograms.sampleCount === 0) return [floats];
+      // A spliced counter rounds by where it begins, which must not depend on where a chunk does.
+      const isSamples = this.resolutionMs === 0;
+      const from = isSamples ? countBefore(times, range.minTimeMs) : 0;
+      const to = isSamples ? countBefore(times, range.maxTimeMs + 1) : times.length;
+      const floats = { member, times: times.slice(from, to), values: values.slice(from, to) };
+      if (kernel.histograms.sampleCount === 0) return from < to ? [floats] : [];
       memberRange = { ...range, keepsRecords: true };
       const counters = range.isCounter === true ? kernel.histograms.counters() : undefined;
       return [{ ...floats, histograms: { ...kernel.histograms.entries(), counters } }];

@@ -1,0 +1,140 @@
+/** A tenant with lossless copies answers exactly as one that has only raw blocks, through the life of its data. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SeededRandom } from "../../src/base/random.ts";
+import { changeDeletions } from "../../src/blocks/deletions/deletions-store.ts";
+import { FUNCTION_NAMES, functionInfo } from "../../src/promql/syntax/functions.ts";
+import { isLossless } from "../../src/tsdb/block/lossless.ts";
+import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "../compactor/fixture.ts";
+import { SEED } from "../testkit/seed.ts";
+import { historyApi, historySeries, SCRAPE_MS, settle, uploadDays } from "./history-fixture.ts";
+
+const DAYS = 4;
+const RANGE_FUNCTIONS = FUNCTION_NAMES.filter((name) => functionInfo(name).args.includes("matrix"));
+const RANGES_MS = [SCRAPE_MS, 3 * SCRAPE_MS, 1_860_000, 6 * HOUR_MS, DAY_MS, 3 * DAY_MS + 17];
+const STEPS_MS = [1_800_000, 1_234_567, 6 * HOUR_MS, DAY_MS];
+
+function questions(random: SeededRandom): string[] {
+  const pick = <Item>(items: readonly Item[]) => items[random.uint32() % items.length]!;
+  const range = () => `[${pick(RANGES_MS)}ms]${pick(["", "", " offset 1h1ms"])}`;
+  const calls = RANGE_FUNCTIONS.map((name) => {
+    const args = functionInfo(name).args.map((type) => (type === "matrix" ? `m${range()}` : "0.5"));
+    return `${name}(${args.join(", ")})`;
+  });
+  const others = [
+    "m",
+    "timestamp(m)",
+    `rate(m${range()})`,
+    `increase(m${range()})`,
+    `max by (kind) (rate(m${range()}))`,
+    "max_over_time(rate(m[10m])[3h:20m])",
+    `increase(m[1d] @ ${(START_MS + 2 * DAY_MS) / 1000})`,
+  ];
+  const seconds = (fromMs: number) =>
+    (START_MS + fromMs + pick([0, 0, 1, 4321, SCRAPE_MS - 1])) / 1000;
+  const ranged = [...calls, ...others].map((query) => {
+    const [start, end] = [seconds(pick([0, 30 * HOUR_MS])), seconds(DAYS * DAY_MS)];
+    return `query_range?query=${encodeURIComponent(query)}&start=${start}&end=${end}&step=${pick(STEPS_MS) / 1000}`;
+  });
+  const instant = [...others, "m[26h]"].map(
+    (query) => `query?query=${encodeURIComponent(query)}&time=${seconds(pick([2, 3, 4]) * DAY_MS)}`,
+  );
+  return [...ranged, ...instant];
+}
+
+function twins() {
+  const random = new SeededRandom(SEED);
+  const [raw, copied] = [new TestTenant(), new TestTenant()];
+  copied.limits = { ...copied.limits, compactorDownsamplingEnabled: true };
+  const both = async (change: (tenant: TestTenant) => Promise<unknown>) => {
+    for (const tenant of [raw, copied]) await change(tenant);
+  };
+  const compare = async (stage: string) => {
+    await using expected = historyApi(raw);
+    await using actual = historyApi(copied);
+    for (const path of questions(random)) {
+      const [want, got] = [(await expected.get(path)).body, (await actual.get(path)).body];
+      const where = `${stage}: ${decodeURIComponent(path)}`;
+      assert.equal(want.status, "success", `${where}: ${want.error}`);
+      const lines = ({ data, warnings, infos }: typeof want) => [
+        ...(data?.result ?? []).map((series: unknown) => JSON.stringify(series)).sort(),
+        ...[...(warnings ?? []), ...(infos ?? [])].sort(),
+      ];
+      const [wanted, found] = [lines(want), lines(got)];
+      assert.equal(got.error, undefined, where);
+      assert.equal(found.length, wanted.length, where);
+      for (const [i, line] of found.entries()) assert.equal(line, wanted[i], where);
+    }
+  };
+  const expireRaw = async () => {
+    copied.limits = { ...copied.limits, compactorRetentionRawMs: DAY_MS };
+    await both(settle);
+    const left = await copied.blocks();
+    assert.ok(left.length > 0 && left.every(isLossless), "only lossless copies are left");
+  };
+  return { copied, both, compare, expireRaw };
+}
+
+function lateSamples(offsetMs: number) {
+  return historySeries(SEED + offsetMs, DAYS).map(({ labels, samples }) => ({
+    labels,
+    samples: samples
+      .filter(([timeMs]) => Math.abs(timeMs - START_MS - 2 * DAY_MS) < 2 * HOUR_MS)
+      .map(([timeMs, value]) => [timeMs + offsetMs, value] as const),
+  }));
+}
+
+function deleteSome(tenant: TestTenant, id: string, kinds: string, fromMs: number) {
+  const deletion = {
+    id: `01ARZ3NDEKTSV4RRFFQ69G5FA${id}`,
+    selectors: [`{kind=~"${kinds}"}`],
+    minTimeMs: START_MS + fromMs,
+    maxTimeMs: START_MS + fromMs + 7 * HOUR_MS + 1,
+    requestedAtMs: tenant.clock.nowMs(),
+  };
+  return changeDeletions(tenant.bucket, TENANT, (all) => [...all, deletion]);
+}
+
+test("copies answer as raw blocks do, with late samples and deletions [slow]", async () => {
+  const { copied, both, compare, expireRaw } = twins();
+  const series = historySeries(SEED, DAYS);
+  await both((tenant) => uploadDays(tenant, series));
+  await both((tenant) => tenant.clock.advance((DAYS + 1) * DAY_MS));
+  await both(settle);
+  const copies = (await copied.blocks()).filter(isLossless);
+  assert.ok(
+    copies.some(({ minTimeMs, maxTimeMs }) => maxTimeMs - minTimeMs > DAY_MS),
+    "copies are merged",
+  );
+  await compare("copied");
+
+  await both((tenant) => uploadDays(tenant, lateSamples(777)));
+  await both((tenant) => deleteSome(tenant, "A", "resets|stale|histogram", 20 * HOUR_MS));
+  await both((tenant) => tenant.compactor().clean());
+  await compare("late samples and a deletion are pending");
+  await expireRaw();
+  await compare("raw blocks have expired");
+
+  await both((tenant) => uploadDays(tenant, lateSamples(1555)));
+  await both((tenant) => deleteSome(tenant, "B", "counter|flapping|mixed", 70 * HOUR_MS));
+  await both((tenant) => tenant.compactor().clean());
+  await compare("late samples and a deletion are pending without raw blocks");
+  await expireRaw();
+  await compare("all is rewritten");
+});
+
+test("copies of replicas are deduplicated as their raw blocks are [slow]", async () => {
+  const { both, compare, expireRaw } = twins();
+  for (const [index, replica] of ["a", "b"].entries()) {
+    const series = historySeries(SEED + index, DAYS).map(({ labels, samples }) => ({
+      labels,
+      samples: samples
+        .filter(([timeMs]) => Math.floor(timeMs / (5 * HOUR_MS)) % 4 !== index)
+        .map(([timeMs, value]) => [timeMs + 40_000 * index, value] as const),
+    }));
+    await both((tenant) => uploadDays(tenant, series, { replica }));
+  }
+  await both((tenant) => tenant.clock.advance((DAYS + 1) * DAY_MS));
+  await expireRaw();
+  await compare("replicas");
+});
