@@ -120,7 +120,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       "e2e/upgrade/",
     ],
     tests:
-      "rolling-upgrade cluster-cache exemplars-metadata foreign-deletions global-view histogram-storage listen-address",
+      "rolling-upgrade lossless-exit cluster-cache exemplars-metadata foreign-deletions global-view histogram-storage listen-address",
   },
   ingest: {
     paths: [

@@ -145,7 +145,7 @@ test("sharding is turned on and counted", async () => {
   assert.match(metrics, /^cortex_frontend_query_sharding_rewrites_succeeded_total\{.*\} 1$/m);
 });
 
-test("a long query reads 1 h data, and the shared caches are used", {
+test("a long query reads samples, and the shared caches are used", {
   skip: unlessInstalled("curl", "jq", "redis-server", "memcached"),
 }, async () => {
   await using folder = await temporaryFolder("manual-query");
@@ -180,9 +180,9 @@ test("a long query reads 1 h data, and the shared caches are used", {
   const endMs = (Math.floor(Date.now() / DAY_MS) - 10) * DAY_MS;
   await muninn.deliver(TENANT, [series({ __name__: "http_requests_total" }, minutes(2880, endMs))]);
   await muninn.flush();
-  const [long] = blocksOf("query/downsampling.md", "Speed up a long graph");
-  const isCoarse = async () => JSON.parse(await run(long, muninn.url)).join() === "1h" || undefined;
-  await pollUntil("a result from 1 h data", WAIT_MS, isCoarse, 500);
+  const [long] = blocksOf("query/downsampling.md", "See what a query read");
+  const isExact = async () => JSON.parse(await run(long, muninn.url)).join() === "raw" || undefined;
+  await pollUntil("a result from blocks", WAIT_MS, isExact, 500);
 
   const api = new Api(`${muninn.url}/prometheus`, TENANT);
   await pollUntil("hits in both caches", WAIT_MS, async () => {

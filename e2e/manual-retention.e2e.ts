@@ -33,9 +33,9 @@ describe("retention and deletion", { concurrency: 2 }, () => {
     await untilAges(second, [360], "team-b");
   });
 
-  test("one job expires early, and only downsampled data outlives the raw period", async () => {
+  test("one job expires early, and only hourly data outlives the year", async () => {
     await using site = await ManualSite.create();
-    await site.fillBucket([[40], [10], [9, "debug"], [5, "debug"]]);
+    await site.fillBucket([[400], [10], [9, "debug"], [5, "debug"]]);
     await site.override(
       blocksOf("operate/retention.md", "Keep some data for less time", "yaml")[0],
     );
@@ -46,9 +46,12 @@ describe("retention and deletion", { concurrency: 2 }, () => {
     };
     await pollUntil("retention to apply", WAIT_MS, async () => {
       assert.match(await query('max_over_time(m{job="debug"}[50d])'), /,"5"\]/);
-      const old = await query('max_over_time(m{job="app"}[50d])');
+      const old = await query('max_over_time(m{job="app"}[500d])');
       assert.match(old, /finer data is no longer stored/);
-      assert.match(old, /,"40"\]/);
+      assert.match(old, /,"400"\]/);
+      const exact = await query('m{job="app"}[50d]');
+      assert.match(exact, /,"10"\]/);
+      assert.doesNotMatch(exact, /approximate/);
       return true;
     });
   });

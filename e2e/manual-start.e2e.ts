@@ -206,9 +206,11 @@ test("samples are exported as JSON and from a block", {
     { metric: { __name__: "up" }, values: [[timestampMs / 1000, "7"]] },
   ]);
 
-  const [list, dump] = blocksOf("migrate/export.md", "A whole tenant");
-  const [id] = /\b[0-9A-Z]{26}\b/.exec(await site.run(list)) ?? assert.fail("no block is listed");
+  const [write, , dump] = blocksOf("migrate/export.md", "A whole tenant");
+  const directory = { "/var/tmp/team-a": site.at("export") };
+  await site.run(write, directory);
+  const [id = ""] = await readdir(site.at("export"));
   const text = site.at("samples.txt");
-  await site.run(dump, { "01ARZ3NDEKTSV4RRFFQ69G5FAV": id, "samples.txt": text });
+  await site.run(dump, { ...directory, "01ARZ3NDEKTSV4RRFFQ69G5FAV": id, "samples.txt": text });
   assert.equal(await readFile(text, "utf8"), `{__name__="up"} 7 ${timestampMs}\n`);
 });

@@ -63,9 +63,14 @@ export class ManualSite implements AsyncDisposable {
     await rename(this.at("runtime.new"), this.at("runtime.yaml"));
   }
 
-  async start(flags: readonly string[] = [], dataDirectory = this.data): Promise<Muninn> {
+  async start(
+    flags: readonly string[] = [],
+    dataDirectory = this.data,
+    checkout?: string,
+  ): Promise<Muninn> {
     const muninn = await Muninn.start({
       dataDirectory,
+      ...(checkout !== undefined && { checkout }),
       flags: [`-config.file=${this.at("muninn.yaml")}`, ...flags],
       environment: this.environment,
     });

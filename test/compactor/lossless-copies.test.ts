@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { decodeBucketIndex, encodeBucketIndex } from "../../src/blocks/bucket-index-json.ts";
 import { resolutionOf } from "../../src/compactor/plan/stream.ts";
-import { exactBlocks, planBlocks } from "../../src/querier/sources/blocks/plan-blocks.ts";
+import { finestBlocks, planBlocks } from "../../src/querier/sources/blocks/plan-blocks.ts";
 import type { BlockMeta } from "../../src/tsdb/block/block-meta.ts";
 import { isLossless } from "../../src/tsdb/block/lossless.ts";
 import { text } from "../blocks/bucket-fixture.ts";
@@ -63,7 +63,7 @@ async function indexOf(tenant: TestTenant) {
   return index;
 }
 
-function texts(chosen: ReturnType<typeof exactBlocks>): string[] {
+function texts(chosen: ReturnType<typeof finestBlocks>): string[] {
   return chosen
     .toSorted((a, b) => a.minTimeMs - b.minTimeMs)
     .map(({ block, minTimeMs, maxTimeMs, isCut }) => {
@@ -223,7 +223,7 @@ test("a plan says so if a copy that is gone had the only samples of a day", asyn
   const index = await indexOf(tenant);
   const { ulid } = (await tenant.blocks()).find(isLossless) as BlockMeta;
   assert.deepEqual(planBlocks(index, ALL, { resolutionMaxMs: 0 }, new Set([ulid])).lost, [ulid]);
-  assert.deepEqual(texts(exactBlocks(index, ALL)), [
+  assert.deepEqual(texts(finestBlocks(index, ALL)), [
     "lossless@0 2-7 cut",
     "block@0 8-8",
     "block@0 9-9",

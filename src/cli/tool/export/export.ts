@@ -21,6 +21,7 @@ The bucket comes from the server's configuration, as for muninn tool bucket: -co
 
   --match=SELECTOR     only these series: --match='{job="api"}'
   --start=TIME, --end=TIME   only samples from and before these times: RFC 3339, Unix seconds, or a duration before now (7d)
+  --expired            only what lossless copies have and raw blocks no longer do
 
 Exit status: 0 done; 1 something is corrupt or was left out, or nothing matched; 2 the command could not be run.`;
 
@@ -28,6 +29,7 @@ const FLAGS = {
   match: { type: "string", multiple: true },
   start: { type: "string" },
   end: { type: "string" },
+  expired: { type: "boolean", default: false },
 } as const;
 
 export async function exportTool(
@@ -56,7 +58,10 @@ export async function exportTool(
   // This loads the kernel and the planner, which --help does not need.
   const { exportTenant } = await import("./exporter.ts");
   return await withStorage(config, machine, ({ bucket }) =>
-    exportTenant({ bucket, tenant, matchers, range, directory, scratch }, machine),
+    exportTenant(
+      { bucket, tenant, matchers, range, onlyExpired: values.expired, directory, scratch },
+      machine,
+    ),
   );
 }
 

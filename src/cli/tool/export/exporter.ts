@@ -10,7 +10,7 @@ import type { TimeSpan } from "../../../blocks/deletions/time-spans.ts";
 import { openRemoteBlock } from "../../../blocks/remote-block.ts";
 import type { Matcher } from "../../../model/matchers.ts";
 import type { Bucket } from "../../../objstore/bucket.ts";
-import { leavingBlocks, planBlocks, RAW } from "../../../querier/sources/blocks/plan-blocks.ts";
+import { finestBlocks, planBlocks, RAW } from "../../../querier/sources/blocks/plan-blocks.ts";
 import { CHUNKS_DIRECTORY, META_FILE } from "../../../tsdb/block/block-files.ts";
 import { formatBlockMeta } from "../../../tsdb/block/format-block-meta.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
@@ -27,6 +27,7 @@ export interface ExportJob {
   readonly tenant: string;
   readonly matchers: readonly Matcher[];
   readonly range: TimeSpan;
+  readonly onlyExpired: boolean;
   readonly directory: string;
   readonly scratch: Scratch;
 }
@@ -42,8 +43,10 @@ export async function exportTenant(job: ExportJob, machine: CommandMachine): Pro
   if (await hasDeletionMark(bucket, tenant, new AbortController().signal)) {
     throw new CommandError(`${tenant} is deleted; muninn tool bucket restore takes that back`);
   }
-  const plan = planBlocks(index, range, RAW, leavingBlocks(index));
-  const chosen = plan.blocks.toSorted((left, right) => left.minTimeMs - right.minTimeMs);
+  const plan = planBlocks(index, range, RAW);
+  const chosen = finestBlocks(index, range)
+    .filter(({ block }) => block.isLossless || !job.onlyExpired)
+    .toSorted((left, right) => left.minTimeMs - right.minTimeMs);
   const omissions = plan.damaged.map(({ ulid, message }) => `block ${ulid}: ${message}`);
   const output = new Output(job);
   const splitter = new DaySplitter({ nowMs: Infinity }, scratch, (part) => output.write(part));
@@ -91,7 +94,7 @@ export async function exportTenant(job: ExportJob, machine: CommandMachine): Pro
   for (const omission of omissions) err(harmless(`Left out ${omission}`));
   if (output.blocks === 0) {
     err(`${bucket.name} has no samples of the tenant ${tenant} that match: nothing was written`);
-    return EXIT.refused;
+    return job.onlyExpired && omissions.length === 0 ? EXIT.ok : EXIT.refused;
   }
   machine.out(
     `${directory}: ${output.samples} samples in ${output.blocks} blocks, from ${spanText(output)}`,

@@ -83,9 +83,9 @@ export function planBlocks(
   };
 }
 
-/** The blocks that have the exact samples of a range, and the time to read from each: raw blocks, or else lossless copies. */
-export function exactBlocks(index: BucketIndex, range: ChosenRange): BlocksPlan["blocks"] {
-  return within(planOf(index).rawFirst, range).filter(({ block }) => block.resolutionMs === 0);
+/** For an export: raw blocks wherever they exist, then lossless copies, then the finest others, without those that are being deleted. */
+export function finestBlocks(index: BucketIndex, range: ChosenRange): BlocksPlan["blocks"] {
+  return within(new IndexPlan(index, leavingBlocks(index)).rawFirst, range);
 }
 
 function planOf(index: BucketIndex): IndexPlan {

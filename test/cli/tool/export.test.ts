@@ -1,0 +1,149 @@
+/** `muninn tool export` on a directory in memory. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { changeDeletions } from "../../../src/blocks/deletions/deletions-store.ts";
+import { openRemoteBlock } from "../../../src/blocks/remote-block.ts";
+import { exportTool } from "../../../src/cli/tool/export/export.ts";
+import { openLocalBlock } from "../../../src/tsdb/block/local-block.ts";
+import { isLossless } from "../../../src/tsdb/block/lossless.ts";
+import { formatTombstones } from "../../../src/tsdb/block/tombstones.ts";
+import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "../../compactor/fixture.ts";
+import { historySeries, settle, uploadDays } from "../../querier/history-fixture.ts";
+import { MemoryFileSystem } from "../../testkit/memory-file-system.ts";
+import { readSeriesSet } from "../../testkit/read-series-set.ts";
+import { SEED } from "../../testkit/seed.ts";
+
+type Samples = Record<string, [number, string][]>;
+
+async function exported(tenant: TestTenant, ...words: string[]) {
+  const disk = new MemoryFileSystem();
+  for (const key of await tenant.keys()) {
+    await disk.makeDirectory(`/bucket/${key.slice(0, key.lastIndexOf("/"))}`);
+    await disk.writeFileAtomic(`/bucket/${key}`, (await tenant.bucket.get(key, 2 ** 30))!);
+  }
+  const lines: string[] = [];
+  const print = (line: string) => void lines.push(line);
+  const http = { request: () => Promise.reject(new Error("nobody is asked")) };
+  const machine = { clock: tenant.clock, http, fileSystem: disk, env: {}, out: print, err: print };
+  const argv = [TENANT, "/out", "-blocks-storage.filesystem.dir=/bucket", ...words];
+  const code = await exportTool(argv, machine, () => undefined);
+  const names = await disk.list("/out");
+  assert.equal(await exportTool(argv, machine, () => undefined), code);
+  assert.deepEqual(await disk.list("/out"), names, "a second run adds nothing");
+  const samples: Samples = {};
+  for (const name of names) {
+    const local = await openLocalBlock(disk, `/out/${name}`);
+    const { minTimeMs, maxTimeMs } = local.block.meta;
+    assert.equal(Math.floor(minTimeMs / DAY_MS), Math.floor((maxTimeMs - 1) / DAY_MS));
+    for await (const set of local.block.batches()) {
+      assert.ok(
+        set.chunkEncodings.every((encoding) => encoding <= 4),
+        "Prometheus' encodings",
+      );
+      for (const [labels, own] of Object.entries(readSeriesSet(set))) {
+        samples[labels] = [...(samples[labels] ?? []), ...own].sort(([a], [b]) => a - b);
+      }
+    }
+    await local.close();
+  }
+  return { code, text: lines.join("\n"), samples, blocks: names.length };
+}
+
+function where(samples: Samples, isKept: (labels: string, timeMs: number) => boolean): Samples {
+  const left = Object.entries(samples).map(
+    ([labels, own]) => [labels, own.filter(([timeMs]) => isKept(labels, timeMs))] as const,
+  );
+  return Object.fromEntries(left.filter(([, own]) => own.length > 0));
+}
+
+async function tenantWith(series: ReturnType<typeof historySeries>) {
+  const tenant = new TestTenant();
+  await uploadDays(tenant, series);
+  const stored = Object.entries(await tenant.samples(await tenant.blocks()));
+  const all: Samples = Object.fromEntries(
+    stored.map(([labels, own]) => [labels, [...own].sort(([a], [b]) => a - b)]),
+  );
+  await tenant.clock.advance(4 * DAY_MS);
+  return { tenant, all };
+}
+
+const LINE = {
+  labels: { __name__: "m", site: "own" },
+  samples: Array.from({ length: 1440 }, (_, i) => [START_MS + 60_000 * i, i] as const),
+};
+
+test("lossless copies become day blocks with every sample, without deleted ones", async () => {
+  const { tenant, all } = await tenantWith(historySeries(SEED, 2));
+  const limits = { compactorDownsamplingEnabled: true, compactorRetentionRawMs: DAY_MS };
+  tenant.limits = { ...tenant.limits, ...limits };
+  await settle(tenant);
+  assert.ok((await tenant.blocks()).every(isLossless));
+  const whole = await exported(tenant);
+  assert.deepEqual([whole.code, whole.blocks], [0, 2], whole.text);
+  assert.deepEqual(whole.samples, all);
+
+  const span = { minTimeMs: START_MS + 23 * HOUR_MS, maxTimeMs: START_MS + 25 * HOUR_MS };
+  const selectors = ['{kind=~"counter|histogram"}'];
+  const deletion = { id: "01ARZ3NDEKTSV4RRFFQ69G5FAV", selectors, ...span, requestedAtMs: 1 };
+  await changeDeletions(tenant.bucket, TENANT, () => [deletion]);
+  const flags = ['--match={target="exact"}', "--start=2026-01-01T12:00:00Z"];
+  const part = await exported(tenant, ...flags, `--end=${(START_MS + 30 * HOUR_MS) / 1000}`);
+  const isWanted = (labels: string, timeMs: number) =>
+    labels.includes("exact") &&
+    timeMs >= START_MS + 12 * HOUR_MS &&
+    timeMs < START_MS + 30 * HOUR_MS &&
+    !(/counter|histogram/.test(labels) && timeMs >= span.minTimeMs && timeMs <= span.maxTimeMs);
+  assert.deepEqual(part.samples, where(all, isWanted));
+});
+
+test("replicas are merged, tombstones apply, and external labels join the series", async () => {
+  const { tenant, all } = await tenantWith([LINE]);
+  await uploadDays(tenant, [LINE]);
+  assert.deepEqual((await exported(tenant)).samples, all);
+
+  const labelled = new TestTenant();
+  await uploadDays(labelled, [LINE], { site: "eu", replica: "a" });
+  const { ulid } = (await labelled.blocks())[0]!;
+  const block = await openRemoteBlock(labelled.bucket, TENANT, ulid);
+  const deleted = [{ minTimeMs: START_MS + 60_000, maxTimeMs: START_MS + DAY_MS }];
+  const tombstones = formatTombstones(new Map([[(await block.refs([]))[0]!, deleted]]));
+  await labelled.bucket.put(`${TENANT}/${ulid}/tombstones`, tombstones);
+  const { samples } = await exported(labelled, '--match={site="eu"}');
+  assert.match(Object.keys(samples).join(), /^[^;]*replica="?a"?,.*site="?eu"?\}?$/);
+  assert.deepEqual(Object.values(samples), [[[START_MS, "0"]]]);
+});
+
+test("where only hourly data is left, its means are written, with a warning", async () => {
+  const { tenant } = await tenantWith([LINE]);
+  tenant.limits = {
+    ...tenant.limits,
+    compactorDownsamplingEnabled: true,
+    compactorRetentionRawMs: DAY_MS,
+    compactorRetention5mMs: DAY_MS,
+  };
+  await settle(tenant);
+  const { code, text, samples } = await exported(tenant);
+  assert.equal(code, 0);
+  assert.match(text, /from 2026-01-01T00:00:00Z to .* only windows of 60 minutes are left/);
+  const means = Array.from({ length: 24 }, (_, hour) => String(60 * hour + 29.5));
+  assert.deepEqual(
+    Object.values(samples)[0]?.map(([, value]) => value),
+    means,
+  );
+});
+
+test("a corrupt block, no match and wrong words are failures that say why", async () => {
+  const { tenant } = await tenantWith([LINE]);
+  const none = await exported(tenant, "--match=other");
+  assert.equal(none.code, 1);
+  assert.match(none.text, /no samples of the tenant t that match/);
+  await assert.rejects(exported(tenant, "--start=yesterday"), /--start=yesterday: give a time/);
+  await assert.rejects(exported(tenant, "--match={"), /--match=\{: /);
+  await assert.rejects(exported(tenant, "--start=1d", "--end=2d"), /--end is not after --start/);
+
+  const key = (await tenant.keys()).find((one) => one.endsWith("chunks/000001"))!;
+  await tenant.bucket.put(key, (await tenant.bucket.get(key, 2 ** 20))!.with(30, 0xff));
+  const { code, text } = await exported(tenant);
+  assert.equal(code, 1);
+  assert.match(text, new RegExp(`Left out part of block ${key.split("/")[1]}: .*checksum`));
+});
