@@ -67,7 +67,9 @@ test("tombstones hold before and after compaction, Prometheus reads the compacte
   await cp(ourData, theirData, { recursive: true });
   const downsampled = await readdir(join(ourData, "downsampled"));
   const live = await liveBlocks(ourData);
-  assert.equal(downsampled.length, 2 * live.length);
+  // The blocks may lie on both sides of a midnight, and their copies may then be merged.
+  const copies = await liveBlocks(join(ourData, "downsampled"));
+  assert.ok(copies.length === live.length || copies.length === 1, copies.join());
   await using prometheus = await Prometheus.start(options);
   await check(new Api(prometheus.url));
   assert.deepEqual(await liveBlocks(theirData), live);

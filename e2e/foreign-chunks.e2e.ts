@@ -44,9 +44,9 @@ test("compaction merges histograms and keeps undecodable chunks, at every resolu
   }
   assert.deepEqual(await filesOf("differing", "deletion-mark.json"), []);
   assert.equal((await filesOf("differing", "no-compact-mark.json")).length, 3);
-  // Two sources, and the merged block at three resolutions.
-  assert.equal((await filesOf("identical", "meta.json")).length, 5);
-  assert.equal((await filesOf("histograms", "meta.json")).length, 6);
+  // Two sources, the merged block and its lossless copy.
+  assert.equal((await filesOf("identical", "meta.json")).length, 4);
+  assert.equal((await filesOf("histograms", "meta.json")).length, 5);
 
   await using muninn = await Muninn.start({
     dataDirectory: folder.path,

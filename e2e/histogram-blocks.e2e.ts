@@ -177,7 +177,7 @@ test("replicas that Prometheus wrote are merged into a block that it reads", SKI
     const meta = JSON.parse(await readFile(join(bucket, ulid, "meta.json"), "utf8"));
     if (meta.compaction.sources.length === 2) merged = join(bucket, ulid);
   }
-  assert.equal((await readdir(join(bucket, "downsampled"))).length, 2);
+  assert.equal((await readdir(join(bucket, "downsampled"))).length, 1);
   assert.deepEqual(await muninnDump(merged), lines);
   assert.deepEqual(await promtoolDump(merged), printed);
   const served = join(folder.path, "served");

@@ -43,7 +43,7 @@ for (const [fixture, when] of [
     const hasRuler = fixture === "a5362bc3" || fixture === "875eef48";
     const hasMixed = hasRuler || fixture === "2eccfe18";
     const checkAll = async (muninn: Muninn, stage: string): Promise<void> => {
-      await check(muninn, stage, AFTER_UPGRADE);
+      await check(muninn, stage, AFTER_UPGRADE, stage !== "pushed");
       if (hasMixed) await checkMixed(muninn, stage, [MIXED_AFTER_UPGRADE]);
     };
     const readTokens = async () => JSON.parse(await readFile(join(folder.path, "tokens"), "utf8"));

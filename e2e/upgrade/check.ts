@@ -25,13 +25,14 @@ export async function check(
   muninn: Muninn,
   stage: string,
   added: readonly Batch[] = [],
+  isCompacted = false,
 ): Promise<void> {
   for (const tenant of TENANTS) {
     const api = new Api(`${muninn.url}/prometheus`, tenant);
     try {
       await checkSamples(api, tenant, [...Object.values(BATCHES), ...added]);
       for (const batch of [DOWNSAMPLED_ONLY, BATCHES.rewritten, BATCHES.compacted]) {
-        await checkWindows(api, tenant, batch);
+        await checkWindows(api, tenant, batch, isCompacted && batch !== DOWNSAMPLED_ONLY);
       }
     } catch (cause) {
       throw new Error(`${stage}, tenant ${tenant}\n${muninn.program.output.slice(-3000)}`, {
@@ -54,7 +55,8 @@ async function checkSamples(api: Api, tenant: string, batches: readonly Batch[])
   assert.equal(difference(answer, { resultType: "matrix", result }, 0), undefined);
 }
 
-export async function checkWindows(api: Api, tenant: string, batch: Batch): Promise<void> {
+/** `isLossless`: a lossless copy has replaced the 5 m one. */
+export async function checkWindows(api: Api, tenant: string, batch: Batch, isLossless = false): Promise<void> {
   const series = expectedSeries(tenant, [batch]);
   for (const [resolution, windowMs] of Object.entries(RESOLUTIONS_MS)) {
     // The shortest range that is answered at this resolution.
@@ -83,7 +85,8 @@ export async function checkWindows(api: Api, tenant: string, batch: Batch): Prom
       assert.equal(found, undefined, `${where}: ${found}`);
       // The pending deletion replaces this day's downsampled blocks, and raw ones may stand in meanwhile.
       if (batch === BATCHES.compacted && tenant === TENANTS[0]) continue;
-      assert.deepEqual([where, answer.stats.storage.blocks.resolutions], [where, [resolution]]);
+      const read = isLossless && resolution === "5m" ? "raw" : resolution;
+      assert.deepEqual([where, answer.stats.storage.blocks.resolutions], [where, [read]]);
     }
   }
 }
