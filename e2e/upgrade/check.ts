@@ -56,7 +56,12 @@ async function checkSamples(api: Api, tenant: string, batches: readonly Batch[])
 }
 
 /** `isLossless`: a lossless copy has replaced the 5 m one. */
-export async function checkWindows(api: Api, tenant: string, batch: Batch, isLossless = false): Promise<void> {
+export async function checkWindows(
+  api: Api,
+  tenant: string,
+  batch: Batch,
+  isLossless = false,
+): Promise<void> {
   const series = expectedSeries(tenant, [batch]);
   for (const [resolution, windowMs] of Object.entries(RESOLUTIONS_MS)) {
     // The shortest range that is answered at this resolution.

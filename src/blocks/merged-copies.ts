@@ -21,14 +21,14 @@ export function membersOf(block: BlockMeta): BlockMeta[] {
     isTombstones(hint.slice(EDIT_HINT.length)),
   );
   const isChanged = isChangedSince(origin, block);
-  return origin.members.map((member) => {
+  return origin.members.map(({ source, ...member }) => {
     const hints = [...(member.compaction.hints ?? []), ...tombstones];
     const content = isChanged ? block.content : member.origin?.contents?.[member.ulid];
     return {
       ...member,
       compaction: { ...member.compaction, hints },
       stats,
-      ...(thanos && { thanos }),
+      ...(thanos && { thanos: { ...thanos, source } }),
       ...(content !== undefined && { content }),
     };
   });

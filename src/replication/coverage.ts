@@ -9,6 +9,7 @@ import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
+import { indexedMembersOf, placeOf } from "../blocks/merged-copies.ts";
 import { listTenants } from "../blocks/tenants.ts";
 import { countSamples, listBlocks } from "../blocks/upload-proof.ts";
 import type { Bucket } from "../objstore/bucket.ts";
@@ -223,8 +224,11 @@ export class Coverage {
       const ulids = new Set(local.map(({ ulid }) => ulid));
       const blocks: FoundBlock[] = local.map(withSamples);
       let countsLeft = COUNTED_MAX;
-      for (const block of listed.toSorted((left, right) => right.maxTimeMs - left.maxTimeMs)) {
-        const { ulid, minTimeMs, maxTimeMs, compactionLevel, resolutionMs } = block;
+      // The gaps between the days of a merged copy would look lost once it is split.
+      const days = listed.flatMap(indexedMembersOf);
+      for (const block of days.sort((left, right) => right.maxTimeMs - left.maxTimeMs)) {
+        const { ulid } = placeOf(block.ulid);
+        const { minTimeMs, maxTimeMs, compactionLevel, resolutionMs } = block;
         if (ulids.has(ulid)) continue;
         const isMerged = compactionLevel > 1 || resolutionMs > 0;
         const isCounted = resolutionMs === 0 && mustCount(tenant, block) && countsLeft-- > 0;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { refuseOldMembers } from "../../src/cluster/old-members.ts";
+import { processesWithoutLossless, refuseOldMembers } from "../../src/cluster/old-members.ts";
 import { BUILD } from "../../src/sys/build.ts";
 import { during } from "../app/app-fixture.ts";
 import { member, newNetwork } from "../app/member-fixture.ts";
@@ -29,6 +29,28 @@ test("later releases, other programs and the entries of a stopped cluster are ac
   assert.doesNotThrow(() => check("0.3.0", {}));
   assert.doesNotThrow(() => check("0.3.0", undefined));
   assert.doesNotThrow(() => check("0.1.0", { ...PROCESS, started_ms: "6000" }));
+});
+
+test("a process of 0.4.0 holds lossless copies up, and another program does not", () => {
+  const metas = { old: PROCESS, current: { ...PROCESS, lossless: "yes" }, mimir: {} };
+  const processes = Object.entries(metas).map(([name, meta]) => ({
+    name,
+    meta: Buffer.from(JSON.stringify(meta)),
+  }));
+  assert.deepEqual(processesWithoutLossless(processes), ["process old"]);
+});
+
+test("members of this release do not hold lossless copies up [slow]", async () => {
+  const shared = { ...newNetwork(), replicationFactor: 1 };
+  const { clock } = shared;
+  const compactor = member("10.0.0.1", ["compactor"], shared);
+  const querier = member("10.0.0.2", ["querier"], { ...shared, join: ["10.0.0.1"] });
+  for (const { app } of [compactor, querier]) await during(clock, app.start());
+  await clock.advance(2000);
+  const { parts } = compactor.app;
+  assert.equal(parts.cluster?.gossip?.members.length, 2);
+  assert.deepEqual(parts.compactor?.compactor.status.oldMembers, []);
+  await during(clock, Promise.all([querier.app.stop(), compactor.app.stop()]));
 });
 
 test("a start is refused while a member of 0.3.0 runs, and succeeds once it has stopped [slow]", async (t) => {

@@ -24,12 +24,10 @@ export interface Piece {
 type Descent = Pick<BlockMeta, "compaction"> & Pick<Piece, "origin">;
 
 export function describePieces({ blocks, pieces = [] }: Job, nextUlid: () => string): Piece[] {
-  const thanos = {
-    labels: blocks[0]?.thanos?.labels ?? {},
-    resolutionMs: RESOLUTIONS_MS.fiveMinutes,
-    source: compactedSource(blocks.map((block) => block.thanos?.source ?? "")),
-  };
+  const labels = blocks[0]?.thanos?.labels ?? {};
   return pieces.map((members) => {
+    const source = compactedSource(members.map(sourceOf));
+    const thanos = { labels, resolutionMs: RESOLUTIONS_MS.fiveMinutes, source };
     const { compaction, origin } =
       members.length === 1 ? dayCopy(members[0] as BlockMeta) : mergedCopy(members, blocks);
     const description = { ulid: nextUlid(), ...rangeOf(members), compaction, thanos };
@@ -73,7 +71,11 @@ function mergedCopy(members: readonly BlockMeta[], inputs: readonly BlockMeta[])
       edits: NO_EDITS_APPLIED,
       cuts: [],
       contents: contentsOf(inputs),
-      members,
+      members: members.map((member) => ({ ...member, source: sourceOf(member) })),
     },
   };
+}
+
+function sourceOf({ thanos }: BlockMeta): string {
+  return thanos?.source ?? "";
 }

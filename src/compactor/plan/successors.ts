@@ -1,5 +1,6 @@
 /** The coarser copies of blocks: a raw block gets a lossless copy, stored at 5 minutes, and that one of an hour. */
 
+import { pushAll } from "../../base/arrays.ts";
 import { isChangedSince, isOfOtherContent } from "../../blocks/content.ts";
 import { copyOf, mayBeCut } from "../../blocks/copy-of.ts";
 import { editsSince } from "../../blocks/cuts.ts";
@@ -113,15 +114,15 @@ export class Successors {
   olderCopies(block: BlockMeta, resolutionMs: number): BlockMeta[] {
     const byStart = this.#groups.get(successorKey(block, resolutionMs)) ?? [];
     const versions = new Set(versionsOf(block));
-    return [...byStart]
-      .flatMap(([startMs, copies]) =>
-        startMs >= block.minTimeMs && startMs < block.maxTimeMs ? copies : [],
-      )
-      .filter(
-        (copy) =>
-          copy.maxTimeMs <= block.maxTimeMs &&
-          (shareSource(copy, block) || versionsOf(copy).some((ulid) => versions.has(ulid))),
-      );
+    const inside: BlockMeta[] = [];
+    for (const [startMs, copies] of byStart) {
+      if (startMs >= block.minTimeMs && startMs < block.maxTimeMs) pushAll(inside, copies);
+    }
+    return inside.filter(
+      (copy) =>
+        copy.maxTimeMs <= block.maxTimeMs &&
+        (shareSource(copy, block) || versionsOf(copy).some((ulid) => versions.has(ulid))),
+    );
   }
 
   hasCopies(block: BlockMeta): boolean {

@@ -59,6 +59,7 @@ const memberSchema = recordSchema.extend({
   block: z.string(),
   minTime: time,
   maxTime: time,
+  source: z.string(),
   level: count,
   sources: z.array(z.string()),
   hints: z.array(z.string()),
@@ -141,6 +142,7 @@ function readOrigin(section: unknown, ulid: string): BlockOrigin | undefined {
     ulid: member.block,
     minTimeMs: member.minTime,
     maxTimeMs: member.maxTime,
+    source: member.source,
     compaction: { level: member.level, sources: member.sources, hints: member.hints },
     origin: readRecord(member),
   }));

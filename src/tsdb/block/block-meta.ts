@@ -38,10 +38,9 @@ export interface BlockOrigin {
   readonly members?: readonly CopyMember[];
 }
 
-export type CopyMember = Pick<
-  BlockMeta,
-  "ulid" | "minTimeMs" | "maxTimeMs" | "compaction" | "origin"
->;
+export interface CopyMember
+  extends Pick<BlockMeta, "ulid" | "minTimeMs" | "maxTimeMs" | "compaction" | "origin">,
+    Pick<ThanosSection, "source"> {}
 
 /** What was left out on purpose. */
 export interface AppliedEdits {

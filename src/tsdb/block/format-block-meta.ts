@@ -40,10 +40,11 @@ export function formatBlockMeta(meta: BlockMeta): Uint8Array {
   return new TextEncoder().encode(`${JSON.stringify(json, undefined, "\t")}\n`);
 }
 
-function memberJson({ ulid, minTimeMs, maxTimeMs, compaction, origin }: CopyMember): object {
-  const { level, sources, hints = [] } = compaction;
+function memberJson(member: CopyMember): object {
+  const { ulid: block, minTimeMs: minTime, maxTimeMs: maxTime, source, origin } = member;
+  const { level, sources, hints = [] } = member.compaction;
   const record = origin && { ...origin, edits: editsJson(origin.edits) };
-  return { block: ulid, minTime: minTimeMs, maxTime: maxTimeMs, level, sources, hints, ...record };
+  return { block, minTime, maxTime, source, level, sources, hints, ...record };
 }
 
 export function editsJson({ deletions, expiry }: AppliedEdits): object {
