@@ -12,7 +12,7 @@ import { histogram } from "../testkit/histograms.ts";
 import { writeTenantDeletion } from "../testkit/marks.ts";
 import type { SeriesFixture } from "../testkit/series-set.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
-import { addHourCopies } from "./lossy-copies.ts";
+import { addHourCopies, addLossyCopies } from "./lossy-copies.ts";
 import { deleteSeries } from "./observed-round.ts";
 import { compactAndClean, DAY, listing, uploadHours } from "./small-day.ts";
 import { A, B, editMeta, liveCounts, putAll, saved, settle } from "./stored-data.ts";
@@ -274,7 +274,7 @@ async function putOldCopy(
   resolutionMs = 300_000,
 ): Promise<void> {
   const writer = new TestTenant();
-  writer.limits = { ...writer.limits, compactorDownsamplingEnabled: true };
+  writer.afterCompaction = addLossyCopies;
   await writer.upload([seriesAt(minutes, kind)], { fromMs: 0, toMs: 2 * HOUR_MS });
   await writer.compactUntil(3);
   const copy = (await writer.blocks()).find(({ thanos }) => thanos?.resolutionMs === resolutionMs);

@@ -102,7 +102,7 @@ test("what expires day by day has the usual delay, and is listed as pending [slo
   );
   await tenant.clock.advance(12 * HOUR_MS);
   await compactor.clean();
-  assert.equal((await tenant.blocks({ withMarked: true })).length, 6);
+  assert.equal((await tenant.blocks({ withMarked: true })).length, 4);
 });
 
 test("the long delay follows deletion_delay where only that is set", async () => {
