@@ -129,11 +129,12 @@ export class ChunkKernel {
 
   /** Samples, stale markers included, as packed chunks: one, unless they are over 65,535 or span over 24 days. Good until the next `pack`. */
   pack(columns: Columns): NewChunk[] {
-    this.#packer ??= new ChunkKernel();
-    this.#packer.#load(columns);
-    const chunkCount = this.#packer.#exports.packColumns();
+    const packer = this.#packer ?? new ChunkKernel();
+    this.#packer = packer;
+    packer.#load(columns);
+    const chunkCount = packer.#exports.packColumns();
     assert(chunkCount >= 0, "the times to pack are ascending integers");
-    return this.#packer.#encoded(chunkCount);
+    return packer.#encoded(chunkCount);
   }
 
   #load({ times, values }: Columns): void {
