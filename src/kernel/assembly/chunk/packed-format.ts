@@ -40,6 +40,26 @@ export const INTEGER_LIMIT: f64 = 2251799813685248;
 /** 1.5 * 2^52. Adding it rounds such a number and leaves the integer in the low bits: SIMD has no conversion of 64-bit lanes. */
 export const ROUNDER: f64 = 6755399441055744;
 
+/** The head of a page, as `readPage` leaves it. */
+@unmanaged
+export class Page {
+  base: i64;
+  divisor: i64;
+  /** A line's slope, or what is added to each delta. */
+  step: i64;
+  mask: u64;
+  /** 10^e, or 0 if the integers are the bits of floats. */
+  scale: f64;
+  /** What the unpacked values still have to be divided by, unless it is 1. */
+  unpackedScale: f64;
+  head: u32;
+  width: u32;
+  count: i32;
+  fields: usize;
+  patches: usize;
+  end: usize;
+}
+
 const POWERS: usize = memory.data<f64>([
   1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19, 1e20, 1e21, 1e22,
 ]);

@@ -1,6 +1,5 @@
 /** Unpacks the pages whose sums fit 32 bits, which most do, four values at a time. */
-import { HEAD_LINE, SLOPE_SHIFT } from "./packed-format";
-import { Page } from "./packed-page";
+import { HEAD_LINE, Page, SLOPE_SHIFT } from "./packed-format";
 
 /** 256 fields and steps of this width add up to less than 2^31. */
 const WIDTH_MAX: u32 = 22;

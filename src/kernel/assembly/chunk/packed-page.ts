@@ -1,28 +1,10 @@
 /** Reads the pages of a packed chunk (docs/internals/formats/packed-chunk.md). Integer arithmetic wraps at 64 bits. */
 import { cursor, moveTo, nextByte, nextSection, nextSigned, nextVarint, nextWord } from "./packed-cursor";
 import * as F from "./packed-format";
+import { Page } from "./packed-format";
 import { isNarrow, unpackNarrow } from "./packed-narrow";
 
-export { PAGE_SHIFT, PAGE_VALUES } from "./packed-format";
-
-@unmanaged
-export class Page {
-  base: i64;
-  divisor: i64;
-  /** A line's slope, or what is added to each delta. */
-  step: i64;
-  mask: u64;
-  /** 10^e, or 0 if the integers are the bits of floats. */
-  scale: f64;
-  /** What the unpacked values still have to be divided by, unless it is 1. */
-  unpackedScale: f64;
-  head: u32;
-  width: u32;
-  count: i32;
-  fields: usize;
-  patches: usize;
-  end: usize;
-}
+export { Page, PAGE_SHIFT, PAGE_VALUES } from "./packed-format";
 
 /** Returns the next page, or 0 if this one does not fit before `end`. */
 // @ts-ignore: decorator
