@@ -100,7 +100,8 @@ test("a Prometheus is elected for its HA pair", {
   });
   const [query] = blocksOf("send/prometheus.md", "Set up remote write");
   await untilPrinted(muninn, query, /"__name__":"up","cluster":"eu","instance"/);
-  const standby = seriesOf({ __name__: "up", cluster: "eu", __replica__: "prometheus-2" });
+  const [up] = await muninn.labelsOf("up");
+  const standby = seriesOf({ ...up, __replica__: "prometheus-2" });
   assert.equal((await muninn.push([standby])).status, 202);
 });
 

@@ -5,8 +5,11 @@ import { HaTracker } from "../distributor/ha-tracker/ha-tracker.ts";
 import { HA_TRACKER_DEFAULTS } from "../distributor/ha-tracker/options.ts";
 import { registerOtlpRoutes } from "../distributor/otlp/routes.ts";
 import { registerDistributorRoutes } from "../distributor/routes.ts";
+import { RingWriters } from "../replication/ring-writers.ts";
+import type { WritersSource } from "../rpc/writers.ts";
+import { localWriters } from "../write/local-writers.ts";
 import { membership } from "./membership.ts";
-import { type Module, moduleOf } from "./module.ts";
+import { type Context, type Module, moduleOf } from "./module.ts";
 import { distributorOptions } from "./options.ts";
 import { wireOtlp } from "./otlp.ts";
 import type { Parts } from "./parts.ts";
@@ -33,6 +36,28 @@ export const distributorRingModules: readonly Module<Parts>[] = [
   }),
 ];
 
+function writersSource(
+  { config, machine }: Context,
+  {
+    cluster,
+    rings,
+    rpc,
+    limits,
+    ingester,
+  }: Pick<Parts, "cluster" | "rings" | "rpc" | "limits"> & Partial<Pick<Parts, "ingester">>,
+): WritersSource {
+  if (cluster.isSingleProcess && ingester !== undefined) return localWriters(ingester.ingester);
+  return new RingWriters({
+    ring: rings.ingester,
+    clientFor: rpc.ingesterFor,
+    localId: instanceId("ingester", config, machine.hostName),
+    shardSize: (tenant) => limits.forTenant(tenant).ingestionTenantShardSize,
+    isUnreachable: (id) => cluster.reachability?.failing().has(id) === true,
+    clock: machine.clock,
+    remoteTimeoutMs: config.distributor.remoteTimeoutMs,
+  });
+}
+
 export const distributorModule = module(
   "distributor",
   [
@@ -45,6 +70,7 @@ export const distributorModule = module(
     "appender",
     "distributorRing",
     "haTracker",
+    "ingester?",
     "extrasWriter",
   ],
   (context, parts) => {
@@ -68,7 +94,7 @@ export const distributorModule = module(
             parts.distributorRing,
             instanceId("distributor", config, machine.hostName),
           ),
-      ...(haTracker === undefined ? {} : { haTracker }),
+      ha: haTracker && { tracker: haTracker, writers: writersSource(context, parts) },
     });
     const otlp = wireOtlp(context, parts, part, options);
     http.routes((app) => {

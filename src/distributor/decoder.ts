@@ -14,7 +14,7 @@ import type { IntakeFormat } from "../kernel/host/intake-layout.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import { copyRows, sizeBytesOf, type WriteBatch } from "../write/batch.ts";
 import { type ByteColumn, selectBytes } from "../write/rows.ts";
-import type { HaTracker } from "./ha-tracker/ha-tracker.ts";
+import type { HaDependencies } from "./ha-dedup.ts";
 import { intakeLimits, seriesRules } from "./intake-limits.ts";
 import { LargeBodies } from "./large-bodies.ts";
 import type { DistributorOptions } from "./options.ts";
@@ -29,7 +29,7 @@ export interface DecoderDependencies {
   readonly logger: Logger;
   readonly limits: LimitsSource;
   /** Absent: HA pairs are not deduplicated, whatever the tenants' limits say. */
-  readonly haTracker?: HaTracker;
+  readonly ha?: HaDependencies | undefined;
   readonly turns?: Turns;
   /** Called with the size of each short-lived buffer. */
   readonly noteGarbage?: (bytes: number) => void;
@@ -75,7 +75,7 @@ export class Decoder {
     const forKernel = intakeLimits(limits, {
       nowMs: this.#deps.clock.nowMs(),
       decodedBytesMax,
-      hasHaTracker: this.#deps.haTracker !== undefined,
+      hasHaTracker: this.#deps.ha !== undefined,
       relabel: this.#relabelling.of(tenant, limits),
       format,
     });

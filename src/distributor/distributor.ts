@@ -15,8 +15,8 @@ import { Decoder, type DecoderDependencies } from "./decoder.ts";
 import type { ExtrasStore } from "./extras-store.ts";
 import { Gathering, hasRoomForGroups } from "./gathering.ts";
 import { HaDedup, type Replica } from "./ha-dedup.ts";
-import type { RowGroup } from "./ha-tracker/failover-rows.ts";
 import { gapRows } from "./ha-tracker/gap-rows.ts";
+import type { RowGroup } from "./ha-tracker/judge-rows.ts";
 import { type ValidTimes, validTimes } from "./intake-limits.ts";
 import { instanceLimitText, standbyText } from "./messages.ts";
 import {
@@ -27,7 +27,14 @@ import {
 import type { DistributorOptions, InstanceLimits } from "./options.ts";
 import { NO_EXTRAS, storeExtras } from "./push-extras.ts";
 import { invalid, type PushOutcome, type Refuse, STORED } from "./push-outcome.ts";
-import { countsOf, type DecodedPush, type Intake, outcomeOf, type Stored } from "./push-result.ts";
+import {
+  countsOf,
+  type DecodedPush,
+  type Intake,
+  type KeptRows,
+  outcomeOf,
+  type Stored,
+} from "./push-result.ts";
 import { RateLimits, type RateLimitsDependencies } from "./rate-limits.ts";
 import { retryAfterSeconds } from "./retry-after.ts";
 import { type TenantState, Tenants } from "./tenants.ts";
@@ -85,7 +92,7 @@ export class Distributor {
     this.#deps = deps;
     this.#decoder = new Decoder(options, deps);
     this.#gathering = new Gathering(deps.clock);
-    this.#haDedup = new HaDedup(deps.haTracker, this.#decoder.kernel);
+    this.#haDedup = new HaDedup(deps.ha, this.#decoder.kernel, deps.clock);
     this.#rateLimits = new RateLimits(deps, this.#refuse, TICK_MS);
     this.#metrics = newDistributorMetrics(deps.registry, () => this.status());
   }
@@ -130,7 +137,7 @@ export class Distributor {
 
   /** `body` must not change afterwards: a slow replica may still need its labels. Never rejects for what a sender or an ingester does. */
   async push(tenant: string, body: Uint8Array, context: PushContext = {}): Promise<PushOutcome> {
-    const { retryAttempt, format = "1.0", connection, freeSamples } = context;
+    const { retryAttempt, format = "1.0", connection } = context;
     const admission = context.admission ?? this.admit(tenant, body.length, retryAttempt);
     if ("status" in admission) return admission;
     const state = this.#stateOf(tenant);
@@ -142,12 +149,12 @@ export class Distributor {
       if (gathered) await gathered;
       return await this.#decoder.decode({ tenant, body, format }, state, async (push) => {
         this.#count(push, state);
-        const intake = { ...push, ...this.#haDedup.elect(state, push) };
-        const outcome =
-          (intake.ahead && this.#refuse("standby", 503, standbyText(intake.ahead), undefined)) ??
-          this.#rateLimits.checkSamples(intake, state, retryAttempt, freeSamples) ??
-          (await this.#append(intake, state));
-        if (outcome.status <= 400) this.#haDedup.noteDelivered(intake);
+        const store = (kept: KeptRows): Promise<PushOutcome> =>
+          this.#store({ ...push, ...kept }, state, context);
+        const kept = this.#haDedup.keptRows(state, push);
+        const outcome = await ("then" in kept
+          ? kept.then(store, (error: unknown) => this.#failed(error))
+          : store(kept));
         const hasMetadata = (push.report.extras?.metadata.length ?? 0) > 0;
         if (hasMetadata && outcome.status > 400) this.#decoder.kernel.resendPending(tenant);
         return outcome;
@@ -155,6 +162,19 @@ export class Distributor {
     } finally {
       if (context.admission === undefined) admission.release();
     }
+  }
+
+  async #store(
+    intake: Intake,
+    state: TenantState,
+    { retryAttempt, freeSamples }: PushContext,
+  ): Promise<PushOutcome> {
+    const outcome =
+      (intake.ahead && this.#refuse("standby", 503, standbyText(intake.ahead), undefined)) ??
+      this.#rateLimits.checkSamples(intake, state, retryAttempt, freeSamples) ??
+      (await this.#append(intake, state));
+    if (outcome.status <= 400) this.#haDedup.noteDelivered(intake);
+    return outcome;
   }
 
   /** Samples first, then exemplars and metadata. */
@@ -169,7 +189,7 @@ export class Distributor {
       for (const group of intake.groups) {
         if ((group.kept?.length ?? intake.batch.seriesCount) === 0) continue;
         const found = await this.#appendGroup(intake, group);
-        for (const one of group.isFailover ? await this.#fillGaps(intake, found) : found)
+        for (const one of group.flagged ? await this.#fillGaps(intake, found) : found)
           rejected.push(one);
       }
       stored = { rejected, extras: NO_EXTRAS };
@@ -196,20 +216,16 @@ export class Distributor {
     rejected: readonly RejectedSamples[],
   ): Promise<RejectedSamples[]> {
     const { rows: kept, left } = gapRows(rejected, intake.batch);
-    const late =
-      kept.length > 0 ? await this.#appendGroup(intake, { kept, isFailover: false }) : [];
+    const late = kept.length > 0 ? await this.#appendGroup(intake, { kept }) : [];
     return [...left.map((one) => ({ ...one, isFailover: true })), ...late];
   }
 
-  #appendGroup(
-    intake: Intake,
-    { kept, isFailover, replicaHashes }: RowGroup,
-  ): Promise<readonly RejectedSamples[]> {
+  #appendGroup(intake: Intake, { kept, flagged }: RowGroup): Promise<readonly RejectedSamples[]> {
     const { batch: whole, report, limits, share } = intake;
-    const appender = isFailover
+    const appender = flagged
       ? withLaterSamples(this.#deps.appender, intake, this.#options.frameBytesMax)
       : this.#deps.appender;
-    const batch = isFailover ? { ...whole, isFailover, replicaHashes } : whole;
+    const batch = flagged ? { ...whole, ...flagged, isFailover: true } : whole;
     if (share === undefined && !isLarge(batch, report.counts, this.#options)) {
       if (kept === undefined) return appender.append(batch, limits);
       return appender.append(selectRows(batch, kept), limits).then((all) => renumbered(all, kept));

@@ -1,10 +1,13 @@
-/** The step of a push that leaves out what replicas send that are not elected, with its counts and its housekeeping. */
+/** The step of a push that leaves out what another replica of an HA pair delivers, with its counts and its housekeeping. */
+import type { Clock } from "../base/clock.ts";
+import { pause } from "../base/turns.ts";
 import { HA_PAIR_REFUSED, type HaPair } from "../kernel/host/ha-pairs.ts";
-import type { IntakeKernel } from "../kernel/host/intake.ts";
-import type { WriteBatch } from "../write/batch.ts";
-import { electedRows } from "./ha-tracker/elected-rows.ts";
-import { type RowGroup, rowGroups } from "./ha-tracker/failover-rows.ts";
-import type { HaTracker, HaVerdict } from "./ha-tracker/ha-tracker.ts";
+import type { IntakeKernel, IntakeRows } from "../kernel/host/intake.ts";
+import type { IntakeExemplar } from "../kernel/host/intake-extras.ts";
+import type { WritersSource } from "../rpc/writers.ts";
+import type { HaTracker } from "./ha-tracker/ha-tracker.ts";
+import { type HaRows, judgeRows, rowGroups, rowsWhere } from "./ha-tracker/judge-rows.ts";
+import { FATE, isReplicaHash, replicaHash, type Sender } from "./ha-tracker/row-fates.ts";
 import { haPairsMax } from "./intake-limits.ts";
 import { addTo } from "./metrics.ts";
 import type { DecodedPush, Intake, KeptRows } from "./push-result.ts";
@@ -13,96 +16,124 @@ import type { TenantState, Tenants } from "./tenants.ts";
 /** A tenant's series are checked once more after that: not more often than what a pair needs to be forgotten. */
 const CLEANUPS_PER_NEW_PAIRS = 30;
 
-const ALL_ROWS: readonly RowGroup[] = [{ kept: undefined, isFailover: false }];
-
 export interface Replica {
   readonly name: string;
   readonly isStandby: boolean;
 }
 
+export interface HaDependencies {
+  readonly tracker: HaTracker;
+  readonly writers: WritersSource;
+}
+
+type HaColumn = NonNullable<IntakeRows["ha"]>;
+
+interface PairSender extends Sender {
+  readonly pair: HaPair;
+  readonly electedHash: number;
+  /** Of a standby: it has run ahead of the elected replica's backlog. */
+  readonly isAhead: boolean;
+}
+
+interface Request extends HaRows {
+  readonly senders: readonly (PairSender | undefined)[];
+}
+
 export class HaDedup {
-  readonly #tracker: HaTracker | undefined;
+  readonly #ha: HaDependencies | undefined;
   readonly #kernel: IntakeKernel;
+  readonly #clock: Clock;
   #cleanups = 0;
 
-  /** Without a tracker all rows are kept. */
-  constructor(tracker: HaTracker | undefined, kernel: IntakeKernel) {
-    this.#tracker = tracker;
+  /** Without `ha` all rows are kept. */
+  constructor(ha: HaDependencies | undefined, kernel: IntakeKernel, clock: Clock) {
+    this.#ha = ha;
     this.#kernel = kernel;
+    this.#clock = clock;
   }
 
-  elect(state: TenantState, { tenant, limits, batch: rows, report }: DecodedPush): KeptRows {
-    const { ha, extras } = report;
-    const tracker = this.#tracker;
-    if (ha === undefined || tracker === undefined) {
-      return {
-        kept: undefined,
-        groups: ALL_ROWS,
-        samples: rows.timestampsMs.length,
-        refusedSamples: 0,
-        refusedHistograms: 0,
-        extras,
-        dedupedExemplars: 0,
-        refusedExemplars: 0,
-      };
-    }
-    const overlapEndsMs = new Map<HaPair, number>();
-    const { pairs } = ha;
-    const verdicts = new Map<HaPair, HaVerdict>();
-    const decide = (pair: HaPair): HaVerdict => {
-      const verdict = verdicts.get(pair) ?? tracker.decide(tenant, pair, limits);
-      verdicts.set(pair, verdict);
-      return verdict;
+  /** A promise only if the tenant has pairs. It rejects with an OpError if the ingesters cannot be asked. */
+  keptRows(state: TenantState, push: DecodedPush): KeptRows | Promise<KeptRows> {
+    const { ha, extras } = push.report;
+    if (ha !== undefined && this.#ha !== undefined)
+      return this.#deduplicate(state, push, ha, this.#ha);
+    return {
+      kept: undefined,
+      groups: [{ kept: undefined }],
+      samples: push.batch.timestampsMs.length,
+      refusedSamples: 0,
+      refusedHistograms: 0,
+      extras,
+      dedupedExemplars: 0,
+      refusedExemplars: 0,
     };
-    const verdictOf = (number: number): HaVerdict => {
-      const pair = pairs[number - 1];
-      if (pair !== undefined) return decide(pair);
-      return number === HA_PAIR_REFUSED ? "too-many-clusters" : "accept";
-    };
-    const latestMs = report.latestTimeMs ?? 0;
-    const senders: HaPair[] = [];
+  }
+
+  async #deduplicate(
+    state: TenantState,
+    push: DecodedPush,
+    ha: HaColumn,
+    { tracker, writers }: HaDependencies,
+  ): Promise<KeptRows> {
+    const {
+      batch,
+      limits,
+      report: { extras },
+    } = push;
+    const { numbers } = ha;
+    const { senders, fates } = elect(tracker, push, ha);
+    const pairFates = (extras?.exemplars ?? []).map(({ haNumber }) =>
+      pairFate(tracker, push, ha, haNumber),
+    );
     let ahead: HaPair | undefined;
-    const elected = electedRows(rows, ha, (pair, firstMs) => {
-      const verdict = decide(pair);
-      if (verdict === "drop" && tracker.isAhead(tenant, pair.cluster, latestMs, limits))
-        ahead = pair;
-      if (verdict !== "accept") return verdict;
-      senders.push(pair);
-      tracker.reached(tenant, pair, firstMs);
-      const endMs = tracker.accepted(tenant, pair.cluster, latestMs);
-      if (endMs !== undefined) overlapEndsMs.set(pair, endMs);
-      return verdict;
-    });
-    const { kept, keptSamples, deduped, refusedSamples, nonHaSamples } = elected;
+    const onWriter = (number: number, writer: number): void => {
+      const sender = senders[number];
+      if (sender?.isAhead && (writer === sender.electedHash || !isReplicaHash(writer)))
+        ahead = sender.pair;
+    };
+    const request = {
+      batch,
+      numbers,
+      senders,
+      fates,
+      onWriter,
+      pause: () => pause(this.#clock),
+    };
+    await judgeRows(request, writers);
+    const elected = senders.flatMap((sender) => (sender?.isElected ? sender.pair : []));
+    const { samples, refusedSamples, refusedHistograms, nonHaSamples, deduped } = tally(request);
+    // A retry of a mixed request would also hold up the elected replica.
+    if (elected.length + nonHaSamples + refusedSamples > 0) ahead = undefined;
     const { counts } = state;
     counts.nonHaSamples += nonHaSamples;
-    // A retry of a mixed request would also hold up the elected replica.
-    if (keptSamples + refusedSamples > 0) ahead = undefined;
-    for (const [cluster, samples] of ahead ? [] : deduped)
-      addTo(counts.dedupedSamples, cluster, samples);
+    if (ahead) counts.heldStandbyRequests++;
+    for (const [cluster, count] of ahead ? [] : deduped)
+      addTo(counts.dedupedSamples, cluster, count);
     // Replica names change with each rollout: old ones must go before a new one is refused.
     if (2 * ha.pairs.length > haPairsMax(limits)) state.hasTooManyPairs = true;
     if (refusedSamples > 0) {
       state.hasTooManyPairs = true;
       addTo(counts.discardedSamples, "too_many_ha_clusters", refusedSamples);
     }
-    const groups = rowGroups(rows, ha, kept, overlapEndsMs);
-    const exemplars = Object.groupBy(extras?.exemplars ?? [], (one) => verdictOf(one.haNumber));
-    const refusedExemplars = exemplars["too-many-clusters"]?.length ?? 0;
+    const isTaken = takenSeries(request, pairFates.includes(FATE.duplicate));
+    const exemplars = Object.groupBy(extras?.exemplars ?? [], (one, at) =>
+      pairFates[at] === FATE.duplicate && isTaken(one) ? FATE.plain : (pairFates[at] ?? FATE.plain),
+    );
+    const refusedExemplars = exemplars[FATE.refused]?.length ?? 0;
     if (refusedExemplars > 0) {
       addTo(counts.discardedExemplars, "too_many_ha_clusters", refusedExemplars);
     }
+    const kept = rowsWhere(fates.length, (row) => (fates[row] ?? 0) <= FATE.plain);
     return {
-      kept,
-      groups,
-      samples: keptSamples,
+      kept: kept.length === fates.length ? undefined : kept,
+      groups: rowGroups(request),
+      samples,
       refusedSamples,
-      refusedHistograms:
-        refusedSamples === 0 ? 0 : refusedHistogramsOf(rows, ha.numbers, verdictOf),
-      extras: extras && { ...extras, exemplars: exemplars.accept ?? [] },
+      refusedHistograms,
+      extras: extras && { ...extras, exemplars: exemplars[FATE.plain] ?? [] },
       refusedExemplars,
-      dedupedExemplars: exemplars.drop?.length ?? 0,
-      elected: senders,
+      dedupedExemplars: exemplars[FATE.duplicate]?.length ?? 0,
+      elected,
       ahead,
     };
   }
@@ -110,7 +141,7 @@ export class HaDedup {
   /** The sender will not repeat this push. */
   noteDelivered({ tenant, report, elected }: Intake): void {
     for (const pair of elected ?? [])
-      this.#tracker?.reached(tenant, pair, report.latestTimeMs ?? 0);
+      this.#ha?.tracker.reached(tenant, pair, report.latestTimeMs ?? 0);
   }
 
   /** By row, for those of HA pairs. Nothing is counted. */
@@ -122,7 +153,7 @@ export class HaDedup {
       if (pair === undefined) return;
       const replica = byPair.get(pair) ?? {
         name: pair.replica,
-        isStandby: this.#tracker?.decide(tenant, pair, limits) === "drop",
+        isStandby: this.#ha?.tracker.decide(tenant, pair, limits) === "drop",
       };
       byPair.set(pair, replica);
       byRow.set(row, replica);
@@ -136,7 +167,7 @@ export class HaDedup {
     for (const [tenant, state] of tenants.all) {
       const { dedupedSamples } = state.counts;
       for (const cluster of dedupedSamples.keys()) {
-        if (this.#tracker?.follows(tenant, cluster) !== true) dedupedSamples.delete(cluster);
+        if (this.#ha?.tracker.follows(tenant, cluster) !== true) dedupedSamples.delete(cluster);
       }
       if (!state.hasTooManyPairs || this.#cleanups % CLEANUPS_PER_NEW_PAIRS !== 0) continue;
       state.hasTooManyPairs = false;
@@ -145,17 +176,117 @@ export class HaDedup {
   }
 }
 
-function refusedHistogramsOf(
-  { histograms, sampleOffsets }: WriteBatch,
-  numbers: Uint32Array,
-  verdictOf: (number: number) => HaVerdict,
+/** By the election alone. */
+function pairFate(
+  tracker: HaTracker,
+  { tenant, limits }: DecodedPush,
+  { pairs }: HaColumn,
+  number: number,
 ): number {
-  let count = 0;
-  numbers.forEach((number, row) => {
-    if (histograms === undefined || verdictOf(number) !== "too-many-clusters") return;
-    for (let at = sampleOffsets[row] ?? 0; at < (sampleOffsets[row + 1] ?? 0); at++) {
-      if (histograms.offsets[at] !== histograms.offsets[at + 1]) count++;
+  const pair = pairs[number - 1];
+  if (pair === undefined) return number === HA_PAIR_REFUSED ? FATE.refused : FATE.plain;
+  const verdict = tracker.decide(tenant, pair, limits);
+  return verdict === "accept" ? FATE.plain : verdict === "drop" ? FATE.duplicate : FATE.refused;
+}
+
+/** Tells the tracker of each pair in the request, once. */
+function elect(
+  tracker: HaTracker,
+  push: DecodedPush,
+  ha: HaColumn,
+): Pick<Request, "senders" | "fates"> {
+  const { tenant, limits, batch, report } = push;
+  const latestMs = report.latestTimeMs ?? 0;
+  const senders: (PairSender | undefined)[] = [];
+  const byNumber = new Map<number, number>();
+  const meet = (number: number, row: number): number => {
+    const fate = pairFate(tracker, push, ha, number);
+    byNumber.set(number, fate);
+    const pair = ha.pairs[number - 1];
+    if (pair === undefined || fate === FATE.refused) return fate;
+    const isElected = fate === FATE.plain;
+    if (isElected)
+      tracker.reached(tenant, pair, Number(batch.timestampsMs[batch.sampleOffsets[row] ?? 0]));
+    const { replica, changeMs } = tracker.electionOf(tenant, pair.cluster);
+    senders[number] = {
+      pair,
+      hash: replicaHash(pair.replica),
+      electedHash: replicaHash(replica),
+      isElected,
+      isAhead: !isElected && tracker.isAhead(tenant, pair.cluster, latestMs, limits),
+      failoverTimeoutMs: limits.haTrackerFailoverTimeoutMs,
+      changeMs,
+      overlapEndMs:
+        (isElected ? tracker.accepted(tenant, pair.cluster, latestMs) : undefined) ?? -Infinity,
+    };
+    return fate;
+  };
+  const fates = new Uint8Array(batch.seriesCount);
+  forEachRun(ha.numbers, (number, from, to) =>
+    fates.fill(byNumber.get(number) ?? meet(number, from), from, to),
+  );
+  return { senders, fates };
+}
+
+/** Rows of a pair lie together, mostly all of them. */
+function forEachRun(
+  numbers: Uint32Array,
+  visit: (number: number, from: number, to: number) => unknown,
+): void {
+  for (let from = 0, to = 1; from < numbers.length; from = to++) {
+    while (to < numbers.length && numbers[to] === numbers[from]) to++;
+    visit(numbers[from] ?? 0, from, to);
+  }
+}
+
+interface Tally extends Pick<KeptRows, "samples" | "refusedSamples" | "refusedHistograms"> {
+  readonly nonHaSamples: number;
+  /** By cluster. */
+  readonly deduped: ReadonlyMap<string, number>;
+}
+
+function tally({
+  batch: { sampleOffsets, histograms, values },
+  numbers,
+  senders,
+  fates,
+}: Request): Tally {
+  const counts = {
+    samples: values.length,
+    refusedSamples: 0,
+    refusedHistograms: 0,
+    nonHaSamples: 0,
+  };
+  const deduped = new Map<string, number>();
+  forEachRun(numbers, (number, from, to) => {
+    const [first, end] = [sampleOffsets[from] ?? 0, sampleOffsets[to] ?? 0];
+    if (number === 0) counts.nonHaSamples += end - first;
+    if (fates[from] === FATE.refused) {
+      counts.refusedSamples += end - first;
+      for (let at = first; histograms && at < end; at++)
+        if (histograms.offsets[at] !== histograms.offsets[at + 1]) counts.refusedHistograms++;
     }
+    let duplicates = 0;
+    for (let row = from; row < to; row++)
+      if (fates[row] === FATE.duplicate)
+        duplicates += (sampleOffsets[row + 1] ?? 0) - (sampleOffsets[row] ?? 0);
+    if (duplicates > 0) addTo(deduped, senders[number]?.pair.cluster ?? "", duplicates);
+    counts.samples -= duplicates;
   });
-  return count;
+  return { ...counts, samples: counts.samples - counts.refusedSamples, deduped };
+}
+
+/** Whether the request stores samples of the exemplar's series from the same standby. */
+function takenSeries(
+  { batch: { ids }, numbers, fates }: Request,
+  isNeeded: boolean,
+): (exemplar: IntakeExemplar) => boolean {
+  const keyOf = (number: number | undefined, id: Uint8Array): string => `${number} ${id.join()}`;
+  const rows = isNeeded
+    ? rowsWhere(fates.length, (row) => (fates[row] ?? 0) <= FATE.continuing)
+    : [];
+  const keys = new Set(
+    Array.from(rows, (row) => keyOf(numbers[row], ids.subarray(16 * row, 16 * row + 16))),
+  );
+  return ({ haNumber, seriesId }) => keys.size > 0 && keys.has(keyOf(haNumber, seriesId));
 }

@@ -24,6 +24,7 @@ export interface TenantCounts {
   /** From tenants with HA: samples of no pair, and by cluster those of replicas that are not elected. */
   nonHaSamples: number;
   readonly dedupedSamples: Map<string, number>;
+  heldStandbyRequests: number;
   /** By reason, as in the label. */
   readonly discardedSamples: Map<string, number>;
   readonly discardedRequests: Map<string, number>;
@@ -46,6 +47,7 @@ export function newTenantCounts(): TenantCounts {
     reducedHistograms: 0,
     latestSampleSeconds: 0,
     nonHaSamples: 0,
+    heldStandbyRequests: 0,
     dedupedSamples: new Map(),
     discardedSamples: new Map(),
     discardedRequests: new Map(),
@@ -119,6 +121,11 @@ const TENANT_COUNTERS: readonly (readonly [name: string, field: NumberField, hel
     "cortex_distributor_non_ha_samples_received_total",
     "nonHaSamples",
     "Samples without HA labels, from tenants that send HA pairs.",
+  ],
+  [
+    "muninn_distributor_ha_standby_held_requests_total",
+    "heldStandbyRequests",
+    "Pushes of an HA standby that got 503 because they were ahead of the elected replica's backlog.",
   ],
 ];
 

@@ -10,7 +10,7 @@ import type { RejectedSamples } from "../rpc/ingester.ts";
 import { decodeCanonicalLabels } from "../wire/remote-write.ts";
 import type { WriteBatch } from "../write/batch.ts";
 import type { ExtrasOutcome } from "./extras-store.ts";
-import type { RowGroup } from "./ha-tracker/failover-rows.ts";
+import type { RowGroup } from "./ha-tracker/judge-rows.ts";
 import {
   expandedSizeText,
   problemText,
@@ -61,7 +61,7 @@ export interface KeptRows {
   readonly refusedExemplars: number;
   /** The elected replicas that sent rows. */
   readonly elected?: readonly HaPair[];
-  /** Set if all rows are from standbys, one of which is ahead of its elected replica's backlog. */
+  /** Set if all rows are from standbys, one of which is ahead of the elected replica's backlog of the same series. */
   readonly ahead?: HaPair | undefined;
 }
 

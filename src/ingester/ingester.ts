@@ -23,6 +23,7 @@ import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import type { AppendLimits } from "../tsdb/head/head.ts";
 import type { WalMetrics } from "../tsdb/wal/metrics.ts";
 import { type ReplayProgress, Wal } from "../tsdb/wal/wal.ts";
+import { writersLookupOf } from "../wire/push-frame.ts";
 import { BlockCutter, type WriteCut } from "./block-cutter.ts";
 import { Checkpoint } from "./checkpoint.ts";
 import { FailoverReads } from "./failover/failover-reads.ts";
@@ -459,8 +460,9 @@ export class Ingester implements LocalIngester {
 
   async lastSamples(tenant: string, frame: Uint8Array): Promise<BigInt64Array> {
     this.#mustRead();
-    const batch = frameRows(frame).batch();
-    return await this.#failover.lastSamples(this.#tenants.getLive(tenant), batch);
+    const [open, lookup] = [this.#tenants.getLive(tenant), writersLookupOf(frame)];
+    if (open && lookup) return open.head.scan.reader.writers(lookup.ids, lookup.values);
+    return await this.#failover.lastSamples(open, frameRows(frame).batch());
   }
 
   async lateSamples(tenant: string): Promise<LateSamples> {

@@ -26,7 +26,7 @@ export interface IngesterClient extends IngesterReads {
   /**
    * For each row of a push frame: the series' last sample that is not one of the frame's, which an earlier attempt
    * may have stored. If the frame has starts: the time of the last sample before the row's. With the failover flag, also
-   * the series' intervals. Stores nothing. See last-samples.ts.
+   * the series' intervals. With both, see writers.ts. Stores nothing. See last-samples.ts.
    */
   lastSamples(tenant: string, frame: Uint8Array, signal?: AbortSignal): Promise<BigInt64Array>;
   /** Statistics of the tenant's head. */

@@ -186,6 +186,20 @@ export function intervalsOf(frame: Uint8Array, header: PushFrameHeader): Uint16A
   return new Uint16Array(new Uint8Array(frame.subarray(at, at + 2 * seriesCount)).buffer);
 }
 
+/** Views of the ids and the f64 values of a lookup of writers (rpc/writers.ts). Undefined for any other frame, or a damaged one. */
+export function writersLookupOf(
+  frame: Uint8Array,
+): { readonly ids: Uint8Array; readonly values: Uint8Array } | undefined {
+  const header = readPushFrameHeader(frame);
+  if ("malformed" in header || frame[6] !== (FLAG_ONE_SAMPLE | FLAG_FAILOVER | FLAG_STARTS))
+    return undefined;
+  const end = frame.length - CRC_BYTES;
+  if (viewOf(frame).getUint32(end, true) !== crc32c(frame.subarray(0, end))) return undefined;
+  const valuesAt = HEADER_BYTES + 16 * header.seriesCount;
+  const values = frame.subarray(valuesAt, valuesAt + 8 * header.seriesCount);
+  return { ids: frame.subarray(HEADER_BYTES, valuesAt), values };
+}
+
 export function hasHistograms(frame: Uint8Array): boolean {
   return frame[4] === VERSION_HISTOGRAMS;
 }

@@ -81,3 +81,40 @@ test("a pair's backlog is stored once, whichever replica returns first [slow]", 
   // The new replica's scrape just after the old one's last continues the series.
   assert.equal(await valueOf("sum(count_over_time(up[11h]))"), 601);
 });
+
+test("two pairs with one value of cluster are both stored, each once [slow]", async () => {
+  const { clock, send, up, valueOf } = await started();
+  const of = (replica: string) =>
+    up({ cluster: "main", __replica__: replica, instance: `db-${replica.slice(0, 2)}` });
+  for (let scrape = 0; scrape < 10; scrape++) {
+    const statuses: number[] = [];
+    for (const replica of ["eu-0", "us-0", "eu-1", "us-1"]) {
+      statuses.push(await send([of(replica)]));
+      await clock.advance(3750);
+    }
+    assert.deepEqual(statuses, [200, 200, 202, 202]);
+  }
+  assert.equal(await valueOf("sum(up)"), 2);
+  assert.equal(await valueOf("sum(count_over_time(up[1h]))"), 20);
+});
+
+test("a standby fills in for the series that the elected replica stops sending, also with a member down [slow]", async () => {
+  const { clock, all, send, up, valueOf, stop } = await started(["a", "b", "c"]);
+  const of = (replica: string, instance: string) =>
+    up({ cluster: "main", __replica__: replica, instance });
+  const backlog: TimeSeries[] = [];
+  for (let scrape = 0; scrape < 20; scrape++) {
+    if (scrape === 8) await all[2]?.stop();
+    assert.equal(await send([of("a", "eu")], all[scrape % 2]), 200);
+    backlog.push(of("a", "us"));
+    if (scrape < 5 || scrape > 14) assert.equal(await send(backlog.splice(0)), 200);
+    await clock.advance(5000);
+    await send([of("b", "eu"), of("b", "us")], all[(scrape + 1) % 2]);
+    await clock.advance(10_000);
+    if (scrape === 14) assert.equal(await valueOf('count_over_time(up{instance="us"}[1m])'), 4);
+  }
+  assert.equal(await valueOf('count_over_time(up{instance="eu"}[1h])'), 20);
+  // Of a: scrapes 0 to 5, the last of which fills the gap, and from 15 on. Of b: those in between.
+  assert.equal(await valueOf('count_over_time(up{instance="us"}[1h])'), 20);
+  await stop();
+});

@@ -14,6 +14,7 @@ import { OtlpHandler } from "../../src/distributor/otlp/handler.ts";
 import { registerOtlpRoutes } from "../../src/distributor/otlp/routes.ts";
 import type { Limits } from "../../src/model/limits.ts";
 import { LocalAppender } from "../../src/write/local-appender.ts";
+import { localWriters } from "../../src/write/local-writers.ts";
 import { newAppenderMetrics } from "../../src/write/metrics.ts";
 import { FakeIngester } from "../testkit/fake-ingester.ts";
 import { SILENT } from "../testkit/loggers.ts";
@@ -77,7 +78,7 @@ export function newFixture(
     logger: SILENT,
     registry,
     limits,
-    ...(ha ? { haTracker } : {}),
+    ha: ha ? { tracker: haTracker, writers: localWriters(ingester) } : undefined,
     instanceLimits: () => instanceLimits,
     appender: new LocalAppender({
       ingester,

@@ -341,15 +341,17 @@ for (const [shape, rows] of Object.entries({
   });
 }
 
-test("only a failover costs a lookup, and ingesters that agree get no extra push", async (t) => {
+test("only a failover costs a lookup on every ingester, and those that agree get no extra push", async (t) => {
   await using cluster = await afterOutage();
-  const { ingester } = cluster.ingester("i-002");
-  const spies = [t.mock.method(ingester, "lastSamples"), t.mock.method(ingester, "pushFrame")];
-  const calls = (): number[] => spies.map(({ mock }) => mock.callCount());
+  const spies = (["lastSamples", "pushFrame"] as const).map((method) =>
+    IDS.map((id) => t.mock.method(cluster.ingester(id).ingester, method)),
+  );
+  const calls = (): number[] =>
+    spies.map((all) => all.reduce((sum, { mock }) => sum + mock.callCount(), 0));
   await cluster.push([sent("b", "ahead", scrapes("b", 9, 11))]);
-  assert.deepEqual(calls(), [1, 1]);
+  assert.deepEqual(calls(), [3, 3]);
   await cluster.push([sent("b", "ahead", scrapes("b", 20, 20))]);
-  assert.deepEqual(calls(), [1, 2]);
+  assert.deepEqual(calls(), [4, 6]);
 });
 
 function asHistograms(samples: readonly Sample[]) {

@@ -11,7 +11,8 @@ import type { PushOutcome } from "../../src/distributor/push-outcome.ts";
 import type { Limits } from "../../src/model/limits.ts";
 import { peerSamples } from "../../src/replication/peer-samples.ts";
 import { ReplicatedAppender } from "../../src/replication/push/replicated-appender.ts";
-import type { RingView } from "../../src/ring/ring-view.ts";
+import { RingWriters } from "../../src/replication/ring-writers.ts";
+import type { Member, RingView } from "../../src/ring/ring-view.ts";
 import type { RingWatch } from "../../src/ring/ring-watch.ts";
 import { newAppenderMetrics } from "../../src/write/metrics.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
@@ -50,20 +51,27 @@ export class RealReplicas implements AsyncDisposable {
 
   #newDistributor(storedSinceMs = this.clock.nowMs()): Distributor {
     const registry = new Registry();
-    const appender = new ReplicatedAppender({
+    const ingesters = {
       ring: this.#ring,
-      clientFor: ({ instance }) => this.ingester(instance.id).ingester,
+      clientFor: ({ instance }: Member) => this.ingester(instance.id).ingester,
       clock: this.clock,
-      metrics: newAppenderMetrics(registry),
       remoteTimeoutMs: 2000,
+    };
+    const appender = new ReplicatedAppender({
+      ...ingesters,
+      metrics: newAppenderMetrics(registry),
+    });
+    const writers = new RingWriters({
+      ...ingesters,
+      shardSize: () => this.#limits.ingestionTenantShardSize,
     });
     const deps = { ...this.#base.dependencies, registry };
-    const haTracker = new HaTracker(HA_TRACKER_DEFAULTS, {
+    const tracker = new HaTracker(HA_TRACKER_DEFAULTS, {
       ...deps,
       store: newKv(this.clock),
       storedSinceMs: () => storedSinceMs,
     });
-    return new Distributor(this.#options, { ...deps, appender, haTracker });
+    return new Distributor(this.#options, { ...deps, appender, ha: { tracker, writers } });
   }
 
   ingester(id: string): IngesterFixture {

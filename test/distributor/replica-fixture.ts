@@ -31,7 +31,7 @@ export class Replica extends FakeIngester {
     this.#clock = clock;
   }
 
-  lastSamples(): Promise<BigInt64Array> {
+  override lastSamples(): Promise<BigInt64Array> {
     return Promise.reject(new Error("this replica keeps no last samples"));
   }
 

@@ -202,11 +202,8 @@ test("a zero does not make the older samples of other series in its request too 
 
 test("a row that is dropped or refused changes no later push [slow]", async (t) => {
   const pair = (replica: string) => ({ cluster: "c", __replica__: replica });
-  const lost = (labels = {}): SentSeries => row("f", 30, 7, 20, { ...pair("a"), ...labels });
+  const lost = (): SentSeries => row("f", 30, 7, 20, pair("a"));
   const losses: Record<string, (cluster: StartCluster) => Promise<void>> = {
-    async standby(cluster) {
-      assert.equal(await cluster.send(lost(pair("b"))), 202);
-    },
     async "rate limit"(cluster) {
       const { ingestionBurstSize } = defaultConfig().limits;
       cluster.setDistributorLimits({ ingestionBurstSize: 1 });
@@ -256,11 +253,12 @@ test("a standby's row does not cost it the zero when it takes over", async () =>
   await using cluster = await StartCluster.of(3);
   const from = (replica: string, name: string, atMs: number): SentSeries =>
     row(name, atMs, 7, 0, { cluster: "c", __replica__: replica });
-  await cluster.send(from("a", "other", 10));
+  await cluster.send(row("f", -15_000, 9, undefined, { cluster: "c", __replica__: "a" }));
   assert.equal(await cluster.send(from("b", "f", 10)), 202);
   await cluster.clock.advance(60_000);
   assert.equal(await cluster.send(from("b", "f", 60_000)), 200);
   assert.deepEqual((await cluster.stored())["f"], [
+    [-15_000, 9],
     [0, 0],
     [60_000, 7],
   ]);

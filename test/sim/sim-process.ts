@@ -43,6 +43,7 @@ import { BucketGate, bucketSection } from "../../src/replication/bucket-gate.ts"
 import { ReplicatedAppender } from "../../src/replication/push/replicated-appender.ts";
 import { ringDigest } from "../../src/replication/ring-digest.ts";
 import type { RingMember } from "../../src/replication/ring-member.ts";
+import { RingWriters } from "../../src/replication/ring-writers.ts";
 import { REPLICA_RING_VALUE } from "../../src/replication/rules.ts";
 import type { ReplicaStatePublisher } from "../../src/replication/state-publisher.ts";
 import type { Member } from "../../src/ring/ring-view.ts";
@@ -425,7 +426,16 @@ export class SimProcess {
         registry: this.#registry,
         limits: this.#limits,
         instanceLimits: () => DEFAULTS.distributor.instanceLimits,
-        ...(this.#haTracker && { haTracker: this.#haTracker }),
+        ha: this.#haTracker && {
+          tracker: this.#haTracker,
+          writers: new RingWriters({
+            ring: this.rings.ingester,
+            clientFor: this.#clientFor,
+            clock: this.clock,
+            remoteTimeoutMs,
+            shardSize: (tenant) => this.#limits.forTenant(tenant).ingestionTenantShardSize,
+          }),
+        },
         appender: this.#newAppender(config),
       },
     );

@@ -1,16 +1,18 @@
-import { assert } from "../../src/base/assert.ts";
+import { assert, must } from "../../src/base/assert.ts";
+import { SPACING_UNIT_MS, WRITER_UNFLAGGED } from "../../src/kernel/layout/writers.ts";
 import type {
   LocalIngester,
   PushResponse,
   RejectedSamples,
   SeriesBatch,
 } from "../../src/rpc/ingester.ts";
-import { decodePushFrame } from "../../src/wire/push-frame.ts";
+import { decodePushFrame, writersLookupOf } from "../../src/wire/push-frame.ts";
 import { decodeCanonicalLabels } from "../../src/wire/remote-write.ts";
 
 export interface StoredSeries {
   readonly labels: string;
   readonly samples: (readonly [timeMs: number, value: number])[];
+  writer?: number;
 }
 
 /**
@@ -43,6 +45,22 @@ export class FakeIngester implements Pick<LocalIngester, "push" | "pushFrame"> {
     const decoded = decodePushFrame(frame);
     assert(!("malformed" in decoded), "a distributor sends whole frames");
     return this.push(tenant, decoded);
+  }
+
+  /** Only as a lookup of writers. */
+  async lastSamples(tenant: string, frame: Uint8Array): Promise<BigInt64Array> {
+    const ids = Buffer.from(must(writersLookupOf(frame), "it asks for writers").ids);
+    const entries = new BigInt64Array(ids.length / 8);
+    for (let at = 0; at < ids.length; at += 16) {
+      const stored = this.tenants.get(tenant)?.get(ids.toString("hex", at, at + 16));
+      const timesMs = (stored?.samples ?? []).map(([timeMs]) => timeMs).sort((a, b) => b - a);
+      entries[at / 8] = timesMs[0] === undefined ? -(2n ** 63n) : BigInt(timesMs[0]);
+      const spacings = timesMs
+        .slice(1, 3)
+        .map((timeMs, back) => Math.min(0xffff, ((timesMs[back] ?? 0) - timeMs) / SPACING_UNIT_MS));
+      new Uint16Array(entries.buffer).set([stored?.writer ?? 0, ...spacings], at / 2 + 4);
+    }
+    return entries;
   }
 
   /** Restarted with an empty disk. */
@@ -91,6 +109,7 @@ export class FakeIngester implements Pick<LocalIngester, "push" | "pushFrame"> {
       };
       series.set(id, stored);
     }
+    stored.writer = batch.replicaHashes?.[index] ?? WRITER_UNFLAGGED;
     const from = batch.sampleOffsets[index] ?? 0;
     const to = batch.sampleOffsets[index + 1] ?? 0;
     for (let j = from; j < to; j++) {

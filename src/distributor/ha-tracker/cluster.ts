@@ -79,6 +79,11 @@ export class Cluster {
     return this.#reached && this.#reached.seenMs >= sinceMs ? this.#reached.sampleMs : undefined;
   }
 
+  /** Up to this time, stored samples may be of a replica that was elected before. Undefined if no other is known to have been. */
+  get overlapEndMs(): number | undefined {
+    return this.#overlapEndMs;
+  }
+
   get elected(): ElectedReplica {
     return this.#elected;
   }

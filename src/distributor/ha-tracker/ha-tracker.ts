@@ -1,6 +1,6 @@
 /**
- * Follows pairs of Prometheus servers that send the same: of each pair one replica is elected, and only what it sends is
- * stored. Who is elected stands in a key-value store that all distributors share, so that they agree.
+ * Follows pairs of Prometheus servers that send the same: of each pair one replica is elected, and what it sends has
+ * priority. Who is elected stands in a key-value store that all distributors share, so that they agree.
  *
  * Everything happens when a request comes: the store answers at once (it is in memory and spreads by gossip), so there is
  * no loop that writes and elects, as Mimir has one, and no time that passes until it does. A failover is the first
@@ -161,6 +161,15 @@ export class HaTracker {
     const { haTrackerFailoverTimeoutMs: timeoutMs } = limits;
     const reachedMs = known?.reachedSince(this.#clock.monotonicMs() - timeoutMs) ?? Infinity;
     return reachedMs < this.#clock.nowMs() - BACKLOG_MS && sampleMs > reachedMs + timeoutMs;
+  }
+
+  /** The elected replica, and the time up to which samples may be of an earlier one. */
+  electionOf(
+    tenant: string,
+    cluster: string,
+  ): { readonly replica: string; readonly changeMs: number } {
+    const known = this.#tenants.get(tenant)?.get(cluster)?.cluster;
+    return { replica: known?.elected.replica ?? "", changeMs: known?.overlapEndMs ?? -Infinity };
   }
 
   /** Whether the cluster is followed: what is kept about others can go. */

@@ -34,6 +34,7 @@ export const WRITE_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
     503,
     "unavailable",
     "The elected replica of an HA pair is delivering a backlog, and the other replica is ahead of it; nothing from the request is stored. It ends when the elected one has caught up or falls silent. Prometheus retries automatically.",
+    "debug",
   ),
   "push-instance-limit": rule(
     500,

@@ -117,6 +117,7 @@ export { listActive, nextSeriesWalId, seriesEnd, seriesLive, skipSeriesWalIds } 
 export { addRow, newSumsArea } from "./query/row-sums";
 export { compareSeries, decodeSeries } from "./query/series-decode";
 export { findLastSamples, findOpenIntervals, findRefs, findTimesBefore, listIds, putLastHistograms } from "./head/series-ids";
+export { findWriters } from "./head/writers";
 export { allowZerosFrom } from "./head/zero-samples";
 export { snappyDecode } from "./base/snappy";
 export { runWindow } from "./query/window";

@@ -61,6 +61,7 @@ export interface ReaderExports {
   findRefs(ids: number, count: number): void;
   findLastSamples(ids: number, count: number): void;
   findOpenIntervals(ids: number, count: number): void;
+  findWriters(ids: number, silentSince: number, count: number): void;
   findTimesBefore(ids: number, times: number, count: number): void;
   seriesLive(): number;
   seriesEnd(): number;
@@ -206,16 +207,36 @@ export class HeadReader {
    */
   timesBefore(ids: Uint8Array, timesMs: Float64Array): Float64Array {
     const found = new Float64Array(timesMs);
-    for (let from = 0; from < found.length; from += SLICE_IDS) {
-      const count = Math.min(SLICE_IDS, found.length - from);
-      const times = new Uint8Array(found.buffer, 8 * from, 8 * count);
+    const bytes = new Uint8Array(found.buffer);
+    this.#withTimes(ids, bytes, "findTimesBefore", (at, from, count) =>
+      bytes.set(this.#memory.slice(at + 16 * count, 8 * count), 8 * from),
+    );
+    return found;
+  }
+
+  /** An entry of layout/writers.ts for each SeriesId. It has spacings if the writer is not known, or no sample is after the id's f64 time. */
+  writers(ids: Uint8Array, silentSince: Uint8Array): BigInt64Array {
+    const found = new Uint8Array(ids.length);
+    this.#withTimes(ids, silentSince, "findWriters", (at, from, count) =>
+      found.set(this.#memory.slice(at, 16 * count), 16 * from),
+    );
+    return new BigInt64Array(found.buffer);
+  }
+
+  #withTimes(
+    ids: Uint8Array,
+    times: Uint8Array,
+    find: "findTimesBefore" | "findWriters",
+    read: (at: number, from: number, count: number) => void,
+  ): void {
+    for (let from = 0; 8 * from < times.length; from += SLICE_IDS) {
+      const count = Math.min(SLICE_IDS, times.length / 8 - from);
       const at = this.#memory.input(24 * count);
       this.#memory.bytes.set(ids.subarray(16 * from, 16 * (from + count)), at);
-      this.#memory.bytes.set(times, at + 16 * count);
-      this.#kernel.findTimesBefore(at, at + 16 * count, count);
-      times.set(this.#memory.slice(at + 16 * count, times.length));
+      this.#memory.bytes.set(times.subarray(8 * from, 8 * (from + count)), at + 16 * count);
+      this.#kernel[find](at, at + 16 * count, count);
+      read(at, from, count);
     }
-    return found;
   }
 
   /** A name stays when its last series has gone. */

@@ -71,7 +71,8 @@ export class ReplicatedAppender implements Appender {
   ): Calls<Rejections> {
     const { metrics } = this.#deps;
     const frameOf = memoizeByRows((rows) => encodePushFrame(batch, rows));
-    const ready = batch.isFailover ? this.#shareLastSamples(batch, limits, plan) : undefined;
+    const mayOverlap = batch.isFailover && batch.intervalsMs === undefined;
+    const ready = mayOverlap ? this.#shareLastSamples(batch, limits, plan) : undefined;
     const mayWait = mayBeOvertaken(batch, limits, this.#deps.clock.nowMs());
     const spare = mayWait && !isRetry ? this.#spareOf(plan) : undefined;
     const kindOf = (target: Target): FrameKind =>

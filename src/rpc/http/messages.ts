@@ -263,7 +263,7 @@ export function lastSamplesOf(body: Buffer, frame: Uint8Array): BigInt64Array {
   const header = readPushFrameHeader(frame);
   const rowCount = "malformed" in header ? 0 : header.seriesCount;
   const words = body.length % 8 === 0 && new BigInt64Array(new Uint8Array(body).buffer);
-  if (words && decodeLastSamples(words, rowCount)) return words;
+  if (words && (words.length === 2 * rowCount || decodeLastSamples(words, rowCount))) return words;
   throw malformed(
     "response",
     `expected ${16 * rowCount} bytes of samples and whole histograms, got ${body.length} bytes`,

@@ -10,8 +10,9 @@ import * as H from "../histogram/record";
 import { lateHistogram } from "./out-of-order-histograms";
 import { endsInHistogram, findOpenHistogram, openHistograms } from "./open-histograms";
 import { hasLateHistograms, lateCount, lateSamples, newestLate, newestTime, OOO_SAMPLE } from "./out-of-order";
-import { intervalNear, isCoveredAmong, SKEW_MAX_MS, skewMs } from "./overlap";
+import { intervalNear, isCoveredAmong, skewMs } from "./overlap";
 import { INTERVAL_SAMPLES_MIN } from "../../layout/head-reads";
+import { SKEW_MAX_MS, WRITER_UNFLAGGED } from "../../layout/writers";
 import * as S from "./series";
 import { findInOpenChunk, OPEN_TIMES, OPEN_TIMES_MAX } from "../chunk/xor-append";
 
@@ -36,6 +37,7 @@ export function setFailover(on: bool, hashes: u32, intervals: u32): usize {
 // @ts-ignore: decorator
 @inline
 export function replicaHashOf(row: u32): u16 {
+  if (!isFailover) return WRITER_UNFLAGGED;
   return row < hashCount ? load<u16>(bufferAddress(columns) + <usize>row * 2) : 0;
 }
 

@@ -203,7 +203,7 @@ export function appendBatch(
           }
           if (!appendMessage(record, i, time, recordOfSample(s, message, messageLength), startAge)) continue;
         } else if (!appendOne(record, i, time, load<u64>(values + (<usize>s << 3)), startAge)) continue;
-        store<u16>(record, replicaHashOf(i), S.REPLICA_HASH);
+        if (time >= load<i64>(record, S.LAST_TIME)) store<u16>(record, replicaHashOf(i), S.REPLICA_HASH);
         newest = max<i64>(newest, time);
         if (time < toldBefore) tell(time);
       }

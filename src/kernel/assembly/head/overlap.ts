@@ -4,9 +4,8 @@
  *
  *     times     `count` f64 milliseconds, ascending
  */
+import { SKEW_MAX_MS } from "../../layout/writers";
 
-/** Replicas can read a counter in the opposite order of their timestamps only within the duration of a scrape. */
-export const SKEW_MAX_MS: f64 = 10_000;
 /** For a series whose interval is not known. */
 const SKEW_DEFAULT_MS: f64 = 1000;
 /** Samples that are further apart have a gap between them, whatever the series' interval seems to be. */

@@ -16,7 +16,7 @@
  *                                    51  u8  low byte of the hash by which series are sharded
  *                                    52  u32 label pair ids address
  *     56  i64 open chunk min time    64  u16 label count
- *                                    66  u16 replica hash of the last append (0 = not of a failover)
+ *                                    66  u16 writer of the newest sample (layout/writers.ts; 0 = not known)
  *                                    68  u32 closed chunk records address
  *                                    72  u32 out-of-order buffer address (0 = none)
  *     80  u64 WAL id (wal-ids.ts)    76  u32 closed chunk count
