@@ -157,6 +157,10 @@ tests:
         values: 0+1x15
       - series: cortex_request_duration_seconds_count{job="muninn-b", route="api_v1_push", status_code="200"}
         values: 0+999x15
+      - series: cortex_request_duration_seconds_count{job="muninn-b", route="api_v1_push", status_code="503"}
+        values: 0+200x15
+      - series: muninn_distributor_ha_standby_held_requests_total{job="muninn-b", user="x"}
+        values: 0+200x15
       - series: cortex_request_duration_seconds_count{job="muninn-b", route="api_v1_push", status_code="400"}
         values: 0+500x15
       - series: cortex_request_duration_seconds_count{job="muninn-b", route="ready", status_code="503"}

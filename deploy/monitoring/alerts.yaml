@@ -93,7 +93,8 @@ groups:
 
       - alert: MuninnPushErrors
         expr: |
-          sum by (namespace, job) (rate(cortex_request_duration_seconds_count{job=~".*muninn.*", route=~"api_v1_push|.*otlp_v1_metrics", status_code=~"5.."}[5m]))
+          sum by (namespace, job) (rate(cortex_request_duration_seconds_count{job=~".*muninn.*", route=~"api_v1_push|.*otlp_v1_metrics", status_code=~"5.."}[5m])
+            or -rate(muninn_distributor_ha_standby_held_requests_total{job=~".*muninn.*"}[5m]))
             / sum by (namespace, job) (rate(cortex_request_duration_seconds_count{job=~".*muninn.*", route=~"api_v1_push|.*otlp_v1_metrics"}[5m])) > 0.01
         for: 5m
         labels:

@@ -45,7 +45,13 @@ export class Recording {
       ...this.base.dependencies,
       registry,
       appender: new LocalAppender({
-        ingester: { push: async (_, batch) => this.#push(batch) },
+        ingester: {
+          push: async (tenant, batch) => {
+            // HA deduplication asks that one.
+            void this.base.ingester.push(tenant, batch);
+            return this.#push(batch);
+          },
+        },
         clock: this.base.clock,
         metrics: newAppenderMetrics(registry),
         remoteTimeoutMs: 1000,
