@@ -5,7 +5,7 @@ import { SeededRandom } from "../../src/base/random.ts";
 import { encodeTimes } from "../../src/rpc/last-samples.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
 import { alive, grow, viewOf } from "../ring/fixture.ts";
-import { namedSeries } from "../testkit/remote-write.ts";
+import { namedSeries, writeBody } from "../testkit/remote-write.ts";
 import { RealReplicas } from "./real-replicas.ts";
 
 const SCRAPES = 24;
@@ -126,4 +126,31 @@ test("ingesters of 0.4.0, which tell no writer, store a pair once", async () => 
     await cluster.clock.advance(20_000);
     assert.equal((await sent(cluster, "b", "rare")).status, 202);
   }
+});
+
+test("backlogs that both replicas deliver in the same moment do not interleave", async (t) => {
+  await using cluster = await started(3);
+  await sent(cluster, "a", "elect");
+  const backlog = (replica: string, agoMs: number) =>
+    Array.from({ length: 6 }, (_, at) =>
+      namedSeries("m", { cluster: "main", __replica__: replica }, [
+        [cluster.clock.nowMs() - agoMs + 15_000 * at, 1],
+      ]),
+    );
+  // The elected replica has had its lookup, and the standby's push overtakes it.
+  const gate = Promise.withResolvers<void>();
+  const mocks = Array.from(cluster.ingesters.values(), ({ ingester }) => {
+    const pushFrame = ingester.pushFrame.bind(ingester);
+    return t.mock.method(ingester, "pushFrame", (tenant: string, frame: Uint8Array) =>
+      gate.promise.then(() => pushFrame(tenant, frame)),
+    );
+  });
+  const elected = cluster.distributor.push("t", writeBody(...backlog("a", 90_000)));
+  await cluster.clock.advance(20);
+  for (const { mock } of mocks) mock.restore();
+  assert.equal((await cluster.push(backlog("b", 85_000))).status, 200);
+  gate.resolve();
+  await cluster.clock.advance(20);
+  assert.equal((await elected).status, 200);
+  assert.equal((await stored(cluster, "m")).length, 6);
 });

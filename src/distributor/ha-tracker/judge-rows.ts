@@ -47,14 +47,21 @@ export async function judgeRows(request: HaRows, source: WritersSource): Promise
     if (followsElection) fates[row] = FATE.overlapping;
     return !followsElection;
   });
+  const storedMs = new Float64Array(numbers.length);
   for (let from = 0; from < all.length; from += LOOKUP_ROWS_MAX) {
     if (from > 0) await request.pause();
     const rows = all.subarray(from, from + LOOKUP_ROWS_MAX);
     const ofOne = await source.ofOne(queryOf(request, rows));
-    const open = ofOne === undefined ? rows : judge(request, rows, ofOne, false);
-    if (open.length > 0) judge(request, open, await source.ofQuorum(queryOf(request, open)), true);
+    const open =
+      ofOne === undefined ? rows : judge(request, rows, ofOne, { storedMs, isQuorum: false });
+    if (open.length > 0)
+      judge(request, open, await source.ofQuorum(queryOf(request, open)), {
+        storedMs,
+        isQuorum: true,
+      });
   }
   keepSeriesWhole(request);
+  flagBacklogs(request, all, storedMs);
 }
 
 function queryOf({ batch, numbers, senders }: HaRows, rows: Uint32Array): WritersQuery {
@@ -78,7 +85,7 @@ function judge(
   request: HaRows,
   rows: Uint32Array,
   writers: Writers,
-  isQuorum: boolean,
+  { storedMs, isQuorum }: { readonly storedMs: Float64Array; readonly isQuorum: boolean },
 ): Uint32Array {
   const { numbers, senders, fates } = request;
   const timesOf = rowTimes(request.batch);
@@ -89,6 +96,7 @@ function judge(
     const sender = senders[number] as Sender;
     const fate = fateOf(sender, timesOf(row), writers, at);
     fates[row] = fate;
+    storedMs[row] = writers.timeMs(at);
     if (!sender.isElected && writers.timeMs(at) > -Infinity)
       request.onWriter(number, writers.writer(at));
     if (!isQuorum && !isSettled(sender, fate, writers, at)) open.push(row);
@@ -128,6 +136,45 @@ function keepSeriesWhole({ batch, numbers, senders, fates }: HaRows): void {
       else if (fates[row] === FATE.duplicate) fates[row] = FATE.overlapping;
     }
   }
+}
+
+/**
+ * A standby may be taking a series over while the elected replica delivers its backlog. With the flag, the ingester keeps them from
+ * interleaving. That is for all rows or none, since a first part could make the second too old, and only if all are in order.
+ */
+function flagBacklogs(
+  { batch, numbers, senders, fates }: HaRows,
+  judged: Uint32Array,
+  storedMs: Float64Array,
+): void {
+  const timesOf = rowTimes(batch);
+  const isSilent = (row: number): boolean =>
+    fates[row] === FATE.plain &&
+    timesOf(row).lastMs - (storedMs[row] ?? 0) >=
+      (senders[numbers[row] ?? 0] as Sender).failoverTimeoutMs;
+  if (!judged.some(isSilent)) return;
+  const ids = Buffer.from(batch.ids.buffer, batch.ids.byteOffset, batch.ids.length);
+  const plain = rowsWhere(fates.length, (row) => fates[row] === FATE.plain);
+  /** By the first word of the id. A collision can only keep the rows as they are, or flag them needlessly. */
+  const reachedMs = new Map<number, number>();
+  let hasBacklog = false;
+  for (const row of plain) {
+    const key = ids.readInt32LE(16 * row);
+    const { firstMs, lastMs } = timesOf(row);
+    const beforeMs = reachedMs.get(key);
+    const isNext = firstMs > Math.max(beforeMs ?? -Infinity, storedMs[row] ?? 0);
+    if (senders[numbers[row] ?? 0] === undefined || !isNext || !ascends(batch, row)) return;
+    hasBacklog ||= beforeMs !== undefined || lastMs > firstMs;
+    reachedMs.set(key, lastMs);
+  }
+  if (hasBacklog) for (const row of plain) fates[row] = FATE.continuing;
+}
+
+function ascends({ sampleOffsets, timestampsMs }: WriteBatch, row: number): boolean {
+  for (let at = (sampleOffsets[row] ?? 0) + 1; at < (sampleOffsets[row + 1] ?? 0); at++) {
+    if ((timestampsMs[at] ?? 0n) <= (timestampsMs[at - 1] ?? 0n)) return false;
+  }
+  return true;
 }
 
 /** In the order in which they are stored. */

@@ -14,7 +14,7 @@ import type { Writers } from "../../rpc/writers.ts";
 export const FATE = {
   /** With the failover flag, so that ingesters leave out what another replica has covered. */
   overlapping: 0,
-  /** Follows the same standby's last sample. It is flagged only to carry the replica hash. */
+  /** Follows the series' last sample. It is flagged to carry the replica hash, and in case another replica writes first. */
   continuing: 1,
   plain: 2,
   /** Another replica delivers the series. */
