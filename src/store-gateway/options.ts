@@ -18,6 +18,8 @@ export interface StoreGatewayOptions {
   readonly blocksAtOnceMax: number;
   /** Of decoded series with their verified chunks; 0: none are cached. */
   readonly selectionCacheBytes: number;
+  /** Of the pages of index headers that lookups have read; 0: none are cached. */
+  readonly headerCacheBytes: number;
 }
 
 const MINUTE_MS = 60_000;
@@ -33,4 +35,5 @@ export const STORE_GATEWAY_DEFAULTS: StoreGatewayOptions = {
   waitMaxMs: 5_000,
   blocksAtOnceMax: 32,
   selectionCacheBytes: 64 * 2 ** 20,
+  headerCacheBytes: 8 * 2 ** 20,
 };

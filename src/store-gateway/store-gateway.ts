@@ -36,6 +36,7 @@ import {
 } from "../storage/merge-answers.ts";
 import { projectLabels } from "../storage/project-labels.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../storage/queryable.ts";
+import { HeaderPages } from "../tsdb/block/checked-header.ts";
 import { byMajority } from "../tsdb/block/majority.ts";
 import { SelectionCache } from "../tsdb/block/selection-cache.ts";
 import { BlockSources } from "./block-sources.ts";
@@ -104,6 +105,7 @@ export class StoreGateway implements StoreGatewayClient {
       ...deps,
       metrics,
       selections,
+      headerPages: new HeaderPages(options.headerCacheBytes),
       sources: new BlockSources({ ...deps, metrics }),
     };
     const { directory, headerIdleTimeoutMs: idleTimeoutMs } = options;

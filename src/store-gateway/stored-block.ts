@@ -25,7 +25,11 @@ import { segmentFile } from "../tsdb/block/block-files.ts";
 import type { BlockHeader } from "../tsdb/block/block-header.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
-import { ChangedHeaderError, openCheckedHeader } from "../tsdb/block/checked-header.ts";
+import {
+  ChangedHeaderError,
+  type HeaderPages,
+  openCheckedHeader,
+} from "../tsdb/block/checked-header.ts";
 import type { SelectionCache } from "../tsdb/block/selection-cache.ts";
 import type { Tombstones } from "../tsdb/block/tombstones.ts";
 import type { BlockSources, Reading } from "./block-sources.ts";
@@ -38,6 +42,7 @@ export interface StoredBlockDependencies {
   readonly logger: Logger;
   readonly sources: BlockSources;
   readonly selections: SelectionCache;
+  readonly headerPages: HeaderPages;
   readonly metrics: StoreGatewayMetrics;
 }
 
@@ -329,7 +334,7 @@ export class StoredBlock {
       return {
         meta,
         file,
-        header: await openCheckedHeader(file.index),
+        header: await openCheckedHeader(file.index, this.#deps.headerPages),
         contentId: contentId(file.metaJson, file.index.sizeBytes, file.segmentSizesBytes),
         reads: new Set(),
       };
@@ -361,7 +366,7 @@ export class StoredBlock {
       return {
         tombstones: found.tombstones,
         id: idOfRead(id, found.sizeBytes),
-        header: await openCheckedHeader(open.file.index),
+        header: await openCheckedHeader(open.file.index, this.#deps.headerPages),
       };
     };
     const loaded = load().catch((error: unknown) => {

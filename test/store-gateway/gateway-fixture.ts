@@ -41,6 +41,7 @@ export function newGateway(options: GatewayFixtureOptions = {}) {
     {
       directory: DIRECTORY,
       concurrentMax: options.concurrentMax ?? 10,
+      ...(!isCached && { headerCacheBytes: 0 }),
       ranges: { pageBytes: 1024, gapBytesMax: 4096 },
     },
     {

@@ -44,6 +44,17 @@ test("a select stops before it reads more bytes of chunks than its hint allows, 
   await gateway.select("t", { ...request, hints });
 });
 
+test("a new selector reads no page of a header that another has read", async () => {
+  const { gateway, bucket, files } = newGateway();
+  await putBlock(bucket, BLOCK, fixtures(2000, 1));
+  const request = { ...EVERYTHING, matchers: UP, blocks: [BLOCK.ulid] };
+  const expected = readSeriesSet((await gateway.select("t", request)).answer);
+  files.pause = () => assert.fail("the disk is read");
+  const matchers = [...UP, { type: "!=", name: "other", value: "1" }] as const;
+  const { answer } = await gateway.select("t", { ...request, matchers });
+  assert.deepEqual(readSeriesSet(answer), expected);
+});
+
 test("limits hold for a cached selection", async () => {
   const { gateway, request } = await warmGateway();
   for (const [limit, code] of [
