@@ -11,11 +11,12 @@ import { ChunkKernel } from "../../src/kernel/host/chunk-kernel.ts";
 import { NodeFileSystem } from "../../src/sys/node-file-system.ts";
 import { writeBlock } from "../../src/tsdb/block/block-writer.ts";
 import { LOSSLESS_HINT } from "../../src/tsdb/block/lossless.ts";
-import { type Row, timesPeers } from "../figure.ts";
+import type { Row } from "../figure.ts";
 import { inBlockOrder, loadSeries, sampleValue, streamedSource } from "../loadgen/block-source.ts";
 import { hash2 } from "../loadgen/hash.ts";
 import type { LoadSeries } from "../loadgen/profile.ts";
 import { MUNINN } from "../servers/kinds.ts";
+import type { MergeUsage } from "./compaction-child.ts";
 import { describe, measureTasks } from "./compaction-tasks.ts";
 import { type BenchContext, scaled } from "./program.ts";
 
@@ -25,21 +26,19 @@ const FIVE_MINUTES_MS = 300_000;
 const START_MS = 640 * 32 * DAY_MS;
 const MERGED_DAYS = [2, 8, 32];
 const LONGEST_DAYS = 32;
-const LOSSY = "5 m and 1 h copies";
-const NO_MORE = { budgetBeside: timesPeers({ [LOSSY]: 1 }) };
 
 const ROWS = {
   cpu: {
     id: "copies-cpu",
-    what: "CPU for a day's lossless copy and its three merges, 100,000 series scraped each minute",
-    unit: "s",
-    ...NO_MORE,
+    what: "CPU of a day's lossless copy and three merges, as a share of that of 5 m and 1 h copies, 100,000 series",
+    unit: "%",
+    budget: 100,
   },
   memory: {
     id: "copies-memory",
-    what: "Peak memory of making and merging lossless copies of 100,000 series",
-    unit: "MiB",
-    ...NO_MORE,
+    what: "Peak memory of making and merging lossless copies, as the same share",
+    unit: "%",
+    budget: 100,
   },
   churn: {
     id: "copies-churn-index",
@@ -55,12 +54,15 @@ interface Stored extends BlockRange {
 export async function measureCopies({ table, scale, baseline }: BenchContext): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), "muninn-bench-copies-"));
   const peaks: number[] = [];
-  const measure = async (step: string, tasks: readonly Task[]): Promise<number> => {
-    const { cpuSeconds, peakBytes } = await measureTasks(folder, tasks);
+  const report = (step: string, { cpuSeconds, peakBytes }: MergeUsage): void => {
     table.add(MUNINN.name, { id: `copies-${step}-cpu`, unit: "s" }, cpuSeconds);
     table.add(MUNINN.name, { id: `copies-${step}-memory`, unit: "MiB" }, peakBytes / 2 ** 20);
-    peaks.push(peakBytes);
-    return cpuSeconds;
+  };
+  const measure = async (step: string, tasks: readonly Task[]): Promise<number> => {
+    const usage = await measureTasks(folder, tasks);
+    report(step, usage);
+    peaks.push(usage.peakBytes);
+    return usage.cpuSeconds;
   };
   try {
     const seriesCount = scaled(100_000, scale, 1000);
@@ -69,8 +71,7 @@ export async function measureCopies({ table, scale, baseline }: BenchContext): P
     const fine = taskOf([raw], "5m", FIVE_MINUTES_MS);
     const coarse = taskOf([outputOf(fine)], "1h", HOUR_MS);
     const lossy = await measureTasks(folder, [fine, coarse], baseline);
-    table.add(LOSSY, ROWS.cpu, lossy.cpuSeconds);
-    table.add(LOSSY, ROWS.memory, lossy.peakBytes / 2 ** 20);
+    report("lossy", lossy);
 
     const copy = taskOf([raw], "copy");
     let cpuSeconds = await measure("day", [copy]);
@@ -80,18 +81,20 @@ export async function measureCopies({ table, scale, baseline }: BenchContext): P
     // As many samples as the day has, so each level's merges cost what they do for one such day.
     const few = seriesOf(Math.ceil(seriesCount / LONGEST_DAYS));
     let blocks = await writeCopies(join(folder, "long"), LONGEST_DAYS, 60_000, () => few);
+    // Existing history is merged in one step.
+    await measure("merge-at-once", [taskOf(blocks, "all")]);
     for (const days of MERGED_DAYS) {
       const groups = Map.groupBy(blocks, ({ minTimeMs }) => Math.floor(minTimeMs / DAY_MS / days));
       const tasks = [...groups.values()].map((group) => taskOf(group, `${days}d`));
       cpuSeconds += await measure(`merge-${days}d`, tasks);
       blocks = tasks.map(outputOf);
     }
-    table.add(MUNINN.name, ROWS.cpu, cpuSeconds);
+    table.add(MUNINN.name, ROWS.cpu, (100 * cpuSeconds) / lossy.cpuSeconds);
 
     // Memory follows series and not samples, so these have few.
     const wide = await writeCopies(join(folder, "wide"), 4, HOUR_MS, () => series);
     await measure("merge-wide", [taskOf(wide, "merged")]);
-    table.add(MUNINN.name, ROWS.memory, Math.max(...peaks) / 2 ** 20);
+    table.add(MUNINN.name, ROWS.memory, (100 * Math.max(...peaks)) / lossy.peakBytes);
 
     const churned = await writeCopies(join(folder, "churn"), 4, HOUR_MS, (day) =>
       withNewPods(series, day),
