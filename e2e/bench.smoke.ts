@@ -55,7 +55,7 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   rules: ["rules-cpu"],
   "rule-groups": ["rule-groups-missed", "rule-groups-late", "rule-groups-p99-ratio"],
   "no-rules": ["no-rules-cpu", "no-rules-memory"],
-  compaction: ["merge-speed", "merge-memory"],
+  compaction: ["merge-speed", "merge-memory", "copies-cpu"],
   import: ["import-time", "import-memory"],
 };
 

@@ -128,7 +128,7 @@ async function merge(
   const downsamples = downsampleToMs > 0;
   const digests = await expectedDigests(blocks, { shardCount: outputs.length, edits, downsamples });
   const sources = blocks.map((block): SeriesSource => {
-    if (!downsamples) return mergeSource(block);
+    if (!downsamples) return mergeSource(block, blocks.length);
     return downsample(block, {
       fromMs: windowMsOf(block.meta),
       toMs: downsampleToMs,
@@ -156,7 +156,7 @@ async function copy(
   try {
     const metas = await mergeBlocks(
       files,
-      blocks.map(mergeSource),
+      blocks.map((block) => mergeSource(block, blocks.length)),
       outputs,
       edits,
       inputs.some(isCut),

@@ -9,6 +9,7 @@ import { type LocalBlock, openLocalBlock } from "../../tsdb/block/local-block.ts
 import { PostingsCheck } from "../../tsdb/block/postings-check.ts";
 import { joinedRanges } from "../../tsdb/block/tombstones.ts";
 import { SampleComparer } from "../merge/compare-samples.ts";
+import { scanBeside } from "../merge/merge-source.ts";
 import type { SeriesCursor } from "../merge/series-cursor.ts";
 import type { SeriesEdits } from "../merge/series-edits.ts";
 import { type ChunkPart, eachStoredSeries, StoredSeries } from "../merge/stored-series.ts";
@@ -32,9 +33,13 @@ export async function verifyCopies(
         throw asFailure(directory, error);
       });
       open.push(local);
-      copies.push(new StoredSeries(local.block, checkedScan(local.block, directory)));
+      copies.push(
+        new StoredSeries(local.block, checkedScan(local.block, directory, directories.length)),
+      );
     }
-    const all = copies.concat(sources.map((block) => new StoredSeries(block)));
+    const all = copies.concat(
+      sources.map((block) => new StoredSeries(block, scanBeside(block, sources.length))),
+    );
     const comparer = new SampleComparer();
     await eachStoredSeries(all, (members) => {
       const first = members[0] as SeriesCursor;
@@ -60,11 +65,15 @@ export async function verifyCopies(
   }
 }
 
-async function* checkedScan(block: Block, directory: string): ReturnType<Block["scan"]> {
+async function* checkedScan(
+  block: Block,
+  directory: string,
+  blockCount: number,
+): ReturnType<Block["scan"]> {
   try {
     const structure = new StructureCheck(block.meta, directory);
     const postings = new PostingsCheck(block);
-    for await (const batch of block.scan()) {
+    for await (const batch of scanBeside(block, blockCount)) {
       structure.add(batch.set);
       postings.addSeries(batch.set, batch.refs);
       yield batch;

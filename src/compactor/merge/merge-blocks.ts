@@ -5,6 +5,7 @@
  * keep the texts of all series that were ever deleted, and each shard those of all others.
  */
 import type { FileSystem } from "../../base/file-system.ts";
+import { freeLargeBytes } from "../../base/free-bytes.ts";
 import { spansLeft, type TimeSpan } from "../../blocks/deletions/time-spans.ts";
 import { CHUNK_ENCODING } from "../../storage/encoded-series.ts";
 import { shardOfSeries } from "../../storage/series-shard.ts";
@@ -89,7 +90,9 @@ class Shard {
     if (this.batch.isEmpty) return;
     const { set, clipped } = this.batch.take();
     const merged = this.#merger.merge(set, { clipped });
-    await this.#writer.add(this.#packer?.pack(merged) ?? merged);
+    const packed = this.#packer?.pack(merged) ?? merged;
+    await this.#writer.add(packed);
+    freeLargeBytes([set.data, merged.data, packed.data]);
   }
 
   async finish(): Promise<BlockMeta> {

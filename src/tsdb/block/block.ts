@@ -274,11 +274,12 @@ export class Block implements SeriesSource {
 
   /**
    * As `batches`, with chunks of samples as stored: a tombstone only narrows their time range. With "per-batch", the block's symbol
-   * table is not loaded.
+   * table is not loaded. `batchShare`, at most 1, scales the size of batches.
    */
   async *scan(
     symbols: "shared" | "per-batch" = "shared",
     only?: { readonly refs: Uint32Array; readonly range: TimeRange },
+    batchShare = 1,
   ): AsyncGenerator<ClippedSet & { readonly refs: Uint32Array }> {
     const texts: Texts | undefined =
       symbols === "shared" ? await this.header.allTexts() : undefined;
@@ -288,11 +289,13 @@ export class Block implements SeriesSource {
     // Others may not say how many there are.
     const chunksPerSeries = Math.max(1, numChunks / Math.max(1, numSeries));
     const seriesMax = texts === undefined ? SERIES_PER_SYMBOL_LOOKUP : SERIES_PER_BATCH;
-    const batchSize = Math.min(seriesMax, Math.ceil(chunksPerBatch(this.meta) / chunksPerSeries));
+    const batchSize = Math.ceil(
+      batchShare * Math.min(seriesMax, chunksPerBatch(this.meta) / chunksPerSeries),
+    );
     for (let from = 0, size = batchSize; from < refs.length; ) {
       let slice = refs.subarray(from, from + size);
       let entries = await this.#entries(slice, { minTimeMs, maxTimeMs });
-      const firstLeftOut = entries.refs[seriesWithin(entries, BYTES_PER_BATCH)];
+      const firstLeftOut = entries.refs[seriesWithin(entries, batchShare * BYTES_PER_BATCH)];
       if (firstLeftOut !== undefined) {
         slice = slice.subarray(0, slice.indexOf(firstLeftOut));
         entries = await this.#entries(slice, { minTimeMs, maxTimeMs });
