@@ -110,7 +110,7 @@ test("no copy is written beside a member of 0.4.0, and the raw block waits for o
   assert.deepEqual(await counts(tenant), [120, 120]);
 });
 
-test("an old 5 m copy is replaced where its raw block exists, and is read where it is all that is left", async () => {
+test("an old 5 m copy is replaced where its raw block exists, and is read where it is all that is left [slow]", async () => {
   const tenant = await tenantWith([2], 0);
   const lost = await uploadHours(tenant, 3 * DAY_MS);
   await addLossyCopies(tenant);
@@ -134,7 +134,7 @@ test("a copy that expires needs a 1 h copy only if its raw block does not stay",
   assert.deepEqual([await copies(tenant), await rawCount(tenant)], [["60m 0-0"], 0]);
 });
 
-test("a backlog is merged into the longest windows at once", async () => {
+test("a backlog is merged into the longest windows at once [slow]", async () => {
   const days = [26, 27, 40, 57, 58, 59, 65, 66, 67, 68];
   const tenant = await tenantWith(days, 70);
   const compactor = tenant.compactor();
@@ -152,7 +152,7 @@ test("a backlog is merged into the longest windows at once", async () => {
   assert.deepEqual(await counts(tenant), [1200, 1200]);
 });
 
-test("tombstones cut their day out of a merged copy at once, and for good when the raw block expires", async () => {
+test("tombstones cut their day out of a merged copy at once, and for good when the raw block expires [slow]", async () => {
   const tenant = await mergedWeek();
   const raw = (await tenant.blocks()).find((block) => nameOf(block) === "0m 5-5");
   const index = await tenant.bucket.get(`t/${raw?.ulid}/index`, 2 ** 20);
@@ -165,7 +165,7 @@ test("tombstones cut their day out of a merged copy at once, and for good when t
 });
 
 for (const isExpired of [false, true]) {
-  test(`late samples join a merged copy ${isExpired ? "after" : "before"} their raw day has expired`, async () => {
+  test(`late samples join a merged copy ${isExpired ? "after" : "before"} their raw day has expired [slow]`, async () => {
     const tenant = await mergedWeek();
     if (isExpired) tenant.limits = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
     await settle(tenant, 2);
@@ -178,7 +178,7 @@ for (const isExpired of [false, true]) {
   });
 }
 
-test("a series deletion reaches a merged copy that is all that is left, and ends", async () => {
+test("a series deletion reaches a merged copy that is all that is left, and ends [slow]", async () => {
   const tenant = await mergedWeek();
   tenant.limits = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
   await settle(tenant, 2);
@@ -190,7 +190,7 @@ test("a series deletion reaches a merged copy that is all that is left, and ends
   assert.deepEqual(await counts(tenant), [900, 960]);
 });
 
-test("retention takes single days out of a merged copy", async () => {
+test("retention takes single days out of a merged copy [slow]", async () => {
   const tenant = await mergedWeek();
   const periodMs = tenant.clock.nowMs() - START_MS - 4 * DAY_MS;
   tenant.limits = { ...tenant.limits, compactorBlocksRetentionPeriodMs: periodMs };
@@ -198,7 +198,7 @@ test("retention takes single days out of a merged copy", async () => {
   assert.deepEqual(await copies(tenant), ["lossless 4-5", "lossless 6-7", "lossless 8-9"]);
 });
 
-test("raw blocks are read in place of a damaged copy, which is made again once it is marked", async () => {
+test("raw blocks are read in place of a damaged copy, which is made again once it is marked [slow]", async () => {
   const tenant = await mergedWeek();
   const { ulid } = (await tenant.blocks()).find(isLossless) as BlockMeta;
   const raw = WEEK.map((day) => `block@0 ${day}-${day}`);
@@ -214,7 +214,7 @@ test("raw blocks are read in place of a damaged copy, which is made again once i
   assert.deepEqual(await counts(tenant), [960, 960]);
 });
 
-test("a plan says so if a copy that is gone had the only samples of a day", async () => {
+test("a plan says so if a copy that is gone had the only samples of a day [slow]", async () => {
   const tenant = await mergedWeek();
   const periodMs = tenant.clock.nowMs() - START_MS - 8 * DAY_MS;
   tenant.limits = { ...tenant.limits, compactorRetentionRawMs: periodMs };
