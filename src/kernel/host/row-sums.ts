@@ -24,11 +24,10 @@ export class RowSums {
     2 * ROW_STEPS,
   );
 
-  add(sums: Sums, values: Float64Array, present: Uint8Array): void {
+  /** Adds the steps [first, end). */
+  add(sums: Sums, values: Float64Array, present: Uint8Array, first: number, end: number): void {
     const [doubles, flags] = [this.#doubles, this.#flags];
-    // Series that come and go live for few of a query's steps.
-    const end = present.lastIndexOf(1) + 1;
-    for (let from = Math.max(0, present.indexOf(1)); from < end; from += ROW_STEPS) {
+    for (let from = first; from < end; from += ROW_STEPS) {
       const steps = Math.min(ROW_STEPS, end - from);
       doubles.set(part(sums.values, from, steps));
       doubles.set(part(sums.second, from, steps), ROW_STEPS);

@@ -76,13 +76,17 @@ let rowSums: RowSums | undefined;
  * turns into 0 anyway. Once the sum is infinite the rest is worthless; `finishGroup` leaves it out.
  */
 function foldSum(group: GroupRows, at: number, values: Float64Array, present: Uint8Array): void {
-  if (present.length >= KERNEL_STEPS_MIN) {
+  // Series that come and go live for few of a long query's steps.
+  const isLong = present.length >= KERNEL_STEPS_MIN;
+  const first = isLong ? Math.max(0, present.indexOf(1)) : 0;
+  const end = isLong ? present.lastIndexOf(1) + 1 : present.length;
+  if (end - first >= KERNEL_STEPS_MIN) {
     rowSums ??= new RowSums();
-    rowSums.add(group, values, present);
+    rowSums.add(group, values, present, first, end);
     return;
   }
   const { values: sums, second: rests, present: seen } = group;
-  for (let s = 0, g = at; s < present.length; s++, g++) {
+  for (let s = first, g = at + first; s < end; s++, g++) {
     if (present[s] === 0) continue;
     const value = values[s]!;
     const sum = sums[g]!;
