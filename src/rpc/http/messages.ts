@@ -50,6 +50,8 @@ const selectRequest = z.object({
       resolutionMaxMs: z.number(),
       aggregates: z.array(z.enum(AGGREGATES)),
       listedBlocks: z.object({ ulids: z.array(z.string()), maxTimeMs: z.number() }).optional(),
+      readBytesMax: count.optional(),
+      checksChunks: z.literal(true).optional(),
       newestOnly: z.literal(true).optional(),
     })
     .optional(),
