@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { verifyOpenBlock } from "../../src/compactor/jobs/verify-block.ts";
+import { scanBeside } from "../../src/compactor/merge/merge-source.ts";
 import { ChunkKernel } from "../../src/kernel/host/chunk-kernel.ts";
 import { CHUNK_ENCODING } from "../../src/storage/encoded-series.ts";
 import { ChunkPacker } from "../../src/tsdb/block/pack-chunks.ts";
@@ -193,9 +194,21 @@ test("series that expire, are deleted or are cut out leave no labels behind", as
   assert.deepEqual(await tasks.symbols("split"), ["__name__", "c"]);
 });
 
+test("the more copies a job reads, the smaller are their batches", async () => {
+  const tasks = new CopyTasks();
+  const chunks = chunksOf(counter(0, 5));
+  const series = Array.from({ length: 300 }, (_, i) => [`m${i}`, chunks] as const);
+  await tasks.write("raw", Object.fromEntries(series));
+  await tasks.run(["raw"], "copy");
+  const copy = await tasks.open("copy");
+  const sizes = (count: number) =>
+    Array.fromAsync(scanBeside(copy, count), ({ set }) => set.seriesCount);
+  assert.deepEqual([await sizes(2), await sizes(32)], [[300], [256, 44]]);
+});
+
 test("a copy can be split into shards", async () => {
   const tasks = new CopyTasks();
-  const names = [..."abcdefgh"];
+  const names = ["a", "b", "c", "d", "e", "f", "g", "h"];
   await tasks.write("raw", Object.fromEntries(names.map((one) => [one, chunksOf(counter(0, 50))])));
   await tasks.run(["raw"], ["left", "right"]);
   const shards = [await tasks.chunks("left"), await tasks.chunks("right")].map(Object.keys);
