@@ -5,7 +5,7 @@ import { baselineOf, MUNINN, PROMETHEUS, VICTORIA_METRICS } from "../servers/kin
 import type { ServerKind } from "../servers/server.ts";
 import { Answers } from "./answers.ts";
 import type { DataSet } from "./data-sets.ts";
-import { ask, meanCpuMs, pathOf } from "./measure.ts";
+import { ask, meanCpuMs, pathOf, warmUp } from "./measure.ts";
 import { chosen } from "./options.ts";
 import { describe, type Panel, unseen } from "./panels.ts";
 import { profiled } from "./profile.ts";
@@ -59,14 +59,13 @@ export async function comparePanels(context: BenchContext, comparison: Compariso
       await using running = await (isCluster
         ? startMembers(store)
         : startOn(store, profile?.kind ?? kind));
-      const fullMs = isProfiled ? PROFILE_BUDGET_MS : BUDGET_MS * running.processes.length;
-      const budgetMs = scale < 0.1 ? fullMs * scale : fullMs;
+      const budgetAt = (fullMs: number): number =>
+        fullMs * running.processes.length * (scale < 0.1 ? scale : 1);
+      const budgetMs = budgetAt(isProfiled ? PROFILE_BUDGET_MS : BUDGET_MS);
       for (const { id: prefix, what, isCold = false } of passes) {
         const pathsOf = (panel: Panel) => (): string => pathOf(isCold ? unseen(panel) : panel, raw);
-        // V8 needs a round of all panels to settle on its code. The peers have only caches to fill.
-        if (!peers.includes(kind)) {
-          for (const panel of panels) await meanCpuMs(running, pathsOf(panel), budgetMs);
-        }
+        // The peers have only caches to fill.
+        if (!peers.includes(kind)) await warmUp(running, panels.map(pathsOf), budgetAt(BUDGET_MS));
         for (const panel of panels) {
           const id = `${prefix}-${panel.id}`;
           const nextPath = pathsOf(panel);

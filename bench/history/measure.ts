@@ -8,6 +8,11 @@ import type { Panel } from "./panels.ts";
 import type { Running } from "./running.ts";
 import type { RawData } from "./store.ts";
 
+/** The warm-up of the small queries, in budgets. */
+const SMALL_BUDGETS = 12;
+/** A query is small up to this multiple of the smallest. */
+const SMALL_FACTOR = 3;
+
 let turn = 0;
 
 export function pathOf({ query, stepMs }: Panel, { startMs, endMs }: RawData): string {
@@ -51,4 +56,20 @@ export async function meanCpuMs(
     cpuMs = spentMs();
   }
   return cpuMs / runs;
+}
+
+/** V8 has compiled a request's path only after about a thousand requests, which the small queries supply at least cost. */
+export async function warmUp(
+  running: Running,
+  queries: readonly (() => string)[],
+  budgetMs: number,
+): Promise<void> {
+  const costs: number[] = [];
+  for (const nextPath of queries) costs.push(await meanCpuMs(running, nextPath, budgetMs));
+  const small = queries.filter((_, i) => (costs[i] as number) <= SMALL_FACTOR * Math.min(...costs));
+  let asked = 0;
+  // Each process gets each query.
+  const nextPath = (): string =>
+    must(small[Math.floor(asked++ / running.processes.length) % small.length], "a query")();
+  await meanCpuMs(running, nextPath, SMALL_BUDGETS * budgetMs);
 }
