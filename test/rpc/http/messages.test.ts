@@ -54,6 +54,8 @@ const selectRequest = fc.record(
       {
         resolutionMaxMs: count,
         aggregates: fc.subarray([...AGGREGATES]),
+        readBytesMax: count,
+        checksChunks: fc.constant(true),
         newestOnly: fc.constant(true),
       },
       { noNullPrototype: true, requiredKeys: ["resolutionMaxMs", "aggregates"] },
