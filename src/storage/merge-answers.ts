@@ -20,25 +20,31 @@ export function withEveryLabel(request: SelectRequest): SelectRequest {
 
 const STEP_TEXTS = 4096;
 
-/** The sets must all carry every label or all carry ids, unless only one has series. They are given away, unless it rejects. */
+/** The sets must all carry every label or all carry ids, unless only one has series. They are given away, unless it rejects; `lent` buffers are not freed. */
 export async function mergeSelected(
   sets: readonly EncodedSeriesSet[],
   { limits, share }: Pick<SelectRequest, "limits" | "share">,
   reconcile?: Reconcile,
+  lent?: ReadonlySet<ArrayBufferLike>,
 ): Promise<EncodedSeriesSet> {
-  return await perform(mergeWithin(sets, limits, reconcile), share);
+  return await perform(mergeWithin(sets, limits, reconcile, lent), share);
 }
 
 function* mergeWithin(
   sets: readonly EncodedSeriesSet[],
   limits: SelectLimits,
   reconcile: Reconcile | undefined,
+  lent: ReadonlySet<ArrayBufferLike> | undefined,
 ): Work<EncodedSeriesSet> {
   const merged = yield* mergeSetsInSteps(sets, reconcile);
   const [chunks, bytes] = [merged.chunkByteLengths.length, yield* chunkBytesOf(merged)];
   checkSelectLimits({ series: merged.seriesCount, chunks, bytes }, limits);
   const warnings = [...new Set(sets.flatMap((set) => set.warnings ?? []))];
-  freeBytes(sets.map(({ data }) => data).filter(({ buffer }) => buffer !== merged.data.buffer));
+  freeBytes(
+    sets
+      .map(({ data }) => data)
+      .filter(({ buffer }) => buffer !== merged.data.buffer && !lent?.has(buffer)),
+  );
   return warnings.length === 0 ? merged : { ...merged, warnings };
 }
 

@@ -41,6 +41,8 @@ export interface SelectRequest {
   /** Called once for each source that has answered, before the promise resolves. */
   readonly observe?: ((read: SourceRead) => void) | undefined;
   readonly reportView?: ReportView | undefined;
+  /** A cache may pass its own set to this, and answer without copying it. Its buffers must not be changed, moved or freed. */
+  readonly onLent?: ((set: EncodedSeriesSet) => void) | undefined;
   /** Nobody waits for the answer any more: work on it may end, and the promise reject. */
   readonly signal?: AbortSignal | undefined;
   /** Long work runs through it, in slices. It stays in this process. Absent: a component uses one of its own. */

@@ -26,7 +26,7 @@ import type {
   RequestedBlocks,
   StoreGatewayClient,
 } from "../rpc/store-gateway.ts";
-import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
+import { type EncodedSeriesSet, transferList } from "../storage/encoded-series.ts";
 import { type SeriesStore, withExternalLabels } from "../storage/external-labels.ts";
 import {
   mergeSelected,
@@ -38,7 +38,7 @@ import { projectLabels } from "../storage/project-labels.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../storage/queryable.ts";
 import { HeaderPages } from "../tsdb/block/checked-header.ts";
 import { byMajority } from "../tsdb/block/majority.ts";
-import { SelectionCache } from "../tsdb/block/selection-cache.ts";
+import { copyOfSet, SelectionCache } from "../tsdb/block/selection-cache.ts";
 import { BlockSources } from "./block-sources.ts";
 import { BlockSync, type BlockSyncDependencies } from "./block-sync.ts";
 import { checkChunks } from "./check-chunks.ts";
@@ -143,14 +143,23 @@ export class StoreGateway implements StoreGatewayClient {
     request: SelectRequest & RequestedBlocks,
   ): Promise<BlocksResponse<EncodedSeriesSet>> {
     const isMerged = request.blocks.length > 1;
+    // A merge copies the cached selections anyway.
+    const lent = new Set<ArrayBufferLike>();
+    const onLent = (set: EncodedSeriesSet): void => {
+      for (const buffer of transferList(set)) lent.add(buffer);
+    };
     return await this.#answer<SelectRequest, EncodedSeriesSet>(tenant, request, {
       read: async (block, own) => {
-        const set = await block.select(isMerged ? withEveryLabel(own) : own);
+        const set = await block.select(isMerged ? { ...withEveryLabel(own), onLent } : own);
         if (own.hints?.checksChunks) await perform(checkChunks(set), own.share);
         return set;
       },
       merge: async (sets, own) => {
-        const set = await mergeSelected(sets, own, byMajority(own));
+        const merged = await mergeSelected(sets, own, byMajority(own), lent);
+        const isLent = transferList(merged).some((buffer) => lent.has(buffer));
+        const set = isLent
+          ? { ...merged, ...(await perform(copyOfSet(merged), own.share)) }
+          : merged;
         return isMerged ? await perform(projectLabels(set, own.labelsWanted), own.share) : set;
       },
     });

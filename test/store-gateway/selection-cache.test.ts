@@ -55,6 +55,22 @@ test("a new selector reads no page of a header that another has read", async () 
   assert.deepEqual(readSeriesSet(answer), expected);
 });
 
+test("a merged answer shares no memory with the cache, also if one block has all of it", async () => {
+  for (const second of [fixtures(4, 300, 7_200_000), fixtures(4), fixtures(2).slice(1)]) {
+    const { gateway, bucket } = newGateway({ isCached: false });
+    const blocks = [ulid(1), ulid(2)];
+    await putBlock(bucket, BLOCK, fixtures(4));
+    await putBlock(bucket, { tenant: "t", ulid: ulid(2) }, second, { maxTimeMs: 14_400_000 });
+    const request = { ...EVERYTHING, maxTimeMs: 14_400_000, matchers: UP, blocks };
+    const expected = readSeriesSet((await gateway.select("t", request)).answer);
+    for (let run = 0; run < 3; run++) {
+      const { answer, cost } = await gateway.select("t", request);
+      assert.deepEqual([readSeriesSet(answer), cost.requests > 0], [expected, run === 0]);
+      freeBytes(Object.values(answer).filter((column) => ArrayBuffer.isView(column)));
+    }
+  }
+});
+
 test("limits hold for a cached selection", async () => {
   const { gateway, request } = await warmGateway();
   for (const [limit, code] of [

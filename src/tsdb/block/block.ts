@@ -165,7 +165,9 @@ export class Block implements SeriesSource {
     const chunks = known.chunkByteLengths.length;
     checkSelectLimits({ series: known.seriesCount, chunks, bytes }, limits);
     await share?.reserve(sizeBytesOf(known));
-    return await perform(copyOfSet(known), share);
+    if (request.onLent === undefined) return await perform(copyOfSet(known), share);
+    request.onLent(known);
+    return known;
   }
 
   async #readSelection(request: SelectRequest, range: TimeRange): Promise<Selection> {
