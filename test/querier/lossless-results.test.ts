@@ -72,7 +72,7 @@ function twins() {
     const left = await copied.blocks();
     assert.ok(left.length > 0 && left.every(isLossless), "only lossless copies are left");
   };
-  return { copied, both, compare, expireRaw };
+  return { raw, copied, both, compare, expireRaw };
 }
 
 function lateSamples(offsetMs: number) {
@@ -137,4 +137,36 @@ test("copies of replicas are deduplicated as their raw blocks are [slow]", async
   await both((tenant) => tenant.clock.advance((DAYS + 1) * DAY_MS));
   await expireRaw();
   await compare("replicas");
+});
+
+test("labels and series are those of the days asked for, also out of a merged copy", async () => {
+  const { both, copied, raw, expireRaw } = twins();
+  const pods = Array.from({ length: DAYS }, (_, day) => ({
+    labels: { __name__: "m", pod: `pod-${day}`, [`day_${day}`]: "yes" },
+    samples: [[START_MS + day * DAY_MS + 12 * HOUR_MS, 1] as const],
+  }));
+  await both((tenant) => uploadDays(tenant, pods));
+  await both((tenant) => tenant.clock.advance((DAYS + 1) * DAY_MS));
+  for (const change of [() => both(settle), expireRaw]) {
+    await change();
+    await using expected = historyApi(raw);
+    await using actual = historyApi(copied);
+    for (const route of [
+      "labels?",
+      "label/pod/values?",
+      "label/pod/values?match[]=m&",
+      "series?match[]=m&",
+    ]) {
+      for (const [from, to] of [
+        [25, 26],
+        [30, 66],
+        [0, 96],
+      ] as const) {
+        const path = `${route}start=${START_MS / 1000 + from * 3600}&end=${START_MS / 1000 + to * 3600}`;
+        assert.deepEqual((await actual.get(path)).body, (await expected.get(path)).body, path);
+      }
+    }
+    const path = `label/pod/values?start=${START_MS / 1000 + 90_000}&end=${START_MS / 1000 + 93_600}`;
+    assert.deepEqual((await actual.get(path)).body.data, ["pod-1"]);
+  }
 });

@@ -191,7 +191,8 @@ export class TieredQueryable implements Queryable {
       readonly old: (scope: BlocksScope) => Promise<Result>;
     },
   ): Promise<Result[]> {
-    const tiers = await this.#planTiers(tenant, request, RAW);
+    // A merged copy has to read every series to tell the labels of some of its days.
+    const tiers = await this.#planTiers(tenant, request, { ...RAW, prefersRaw: true });
     const warn = (text: string): void => request.warn?.(text);
     for (const warning of tiers.warnings) warn(warning);
     return Promise.all([

@@ -20,7 +20,7 @@ import { RefSet } from "../head/ref-set.ts";
 import { BlockHeader, type Texts } from "./block-header.ts";
 import type { BlockMeta } from "./block-meta.ts";
 import { type HashedSeries, refsOfShard } from "./hashed-series.ts";
-import { isLossless, windowMsOf } from "./lossless.ts";
+import { daysOfCopy, isLossless, windowMsOf } from "./lossless.ts";
 import { ChunkMerger } from "./merge-chunks.ts";
 import { readChunks } from "./read-chunks.ts";
 import type { ReadContext } from "./read-ranges.ts";
@@ -197,10 +197,11 @@ export class Block implements SeriesSource {
   }
 
   /** As in Prometheus, times play no part in names and values of labels. */
-  async labelNames({ matcherSets, limit, signal, share }: LabelsRequest): Promise<string[]> {
+  async labelNames(request: LabelsRequest): Promise<string[]> {
+    const { limit, signal, share } = request;
     const context = { signal, share };
     const names = this.header.postings.names();
-    const refs = await this.#selectSurviving(matcherSets, context);
+    const refs = await this.#selectListed(request, context);
     if (refs === undefined) return cut(names, limit);
     const { labels } = await this.#entries(refs, ALL_TIME, context);
     const symbols = await perform(nameSymbols(labels), share);
@@ -212,12 +213,10 @@ export class Block implements SeriesSource {
     );
   }
 
-  async labelValues(
-    name: string,
-    { matcherSets, limit, signal, share }: LabelsRequest,
-  ): Promise<string[]> {
+  async labelValues(name: string, request: LabelsRequest): Promise<string[]> {
+    const { limit, signal, share } = request;
     const context = { signal, share };
-    const refs = await this.#selectSurviving(matcherSets, context);
+    const refs = await this.#selectListed(request, context);
     const { postings } = this.header;
     if (refs !== undefined && refs.length * ENTRY_BYTES < postings.sizeBytes(name)) {
       return cut(await this.#valuesOf(name, refs, context), limit);
@@ -371,6 +370,31 @@ export class Block implements SeriesSource {
     context: ReadContext,
   ): Promise<Uint32Array> {
     return (await this.#selectSome(sets, context)) ?? (await selectSeries(this, [], context));
+  }
+
+  /** The series whose labels are listed. Those of a merged copy's other days are not, as if each day were still a block. */
+  async #selectListed(
+    request: LabelsRequest,
+    context: ReadContext,
+  ): Promise<Uint32Array | undefined> {
+    const some = await this.#selectSurviving(request.matcherSets, context);
+    const days = daysOfCopy(this.meta, request);
+    if (days === undefined) return some;
+    const refs = some ?? (await selectSeries(this, [], context));
+    const kept = new Uint32Array(refs.length);
+    let count = 0;
+    for (let from = 0; from < refs.length; from += SERIES_PER_BATCH) {
+      const batch = refs.subarray(from, from + SERIES_PER_BATCH);
+      // Without the share, which would count every batch until the request ends.
+      const found = await this.#entries(
+        batch,
+        { ...days, labelsWanted: [] },
+        { signal: context.signal },
+      );
+      kept.set(found.refs, count);
+      count += found.refs.length;
+    }
+    return kept.subarray(0, count);
   }
 
   /** As `#selectSome`, without the series that tombstones leave no sample. */

@@ -31,6 +31,8 @@ export interface BlocksPlan {
 
 export interface ResolutionChoice {
   readonly resolutionMaxMs: number;
+  /** Lossless copies only fill in for raw blocks that have expired. */
+  readonly prefersRaw?: boolean;
 }
 
 export const RAW: ResolutionChoice = { resolutionMaxMs: 0 };
@@ -45,7 +47,7 @@ const PLANS = new WeakMap<BucketIndex, IndexPlan>();
 export function planBlocks(
   index: BucketIndex,
   range: ChosenRange,
-  { resolutionMaxMs }: ResolutionChoice,
+  { resolutionMaxMs, prefersRaw = false }: ResolutionChoice,
   gone: ReadonlySet<string> = NONE,
 ): BlocksPlan {
   const whole = planOf(index);
@@ -54,7 +56,7 @@ export function planBlocks(
     minTimeMs <= range.maxTimeMs && maxTimeMs > range.minTimeMs;
   // A copy's chunks hold whole days, and a merged index has the series of many.
   const isShort = range.maxTimeMs - range.minTimeMs < DAY_MS - 1;
-  const exact = within(isShort ? plan.rawFirst : plan.copiesFirst, range);
+  const exact = within(isShort || prefersRaw ? plan.rawFirst : plan.copiesFirst, range);
   const coarse = plan.coarse(resolutionMaxMs);
   const blocks = coarse === undefined ? exact : within(coarse, range);
   const isRead = (member: IndexedBlock, ulid: string): boolean =>
