@@ -9,7 +9,7 @@ import { EDIT_HINT } from "./copy-of.ts";
 import { isTombstones } from "./cuts.ts";
 
 /** Ranks a lossless copy between its raw block and a 5 m copy. It never leaves the comparison of blocks. */
-export const LOSSLESS_RANK = 1;
+const LOSSLESS_RANK = 1;
 
 const ULID_LENGTH = 26;
 

@@ -118,8 +118,8 @@ for (const hours of [2, 4]) {
     const firstHour = { minTimeMs: START_MS, maxTimeMs: START_MS + HOUR_MS };
     const { blocks } = planBlocks(index, firstHour, { resolutionMaxMs: 0 });
     assert.deepEqual(
-      blocks.map(({ block }) => (block.isLossless ? "lossless" : block.resolutionMs)).sort(),
-      [0, "lossless"],
+      blocks.map(({ block }) => (block.isLossless ? "lossless" : `${block.resolutionMs}`)).sort(),
+      ["0", "lossless"],
     );
     // Only the restored block has job a, and only the others have c and d.
     const read = await seriesRead(tenant);
