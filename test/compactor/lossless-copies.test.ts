@@ -223,9 +223,5 @@ test("a plan says so if a copy that is gone had the only samples of a day [slow]
   const index = await indexOf(tenant);
   const { ulid } = (await tenant.blocks()).find(isLossless) as BlockMeta;
   assert.deepEqual(planBlocks(index, ALL, { resolutionMaxMs: 0 }, new Set([ulid])).lost, [ulid]);
-  assert.deepEqual(texts(finestBlocks(index, ALL)), [
-    "lossless@0 2-7 cut",
-    "block@0 8-8",
-    "block@0 9-9",
-  ]);
+  assert.deepEqual(texts(finestBlocks(index, ALL)), ["lossless@0 2-8 cut", "block@0 9-9"]);
 });
