@@ -3,9 +3,9 @@ import type { Clock } from "../base/clock.ts";
 import { pause } from "../base/turns.ts";
 import { HA_PAIR_REFUSED, type HaPair } from "../kernel/host/ha-pairs.ts";
 import type { IntakeKernel, IntakeRows } from "../kernel/host/intake.ts";
-import type { IntakeExemplar } from "../kernel/host/intake-extras.ts";
 import type { WritersSource } from "../rpc/writers.ts";
 import type { HaTracker } from "./ha-tracker/ha-tracker.ts";
+import { ownExemplars, type StandbyExemplar } from "./ha-tracker/judge-exemplars.ts";
 import { type HaRows, judgeRows, rowGroups, rowsWhere } from "./ha-tracker/judge-rows.ts";
 import { FATE, isReplicaHash, replicaHash, type Sender } from "./ha-tracker/row-fates.ts";
 import { haPairsMax } from "./intake-limits.ts";
@@ -100,6 +100,11 @@ export class HaDedup {
       pause: () => pause(this.#clock),
     };
     await judgeRows(request, writers);
+    const own = await ownExemplars(
+      standbyExemplars(tracker, push, ha, pairFates),
+      request,
+      writers,
+    );
     const elected = senders.flatMap((sender) => (sender?.isElected ? sender.pair : []));
     const { samples, refusedSamples, refusedHistograms, nonHaSamples, deduped } = tally(request);
     // A retry of a mixed request would also hold up the elected replica.
@@ -115,9 +120,8 @@ export class HaDedup {
       state.hasTooManyPairs = true;
       addTo(counts.discardedSamples, "too_many_ha_clusters", refusedSamples);
     }
-    const isTaken = takenSeries(request, pairFates.includes(FATE.duplicate));
     const exemplars = Object.groupBy(extras?.exemplars ?? [], (one, at) =>
-      pairFates[at] === FATE.duplicate && isTaken(one) ? FATE.plain : (pairFates[at] ?? FATE.plain),
+      own.has(one) ? FATE.plain : (pairFates[at] ?? FATE.plain),
     );
     const refusedExemplars = exemplars[FATE.refused]?.length ?? 0;
     if (refusedExemplars > 0) {
@@ -187,6 +191,25 @@ function pairFate(
   if (pair === undefined) return number === HA_PAIR_REFUSED ? FATE.refused : FATE.plain;
   const verdict = tracker.decide(tenant, pair, limits);
   return verdict === "accept" ? FATE.plain : verdict === "drop" ? FATE.duplicate : FATE.refused;
+}
+
+function standbyExemplars(
+  tracker: HaTracker,
+  { tenant, report }: DecodedPush,
+  { pairs }: HaColumn,
+  pairFates: readonly number[],
+): StandbyExemplar[] {
+  const senders = new Map<HaPair, StandbyExemplar["sender"]>();
+  return (report.extras?.exemplars ?? []).flatMap((exemplar, at) => {
+    const pair = pairs[exemplar.haNumber - 1];
+    if (pair === undefined || pairFates[at] !== FATE.duplicate) return [];
+    const sender = senders.get(pair) ?? {
+      hash: replicaHash(pair.replica),
+      changeMs: tracker.electionOf(tenant, pair.cluster).changeMs,
+    };
+    senders.set(pair, sender);
+    return { exemplar, sender };
+  });
 }
 
 /** Tells the tracker of each pair in the request, once. */
@@ -274,19 +297,4 @@ function tally({
     counts.samples -= duplicates;
   });
   return { ...counts, samples: counts.samples - counts.refusedSamples, deduped };
-}
-
-/** Whether the request stores samples of the exemplar's series from the same standby. */
-function takenSeries(
-  { batch: { ids }, numbers, fates }: Request,
-  isNeeded: boolean,
-): (exemplar: IntakeExemplar) => boolean {
-  const keyOf = (number: number | undefined, id: Uint8Array): string => `${number} ${id.join()}`;
-  const rows = isNeeded
-    ? rowsWhere(fates.length, (row) => (fates[row] ?? 0) <= FATE.continuing)
-    : [];
-  const keys = new Set(
-    Array.from(rows, (row) => keyOf(numbers[row], ids.subarray(16 * row, 16 * row + 16))),
-  );
-  return ({ haNumber, seriesId }) => keys.size > 0 && keys.has(keyOf(haNumber, seriesId));
 }

@@ -92,6 +92,21 @@ test("what HA deduplication and relabelling drop is accepted; a cluster too many
   assert.deepEqual(await push(...mixed()), [204, "2,1,3", 2]);
 });
 
+test("a standby's exemplars in a push of their own are stored if only it has their series", async () => {
+  const recording = new Recording();
+  const of = (replica: string, job: string) => mixed({ cluster: "c", __replica__: replica, job });
+  await recording.post("2.0", bodyV2(...of("a", "both")));
+  await recording.post("2.0", bodyV2(...of("b", "both"), ...of("b", "own")));
+  const storedOf = async (job: string) => {
+    recording.extras.length = 0;
+    await recording.post("2.0", bodyV2(of("b", job)[2]!));
+    return recording.extras[0]?.exemplars.length ?? 0;
+  };
+  assert.equal(await storedOf("own"), 2);
+  assert.equal(await storedOf("new"), 2);
+  assert.equal(await storedOf("both"), 0);
+});
+
 test("a bad symbol reference costs its series or exemplar alone", async () => {
   const recording = new Recording();
   const check = async (change: object, written: string, cause: RegExp) => {

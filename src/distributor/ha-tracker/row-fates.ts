@@ -86,6 +86,17 @@ export function silentSinceMs(sender: Sender, { lastMs }: RowTimes): number {
     : Math.max(lastMs - sender.failoverTimeoutMs, sender.changeMs);
 }
 
+/** Whether nothing shows that another replica than this standby wrote the series last. */
+export function mayBeOwn(
+  { hash, changeMs }: Pick<Sender, "hash" | "changeMs">,
+  writers: Writers,
+  at: number,
+): boolean {
+  const [writer, storedMs] = [writers.writer(at), writers.timeMs(at)];
+  if (storedMs === -Infinity || writer === hash || writer === WRITER_UNKNOWN) return true;
+  return writer === WRITER_UNFLAGGED && storedMs <= changeMs;
+}
+
 /** How long after a series' newest sample a standby may continue it. */
 function patienceMs(sender: Sender, writers: Writers, at: number): number {
   const writer = writers.writer(at);
@@ -93,10 +104,7 @@ function patienceMs(sender: Sender, writers: Writers, at: number): number {
     return Math.max(sender.failoverTimeoutMs, SILENT_SPACINGS * SPACING_MAX_MS);
   const [lastMs, beforeMs] = [writers.spacingMs(at, 0), writers.spacingMs(at, 1)];
   // The sample may be this standby's own, and then its next scrape must not be lost.
-  if (
-    writer === WRITER_UNKNOWN ||
-    (writer === WRITER_UNFLAGGED && writers.timeMs(at) <= sender.changeMs)
-  )
+  if (mayBeOwn(sender, writers, at))
     return NEXT_SPACINGS * Math.min(lastMs, beforeMs || lastMs, SPACING_MAX_MS);
   // The longer one, since a change of replicas leaves a short spacing.
   const spacingMs = Math.max(lastMs || SPACING_DEFAULT_MS, beforeMs || SPACING_DEFAULT_MS);
