@@ -9,6 +9,7 @@ import { RingWriters } from "../replication/ring-writers.ts";
 import type { WritersSource } from "../rpc/writers.ts";
 import { localWriters } from "../write/local-writers.ts";
 import { membership } from "./membership.ts";
+import { withoutHaWhileMixed } from "./mixed-ha-limits.ts";
 import { type Context, type Module, moduleOf } from "./module.ts";
 import { distributorOptions } from "./options.ts";
 import { wireOtlp } from "./otlp.ts";
@@ -74,14 +75,16 @@ export const distributorModule = module(
     "extrasWriter",
   ],
   (context, parts) => {
-    const { config, machine, registry } = context;
+    const { config, explicit, machine, registry } = context;
     const { http, gate, limits, rings, appender, haTracker } = parts;
     const options = distributorOptions(config, rings.ingester.view.options.replicationFactor);
     const part = new Distributor(options, {
       ...machine,
       logger: machine.logger.child({ component: "distributor" }),
       registry,
-      limits,
+      limits: explicit.has("distributor.ha_tracker.enable_ha_tracker")
+        ? limits
+        : withoutHaWhileMixed(limits, [rings.ingester, rings.distributor]),
       instanceLimits: () => limits.instanceLimits.distributor,
       ingesterLimits: () => limits.instanceLimits.ingester,
       appender,
