@@ -244,9 +244,9 @@ for (const ageMinutes of [0, 20, 3000]) {
   });
 }
 
-/** The exports of a process that started two days ago, and gives all its series that start, or each a little less. */
-function oldProcess(resource: object, stepMs = 0) {
-  const startMs = Date.now() - 3000 * MINUTE_MS;
+/** The exports of a process that started long ago, and gives all its series that start, or each a little less. */
+function oldProcess(resource: object, stepMs = 0, ageMinutes = 3000) {
+  const startMs = Date.now() - ageMinutes * MINUTE_MS;
   return (totals: Record<string, number>, name = "m"): object => {
     const metrics = Object.entries(totals).flatMap(([code, count], index) => {
       const own = { ...at(startMs - index * stepMs), attributes: attributes({ code }) };
@@ -264,13 +264,19 @@ function oldProcess(resource: object, stepMs = 0) {
   };
 }
 
-for (const [name, resource, stepMs] of [
-  ["a named process", { "service.instance.id": "i" }, 0],
-  ["a bare SDK with a start for each instrument", { "telemetry.sdk.name": "opentelemetry" }, 5],
+for (const [name, resource, stepMs, ageMinutes] of [
+  ["a named process", { "service.instance.id": "i" }, 0, 3000],
+  ["a young process", { "service.instance.id": "i" }, 0, 45],
+  [
+    "a bare SDK with a start for each instrument",
+    { "telemetry.sdk.name": "opentelemetry" },
+    5,
+    3000,
+  ],
 ] as const) {
-  test(`the first export of a new attribute set counts, days after the start of ${name} [slow]`, async (t) => {
+  test(`the first export of a new attribute set counts, ${ageMinutes} minutes after the start of ${name} [slow]`, async (t) => {
     const { post, wait, values, assertAbout } = await setUp(t);
-    const exportOf = oldProcess(resource, stepMs);
+    const exportOf = oldProcess(resource, stepMs, ageMinutes);
     for (let minute = 0; minute < 5; minute++) {
       wait(MINUTE_MS);
       const sent = exportOf({ ok: 1e6, ...(minute >= 2 && { error: 50 }) });

@@ -1,5 +1,5 @@
 /**
- * Several SDKs give a new attribute set the start time of their process, which is too old for a zero. Such a series is new if its
+ * Several SDKs give a new attribute set the start time of their process, whose zero would be outside a query's window. Such a series is new if its
  * process exports more series than before and only that many are not stored (docs/internals/decisions/0037-otlp-new-counters.md).
  */
 import { LRUCache } from "lru-cache";
@@ -50,8 +50,9 @@ export class NewCounters {
       }, 0);
       // More are missing if the series were renamed, or are another part of a split export.
       if (unstored.length > growth || earlierMs === 0) continue;
-      const ends = new Set(oldCounters.ends);
-      for (const one of unstored) if (ends.has(one.end)) starts.set(one.end, earlierMs);
+      const given = new Map(oldCounters.ends.map((end, at) => [end, oldCounters.startsMs[at]]));
+      for (const { end } of unstored)
+        if ((given.get(end) ?? Infinity) < earlierMs) starts.set(end, earlierMs);
     }
     return starts.size === 0 ? body : rewritten(reader, starts);
   }
@@ -127,7 +128,7 @@ function labelsEnd(reader: ProtoReader, series: Span): number {
   return end;
 }
 
-/** `starts`: by the end of a series. */
+/** `starts`: by the end of a series. The decoder takes the last start of a series. */
 function rewritten(reader: ProtoReader, starts: ReadonlyMap<number, number>): Buffer {
   const { bytes } = reader;
   const out = newWriter(bytes.length + 16 * starts.size);

@@ -11,6 +11,8 @@ import { boundText } from "./names.ts";
 
 /** The decoder ignores older start times, as it does those of remote write. */
 const START_AGE_MAX_MS = 3_600_000;
+/** The SDKs' default export interval. An older start may be that of the process, and its zero outside a query's window. */
+const RECENT_START_MS = 60_000;
 /** Most series are longer than 127 bytes. */
 const SERIES_LENGTH_BYTES = 2;
 const NO_EXEMPLARS: readonly Exemplar[] = [];
@@ -27,10 +29,12 @@ export interface Family {
   readonly nameLabels: Record<Suffix, Uint8Array | undefined>;
 }
 
-/** Series whose start is too old for a zero. */
+/** Series whose start may be too old for a zero that counts. */
 export interface OldCounters {
   /** Where each ends in the output. */
   readonly ends: number[];
+  /** The start that each has there, or 0. */
+  readonly startsMs: number[];
   /** Of their earliest point. */
   timeMs: number;
 }
@@ -48,7 +52,7 @@ export class SeriesWriter {
   samples = 0;
   /** Series written for points. */
   seriesCount = 0;
-  #oldCounters: OldCounters = { ends: [], timeMs: Infinity };
+  #oldCounters: OldCounters = { ends: [], startsMs: [], timeMs: Infinity };
   readonly #reader: ProtoReader;
   readonly #out: ProtoWriter;
   readonly #labels: PointLabels;
@@ -72,7 +76,7 @@ export class SeriesWriter {
   /** Returns those written since the last call. */
   takeOldCounters(): OldCounters {
     const taken = this.#oldCounters;
-    this.#oldCounters = { ends: [], timeMs: Infinity };
+    this.#oldCounters = { ends: [], startsMs: [], timeMs: Infinity };
     return taken;
   }
 
@@ -207,8 +211,9 @@ export class SeriesWriter {
     const ageMs = wantsZero && point.startMs > 0 ? point.timeMs - point.startMs : 0;
     if (ageMs > 0 && ageMs <= START_AGE_MAX_MS) writeStart(out, point.startMs);
     this.#end(opened);
-    if (ageMs <= START_AGE_MAX_MS) return;
+    if (ageMs <= RECENT_START_MS) return;
     this.#oldCounters.ends.push(out.length);
+    this.#oldCounters.startsMs.push(ageMs <= START_AGE_MAX_MS ? point.startMs : 0);
     this.#oldCounters.timeMs = Math.min(this.#oldCounters.timeMs, point.timeMs);
   }
 
