@@ -3,6 +3,7 @@
  * series would be dropped. The new default therefore begins when no ingester or distributor of that release is alive.
  */
 import type { Limits, LimitsSource } from "../model/limits.ts";
+import { softwareVersions } from "../replication/state.ts";
 import type { RingView } from "../ring/ring-view.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
 
@@ -40,6 +41,7 @@ export function withoutHaWhileMixed(
 
 function hasOldMember({ members }: RingView): boolean {
   return members.some(
-    ({ instance, isAlive }) => isAlive && instance.metadata["muninn"]?.startsWith("0.4."),
+    ({ instance, isAlive }) =>
+      isAlive && softwareVersions(instance).get("muninn")?.startsWith("0.4."),
   );
 }
