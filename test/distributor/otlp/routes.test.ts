@@ -94,7 +94,7 @@ for (const type of ["application/x-protobuf", "application/json"]) {
     assert.deepEqual(await post({}), OK);
     for (const replica of ["a", "b"]) {
       assert.deepEqual(
-        await post(request(gauge(replica, point({ cluster: "c", __replica__: replica })))),
+        await post(request(gauge("pair", point({ cluster: "c", __replica__: replica })))),
         OK,
       );
     }
