@@ -64,6 +64,13 @@ export interface QuerierDependencies {
 
 const NO_SERIES = { body: Buffer.from("[]"), truncated: false };
 
+/** A copy's chunks hold whole days, so a query may pass these limits only on raw blocks. */
+const BYTE_LIMITS: ReadonlySet<string> = new Set([
+  "max-chunks-bytes-per-query",
+  "max-estimated-memory-consumption-per-query",
+  "max-query-memory",
+]);
+
 const BEYOND_LOOKBACK = "the result is empty because its time is beyond max_query_lookback";
 
 /** Who a query is run for. Threads and memory are shared out by `turn`. */
@@ -75,6 +82,9 @@ interface Caller {
   readonly nowMs?: number | undefined;
   /** See SelectHints. */
   readonly checksChunks?: true;
+  /** See SelectRequest. */
+  readonly prefersRaw?: true;
+  readonly onCopy?: () => void;
 }
 
 type Evaluated = QueryResult & {
@@ -158,8 +168,10 @@ export class Querier implements QueryService, VectorService {
     stats: QueryStats,
   ): Promise<Evaluated> {
     const { turn } = caller;
+    const copies = { areRead: false };
+    const reader = { ...caller, onCopy: () => void (copies.areRead = true) };
     const read = async (share: Share): Promise<Evaluated> => {
-      const { sets, lacksRaw } = await this.#fetch(caller, planned, { deadline, share }, stats);
+      const { sets, lacksRaw } = await this.#fetch(reader, planned, { deadline, share }, stats);
       deadline.stage = stats.stage = "expression evaluation";
       const options = { ...planned.options, lacksRaw };
       return await this.#evaluate(
@@ -180,8 +192,13 @@ export class Querier implements QueryService, VectorService {
     try {
       result = await this.#deps.turns.withShare(turn, deadline.signal, read, caller.isTyped);
     } catch (error) {
-      const isMalformed = error instanceof OpError && error.code === "corruption";
-      if (!isMalformed || caller.checksChunks) throw error;
+      const code = error instanceof OpError ? error.code : "";
+      // The frontend runs a trial again in its parts.
+      const isTrial = planned.request.whole?.readBytesMax !== undefined;
+      if (BYTE_LIMITS.has(code) && copies.areRead && !caller.prefersRaw && !isTrial) {
+        return await again({ ...caller, prefersRaw: true }, planned);
+      }
+      if (code !== "corruption" || caller.checksChunks) throw error;
       // Merged sets do not say which block a chunk came from, so the store-gateways look for it.
       return await again({ ...caller, checksChunks: true }, planned);
     }
@@ -237,7 +254,7 @@ export class Querier implements QueryService, VectorService {
 
   /** One set per selector, in order. */
   async #fetch(
-    { tenant, hidden, nowMs, checksChunks }: Caller,
+    { tenant, hidden, nowMs, checksChunks, prefersRaw, onCopy }: Caller,
     { request, plan, limits, earliestMs, options }: PlannedQuery,
     { deadline, share }: { readonly deadline: QueryDeadline; readonly share: Share },
     stats: QueryStats,
@@ -272,6 +289,8 @@ export class Querier implements QueryService, VectorService {
         shard: request.shard,
         partial,
         observe,
+        prefersRaw,
+        onCopy,
         reportView,
       });
       return hidden && isHidden ? await share.run(hideSamples(set, hidden.fromMs, isHidden)) : set;

@@ -40,6 +40,10 @@ export interface SelectRequest {
   readonly partial?: PartialAnswers | undefined;
   /** Called once for each source that has answered, before the promise resolves. */
   readonly observe?: ((read: SourceRead) => void) | undefined;
+  /** Lossless copies only fill in for raw blocks that have expired. */
+  readonly prefersRaw?: boolean | undefined;
+  /** Called before a lossless copy is read. */
+  readonly onCopy?: (() => void) | undefined;
   readonly reportView?: ReportView | undefined;
   /** A cache may pass its own set to this, and answer without copying it. Its buffers must not be changed, moved or freed. */
   readonly onLent?: ((set: EncodedSeriesSet) => void) | undefined;

@@ -32,12 +32,13 @@ await tenant.compactUntil(DAYS);
 const { bucket, clock } = tenant;
 
 /** With a store-gateway that has cached nothing. */
-function opened(hasRaw: boolean) {
+function opened(hasRaw: boolean | "hidden") {
   const store = newGateway({ bucket, clock });
   const index = async (): Promise<BucketIndex> => {
     const whole = await store.indexes.get(TENANT);
-    const blocks = whole.blocks.filter(({ resolutionMs }) => hasRaw || resolutionMs > 0);
-    return { ...whole, blocks };
+    const blocks = whole.blocks.filter(({ resolutionMs }) => hasRaw === true || resolutionMs > 0);
+    const raw = whole.blocks.filter(({ resolutionMs }) => resolutionMs === 0);
+    return { ...whole, blocks, ...(hasRaw === "hidden" && { hiddenBlocks: raw }) };
   };
   const samples = allSamples(
     { ingesterRetentionMs: HOUR_MS },
@@ -86,6 +87,9 @@ for (const [what, hasValidChecksum, reason] of [
     await using withRaw = opened(true);
     assert.deepEqual(await ask(withRaw.querier, QUESTION), expected);
     assert.deepEqual(await ask(withRaw.frontend, QUESTION), expected);
+
+    await using awaitingDeletion = opened("hidden");
+    assert.deepEqual(await ask(awaitingDeletion.querier, QUESTION), expected);
 
     await using expired = opened(false);
     const named = new RegExp(`block ${copy} \\(.*${reason}`);

@@ -170,3 +170,21 @@ test("labels and series are those of the days asked for, also out of a merged co
     assert.deepEqual((await actual.get(path)).body.data, ["pod-1"]);
   }
 });
+
+test("a query that passes its limit of bytes on raw blocks passes it beside copies", async () => {
+  const { both, copied, raw } = twins();
+  const doubles = historySeries(SEED, DAYS).filter(({ labels }) => labels["kind"] === "doubles");
+  await both((tenant) => uploadDays(tenant, doubles));
+  await both((tenant) => tenant.clock.advance((DAYS + 1) * DAY_MS));
+  await both(settle);
+  await using expected = historyApi(raw);
+  await using actual = historyApi(copied);
+  const path = `query?query=sum_over_time(m[25h])&time=${(START_MS + 3 * DAY_MS) / 1000}&stats=all`;
+  const [want, unlimited] = [(await expected.get(path)).body, (await actual.get(path)).body];
+  const bytesOf = ({ data }: typeof want): number => data.stats.storage.blocks.chunkBytes;
+  assert.ok(bytesOf(unlimited) > 1.2 * bytesOf(want), "the copy's chunks hold two whole days");
+  actual.setLimits({ maxFetchedChunkBytesPerQuery: Math.ceil(1.1 * bytesOf(want)) });
+  assert.deepEqual((await actual.get(path)).body.data?.result, want.data.result);
+  actual.setLimits({ maxFetchedChunkBytesPerQuery: Math.ceil(bytesOf(want) / 2) });
+  assert.equal((await actual.get(path)).status, 422);
+});

@@ -82,6 +82,8 @@ export class RemoteReader {
         limits: selectLimits(limits),
         // The protocol has no warnings.
         partial: "refused",
+        // Their chunks are sent as they are.
+        prefersRaw: true,
         observe: (read) => addSourceRead(stats, read),
         signal: deadline.signal,
         share,

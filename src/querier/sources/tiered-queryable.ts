@@ -78,8 +78,9 @@ export class TieredQueryable implements Queryable {
 
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
     const resolutionMaxMs = request.hints?.resolutionMaxMs ?? 0;
-    const choice = { resolutionMaxMs };
+    const choice = { resolutionMaxMs, prefersRaw: request.prefersRaw === true };
     const tiers = await this.#planTiers(tenant, request, choice);
+    if (tiers.scope?.plan.blocks.some(({ block }) => block.isLossless)) request.onCopy?.();
     const range = tiers.scope
       ? withWindowMargins(tiers.scope.plan, request, resolutionMaxMs)
       : request;

@@ -50,8 +50,9 @@ export function planBlocks(
   { resolutionMaxMs, prefersRaw = false }: ResolutionChoice,
   gone: ReadonlySet<string> = NONE,
 ): BlocksPlan {
-  const whole = planOf(index);
-  const plan = gone.size === 0 ? whole : new IndexPlan(index, gone);
+  const known = gone.size === 0 ? index : withExpiredOriginals(index, gone);
+  const whole = planOf(known);
+  const plan = gone.size === 0 ? whole : new IndexPlan(known, gone);
   const overlaps = ({ minTimeMs, maxTimeMs }: ChosenRange): boolean =>
     minTimeMs <= range.maxTimeMs && maxTimeMs > range.minTimeMs;
   // A copy's chunks hold whole days, and a merged index has the series of many.
@@ -88,6 +89,20 @@ export function planBlocks(
 /** For an export: raw blocks wherever they exist, then lossless copies, then the finest others, without those that are being deleted. */
 export function finestBlocks(index: BucketIndex, range: ChosenRange): BlocksPlan["blocks"] {
   return within(new IndexPlan(index, leavingBlocks(index)).rawFirst, range);
+}
+
+/** Brings back the raw blocks that expired in favour of these copies and are not deleted yet. */
+function withExpiredOriginals(index: BucketIndex, copies: ReadonlySet<string>): BucketIndex {
+  const originals = new Set(
+    index.blocks
+      .filter(({ ulid, isLossless, tombstones }) => copies.has(ulid) && isLossless && !tombstones)
+      .flatMap((copy) => (copy.members ?? [copy]).map(({ copyOf }) => copyOf)),
+  );
+  const { hiddenBlocks = [] } = index;
+  const back = hiddenBlocks.filter(({ ulid }) => originals.has(ulid));
+  if (back.length === 0) return index;
+  const hidden = hiddenBlocks.filter(({ ulid }) => !originals.has(ulid));
+  return { ...index, blocks: [...index.blocks, ...back], hiddenBlocks: hidden };
 }
 
 function planOf(index: BucketIndex): IndexPlan {
