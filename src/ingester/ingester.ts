@@ -401,9 +401,8 @@ export class Ingester implements LocalIngester {
       this.#series += report.createdSeries;
       metrics.seriesCreated.inc({ user }, report.createdSeries);
     }
-    if (report.outOfOrderSamples > 0) {
+    if (report.outOfOrderSamples > 0)
       metrics.outOfOrderSamples.inc({ user }, report.outOfOrderSamples);
-    }
   }
 
   #countSamples({ name: user, rate }: Tenant, samples: number, refused: readonly Refusal[]): void {
