@@ -32,7 +32,7 @@ interface Case {
 const CASES: Readonly<Record<string, Case>> = {
   merge: { blocks: 1 },
   split: { shards: 2, blocks: 2 },
-  downsample: { isDownsampled: true, blocks: 3 },
+  downsample: { isDownsampled: true, blocks: 2 },
   rewrite: { isCut: true, blocks: 1 },
 };
 
