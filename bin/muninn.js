@@ -21,6 +21,8 @@ const launcher = join(root, "bin", "muninn.js");
 const MODULES = join(root, "dist", "modules");
 const KEEP_OPEN_AFTER_MS = 1000;
 const SMALL_MEMORY_BYTES = 2 ** 30;
+/** Just below the most that glibc adapts to. */
+const REUSED_BUFFER_BYTES_MAX = 31 * 2 ** 20;
 const OWN_MODULES = [
   { folder: pathToFileURL(join(root, "src/")).href, extension: ".ts", format: "module-typescript" },
   { folder: pathToFileURL(join(root, "dist/")).href, extension: ".js", format: "module" },
@@ -56,7 +58,10 @@ async function start() {
   enableCompileCache();
   const directory = getCompileCacheDir();
   if (directory !== undefined) process.env.NODE_COMPILE_CACHE = dirname(directory);
-  if (!isMemorySmall()) setFlagsFromString("--heap-growing-percent=400");
+  if (!isMemorySmall()) {
+    setFlagsFromString("--heap-growing-percent=400");
+    reuseLargeBuffers();
+  }
   registerHooks({ resolve: resolveOwnModule });
   if (process.env[HANDED_OVER] !== undefined) endWithLauncher();
   if (hasNewerSources()) return await import("../src/cli/main.ts");
@@ -68,6 +73,14 @@ async function start() {
 function isMemorySmall() {
   const limitBytes = (process.constrainedMemory && process.constrainedMemory()) || Infinity;
   return Math.min(limitBytes, load("os").totalmem()) < SMALL_MEMORY_BYTES;
+}
+
+/**
+ * glibc maps a large buffer anew each time, until it has seen one of that size freed; it then keeps twice as much for reuse.
+ * Page faults were 40 % of the CPU of a query that reads megabytes of chunks. This buffer is never touched.
+ */
+function reuseLargeBuffers() {
+  Buffer.allocUnsafeSlow(REUSED_BUFFER_BYTES_MAX).buffer.transfer(0);
 }
 
 /** With these glibc returns what queries have freed, for a fifth more of their CPU. Undefined: they are not needed, or are set. */
