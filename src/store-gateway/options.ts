@@ -18,7 +18,7 @@ export interface StoreGatewayOptions {
   readonly blocksAtOnceMax: number;
   /** Of decoded series with their verified chunks; 0: none are cached. */
   readonly selectionCacheBytes: number;
-  /** Of the pages of index headers that lookups have read; 0: none are cached. */
+  /** Of the pages of index headers that lookups have read, and without an index cache those of lossless copies; 0: none are cached. */
   readonly headerCacheBytes: number;
 }
 

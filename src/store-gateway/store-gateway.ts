@@ -36,7 +36,7 @@ import {
 } from "../storage/merge-answers.ts";
 import { projectLabels } from "../storage/project-labels.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../storage/queryable.ts";
-import { HeaderPages } from "../tsdb/block/checked-header.ts";
+import { IndexPages } from "../tsdb/block/index-pages.ts";
 import { byMajority } from "../tsdb/block/majority.ts";
 import { copyOfSet, SelectionCache } from "../tsdb/block/selection-cache.ts";
 import { BlockSources } from "./block-sources.ts";
@@ -101,11 +101,12 @@ export class StoreGateway implements StoreGatewayClient {
     const selections = new SelectionCache(options.selectionCacheBytes, (isHit) =>
       metrics.selectionLookups.inc({ result: isHit ? "hit" : "miss" }),
     );
+    const headerPages = new IndexPages(options.headerCacheBytes);
     const common = {
       ...deps,
       metrics,
       selections,
-      headerPages: new HeaderPages(options.headerCacheBytes),
+      headerPages,
       sources: new BlockSources({ ...deps, metrics }),
     };
     const { directory, headerIdleTimeoutMs: idleTimeoutMs } = options;

@@ -25,11 +25,9 @@ import { segmentFile } from "../tsdb/block/block-files.ts";
 import type { BlockHeader } from "../tsdb/block/block-header.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
-import {
-  ChangedHeaderError,
-  type HeaderPages,
-  openCheckedHeader,
-} from "../tsdb/block/checked-header.ts";
+import { ChangedHeaderError, openCheckedHeader } from "../tsdb/block/checked-header.ts";
+import type { IndexPages } from "../tsdb/block/index-pages.ts";
+import { isLossless } from "../tsdb/block/lossless.ts";
 import type { SelectionCache } from "../tsdb/block/selection-cache.ts";
 import type { Tombstones } from "../tsdb/block/tombstones.ts";
 import type { BlockSources, Reading } from "./block-sources.ts";
@@ -42,7 +40,7 @@ export interface StoredBlockDependencies {
   readonly logger: Logger;
   readonly sources: BlockSources;
   readonly selections: SelectionCache;
-  readonly headerPages: HeaderPages;
+  readonly headerPages: IndexPages;
   readonly metrics: StoreGatewayMetrics;
 }
 
@@ -383,11 +381,14 @@ export class StoredBlock {
     { header, tombstones }: Tombstoned,
     reading: Reading,
   ): Promise<Block> {
-    const { sources, selections } = this.#deps;
+    const { sources, selections, headerPages } = this.#deps;
     const segments = file.segmentSizesBytes.map(
       (sizeBytes, i): ByteSource => sources.chunks(this, segmentFile(i + 1), sizeBytes, reading),
     );
-    const index = sources.index(this, file.index.sizeBytes, header.toc, reading);
+    const stored = sources.index(this, file.index.sizeBytes, header.toc, reading);
+    // Copies are few, and every long query reads their indexes.
+    const isPaged = isLossless(meta) && !sources.hasIndexCache;
+    const index = isPaged ? headerPages.over(stored, file, reading.isRenewed) : stored;
     return Block.open(
       { meta, index, segments, tombstones },
       { header, patterns: sources.patterns, selections },

@@ -2,19 +2,14 @@
  * The symbols and the postings table have one checksum each, which only opening a header verifies. A header that stays open
  * reads parts of them for hours, so each page gets a checksum in memory.
  */
-import { LRUCache } from "lru-cache";
 import type { ByteSource } from "../../base/byte-source.ts";
 import { CorruptionError } from "../../base/errors.ts";
 import { crc32c } from "../../kernel/host/crc32c.ts";
 import { BlockHeader, headerRanges } from "./block-header.ts";
+import { IndexPages, PAGE_BYTES } from "./index-pages.ts";
 import { readToc } from "./index-toc.ts";
 
-const PAGE_BYTES = 4096;
 const READ_BYTES = 256 * PAGE_BYTES;
-/** Longer reads are scans, which would only evict the pages of lookups. */
-const CACHED_READ_BYTES_MAX = 16 * PAGE_BYTES;
-/** The objects of a cached page. */
-const ENTRY_BYTES = 256;
 
 /** Opening the header again shows whether the file is still corrupt. */
 export class ChangedHeaderError extends CorruptionError {}
@@ -27,44 +22,7 @@ interface Pages {
   readonly checksums: Uint32Array;
 }
 
-/** Verified pages of many headers. A select reads several, and each read of the disk costs more than its lookup. */
-export class HeaderPages {
-  readonly #pages: LRUCache<string, Uint8Array> | undefined;
-  #idCount = 0;
-
-  constructor(sizeMaxBytes: number) {
-    if (sizeMaxBytes === 0) return;
-    const sizeCalculation = ({ length }: Uint8Array): number => length + ENTRY_BYTES;
-    this.#pages = new LRUCache({ maxSize: sizeMaxBytes, sizeCalculation });
-  }
-
-  newId(): number {
-    return ++this.#idCount;
-  }
-
-  /** `offset` counts from the first page. Undefined unless all pages are there. */
-  read(id: number, offset: number, length: number): Uint8Array | undefined {
-    if (this.#pages === undefined || length > CACHED_READ_BYTES_MAX) return undefined;
-    const bytes = new Uint8Array(length);
-    for (let done = 0; done < length; ) {
-      const page = this.#pages.get(`${id} ${Math.floor((offset + done) / PAGE_BYTES)}`);
-      if (page === undefined) return undefined;
-      const from = (offset + done) % PAGE_BYTES;
-      const part = page.subarray(from, from + length - done);
-      bytes.set(part, done);
-      done += part.length;
-    }
-    return bytes;
-  }
-
-  add(id: number, firstPage: number, bytes: Uint8Array): void {
-    if (bytes.length > CACHED_READ_BYTES_MAX) return;
-    for (let at = 0, page = firstPage; at < bytes.length; at += PAGE_BYTES)
-      this.#pages?.set(`${id} ${page++}`, bytes.slice(at, at + PAGE_BYTES));
-  }
-}
-
-const NO_CACHE = new HeaderPages(0);
+const NO_CACHE = new IndexPages(0);
 
 /** The pages are read first, so opening the header verifies the bytes that their checksums stand for. */
 export async function openCheckedHeader(index: ByteSource, cache = NO_CACHE): Promise<BlockHeader> {
@@ -99,7 +57,7 @@ async function pagesOf(index: ByteSource, begin: number, end: number): Promise<O
 async function readChecked(
   index: ByteSource,
   { id, begin, end, checksums }: Pages,
-  cache: HeaderPages,
+  cache: IndexPages,
   { offset, length }: { readonly offset: number; readonly length: number },
   signal: AbortSignal | undefined,
 ): Promise<Uint8Array> {

@@ -17,10 +17,16 @@ interface ChunkSizes {
   readonly guessedBytes: number;
   /** For the memory budget: a chunk and its entries in the columns. */
   readonly typicalBytes: number;
+  /** Neighbours are copied in pieces of this size. A longer run may stay where it was read. */
+  readonly runBytesMax: number;
 }
 
-const SHORT_CHUNKS: ChunkSizes = { guessedBytes: 4096, typicalBytes: 256 };
-const DAY_CHUNKS: ChunkSizes = { guessedBytes: 65_536, typicalBytes: 2048 };
+const SHORT_CHUNKS: ChunkSizes = { guessedBytes: 4096, typicalBytes: 256, runBytesMax: 256 * 1024 };
+const DAY_CHUNKS: ChunkSizes = {
+  guessedBytes: 65_536,
+  typicalBytes: 2048,
+  runBytesMax: 8 * 2 ** 20,
+};
 /** Room for all chunks is estimated from at least this many. Unused room is not free: V8 counts it, and collects sooner. */
 const SAMPLE_CHUNKS = 256;
 /** Smaller buffers are cheaper to leave to the collector. */
@@ -28,7 +34,8 @@ const FREED_BYTES_MIN = 65_536;
 const STEP_CHUNKS = 32_768;
 /** A checksum, and the length and encoding of the next chunk. */
 const FRAMING_BYTES_MAX = 9;
-const RUN_BYTES_MAX = 256 * 1024;
+/** The share of a read that must be wanted for it to be kept as it is. */
+const KEPT_SHARE_MIN = 0.9;
 /** 65,535 samples of the worst kind take a tenth of this. What claims more is damaged, and memory is not given for it. */
 const CHUNK_BYTES_LIMIT = 16 * 1024 * 1024;
 
@@ -45,7 +52,7 @@ export interface ChunkReadOptions extends ReadContext {
   /** The block is a lossless copy, whose chunks hold a day each. */
   readonly hasDayChunks?: boolean;
   /** Called with the bytes had so far; may throw. */
-  readonly onBytes?: (sizeBytes: number) => void;
+  readonly onBytes?: ((sizeBytes: number) => void) | undefined;
 }
 
 /** Chunks by their refs, from the segments of a block. Packed chunks get their shared times back, in a second round of reads. */
@@ -55,13 +62,15 @@ export async function readChunks(
   options: ChunkReadOptions = {},
 ): Promise<ReadChunks> {
   const { signal, share, chunkBytesMax = Infinity, onBytes } = options;
-  const { guessedBytes, typicalBytes } = options.hasDayChunks ? DAY_CHUNKS : SHORT_CHUNKS;
+  const { guessedBytes, typicalBytes, runBytesMax } = options.hasDayChunks
+    ? DAY_CHUNKS
+    : SHORT_CHUNKS;
   await share?.reserve(typicalBytes * refs.length);
   const gaps = new TimesGaps(segments);
   const chunks = await readStored(
     segments,
     refs,
-    new ChunkColumns(refs.length, guessedBytes / 2, { gaps, onBytes }),
+    new ChunkColumns(refs.length, guessedBytes / 2, { gaps, onBytes, runBytesMax }),
     { signal, share, guessBytes: Math.min(chunkBytesMax, guessedBytes) },
   );
   if (gaps.isEmpty) return chunks;
@@ -147,6 +156,11 @@ async function readSegment(
   );
 }
 
+interface ColumnsOptions extends Pick<ChunkReadOptions, "onBytes"> {
+  readonly gaps?: TimesGaps;
+  readonly runBytesMax?: number;
+}
+
 /** Takes the wanted chunks out of what was read, and nothing that lies between them but the framing of neighbours. */
 class ChunkColumns {
   readonly #encodings: Uint8Array;
@@ -155,7 +169,8 @@ class ChunkColumns {
   readonly #onBytes: ChunkReadOptions["onBytes"];
   readonly #gaps: TimesGaps | undefined;
   readonly #expectedBytesMax: number;
-  #data = new Uint8Array(0);
+  readonly #runBytesMax: number;
+  #data: Uint8Array = new Uint8Array(0);
   #dataBytes = 0;
   #chunkCount = 0;
   #chunkBytes = 0;
@@ -167,8 +182,9 @@ class ChunkColumns {
   constructor(
     count: number,
     expectedBytesMax: number,
-    { gaps, onBytes }: { gaps?: TimesGaps; onBytes?: ChunkReadOptions["onBytes"] } = {},
+    { gaps, onBytes, runBytesMax = SHORT_CHUNKS.runBytesMax }: ColumnsOptions = {},
   ) {
+    this.#runBytesMax = runBytesMax;
     this.#expectedBytesMax = expectedBytesMax;
     this.#gaps = gaps;
     this.#encodings = new Uint8Array(count);
@@ -191,7 +207,7 @@ class ChunkColumns {
     }
     const gap = begin - this.#runEnd;
     const isNeighbour = bytes === this.#runSource && gap >= 0 && gap <= FRAMING_BYTES_MAX;
-    if (!isNeighbour || end - this.#runBegin > RUN_BYTES_MAX) {
+    if (!isNeighbour || end - this.#runBegin > this.#runBytesMax) {
       this.#copyRun();
       this.#runSource = bytes;
       this.#runBegin = begin;
@@ -244,10 +260,21 @@ class ChunkColumns {
     free(old);
   }
 
-  /** Frees what was read. Left to the collector, it causes a major collection every few queries. */
+  /** Frees what was read, unless it is the whole result. Left to the collector, it causes a major collection every few queries. */
   release(bytes: Uint8Array): void {
+    const isOwned = bytes.byteLength === bytes.buffer.byteLength;
+    const runBytes = this.#runEnd - this.#runBegin;
+    const hasAll =
+      bytes === this.#runSource &&
+      this.#dataBytes === 0 &&
+      this.#chunkCount === this.#lengths.length;
+    if (isOwned && hasAll && runBytes >= Math.max(FREED_BYTES_MIN, KEPT_SHARE_MIN * bytes.length)) {
+      for (let i = 0; i < this.#offsets.length; i++) this.#offsets[i]! += this.#runBegin;
+      [this.#data, this.#dataBytes, this.#runSource] = [bytes, this.#runEnd, undefined];
+      return;
+    }
     this.#copyRun();
-    if (bytes.byteLength === bytes.buffer.byteLength) free(bytes);
+    if (isOwned) free(bytes);
   }
 
   finish(): ReadChunks {
