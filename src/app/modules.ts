@@ -112,7 +112,10 @@ const firstModules: readonly Module<Parts>[] = [
       part,
       start: async () => {
         await restoreLabel(context, part, parts);
-        const earlier = await earlierPath(context.config, context.machine.fileSystem);
+        // A disk that cannot be read is the ingester's to report.
+        const earlier = await earlierPath(context.config, context.machine.fileSystem).catch(
+          () => undefined,
+        );
         await part.start({ isUpgraded: earlier !== undefined });
       },
       stop: () => part.stop(),

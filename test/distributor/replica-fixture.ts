@@ -71,8 +71,8 @@ export class ReplicaFixture {
   readonly #waiting = new Set<() => void>();
   view: RingView;
 
-  constructor({ count = 3, ha = false }: { readonly count?: number; readonly ha?: boolean } = {}) {
-    this.base = newFixture({}, { ha });
+  constructor({ count = 3 }: { readonly count?: number } = {}) {
+    this.base = newFixture();
     const { clock } = this.base;
     this.view = viewOf(alive(...grow({ count, tokenCount: 16 })));
     this.replicas = new Map(

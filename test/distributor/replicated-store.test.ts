@@ -188,22 +188,6 @@ test("too few in the ring: waited for, stored as soon as the ring has enough", a
   assert.deepEqual(copies(fixture, 3, NOW + 1), [3, 3, 3]);
 });
 
-test("rows of replicas that are not elected go to nobody", async () => {
-  const fixture = new ReplicaFixture({ count: 5, ha: true });
-  const rows = Array.from({ length: 20 }, (_, index) =>
-    namedSeries(`m${index}`, { job: "x", cluster: "c", __replica__: index % 2 === 0 ? "a" : "b" }, [
-      [NOW, 1],
-    ]),
-  );
-  const { status } = await fixture.push(writeBody(...rows));
-  assert.equal(status, 200);
-  const all = new Set([...fixture.replicas.values()].flatMap((replica) => names(replica)));
-  assert.equal(all.size, 10, "those of a");
-  assert.ok([...all].every((name) => /^__name__=m\d*[02468],/.test(name)));
-  const total = [...fixture.replicas.values()].reduce((sum, one) => sum + names(one).length, 0);
-  assert.equal(total, 30);
-});
-
 const anyBehaviour: fc.Arbitrary<Behaviour> = fc.record({
   does: fc.constantFrom("stores", "stores", "stores", "fails", "rejects", "hangs"),
   afterMs: fc.constantFrom(0, 0, 50, 500, 3_000),

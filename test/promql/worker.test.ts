@@ -108,7 +108,7 @@ test("failures are values", () => {
   const answer = runQuery({ ...broken, sets: [{ ...set, chunkByteLengths: Uint32Array.of(5) }] });
   assert.deepEqual(answer, {
     ok: false,
-    kind: "internal",
+    kind: "corruption",
     message: "malformed chunk: it ends early",
   });
 });

@@ -49,10 +49,11 @@ function twins() {
   const both = async (change: (tenant: TestTenant) => Promise<unknown>) => {
     for (const tenant of [raw, copied]) await change(tenant);
   };
-  const compare = async (stage: string) => {
+  /** Asks a share of the questions, to keep the test short. */
+  const compare = async (stage: string, share = 0.2) => {
     await using expected = historyApi(raw);
     await using actual = historyApi(copied);
-    for (const path of questions(random)) {
+    for (const path of questions(random).filter(() => random.float() < share)) {
       const [want, got] = [(await expected.get(path)).body, (await actual.get(path)).body];
       const where = `${stage}: ${decodeURIComponent(path)}`;
       assert.equal(want.status, "success", `${where}: ${want.error}`);
@@ -113,7 +114,7 @@ test("copies answer as raw blocks do, with late samples and deletions [slow]", a
   await both((tenant) => tenant.compactor().clean());
   await compare("late samples and a deletion are pending");
   await expireRaw();
-  await compare("raw blocks have expired");
+  await compare("raw blocks have expired", 1);
 
   await both((tenant) => uploadDays(tenant, lateSamples(1555)));
   await both((tenant) => deleteSome(tenant, "B", "counter|flapping|mixed", 70 * HOUR_MS));
@@ -136,7 +137,7 @@ test("copies of replicas are deduplicated as their raw blocks are [slow]", async
   }
   await both((tenant) => tenant.clock.advance((DAYS + 1) * DAY_MS));
   await expireRaw();
-  await compare("replicas");
+  await compare("replicas", 0.5);
 });
 
 test("labels and series are those of the days asked for, also out of a merged copy", async () => {

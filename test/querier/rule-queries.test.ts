@@ -30,6 +30,7 @@ test("a rule reads raw samples where a dashboard would read downsampled ones", a
     return emptySeriesSet();
   };
   await using fixture = queryFixture([{ select } as unknown as Queryable]);
+  fixture.setLimits({ queryMaxSourceResolution: "1h" });
   const request = { query: "sum(increase(good_total[30d]))", timeMs: fixture.clock.nowMs() };
   await fixture.get(`query?query=${request.query}`);
   await fixture.component.querier.vector("t", request, new AbortController().signal);
