@@ -9,10 +9,11 @@ import { ask, meanCpuMs, pathOf, warmUp } from "./measure.ts";
 import { chosen } from "./options.ts";
 import { describe, type Panel, unseen } from "./panels.ts";
 import { profiled } from "./profile.ts";
-import { startMembers, startOn } from "./running.ts";
+import { type Running, startMembers, startOn } from "./running.ts";
 import { Store } from "./store.ts";
 
 /** The CPU over which a panel is measured. */
+const TURNS = 4;
 const BUDGET_MS = 500;
 /** Enough for the query to outweigh the start in a profile. */
 const PROFILE_BUDGET_MS = 5000;
@@ -49,37 +50,68 @@ export async function comparePanels(context: BenchContext, comparison: Compariso
   const answers = new Answers(store);
   const peer = set.floats === undefined ? PROMETHEUS : VICTORIA_METRICS;
   const peers = [...new Set([PROMETHEUS, peer])].filter((kind) => context.servers.includes(kind));
-  for (const kind of [...peers, ...(hasMembers ? [MUNINN] : muninns(context))]) {
-    const isCluster = hasMembers && kind === MUNINN;
-    const isProfiled = kind === MUNINN && !isCluster && options.profile !== undefined;
-    // The compactor's work stays out of the profile.
-    if (isProfiled) await store.bucket(kind);
-    const profile = isProfiled ? profiled(kind, options.profile) : undefined;
-    {
-      await using running = await (isCluster
-        ? startMembers(store)
-        : startOn(store, profile?.kind ?? kind));
-      const budgetAt = (fullMs: number): number =>
-        fullMs * running.processes.length * (scale < 0.1 ? scale : 1);
-      const budgetMs = budgetAt(isProfiled ? PROFILE_BUDGET_MS : BUDGET_MS);
-      for (const { id: prefix, what, isCold = false } of passes) {
-        const pathsOf = (panel: Panel) => (): string => pathOf(isCold ? unseen(panel) : panel, raw);
-        // The peers have only caches to fill.
-        if (!peers.includes(kind)) await warmUp(running, panels.map(pathsOf), budgetAt(BUDGET_MS));
-        for (const panel of panels) {
-          const id = `${prefix}-${panel.id}`;
-          const nextPath = pathsOf(panel);
+  const own = hasMembers ? [MUNINN] : muninns(context);
+  // The compactor's work stays out of the measurements and the profile.
+  for (const kind of own) await store.bucket(kind);
+  const profile = hasMembers || !options.profile ? undefined : profiled(MUNINN, options.profile);
+  {
+    await using stack = new AsyncDisposableStack();
+    const servers: Server[] = [];
+    for (const kind of [...peers, ...own]) {
+      const isOwn = kind === MUNINN;
+      const running = stack.use(
+        await (isOwn && hasMembers
+          ? startMembers(store)
+          : startOn(store, (isOwn && profile?.kind) || kind)),
+      );
+      const share = running.processes.length * (scale < 0.1 ? scale : 1);
+      const budgetMs = share * (isOwn && profile ? PROFILE_BUDGET_MS : BUDGET_MS);
+      servers.push({ kind, running, budgetMs, warmUpMs: share * BUDGET_MS });
+    }
+    for (const { id: prefix, what, isCold = false } of passes) {
+      const pathsOf = (panel: Panel) => (): string => pathOf(isCold ? unseen(panel) : panel, raw);
+      // The peers have only caches to fill.
+      for (const { running, warmUpMs } of servers.filter(({ kind }) => own.includes(kind)))
+        await warmUp(running, panels.map(pathsOf), warmUpMs);
+      for (const panel of panels) {
+        const id = `${prefix}-${panel.id}`;
+        const nextPath = pathsOf(panel);
+        for (const { kind, running } of servers)
           answers.check(kind, id, pathOf(panel, raw), await ask(running, nextPath()));
-          if (kind !== PROMETHEUS) await meanCpuMs(running, nextPath, budgetMs / 2);
-          const row = { id, what: `${what}: ${describe(panel)}`, unit: "CPU ms" };
-          table.add(kind.name, row, await meanCpuMs(running, nextPath, budgetMs));
-        }
+        const row = { id, what: `${what}: ${describe(panel)}`, unit: "CPU ms" };
+        for (const [kind, cpuMs] of await inTurns(servers, nextPath))
+          table.add(kind.name, row, cpuMs);
       }
     }
-    profile?.print();
   }
+  profile?.print();
   if (peers.includes(peer)) for (const pass of passes) addRatios(table, pass, panels, peer);
   answers.assertRight();
+}
+
+interface Server {
+  readonly kind: ServerKind;
+  readonly running: Running;
+  readonly budgetMs: number;
+  readonly warmUpMs: number;
+}
+
+/** The mean CPU of a query on each server. They take turns, because a shared machine's speed drifts within seconds. */
+async function inTurns(
+  servers: readonly Server[],
+  nextPath: () => string,
+): Promise<Map<ServerKind, number>> {
+  const means = new Map<ServerKind, number>();
+  // The first turn only warms up. Prometheus is too slow for more than one.
+  for (let turn = 0; turn <= TURNS; turn++) {
+    for (const { kind, running, budgetMs } of servers) {
+      const turns = kind === PROMETHEUS ? 1 : TURNS;
+      if (turn > turns || (turn === 0 && kind === PROMETHEUS)) continue;
+      const cpuMs = await meanCpuMs(running, nextPath, budgetMs / turns);
+      if (turn > 0) means.set(kind, (means.get(kind) ?? 0) + cpuMs / turns);
+    }
+  }
+  return means;
 }
 
 function addRatios(
