@@ -138,7 +138,10 @@ export function bucketIndexesOptions({ storeGateway }: Config): BucketIndexesOpt
   };
 }
 
-export function storeGatewayOptions({ storeGateway }: Config): StoreGatewayComponentOptions {
+export function storeGatewayOptions({
+  storeGateway,
+  storage,
+}: Config): StoreGatewayComponentOptions {
   return {
     directory: storeGateway.syncDir,
     syncPeriodMs: storeGateway.syncIntervalMs,
@@ -149,5 +152,6 @@ export function storeGatewayOptions({ storeGateway }: Config): StoreGatewayCompo
     concurrentMax: storeGateway.maxConcurrent,
     waitMaxMs: storeGateway.maxConcurrentQueueTimeoutMs,
     selectionCacheBytes: storeGateway.selectionCacheBytes,
+    isBucketLocal: storage.backend === "filesystem",
   };
 }

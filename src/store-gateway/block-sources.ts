@@ -75,10 +75,6 @@ export class BlockSources {
     this.patterns = new PatternCache();
   }
 
-  get hasIndexCache(): boolean {
-    return this.#deps.indexCache !== undefined;
-  }
-
   index(block: BlockName, sizeBytes: number, toc: IndexToc, reading: Reading): ByteSource {
     const typeAt = (offsetBytes: number): DataType =>
       offsetBytes >= toc.postings ? "postings" : "series";

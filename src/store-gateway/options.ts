@@ -18,8 +18,10 @@ export interface StoreGatewayOptions {
   readonly blocksAtOnceMax: number;
   /** Of decoded series with their verified chunks; 0: none are cached. */
   readonly selectionCacheBytes: number;
-  /** Of the pages of index headers that lookups have read, and without an index cache those of lossless copies; 0: none are cached. */
+  /** Of the pages of index headers that lookups have read; 0: none are cached. */
   readonly headerCacheBytes: number;
+  /** A directory has no index cache, so those pages also serve the indexes of lossless copies. */
+  readonly isBucketLocal?: boolean;
 }
 
 const MINUTE_MS = 60_000;

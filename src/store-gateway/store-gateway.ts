@@ -107,6 +107,7 @@ export class StoreGateway implements StoreGatewayClient {
       metrics,
       selections,
       headerPages,
+      copyPages: options.isBucketLocal ? headerPages : undefined,
       sources: new BlockSources({ ...deps, metrics }),
     };
     const { directory, headerIdleTimeoutMs: idleTimeoutMs } = options;

@@ -41,6 +41,8 @@ export interface StoredBlockDependencies {
   readonly sources: BlockSources;
   readonly selections: SelectionCache;
   readonly headerPages: IndexPages;
+  /** For the indexes of lossless copies. */
+  readonly copyPages?: IndexPages | undefined;
   readonly metrics: StoreGatewayMetrics;
 }
 
@@ -381,14 +383,14 @@ export class StoredBlock {
     { header, tombstones }: Tombstoned,
     reading: Reading,
   ): Promise<Block> {
-    const { sources, selections, headerPages } = this.#deps;
+    const { sources, selections, copyPages } = this.#deps;
     const segments = file.segmentSizesBytes.map(
       (sizeBytes, i): ByteSource => sources.chunks(this, segmentFile(i + 1), sizeBytes, reading),
     );
     const stored = sources.index(this, file.index.sizeBytes, header.toc, reading);
     // Copies are few, and every long query reads their indexes.
-    const isPaged = isLossless(meta) && !sources.hasIndexCache;
-    const index = isPaged ? headerPages.over(stored, file, reading.isRenewed) : stored;
+    const pages = isLossless(meta) ? copyPages : undefined;
+    const index = pages?.over(stored, file, reading.isRenewed) ?? stored;
     return Block.open(
       { meta, index, segments, tombstones },
       { header, patterns: sources.patterns, selections },
