@@ -5,7 +5,7 @@ import { baselineOf, MUNINN, PROMETHEUS, VICTORIA_METRICS } from "../servers/kin
 import type { ServerKind } from "../servers/server.ts";
 import { Answers } from "./answers.ts";
 import type { DataSet } from "./data-sets.ts";
-import { ask, meanCpuMs, pathOf, warmUp } from "./measure.ts";
+import { ask, pathOf, repeat, type Spent, warmUp } from "./measure.ts";
 import { chosen } from "./options.ts";
 import { describe, type Panel, unseen } from "./panels.ts";
 import { profiled } from "./profile.ts";
@@ -101,17 +101,17 @@ async function inTurns(
   servers: readonly Server[],
   nextPath: () => string,
 ): Promise<Map<ServerKind, number>> {
-  const means = new Map<ServerKind, number>();
-  // The first turn only warms up. Prometheus is too slow for more than one.
+  const sums = new Map<ServerKind, Spent>();
+  // The first turn only fills the caches. Prometheus is too slow for more than one.
   for (let turn = 0; turn <= TURNS; turn++) {
     for (const { kind, running, budgetMs } of servers) {
-      const turns = kind === PROMETHEUS ? 1 : TURNS;
-      if (turn > turns || (turn === 0 && kind === PROMETHEUS)) continue;
-      const cpuMs = await meanCpuMs(running, nextPath, budgetMs / turns);
-      if (turn > 0) means.set(kind, (means.get(kind) ?? 0) + cpuMs / turns);
+      if (kind === PROMETHEUS && turn !== 1) continue;
+      const spent = await repeat(running, nextPath, turn === 0 ? budgetMs : budgetMs / TURNS);
+      const { cpuMs = 0, runs = 0 } = sums.get(kind) ?? {};
+      if (turn > 0) sums.set(kind, { cpuMs: cpuMs + spent.cpuMs, runs: runs + spent.runs });
     }
   }
-  return means;
+  return new Map(Array.from(sums, ([kind, { cpuMs, runs }]) => [kind, cpuMs / runs]));
 }
 
 function addRatios(

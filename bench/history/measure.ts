@@ -13,6 +13,11 @@ const SMALL_BUDGETS = 12;
 /** A query is small up to this multiple of the smallest. */
 const SMALL_FACTOR = 3;
 
+export interface Spent {
+  readonly cpuMs: number;
+  readonly runs: number;
+}
+
 let turn = 0;
 
 export function pathOf({ query, stepMs }: Panel, { startMs, endMs }: RawData): string {
@@ -39,14 +44,14 @@ export function resultOf(answer: Buffer): QueryResult {
 }
 
 /**
- * Repeats a query until the server has spent `budgetMs` of CPU on it, and returns the mean, which includes garbage collection.
+ * Repeats a query until the server has spent `budgetMs` of CPU on it, and returns what it spent, which includes garbage collection.
  * A budget of CPU gives a busy machine as many repetitions as an idle one.
  */
-export async function meanCpuMs(
+export async function repeat(
   running: Running,
   nextPath: () => string,
   budgetMs: number,
-): Promise<number> {
+): Promise<Spent> {
   const spentMs = cpuStopwatch(running.processes.map(({ pid }) => pid));
   let [runs, cpuMs] = [0, 0];
   while (cpuMs < budgetMs) {
@@ -55,7 +60,7 @@ export async function meanCpuMs(
     runs += batch;
     cpuMs = spentMs();
   }
-  return cpuMs / runs;
+  return { cpuMs, runs };
 }
 
 /** V8 has compiled a request's path only after about a thousand requests, which the small queries supply at least cost. */
@@ -65,11 +70,14 @@ export async function warmUp(
   budgetMs: number,
 ): Promise<void> {
   const costs: number[] = [];
-  for (const nextPath of queries) costs.push(await meanCpuMs(running, nextPath, budgetMs));
+  for (const nextPath of queries) {
+    const { cpuMs, runs } = await repeat(running, nextPath, budgetMs);
+    costs.push(cpuMs / runs);
+  }
   const small = queries.filter((_, i) => (costs[i] as number) <= SMALL_FACTOR * Math.min(...costs));
   let asked = 0;
   // Each process gets each query.
   const nextPath = (): string =>
     must(small[Math.floor(asked++ / running.processes.length) % small.length], "a query")();
-  await meanCpuMs(running, nextPath, SMALL_BUDGETS * budgetMs);
+  await repeat(running, nextPath, SMALL_BUDGETS * budgetMs);
 }
