@@ -1,3 +1,4 @@
+import { Buffer } from "node:buffer";
 import type { ByteSource } from "../../base/byte-source.ts";
 import { CorruptionError } from "../../base/errors.ts";
 import { freeBytes } from "../../base/free-bytes.ts";
@@ -7,7 +8,7 @@ import { checkAddressable } from "../../storage/select-limits.ts";
 import { sortTextsInSteps } from "../cut/sort-texts.ts";
 import { SEGMENT_REFS, segmentFile } from "./block-files.ts";
 import { readFrames } from "./read-frames.ts";
-import type { ReadContext } from "./read-ranges.ts";
+import { performIfLong, type ReadContext } from "./read-ranges.ts";
 import type { SectionReader } from "./section-reader.ts";
 import { FRAME_BYTES_MAX } from "./segment-writer.ts";
 import { ENCODING_PACKED_VALUES, TimesGaps } from "./shared-times.ts";
@@ -96,7 +97,7 @@ async function readStored(
   result: ChunkColumns,
   options: StoredReadOptions,
 ): Promise<ReadChunks> {
-  const order = await perform(ascending(refs), options.share);
+  const order = await performIfLong(ascending(refs), refs.length, options.share);
   for (let from = 0; from < order.length; ) {
     const segment = Math.floor((refs[order[from] as number] as number) / SEGMENT_REFS);
     // The first ref of the next segment.
@@ -131,7 +132,7 @@ async function readSegment(
   const placing = inSteps(order.length, STEP_CHUNKS, (from, to) => {
     for (let i = from; i < to; i++) begins[i] = (refs[order[i] as number] as number) - base;
   });
-  await perform(placing, share);
+  await performIfLong(placing, order.length, share);
   const last = begins.at(-1) ?? 0;
   if (last >= source.sizeBytes) {
     throw new CorruptionError("the index refers to a chunk past the end of the segment", {
@@ -255,7 +256,9 @@ class ChunkColumns {
     const aheadChunks =
       this.#chunkCount < SAMPLE_CHUNKS ? Math.min(chunksLeft, SAMPLE_CHUNKS) : chunksLeft;
     const restBytes = chunksLeft === 0 ? 0 : Math.max(old.length / 2, eachBytes * aheadChunks);
-    this.#data = new Uint8Array(Math.min(neededBytes + Math.ceil(restBytes), 2 ** 32 - 1));
+    const sizeBytes = Math.min(neededBytes + Math.ceil(restBytes), 2 ** 32 - 1);
+    // Only bytes that were written are handed out, so it need not be zeroed.
+    this.#data = new Uint8Array(Buffer.allocUnsafeSlow(sizeBytes).buffer);
     this.#data.set(old.subarray(0, this.#dataBytes));
     free(old);
   }

@@ -1,7 +1,13 @@
 import type { ByteSource } from "../../base/byte-source.ts";
-import { inSteps, perform } from "../../base/work.ts";
+import { inSteps } from "../../base/work.ts";
 import { firstDamaged } from "../../kernel/host/crc32c.ts";
-import { type ReadOptions, type ReadPart, readParts, STEP_RANGES } from "./read-ranges.ts";
+import {
+  performIfLong,
+  type ReadOptions,
+  type ReadPart,
+  readParts,
+  STEP_RANGES,
+} from "./read-ranges.ts";
 import { SectionReader } from "./section-reader.ts";
 
 const CHECKSUM_BYTES = 4;
@@ -44,11 +50,13 @@ export async function readFrames(
       ends[i] = Math.min(begin + guessBytes, next > begin ? next : end, end);
     }
   });
-  await perform(guessing, context.share);
+  await performIfLong(guessing, begins.length, context.share);
   const long: { readonly index: number; readonly end: number }[] = [];
-  const column = (): Uint32Array => new Uint32Array(Math.min(STEP_RANGES, begins.length));
+  const size = Math.min(STEP_RANGES, begins.length);
+  const columns = new Uint32Array(3 * size);
+  const column = (at: number): Uint32Array => columns.subarray(at * size, (at + 1) * size);
   // The frames of one step that were read to their end.
-  const whole = { indices: column(), begins: column(), ends: column() };
+  const whole = { indices: column(0), begins: column(1), ends: column(2) };
   const visitPart = ({ bytes, begin, from, to }: ReadPart, indices?: readonly number[]): void => {
     const reader = new SectionReader(bytes, source.name, begin);
     let count = 0;

@@ -38,6 +38,15 @@ export interface ReadPart {
   readonly to: number;
 }
 
+/** For work that takes nanoseconds an item. A query makes dozens of small reads, for which a turn costs more than the work. */
+export function performIfLong<Result>(
+  work: Work<Result>,
+  items: number,
+  share: Share | undefined,
+): Promise<Result> | Result {
+  return perform(work, items > STEP_RANGES ? share : undefined);
+}
+
 /** Reads many ranges in few requests, a bounded number at a time, which are answered in any order. One may be visited in several parts. */
 export async function readParts(
   source: ByteSource,
@@ -45,16 +54,15 @@ export async function readParts(
   visit: (part: ReadPart) => void,
   options: ReadOptions = {},
 ): Promise<void> {
-  const reads = await perform(
-    planReads(ranges, options.gapBytesMax ?? GAP_BYTES_MAX),
-    options.share,
-  );
-  await mapConcurrently(reads, READS_AT_ONCE, async ({ begin, end, from, to }) => {
+  const planning = planReads(ranges, options.gapBytesMax ?? GAP_BYTES_MAX);
+  const reads = await performIfLong(planning, ranges.count, options.share);
+  const read = async ({ begin, end, from, to }: Read): Promise<void> => {
     options.signal?.throwIfAborted();
     const bytes = await source.read(begin, end - begin, options.signal);
     await perform(visitInSteps(ranges, { bytes, begin, from, to }, visit), options.share);
     options.onVisited?.(bytes);
-  });
+  };
+  await (reads.length === 1 ? read(reads[0] as Read) : mapConcurrently(reads, READS_AT_ONCE, read));
 }
 
 function* visitInSteps(
