@@ -135,11 +135,11 @@ test("a copy that expires needs a 1 h copy only if its raw block does not stay",
 });
 
 test("a backlog is merged into the longest windows at once [slow]", async () => {
-  const days = [26, 27, 40, 57, 58, 59, 65, 66, 67, 68];
-  const tenant = await tenantWith(days, 70);
+  const days = [26, 27, 40, 57, 58, 59, 65, 66, 67, 70];
+  const tenant = await tenantWith(days, 72);
   const compactor = tenant.compactor();
   await settle(tenant, 1, compactor);
-  const wanted = ["26-57", "58-65", "66-67", "68-68"];
+  const wanted = ["26-57", "58-65", "66-67", "70-70"];
   assert.deepEqual(
     await copies(tenant),
     wanted.map((range) => `lossless ${range}`),

@@ -1,5 +1,5 @@
 /**
- * Lossless copies are merged into aligned windows of 2, 8 and 32 days, so that long queries read few blocks. A merged copy is never
+ * Lossless copies are merged into aligned windows of up to 32 days, so that long queries read few blocks. A merged copy is never
  * edited: it is split until the day that has to change is a block of its own, and merged again when its window is at rest.
  */
 import { maxOf, minOf } from "../../base/arrays.ts";
@@ -14,17 +14,26 @@ import { type Job, jobOf } from "./job.ts";
 import { externalLabels, groupKey, overlaps } from "./stream.ts";
 
 const DAY_MS = 86_400_000;
-/** Longest first. */
-const RANGES_MS = [32 * DAY_MS, 8 * DAY_MS, 2 * DAY_MS];
 /** A merged index has every series of its range, so merging stops paying where series churn. */
 const INDEXES_MAX_BYTES = 2 ** 30;
+/** Up to here a merge takes seconds, and a query's cost is mostly that of opening its blocks. */
+const SMALL_INDEXES_MAX_BYTES = 2 ** 25;
+/** Longest first. */
+const WINDOWS = [
+  { rangeMs: 32 * DAY_MS, indexesMaxBytes: INDEXES_MAX_BYTES },
+  { rangeMs: 16 * DAY_MS, indexesMaxBytes: SMALL_INDEXES_MAX_BYTES },
+  { rangeMs: 8 * DAY_MS, indexesMaxBytes: INDEXES_MAX_BYTES },
+  { rangeMs: 4 * DAY_MS, indexesMaxBytes: SMALL_INDEXES_MAX_BYTES },
+  { rangeMs: 2 * DAY_MS, indexesMaxBytes: INDEXES_MAX_BYTES },
+];
+const SPLIT_RANGES_MS = [8 * DAY_MS, 2 * DAY_MS, DAY_MS];
 
 /** Into the next shorter windows, so that the days which stay as they are remain merged. */
 export function splitOf(block: BlockMeta): Job {
   const members = dayCopiesOf(block);
-  const pieces = [...RANGES_MS, DAY_MS]
-    .map((rangeMs) => [...Map.groupBy(members, (one) => windowStart(one, rangeMs)).values()])
-    .find((groups) => groups.length > 1);
+  const pieces = SPLIT_RANGES_MS.map((rangeMs) => [
+    ...Map.groupBy(members, (one) => windowStart(one, rangeMs)).values(),
+  ]).find((groups) => groups.length > 1);
   return jobOf(
     { kind: "split", blocks: [block], pieces: pieces ?? members.map((one) => [one]) },
     groupKey(block),
@@ -41,7 +50,7 @@ export function planCopyMerges(
   const labelsOf = (block: BlockMeta): string => JSON.stringify(externalLabels(block));
   const busy = Map.groupBy(changing, labelsOf);
   const plan = (blocks: readonly BlockMeta[], level: number): Job[] => {
-    const rangeMs = RANGES_MS[level];
+    const { rangeMs, indexesMaxBytes = 0 } = WINDOWS[level] ?? {};
     if (rangeMs === undefined) return [];
     const windows = Map.groupBy(blocks, (block) => windowStart(block, rangeMs));
     return [...windows].flatMap(([minTimeMs, all]) => {
@@ -52,8 +61,7 @@ export function planCopyMerges(
       // The copy of the last day is due at the same time.
       const isOver = nowMs >= window.maxTimeMs + 2 * (options.rangesMs[0] ?? 0);
       const indexesBytes = inside.reduce((sum, block) => sum + indexBytes(block), 0);
-      const fits =
-        indexesBytes <= INDEXES_MAX_BYTES && !isExpiring(window, options.retention, nowMs);
+      const fits = indexesBytes <= indexesMaxBytes && !isExpiring(window, options.retention, nowMs);
       if (!isOver || !fits) return plan(inside, level + 1);
       // A backlog is written once, and not once for each range.
       if (busy.get(labelsOf(first))?.some((block) => overlaps(block, window))) return [];

@@ -43,9 +43,14 @@ test("shorter windows are merged where the indexes exceed 1 GiB", () => {
 });
 
 test("no window is merged that retention would split within its own length", () => {
-  assert.deepEqual(merges(copies(16), { periodDays: 66 }), ["0-16: 16 16"]);
-  assert.deepEqual(merges(copies(16), { periodDays: 65 }), ["0-8: 8 8", "8-16: 8 8"]);
+  assert.deepEqual(merges(copies(16, 2 ** 22), { periodDays: 66 }), ["0-16: 16 16"]);
+  assert.deepEqual(merges(copies(16, 2 ** 22), { periodDays: 65 }), ["0-8: 8 8", "8-16: 8 8"]);
   assert.deepEqual(merges(copies(4), { periodDays: 34 }), ["2-4: 2 2"]);
+});
+
+test("small copies are also merged in windows of 16 days", () => {
+  assert.deepEqual(merges(copies(16), { periodDays: 50 }), ["0-16: 16 16"]);
+  assert.deepEqual(merges(copies(16), { periodDays: 49 }), ["0-8: 8 8", "8-16: 8 8"]);
 });
 
 test("a window waits whole for a job on any of its days", () => {
