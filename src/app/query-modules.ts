@@ -134,7 +134,14 @@ export const queryModules: readonly Module<Parts>[] = [
           gatewaysFor:
             cluster.isSingleProcess && storeGateway !== undefined
               ? onlyGateway(storeGateway.gateway)
-              : gatewaysOfRing(new BlockOwners(rings.storeGateway, limits), rpc.storeGateways),
+              : gatewaysOfRing(
+                  new BlockOwners(rings.storeGateway, limits),
+                  rpc.storeGateways,
+                  storeGateway && {
+                    id: instanceId("storeGateway", config, machine.hostName),
+                    client: storeGateway.gateway,
+                  },
+                ),
           clock: machine.clock,
           registry,
         },

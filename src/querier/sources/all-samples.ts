@@ -130,11 +130,13 @@ export interface GatewayClients {
 export function gatewaysOfRing(
   owners: BlockOwners,
   clients: GatewayClients,
+  local?: StoreGateway,
 ): AllSamplesDependencies["gatewaysFor"] {
   return (tenant, ulid) => {
     const gateways = owners.of(tenant, ulid).map((member): StoreGateway => {
       const { id } = member.instance;
-      return { id, client: clients.clientFor(member) };
+      const direct = id === local?.id ? { ...local, id: `${id} (in process)` } : undefined;
+      return { id, client: clients.clientFor(member), direct };
     });
     const avoided = gateways.filter(({ id }) => clients.isAvoided(id));
     return [...gateways.filter((gateway) => !avoided.includes(gateway)), ...avoided];

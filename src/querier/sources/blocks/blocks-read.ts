@@ -13,6 +13,8 @@ import type {
 export interface StoreGateway {
   readonly id: string;
   readonly client: StoreGatewayClient;
+  /** The same without RPC, if it runs in this process. */
+  readonly direct?: StoreGateway | undefined;
 }
 
 /** One call to one store-gateway. Partly used blocks get a call of their own. */
@@ -83,7 +85,9 @@ export class BlocksRead<Result> {
     for (const wanted of blocks) {
       const { chosen, tried } = wanted;
       const holders = this.#request.gatewaysFor(chosen.block.ulid);
-      const gateway = holders.find(({ id }) => !tried.has(id));
+      // Sending a copy's chunks costs several times more than reading and evaluating them.
+      const direct = chosen.block.isLossless ? holders.flatMap((one) => one.direct ?? []) : [];
+      const gateway = direct.concat(holders).find(({ id }) => !tried.has(id));
       if (gateway === undefined || wanted.outages >= OUTAGE_REPORTS) {
         this.#miss(wanted, wanted.outages > 0 && wanted.isGone !== true);
         continue;
