@@ -3,8 +3,8 @@ import { LRUCache } from "lru-cache";
 
 /** Larger sets would not fit the store-gateway's selection cache. */
 const JOB_CHUNK_BYTES = 32 * 2 ** 20;
-/** A hundred times the overhead of a job, and short enough for a long query to use all threads. */
-const JOB_CPU_MS = 100;
+/** A slow query uses all threads. CPU times vary, so a lower value would cut a quick one differently each time, and miss the selection cache. */
+const JOB_CPU_MS = 1000;
 
 const KEYS_MAX_CHARACTERS = 4 * 2 ** 20;
 const ENTRY_CHARACTERS = 100;
