@@ -7,6 +7,7 @@ import { isWithin } from "../../src/compactor/plan/expiry.ts";
 import { loadConfig } from "../../src/config/load.ts";
 import type { Limits } from "../../src/model/limits.ts";
 import type { SeriesExpiry } from "../../src/tsdb/block/block-meta.ts";
+import { isLossless } from "../../src/tsdb/block/lossless.ts";
 import { cutChunks } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
@@ -39,6 +40,8 @@ for (const [what, [wrong, left]] of Object.entries(WRONG)) {
     const tenant = await threeDays();
     const right = tenant.limits;
     tenant.limits = { ...right, ...wrong };
+    // So that the last round comes after the copies' window has become due for its merge.
+    await tenant.clock.advance(5 * HOUR_MS);
     await settle(tenant, 6);
     assert.deepEqual(await liveCounts(tenant), left);
     tenant.limits = right;
@@ -47,8 +50,8 @@ for (const [what, [wrong, left]] of Object.entries(WRONG)) {
     const blocks = await tenant.blocks({ withMarked: true });
     assert.deepEqual(
       blocks.map(({ stats }) => stats.numSeries),
-      // Three raw blocks, a merged copy of two days, and a copy of the third.
-      Array(5).fill(2),
+      // Three raw blocks, and their merged copy.
+      Array(4).fill(2),
     );
   });
 
@@ -56,6 +59,13 @@ for (const [what, [wrong, left]] of Object.entries(WRONG)) {
     const tenant = await threeDays();
     tenant.limits = { ...tenant.limits, ...wrong };
     await settle(tenant, 8);
+    const live = new Set((await tenant.blocks()).map(({ ulid }) => ulid));
+    const marked = (await tenant.blocks({ withMarked: true })).filter(
+      ({ ulid }) => !live.has(ulid),
+    );
+    // Copies that have lost the expired series may have been merged since.
+    assert.ok(marked.every((one) => isLossless(one) && one.stats.numSeries === 1));
+    await settle(tenant, 2);
     assert.deepEqual(await tenant.blocks({ withMarked: true }), await tenant.blocks());
     assert.deepEqual(await liveCounts(tenant), left);
   });
@@ -68,10 +78,10 @@ test("downsampled blocks that lost series come back when raw data has expired [s
   const seriesCounts = async () => (await tenant.blocks()).map(({ stats }) => stats.numSeries);
   tenant.limits = { ...right, ...WRONG["one series"]?.[0] };
   await settle(tenant, 2);
-  assert.deepEqual(await seriesCounts(), [1, 1]);
+  assert.deepEqual(await seriesCounts(), [1]);
   tenant.limits = right;
   await settle(tenant);
-  assert.deepEqual(await seriesCounts(), [2, 2]);
+  assert.deepEqual(await seriesCounts(), [2]);
 });
 
 test("a block that is copied in again after a wrong series retention stays", async () => {
