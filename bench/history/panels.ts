@@ -55,7 +55,8 @@ export const FURTHER_PANELS: readonly Panel[] = [
 ];
 
 export const HISTOGRAM_PANELS: readonly Panel[] = [
-  graph("quantile", "histogram_quantile(0.99, sum(rate(latency_seconds{}[31m])))"),
+  // Prometheus 3.5 extrapolates otherwise than 3.14 where a window holds a histogram's start.
+  graph("quantile", "histogram_quantile(0.99, sum(rate(latency_seconds{}[25m])))"),
   graph("count", "histogram_count(sum by (job) (rate(latency_seconds{}[5m])))"),
   { id: "month", query: "histogram_fraction(0, 2, sum(increase(latency_seconds{}[28d])))" },
 ];
