@@ -61,14 +61,14 @@ test("a large query stops early, probes a day, and runs in aligned jobs of at mo
 });
 
 test("a query with few bytes and much work spreads over threads", async (t) => {
-  const { run } = stubbed(t, { cpuMs: 120 });
+  const { run } = stubbed(t, { cpuMs: 24 });
   assert.deepEqual([await run(), await run()], [[16], [5, 8, 3]]);
 });
 
 test("a first job gets only a part of the timeout", async (t) => {
   const never = new Promise(() => {});
   const { run, clock } = stubbed(t, {
-    cpuMs: 10_000,
+    cpuMs: 2000,
     before: (days, _, signal) => days > 1 && untilAborted(never, signal),
   });
   const running = run();

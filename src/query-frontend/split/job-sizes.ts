@@ -3,8 +3,11 @@ import { LRUCache } from "lru-cache";
 
 /** Larger sets would not fit the store-gateway's selection cache. */
 const JOB_CHUNK_BYTES = 32 * 2 ** 20;
-/** A slow query uses all threads. CPU times vary, so a lower value would cut a quick one differently each time, and miss the selection cache. */
-const JOB_CPU_MS = 1000;
+/**
+ * A longer job over native histograms outgrows the memory that a thread keeps. With a shorter one, varying CPU times would cut a
+ * query over floats differently each time, and miss the selection cache.
+ */
+const JOB_CPU_MS = 200;
 
 const KEYS_MAX_CHARACTERS = 4 * 2 ** 20;
 const ENTRY_CHARACTERS = 100;
