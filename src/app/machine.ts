@@ -5,6 +5,7 @@ import type { FileSystem, VolumeFiles } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import type { MemoryBudget } from "../base/memory-budget.ts";
 import type { Network } from "../base/network.ts";
+import type { ProcessMemory } from "../base/process-memory.ts";
 import type { Random } from "../base/random.ts";
 import type { Turns } from "../base/turns.ts";
 import type { Workshop } from "../compactor/jobs/workshop.ts";
@@ -30,9 +31,10 @@ export interface Machine {
   readonly wasmInstancesMax?: number;
   /** What the process may use: the limit of its cgroup, or else the machine's memory. Absent: unknown. */
   readonly memoryBytes?: number;
-  /** The App adds these two for its modules. */
+  /** The App adds these three for its modules. */
   readonly turns?: Turns;
   readonly bodyBudget?: MemoryBudget;
+  readonly memory?: ProcessMemory;
   /** Told of short-lived buffers, so that they are collected in time. */
   readonly noteGarbage?: (bytes: number) => void;
   /** Absent: unknown. */

@@ -1,13 +1,12 @@
-/** What the requests of a process share: time on the main thread, and the memory budget. */
+/** What the parts of a process share: time on the main thread, and the account of memory with the budgets of requests. */
 import type { Registry } from "prom-client";
 import { MemoryBudget } from "../base/memory-budget.ts";
+import { ProcessMemory } from "../base/process-memory.ts";
 import { Turns } from "../base/turns.ts";
 import type { Config } from "../config/config.ts";
 import type { Machine } from "./machine.ts";
 import { budgetMetrics } from "./metrics.ts";
 
-/** The rest is for heads and caches. */
-const DEFAULT_PART = 1 / 2;
 /** Queries cannot take this part, so they never hold up a push. */
 const BODIES_PART = 1 / 4;
 /** For the reads of other processes' queries. */
@@ -20,11 +19,11 @@ export function requestResources(
   { server }: Config,
   { clock, memoryBytes = Infinity }: Machine,
   registry: Registry,
-): Required<Pick<Machine, "turns" | "bodyBudget">> {
-  const totalBytes = server.requestMemoryBudgetBytes || memoryBytes * DEFAULT_PART;
-  const partOf = (part: number): number => Math.floor(totalBytes * part);
-  // A budget that nobody has set refuses no query that could fit in memory.
-  const aloneBytesMax = server.requestMemoryBudgetBytes > 0 ? partOf(1 - BODIES_PART) : memoryBytes;
+): Required<Pick<Machine, "turns" | "bodyBudget" | "memory">> {
+  const memory = new ProcessMemory(memoryBytes);
+  const partOf = (part: number) => (): number =>
+    Math.floor((server.requestMemoryBudgetBytes || memory.requestBytes) * part);
+  const aloneBytesMax = partOf(1 - BODIES_PART);
   const budgets = {
     splits: new MemoryBudget({ limitBytes: partOf(SPLITS_PART), aloneBytesMax }),
     queries: new MemoryBudget({ limitBytes: partOf(QUERIES_PART), aloneBytesMax }),
@@ -32,5 +31,5 @@ export function requestResources(
     bodies: new MemoryBudget({ limitBytes: partOf(BODIES_PART), admitsOversized: true }),
   };
   budgetMetrics(registry, budgets);
-  return { turns: new Turns(clock, budgets), bodyBudget: budgets.bodies };
+  return { turns: new Turns(clock, budgets), bodyBudget: budgets.bodies, memory };
 }

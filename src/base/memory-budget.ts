@@ -16,9 +16,10 @@ const FLAG = "-server.request-memory-budget-bytes";
 export class MemoryExhausted extends OpError {}
 
 export interface MemoryBudgetOptions {
-  readonly limitBytes: number;
+  /** A function, where the limit follows what lasting owners leave (process-memory.ts). */
+  readonly limitBytes: number | (() => number);
   /** What one request may use while no other runs. By default the limit. */
-  readonly aloneBytesMax?: number;
+  readonly aloneBytesMax?: number | (() => number);
   /** Requests never fail, and one larger than the limit runs alone: for bodies, which have limits of their own. */
   readonly admitsOversized?: boolean;
 }
@@ -53,8 +54,8 @@ interface Wait {
 }
 
 export class MemoryBudget {
-  readonly limitBytes: number;
-  readonly #aloneBytesMax: number;
+  readonly #limit: number | (() => number);
+  readonly #alone: number | (() => number);
   readonly #admitsOversized: boolean;
   #usedBytes = 0;
   #overdraftBytes = 0;
@@ -68,9 +69,17 @@ export class MemoryBudget {
     aloneBytesMax = limitBytes,
     admitsOversized = false,
   }: MemoryBudgetOptions) {
-    this.limitBytes = limitBytes;
-    this.#aloneBytesMax = admitsOversized ? Infinity : aloneBytesMax;
+    this.#limit = limitBytes;
+    this.#alone = admitsOversized ? Infinity : aloneBytesMax;
     this.#admitsOversized = admitsOversized;
+  }
+
+  get limitBytes(): number {
+    return typeof this.#limit === "number" ? this.#limit : this.#limit();
+  }
+
+  get #aloneBytesMax(): number {
+    return typeof this.#alone === "number" ? this.#alone : this.#alone();
   }
 
   get usedBytes(): number {
@@ -202,7 +211,13 @@ export class MemoryBudget {
   #evictFor(leader: Holder): void {
     const [wait] = leader.waits;
     if (wait === undefined) return;
-    let excessBytes = leader.bytes + wait.bytes + this.#stuckBytes() - this.#aloneBytesMax;
+    const aloneBytesMax = this.#aloneBytesMax;
+    // The limit has shrunk since it asked.
+    if (leader.bytes + wait.bytes > aloneBytesMax) {
+      this.#fail(leader, () => tooLarge(aloneBytesMax));
+      return;
+    }
+    let excessBytes = leader.bytes + wait.bytes + this.#stuckBytes() - aloneBytesMax;
     for (const holder of this.#waiters().sort((a, b) => b.bytes - a.bytes)) {
       if (excessBytes <= 0) return;
       excessBytes -= holder.bytes;

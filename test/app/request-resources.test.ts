@@ -24,10 +24,18 @@ function query(turns: Turns, stepsMib: readonly number[]): Promise<void> {
   });
 }
 
-test("the default budget runs large queries in turn, and refuses only what cannot fit in memory", async () => {
+test("the default budget runs large queries in turn, and one may use three quarters of it", async () => {
   const turns = turnsWith(0);
-  await Promise.all(Array.from({ length: 10 }, () => query(turns, [4, 96, 100])));
-  await assert.rejects(query(turns, [200, 57]), { code: "max-query-memory" });
+  await Promise.all(Array.from({ length: 10 }, () => query(turns, [4, 46, 46])));
+  await assert.rejects(query(turns, [90, 7]), { code: "max-query-memory" });
+});
+
+test("requests get less as lasting owners grow, down to a floor", async () => {
+  const machine = { clock: new TestClock(), memoryBytes: 256 * MIB } as Partial<Machine>;
+  const { turns, memory } = requestResources(defaultConfig(), machine as Machine, new Registry());
+  memory.hold("heads", "b").set(300 * MIB);
+  await query(turns, [16]);
+  await assert.rejects(query(turns, [30]), { code: "max-query-memory" });
 });
 
 test("one query may use three quarters of a budget that is set", async () => {

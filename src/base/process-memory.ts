@@ -1,0 +1,134 @@
+/**
+ * The one account of a process's memory (decision 38). Owners enter what lasts. Requests get a share of what that leaves, as the limits
+ * of their budgets (memory-budget.ts). A tenant may add to what lasts only while enough stays free, and the larger it is, the more that is.
+ */
+import { OpError } from "./errors.ts";
+
+export const MEMORY_OWNERS = [
+  "runtime",
+  "heads",
+  "cuts",
+  "tenants",
+  "known-series",
+  "extras",
+  "alerts",
+  "rule-groups",
+  "caches",
+  "block-indexes",
+  "compaction",
+] as const;
+export type MemoryOwner = (typeof MEMORY_OWNERS)[number];
+
+/** Of the limit. The rest is kept for requests and their garbage. */
+const LASTING_SHARE = 0.8;
+/** Of what lasting owners leave. The rest is for the garbage of requests. */
+const REQUESTS_SHARE = 0.6;
+/** A tenant with a share `s` of the capacity leaves this times the root of `s` free. Alone, it gets 88 %. */
+const KEPT_FREE = 1 / 8;
+/** Of the capacity, for the tenants that are here: a flood of new ones does not stop their new series. */
+const KEPT_FROM_NEW_TENANTS = 0.025;
+
+/** What one owner keeps for one tenant, or for the process. */
+export interface Holding {
+  readonly bytes: number;
+  /** For memory that is allocated already, or that must be. 0 returns everything. */
+  set(bytes: number): void;
+  /** Like `set`, but changes nothing and returns false if that is more than now and there is no room. */
+  trySet(bytes: number): boolean;
+}
+
+export class ProcessMemory {
+  readonly limitBytes: number;
+  /** What lasting owners may hold together. */
+  readonly capacityBytes: number;
+  #heldBytes = 0;
+  readonly #heldByOwner = new Map<MemoryOwner, number>();
+  readonly #heldByTenant = new Map<string, number>();
+  readonly #watched: { readonly owner: MemoryOwner; readonly bytes: () => number }[] = [];
+
+  constructor(limitBytes = Infinity) {
+    this.limitBytes = limitBytes;
+    this.capacityBytes = Math.floor(limitBytes * LASTING_SHARE);
+  }
+
+  get lastingBytes(): number {
+    let sum = this.#heldBytes;
+    for (const { bytes } of this.#watched) sum += bytes();
+    return sum;
+  }
+
+  /** What all requests may hold together now. It has a floor, also if lasting owners are beyond their capacity. */
+  get requestBytes(): number {
+    const leftBytes = this.limitBytes - Math.min(this.lastingBytes, this.capacityBytes);
+    return Math.floor(Math.min(this.limitBytes / 2, leftBytes * REQUESTS_SHARE));
+  }
+
+  hold(owner: MemoryOwner, tenant?: string): Holding {
+    let heldBytes = 0;
+    const set = (bytes: number): void => {
+      if (bytes === heldBytes) return;
+      this.#heldBytes += bytes - heldBytes;
+      add(this.#heldByOwner, owner, bytes - heldBytes);
+      if (tenant !== undefined) add(this.#heldByTenant, tenant, bytes - heldBytes);
+      heldBytes = bytes;
+    };
+    return {
+      get bytes() {
+        return heldBytes;
+      },
+      set: (bytes) => set(Math.ceil(bytes)),
+      trySet: (bytes) => {
+        if (bytes > heldBytes && bytes - heldBytes > this.roomFor(tenant)) return false;
+        set(Math.ceil(bytes));
+        return true;
+      },
+    };
+  }
+
+  /** For an owner that bounds itself and knows its size. `bytes` is called often, and must take constant time. */
+  watch(owner: MemoryOwner, bytes: () => number): void {
+    this.#watched.push({ owner, bytes });
+  }
+
+  /** The bytes that the tenant may add now. Without a tenant: all that is free. */
+  roomFor(tenant?: string): number {
+    const { capacityBytes } = this;
+    if (capacityBytes === Infinity) return Infinity;
+    const freeBytes = Math.max(0, capacityBytes - this.lastingBytes);
+    if (tenant === undefined) return freeBytes;
+    const ownBytes = this.bytesOfTenant(tenant);
+    // The size at which what stays free is what the tenant has to leave: size + factor * root(size) = own + free.
+    const half = (KEPT_FREE * Math.sqrt(capacityBytes)) / 2;
+    const sizeMaxBytes = (Math.sqrt(half * half + ownBytes + freeBytes) - half) ** 2;
+    const keptBytes = ownBytes === 0 ? KEPT_FROM_NEW_TENANTS * capacityBytes : 0;
+    return Math.max(0, Math.floor(Math.min(sizeMaxBytes - ownBytes, freeBytes - keptBytes)));
+  }
+
+  bytesOfTenant(tenant: string): number {
+    return this.#heldByTenant.get(tenant) ?? 0;
+  }
+
+  bytesOf(owner: MemoryOwner): number {
+    let sum = this.#heldByOwner.get(owner) ?? 0;
+    for (const one of this.#watched) if (one.owner === owner) sum += one.bytes();
+    return sum;
+  }
+
+  /** The error for a tenant that has no room. `what`: "50,000 alerts". `cure`: what the tenant can do. */
+  refusal(tenant: string, what: string, cure: string): OpError {
+    return new OpError(
+      "memory-full",
+      `no memory for ${what}: the process has ${mib(this.limitBytes)}, of which ${mib(this.lastingBytes)} hold lasting data, ${mib(this.bytesOfTenant(tenant))} of it this tenant's. The rest is kept for requests and smaller tenants. Give the process more memory, or ${cure}`,
+    );
+  }
+}
+
+function add<Key>(sums: Map<Key, number>, key: Key, bytes: number): void {
+  const sum = (sums.get(key) ?? 0) + bytes;
+  if (sum > 0) sums.set(key, sum);
+  else sums.delete(key);
+}
+
+function mib(bytes: number): string {
+  return `${Math.round(bytes / 2 ** 20)} MiB`;
+}
