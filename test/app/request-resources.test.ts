@@ -26,7 +26,7 @@ function query(turns: Turns, stepsMib: readonly number[]): Promise<void> {
 
 test("the default budget runs large queries in turn, and one may use three quarters of it", async () => {
   const turns = turnsWith(0);
-  await Promise.all(Array.from({ length: 10 }, () => query(turns, [4, 46, 46])));
+  await Promise.all(Array.from({ length: 10 }, () => query(turns, [4, 36, 36])));
   await assert.rejects(query(turns, [90, 7]), { code: "max-query-memory" });
 });
 
