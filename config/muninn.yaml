@@ -39,7 +39,5 @@ ruler:
 # Default per-tenant limits; runtime-overrides.yaml overrides them per tenant, without a restart.
 limits:
   compactor_blocks_retention_period: 0 # how long data is kept, such as 1y; 0 is forever
-  ingestion_rate: 10000 # samples per second
-  ingestion_burst_size: 200000 # samples
-  max_global_series_per_user: 150000
-  max_label_names_per_series: 30
+  ingestion_rate: -1 # samples per second; -1 is no limit
+  max_global_series_per_user: 0 # 0 is as many as fit into memory

@@ -109,7 +109,7 @@ describe("bodies", () => {
   test("a body over 100 MiB", async () => {
     check(
       await push(Buffer.alloc(101 * 1024 * 1024)),
-      413,
+      400,
       /limit.*-distributor\.max-recv-msg-size/s,
     );
   });
@@ -143,14 +143,14 @@ describe("series", () => {
     refused(series({ __name__: "m", "bad-label": "x" }), "label-invalid", /bad-label/));
 
   test("label name too long", () =>
-    refused(series({ __name__: "m", ["l".repeat(1025)]: "x" }), "label-name-too-long"));
+    refused(series({ __name__: "m", ["l".repeat(4097)]: "x" }), "label-name-too-long"));
 
   test("label value too long", () =>
-    refused(series({ __name__: "m", l: "v".repeat(2049) }), "label-value-too-long"));
+    refused(series({ __name__: "m", l: "v".repeat(65_537) }), "label-value-too-long"));
 
   test("too many labels", async () => {
-    const many = Object.fromEntries([...Array(30).keys()].map((i) => [`l${i}`, "x"]));
-    await refused(series({ __name__: "m", ...many }), "max-label-names-per-series", /31.*30/s);
+    const many = Object.fromEntries([...Array(512).keys()].map((i) => [`l${i}`, "x"]));
+    await refused(series({ __name__: "m", ...many }), "max-label-names-per-series", /513.*512/s);
   });
 
   test("the same label twice", () =>
@@ -276,10 +276,12 @@ describe("samples", () => {
     await using strictFolder = await temporaryFolder("rate");
     await using strict = await Muninn.start({
       dataDirectory: strictFolder.path,
-      flags: ["-distributor.ingestion-rate-limit=5", "-distributor.ingestion-burst-size=5"],
+      flags: ["-distributor.ingestion-rate-limit=0.1", "-distributor.ingestion-burst-size=5"],
     });
     const six = [...Array(6).keys()].map((i) => series({ __name__: "m", i: String(i) }));
-    const answer = await strict.push(TENANT, six);
+    check(await strict.push(TENANT, six), 400, /can never fit the burst/);
+    assert.equal((await strict.push(TENANT, six.slice(1))).status, 200);
+    const answer = await strict.push(TENANT, six.slice(1));
     check(
       answer,
       429,

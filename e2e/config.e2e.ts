@@ -67,7 +67,7 @@ test("-print.config shows flag over file over default", async () => {
   assert.equal(code, 0, output);
   assert.match(output, /ingestion_rate: 11\b/);
   assert.match(output, /ingestion_burst_size: 33\b/);
-  assert.match(output, /max_global_series_per_user: 150000\b/);
+  assert.match(output, /max_global_series_per_user: 0\b/);
 });
 
 test("an unknown key: file, line, key and the nearest right one", async () => {

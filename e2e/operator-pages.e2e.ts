@@ -113,7 +113,7 @@ describe("the operator's pages behind a proxy", { skip: unlessBrowser }, () => {
       await page.setViewportSize({ width: 1024, height: 800 });
       assert.equal(await page.evaluate("document.documentElement.scrollWidth"), 1024);
       for (let count = 0; count < 10; count++) await muninn.push("team-a", pods(50, 100));
-      await muninn.push("team-b", pods(1, 0, { query: `<b>${"x".repeat(3000)}` }));
+      await muninn.push("team-b", pods(1, 0, { query: `<b>${"x".repeat(70_000)}` }));
       await page.getByRole("heading", { name: "Metrics store, needs attention" }).waitFor();
       await page.getByText(`url: ${base}/api/v1/push`).waitFor();
       await keepScreenshot(page, "status-rejecting", true);

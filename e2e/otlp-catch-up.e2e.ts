@@ -120,7 +120,7 @@ test("target_info covers requests that overlap in time, and is no rejected point
   assert.equal(await post("b", [1000]), undefined);
   // The second point is half an hour in the future.
   assert.equal((await post("b", [2900, 4800]))?.rejectedDataPoints, "1");
-  const warning = await post("c", [0, 600], { long: "x".repeat(3000) });
+  const warning = await post("c", [0, 600], { long: "x".repeat(70_000) });
   assert.equal(Number(warning?.rejectedDataPoints ?? 0), 0);
   assert.match(warning?.errorMessage ?? "", /label-value-too-long/);
   const late = [{ timestampMs: startMs + 1, value: 1 }];

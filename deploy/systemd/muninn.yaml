@@ -28,6 +28,3 @@ runtime_config:
 limits:
   # How long data is kept, such as 1y. 0 is forever.
   compactor_blocks_retention_period: 0
-  ingestion_rate: 100000 # samples per second
-  ingestion_burst_size: 1000000
-  max_global_series_per_user: 1000000

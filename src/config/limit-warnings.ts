@@ -18,7 +18,7 @@ export function limitWarnings(limits: Limits, inherited?: Limits): Fault[] {
   add(
     "ingestion_rate",
     limits.ingestionRate === 0,
-    `${NOT_UNLIMITED}: once the burst is used up, every push is rejected. For no limit, set a high rate such as 1000000000`,
+    `${NOT_UNLIMITED}: once the burst is used up, every push is rejected. For no limit, remove it or set -1`,
   );
   add(
     "ingestion_burst_size",
@@ -33,7 +33,7 @@ export function limitWarnings(limits: Limits, inherited?: Limits): Fault[] {
   add(
     "max_global_exemplars_per_user",
     limits.maxGlobalExemplarsPerUser === 0,
-    `${NOT_UNLIMITED}: all exemplars are discarded. To keep them, set their number`,
+    `${NOT_UNLIMITED}: all exemplars are discarded. To keep them, remove it or set -1`,
   );
   for (const [key, names, valid] of [
     [

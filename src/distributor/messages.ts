@@ -237,21 +237,26 @@ export function ingestionRateText(
   }: { readonly burst: number; readonly items: number; readonly users: number },
 ): string {
   const rateFlag = "distributor.ingestion-rate-limit";
-  const burstFlag = `distributor.ingestion-burst-${ingestionBurstFactor >= 1 ? "factor" : "size"}`;
+  const hasFactor = ingestionRate >= 0 && ingestionBurstFactor >= 1;
+  const burstFlag = `distributor.ingestion-burst-${hasFactor ? "factor" : "size"}`;
+  const exceeded =
+    ingestionRate < 0
+      ? `${burst} samples at once`
+      : `${ingestionRate} samples per second across all distributors (burst ${burst})`;
   let text = withLimit(
-    `the request was rejected because the tenant sends more than ${ingestionRate} samples per second across all distributors (burst ${burst})`,
+    `the request was rejected because the tenant sends more than ${exceeded}`,
     "tenant-max-ingestion-rate",
     rateFlag,
     burstFlag,
   );
   if (ingestionRate === 0) {
-    text += ` A rate of 0 does not mean unlimited: it allows nothing beyond the burst. For no limit, set -${rateFlag} to a high rate such as 1000000000.`;
+    text += ` A rate of 0 does not mean unlimited: it allows nothing beyond the burst. For no limit, set -${rateFlag} to -1.`;
   }
   if (items <= burst) return text + shareText(ingestionRate, users, rateFlag);
   if (burst > 0) {
     return `${text} This request has ${items} samples and can never fit the burst: send smaller batches, or raise -${burstFlag}.`;
   }
-  if (ingestionBurstFactor >= 1) return text;
+  if (hasFactor) return text;
   return `${text} A burst of 0 does not mean unlimited: no request fits it. This one needs -${burstFlag} to be at least ${items}.`;
 }
 

@@ -5,6 +5,17 @@ export function requestBurst({ requestBurstSize, requestRate }: Limits): number 
   return requestBurstSize || Math.ceil(requestRate);
 }
 
+/** Well above the batches of senders. */
+const INGESTION_BURST_MIN = 200_000;
+
+/** In samples, for one of `users` distributors. Infinity if the tenant has no limit. */
+export function ingestionBurst(limits: Limits, users: number): number {
+  const { ingestionRate, ingestionBurstSize, ingestionBurstFactor } = limits;
+  if (ingestionRate < 0) return ingestionBurstSize < 0 ? Infinity : ingestionBurstSize;
+  if (ingestionBurstFactor >= 1) return (ingestionBurstFactor * ingestionRate) / users;
+  return ingestionBurstSize < 0 ? Math.max(INGESTION_BURST_MIN, ingestionRate) : ingestionBurstSize;
+}
+
 /**
  * Token bucket: `ratePerSecond` tokens flow in, at most `burst` are held. It is full at the start. Rate and burst
  * come with every call, because limits change while the process runs; a lower burst takes effect at once.

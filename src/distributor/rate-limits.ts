@@ -5,7 +5,7 @@ import { ingestionRateText, requestRateText } from "./messages.ts";
 import { addTo } from "./metrics.ts";
 import { invalid, type PushOutcome, type Refuse } from "./push-outcome.ts";
 import { type Intake, rowText } from "./push-result.ts";
-import { CatchUp, requestBurst } from "./rate-limiter.ts";
+import { CatchUp, ingestionBurst, requestBurst } from "./rate-limiter.ts";
 import { RateShares, type SharedUse } from "./rate-shares.ts";
 import type { TenantState } from "./tenants.ts";
 
@@ -69,22 +69,22 @@ export class RateLimits {
     const { tenant, limits, samples, extras } = intake;
     const [exemplars, metadata] = [extras?.exemplars.length ?? 0, extras?.metadata.length ?? 0];
     const items = Math.max(0, samples - freeSamples) + exemplars + metadata;
+    const hasRate = limits.ingestionRate >= 0;
     const nowMs = this.#deps.clock.monotonicMs();
-    const users = this.#users(tenant, items, limits.ingestionRate, nowMs);
-    const ratePerSecond = limits.ingestionRate / users;
-    const factor = limits.ingestionBurstFactor;
-    const burst = factor >= 1 ? (factor * limits.ingestionRate) / users : limits.ingestionBurstSize;
-    const catchUpMs = this.#catchUp.leftMs(nowMs);
-    if (state.ingestionLimiter.tryTake(items, { ratePerSecond, burst }, nowMs, catchUpMs)) {
-      return undefined;
-    }
+    const users = hasRate ? this.#users(tenant, items, limits.ingestionRate, nowMs) : 1;
+    const burst = ingestionBurst(limits, users);
+    const rate = { ratePerSecond: limits.ingestionRate / users, burst };
+    const fits = hasRate
+      ? state.ingestionLimiter.tryTake(items, rate, nowMs, this.#catchUp.leftMs(nowMs))
+      : items <= burst;
+    if (fits) return undefined;
     addTo(state.counts.discardedSamples, "rate_limited", samples);
     if (exemplars > 0) addTo(state.counts.discardedExemplars, "rate_limited", exemplars);
     if (metadata > 0) addTo(state.counts.discardedMetadata, "rate_limited", metadata);
     const text = ingestionRateText(limits, { burst, items, users });
-    // No wait makes this push fit. It gets 429 as in Mimir, and a sender that retries it is stopped.
-    const isHopeless = burst > 0 && items > burst && Number(retryAttempt) > 0;
-    const outcome = isHopeless ? invalid(text, 413) : this.#limited(limits, text, retryAttempt);
+    // No wait makes this push fit. A sender that retried it would hold up all its other samples.
+    const isHopeless = burst > 0 && items > burst;
+    const outcome = isHopeless ? invalid(text) : this.#limited(limits, text, retryAttempt);
     const example = (): string => (samples === 0 ? "" : rowText(intake, 0));
     return { ...outcome, refusals: [{ id: "tenant-max-ingestion-rate", samples, text, example }] };
   }

@@ -46,7 +46,13 @@ export function registerDistributorRoutes(
       url,
       bodyLimit: maxRecvMsgSizeBytes,
       compress: false,
-      config: { access: "write", isPush: true, bodyLimitFlag: "-distributor.max-recv-msg-size" },
+      config: {
+        access: "write",
+        isPush: true,
+        bodyLimitFlag: "-distributor.max-recv-msg-size",
+        // vmagent retries every status but 400, 409 and 415 for ever, and sends nothing else meanwhile.
+        tooLargeStatus: 400,
+      },
       onRequest: [announce, app.requireTenant, ...checks, admit],
       handler: async (request, reply) => {
         const body = Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0);

@@ -74,6 +74,8 @@ declare module "fastify" {
   interface FastifyContextConfig {
     /** Named in the 413 text of the route: "-distributor.max-recv-msg-size". */
     bodyLimitFlag?: string;
+    /** In place of 413. */
+    tooLargeStatus?: number;
     /** Remote write or OTLP: its rejections are counted and logged by tenant and reason. */
     isPush?: boolean;
     /** For a protocol that prescribes its error responses. */
@@ -427,10 +429,12 @@ export class HttpServer {
   #answerError(error: unknown, request: FastifyRequest, reply: FastifyReply): void {
     const answer = answerFor(error);
     request.failure = { error, level: answer.level };
-    const special = request.routeOptions.config?.errorFormat?.(answer, request);
+    const { errorFormat, tooLargeStatus = 413 } = request.routeOptions.config ?? {};
+    const special = errorFormat?.(answer, request);
+    const status = special?.status ?? (answer.status === 413 ? tooLargeStatus : answer.status);
     if (special !== undefined) void reply.type(special.type);
     const text = special?.body ?? this.#errorText(answer, request, reply);
-    void reply.code(special?.status ?? answer.status).header("x-content-type-options", "nosniff");
+    void reply.code(status).header("x-content-type-options", "nosniff");
     if (answer.retryAfterSeconds !== undefined) {
       void reply.header("retry-after", Math.ceil(answer.retryAfterSeconds));
     }

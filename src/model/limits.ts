@@ -12,12 +12,15 @@ export interface Limits
     RulerLimits,
     StorageLimits {}
 
+/** For the limits where 0 allows nothing. */
+export const NO_LIMIT = -1;
+
 /** Checked by the distributor before anything is stored. */
 export interface WriteLimits extends OtlpLimits {
   /** Requests a second and burst. */
   readonly requestRate: number;
   readonly requestBurstSize: number;
-  /** Samples a second over all distributors; the burst is per distributor. Never unlimited. */
+  /** Samples a second over all distributors; the burst is per distributor. Either may be NO_LIMIT. */
   readonly ingestionRate: number;
   readonly ingestionBurstSize: number;
   /** >= 1: burst = factor x rate in place of ingestionBurstSize. */
@@ -84,7 +87,7 @@ export interface SeriesLimits {
   readonly maxActiveSeriesPerUser: number;
   readonly maxGlobalMetadataPerUser: number;
   readonly maxGlobalMetadataPerMetric: number;
-  /** 0 = exemplars are not kept. */
+  /** 0 = exemplars are not kept. May be NO_LIMIT. */
   readonly maxGlobalExemplarsPerUser: number;
   readonly ignoreOooExemplars: boolean;
   readonly nativeHistogramsIngestionEnabled: boolean;

@@ -182,7 +182,7 @@ effect(
   async () => {
     await using muninn = await start();
     const fromMs = muninn.slowClock.nowMs() - 10 * MINUTE;
-    assert.equal(await muninn.send(run(fromMs, 200_001, 1)), 429);
+    assert.equal(await muninn.send(run(fromMs, 200_001, 1)), 400);
     assert.equal(await muninn.send(run(fromMs, 200_000, 1)), 200);
     assert.equal(await muninn.send(run(fromMs + 200_000, 1, 1)), 429);
     await muninn.slowClock.advance(1000);

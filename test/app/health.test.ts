@@ -71,7 +71,7 @@ test("a tenant at its limit turns the status yellow, and it is green again five 
 test("pushes that never reach the distributor count too; losing a part is a warning", async () => {
   const fixture = await started({});
   const { server, clock } = fixture;
-  await push(server, "a", 0, [up("ok", clock.nowMs()), up("x".repeat(5000), clock.nowMs())]);
+  await push(server, "a", 0, [up("ok", clock.nowMs()), up("x".repeat(70_000), clock.nowMs())]);
   assert.equal((await json(fixture, "/status")).health, "warn");
   assert.equal((await push(server, "", clock.nowMs())).status, 401);
   const { health, problems } = await json(fixture, "/status");
@@ -132,7 +132,7 @@ test("each reason of a push has its own example and setting, and usage stands ag
   await push(server, "a", 0, [up("one", now), up("two", now)]);
   await push(server, "a", 0, [up("one", now - 1), up("three", now), up("<img src=x>long", now)]);
   const many = Array.from({ length: 6 }, (_, index) => up(`job-${index}`, now));
-  assert.equal((await push(server, "b", 0, many)).status, 429);
+  assert.equal((await push(server, "b", 0, many)).status, 400);
 
   const { node, rejections } = await json(fixture, "/ingester/tenants");
   assert.equal(node, "muninn-1");
@@ -171,7 +171,7 @@ test("in a cluster usage is that of all ingesters, and every member lists the re
   assert.equal((await during(clock, push(distributor.server, "a", now - 86_400_000))).status, 400);
 
   const ofDistributor = await text(distributor, "/ingester/tenants");
-  assert.match(ofDistributor, /sample-timestamp-too-old.* a 1 of 150,000/);
+  assert.match(ofDistributor, /sample-timestamp-too-old.* a 1 \(no limit\)/);
   await clock.advance(2000);
   const { rejections, warnings } = await json(ingester, "/ingester/tenants");
   assert.deepEqual(warnings, []);

@@ -22,8 +22,8 @@ for (const [changes, aheadMs, status, hint] of [
   [{ ingestionRate: 0, ingestionBurstSize: 3 }, 0, 429, /rate of 0 does not mean unlimited/],
   [{ ingestionRate: 0, ingestionBurstFactor: 2 }, 0, 429, /rate of 0 does not mean unlimited/],
   [{ ingestionBurstSize: 0 }, 0, 429, /burst of 0 does not mean unlimited.*at least 2/],
-  [{ ingestionBurstSize: 1 }, 0, 429, /never fit.*raise -distributor.ingestion-burst-size/],
-  [{ ingestionRate: 1, ingestionBurstFactor: 1 }, 0, 429, /never fit.*raise .*burst-factor/],
+  [{ ingestionBurstSize: 1 }, 0, 400, /never fit.*raise -distributor.ingestion-burst-size/],
+  [{ ingestionRate: 1, ingestionBurstFactor: 1 }, 0, 400, /never fit.*raise .*burst-factor/],
   [{ creationGracePeriodMs: 0 }, 1000, 400, /period of 0 does not mean unlimited/],
 ] as const) {
   test(`the rejection and the log explain ${JSON.stringify(changes)} [slow]`, async () => {
@@ -82,7 +82,7 @@ test("with a burst factor, the only distributor in use has the whole burst [slow
   const { clock, distributors } = await distributorsWith(t, limits);
   for (const [samples, status] of [
     [14, 200],
-    [21, 429],
+    [21, 400],
   ] as const) {
     const outcome = await distributors[0]?.push("t", writeBody(...series(samples, clock.nowMs())));
     assert.equal(outcome?.status, status, outcome?.message);

@@ -45,7 +45,7 @@ test("each tenant and reason is logged at once, and repetitions are counted in o
   const first = takeWarnings(logger);
   assert.deepEqual(first.map(summary), [
     ["full", "max-series-per-user", 1, 1, 400],
-    ["fast", "tenant-max-ingestion-rate", 1, 3, 429],
+    ["fast", "tenant-max-ingestion-rate", 1, 3, 400],
     [undefined, "no-org-id", 1, 0, 401],
     ["otel", "too-far-in-future", 1, 1, 200],
   ]);
@@ -56,7 +56,7 @@ test("each tenant and reason is logged at once, and repetitions are counted in o
   await app.stop();
   assert.deepEqual(takeWarnings(logger).map(summary), [
     ["full", "max-series-per-user", 2, 2, 400],
-    ["fast", "tenant-max-ingestion-rate", 2, 6, 429],
+    ["fast", "tenant-max-ingestion-rate", 2, 6, 400],
     [undefined, "no-org-id", 2, 0, 401],
     ["otel", "too-far-in-future", 2, 2, 200],
   ]);

@@ -227,11 +227,11 @@ test("defaults are Mimir's", () => {
   assert.equal(querier.maxSamples, 50_000_000);
   assert.equal(querier.lookbackDeltaMs, 300_000);
   assert.equal(runtimeConfig.reloadPeriodMs, 10_000);
-  assert.equal(limits.ingestionRate, 10_000);
-  assert.equal(limits.ingestionBurstSize, 200_000);
-  assert.equal(limits.maxGlobalSeriesPerUser, 150_000);
-  assert.equal(limits.maxLabelNamesPerSeries, 30);
-  assert.equal(limits.maxLabelNamesPerInfoSeries, 80);
+  assert.equal(limits.ingestionRate, -1);
+  assert.equal(limits.ingestionBurstSize, -1);
+  assert.equal(limits.maxGlobalSeriesPerUser, 0);
+  assert.equal(limits.maxLabelNamesPerSeries, 512);
+  assert.equal(limits.maxLabelNamesPerInfoSeries, 512);
   assert.equal(limits.creationGracePeriodMs, 600_000);
   assert.equal(limits.maxFetchedChunksPerQuery, 2_000_000);
   assert.equal(server.rpcListenPort, 9095);

@@ -44,7 +44,7 @@ test("flag over file over default", async () => {
   const { config } = await good({ file, argv: ["-distributor.ingestion-burst-size=33"] });
   assert.equal(config.limits.ingestionRate, 11);
   assert.equal(config.limits.ingestionBurstSize, 33);
-  assert.equal(config.limits.maxGlobalSeriesPerUser, 150_000);
+  assert.equal(config.limits.maxGlobalSeriesPerUser, 0);
 });
 
 test("common storage: common key, own key, common flag, own flag, the last one set wins", async () => {

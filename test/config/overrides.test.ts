@@ -50,7 +50,7 @@ test("a tenant's override replaces single fields; others have the defaults", asy
   await overrides.start();
   const limits = overrides.forTenant("team-a");
   assert.equal(limits.ingestionRate, 5);
-  assert.equal(limits.ingestionBurstSize, 200_000);
+  assert.equal(limits.ingestionBurstSize, -1);
   assert.equal(limits.maxQueryLookbackMs, 86_400_000);
   assert.equal(overrides.forTenant("someone"), config.limits);
   assert.ok(Object.isFrozen(limits));
@@ -75,7 +75,7 @@ test("a change is in force after the reload period; the version grows only if a 
 
   await write("r.yaml", "overrides: {}\n");
   await clock.advance(20_000);
-  assert.equal(overrides.forTenant("team-a").ingestionRate, 10_000);
+  assert.equal(overrides.forTenant("team-a").ingestionRate, -1);
   assert.equal(overrides.version, version + 2);
 
   await overrides.stop();
@@ -231,7 +231,7 @@ test("metrics: hash as sha256sum prints it, defaults, overrides of tenants that 
   const sha256 = createHash("sha256").update(teamA).digest("hex");
   assert.equal(await metric("cortex_runtime_config_hash", { sha256 }), 1);
   const rate = { limit_name: "ingestion_rate" };
-  assert.equal(await metric("cortex_limits_defaults", rate), 10_000);
+  assert.equal(await metric("cortex_limits_defaults", rate), -1);
   assert.equal(await metric("cortex_limits_overrides", { ...rate, user: "team-a" }), 5);
   assert.equal(await metric("cortex_limits_overrides", { ...rate, user: "someone" }), undefined);
 
@@ -415,7 +415,7 @@ test("a requested reload that removes a setting applies once the file has settle
   await overrides.reloadOnRequest();
   assert.equal(overrides.forTenant("team-a").ingestionBurstSize, 7);
   await clock.advance(6000);
-  assert.equal(overrides.forTenant("team-a").ingestionBurstSize, 200_000);
+  assert.equal(overrides.forTenant("team-a").ingestionBurstSize, -1);
   await overrides.stop();
 });
 

@@ -172,7 +172,7 @@ const FILES: readonly (readonly [file: string, outcome: RegExp, value?: Value, i
   ["server: {log_level: ${NO:-warn}}", QUIET, (config) => config.log.level, "warn"],
   ["ingester: {ring: {replication_factor: ${NO:-1}}}", /^error: .*for 1 write \$\{NAME:1\}/s],
   ["frontend: {log_queries_longer_than: ${NO:-1s}}", /^warning: .*keeps its dash/, slowMs, -1000],
-  ["limits: {ingestion_rate: ${NO:-1}}", /^error: .*-1 must not be negative/],
+  ["limits: {request_rate: ${NO:-1}}", /^error: .*-1 must not be negative/],
   [
     "multitenancy_enabled: false\nno_auth_tenant: ${NO:-team}",
     /^warning: .*keeps its dash/,

@@ -63,5 +63,5 @@ for (const [name, limits] of Object.entries(LIMITS)) {
 test("a push larger than the burst does not fit after a pause either", async (context) => {
   const { push, pause } = start(context, { ingestionRate: 10, ingestionBurstSize: 10 });
   pause(5000);
-  assert.equal(await push(11), 429);
+  assert.equal(await push(11), 400);
 });

@@ -144,7 +144,11 @@ test("good series are stored beside bad ones; the text has the first fault and t
 
 test("each rule has its id, and limits name their flag", async () => {
   const { distributor, clock, setLimits } = newFixture();
-  setLimits({ nameValidationScheme: "legacy" });
+  setLimits({
+    nameValidationScheme: "legacy",
+    maxLabelNamesPerSeries: 30,
+    maxLabelNamesPerInfoSeries: 80,
+  });
   const check = async (series: ReturnType<typeof wireSeries>, want: RegExp): Promise<void> => {
     const outcome = await distributor.push("t", writeBody(series));
     assert.equal(outcome.status, 400);
@@ -171,7 +175,7 @@ test("each rule has its id, and limits name their flag", async () => {
   );
   await check(wireSeries([metric, ["a.b", "v"]], [[NOW, 1]]), /\(err-mimir-label-invalid\)/);
   await check(
-    wireSeries([metric, ["n".repeat(1025), "v"]], [[NOW, 1]]),
+    wireSeries([metric, ["n".repeat(4097), "v"]], [[NOW, 1]]),
     /label: 'n{200}\.*'.*\(err-mimir-label-name-too-long\).*-validation.max-length-label-name/,
   );
   await check(
@@ -179,7 +183,7 @@ test("each rule has its id, and limits name their flag", async () => {
     /label: 'a'.*\(err-mimir-label-value-invalid\)/,
   );
   await check(
-    wireSeries([metric, ["a", "v".repeat(2049)]], [[NOW, 1]]),
+    wireSeries([metric, ["a", "v".repeat(65_537)]], [[NOW, 1]]),
     /value: 'v{200}\.*'.*\(err-mimir-label-value-too-long\).*-validation.max-length-label-value/,
   );
   await check(

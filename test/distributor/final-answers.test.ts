@@ -20,17 +20,46 @@ test("empty label names and values in a refused series give 400", async () => {
   }
 });
 
-test("a push larger than the burst gets 429 once, and 413 when retried", async () => {
+const seriesOf = (count: number) =>
+  writeBody(...Array.from({ length: count }, (_, n) => namedSeries(`m${n}`, {}, [[NOW, 1]])));
+
+test("a push larger than the burst gets 400 at once, and one that has to wait 429", async () => {
   const { distributor, setLimits } = newFixture();
-  setLimits({ ingestionBurstSize: 1 });
-  const [a, b] = [namedSeries("a", {}, [[NOW, 1]]), namedSeries("b", {}, [[NOW, 1]])];
-  const retry = { retryAttempt: "1" };
-  const first = await distributor.push("t", writeBody(a, b));
-  assert.equal(first.status, 429);
-  assert.match(first.message, /send smaller batches/);
-  assert.equal((await distributor.push("t", writeBody(a, b), retry)).status, 413);
-  assert.equal((await distributor.push("t", writeBody(a), retry)).status, 200);
-  assert.equal((await distributor.push("t", writeBody(b), retry)).status, 429);
+  for (const ingestionRate of [-1, 1]) {
+    setLimits({ ingestionRate, ingestionBurstSize: 5 });
+    const { status, message, retryAfterSeconds } = await distributor.push("t", seriesOf(6));
+    assert.deepEqual([status, retryAfterSeconds], [400, undefined]);
+    assert.match(message, /send smaller batches/);
+    assert.equal((await distributor.push("t", seriesOf(5))).status, 200);
+  }
+  assert.equal((await distributor.push("t", seriesOf(1))).status, 429);
+});
+
+test("a rate without a burst admits a second's worth, and ordinary batches at any rate", async () => {
+  const { distributor, setLimits } = newFixture();
+  const samples = (count: number) =>
+    writeBody(
+      namedSeries(
+        "m",
+        {},
+        Array.from({ length: count }, (_, n) => [NOW - count + n, 1]),
+      ),
+    );
+  setLimits({ ingestionRate: 10 });
+  assert.equal((await distributor.push("slow", samples(10_000))).status, 200);
+  setLimits({ ingestionRate: 210_000 });
+  const body = samples(210_000);
+  assert.equal((await distributor.push("fast", body)).status, 200);
+  assert.equal((await distributor.push("fast", body)).status, 429);
+});
+
+test("by default there is no rate, and wide series pass", async () => {
+  const { distributor } = newFixture();
+  const labels = Object.fromEntries(Array.from({ length: 40 }, (_, n) => [`l${n}`, "v"]));
+  const times = Array.from({ length: 110_000 }, (_, n) => [NOW - 110_000 + n, 1] as const);
+  const body = writeBody(namedSeries("m", { ...labels, long: "v".repeat(4000) }, times));
+  for (let push = 0; push < 3; push++)
+    assert.equal((await distributor.push("t", body)).status, 200);
 });
 
 test("a request rate without a burst lets one second's worth pass", async () => {

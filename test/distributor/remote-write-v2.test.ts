@@ -60,7 +60,7 @@ test("the headers say what was accepted, on success and on every kind of error",
   recording.rejected = [{ ...late, count: 2, histograms: 1 }];
   await check(body, 400, "1,0,3");
   await check(Buffer.from("garbage"), 400, "0,0,0");
-  await check(Buffer.alloc(5001), 413, "0,0,0");
+  await check(Buffer.alloc(5001), 400, "0,0,0");
   await check(body, 415, "0,0,0", { "content-encoding": "zstd" });
   await check(body, 400, "0,0,0", { "x-scope-orgid": ".." });
   recording.extrasOutcome = () => {
@@ -69,7 +69,7 @@ test("the headers say what was accepted, on success and on every kind of error",
   await check(body, 503, "2,1,0");
   recording.failure = new OpError("unavailable", "the disk is full");
   await check(body, 503, "0,0,0");
-  recording.base.setLimits({ ingestionRate: 1, ingestionBurstSize: 5 });
+  recording.base.setLimits({ ingestionRate: 1, ingestionBurstSize: 0 });
   await check(body, 429, "0,0,0", { "x-scope-orgid": "limited" });
   assert.equal((await recording.post("1.0", bodyV1())).written, ",,");
 });

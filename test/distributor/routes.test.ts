@@ -110,9 +110,9 @@ test("400 for what cannot be read or is not valid", async () => {
   await check(bad, { status: 400, text: /err-mimir-missing-metric-name/ });
 });
 
-test("413 for a body that announces too much", async () => {
+test("400 for a body that announces too much", async () => {
   const text = /larger than the limit of 10000 bytes.*-distributor.max-recv-msg-size/;
-  await check(Buffer.alloc(LIMIT_BYTES + 1), { status: 413, text });
+  await check(Buffer.alloc(LIMIT_BYTES + 1), { status: 400, text });
 });
 
 test("400 for a body that decompresses to too much", async () => {

@@ -206,7 +206,7 @@ test("a row that is dropped or refused changes no later push [slow]", async (t) 
   const losses: Record<string, (cluster: StartCluster) => Promise<void>> = {
     async "rate limit"(cluster) {
       const { ingestionBurstSize } = defaultConfig().limits;
-      cluster.setDistributorLimits({ ingestionBurstSize: 1 });
+      cluster.setDistributorLimits({ ingestionBurstSize: 0 });
       assert.equal(await cluster.send(lost(), lost()), 429);
       cluster.setDistributorLimits({ ingestionBurstSize });
     },

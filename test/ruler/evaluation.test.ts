@@ -311,7 +311,7 @@ test("limits turn kinds of rules off and slow groups down while they run", async
 
 test("a series beyond the tenant's limits fails its rule, and the others are stored", async () => {
   const world = await started();
-  world.scripts.set("up", () => [sample({ a: "x".repeat(5000) }), sample({ a: "short" })]);
+  world.scripts.set("up", () => [sample({ a: "x".repeat(70_000) }), sample({ a: "short" })]);
   await world.put([{ record: "r", expr: "up" }]);
   await world.until(10);
   assert.deepEqual([...world.written.keys()], ['r{a="short"}']);

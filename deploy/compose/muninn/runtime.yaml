@@ -1,4 +1,6 @@
 # Limits per tenant. The nodes read this file again every 10 seconds.
-overrides:
-  demo:
-    ingestion_rate: 50000
+#
+# overrides:
+#   demo:
+#     compactor_blocks_retention_period: 90d
+overrides: {}

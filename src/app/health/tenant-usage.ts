@@ -59,7 +59,7 @@ export class TenantUsage implements UsageSource {
           samplesPerSecond: {
             used: isKnown ? samplesPerSecond : undefined,
             limit: ingestionRate,
-            isZeroStrict: true,
+            isZeroStrict: ingestionRate === 0,
           },
         };
       },

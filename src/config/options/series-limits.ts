@@ -1,12 +1,13 @@
 /** What the ingester holds for one tenant. */
 import * as z from "zod";
+import { NO_LIMIT } from "../../model/limits.ts";
 import { bool, duration, int, structure } from "../option.ts";
 
 export const seriesLimits = {
   maxGlobalSeriesPerUser: int({
     yaml: "limits.max_global_series_per_user",
     flag: "ingester.max-global-series-per-user",
-    default: 150_000,
+    default: 0,
     basic: true,
     doc: "Maximum in-memory series, across all ingesters and before replication. Series that a ring or shard change moved to other ingesters count only there. 0 means no limit.",
   }),
@@ -26,20 +27,21 @@ export const seriesLimits = {
   maxGlobalMetadataPerUser: int({
     yaml: "limits.max_global_metadata_per_user",
     flag: "ingester.max-global-metadata-per-user",
-    default: 100_000,
+    default: 0,
     doc: "Maximum number of metrics with metadata, across all ingesters. 0 means no limit.",
   }),
   maxGlobalMetadataPerMetric: int({
     yaml: "limits.max_global_metadata_per_metric",
     flag: "ingester.max-global-metadata-per-metric",
-    default: 100,
+    default: 1000,
     doc: "Maximum distinct metadata entries per metric. 0 means no limit.",
   }),
   maxGlobalExemplarsPerUser: int({
     yaml: "limits.max_global_exemplars_per_user",
     flag: "ingester.max-global-exemplars-per-user",
-    default: 100_000,
-    doc: "Number of exemplars kept; new ones replace the oldest. Each ingester applies the whole limit, so a large ring may keep more. 0 discards exemplars without an error.",
+    default: NO_LIMIT,
+    min: NO_LIMIT,
+    doc: "Number of exemplars kept; new ones replace the oldest. Each ingester applies the whole limit, so a large ring may keep more. -1 leaves it to `ingester.max_exemplars_size`; 0 discards exemplars without an error.",
   }),
   ignoreOooExemplars: bool({
     yaml: "limits.ignore_ooo_exemplars",

@@ -1,4 +1,5 @@
 /** What one tenant may send: rates and validation, checked by the distributor before anything is stored. */
+import { NO_LIMIT } from "../../model/limits.ts";
 import { bool, choice, duration, float, int, list, structure, text } from "../option.ts";
 import { OTLP_LIMITS } from "./otlp-limits.ts";
 import { relabelConfigs } from "./relabel-configs.ts";
@@ -24,18 +25,20 @@ export const writeLimits = {
   ingestionRate: float({
     yaml: "limits.ingestion_rate",
     flag: "distributor.ingestion-rate-limit",
-    default: 10_000,
+    default: NO_LIMIT,
+    min: NO_LIMIT,
     basic: true,
     aliases: ["distributor.config.ingress_rate_limit_per_tenant"],
-    doc: "Ingestion rate limit in samples per second, across all distributors. 0 is not unlimited: it rejects every push once the burst is used up.",
+    doc: "Ingestion rate limit in samples per second, across all distributors. -1 means no limit; 0 rejects every push once the burst is used up.",
   }),
   ingestionBurstSize: int({
     yaml: "limits.ingestion_burst_size",
     flag: "distributor.ingestion-burst-size",
-    default: 200_000,
+    default: NO_LIMIT,
+    min: NO_LIMIT,
     basic: true,
     aliases: ["distributor.config.ingress_burst_size_per_tenant"],
-    doc: "Burst size in samples, per distributor. A push with more samples is rejected entirely, so 0 rejects all.",
+    doc: "Burst size in samples, per distributor. A push with more samples is rejected entirely, so 0 rejects all. -1 is one second of `ingestion_rate`, and at least 200,000.",
   }),
   ingestionBurstFactor: float({
     yaml: "limits.ingestion_burst_factor",
@@ -124,31 +127,31 @@ export const writeLimits = {
   maxLabelNameLength: int({
     yaml: "limits.max_label_name_length",
     flag: "validation.max-length-label-name",
-    default: 1024,
+    default: 4096,
     doc: "Maximum length of a label name in bytes. 0 means no limit.",
   }),
   maxLabelValueLength: int({
     yaml: "limits.max_label_value_length",
     flag: "validation.max-length-label-value",
-    default: 2048,
+    default: 65_536,
     doc: "Maximum length of a label value in bytes. 0 means no limit.",
   }),
   maxLabelNamesPerSeries: int({
     yaml: "limits.max_label_names_per_series",
     flag: "validation.max-label-names-per-series",
-    default: 30,
+    default: 512,
     doc: "Maximum number of labels of a series. 0 means no limit.",
   }),
   maxLabelNamesPerInfoSeries: int({
     yaml: "limits.max_label_names_per_info_series",
     flag: "validation.max-label-names-per-info-series",
-    default: 80,
+    default: 512,
     doc: "Maximum number of labels of a series whose metric name ends in `_info`. 0 means no limit.",
   }),
   maxMetadataLength: int({
     yaml: "limits.max_metadata_length",
     flag: "validation.max-metadata-length",
-    default: 1024,
+    default: 16_384,
     doc: "Maximum length in bytes of a metric's name, help or unit in metadata. Longer help is truncated; a longer name or unit is rejected. 0 means 1MiB, the largest value.",
   }),
   enforceMetadataMetricName: bool({

@@ -83,8 +83,8 @@ export const ingesterOptions = {
     }),
     maxTenants: int({
       yaml: "ingester.instance_limits.max_tenants",
-      default: 10_000,
-      doc: "Maximum number of tenants with an open head in this ingester; pushes of further tenants are rejected, and those already on disk always open. 0, or a higher value than the process has address space for, means as many as fit (about 12,000 on x86-64 Linux). The runtime file can change it.",
+      default: 0,
+      doc: "Maximum number of tenants with an open head in this ingester; pushes of further tenants are rejected, and those already on disk always open. 0 means as many as fit into the memory and the address space (about 12,000 on x86-64 Linux). The runtime file can change it.",
     }),
     maxSeries: int({
       yaml: "ingester.instance_limits.max_series",

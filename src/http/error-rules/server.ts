@@ -16,7 +16,7 @@ export const SERVER_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "body-too-large": rule(
     413,
     "too_large_entry",
-    "The request body exceeds the route's limit. Send smaller requests or raise the flag named in the message.",
+    "The request body exceeds the route's limit. Send smaller requests or raise the flag named in the message. Remote write gets 400.",
   ),
   "body-incomplete": rule(
     400,

@@ -468,6 +468,7 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
   /** The whole limit: after a change of the ring, or with few series, a tenant below it has more than a share here. */
   #enforceTenantLimit(tenant: TenantExtras): boolean {
     const countMax = this.#deps.limits.forTenant(tenant.name).maxGlobalExemplarsPerUser;
+    if (countMax < 0) return false;
     return this.#evict(tenant, "tenant_limit", () => tenant.exemplars.count > countMax);
   }
 

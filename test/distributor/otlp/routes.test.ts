@@ -40,7 +40,7 @@ const UNTYPED = {
   name: "untyped",
   sum: { dataPoints: [point(), point({ a: "b" })] },
 };
-const TOO_LONG = gauge("long", point({ a: "x".repeat(3000) }));
+const TOO_LONG = gauge("long", point({ ["a".repeat(5000)]: "x" }));
 
 for (const type of ["application/x-protobuf", "application/json"]) {
   const isJson = type === "application/json";
@@ -111,7 +111,7 @@ for (const type of ["application/x-protobuf", "application/json"]) {
     assert.equal(partialSuccess?.rejectedDataPoints, "3");
     assert.match(
       partialSuccess.errorMessage,
-      /^2 data points rejected, first in metric "untyped": its aggregation temporality.*label-value-too-long/,
+      /^2 data points rejected, first in metric "untyped": its aggregation temporality.*label-name-too-long/,
     );
     assert.equal(stored().length, 1);
     assert.equal(await metric("cortex_discarded_samples_total", { reason: "otlp_parse_error" }), 2);
@@ -121,7 +121,7 @@ for (const type of ["application/x-protobuf", "application/json"]) {
     const { post } = setUp(t);
     for (const [bad, text] of [
       [UNTYPED, /temporality is not set/],
-      [TOO_LONG, /label-value-too-long/],
+      [TOO_LONG, /label-name-too-long/],
     ] as const) {
       const answer = await post(request(bad));
       assert.deepEqual([answer.status, answer.code], [400, 3]);
