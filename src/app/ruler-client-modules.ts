@@ -1,6 +1,8 @@
 /** How any process reaches all rulers. */
 import { instanceId } from "../cluster/ring-names.ts";
-import { RulerPool } from "../rpc/http/ruler-calls.ts";
+import { ALL_RULER_CALLS } from "../rpc/calls/ruler.ts";
+import { poolOf } from "../rpc/http/rpc-pool.ts";
+import { rulerCallMetrics } from "../rpc/metrics.ts";
 import type { RuleConfigService, RulerClient } from "../rpc/ruler.ts";
 import { AllRulers, askOne } from "../ruler/all-rulers.ts";
 import { RulerRing } from "../ruler/ruler-ring.ts";
@@ -15,10 +17,9 @@ export const rulerPeersModule = module(
   ({ machine, registry }, parts) => {
     const { cluster, rings, rpc } = parts;
     const ring = new RulerRing(rings.ruler, cluster.rulerReachability);
-    const pool = new RulerPool(rpc.clientOptions, { clock: machine.clock, registry });
-    rings.ruler.onChange(() => {
-      pool.retain(new Set(rings.ruler.view.members.map(({ instance }) => instance.id)));
-    });
+    const deps = { clock: machine.clock, metrics: rulerCallMetrics(registry) };
+    const pool = poolOf(ALL_RULER_CALLS, "ruler", rpc.clientOptions, deps);
+    pool.follow(rings.ruler);
     const live = (exceptId?: string) =>
       new Map(
         ring.live

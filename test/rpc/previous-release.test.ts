@@ -1,9 +1,10 @@
 /** Fields that only release 0.4.0 needs are sent, and not required. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { RULER_CALLS } from "../../src/rpc/calls/ruler.ts";
+import { routesOf } from "../../src/rpc/http/call.ts";
 import { RPC_CLIENT_DEFAULTS } from "../../src/rpc/http/options.ts";
-import { RULER_PATHS } from "../../src/rpc/http/protocol.ts";
-import { RulerPool, rulerRoutes } from "../../src/rpc/http/ruler-calls.ts";
+import { poolOf } from "../../src/rpc/http/rpc-pool.ts";
 import type { IngesterClient } from "../../src/rpc/ingester.ts";
 import { decodeQueryRequest, encodeQueryRequest } from "../../src/rpc/querier/messages.ts";
 import type { RulerClient } from "../../src/rpc/ruler.ts";
@@ -28,7 +29,7 @@ test("a group's progress has a complete entry for each rule", async (t) => {
   const gap = { fromMs: 1, toMs: 2, depth: 0 };
   const groups = [{ id: "g", ruleNames: ["a", "b"], owedMs: 5, gap }];
   const ruler = { progress: async () => groups } as unknown as RulerClient;
-  const route = rulerRoutes(ruler).find(({ path }) => path === RULER_PATHS.progress)!;
+  const route = routesOf(RULER_CALLS, ruler).find(({ path }) => path.endsWith("/progress"))!;
   const sent = await route.handle({ tenant: "t", body: Buffer.from("{}"), signal: t.signal });
   const used = ["a", "b"].map((name) => ({ name, owedMs: 5, missed: [gap] }));
   const unused = { missedMs: 0, pauseMs: 0, isStuck: false, isDelayed: false };
@@ -40,7 +41,12 @@ test("a group's progress has a complete entry for each rule", async (t) => {
   await using rpc = await RpcFixture.open({} as IngesterClient);
   const text = JSON.stringify([{ id: "g", rules: used }]);
   rpc.server.register([{ ...route, handle: async () => ({ kind: "json", text }) }]);
-  const pool = new RulerPool(() => ({ ...RPC_CLIENT_DEFAULTS, clusterLabel: "blue" }), rpc);
+  const pool = poolOf(
+    RULER_CALLS,
+    "ruler",
+    () => ({ ...RPC_CLIENT_DEFAULTS, clusterLabel: "blue" }),
+    rpc,
+  );
   t.after(() => pool.close());
   const client = pool.clientFor({ instanceId: "b", address: `127.0.0.1:${rpc.port}` });
   assert.deepEqual(await client.progress("t"), groups);

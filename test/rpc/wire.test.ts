@@ -12,7 +12,9 @@ import { test } from "node:test";
 import { inspect } from "node:util";
 import { Registry } from "prom-client";
 import { querierCallMetrics } from "../../src/query-frontend/scheduler/metrics.ts";
+import { ALL_RULER_CALLS } from "../../src/rpc/calls/ruler.ts";
 import { GUARD_DEFAULTS } from "../../src/rpc/guard.ts";
+import { routesOf } from "../../src/rpc/http/call.ts";
 import {
   ExemplarMetadataPool,
   exemplarMetadataPushRoute,
@@ -23,14 +25,14 @@ import { RPC_CLIENT_DEFAULTS } from "../../src/rpc/http/options.ts";
 import { OtlpPool, otlpRoute } from "../../src/rpc/http/otlp-calls.ts";
 import type { Peer } from "../../src/rpc/http/peer-error.ts";
 import { HttpRepairClient, repairRoutes } from "../../src/rpc/http/repair-calls.ts";
+import { poolOf } from "../../src/rpc/http/rpc-pool.ts";
 import type { RpcRoute } from "../../src/rpc/http/rpc-route.ts";
-import { RulerPool, rulerConfigRoute, rulerRoutes } from "../../src/rpc/http/ruler-calls.ts";
 import { SidecarPool } from "../../src/rpc/http/sidecar-pool.ts";
 import { sidecarRoutes } from "../../src/rpc/http/sidecar-routes.ts";
 import { StatusPool, sendersRoute, statusRoutes } from "../../src/rpc/http/status-calls.ts";
 import { StoreGatewayPool } from "../../src/rpc/http/store-gateway-pool.ts";
 import { storeGatewayRoutes } from "../../src/rpc/http/store-gateway-routes.ts";
-import { exemplarMetadataCallMetrics } from "../../src/rpc/metrics.ts";
+import { exemplarMetadataCallMetrics, rulerCallMetrics } from "../../src/rpc/metrics.ts";
 import { HttpQuerierClient } from "../../src/rpc/querier/client.ts";
 import { QuerierServer } from "../../src/rpc/querier/server.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
@@ -106,8 +108,9 @@ const SERVICES: Record<keyof typeof examples, Service> = {
       ),
   },
   RULER: {
-    routes: (ruler) => [...rulerRoutes(ruler), rulerConfigRoute(ruler)],
-    open: (deps) => new RulerPool(options, deps),
+    routes: (ruler) => routesOf(ALL_RULER_CALLS, ruler),
+    open: ({ clock, registry }) =>
+      poolOf(ALL_RULER_CALLS, "ruler", options, { clock, metrics: rulerCallMetrics(registry) }),
   },
   MEMBER: {
     routes: ({ time, rejections, senders }) => [
@@ -189,9 +192,8 @@ async function record(service: Service, [method, args, result]: examples.Example
   };
   const pool = service.open(deps);
   const client = pool.clientFor({ instanceId: "peer-1", address: wire.address });
-  const returned: unknown = await Reflect.apply(client[method as never], client, args).finally(() =>
-    pool.close(),
-  );
+  const call = client[method as never] as (...args: readonly unknown[]) => Promise<unknown>;
+  const returned = await call.call(client, ...args).finally(() => pool.close());
   const { request, response } = wire.bytes;
   await member.server.shutdown();
   return [

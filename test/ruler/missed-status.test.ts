@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { RULER_CALLS } from "../../src/rpc/calls/ruler.ts";
+import { routesOf } from "../../src/rpc/http/call.ts";
 import { RPC_CLIENT_DEFAULTS } from "../../src/rpc/http/options.ts";
-import { RulerPool, rulerRoutes } from "../../src/rpc/http/ruler-calls.ts";
+import { poolOf } from "../../src/rpc/http/rpc-pool.ts";
 import type { IngesterClient } from "../../src/rpc/ingester.ts";
 import { AllRulers } from "../../src/ruler/all-rulers.ts";
 import { RpcFixture } from "../rpc/http/rpc-fixture.ts";
@@ -26,8 +28,13 @@ test("another process sees how many evaluations a group's owner has counted as m
   assert.deepEqual(seconds.slice(0, 5), [10, 20, 30, 310, 320]);
 
   await using rpc = await RpcFixture.open({} as IngesterClient);
-  rpc.server.register(rulerRoutes(ruler));
-  const pool = new RulerPool(() => ({ ...RPC_CLIENT_DEFAULTS, clusterLabel: "blue" }), rpc);
+  rpc.server.register(routesOf(RULER_CALLS, ruler));
+  const pool = poolOf(
+    RULER_CALLS,
+    "ruler",
+    () => ({ ...RPC_CLIENT_DEFAULTS, clusterLabel: "blue" }),
+    rpc,
+  );
   t.after(() => pool.close());
   const client = pool.clientFor({ instanceId: "b", address: `127.0.0.1:${rpc.port}` });
   const all = new AllRulers({ clients: () => new Map([["b", client]]), hasRulers: () => true });

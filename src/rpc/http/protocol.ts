@@ -125,14 +125,6 @@ export function memberHeaders(
   };
 }
 
-export const RULER_PATHS = {
-  status: `/rpc/v${PROTOCOL_VERSION}/ruler/status`,
-  sync: `/rpc/v${PROTOCOL_VERSION}/ruler/sync`,
-  alertmanagers: `/rpc/v${PROTOCOL_VERSION}/ruler/alertmanagers`,
-  config: `/rpc/v${PROTOCOL_VERSION}/ruler/config`,
-  progress: `/rpc/v${PROTOCOL_VERSION}/ruler/progress`,
-} as const;
-
 export const OTLP_PATH: string = `/rpc/v${PROTOCOL_VERSION}/distributor/otlp`;
 
 export const STATUS_PATHS = {
