@@ -7,6 +7,7 @@ import type { MemoryBudget } from "../base/memory-budget.ts";
 import type { Network } from "../base/network.ts";
 import type { ProcessMemory } from "../base/process-memory.ts";
 import type { Random } from "../base/random.ts";
+import type { SpareMemory } from "../base/spare-memory.ts";
 import type { Turns } from "../base/turns.ts";
 import type { Workshop } from "../compactor/jobs/workshop.ts";
 import type { CutThread } from "../ingester/cut-thread.ts";
@@ -31,6 +32,8 @@ export interface Machine {
   readonly wasmInstancesMax?: number;
   /** What the process may use: the limit of its cgroup, or else the machine's memory. Absent: unknown. */
   readonly memoryBytes?: number;
+  /** Absent: it is never short. */
+  readonly spareMemory?: SpareMemory;
   /** The App adds these three for its modules. */
   readonly turns?: Turns;
   readonly bodyBudget?: MemoryBudget;

@@ -23,6 +23,7 @@ import { lockDataDirectory } from "../sys/data-dir-lock.ts";
 import { diskSpace } from "../sys/disk-space.ts";
 import { UndiciClient } from "../sys/http-client.ts";
 import { releaseMemoryWhenIdle } from "../sys/idle-memory.ts";
+import { spareMemory } from "../sys/job-memory.ts";
 import { standardErrorLog } from "../sys/log-output.ts";
 import { createLogger } from "../sys/logger.ts";
 import { NodeFileSystem } from "../sys/node-file-system.ts";
@@ -101,6 +102,7 @@ export async function runApp({
         bootId: await bootId(),
         lockDirectory: lockDataDirectory,
         openCutThread,
+        spareMemory: spareMemory(),
         openS3: (options, log) =>
           new S3Bucket(options, { clock, random, files: fileSystem, logger: log, env }),
         openCloud: (options) => openCloudBucket(options, { clock, random, files: fileSystem, env }),

@@ -2,7 +2,7 @@
  * From a head to blocks on this machine, in an order in which a crash at any point neither loses nor doubles a sample:
  *
  *     1 the head closes and marks old chunks                    logged slice by slice
- *     2 a thread writes them as blocks, and verifies these      synced, under temporary names
+ *     2 a thread writes and verifies blocks, piece by piece     synced, under temporary names
  *     3 the log takes the names of the blocks                   synced: from here on a replay leaves the marked chunks out
  *     4 the blocks get their names, and queries see them
  *     5 the head forgets the marked chunks
@@ -14,17 +14,19 @@ import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
+import { type SpareMemory, UNLIMITED_MEMORY } from "../base/spare-memory.ts";
 import { pause } from "../base/turns.ts";
 import { newUlid } from "../base/ulid.ts";
 import { OUT_OF_ORDER_LABEL } from "../blocks/own-labels.ts";
 import type { LimitsSource } from "../model/limits.ts";
+import type { CutPiece, HeadCut } from "../tsdb/cut/cut-pieces.ts";
+import { pieceBytesMax } from "../tsdb/cut/cut-room.ts";
 import {
   type CutBlockMeta,
   type CutJob,
   type PlannedBlock,
   rangesOfCut,
 } from "../tsdb/cut/write-cut.ts";
-import type { HeadCut } from "../tsdb/head/head.ts";
 import type { Wal } from "../tsdb/wal/wal.ts";
 import type { IngesterMetrics } from "./metrics.ts";
 import type { IngesterOptions } from "./options.ts";
@@ -41,6 +43,7 @@ export interface BlockCutterDependencies {
   readonly logger: Logger;
   readonly metrics: IngesterMetrics;
   readonly writeCut: WriteCut;
+  readonly spareMemory?: SpareMemory;
   readonly onDataLoss?: () => Promise<void>;
 }
 
@@ -88,17 +91,11 @@ export class BlockCutter {
 
   async #write(tenant: Tenant, cut: HeadCut, cutUntilMs: number, startMs: number): Promise<void> {
     const { clock, metrics, logger } = this.#deps;
-    // A crash in step 5 may have left series without samples.
-    if (cut.series.length === 0) return await this.#trim(tenant);
-    metrics.compactions.inc();
-    const blocks = this.#plan(tenant, cut, cutUntilMs);
+    const blocks: PlannedBlock[] = [];
     try {
-      const metas = await this.#deps.writeCut({
-        cut,
-        chunkRangeMs: this.#chunkRangeMs,
-        blocks,
-        skipsCorruptChunks: this.#skipsCorruptChunks,
-      });
+      const metas = await this.#writePieces(tenant, cut, cutUntilMs, blocks);
+      // A crash in step 5 may have left series without samples.
+      if (metas.length === 0) return await this.#trim(tenant);
       await tenant.blocks.sync();
       if (metas.some(({ skippedChunks }) => skippedChunks > 0)) await this.#deps.onDataLoss?.();
       this.#logged.set(tenant, this.#log(tenant, blocks));
@@ -128,6 +125,35 @@ export class BlockCutter {
     }
   }
 
+  /** Adds each block to `planned` before it is begun. */
+  async #writePieces(
+    tenant: Tenant,
+    { pieces, chunkFiles }: HeadCut,
+    cutUntilMs: number,
+    planned: PlannedBlock[],
+  ): Promise<CutBlockMeta[]> {
+    const { clock, metrics, spareMemory = UNLIMITED_MEMORY } = this.#deps;
+    const metas: CutBlockMeta[] = [];
+    const times = { cutUntilMs, newestMs: tenant.head.maxTimeMs ?? 0 };
+    for (;;) {
+      const bytesMax = pieceBytesMax(spareMemory, tenant.head.stats);
+      const piece = await pieces.take(bytesMax, () => pause(clock));
+      if (piece === undefined) return metas;
+      if (metas.length === 0) metrics.compactions.inc();
+      spareMemory.mustAllow("write a block", "If this lasts, give the process more memory");
+      const blocks = this.#plan(tenant, piece, times);
+      for (const block of blocks) planned.push(block);
+      const written = await this.#deps.writeCut({
+        cut: { ...piece, chunkFiles },
+        batchBytes: bytesMax / 6,
+        chunkRangeMs: this.#chunkRangeMs,
+        blocks,
+        skipsCorruptChunks: this.#skipsCorruptChunks,
+      });
+      for (const meta of written) metas.push(meta);
+    }
+  }
+
   async #cutHead(tenant: Tenant, beforeMs: number): Promise<HeadCut> {
     const writes: Promise<void>[] = [];
     await this.#pause();
@@ -136,11 +162,14 @@ export class BlockCutter {
     return cut;
   }
 
-  #plan({ name, head, blocks }: Tenant, cut: HeadCut, cutUntilMs: number): PlannedBlock[] {
+  #plan(
+    { name, blocks }: Tenant,
+    piece: CutPiece,
+    { cutUntilMs, newestMs }: { readonly cutUntilMs: number; readonly newestMs: number },
+  ): PlannedBlock[] {
     const { clock, random, limits } = this.#deps;
     const { outOfOrderBlocksExternalLabelEnabled: isLabelled } = limits.forTenant(name);
-    const newestMs = head.maxTimeMs ?? 0;
-    return rangesOfCut(cut, this.#chunkRangeMs).map((minTimeMs) => {
+    return rangesOfCut(piece, this.#chunkRangeMs).map((minTimeMs) => {
       const ulid = newUlid(clock.nowMs(), random);
       const maxTimeMs = Math.min(minTimeMs + this.#chunkRangeMs, newestMs + 1);
       const directory = blocks.unfinishedDirectory(ulid);

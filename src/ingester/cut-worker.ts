@@ -2,7 +2,7 @@
 
 import { OpError } from "../base/errors.ts";
 import { type CopiesJob, writeCopies } from "../replication/repair/write-copies.ts";
-import { NodeFileSystem } from "../sys/node-file-system.ts";
+import { JobFileSystem } from "../sys/job-memory.ts";
 import { moveThreadToBackground } from "../sys/thread-priority.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { type CutJob, writeCut } from "../tsdb/cut/write-cut.ts";
@@ -10,7 +10,7 @@ import { type CutJob, writeCut } from "../tsdb/cut/write-cut.ts";
 // Pushes and queries go first.
 moveThreadToBackground();
 
-const files = new NodeFileSystem();
+const files = new JobFileSystem();
 
 /** An OpError comes back as data: thrown, it would lose its code between the threads. */
 export type CutResult = BlockMeta[] | Pick<OpError, "code" | "message" | "data">;
@@ -22,5 +22,7 @@ export default async function run(job: CutJob | CopiesJob): Promise<CutResult> {
     if (!(error instanceof OpError)) throw error;
     const { code, message, data } = error as OpError;
     return { code, message, data };
+  } finally {
+    files.release();
   }
 }

@@ -1,5 +1,6 @@
 /** Replays the log into the heads, and again if that shows records which must not be applied. */
 import type { Logger } from "../base/logger.ts";
+import { type SpareMemory, UNLIMITED_MEMORY } from "../base/spare-memory.ts";
 import type { ReplayProgress, ReplayReport, Wal } from "../tsdb/wal/wal.ts";
 import { HeadReplay, type HeadReplayReport, hasSegment, type SegmentRange } from "./head-replay.ts";
 import type { Tenants } from "./tenants.ts";
@@ -9,6 +10,7 @@ export interface LogReading {
   readonly directory: string;
   readonly logger: Logger;
   readonly onProgress: (progress: ReplayProgress) => void;
+  readonly spareMemory?: SpareMemory;
   readonly onDataLoss?: (isUploaded?: boolean) => Promise<void>;
 }
 
@@ -24,7 +26,11 @@ interface ReplayedHeads {
 }
 
 export async function replayHeads(tenants: Tenants, reading: LogReading): Promise<ReplayedHeads> {
-  const { wal, directory, logger, onProgress, onDataLoss } = reading;
+  const { wal, directory, logger, onDataLoss, spareMemory = UNLIMITED_MEMORY } = reading;
+  const onProgress = async (progress: ReplayProgress): Promise<void> => {
+    reading.onProgress(progress);
+    if (spareMemory.isShort) await makeRoom(tenants, spareMemory);
+  };
   const replay = new HeadReplay(tenants, directory);
   let loggedPercent = 0;
   let markStart: (() => Promise<void>) | undefined;
@@ -36,8 +42,8 @@ export async function replayHeads(tenants: Tenants, reading: LogReading): Promis
     walId: tenants.walPairing.id,
     run: tenants.walPairing.run,
     mayHaveRolledBack: tenants.disk.found.mayHaveRolledBack,
-    onProgress: (progress) => {
-      onProgress(progress);
+    onProgress: async (progress) => {
+      await onProgress(progress);
       const percent = Math.floor((100 * progress.bytesDone) / Math.max(1, progress.bytesTotal));
       if (percent < loggedPercent + 10) return;
       loggedPercent = percent;
@@ -63,6 +69,20 @@ export async function replayHeads(tenants: Tenants, reading: LogReading): Promis
     replayed = await again.finish({ hasGap });
   }
   return { report, replayed, hasGap, wasInterrupted: unfinished.length > 0, markStart };
+}
+
+/** The log is read faster than its chunks are written. Throws if the heads themselves do not fit. */
+async function makeRoom(tenants: Tenants, memory: SpareMemory): Promise<void> {
+  for (const { head } of [...tenants.all()]) {
+    const { pendingBytes } = head.files;
+    // A full disk must not stop the start.
+    await head.files.flush().catch(() => undefined);
+    memory.noteDropped(pendingBytes - head.files.pendingBytes);
+  }
+  memory.mustAllow(
+    "replay the write-ahead log",
+    "Start it once with more memory, and POST /ingester/flush?wait=true to empty the heads",
+  );
 }
 
 /**

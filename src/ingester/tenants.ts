@@ -4,6 +4,7 @@ import { mapConcurrently } from "../base/map-concurrently.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import type { Random } from "../base/random.ts";
 import { SmoothRate } from "../base/smooth-rate.ts";
+import type { SpareMemory } from "../base/spare-memory.ts";
 import { sparseLru } from "../base/sparse-lru.ts";
 import type { BucketTrust } from "../blocks/bucket-trust.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
@@ -46,6 +47,7 @@ export interface TenantsDependencies extends BlockInventoryDependencies, DiskSta
   /** Other ingesters have copies of its samples. */
   readonly hasReplicas?: boolean;
   readonly wasmInstancesMax?: number;
+  readonly spareMemory?: SpareMemory;
 }
 
 /** Each head is a WebAssembly instance. The rest is left to query, flush and compaction threads, and to fragmentation. */
@@ -351,6 +353,7 @@ export class Tenants {
       seed: (BigInt(random.uint32()) << 32n) | BigInt(random.uint32()),
       memoryBytesMax: this.#options.headMemoryBytesMax,
       walIds,
+      spareMemory: this.#deps.spareMemory,
     };
     try {
       return new Head(options, chunkFiles, this.#patterns);

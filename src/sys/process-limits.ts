@@ -29,6 +29,13 @@ export function memoryBytes(): number {
   return Math.min(process.constrainedMemory() || Infinity, totalmem());
 }
 
+/** What counts against that limit and cannot be taken back, unlike the pages of files. */
+export function anonymousBytes(read: ReadText = readProc): number {
+  const status = read("/proc/self/status");
+  const kib = (pattern: RegExp): number => Number(pattern.exec(status)?.[1] ?? 0);
+  return 1024 * (kib(/^RssAnon:\s*(\d+)/m) + kib(/^VmPTE:\s*(\d+)/m));
+}
+
 export function openFilesMax(read: ReadText = readProc): number {
   return softLimit("open files", read) ?? 1024;
 }

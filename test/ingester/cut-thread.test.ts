@@ -42,11 +42,13 @@ test("a thread writes the blocks of a cut, and ends when it is closed [slow]", a
     samples: Array.from({ length: 300 }, (_, i): [number, number] => [i * 1000, i]),
   }));
   head.append(seriesBatch(series, true), { seriesMax: 0, outOfOrderWindowMs: 0 });
-  const cut = await head.cut(
+  const marked = await head.cut(
     RANGE,
     () => undefined,
     async () => undefined,
   );
+  const piece = await marked.pieces.take(Infinity, async () => undefined);
+  const cut = { ...piece!, chunkFiles: marked.chunkFiles };
 
   const thread = openCutThread();
   const block = {

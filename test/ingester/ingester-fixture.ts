@@ -37,16 +37,20 @@ export interface FixtureOptions {
   /** Of its random numbers. Another life on the same disk needs another one, or its blocks get the names of the first. */
   readonly seed?: number;
   readonly bucket?: Bucket;
-  readonly deps?: Pick<
-    IngesterDependencies,
-    | "deletedTenants"
-    | "perMetric"
-    | "wasmInstancesMax"
-    | "seriesMax"
-    | "ring"
-    | "turns"
-    | "onDataLoss"
-    | "publishDropped"
+  readonly deps?: Partial<
+    Pick<
+      IngesterDependencies,
+      | "deletedTenants"
+      | "perMetric"
+      | "wasmInstancesMax"
+      | "spareMemory"
+      | "writeCut"
+      | "seriesMax"
+      | "ring"
+      | "turns"
+      | "onDataLoss"
+      | "publishDropped"
+    >
   >;
   readonly wal?: Partial<WalOptions>;
   readonly ingester?: Partial<IngesterOptions>;

@@ -23,7 +23,7 @@ interface Pairs extends Texts {
   readonly ids: Uint32Array;
 }
 
-/** From the entries that a head exports (`HeadCut.pairs`). */
+/** From the entries that a head exports (`CutPiece.pairs`). */
 export function sortCutLabels(entries: readonly Uint8Array[]): CutLabels {
   const pairs = readPairs(entries);
   const sorted = sortTexts(pairs);

@@ -15,8 +15,7 @@ export interface CutTable {
   readonly chunkByteLengths: Uint32Array;
 }
 
-/** The slices are emptied as they are read, so that a large cut is in memory about once. */
-export function joinSlices(slices: CutSeries[], { placeOfPair }: CutLabels): CutTable {
+export function joinSlices(slices: readonly CutSeries[], { placeOfPair }: CutLabels): CutTable {
   const labels = join(slices, "pairIds", Uint32Array);
   for (let i = 0; i < labels.length; i++) labels[i] = placeOfPair[labels[i] as number] as number;
   const table = {
@@ -36,22 +35,24 @@ export function joinSlices(slices: CutSeries[], { placeOfPair }: CutLabels): Cut
 type Column = Exclude<keyof CutSeries, "seriesCount">;
 
 function join<Values extends Uint32Array | Float64Array>(
-  slices: CutSeries[],
+  slices: readonly CutSeries[],
   column: Column,
   Type: new (length: number) => Values,
 ): Values {
   const joined = new Type(slices.reduce((sum, slice) => sum + slice[column].length, 0));
   let at = 0;
-  for (const [index, slice] of slices.entries()) {
+  for (const slice of slices) {
     joined.set(slice[column], at);
     at += slice[column].length;
-    slices[index] = { ...slice, [column]: new Type(0) };
   }
   return joined;
 }
 
 /** Each slice counts from 0. */
-function joinOffsets(slices: CutSeries[], column: "pairOffsets" | "chunkOffsets"): Uint32Array {
+function joinOffsets(
+  slices: readonly CutSeries[],
+  column: "pairOffsets" | "chunkOffsets",
+): Uint32Array {
   const joined = new Uint32Array(slices.reduce((sum, slice) => sum + slice.seriesCount, 1));
   let at = 0;
   for (const { [column]: offsets, seriesCount } of slices) {

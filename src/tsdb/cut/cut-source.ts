@@ -1,6 +1,7 @@
 import { must } from "../../base/assert.ts";
 import { CorruptionError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
+import { freeLargeBytes } from "../../base/free-bytes.ts";
 import { ChunkKernel } from "../../kernel/host/chunk-kernel.ts";
 import { crc32c } from "../../kernel/host/crc32c.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
@@ -15,6 +16,9 @@ import type { CutTable } from "./cut-series.ts";
 
 /** Chunk bytes of one batch: each batch goes once through the chunk files, so fewer and larger ones cost less time. */
 const BATCH_BYTES = 64 * 1024 * 1024;
+/** What a batch holds beside the data. */
+const CHUNK_BYTES = 64;
+const LABEL_BYTES = 8;
 const BATCH_SERIES = 65_536;
 const SYMBOLS_AT_ONCE = 4096;
 
@@ -28,6 +32,7 @@ export interface CutPart {
   /** Chunk numbers of the table; those of series[i] are chunks[chunkOffsets[i] .. chunkOffsets[i+1]]. */
   readonly chunks: Uint32Array;
   readonly chunkOffsets: Uint32Array;
+  readonly batchBytes?: number | undefined;
 }
 
 /** What a head has cut, read from its chunk files. Samples that came late are in chunks of their own there, and are merged in. */
@@ -88,20 +93,24 @@ export class CutSource implements SeriesSource {
 
   async *batches(): AsyncGenerator<EncodedSeriesSet> {
     const { series, chunks, chunkOffsets } = this.#part;
-    const { chunkByteLengths } = this.#table;
+    const { chunkByteLengths, labelOffsets } = this.#table;
+    const bytesMax = Math.min(BATCH_BYTES, this.#part.batchBytes ?? Infinity);
     for (let from = 0; from < series.length; ) {
       let to = from;
       let sizeBytes = 0;
-      while (to < series.length && to - from < BATCH_SERIES && sizeBytes < BATCH_BYTES) {
+      while (to < series.length && to - from < BATCH_SERIES && sizeBytes < bytesMax) {
         const end = chunkOffsets[to + 1] as number;
         for (let i = chunkOffsets[to] as number; i < end; i++) {
-          sizeBytes += chunkByteLengths[chunks[i] as number] as number;
+          sizeBytes += CHUNK_BYTES + (chunkByteLengths[chunks[i] as number] as number);
         }
-        to++;
+        const number = series[to++] as number;
+        const labels = (labelOffsets[number + 1] as number) - (labelOffsets[number] as number);
+        sizeBytes += LABEL_BYTES * labels;
       }
       const set = { ...this.#labelsOf(from, to), ...(await this.#chunksOf(from, to)) };
       this.#addToDigest(set, from);
       yield this.#merger.merge(set);
+      freeLargeBytes([set.data]);
       from = to;
     }
   }

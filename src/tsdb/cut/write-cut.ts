@@ -1,19 +1,22 @@
 /**
- * The blocks of a cut: one for each block range that it has samples of. This is the work of a thread of its own
+ * The blocks of a piece of a cut: one for each block range that it has samples of. This is the work of a thread of its own
  * (`cut-worker.ts`); it needs nothing but the disk, and the head goes on meanwhile.
  */
 import { OpError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
+import { freeBytes } from "../../base/free-bytes.ts";
 import { verifyWrittenBlock } from "../block/block-digest.ts";
 import type { BlockMeta } from "../block/block-meta.ts";
 import { writeBlock } from "../block/block-writer.ts";
-import type { HeadCut } from "../head/head.ts";
 import { sortCutLabels } from "./cut-labels.ts";
+import type { CutPiece, HeadCut } from "./cut-pieces.ts";
 import { type CutTable, joinSlices, sortSeries } from "./cut-series.ts";
 import { CutFiles, type CutPart, CutSource } from "./cut-source.ts";
 
 export interface CutJob {
-  readonly cut: HeadCut;
+  readonly cut: CutPiece & Pick<HeadCut, "chunkFiles">;
+  /** Chunks are read in batches of about this size, at most 64 MiB. */
+  readonly batchBytes?: number;
   readonly chunkRangeMs: number;
   /** One for each block, in the order of time (`rangesOfCut`). */
   readonly blocks: readonly PlannedBlock[];
@@ -37,7 +40,7 @@ export interface PlannedBlock {
 }
 
 /** The starts of the block ranges that a cut has chunks of, ascending. */
-export function rangesOfCut(cut: HeadCut, chunkRangeMs: number): number[] {
+export function rangesOfCut(cut: CutPiece, chunkRangeMs: number): number[] {
   const starts = new Set<number>();
   for (const { chunkMinTimesMs } of cut.series) addRanges(starts, chunkMinTimesMs, chunkRangeMs);
   return [...starts].sort((a, b) => a - b);
@@ -59,13 +62,14 @@ export async function writeCut(job: CutJob, files: FileSystem): Promise<CutBlock
   const { cut, chunkRangeMs, blocks } = job;
   const labels = sortCutLabels(cut.pairs);
   // They can be gigabytes, and the job would keep them alive to the end.
-  for (const { buffer } of cut.pairs) (buffer as ArrayBuffer).transfer(0);
-  const table = joinSlices([...cut.series], labels);
+  freeBytes(cut.pairs);
+  const table = joinSlices(cut.series, labels);
+  freeBytes(cut.series.map(({ ids }) => ids));
   const chunkFiles = await CutFiles.open(files, cut.chunkFiles);
   const metas: CutBlockMeta[] = [];
   let chunksLeft = table.chunkFiles.length;
   for (const block of blocks) {
-    const part = partOf(table, block.minTimeMs, chunkRangeMs);
+    const part = { ...partOf(table, block.minTimeMs, chunkRangeMs), batchBytes: job.batchBytes };
     chunksLeft -= part.chunks.length;
     let skippedChunks = 0;
     const source = new CutSource(labels, table, part, chunkFiles, (error) => {

@@ -3,9 +3,12 @@
  * (docs/internals/decisions/0019-head-rebuild.md). The copy is a checkpoint and a replay in memory; the WAL does not notice it.
  */
 import { assert } from "../../base/assert.ts";
+import type { SpareMemory } from "../../base/spare-memory.ts";
 import type { FramePlace, HeadKernel } from "../../kernel/host/head-kernel.ts";
 
 const SLICE_BYTES = 64 * 1024;
+/** A copy asks whether memory is short each time that it has grown by this much. */
+const UNASKED_BYTES = 2 * 2 ** 20;
 /** Up to this many dead ids are not worth a copy. */
 const DEAD_IDS_MIN = 256;
 /** State entries close no chunks. */
@@ -23,20 +26,29 @@ export function isSparse(kernel: HeadKernel): boolean {
 /** Between steps the source may take pushes, each followed by `mirror`, but must not be cut or trimmed. */
 export class HeadRebuild {
   readonly target: HeadKernel;
+  /** Then the target must replace the source in the same tick. */
+  isComplete = false;
   readonly #source: HeadKernel;
+  readonly #spare: SpareMemory;
+  #askedAtBytes = 0;
   #nextPair = 0;
   #nextRef = 0;
   #remaining: number;
 
-  constructor(source: HeadKernel, target: HeadKernel) {
+  constructor(source: HeadKernel, target: HeadKernel, spare: SpareMemory) {
+    this.#spare = spare;
     this.#source = source;
     this.target = target;
     this.#remaining = this.#countRemaining();
     target.inheritMaxTime(source);
   }
 
-  /** Copies a slice. True when the target is complete: it must replace the source in the same tick. */
+  /** Copies a slice. True at the end: the target is complete, or memory is too short for it and the head stays as it is. */
   step(): boolean {
+    if (this.target.usedBytes - this.#askedAtBytes >= UNASKED_BYTES) {
+      if (this.#spare.isShort) return true;
+      this.#askedAtBytes = this.target.usedBytes;
+    }
     // Copying more than was created since the last step makes sure that it ends.
     do this.#copySlice();
     while (this.#countRemaining() >= Math.max(1, this.#remaining));
@@ -44,6 +56,7 @@ export class HeadRebuild {
     if (this.#remaining > 0) return false;
     assert(this.target.seriesCount === this.#source.seriesCount, "a rebuilt head has all series");
     this.target.continueWalIds(this.#source.reader.nextWalIds);
+    this.isComplete = true;
     return true;
   }
 

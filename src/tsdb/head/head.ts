@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import { OpError } from "../../base/errors.ts";
+import { type SpareMemory, UNLIMITED_MEMORY } from "../../base/spare-memory.ts";
 import { finish, perform, type Work } from "../../base/work.ts";
-import type { CutSeries } from "../../kernel/host/cut-columns.ts";
 import type { HeadKernelOptions } from "../../kernel/host/head-exports.ts";
 import {
   type AppendOptions,
@@ -24,6 +24,7 @@ import type {
   SelectRequest,
   SeriesRequest,
 } from "../../storage/queryable.ts";
+import { CutPieces, type HeadCut } from "../cut/cut-pieces.ts";
 import type { HeadChunkFiles } from "../head-chunks/head-chunk-files.ts";
 import { HeadRebuild, isSparse } from "./head-rebuild.ts";
 import { HeadScan } from "./head-scan.ts";
@@ -47,16 +48,7 @@ export interface HeadOptions {
   /** Kernel memory beyond which new samples are refused; a WebAssembly memory ends at 4 GiB. */
   readonly memoryBytesMax: number;
   readonly walIds?: HeadKernelOptions["walIds"];
-}
-
-/** Old samples of a head on their way into blocks: see `Head.cut`. */
-export interface HeadCut {
-  readonly series: readonly CutSeries[];
-  /** WAL entries of kind 1 (docs/internals/formats/wal-records.md): what the pair ids of the series stand for, and others. */
-  readonly pairs: readonly Uint8Array[];
-  readonly chunkFiles: readonly { readonly file: number; readonly path: string }[];
-  /** Memory ran short before the last series: cut again after the trim. */
-  readonly isPartial: boolean;
+  readonly spareMemory?: SpareMemory | undefined;
 }
 
 /** How far over `memoryBytesMax` the buffers of a push, or a cut, may go. What is left of 4 GiB is for reads and for replay. */
@@ -79,8 +71,8 @@ const TOKENS_SLICE_SERIES = 8192;
 /** A slice of closing chunks makes some 100 bytes a series for the chunk file. */
 const CLOSE_SLICE_SERIES = 1024;
 
-/** Label pairs are copied in pieces of about this size. */
-const PAIRS_SLICE_BYTES = 256 * 1024;
+/** While memory is short, a cut ends when closing chunks has taken this much. Its trim frees that for the next. */
+const CLOSING_BYTES = 8 * 2 ** 20;
 
 /**
  * The recent samples of one tenant: open chunks and the label index in a kernel memory, closed chunks in files.
@@ -92,6 +84,7 @@ export class Head {
   #kernel: HeadKernel;
   readonly #files: HeadChunkFiles;
   readonly #patterns: PatternCache;
+  readonly #spare: SpareMemory;
   readonly reads = new OpenReads();
   #rebuild: HeadRebuild | undefined;
   /** A push ran out of memory; all are refused until the head is rebuilt. */
@@ -100,6 +93,7 @@ export class Head {
   constructor(options: HeadOptions, files: HeadChunkFiles, patterns: PatternCache) {
     this.#options = options;
     this.#patterns = patterns;
+    this.#spare = options.spareMemory ?? UNLIMITED_MEMORY;
     this.#kernel = new HeadKernel(options);
     this.#files = files;
   }
@@ -222,7 +216,7 @@ export class Head {
     // A WAL of an older release has no purge records, but by its next trim the last purge has happened.
     if (is(PURGE_RECORD) || (is(TRIM_ENTRY) && this.#isNearlyFull)) {
       this.#kernel.finishTruncate(true, 0, 0);
-      this.#rebuildAtOnce();
+      this.#spare.noteDropped(this.#rebuildAtOnce());
     }
     return entries;
   }
@@ -266,39 +260,31 @@ export class Head {
     log: (entries: Uint8Array) => void,
     pause: () => Promise<void>,
   ): Promise<HeadCut> {
-    const series: CutSeries[] = [];
-    const end = this.#kernel.refEnd;
-    let isPartial = false;
+    const pieces = new CutPieces(this.#kernel);
+    const { refEnd: end, usedBytes } = this.#kernel;
+    let [isPartial, hasMarked] = [false, false];
     for (let fromRef = 0; fromRef < end; ) {
-      if (this.#files.admit(0) !== undefined) await this.#files.flush();
+      if (this.#files.admit(0) !== undefined || this.#files.pendingBytes > CLOSING_BYTES)
+        await this.#files.flush();
       const slice = this.#kernel.closingSlice(fromRef, Math.min(end - fromRef, CLOSE_SLICE_SERIES));
       fromRef = slice.toRef;
-      // Closing chunks takes memory.
-      isPartial ||= series.length > 0 && !this.#hasRoom(0);
-      if (!isPartial) {
-        const { entries, frames } = this.#kernel.cutSlice(beforeMs, slice, this.#place());
-        if (entries.length > 0) log(entries);
-        this.#files.append(frames);
+      const hasGrown = this.#kernel.usedBytes - usedBytes > CLOSING_BYTES;
+      isPartial ||= hasMarked && (!this.#hasRoom(0) || (hasGrown && this.#spare.isShort));
+      const cut = isPartial ? undefined : this.#kernel.cutSlice(beforeMs, slice, this.#place());
+      if (cut !== undefined) {
+        if (cut.entries.length > 0) log(cut.entries);
+        this.#files.append(cut.frames);
+        hasMarked ||= cut.chunkCount > 0;
       }
       // Even in a partial cut: the trim also drops what an earlier attempt marked.
-      const marked = this.#kernel.collectCut(slice);
-      if (marked.seriesCount > 0) series.push(marked);
+      pieces.addSlice(slice, cut?.chunkCount ?? 0);
       await pause();
-    }
-    const pairs: Uint8Array[] = [];
-    if (series.length > 0) {
-      for (let from: number | undefined = 0; from !== undefined; ) {
-        const slice = this.#kernel.exportPairs(from, PAIRS_SLICE_BYTES, "dense");
-        from = slice.next;
-        pairs.push(slice.entries.slice());
-        await pause();
-      }
     }
     await this.#files.flush();
     const chunkFiles = this.#files
       .files()
       .map(({ file }) => ({ file, path: this.#files.path(file) }));
-    return { series, pairs, chunkFiles, isPartial };
+    return { pieces, chunkFiles, isPartial };
   }
 
   /**
@@ -329,25 +315,34 @@ export class Head {
       if (removedSeries > 0) log(PURGE_RECORD);
       await this.#cleanUp(removedSeries > 0);
     }
-    await this.#rebuildInSlices(pause);
+    const droppedBytes = await this.#rebuildInSlices(pause);
+    if (droppedBytes > 0) await this.reads.finished();
+    this.#spare.noteDropped(droppedBytes);
     return { removedSeries };
   }
 
-  async #rebuildInSlices(pause: () => Promise<void>): Promise<void> {
-    this.#rebuild = this.#beginRebuild();
+  /** Returns the size of the kernel that is garbage now. */
+  async #rebuildInSlices(pause: () => Promise<void>): Promise<number> {
+    const rebuild = this.#beginRebuild();
+    this.#rebuild = rebuild;
     try {
       while (this.#rebuild?.step() === false) await pause();
-      if (this.#rebuild) this.#replaceKernel(this.#rebuild.target);
+      return rebuild ? this.#endRebuild(rebuild) : 0;
     } finally {
       this.#rebuild = undefined;
     }
   }
 
-  #rebuildAtOnce(): void {
+  #rebuildAtOnce(): number {
     const rebuild = this.#beginRebuild();
-    if (rebuild === undefined) return;
-    while (!rebuild.step());
-    this.#replaceKernel(rebuild.target);
+    while (rebuild?.step() === false);
+    return rebuild ? this.#endRebuild(rebuild) : 0;
+  }
+
+  #endRebuild({ target, isComplete }: HeadRebuild): number {
+    const { usedBytes } = isComplete ? this.#kernel : target;
+    if (isComplete) this.#replaceKernel(target);
+    return usedBytes;
   }
 
   #beginRebuild(): HeadRebuild | undefined {
@@ -359,7 +354,7 @@ export class Head {
       // The process is out of WebAssembly instances. The head works as it is, and the next trim tries again.
       return undefined;
     }
-    return new HeadRebuild(this.#kernel, target);
+    return new HeadRebuild(this.#kernel, target, this.#spare);
   }
 
   #replaceKernel(kernel: HeadKernel): void {
@@ -396,7 +391,7 @@ export class Head {
   /** After a replay: cleans the index of what it removed, and deletes the files that no series refers to. */
   async finishReplay(): Promise<void> {
     await this.#cleanUp(true);
-    if (isSparse(this.#kernel)) this.#rebuildAtOnce();
+    if (isSparse(this.#kernel)) this.#spare.noteDropped(this.#rebuildAtOnce());
   }
 
   async #cleanUp(seriesWereRemoved: boolean): Promise<void> {
@@ -413,8 +408,9 @@ export class Head {
 
   /** Back to an empty head. */
   clear(): void {
-    const walIds = this.#kernel.reader.nextWalIds;
+    const [walIds, usedBytes] = [this.#kernel.reader.nextWalIds, this.#kernel.usedBytes];
     this.#replaceKernel(new HeadKernel({ ...this.#options, walIds }));
+    this.#spare.noteDropped(usedBytes);
   }
 
   /** Reads keep to the kernel that they began with: one that a rebuild has replaced stays as it was. */

@@ -46,7 +46,7 @@ export interface ReplayProgress {
 export interface ReplayOptions {
   /** Records before this place (that a checkpoint covers) are not visited; it is corruption if the place is missing. */
   readonly from?: WalPosition;
-  readonly onProgress?: (progress: ReplayProgress) => void;
+  readonly onProgress?: (progress: ReplayProgress) => Promise<void> | void;
   /** Awaited when records are corrupt or gone, before the evidence is removed: the next replay no longer notices them. */
   readonly beforeLoss?: (() => Promise<void>) | undefined;
   /** A release that does not keep the end mark has run since, so the segments may be those of a new log. */
@@ -116,7 +116,7 @@ export class Replay {
   readonly #deps: ReplayDependencies;
   readonly #visitor: RecordVisitor;
   readonly #from: WalPosition;
-  readonly #onProgress: (progress: ReplayProgress) => void;
+  readonly #onProgress: (progress: ReplayProgress) => Promise<void> | void;
   readonly #beforeLoss: ReplayOptions["beforeLoss"];
   readonly #quarantine: Quarantine;
   readonly #remover: DataRemover;
@@ -283,7 +283,7 @@ export class Replay {
       const endBytes = await this.#withFile(segment.number, async (file) => {
         const end = await this.#readSegment(file, segment, isLast, (done) => {
           this.#bytes += done;
-          this.#onProgress({ ...progress, bytesDone: this.#bytes });
+          return this.#onProgress({ ...progress, bytesDone: this.#bytes });
         });
         // A killed process leaves what it had not synced to the kernel. New segments follow: a power cut must not tear this one then.
         await file.sync();
@@ -299,7 +299,7 @@ export class Replay {
     file: FileHandle,
     segment: Segment,
     isLast: boolean,
-    onBlock: (doneBytes: number) => void,
+    onBlock: (doneBytes: number) => Promise<void> | void,
   ): Promise<number> {
     const toBytes = segment.declaredEndBytes ?? segment.sizeBytes;
     const blockBytes = this.#options.replayBlockBytes;

@@ -19,7 +19,7 @@ export interface ReadPlan {
   readonly fromBytes: number;
   readonly toBytes: number;
   readonly blockBytes: number;
-  onBlock(doneBytes: number): void;
+  onBlock(doneBytes: number): Promise<void> | void;
 }
 
 /**
@@ -41,7 +41,7 @@ export async function readFrames(
       source.start();
       const bad = window.visitFrames(visit);
       if (bad !== undefined) return bad;
-      plan.onBlock(block.length);
+      await plan.onBlock(block.length);
     }
   } finally {
     await source.stop();

@@ -54,11 +54,12 @@ test("large open chunks are closed in slices of a few MiB, and none is left out 
   const batch = mixedBatch({ h: [[0, wide(30_000, 1)]] });
   for (let i = 0; i < 40; i++)
     live.push({ ...mixedBatch({ [`h${i}`]: [[0, 0]] }), histograms: batch.histograms });
-  const { series } = await live.head.cut(
+  const { pieces } = await live.head.cut(
     RANGE,
     () => undefined,
     async () => undefined,
   );
+  const { series } = (await pieces.take(Infinity, async () => undefined))!;
   assert.deepEqual(
     series.map(({ seriesCount }) => seriesCount),
     [18, 18, 4],

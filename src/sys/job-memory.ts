@@ -1,0 +1,73 @@
+/** Memory of the threads that write blocks. Their jobs go from one read or write to the next, so that is where it is looked after. */
+import { getHeapStatistics } from "node:v8";
+import type { FileHandle, OpenOptions } from "../base/file-system.ts";
+import { SpareMemory } from "../base/spare-memory.ts";
+import { collectGarbage } from "./collect-garbage.ts";
+import { NodeFileSystem } from "./node-file-system.ts";
+import { anonymousBytes, memoryBytes } from "./process-limits.ts";
+
+/** V8 by itself lets 64 MB of buffers gather, or half of what is alive. */
+const GARBAGE_BYTES_MAX = memoryBytes() / 40;
+
+/** Of this process, for the calling thread. */
+export function spareMemory(): SpareMemory {
+  // Buffers are freed in the background after a collection, and the next one waits for that.
+  const collect = (): void => {
+    collectGarbage("regular");
+    collectGarbage("regular");
+  };
+  return new SpareMemory(memoryBytes(), { usedBytes: anonymousBytes, collect });
+}
+
+export class JobFileSystem extends NodeFileSystem {
+  /** Told what the thread holds, and how much of it is a buffer not yet read into. It may throw to end the job. */
+  onUse: ((heldBytes: number, untouchedBytes: number) => void) | undefined;
+  /** What it held after the last job. */
+  #baseBytes = heldBytes();
+  /** The least that it has held since the last collection. */
+  #leastBytes = Infinity;
+
+  override async open(
+    path: string,
+    mode: "read" | "write",
+    options?: OpenOptions,
+  ): Promise<FileHandle> {
+    const file = await super.open(path, mode, options);
+    return {
+      read: async (target, offset) => {
+        this.#check(target.length);
+        return await file.read(target, offset);
+      },
+      write: async (bytes, offset) => {
+        this.#check(0);
+        await file.write(bytes, offset);
+      },
+      truncate: (sizeBytes) => file.truncate(sizeBytes),
+      sync: () => file.sync(),
+      close: () => file.close(),
+    };
+  }
+
+  /** After a job, whose garbage would stay as long as the thread. */
+  release(): void {
+    if (heldBytes() - this.#baseBytes >= GARBAGE_BYTES_MAX / 2) this.#baseBytes = this.#collect();
+  }
+
+  #check(untouchedBytes: number): void {
+    let bytes = heldBytes();
+    this.#leastBytes = Math.min(this.#leastBytes, bytes);
+    if (bytes - this.#leastBytes >= GARBAGE_BYTES_MAX) bytes = this.#collect();
+    this.onUse?.(bytes, untouchedBytes);
+  }
+
+  #collect(): number {
+    collectGarbage("regular");
+    this.#leastBytes = heldBytes();
+    return this.#leastBytes;
+  }
+}
+
+function heldBytes(): number {
+  const heap = getHeapStatistics();
+  return heap.used_heap_size + heap.external_memory;
+}
