@@ -1,29 +1,49 @@
 /**
- * Compiles src/kernel/assembly to src/kernel/kernel.wasm (about two seconds).
+ * Compiles src/kernel/assembly to src/kernel/kernel.wasm (a few seconds). The heads' module is a custom section of it.
  * The output is written beside and renamed, so a running test never reads half a file.
  */
-import { appendFileSync, renameSync } from "node:fs";
+import { renameSync, writeFileSync } from "node:fs";
 import asc from "assemblyscript/asc";
+import { customSection } from "../src/kernel/host/custom-section.ts";
+import { DISPATCH_SECTION, HEAD_SECTION } from "../src/kernel/host/module.ts";
 import { sourcesSection } from "../src/kernel/host/sources.ts";
+import { joinExports } from "./join-exports.ts";
 import { UnsignedResults } from "./unsigned-results.ts";
 
-const target = "src/kernel/kernel.wasm";
-const temporary = `src/kernel/kernel.${process.pid}.wasm`;
+async function compile(entry: string): Promise<Uint8Array> {
+  let binary: Uint8Array = new Uint8Array(0);
+  const { error } = await asc.main(
+    [
+      entry,
+      "--outFile=module.wasm",
+      "-O3",
+      "--runtime=stub",
+      "--noAssert",
+      "--enable=simd",
+      "--initialMemory=1",
+      // Traps carry no message; without this every `unreachable` imports an abort function.
+      "--use=abort=",
+    ],
+    {
+      stderr: process.stderr,
+      transforms: [UnsignedResults as never],
+      writeFile: (_name, contents) => void (binary = Buffer.from(contents)),
+    },
+  );
+  if (error) process.exit(1);
+  return binary;
+}
+
 const sources = sourcesSection();
-const { error } = await asc.main(
-  [
-    "src/kernel/assembly/index.ts",
-    `--outFile=${temporary}`,
-    "-O3",
-    "--runtime=stub",
-    "--noAssert",
-    "--enable=simd",
-    "--initialMemory=1",
-    // Traps carry no message; without this every `unreachable` imports an abort function.
-    "--use=abort=",
-  ],
-  { stderr: process.stderr, transforms: [UnsignedResults as never] },
+const head = joinExports(await compile("src/kernel/assembly/head/index.ts"));
+const temporary = `src/kernel/kernel.${process.pid}.wasm`;
+writeFileSync(
+  temporary,
+  Buffer.concat([
+    await compile("src/kernel/assembly/index.ts"),
+    customSection(HEAD_SECTION, head.binary),
+    customSection(DISPATCH_SECTION, Buffer.from(JSON.stringify(head.dispatch))),
+    sources,
+  ]),
 );
-if (error) process.exit(1);
-appendFileSync(temporary, sources);
-renameSync(temporary, target);
+renameSync(temporary, "src/kernel/kernel.wasm");

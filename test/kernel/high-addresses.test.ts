@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import fc from "fast-check";
 import { ChunkKernel } from "../../src/kernel/host/chunk-kernel.ts";
-import { instantiateKernel } from "../../src/kernel/host/module.ts";
+import type { AreaExports } from "../../src/kernel/host/head-memory.ts";
+import { HeadInstance, instantiateKernel } from "../../src/kernel/host/module.ts";
 import { indexOf, LoggedHead } from "./head-kernel-fixture.ts";
 import { windows, workOn, works } from "./head-kernel-operations.ts";
 import { HeadTwin } from "./head-kernel-twin.ts";
@@ -17,11 +18,17 @@ function startHigh(context: TestContext): void {
   class HighInstance extends Instance {
     constructor(...parts: ConstructorParameters<typeof Instance>) {
       super(...parts);
-      (this.exports as unknown as Allocator).alloc(3 * 2 ** 30);
+      (this.exports as Partial<Allocator>).alloc?.(3 * 2 ** 30);
     }
   }
   Object.assign(WebAssembly, { Instance: HighInstance });
   context.after(() => Object.assign(WebAssembly, { Instance }));
+  const create = HeadInstance.create.bind(HeadInstance);
+  context.mock.method(HeadInstance, "create", () => {
+    const head = create<AreaExports>();
+    for (const sizeBytes of [2 ** 31, 2 ** 30]) head.allocArea(sizeBytes);
+    return head;
+  });
 }
 
 test("addresses are unsigned up to the end of a memory", () => {

@@ -1,17 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { HeadExports } from "../../src/kernel/host/head-exports.ts";
-import { instantiateKernel } from "../../src/kernel/host/module.ts";
+import type { AreaExports } from "../../src/kernel/host/head-memory.ts";
+import { HeadInstance } from "../../src/kernel/host/module.ts";
 
 const MIB = 2 ** 20;
 
 /** The sizes that a memory has on its way to 256 MiB, from 64 MiB on. */
 function largeSizes(softLimitBytes?: number): number[] {
-  const kernel = instantiateKernel<HeadExports & { alloc(bytes: number): number }>();
+  const kernel = HeadInstance.create<HeadExports & AreaExports>();
   if (softLimitBytes !== undefined) kernel.setSoftLimit(softLimitBytes);
   const sizes = new Set<number>();
   while (kernel.memoryUsed() < 256 * MIB) {
-    kernel.alloc(MIB);
+    kernel.allocArea(MIB);
     sizes.add(kernel.memory.buffer.byteLength);
   }
   return [...sizes].filter((bytes) => bytes >= 64 * MIB);

@@ -15,7 +15,7 @@ import {
   toUint32,
 } from "./head-memory.ts";
 import { HeadReader, type ReaderExports } from "./head-reader.ts";
-import { instantiateKernel } from "./module.ts";
+import { HeadInstance } from "./module.ts";
 import { listedRefusals } from "./refusal-list.ts";
 import { type UncheckedSample, uncheckedSamples } from "./unchecked-samples.ts";
 
@@ -123,7 +123,7 @@ export class HeadKernel {
   readonly reader: HeadReader;
   /** Floors count from this time if it is before the newest sample. */
   senderTimeMs = Infinity;
-  readonly #kernel = instantiateKernel<HeadExports & ReaderExports & AreaExports>();
+  readonly #kernel = HeadInstance.create<HeadExports & ReaderExports & AreaExports>();
   readonly #memory = new HeadMemory(this.#kernel);
   readonly #log: number;
 

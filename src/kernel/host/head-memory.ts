@@ -27,7 +27,7 @@ export class HeadMemory {
     const tooLarge = this.#inputBytes > KEEP_BYTES && needed <= KEEP_BYTES;
     if (needed > this.#inputBytes || tooLarge) {
       if (this.#inputBytes > 0) this.#kernel.releaseArea(this.#inputAt, this.#inputBytes);
-      this.#inputBytes = Math.max(4096, 2 ** Math.ceil(Math.log2(needed)));
+      this.#inputBytes = Math.max(256, 2 ** Math.ceil(Math.log2(needed)));
       this.#inputAt = this.#kernel.allocArea(this.#inputBytes);
     }
     return this.#inputAt;

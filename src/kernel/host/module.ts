@@ -1,10 +1,11 @@
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { getRawAsset, isSea } from "node:sea";
+import { readCustomSection } from "./custom-section.ts";
 import { checkSources } from "./sources.ts";
 
 /**
- * The compiled kernel. One module a process; an instance (with a memory of its own) per tenant head, per
+ * The compiled kernel. One module a process; an instance (with a memory of its own) per
  * distributor and per query worker. `npm run build` makes kernel.wasm.
  */
 let compiled: WebAssembly.Module | undefined;
@@ -36,4 +37,44 @@ export function instantiateKernel<Exports>(
 ): Exports & { readonly memory: WebAssembly.Memory } {
   const instance = new WebAssembly.Instance(kernelModule(), { host });
   return instance.exports as unknown as Exports & { readonly memory: WebAssembly.Memory };
+}
+
+export const HEAD_SECTION = "head";
+export const DISPATCH_SECTION = "head-dispatch";
+
+/** By the name of a head's function: the export that reaches it, and its first argument (tools/join-exports.ts). */
+export type Dispatch = Record<string, readonly [dispatcher: number, selector: number]>;
+
+type Dispatchers = Record<number, (selector: number, ...args: unknown[]) => unknown>;
+
+/** Has a method for each function of the heads' module. They are on the prototype, so they cost a tenant nothing. */
+export class HeadInstance {
+  static #module: WebAssembly.Module | undefined;
+  readonly memory: WebAssembly.Memory;
+  readonly #dispatchers: Dispatchers;
+
+  private constructor(module: WebAssembly.Module) {
+    const { exports } = new WebAssembly.Instance(module, {});
+    this.memory = exports["memory"] as WebAssembly.Memory;
+    this.#dispatchers = exports as Dispatchers;
+  }
+
+  /** With an empty memory. `Exports` is the slice of assembly/head/index.ts that the wrapper uses. */
+  static create<Exports>(): Exports & HeadInstance {
+    HeadInstance.#module ??= HeadInstance.#load();
+    return new HeadInstance(HeadInstance.#module) as Exports & HeadInstance;
+  }
+
+  static #load(): WebAssembly.Module {
+    const kernel = kernelModule();
+    const dispatch = JSON.parse(readCustomSection(kernel, DISPATCH_SECTION).toString()) as Dispatch;
+    for (const [name, [dispatcher, selector]] of Object.entries(dispatch)) {
+      Object.assign(HeadInstance.prototype, {
+        [name](this: HeadInstance, ...args: unknown[]): unknown {
+          return this.#dispatchers[dispatcher]?.(selector, ...args);
+        },
+      });
+    }
+    return new WebAssembly.Module(readCustomSection(kernel, HEAD_SECTION));
+  }
 }

@@ -6,6 +6,7 @@ import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { OpError } from "../../base/errors.ts";
+import { customSection, readCustomSection } from "./custom-section.ts";
 
 const SECTION = "sources";
 const SOURCES = join(import.meta.dirname, "../assembly");
@@ -15,8 +16,7 @@ const LAYOUTS = join(import.meta.dirname, "../layout");
 export function checkSources(kernel: WebAssembly.Module, builtMs: number): void {
   if (!existsSync(SOURCES)) return;
   if (sourceFiles().every((source) => statSync(source).mtimeMs <= builtMs)) return;
-  const [known = new ArrayBuffer(0)] = WebAssembly.Module.customSections(kernel, SECTION);
-  if (sourcesHash().equals(Buffer.from(known))) return;
+  if (sourcesHash().equals(readCustomSection(kernel, SECTION))) return;
   throw new OpError(
     "kernel-outdated",
     "src/kernel/kernel.wasm is out of date with its sources: run `npm ci` (or `node tools/build-kernel.ts`)",
@@ -25,9 +25,7 @@ export function checkSources(kernel: WebAssembly.Module, builtMs: number): void 
 
 /** What the build appends to the kernel. */
 export function sourcesSection(): Buffer {
-  const name = Buffer.from(SECTION);
-  const content = Buffer.concat([Buffer.from([name.length]), name, sourcesHash()]);
-  return Buffer.concat([Buffer.from([0, content.length]), content]);
+  return customSection(SECTION, sourcesHash());
 }
 
 function sourcesHash(): Buffer {

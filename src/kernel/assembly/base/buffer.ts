@@ -48,7 +48,7 @@ function grow(buffer: usize, needed: usize): void {
   if (needed > 0x80000000 || needed < bufferLength(buffer)) unreachable();
   const oldCapacity = <usize>load<u32>(buffer, CAPACITY);
   const oldAddress = <usize>load<u32>(buffer, ADDRESS);
-  let capacity: usize = oldCapacity == 0 ? 1024 : oldCapacity;
+  let capacity: usize = oldCapacity == 0 ? 64 : oldCapacity;
   while (capacity < needed) capacity <<= 1;
   const address = allocArea(capacity);
   if (oldCapacity != 0) {
