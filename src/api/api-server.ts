@@ -89,9 +89,11 @@ export class ApiServer {
       const { parts, headers } = toResponse(result);
       outcome.responseBytes = lengthOf(parts);
       void reply.headers({ ...headers, "content-length": outcome.responseBytes });
-      if (turns !== undefined && outcome.responseBytes > UNCOUNTED_BYTES) {
-        whenClosed(reply, turns.hold(tenant, outcome.responseBytes));
-        if (route.ownsResponse === true) whenSent(reply, () => freeLargeBytes(parts));
+      if (turns !== undefined) {
+        const drop = (): void => void request.raw.socket.destroy();
+        whenClosed(reply, turns.hold(tenant, outcome.responseBytes, "queries", drop));
+        if (route.ownsResponse === true && outcome.responseBytes > UNCOUNTED_BYTES)
+          whenSent(reply, () => freeLargeBytes(parts));
       }
       return bodyOf(parts, clock);
     } catch (error) {

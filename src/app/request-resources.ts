@@ -25,8 +25,8 @@ export function requestResources(
     Math.floor((server.requestMemoryBudgetBytes || memory.requestBytes) * part);
   const aloneBytesMax = partOf(1 - BODIES_PART);
   const budgets = {
-    splits: new MemoryBudget({ limitBytes: partOf(SPLITS_PART), aloneBytesMax }),
-    queries: new MemoryBudget({ limitBytes: partOf(QUERIES_PART), aloneBytesMax }),
+    splits: new MemoryBudget({ limitBytes: partOf(SPLITS_PART), aloneBytesMax, clock }),
+    queries: new MemoryBudget({ limitBytes: partOf(QUERIES_PART), aloneBytesMax, clock }),
     peers: new MemoryBudget({ limitBytes: partOf(PEERS_PART), aloneBytesMax }),
     bodies: new MemoryBudget({ limitBytes: partOf(BODIES_PART), admitsOversized: true }),
   };

@@ -1,15 +1,22 @@
 /**
  * Memory that requests may hold together. A request learns its size step by step, so requests that hold some and wait for more
  * could block each other for ever. Therefore they share only half of the budget, and one at a time, the leader, may use the rest.
- * The others wait in a queue per tenant, and tenants take turns to lead.
+ * The others wait in a queue per tenant, and tenants take turns to lead. No tenant waits long for a little: it overdraws, or else
+ * evicts another (memory-eviction.ts).
  */
+import type { Clock } from "./clock.ts";
 import { OpError } from "./errors.ts";
+import { type Claim, EVICTION_CHECK_MS, largestFirst, victimsFor } from "./memory-eviction.ts";
 
 /** Requests below this size never wait and are not counted. The limits on connections and concurrent queries bound their number. */
 export const UNCOUNTED_BYTES = 256 * 1024;
 const WAITING_PER_TENANT_MAX = 1000;
-/** Of the limit: what urgent requests may hold together beyond it. One may take half of that. */
+/** A socket's buffer takes a smaller response at once. */
+const UNCHARGED_BYTES = 8 * 1024;
+/** Of the limit: what urgent requests may hold together beyond it, and likewise small tenants. One may take half of that. */
 const OVERDRAFT = 1 / 4;
+/** Of the limit: what a tenant may hold without leading. */
+const TENANT_SHARE = 1 / 4;
 const FLAG = "-server.request-memory-budget-bytes";
 
 /** Of this process. A peer's error with the same code is a plain OpError. */
@@ -22,14 +29,18 @@ export interface MemoryBudgetOptions {
   readonly aloneBytesMax?: number | (() => number);
   /** Requests never fail, and one larger than the limit runs alone: for bodies, which have limits of their own. */
   readonly admitsOversized?: boolean;
+  /** Absent: nobody is evicted for a request that waits. */
+  readonly clock?: Clock;
 }
 
 export interface MemoryAccount {
   readonly heldBytes: number;
   /** Undefined: granted. Otherwise see Share.reserve. */
   reserve(bytes: number): Promise<void> | undefined;
-  /** Counts memory that is already allocated. */
+  /** Counts a response that is already allocated. */
   charge(bytes: number): void;
+  /** Lets other tenants end the request when they need its memory. `evict` must lead to `close`. */
+  onEviction(evict: (reason: OpError) => void): void;
   release(bytes: number): void;
   /** Returns everything; reservations that wait are rejected. */
   close(): void;
@@ -42,6 +53,9 @@ interface Holder {
   uncountedBytes: number;
   overdraftBytes: number;
   bytes: number;
+  sinceMs: number;
+  isUnsent: boolean;
+  evict: ((reason: OpError) => void) | undefined;
   readonly waits: Wait[];
   /** Set when it is closed or evicted. */
   failure: (() => Error) | undefined;
@@ -49,6 +63,7 @@ interface Holder {
 
 interface Wait {
   readonly bytes: number;
+  readonly sinceMs: number;
   readonly resolve: () => void;
   readonly reject: (error: Error) => void;
 }
@@ -58,7 +73,12 @@ export class MemoryBudget {
   readonly #alone: number | (() => number);
   readonly #admitsOversized: boolean;
   #usedBytes = 0;
-  #overdraftBytes = 0;
+  readonly #clock: Clock | undefined;
+  readonly #overdraftBytes = { urgent: 0, small: 0 };
+  readonly #overdraftByTenant = new Map<string, number>();
+  /** Those with memory. */
+  readonly #evictable = new Set<Holder>();
+  #isCheckDue = false;
   readonly #bytesByTenant = new Map<string, number>();
   #leader: Holder | undefined;
   /** In the order of turns; without the leader. */
@@ -68,7 +88,9 @@ export class MemoryBudget {
     limitBytes,
     aloneBytesMax = limitBytes,
     admitsOversized = false,
+    clock,
   }: MemoryBudgetOptions) {
+    this.#clock = clock;
     this.#limit = limitBytes;
     this.#alone = admitsOversized ? Infinity : aloneBytesMax;
     this.#admitsOversized = admitsOversized;
@@ -83,7 +105,7 @@ export class MemoryBudget {
   }
 
   get usedBytes(): number {
-    return this.#usedBytes + this.#overdraftBytes;
+    return this.#usedBytes + this.#overdraftBytes.urgent + this.#overdraftBytes.small;
   }
 
   get waitingCount(): number {
@@ -99,6 +121,9 @@ export class MemoryBudget {
       uncountedBytes: 0,
       overdraftBytes: 0,
       bytes: 0,
+      sinceMs: 0,
+      isUnsent: false,
+      evict: undefined,
       waits: [],
       failure: undefined,
     };
@@ -107,8 +132,9 @@ export class MemoryBudget {
         return holder.bytes;
       },
       reserve: (bytes) => this.#reserve(holder, bytes),
-      charge: (bytes) => {
-        if (holder.failure === undefined && bytes > UNCOUNTED_BYTES) this.#add(holder, bytes);
+      charge: (bytes) => this.#charge(holder, bytes),
+      onEviction: (evict) => {
+        holder.evict = evict;
       },
       release: (bytes) => {
         if (holder.bytes === 0) return;
@@ -117,6 +143,17 @@ export class MemoryBudget {
       },
       close: () => this.#close(holder),
     };
+  }
+
+  /** Responses cannot wait, so beyond what running queries could ever leave, unread ones are dropped. */
+  #charge(holder: Holder, bytes: number): void {
+    if (holder.failure !== undefined || bytes <= UNCHARGED_BYTES) return;
+    holder.isUnsent = true;
+    this.#add(holder, bytes);
+    const excessBytes = this.#usedBytes - this.#aloneBytesMax - this.limitBytes;
+    if (excessBytes <= 0) return;
+    const unsent = [...this.#evictable].filter((one) => one.isUnsent && one !== holder);
+    for (const victim of largestFirst(unsent, this.#bytesOf, excessBytes)) this.#evict(victim);
   }
 
   #reserve(holder: Holder, bytes: number): Promise<void> | undefined {
@@ -131,7 +168,7 @@ export class MemoryBudget {
       this.#add(holder, bytes);
       return undefined;
     }
-    if (holder.isUrgent && this.#overdraws(holder, bytes)) return undefined;
+    if (this.#overdraws(holder, bytes)) return undefined;
     const { signal } = holder;
     if (signal?.aborted === true) return Promise.reject(signal.reason as Error);
     if (holder !== this.#leader) {
@@ -141,10 +178,11 @@ export class MemoryBudget {
       this.#waiting.set(holder.tenant, queue.add(holder));
     }
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    holder.waits.push({ bytes, resolve, reject });
+    holder.waits.push({ bytes, sinceMs: this.#clock?.monotonicMs() ?? 0, resolve, reject });
     this.#admit();
     // It has become the leader.
     if (holder.waits.length === 0 && holder.failure === undefined) return undefined;
+    this.#evictLater();
     const abort = (): void => this.#fail(holder, () => signal?.reason as Error);
     signal?.addEventListener("abort", abort, { once: true });
     return promise.finally(() => signal?.removeEventListener("abort", abort));
@@ -152,11 +190,60 @@ export class MemoryBudget {
 
   #overdraws(holder: Holder, bytes: number): boolean {
     const bytesMax = OVERDRAFT * this.limitBytes;
-    if (this.#overdraftBytes + bytes > bytesMax || holder.overdraftBytes + bytes > bytesMax / 2)
+    const ownBytes = holder.isUrgent ? holder.overdraftBytes : this.#bytesOf(holder.tenant);
+    const allBytes = this.#overdraftBytes[holder.isUrgent ? "urgent" : "small"];
+    if (this.#admitsOversized || allBytes + bytes > bytesMax || ownBytes + bytes > bytesMax / 2)
       return false;
-    this.#overdraftBytes += bytes;
-    holder.overdraftBytes += bytes;
+    this.#addOverdraft(holder, bytes);
     return true;
+  }
+
+  #addOverdraft(holder: Holder, bytes: number): void {
+    this.#overdraftBytes[holder.isUrgent ? "urgent" : "small"] += bytes;
+    holder.overdraftBytes += bytes;
+    addTo(this.#overdraftByTenant, holder.tenant, bytes);
+  }
+
+  readonly #bytesOf = (tenant: string): number =>
+    (this.#bytesByTenant.get(tenant) ?? 0) + (this.#overdraftByTenant.get(tenant) ?? 0);
+
+  #evictLater(): void {
+    const clock = this.#clock;
+    if (clock === undefined || this.#isCheckDue) return;
+    this.#isCheckDue = true;
+    clock.after(EVICTION_CHECK_MS, () => {
+      this.#isCheckDue = false;
+      const claims = this.#claims();
+      if (claims.length === 0) return;
+      this.#evictLater();
+      for (const claim of claims) {
+        const victims = victimsFor(claim, this.#evictable, this.#bytesOf, clock.monotonicMs());
+        for (const victim of victims) this.#evict(victim);
+        // What they return may be enough for the others too.
+        if (victims.length > 0) return;
+      }
+    });
+  }
+
+  /** Of the leader, and of each tenant's first waiting request. */
+  #claims(): Claim[] {
+    const shareBytes = TENANT_SHARE * this.limitBytes;
+    const firsts = [...this.#waiting.values()].map(([first]) => first);
+    return [this.#leader, ...firsts].flatMap((holder) => {
+      const wait = holder?.waits[0];
+      if (holder === undefined || wait === undefined) return [];
+      const { tenant, isUrgent } = holder;
+      const totalBytes = this.#bytesOf(tenant) + wait.bytes;
+      const isSmall = isUrgent || totalBytes <= shareBytes;
+      const outrankedBytes = isSmall ? Math.min(totalBytes, shareBytes) : Infinity;
+      return { tenant, sinceMs: wait.sinceMs, wantedBytes: wait.bytes, outrankedBytes };
+    });
+  }
+
+  #evict(holder: Holder): void {
+    this.#evictable.delete(holder);
+    this.#fail(holder, exhausted);
+    holder.evict?.(exhausted());
   }
 
   #fits(holder: Holder, bytes: number): boolean {
@@ -172,7 +259,8 @@ export class MemoryBudget {
     const sharedBytes = this.#usedBytes - (leader?.bytes ?? 0);
     const ofLeader = leader?.tenant === holder.tenant ? leader.bytes : 0;
     const ownBytes = (this.#bytesByTenant.get(holder.tenant) ?? 0) - ofLeader;
-    return sharedBytes + bytes <= this.limitBytes / 2 && ownBytes + bytes <= this.limitBytes / 4;
+    const { limitBytes } = this;
+    return sharedBytes + bytes <= limitBytes / 2 && ownBytes + bytes <= limitBytes * TENANT_SHARE;
   }
 
   #admit(): void {
@@ -234,11 +322,14 @@ export class MemoryBudget {
   }
 
   #add(holder: Holder, bytes: number): void {
+    if (holder.bytes === 0 && holder.evict !== undefined) {
+      holder.sinceMs = this.#clock?.monotonicMs() ?? 0;
+      this.#evictable.add(holder);
+    }
     holder.bytes += bytes;
+    if (holder.bytes === 0) this.#evictable.delete(holder);
     this.#usedBytes += bytes;
-    const ownBytes = (this.#bytesByTenant.get(holder.tenant) ?? 0) + bytes;
-    if (ownBytes > 0) this.#bytesByTenant.set(holder.tenant, ownBytes);
-    else this.#bytesByTenant.delete(holder.tenant);
+    addTo(this.#bytesByTenant, holder.tenant, bytes);
   }
 
   #dequeue(holder: Holder): void {
@@ -254,13 +345,18 @@ export class MemoryBudget {
 
   #close(holder: Holder): void {
     this.#fail(holder, ended);
-    this.#overdraftBytes -= holder.overdraftBytes;
-    holder.overdraftBytes = 0;
+    if (holder.overdraftBytes > 0) this.#addOverdraft(holder, -holder.overdraftBytes);
     if (holder.bytes === 0 && holder !== this.#leader) return;
     this.#add(holder, -holder.bytes);
     if (holder === this.#leader) this.#leader = undefined;
     this.#admit();
   }
+}
+
+function addTo(sums: Map<string, number>, tenant: string, bytes: number): void {
+  const sum = (sums.get(tenant) ?? 0) + bytes;
+  if (sum > 0) sums.set(tenant, sum);
+  else sums.delete(tenant);
 }
 
 function ended(): OpError {
@@ -270,7 +366,7 @@ function ended(): OpError {
 function tooLarge(limitBytes: number): OpError {
   return new OpError(
     "max-query-memory",
-    `the query needs more than the ${limitBytes} bytes of memory that this process allows one query: narrow its matchers or its time range, set limit, or raise ${FLAG}`,
+    `the query needs more than the ${limitBytes} bytes of memory that this process allows one query: narrow its matchers or its time range, raise its step, give the process more memory, or raise ${FLAG}`,
     { limit: limitBytes },
   );
 }

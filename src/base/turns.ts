@@ -1,5 +1,6 @@
 /** Runs the work of reads on the main thread in short slices, round-robin by tenant (docs/internals/decisions/0022-time-slices.md). */
 import { afterIo, type Clock } from "./clock.ts";
+import type { OpError } from "./errors.ts";
 import type { MemoryAccount, MemoryBudget } from "./memory-budget.ts";
 import type { Share, Work } from "./work.ts";
 
@@ -11,6 +12,12 @@ const GRACE_MS = 0.5;
 interface SharedRequest {
   readonly signal?: AbortSignal | undefined;
   readonly share?: Share | undefined;
+}
+
+/** A request that the budget may end for another tenant's sake. */
+interface EvictableRequest {
+  readonly signal: AbortSignal;
+  readonly fail: (reason: OpError) => void;
 }
 
 interface Job {
@@ -81,21 +88,24 @@ export class Turns {
   /** The share's memory is returned when `read` ends. `isUrgent`: see `MemoryBudget.open`. */
   withShare<Result>(
     tenant: string,
-    signal: AbortSignal | undefined,
+    request: EvictableRequest | AbortSignal | undefined,
     read: (share: Share) => Promise<Result>,
     isUrgent = false,
   ): Promise<Result> {
-    return this.#using("queries", tenant, signal, read, isUrgent);
+    return this.#using("queries", tenant, request, read, isUrgent);
   }
 
   async #using<Result>(
     part: keyof BudgetParts,
     tenant: string,
-    signal: AbortSignal | undefined,
+    request: EvictableRequest | AbortSignal | undefined,
     read: (share: Share) => Promise<Result>,
     isUrgent = false,
   ): Promise<Result> {
+    const isEvictable = request !== undefined && "fail" in request;
+    const signal = isEvictable ? request.signal : request;
     const memory = this.#budgets[part]?.open(tenant, signal, isUrgent);
+    if (isEvictable) memory?.onEviction(request.fail);
     try {
       return await read(this.shareOf(tenant, signal, memory));
     } finally {
@@ -108,9 +118,10 @@ export class Turns {
     return this.#budgets[part]?.open(tenant, signal);
   }
 
-  /** Counts a response that is being sent against the budget, until the result is called. */
-  hold(tenant: string, bytes: number, part: keyof BudgetParts = "queries"): () => void {
+  /** Counts a response that is being sent against the budget, until the result is called. `drop` closes its connection. */
+  hold(tenant: string, bytes: number, part: keyof BudgetParts, drop?: () => void): () => void {
     const memory = this.open(part, tenant);
+    if (drop !== undefined) memory?.onEviction(drop);
     memory?.charge(bytes);
     return () => memory?.close();
   }

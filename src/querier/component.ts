@@ -6,7 +6,7 @@ import { QueryGate } from "../base/query-gate.ts";
 import { Turns } from "../base/turns.ts";
 import type { LimitsSource } from "../model/limits.ts";
 import { QUERIER_DEFAULTS, type QuerierOptions } from "../query/options.ts";
-import { QueryQueue } from "../query/queue.ts";
+import { GUEST_PLACES, QueryQueue } from "../query/queue.ts";
 import { federatedLimits } from "../query/tenants.ts";
 import type { Queryable } from "../storage/queryable.ts";
 import { defaultQueryThreads, type openWorkerPool } from "../sys/worker-pool.ts";
@@ -56,6 +56,7 @@ export class QuerierComponent {
         // Every admitted query may wait for a thread, and so may `series` requests, which take no slot.
         queueMax: this.#options.concurrentMax + this.#options.waitingPerTenantMax,
       },
+      clock,
       dependencies.openPool,
     );
     const gate = this.#newGate();
@@ -80,7 +81,7 @@ export class QuerierComponent {
   }
 
   #newGate(): QueryGate {
-    return new QueryGate({ ...this.#options, guestPlaces: 1 });
+    return new QueryGate({ ...this.#options, guestPlaces: GUEST_PLACES });
   }
 
   /** Kills in-flight queries: stop the HTTP server first. */

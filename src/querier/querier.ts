@@ -48,7 +48,7 @@ import type {
 import { jobFor, queryJobBuffers, unwrapResult, withReplicas } from "./evaluation.ts";
 import { hideSamples, withAllSamples } from "./hide-samples.ts";
 import type { QuerierMetrics } from "./metrics.ts";
-import type { QueryThreads } from "./query-threads.ts";
+import { DISPLACED, type QueryThreads, untilPlaced } from "./query-threads.ts";
 import { RuleLanes } from "./rule-lanes.ts";
 import { type SeriesJob, seriesJobBytes } from "./series-job.ts";
 
@@ -190,8 +190,9 @@ export class Querier implements QueryService, VectorService {
     };
     let result: Evaluated;
     try {
-      result = await this.#deps.turns.withShare(turn, deadline.signal, read, caller.isTyped);
+      result = await this.#deps.turns.withShare(turn, deadline, read, caller.isTyped);
     } catch (error) {
+      if (error === DISPLACED) return await again(caller, planned);
       const code = error instanceof OpError ? error.code : "";
       // The frontend runs a trial again in its parts.
       const isTrial = planned.request.whole?.readBytesMax !== undefined;
@@ -313,11 +314,11 @@ export class Querier implements QueryService, VectorService {
     const { clock, threads } = this.#deps;
     const startMs = clock.monotonicMs();
     const job = { ...jobFor(request, window, sets, limits, options), isTyped };
-    const lane = isTyped ? this.#lanes.laneOf(tenant, request.query) : undefined;
-    const within = { share, signal: deadline.signal, stop: job.limits.stop, lane };
+    const place = isTyped ? `${turn} ${this.#lanes.laneOf(tenant, request.query)}` : turn;
+    const within = { share, signal: deadline.signal, stop: job.limits.stop };
     let cpuMs = Infinity;
     try {
-      const run = threads.runWithin(turn, job, { ...within, transferOf: queryJobBuffers });
+      const run = threads.runWithin(place, job, { ...within, transferOf: queryJobBuffers });
       const outcome = (await run) as WorkerResult;
       cpuMs = (outcome.ok ? outcome.stats : outcome).cpuMs ?? 0;
       const result = unwrapResult(outcome);
@@ -384,9 +385,12 @@ export class Querier implements QueryService, VectorService {
       const views = new Set<string>();
       const reportView = (view: string): void => void views.add(view);
       const request = { matcherSets, ...window, signal, partial, warn, reportView };
-      const result = await turns.withShare(tenant, signal, (share) =>
-        deadline.race(read({ ...request, share }, deadline)),
-      );
+      const result = await untilPlaced(() => {
+        warnings.length = 0;
+        return turns.withShare(tenant, deadline, (share) =>
+          deadline.race(read({ ...request, share }, deadline)),
+        );
+      });
       return { ...result, warnings, ...(views.size > 0 && { views: [...views] }) };
     } finally {
       deadline.close();

@@ -1,8 +1,5 @@
-/**
- * Worker threads, scheduled round-robin across tenants. If one tenant occupies them all, another
- * tenant's first query gets a reserve thread. One more is kept for each lane of rules (rule-lanes.ts).
- */
-import { QueryGate } from "../base/query-gate.ts";
+/** The worker threads of queries. thread-places.ts shares them out among tenants. */
+import type { Clock } from "../base/clock.ts";
 import { retryForMemory } from "../base/retry-for-memory.ts";
 import type { StopFlag } from "../base/stop-flag.ts";
 import type { Share } from "../base/work.ts";
@@ -13,16 +10,18 @@ import {
   type ReturnedJob,
   serveMemoryLine,
 } from "./thread-memory.ts";
+import { ThreadPlaces } from "./thread-places.ts";
 
-const GUEST_THREADS = 1;
-const RULE_THREADS = 3;
-const HAS_PLACE = new Error("the job has another place");
+/** For another tenant, and for each lane of rules. */
+const SPARE_THREADS = 4;
 
-export type RuleLane = "quick" | "new" | "slow";
+/** The job has lost its thread to another turn, and its chunks with it. */
+export const DISPLACED = new Error("the job was displaced");
 
 export interface QueryThreadsOptions {
   readonly file: URL;
   readonly threads: number;
+  /** Waiting jobs of one turn. */
   readonly queueMax: number;
 }
 
@@ -30,25 +29,22 @@ interface Within<Job> {
   readonly share: Share;
   readonly signal: AbortSignal;
   readonly stop?: StopFlag | undefined;
-  /** Only for the query of a rule. */
-  readonly lane?: RuleLane | undefined;
   readonly transferOf: (job: Job) => readonly ArrayBuffer[];
 }
 
 export class QueryThreads {
-  readonly #gate: QueryGate;
-  readonly #lanes = { quick: newLane(), new: newLane(), slow: newLane() };
+  readonly #places: ThreadPlaces;
   readonly #pool: WorkerPool;
 
-  constructor(options: QueryThreadsOptions, openPool: typeof openWorkerPool = openWorkerPool) {
-    const { threads, queueMax } = options;
-    this.#gate = new QueryGate({
-      concurrentMax: threads,
-      guestPlaces: GUEST_THREADS,
-      waitingPerTenantMax: queueMax,
-      waitingMax: queueMax,
-    });
-    this.#pool = openPool({ ...options, spareThreads: GUEST_THREADS + RULE_THREADS });
+  constructor(
+    options: QueryThreadsOptions,
+    clock: Clock,
+    openPool: typeof openWorkerPool = openWorkerPool,
+  ) {
+    const { threads, queueMax: waitingPerTurnMax } = options;
+    this.#pool = openPool({ ...options, spareThreads: SPARE_THREADS });
+    const { threadsMax } = this.#pool;
+    this.#places = new ThreadPlaces({ threads, threadsMax, waitingPerTurnMax }, clock);
   }
 
   get threadCount(): number {
@@ -60,60 +56,44 @@ export class QueryThreads {
   }
 
   get queueLength(): number {
-    return this.#gate.waitingCount + this.#pool.queueLength;
+    return this.#places.waitingCount + this.#pool.queueLength;
   }
 
-  /** See WorkerPool. */
+  /** See WorkerPool. Also rejects with DISPLACED. */
   async run(
-    tenant: string,
+    turn: string,
     job: unknown,
     transfer: readonly ArrayBuffer[],
     signal: AbortSignal,
-    { stop, lane }: Pick<Within<unknown>, "stop" | "lane"> = {},
+    stop?: StopFlag,
   ): Promise<unknown> {
-    const leave = await (lane
-      ? this.#enterRule(tenant, this.#lanes[lane], signal)
-      : this.#gate.enter(tenant, signal));
+    const place = await this.#places.enter(turn, signal);
     try {
-      return await this.#pool.run(job, transfer, signal, stop);
+      return await this.#pool.run(job, transfer, signal, stop, (interrupt) =>
+        place.started(() => interrupt(DISPLACED)),
+      );
     } finally {
-      leave();
+      place.leave();
     }
-  }
-
-  /** Takes the first free thread: that of its lane, or a shared one. */
-  async #enterRule(tenant: string, lane: QueryGate, signal: AbortSignal): Promise<() => void> {
-    // It takes both if it can, so that rules alone start no further thread.
-    const places = [lane.tryEnter(tenant), this.#gate.tryEnter(tenant)];
-    if (!places.some(Boolean)) {
-      const waiting = new AbortController();
-      const either = AbortSignal.any([signal, waiting.signal]);
-      const enter = async (gate: QueryGate): Promise<void> => {
-        // The ruler limits its own concurrency.
-        places.push(await gate.enter(tenant, either, true));
-        waiting.abort(HAS_PLACE);
-      };
-      await Promise.allSettled([lane, this.#gate].map(enter));
-      if (!waiting.signal.aborted) signal.throwIfAborted();
-    }
-    return () => {
-      for (const leave of places) leave?.();
-    };
   }
 
   /** For a job that reserves memory as it goes. If it has to wait, it gives up its thread and begins again. */
   runWithin<Job extends object>(
-    tenant: string,
+    turn: string,
     first: Job,
-    { share, signal, transferOf, ...how }: Within<Job>,
+    { share, signal, transferOf, stop }: Within<Job>,
   ): Promise<unknown> {
-    let job = first;
+    let job: Job | undefined = first;
     return retryForMemory(share, async (admit) => {
+      // The last attempt was refused memory, and then displaced before it gave its chunks back.
+      if (job === undefined) throw DISPLACED;
+      const sent = job;
+      job = undefined;
       const memory = newMemoryLine();
       void serveMemoryLine(memory, admit);
       try {
-        const result = await this.run(tenant, { ...job, memory }, transferOf(job), signal, how);
-        job = ((result as Partial<ReturnedJob>).returned as Job | undefined) ?? job;
+        const result = await this.run(turn, { ...sent, memory }, transferOf(sent), signal, stop);
+        job = (result as Partial<ReturnedJob>).returned as Job | undefined;
         return result;
       } finally {
         closeMemoryLine(memory);
@@ -126,6 +106,13 @@ export class QueryThreads {
   }
 }
 
-function newLane(): QueryGate {
-  return new QueryGate({ concurrentMax: 1, waitingPerTenantMax: 0, waitingMax: 0 });
+/** Calls `read`, which fetches and runs a job, until it is not displaced. The request's deadline ends it. */
+export async function untilPlaced<Result>(read: () => Promise<Result>): Promise<Result> {
+  for (;;) {
+    try {
+      return await read();
+    } catch (error) {
+      if (error !== DISPLACED) throw error;
+    }
+  }
 }

@@ -7,8 +7,9 @@ import { type EncodedSeriesSet, transferList } from "../storage/encoded-series.t
 import { collectLargeGarbage } from "../sys/collect-garbage.ts";
 import { saveCompiledModules } from "../sys/compile-cache.ts";
 import { Moved } from "../sys/moved.ts";
+import { memoryBytes } from "../sys/process-limits.ts";
 import { threadCpuMs } from "../sys/thread-cpu.ts";
-import { checkHeap } from "../sys/thread-heap.ts";
+import { checkHeap, heapMeter } from "../sys/thread-heap.ts";
 import { moveThreadToBackground } from "../sys/thread-priority.ts";
 import { type ReadJob, runReadJob } from "./remote-read/read-job.ts";
 import { runSeriesJob, type SeriesJob } from "./series-job.ts";
@@ -17,6 +18,9 @@ import { type MemoryLine, type ReturnedJob, ThreadMemory } from "./thread-memory
 // Pushes take priority over queries.
 moveThreadToBackground();
 saveCompiledModules();
+
+/** An idle thread's memory is in no budget. */
+const KERNEL_BYTES_KEPT = Math.min(64 * 2 ** 20, memoryBytes() / 32);
 
 type Job = (QueryJob | ReadJob | SeriesJob) & { readonly memory?: MemoryLine };
 
@@ -29,7 +33,7 @@ export default async function run(job: Job): Promise<unknown> {
 
 function runJob(job: Job): unknown {
   const memory = new ThreadMemory(job.memory);
-  const { result, bytes } = resultOf(job, memory.reserve);
+  const { result, bytes } = resultOf(job, memory);
   const buffers = setsOf(job).flatMap((set) => transferList(set));
   if (memory.isRefused) return new Moved({ returned: job } satisfies ReturnedJob, buffers);
   freeBytes(buffers.map((buffer) => new Uint8Array(buffer)));
@@ -39,8 +43,9 @@ function runJob(job: Job): unknown {
 /** `bytes`: the part of the result that is moved. */
 function resultOf(
   job: Job,
-  reserve: (totalBytes: number) => void,
+  memory: ThreadMemory,
 ): { readonly result: object; readonly bytes?: Uint8Array } {
+  const { reserve } = memory;
   if ("kind" in job) {
     if (job.kind === "series") {
       const json = runSeriesJob(job);
@@ -50,7 +55,14 @@ function resultOf(
     return result.ok ? { result, bytes: result.bytes } : { result };
   }
   const startedMs = threadCpuMs();
-  const result = runQuery({ ...job, limits: { ...job.limits, checkHeap, reserve } });
+  const keptBytes = heapMeter();
+  // Estimates can miss something; the heap's size cannot.
+  const check = (): void => {
+    reserve(keptBytes(memory.grantedBytes));
+    checkHeap();
+  };
+  const limits = { ...job.limits, checkHeap: check, reserve };
+  const result = runQuery({ ...job, limits }, KERNEL_BYTES_KEPT);
   const cpuMs = threadCpuMs() - startedMs;
   if (!result.ok) return { result: { ...result, cpuMs } };
   const stats = { ...result.stats, cpuMs };

@@ -2,7 +2,8 @@
 import { LRUCache } from "lru-cache";
 import { FirstRuns } from "../base/first-runs.ts";
 import { hashText } from "../ring/hash-text.ts";
-import type { RuleLane } from "./query-threads.ts";
+
+type RuleLane = "quick" | "new" | "slow";
 
 const QUICK_MS = 250;
 const QUERIES_MAX = 200_000;

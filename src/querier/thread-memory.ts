@@ -52,6 +52,10 @@ export class ThreadMemory {
     this.#line = line;
   }
 
+  get grantedBytes(): number {
+    return this.#grantedBytes;
+  }
+
   /** Throws if the job may not have so many bytes now. */
   readonly reserve = (totalBytes: number): void => {
     const line = this.#line;

@@ -1,4 +1,5 @@
 /** The memory of the results that one query has yet to join: those of its splits and shards. */
+import type { OpError } from "../base/errors.ts";
 import { freeLargeBytes } from "../base/free-bytes.ts";
 import type { MemoryAccount } from "../base/memory-budget.ts";
 import { retryForMemory } from "../base/retry-for-memory.ts";
@@ -17,6 +18,11 @@ export class ResultMemory {
     this.#turns = turns;
     this.#tenant = tenant;
     this.#account = turns?.open("splits", tenant, signal);
+  }
+
+  /** See MemoryAccount. */
+  onEviction(evict: (reason: OpError) => void): void {
+    this.#account?.onEviction(evict);
   }
 
   reserve(bytes: number): Promise<void> | undefined {

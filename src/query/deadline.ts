@@ -42,6 +42,8 @@ export class QueryDeadline {
     return this.#controller.signal;
   }
 
+  readonly fail = (reason: OpError): void => this.#controller.abort(reason);
+
   /** Resolves with `work`, or rejects as soon as the signal aborts. */
   race<Result>(work: Promise<Result>): Promise<Result> {
     return untilAborted(work, this.signal);

@@ -7,6 +7,9 @@ import type { QueryQueueMetrics } from "./metrics.ts";
 import type { QuerierOptions } from "./options.ts";
 import type { QueryStats } from "./stats.ts";
 
+/** Slots beyond the configured ones, for tenants with less than an equal share while others hold the rest. */
+export const GUEST_PLACES = 64;
+
 export interface QueuedRequest {
   readonly tenant: string;
   readonly signal: AbortSignal;

@@ -3,7 +3,7 @@ import { runInNewContext } from "node:vm";
 import { memoryBytes } from "./process-limits.ts";
 
 /** Above this, pages go back to the operating system too. */
-const BYTES_KEPT = Math.min(2 ** 29, memoryBytes() / 4);
+const BYTES_KEPT = Math.min(2 ** 29, memoryBytes() / 10);
 /** V8 would let a thread's small heap grow by more than 100 MB before it collects. */
 const GROWTH_BYTES_MAX = Math.min(32 * 2 ** 20, memoryBytes() / 32);
 /** A body that arrives in several chunks is in memory twice. */

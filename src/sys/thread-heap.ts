@@ -7,9 +7,11 @@ import { getHeapStatistics } from "node:v8";
 import { resourceLimits } from "node:worker_threads";
 import { OpError } from "../base/errors.ts";
 import { collectGarbage } from "./collect-garbage.ts";
+import { memoryBytes } from "./process-limits.ts";
 
 /** What V8 adds to the limit of old objects for new ones. */
 const YOUNG_MAX_BYTES = (resourceLimits.maxYoungGenerationSizeMb ?? 0) * 2 ** 20;
+const GARBAGE_BYTES_MAX = memoryBytes() / 32;
 /** The rest is for what grows in one step. */
 const USED_SHARE_MAX = 0.8;
 /** Of what is in use after a collection. With less between the two, a thread would do nothing but collect. */
@@ -20,6 +22,25 @@ export function checkHeap(): void {
   if (usedShare() < USED_SHARE_MAX) return;
   collectGarbage("regular");
   if (usedShare() > LIVE_SHARE_MAX) throw heapIsFull();
+}
+
+/**
+ * For one job. The result is given what the job has reserved, and returns what it really keeps if that is more. It also keeps the
+ * job's garbage, which V8 would let grow to a multiple of that, within a small part of the memory.
+ */
+export function heapMeter(): (reservedBytes: number) => number {
+  let leastBytes = allocatedBytes();
+  return (reservedBytes) => {
+    if (allocatedBytes() - leastBytes <= reservedBytes + GARBAGE_BYTES_MAX) return reservedBytes;
+    collectGarbage("regular");
+    leastBytes = Math.min(leastBytes, allocatedBytes());
+    return Math.max(reservedBytes, allocatedBytes() - leastBytes);
+  };
+}
+
+function allocatedBytes(): number {
+  const heap = getHeapStatistics();
+  return heap.used_heap_size + heap.external_memory;
 }
 
 function usedShare(): number {

@@ -20,15 +20,23 @@ import { memoryBytes } from "./process-limits.ts";
 import { heapIsFull } from "./thread-heap.ts";
 import { leaveDeletedDirectory } from "./working-directory.ts";
 
+type OnStart = (interrupt: (reason: unknown) => void) => void;
+
 export interface WorkerPool {
-  /** Rejects with the signal's reason when it aborts, and with what the worker threw when it throws. */
+  /**
+   * Rejects with the signal's reason when it aborts, and with what the worker threw when it throws. `onStart` is called when the job
+   * reaches its thread, with a function that ends it as an abort would.
+   */
   run(
     job: unknown,
     transfer: readonly ArrayBuffer[],
     signal: AbortSignal,
     stop?: StopFlag,
+    onStart?: OnStart,
   ): Promise<unknown>;
   readonly threadCount: number;
+  /** With the spare ones. */
+  readonly threadsMax: number;
   /** Threads with a job, also one that nobody waits for any more. */
   readonly busyCount: number;
   /** Jobs that wait for a thread. */
@@ -40,7 +48,7 @@ export interface WorkerPool {
 export interface WorkerPoolOptions {
   readonly file: URL;
   readonly threads: number;
-  /** More of them if the memory allows, which `threadCount` does not report. */
+  /** More of them if the memory allows, which `threadCount` does not report. Such a pool may always have two threads. */
   readonly spareThreads?: number;
   /** Jobs that may wait; more are refused with OpError "too-many-requests". */
   readonly queueMax: number;
@@ -96,16 +104,16 @@ class ThreadPool implements WorkerPool {
   readonly #threads = new Set<Thread>();
   #closed = false;
   readonly threadCount: number;
+  readonly threadsMax: number;
 
   constructor(options: WorkerPoolOptions) {
     this.#options = options;
     this.threadCount = options.threads;
-    const concurrentMax = Math.max(
-      options.threads,
-      Math.min(options.threads + (options.spareThreads ?? 0), threadsInMemory(memoryBytes())),
-    );
+    const { threads, spareThreads = 0 } = options;
+    const fitting = Math.max(2, threadsInMemory(memoryBytes()));
+    this.threadsMax = Math.max(threads, Math.min(threads + spareThreads, fitting));
     this.#gate = new QueryGate({
-      concurrentMax,
+      concurrentMax: this.threadsMax,
       waitingPerTenantMax: Infinity,
       waitingMax: Infinity,
     });
@@ -144,6 +152,7 @@ class ThreadPool implements WorkerPool {
     transfer: readonly ArrayBuffer[],
     signal: AbortSignal,
     stop?: StopFlag,
+    onStart?: OnStart,
   ): Promise<unknown> {
     signal.throwIfAborted();
     const leave = this.#gate.tryEnter("") ?? (await this.#wait(signal));
@@ -160,22 +169,26 @@ class ThreadPool implements WorkerPool {
       try {
         thread.worker.postMessage(job, transfer);
       } catch (error) {
-        thread.settle?.({ error });
+        return thread.settle?.({ error });
       }
+      onStart?.(interrupt);
     };
     let grace: NodeJS.Timeout | undefined;
     // Whoever has aborted does not wait for the thread; the next job does.
-    const abort = (): void => {
-      reject(signal.reason as Error);
+    const interrupt = (reason: unknown): void => {
+      // The thread may have another job by now.
+      if (thread.settle !== settle || grace !== undefined) return;
+      reject(reason);
       // A starting thread is kept, or a client with a short timeout would never get an answer.
-      if (!thread.hasStarted) return thread.settle?.({ error: signal.reason });
+      if (!thread.hasStarted) return thread.settle?.({ error: reason });
       if (stop === undefined) return void this.#end(thread);
       raiseStop(stop);
       grace = setTimeout(() => void this.#end(thread), this.#options.stopGraceMs ?? STOP_GRACE_MS);
     };
+    const abort = (): void => interrupt(signal.reason);
     signal.addEventListener("abort", abort, { once: true });
     thread.worker.ref();
-    thread.settle = (outcome) => {
+    const settle = (outcome: Outcome | "started"): void => {
       if (outcome === "started") return send();
       signal.removeEventListener("abort", abort);
       clearTimeout(grace);
@@ -186,6 +199,7 @@ class ThreadPool implements WorkerPool {
       else resolve(outcome.result);
       leave();
     };
+    thread.settle = settle;
     if (thread.hasStarted) send();
     return promise;
   }

@@ -3,9 +3,10 @@ import test from "node:test";
 import fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
 import { MemoryBudget } from "../../src/base/memory-budget.ts";
-import { settle } from "../testkit/test-clock.ts";
+import { settle, TestClock } from "../testkit/test-clock.ts";
 
 const MIB = 2 ** 20;
+const OVERDRAFT_MIB = 25;
 
 test("requests that grow in any order stay within the limit and all end [slow]", async () => {
   const request = fc.record({
@@ -23,7 +24,7 @@ test("requests that grow in any order stay within the limit and all end [slow]",
           for (const step of steps) {
             await order.schedule(Promise.resolve());
             await account.reserve(step * MIB);
-            assert.ok(budget.usedBytes <= (isForBodies ? 50 + 200 : 100) * MIB);
+            assert.ok(budget.usedBytes <= (isForBodies ? 50 + 200 : 100 + OVERDRAFT_MIB) * MIB);
           }
           assert.ok(isForBodies || total <= 100);
         } catch (error) {
@@ -94,4 +95,69 @@ test("urgent requests do not wait for others, within a bounded overdraft", async
   await waits[2];
   for (const one of rules) one.close();
   assert.equal(budget.usedBytes, 0);
+});
+
+/** A budget of 100 MiB, and the names of the requests that it has evicted. */
+function evicting() {
+  const clock = new TestClock();
+  const budget = new MemoryBudget({ limitBytes: 100 * MIB, aloneBytesMax: 200 * MIB, clock });
+  const evicted: string[] = [];
+  const open = (tenant: string, isUrgent = false) => {
+    const account = budget.open(tenant, undefined, isUrgent);
+    account.onEviction(() => {
+      evicted.push(tenant);
+      account.close();
+    });
+    return account;
+  };
+  return { clock, budget, evicted, open };
+}
+
+test("a tenant that needs little does not wait for those that fill the budget", async () => {
+  const { open, evicted } = evicting();
+  await open("a").reserve(150 * MIB);
+  open("b").charge(40 * MIB);
+  assert.equal(open("small").reserve(12 * MIB), undefined);
+  assert.deepEqual(evicted, []);
+});
+
+test("responses that nobody reads are dropped for another tenant's query, not for their own tenant's", async () => {
+  const { open, evicted, clock } = evicting();
+  for (const tenant of ["a", "a"]) open(tenant).charge(60 * MIB);
+  const own = open("a");
+  const waiting = own.reserve(50 * MIB);
+  await clock.advance(10_000);
+  assert.deepEqual(evicted, []);
+  own.close();
+  await assert.rejects(async () => await waiting, { code: "canceled" });
+  const other = open("b").reserve(50 * MIB);
+  await clock.advance(500);
+  await other;
+  assert.deepEqual(evicted, ["a", "a"]);
+  await clock.advance(250);
+  assert.equal(clock.timersWaiting, 0);
+});
+
+test("a slow query ends for another tenant's small query or rule, but not for a large query", async () => {
+  for (const [mib, isRule, expected] of [
+    [20, false, ["slow"]],
+    [60, true, ["slow"]],
+    [60, false, []],
+  ] as const) {
+    const { open, evicted, clock, budget } = evicting();
+    await open("slow").reserve(150 * MIB);
+    void open("other", isRule).reserve(mib * MIB);
+    await clock.advance(900);
+    assert.deepEqual(evicted, []);
+    await clock.advance(5000);
+    assert.deepEqual([evicted, budget.waitingCount], [expected, 1 - expected.length]);
+  }
+});
+
+test("any number of unread responses stays within a bound", () => {
+  const { open, evicted, budget } = evicting();
+  open("good").charge(MIB);
+  for (let i = 0; i < 2000; i++) open("a").charge(MIB / 4);
+  assert.equal(budget.usedBytes, 300 * MIB);
+  assert.deepEqual(new Set(evicted), new Set(["a"]));
 });

@@ -64,7 +64,7 @@ test("work waits for the memory that it announces, and returns it when its reque
     yield 60 * MIB;
     return budget.usedBytes;
   }
-  const release = turns.hold("b", 50 * MIB);
+  const release = turns.hold("b", 50 * MIB, "queries");
   const request = turns.withShare("a", undefined, (share) => share.run(allocate()));
   await clock.iterate();
   assert.equal(budget.waitingCount, 1);

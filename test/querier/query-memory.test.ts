@@ -83,7 +83,7 @@ test("a query waits for memory without its thread, and then gives the same resul
   const { budget } = querier;
   for (const [name, run] of Object.entries(LARGE)) {
     const expected = await run(querier);
-    const other = budget.open("other");
+    const other = budget.open("t");
     await other.reserve(63 * MIB);
     const waiting = run(querier);
     while (budget.waitingCount === 0) await settle();
@@ -103,7 +103,7 @@ test("more large queries than fit at once all end [slow]", async () => {
 
 test("a query that waits for memory can be cancelled", async () => {
   await using querier = open(64 * MIB);
-  await querier.budget.open("other").reserve(63 * MIB);
+  await querier.budget.open("t").reserve(63 * MIB);
   const client = new AbortController();
   const waiting = querier.query("few", 30, client.signal);
   while (querier.budget.waitingCount === 0) await settle();

@@ -1,41 +1,30 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { QueryThreads } from "../../src/querier/query-threads.ts";
+import { setTimeout as sleep } from "node:timers/promises";
+import { DISPLACED, QueryThreads } from "../../src/querier/query-threads.ts";
 import { RuleLanes } from "../../src/querier/rule-lanes.ts";
+import { openWorkerPool, type WorkerPoolOptions } from "../../src/sys/worker-pool.ts";
+import { TestClock } from "../testkit/test-clock.ts";
 
 const file = new URL("../testkit/test-worker.ts", import.meta.url);
 
-test("a tenant whose queries never end does not keep another one's from being answered [slow]", async () => {
-  const threads = new QueryThreads({ file, threads: 1, queueMax: 10 });
-  const never = new AbortController().signal;
-  const endless = new AbortController();
-  const spins = Array.from({ length: 3 }, () =>
-    assert.rejects(threads.run("a", { do: "spin" }, [], endless.signal), { message: "enough" }),
-  );
-  assert.equal(await threads.run("b", { do: "thread" }, [], never), "here");
-  assert.equal(await threads.run("c", { do: "thread" }, [], never), "here");
-  assert.equal(threads.queueLength, 2);
-  endless.abort(new Error("enough"));
-  await Promise.all(spins);
-  assert.equal(threads.queueLength, 0);
-  await threads.close();
-});
-
-test("rules get a thread beside any number of tenants' dashboards, and quick ones beside slow ones [slow]", async () => {
-  const threads = new QueryThreads({ file, threads: 1, queueMax: 3 });
+test("a job that never ends loses its thread to another tenant's, and the oldest keeps its own [slow]", async () => {
+  const clock = new TestClock();
+  const twoThreads = (options: WorkerPoolOptions) =>
+    openWorkerPool({ ...options, spareThreads: 0 });
+  const threads = new QueryThreads({ file, threads: 2, queueMax: 10 }, clock, twoThreads);
   const [never, endless] = [new AbortController().signal, new AbortController()];
-  const spin = (tenant: string, lane?: "slow") =>
-    assert.rejects(threads.run(tenant, { do: "spin" }, [], endless.signal, { lane }), {
-      message: "enough",
-    });
-  const run = (lane: "quick" | "slow") => threads.run("r", { do: "thread" }, [], never, { lane });
-  const spins = ["a", "b", "c", "d", "e"].map((tenant) => spin(tenant));
-  assert.equal(await run("slow"), "here");
-  spins.push(spin("x", "slow"), spin("y", "slow"));
-  assert.deepEqual(await Promise.all([run("quick"), run("quick")]), ["here", "here"]);
-  endless.abort(new Error("enough"));
-  await Promise.all(spins);
-  assert.equal(await run("slow"), "here");
+  const spins = [1, 2].map(() =>
+    threads.run("a", { do: "spin" }, [], endless.signal).catch((error: unknown) => error),
+  );
+  const state = { isAnswered: false };
+  const small = threads
+    .run("b", { do: "thread" }, [], never)
+    .finally(() => (state.isAnswered = true));
+  while (!state.isAnswered) await Promise.all([clock.advance(100), sleep(5)]);
+  assert.equal(await small, "here");
+  endless.abort("enough");
+  assert.deepEqual(await Promise.all(spins), ["enough", DISPLACED]);
   assert.equal(threads.queueLength, 0);
   await threads.close();
 });

@@ -39,7 +39,7 @@ test("new and cached splits wait for room, and the result is the same [slow]", a
   const { splits } = fixture;
   const expected = await ask(fixture.querier, QUESTION);
   for (const source of ["new", "cached"]) {
-    const other = splits.open("other");
+    const other = splits.open("t");
     await other.reserve(32 * MIB);
     let isDone = false;
     const asked = ask(fixture.frontend, QUESTION).finally(() => (isDone = true));

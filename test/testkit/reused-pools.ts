@@ -18,6 +18,7 @@ export function openReusedPool(options: WorkerPoolOptions): WorkerPool {
   return {
     run: (...args) => pool.run(...args),
     threadCount: pool.threadCount,
+    threadsMax: pool.threadsMax,
     get busyCount() {
       return pool.busyCount;
     },

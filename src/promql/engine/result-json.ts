@@ -362,14 +362,17 @@ class ByteBuilder {
 
   #grow(needed: number): void {
     if (needed > this.#checkedBytes) {
-      this.#checkedBytes = Math.max(this.#checkedBytes * 2, needed);
+      const aheadBytes = Math.min(this.#checkedBytes, PROJECTED_BYTES_MIN + this.#checkedBytes / 8);
+      this.#checkedBytes = Math.max(Math.ceil(this.#checkedBytes + aheadBytes), needed);
       this.checkSize(this.#checkedBytes);
     }
     const size = this.#checkedBytes;
     if (needed > this.#buffer.length) {
       const isProjected = needed > PROJECTED_BYTES_MIN && this.progress > 0;
       const growth = Math.min(Math.max(1.06 / this.progress, 1.25), PROJECTED_GROWTH_MAX);
-      this.#resize(isProjected ? Math.ceil(needed * growth) : size);
+      this.#resize(
+        isProjected ? Math.ceil(needed * growth) : Math.max(size, 2 * this.#buffer.length),
+      );
     }
     this.#allowedBytes = Math.min(size, this.#buffer.length);
   }
@@ -377,6 +380,7 @@ class ByteBuilder {
   /** The old buffer is free at once: answers can have hundreds of megabytes. */
   #resize(size: number): void {
     const old = this.#buffer;
+    if (this.length > PROJECTED_BYTES_MIN) this.checkSize(2 * this.length);
     // `transfer(size)` would write zeros to all of the new one.
     this.#buffer = new Uint8Array(size);
     this.#buffer.set(old.subarray(0, this.length));

@@ -68,9 +68,7 @@ const TOLD_KINDS = [
 /** One kernel a thread. It is made anew when a query has left it with a large memory. */
 let kernel: QueryKernel | undefined;
 
-const KERNEL_BYTES_KEPT = 64 << 20;
-
-export default function runQuery(job: QueryJob): QueryAnswer {
+export default function runQuery(job: QueryJob, keptBytesMax = Infinity): QueryAnswer {
   try {
     kernel ??= new QueryKernel();
     const expr = parseExpr(job.query, job);
@@ -89,7 +87,7 @@ export default function runQuery(job: QueryJob): QueryAnswer {
     return { ok: false, ...classify(error) };
   } finally {
     kernel?.release();
-    if ((kernel?.memoryBytes ?? 0) > KERNEL_BYTES_KEPT) kernel = undefined;
+    if ((kernel?.memoryBytes ?? 0) > keptBytesMax) kernel = undefined;
   }
 }
 

@@ -21,6 +21,7 @@ import type { SelectHints } from "../../storage/queryable.ts";
 import { isAboutStoredData } from "../../storage/warnings.ts";
 import { RESPONSE_TYPES, type ReadQuestion, type ReadRequest } from "../../wire/remote-read.ts";
 import type { QuerierDependencies } from "../querier.ts";
+import { untilPlaced } from "../query-threads.ts";
 import type { ReadJob, ReadJobResult, ReadPart } from "./read-job.ts";
 
 /** A decoded sample takes about 20 bytes, against one or two in a chunk. */
@@ -50,12 +51,15 @@ export class RemoteReader {
     for (const { minTimeMs, maxTimeMs } of questions) {
       checkQueryLength(maxTimeMs - Math.max(minTimeMs, earliestMs(limits, clock.nowMs())), limits);
     }
-    return await queue.run({ tenant, signal, stats }, (deadline) =>
-      this.#deps.turns.withShare(tenant, deadline.signal, async (share) => {
+    const read = (deadline: QueryDeadline): Promise<ReadResult> =>
+      this.#deps.turns.withShare(tenant, deadline, async (share) => {
+        stats.fetchedSeries = stats.fetchedChunks = stats.fetchedChunkBytes = 0;
         const parts = await this.#fetch(tenant, request, limits, { deadline, share }, stats);
         const bytes = await this.#encode(tenant, format, parts, { deadline, share }, stats);
         return { format: typeof format === "object" ? "exposition" : format, bytes };
-      }),
+      });
+    return await queue.run({ tenant, signal, stats }, (deadline) =>
+      untilPlaced(() => read(deadline)),
     );
   }
 

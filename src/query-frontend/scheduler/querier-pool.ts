@@ -6,6 +6,7 @@ import { QueryGate, type QueryGateOptions } from "../../base/query-gate.ts";
 import type { Watch } from "../../gossip/kv/watchers.ts";
 import { answerFor } from "../../http/errors.ts";
 import type { LimitsSource } from "../../model/limits.ts";
+import { GUEST_PLACES } from "../../query/queue.ts";
 import { stateOf } from "../../replication/state.ts";
 import { type Member, type RingView, takesWrites } from "../../ring/ring-view.ts";
 import type { RingWatch } from "../../ring/ring-watch.ts";
@@ -73,7 +74,7 @@ export class QuerierPool {
     const gate = new QueryGate({
       ...options,
       concurrentMax: this.slots,
-      guestPlaces: 1,
+      guestPlaces: GUEST_PLACES,
       // A tenant keeps one slot even without queriers, so that waiting queries fail.
       placesFor: (tenant) => slotsOf(this.#shard(tenant)),
     });

@@ -145,8 +145,10 @@ class Sharder {
     if (request.whole !== undefined) return runPartitioned(query, parts, next);
     return this.#deps.queue.run(
       { tenant, signal: signal, timeoutMs: request.timeoutMs, stats },
-      (deadline) =>
-        deadline.race(runPartitioned({ ...query, signal: deadline.signal }, parts, next)),
+      (deadline) => {
+        query.memory.onEviction(deadline.fail);
+        return deadline.race(runPartitioned({ ...query, signal: deadline.signal }, parts, next));
+      },
     );
   }
 }

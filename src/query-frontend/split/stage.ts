@@ -32,7 +32,10 @@ export function splitStage(
     const splits = { ...splitsOf(planned, splitIntervalMs), timeoutMs };
     return await queue.run(
       { tenant, signal: signal, timeoutMs: request.timeoutMs, stats },
-      (deadline) => deadline.race(next({ ...query, signal: deadline.signal, splits })),
+      (deadline) => {
+        query.memory.onEviction(deadline.fail);
+        return deadline.race(next({ ...query, signal: deadline.signal, splits }));
+      },
     );
   };
 }

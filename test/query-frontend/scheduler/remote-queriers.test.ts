@@ -28,7 +28,7 @@ function frontendOf(ids: readonly string[], waitingPerTenantMax = 1000) {
   return { queriers, held: queriers.held, ask };
 }
 
-test("a tenant with a thousand queries delays another's single one by none, and its next by one turn [slow]", async () => {
+test("a tenant with a thousand queries does not delay another's equal share [slow]", async () => {
   const { held, ask } = frontendOf(["a", "b"]);
   const crowd = Array.from({ length: 1000 }, (_, at) => ask("crowd", `crowd ${at}`));
   await settle();
@@ -38,16 +38,14 @@ test("a tenant with a thousand queries delays another's single one by none, and 
   await settle();
   assert.deepEqual(
     held.slice(4).map(({ query }) => query),
-    ["single 0"],
+    ["single 0", "single 1"],
   );
   for (let at = 0; at < held.length; at++) {
     held[at]?.answer();
     await settle();
   }
   await Promise.all([...crowd, single, next]);
-  const order = held.map(({ query }) => query);
-  assert.ok(order.indexOf("single 1") <= 6, order.slice(0, 10).join());
-  assert.equal(order.length, 1002);
+  assert.equal(held.length, 1002);
 });
 
 test("more than the limit is refused, and others are not", async () => {
