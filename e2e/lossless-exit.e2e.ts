@@ -27,7 +27,10 @@ const SERIES = ["a", "b"].map((job, index) => ({
 
 const STORED = SERIES.map(({ labels, samples }) => ({
   metric: labels,
-  values: samples.map(({ timestampMs, value }) => [timestampMs / 1000, String(value)]),
+  values: samples.map(({ timestampMs, value }) => [
+    timestampMs / 1000,
+    Object.is(value, -0) ? "-0" : String(value),
+  ]),
 }));
 
 async function assertWhole(api: Api): Promise<true> {
