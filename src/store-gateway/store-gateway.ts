@@ -26,7 +26,7 @@ import type {
   RequestedBlocks,
   StoreGatewayClient,
 } from "../rpc/store-gateway.ts";
-import { type EncodedSeriesSet, transferList } from "../storage/encoded-series.ts";
+import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
 import { type SeriesStore, withExternalLabels } from "../storage/external-labels.ts";
 import {
   mergeSelected,
@@ -34,11 +34,9 @@ import {
   mergeTexts,
   withEveryLabel,
 } from "../storage/merge-answers.ts";
-import { projectLabels } from "../storage/project-labels.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../storage/queryable.ts";
 import { IndexPages } from "../tsdb/block/index-pages.ts";
-import { byMajority } from "../tsdb/block/majority.ts";
-import { copyOfSet, SelectionCache } from "../tsdb/block/selection-cache.ts";
+import { SelectionCache } from "../tsdb/block/selection-cache.ts";
 import { BlockSources } from "./block-sources.ts";
 import { BlockSync, type BlockSyncDependencies } from "./block-sync.ts";
 import { checkChunks } from "./check-chunks.ts";
@@ -46,6 +44,7 @@ import { type StoreGatewayMetrics, storeGatewayMetrics } from "./metrics.ts";
 import type { StoreGatewayOptions } from "./options.ts";
 import type { RangeCache } from "./range-cache.ts";
 import { ReadTally } from "./read-tally.ts";
+import { SelectionMerge } from "./selection-merge.ts";
 import type { BlockUse } from "./stored-block.ts";
 import { StoredBlocks } from "./stored-blocks.ts";
 
@@ -80,6 +79,7 @@ export class StoreGateway implements StoreGatewayClient {
   readonly #metrics: StoreGatewayMetrics;
   readonly #turns: Turns;
   readonly #gate: QueryGate;
+  readonly #selections: SelectionCache;
   readonly #stored: StoredBlocks;
   readonly #sync: BlockSync;
   readonly #tombstoneIds = new WeakMap<BucketIndex, ReadonlyMap<string, string>>();
@@ -98,14 +98,14 @@ export class StoreGateway implements StoreGatewayClient {
       waitingMax: WAITING_MAX,
     });
     const metrics = this.#metrics;
-    const selections = new SelectionCache(options.selectionCacheBytes, (isHit) =>
+    this.#selections = new SelectionCache(options.selectionCacheBytes, (isHit) =>
       metrics.selectionLookups.inc({ result: isHit ? "hit" : "miss" }),
     );
     const headerPages = new IndexPages(options.headerCacheBytes);
     const common = {
       ...deps,
       metrics,
-      selections,
+      selections: this.#selections,
       headerPages,
       copyPages: options.isBucketLocal ? headerPages : undefined,
       sources: new BlockSources({ ...deps, metrics }),
@@ -145,25 +145,15 @@ export class StoreGateway implements StoreGatewayClient {
     request: SelectRequest & RequestedBlocks,
   ): Promise<BlocksResponse<EncodedSeriesSet>> {
     const isMerged = request.blocks.length > 1;
-    // A merge copies the cached selections anyway.
-    const lent = new Set<ArrayBufferLike>();
-    const onLent = (set: EncodedSeriesSet): void => {
-      for (const buffer of transferList(set)) lent.add(buffer);
-    };
+    const selections = new SelectionMerge(this.#selections);
+    const { onLent } = selections;
     return await this.#answer<SelectRequest, EncodedSeriesSet>(tenant, request, {
       read: async (block, own) => {
         const set = await block.select(isMerged ? { ...withEveryLabel(own), onLent } : own);
         if (own.hints?.checksChunks) await perform(checkChunks(set), own.share);
         return set;
       },
-      merge: async (sets, own) => {
-        const merged = await mergeSelected(sets, own, byMajority(own), lent);
-        const isLent = transferList(merged).some((buffer) => lent.has(buffer));
-        const set = isLent
-          ? { ...merged, ...(await perform(copyOfSet(merged), own.share)) }
-          : merged;
-        return isMerged ? await perform(projectLabels(set, own.labelsWanted), own.share) : set;
-      },
+      merge: (sets, own) => (isMerged ? selections.merge(sets, own) : mergeSelected(sets, own)),
     });
   }
 

@@ -63,12 +63,39 @@ test("a merged answer shares no memory with the cache, also if one block has all
     await putBlock(bucket, { tenant: "t", ulid: ulid(2) }, second, { maxTimeMs: 14_400_000 });
     const request = { ...EVERYTHING, maxTimeMs: 14_400_000, matchers: UP, blocks };
     const expected = readSeriesSet((await gateway.select("t", request)).answer);
-    for (let run = 0; run < 3; run++) {
+    for (let run = 0; run < 5; run++) {
       const { answer, cost } = await gateway.select("t", request);
       assert.deepEqual([readSeriesSet(answer), cost.requests > 0], [expected, run === 0]);
       freeBytes(Object.values(answer).filter((column) => ArrayBuffer.isView(column)));
     }
   }
+});
+
+test("a repeated merge keeps to each request's labels, range and limits", async () => {
+  const { gateway, bucket } = newGateway({ isCached: false });
+  const blocks = [ulid(1), ulid(2)];
+  await putBlock(bucket, BLOCK, fixtures(4));
+  const later = { tenant: "t", ulid: ulid(2) };
+  await putBlock(bucket, later, fixtures(6, 300, 7_200_000), { maxTimeMs: 14_400_000 });
+  const whole = { ...EVERYTHING, maxTimeMs: 14_400_000, matchers: UP, blocks };
+  const requests = [
+    whole,
+    { ...whole, labelsWanted: ["__name__"] },
+    { ...whole, minTimeMs: CHUNK_MS },
+    { ...whole, maxTimeMs: 7_200_000 },
+  ];
+  const answers = async () => {
+    const found = [];
+    for (const one of requests) found.push(readSeriesSet((await gateway.select("t", one)).answer));
+    return found;
+  };
+  const first = await answers();
+  assert.equal(new Set(first.map((one) => JSON.stringify(one))).size, requests.length);
+  for (let run = 0; run < 4; run++) assert.deepEqual(await answers(), first);
+  const chunksMax = (await gateway.select("t", whole)).answer.chunkByteLengths.length - 1;
+  await assert.rejects(gateway.select("t", { ...whole, limits: { ...whole.limits, chunksMax } }), {
+    code: "max-chunks-per-query",
+  });
 });
 
 test("limits hold for a cached selection", async () => {

@@ -19,10 +19,17 @@ export function sharedExprs(
   grid: Grid,
   parts: ReadonlyMap<VectorSelector, ReadPart>,
 ): ReadonlyMap<Expr, SharedExpr> {
+  if (isChain(expr)) return new Map();
   const finder = new Finder(parts);
   finder.visit(expr, grid);
   const shared = finder.found.filter((places) => places.length > 1);
   return new Map(shared.flatMap((places) => places.map((place) => [place, places] as const)));
+}
+
+/** Most queries have no branches, so nothing stands in them twice. */
+function isChain(expr: Expr): boolean {
+  const inputs = inputsOf(expr).filter(({ kind }) => kind !== "number" && kind !== "string");
+  return inputs.length <= 1 && inputs.every(isChain);
 }
 
 class Finder {

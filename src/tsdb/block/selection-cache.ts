@@ -19,20 +19,22 @@ export interface Selection {
 /** A selection that was read once has no set yet: most are never asked for again, and would only evict others. */
 interface Entry {
   readonly set?: EncodedSeriesSet;
-  readonly edges: ChunkEdges;
+  /** Absent: a merge, which holds as long as its sets do. */
+  readonly edges?: ChunkEdges;
 }
 
 /** The objects of an entry. */
 const ENTRY_BYTES = 2048;
 /** Time ranges of one selector in one block. */
 const RANGES_MAX = 4;
+const STEP_BYTES = 64 * 1024;
 
 export class SelectionCache {
   readonly #entries: LRUCache<string, readonly Entry[]> | undefined;
   readonly #setBytesMax: number;
   readonly #onLookUp: (isHit: boolean) => void;
-  readonly #headerIds = new WeakMap<BlockHeader, number>();
-  #headerCount = 0;
+  readonly #ids = new WeakMap<BlockHeader | EncodedSeriesSet, number>();
+  #idCount = 0;
 
   constructor(sizeMaxBytes: number, onLookUp: (isHit: boolean) => void) {
     this.#setBytesMax = sizeMaxBytes / 2;
@@ -50,16 +52,28 @@ export class SelectionCache {
 
   /** `header` stands for the block and its tombstones. */
   keyOf(header: BlockHeader, { matchers, shard, labelsWanted }: SelectRequest): string {
-    const id = this.#headerIds.get(header) ?? ++this.#headerCount;
-    this.#headerIds.set(header, id);
     const selector = matchers.map(({ name, type, value }) => [name, type, value]);
-    return JSON.stringify([id, selector, shard?.index, shard?.count, labelsWanted]);
+    return JSON.stringify([this.#idOf(header), selector, shard?.index, shard?.count, labelsWanted]);
+  }
+
+  /** `sets` are the cache's own. */
+  keyOfMerge(
+    sets: readonly EncodedSeriesSet[],
+    labelsWanted: readonly string[] | undefined,
+  ): string {
+    return JSON.stringify([sets.map((set) => this.#idOf(set)), labelsWanted]);
+  }
+
+  #idOf(part: BlockHeader | EncodedSeriesSet): number {
+    const id = this.#ids.get(part) ?? ++this.#idCount;
+    this.#ids.set(part, id);
+    return id;
   }
 
   /** The cache's own set: pass on a `copyOfSet`. */
   find(key: string, range: TimeRange): EncodedSeriesSet | undefined {
     if (this.#entries === undefined) return undefined;
-    const set = this.#entries.get(key)?.find(({ edges }) => edges.holdFor(range))?.set;
+    const set = this.#entries.get(key)?.find(({ edges }) => edges?.holdFor(range))?.set;
     this.#onLookUp(set !== undefined);
     return set;
   }
@@ -68,34 +82,73 @@ export class SelectionCache {
   *offer(key: string, range: TimeRange, { set, edges }: Selection): Work<void> {
     const entries = this.#entries;
     if (entries === undefined || sizeBytesOf(set) > this.#setBytesMax) return;
-    const isKnown = entries.peek(key)?.some((known) => known.edges.holdFor(range)) === true;
+    const isKnown = entries.peek(key)?.some((known) => known.edges?.holdFor(range)) === true;
     const entry = isKnown ? { edges, set: yield* copyOfSet(set) } : { edges };
-    const others = (entries.peek(key) ?? []).filter((known) => !known.edges.holdFor(range));
+    const others = (entries.peek(key) ?? []).filter((known) => !known.edges?.holdFor(range));
     entries.set(key, [entry, ...others].slice(0, RANGES_MAX));
+  }
+
+  /** The cache's own set, without its data. */
+  findMerged(key: string): EncodedSeriesSet | undefined {
+    return this.#entries?.get(key)?.[0]?.set;
+  }
+
+  /** The set stays the caller's. */
+  *offerMerged(key: string, set: EncodedSeriesSet): Work<void> {
+    if (sizeBytesOf(set) > this.#setBytesMax) return;
+    this.#entries?.set(key, [{ set: yield* copyOfSet(set, []) }]);
   }
 }
 
-/** Whoever gets a set may move its buffers to another thread, or free them. */
-export function* copyOfSet(set: EncodedSeriesSet): Work<EncodedSeriesSet> {
+/** Whoever gets a set may move its buffers to another thread, or free them. Its data is `parts`, joined. */
+export function* copyOfSet(set: EncodedSeriesSet, parts = [set.data]): Work<EncodedSeriesSet> {
+  // Each buffer costs an allocation and a transfer, so the columns share one. The widest come first, which aligns all.
+  const columns = [
+    set.chunkMinTimesMs,
+    set.chunkMaxTimesMs,
+    set.symbolOffsets,
+    set.labelOffsets,
+    set.labels,
+    set.chunkOffsets,
+    set.chunkByteOffsets,
+    set.chunkByteLengths,
+    set.chunkEncodings,
+    set.symbolBytes,
+  ];
+  const buffer = yield* joined(columns);
+  let end = 0;
+  const next = <View extends ArrayBufferView>(
+    Type: new (buffer: ArrayBuffer, offset: number, length: number) => View,
+    { length }: ArrayLike<number>,
+  ): View => {
+    const view = new Type(buffer, end, length);
+    end += view.byteLength;
+    return view;
+  };
   return {
     seriesCount: set.seriesCount,
-    symbolBytes: new Uint8Array(yield* copyOf(set.symbolBytes)),
-    symbolOffsets: new Uint32Array(yield* copyOf(set.symbolOffsets)),
-    labelOffsets: new Uint32Array(yield* copyOf(set.labelOffsets)),
-    labels: new Uint32Array(yield* copyOf(set.labels)),
-    chunkOffsets: new Uint32Array(yield* copyOf(set.chunkOffsets)),
-    chunkMinTimesMs: new Float64Array(yield* copyOf(set.chunkMinTimesMs)),
-    chunkMaxTimesMs: new Float64Array(yield* copyOf(set.chunkMaxTimesMs)),
-    chunkEncodings: new Uint8Array(yield* copyOf(set.chunkEncodings)),
-    chunkByteOffsets: new Uint32Array(yield* copyOf(set.chunkByteOffsets)),
-    chunkByteLengths: new Uint32Array(yield* copyOf(set.chunkByteLengths)),
-    data: new Uint8Array(yield* copyOf(set.data)),
+    chunkMinTimesMs: next(Float64Array, set.chunkMinTimesMs),
+    chunkMaxTimesMs: next(Float64Array, set.chunkMaxTimesMs),
+    symbolOffsets: next(Uint32Array, set.symbolOffsets),
+    labelOffsets: next(Uint32Array, set.labelOffsets),
+    labels: next(Uint32Array, set.labels),
+    chunkOffsets: next(Uint32Array, set.chunkOffsets),
+    chunkByteOffsets: next(Uint32Array, set.chunkByteOffsets),
+    chunkByteLengths: next(Uint32Array, set.chunkByteLengths),
+    chunkEncodings: next(Uint8Array, set.chunkEncodings),
+    symbolBytes: next(Uint8Array, set.symbolBytes),
+    data: new Uint8Array(yield* joined(parts)),
   };
 }
 
-function* copyOf({ buffer, byteOffset, byteLength }: ArrayBufferView): Work<ArrayBuffer> {
+function* joined(parts: readonly ArrayBufferView[]): Work<ArrayBuffer> {
   // Every byte is written, so it need not be zeroed first.
-  const copy = Buffer.allocUnsafeSlow(byteLength);
-  yield* copyBytes(new Uint8Array(buffer, byteOffset, byteLength), copy, 0);
+  const copy = Buffer.allocUnsafeSlow(parts.reduce((sum, part) => sum + part.byteLength, 0));
+  let at = 0;
+  for (const { buffer, byteOffset, byteLength } of parts) {
+    yield* copyBytes(new Uint8Array(buffer, byteOffset, byteLength), copy, at);
+    at += byteLength;
+    if (byteLength > STEP_BYTES) yield;
+  }
   return copy.buffer;
 }
