@@ -105,7 +105,7 @@ export function bucketRecords(
     section: manifest.section("coverage", coverageSection),
     publish: (missingBlocks) => member.publishState({ missingBlocks }),
     localBlocks: (tenant) => ingester.localData.tenants.getLive(tenant)?.blocks.metas ?? [],
-    soleCopySinceMs: (tenant) => {
+    onlyReplicaSinceMs: (tenant) => {
       const local = isSingleProcess ? ingester.localData.tenants.getLive(tenant) : undefined;
       const parts = local === undefined ? [] : [local.head.stats, ...local.blocks.metas];
       return minOf(parts.map(({ minTimeMs = Infinity }) => minTimeMs));

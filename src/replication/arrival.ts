@@ -1,4 +1,4 @@
-/** Gathers the evidence of whose disk this is: our own, that of an instance with another name, or a copy of a running one's. */
+/** Gathers the evidence of whose disk this is: our own, that of an instance with another name, or a clone of a running one's. */
 import type { Clock } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
@@ -74,10 +74,10 @@ export async function arrive(
   if (persisted === undefined || found === undefined) return arrival;
   const fields = { ring: watch.name, instance: id, other: found.id, file: tokensFile };
   const isEntered = watch.wholeDescriptor.get(id)?.registeredAtMs === persisted.registeredAtMs;
-  if (!hasEnded(found, address) && (await isCopyOf(found, persisted, options, deps))) {
+  if (!hasEnded(found, address) && (await isCloneOf(found, persisted, options, deps))) {
     if (isEntered) return arrival;
     logger.warn(fields, "the data directory is a copy of another instance's: joining as a new one");
-    return { ...arrival, isCopy: true };
+    return { ...arrival, isClone: true };
   }
   logger.info(
     fields,
@@ -93,13 +93,13 @@ export async function arrive(
 
 /** `sharedMs`: that of `sharedUntilMs`. */
 export function warnOfDisk(
-  { predecessor, persisted, isCopy }: Arrival,
+  { predecessor, persisted, isClone }: Arrival,
   sharedMs: number,
   { id, tokensFile }: ArrivalOptions,
   { watch, logger }: ArrivalDependencies,
 ): void {
   const earlier = predecessor ?? watch.wholeDescriptor.get(id);
-  if (earlier && isCopy !== true && isOlderThan(persisted, earlier)) {
+  if (earlier && isClone !== true && isOlderThan(persisted, earlier)) {
     logger.warn(
       { ring: watch.name, instance: earlier.id, file: tokensFile },
       "the data directory is older than its entry in the ring, as after a restore: counting it as a lost disk",
@@ -162,7 +162,7 @@ function hasKeptUp(peer: Instance): boolean {
 }
 
 /** An instance that still sends heartbeats, or has come further than this disk, has another disk. */
-async function isCopyOf(
+async function isCloneOf(
   found: Instance,
   persisted: PersistedTokens,
   { heartbeatPeriodMs }: ArrivalOptions,

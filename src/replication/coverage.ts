@@ -66,7 +66,7 @@ export interface CoverageDependencies {
   /** Returns the tenant's blocks on this disk. They count as present, since queries read them and they are uploaded again. */
   readonly localBlocks: (tenant: string) => readonly LocalBlock[];
   /** The start of the tenant's local samples, if no replica could make up for an incomplete local block; otherwise Infinity. */
-  readonly soleCopySinceMs: (tenant: string) => number;
+  readonly onlyReplicaSinceMs: (tenant: string) => number;
   readonly uploadAgain: () => Promise<void>;
   /** Checks with a new request that the bucket still has what this disk wrote to it. */
   readonly isCurrent: () => Promise<boolean>;
@@ -194,7 +194,7 @@ export class Coverage {
   }
 
   async #readKnown(): Promise<void> {
-    const { bucket, clock, isCurrent, soleCopySinceMs } = this.#deps;
+    const { bucket, clock, isCurrent, onlyReplicaSinceMs } = this.#deps;
     const [state, suspicions] = [this.#loaded, this.#suspicions];
     const tenants = new Set([
       ...(await listTenants(bucket, this.#stopped.signal)),
@@ -202,7 +202,7 @@ export class Coverage {
     ]);
     const found = await this.#read(
       [...tenants],
-      (tenant, { maxTimeMs }) => maxTimeMs > soleCopySinceMs(tenant),
+      (tenant, { maxTimeMs }) => maxTimeMs > onlyReplicaSinceMs(tenant),
     );
     if (state.known.size > 0 && (!(await isCurrent()) || suspicions !== this.#suspicions)) return;
     const stored = [...found].filter(([, blocks]) => blocks.length > 0);

@@ -3,7 +3,7 @@ import * as z from "zod";
 import { OpError } from "../base/errors.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { Bucket } from "../objstore/bucket.ts";
-import { AHEAD_MS, SINGLE_COPY } from "./write-quorums.ts";
+import { AHEAD_MS, SINGLE_REPLICA } from "./write-quorums.ts";
 
 export const RECORDS_PREFIX = "__mimir_cluster/muninn-writers/";
 /** The content of a record whose disk the ring accounts for. Records are overwritten, because only compactors delete objects. */
@@ -25,7 +25,7 @@ const schema = z.object({
   epoch_ms: z.number().default(0),
   progress_ms: z.number().default(0),
   sequence: z.int().nonnegative().default(0),
-  quorum: z.object({ copies: z.int(), zones: z.int() }).default(SINGLE_COPY),
+  quorum: z.object({ copies: z.int(), zones: z.int() }).default(SINGLE_REPLICA),
   flushed: z.boolean().default(false),
 });
 

@@ -47,7 +47,7 @@ export interface DiskRecordsDependencies {
   readonly section: Section<z.infer<typeof diskSection>>;
   readonly member: Pick<
     RingMember,
-    "instance" | "earlierTokens" | "isCopy" | "damagedAtMs" | "publishState" | "reportLoss"
+    "instance" | "earlierTokens" | "isClone" | "damagedAtMs" | "publishState" | "reportLoss"
   >;
   readonly ring: Pick<RingWatch, "view" | "descriptor" | "retainedSinceMs" | "onChange">;
   /** Whether the bucket has every sample of this ingester. */
@@ -101,7 +101,7 @@ export class DiskRecords {
     // If the manifest is lost, take the ID from the tokens file. Other checks report what was lost with it.
     const { diskId: id, writerEpochMs, walId, registeredAtMs } = member.earlierTokens ?? {};
     if (section.value === undefined && id) await section.set({ id, issued: -1, confirmed: 0 });
-    if (section.value === undefined || member.isCopy) await this.#takeNewId();
+    if (section.value === undefined || member.isClone) await this.#takeNewId();
     // Releases 0.1.0 and 0.2.0 drop both keys from the tokens file. A disk's first writer record is named by its registration.
     const epochMs = writerEpochMs ?? (walId === undefined ? registeredAtMs : undefined);
     if (epochMs !== undefined) await section.set({ ...this.#disk, writer_record: String(epochMs) });

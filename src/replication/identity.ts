@@ -1,4 +1,19 @@
-/** What a disk is to the ring, and the entry with which its instance enters. Pure; arrival.ts gathers the evidence. */
+/**
+ * Decides at an ingester's start whether its disk still has the samples that the ring expects of its
+ * name, and builds its first ring entry. It is pure: arrival.ts gathers the evidence.
+ *
+ * Queries skip one of three replicas, so an ingester that has silently lost samples makes results
+ * wrong. Hence the invariant: the new entry states every loss that the name or the disk has had, until
+ * repair has made up for it. Stating too much costs a warning and a repair, so doubt counts as a loss.
+ *
+ * Three records are compared, and each may be missing:
+ * - `known`: the ring's entry for this name, which may be a tombstone.
+ * - `persisted`: the tokens file on this disk.
+ * - `predecessor`: the entry that this disk had under another name.
+ *
+ * `registeredAtMs`, the epoch, tells the disks of one name apart. `progressMs` tells the states of one
+ * disk apart: it is written to the disk before the ring, so a disk that is behind the ring was restored.
+ */
 import { maxOf } from "../base/arrays.ts";
 import type { RingDescriptor } from "../ring/descriptor.ts";
 import { type Instance, isMember, lossAtMs, NO_TOKENS } from "../ring/instance.ts";
@@ -29,8 +44,8 @@ import { displacedProgressMs, hasEnded } from "./succession.ts";
 import { ANY_TENANT } from "./tenant-filter.ts";
 import { isOlderThan, type PersistedTokens } from "./token-file.ts";
 import { seedWaitStartMs, unheardSeeds } from "./unheard-seeds.ts";
-import { inheritedVacancy, vacancyAfter } from "./vacancy.ts";
-import { AHEAD_MS, quorumsOf, SINGLE_COPY } from "./write-quorums.ts";
+import { inheritedUnusedPeriod, unusedPeriodAfter } from "./unused-period.ts";
+import { AHEAD_MS, quorumsOf, SINGLE_REPLICA } from "./write-quorums.ts";
 
 export interface Arrival {
   /** host:port where others reach it. */
@@ -38,20 +53,23 @@ export interface Arrival {
   readonly persisted?: PersistedTokens | undefined;
   /** The entry that this disk had under another name (succession.ts). */
   readonly predecessor?: Instance | undefined;
-  /** The disk is a copy of a running instance's, so its tokens and its epoch are taken. */
-  readonly isCopy?: boolean;
+  /** The disk is a clone of a running instance's, which goes on using the tokens and the epoch. */
+  readonly isClone?: boolean;
   /** No write to this disk can have been dropped, and no peer can know a later entry of it than our ring has. */
   readonly isIntact?: boolean;
   /** False if the WAL lacks records that the tokens file knows of. */
   readonly hasWal?: boolean;
-  /** The current one; absent in rings whose members hold no samples. */
+  /** The current write quorum; absent in rings whose members hold no samples. */
   readonly quorum?: Quorum;
   /** Of an ingester in a cluster: `memberlist.join_members`. */
   readonly seeds?: readonly string[] | undefined;
 }
 
 export interface Identity {
-  /** "lost": the ring knows of samples under this name, or on this disk, that the disk does not have. */
+  /**
+   * "new": the disk is empty, and the name holds no samples. "same": an ordinary restart. "renamed": the disk is
+   * whole, but had another name. "lost": the ring knows of samples under this name, or on this disk, that the disk lacks.
+   */
   readonly kind: "new" | "same" | "renamed" | "lost";
   /** The entry of this name belongs to another disk, which may return under a new one. */
   readonly takesName: boolean;
@@ -62,11 +80,14 @@ export interface Identity {
 type Self = Pick<Instance, "id" | "zone" | "metadata">;
 
 interface OwnLoss {
+  /** Samples acknowledged before this time may be missing from this disk; 0: none. */
   readonly lostDataAtMs: number;
+  /** Those from this time on are safe elsewhere, in the bucket or through repair. Absent: none are. */
   readonly goneBeforeMs?: number | undefined;
-  readonly vacancy?: ReplicaState["vacancy"];
+  readonly unusedPeriod?: ReplicaState["unusedPeriod"];
 }
 
+/** Compares the disk with what the ring knows of the name `id`. */
 export function identify(ring: RingDescriptor, id: string, arrival: Arrival): Identity {
   const { predecessor } = arrival;
   const persisted = ownFile(arrival);
@@ -113,6 +134,7 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
   const ownTokens = persisted?.tokens ?? NO_TOKENS;
   const inherited = (takesName ? predecessor : before)?.tokens ?? NO_TOKENS;
   const tokens = inherited.length > 0 ? inherited : ownTokens;
+  // The later heartbeat wins a merge, so the new entry must be later even if the clock is not.
   const stamp = Math.max(nowMs, (known?.heartbeatMs ?? 0) + 1, (predecessor?.heartbeatMs ?? 0) + 1);
   const epochMs = predecessor === undefined ? member?.registeredAtMs : undefined;
   const sharedMs = sharedUntilMs(arrival, nowMs);
@@ -135,7 +157,7 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
       (known ? stateOf(known).historySinceMs : (persisted?.registeredAtMs ?? stamp)),
     goneBeforeMs: loss.goneBeforeMs,
     exemplarGapMs: knownExemplarGapMs([known, predecessor], ring) || undefined,
-    vacancy: loss.vacancy ?? keptVacancy(known, { ...arrival, ...identity }, stamp),
+    unusedPeriod: loss.unusedPeriod ?? keptUnusedPeriod(known, { ...arrival, ...identity }, stamp),
     lastLossMs: Math.max(loss.lostDataAtMs, maxOf(earlierLossesMs)) || undefined,
     displaced: isLost ? swapped : member && stateOf(member).displaced,
     progressMs: persisted?.progressMs,
@@ -161,7 +183,7 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
   return { ...entry, metadata: withState(entry.metadata, inheritedRepair(ring, entry, arrival)) };
 }
 
-/** A mark names the instance, so a repaired loss would open again under a new name. */
+/** Repair marks a loss as closed by instance name and time. A renamed disk needs new marks, or its repaired loss would reopen. */
 function inheritedRepair(
   ring: RingDescriptor,
   entry: Instance,
@@ -171,7 +193,7 @@ function inheritedRepair(
   const earlier = allLosses(ring).filter(({ id }) => id === own.id || id === predecessor?.id);
   const isNew = earlier.every(({ lostDataAtMs }) => lostDataAtMs < own.lostDataAtMs);
   if (own.lostDataAtMs === 0 || isNew) return {};
-  // The tombstone of a disk that is back hides the loss that it had before.
+  // The predecessor's tombstone has overwritten the time of the loss that was repaired.
   const hidden = (loss: Loss): Loss =>
     loss.id === predecessor?.id ? { ...loss, lostDataAtMs: own.lostDataAtMs } : loss;
   const marks = (list: "closed" | "closedExemplars"): string[] =>
@@ -182,8 +204,8 @@ function inheritedRepair(
 }
 
 /**
- * For a single process on the disk of a member: until when its peers may have taken samples that this disk lacks; otherwise 0.
- * They may have run on after this disk stopped, so that is its first start without them.
+ * For a single process that starts on a former cluster member's disk: until when its peers may have taken samples that this
+ * disk lacks; otherwise 0. The peers may have outlived this disk's last run, so the time is that of its first start alone.
  */
 export function sharedUntilMs({ persisted, seeds }: Arrival, nowMs: number): number {
   if (seeds !== undefined || persisted === undefined) return 0;
@@ -191,7 +213,7 @@ export function sharedUntilMs({ persisted, seeds }: Arrival, nowMs: number): num
   if (aloneSinceMs !== undefined) return aloneSinceMs;
   const startMs = Math.max(Math.ceil(nowMs), progressMs);
   if (hasPeers) return startMs;
-  // A file of release 0.2.0 tells by its quorums only, also whether that start is long past.
+  // A file of release 0.2.0 has only its quorums. If the latest has one replica, the disk has run alone before.
   const quorums = parseQuorums(persisted.quorums ?? "");
   const shared = quorums.filter(({ copies }) => copies > 1);
   if (shared.length === 0) return 0;
@@ -199,7 +221,7 @@ export function sharedUntilMs({ persisted, seeds }: Arrival, nowMs: number): num
   return quorums.some(({ untilMs }) => untilMs > lastSharedMs) ? progressMs : startMs;
 }
 
-/** The entry's loss as the tokens file keeps it. A tombstone overwrites it in the ring, and the ring forgets. */
+/** The entry's loss, for the tokens file. The ring alone cannot keep it: a tombstone overwrites its time, and then expires. */
 export function lossToPersist(
   own: Instance,
   ring: RingDescriptor,
@@ -207,7 +229,7 @@ export function lossToPersist(
   const lostDataAtMs = lossAtMs(own);
   if (lostDataAtMs === 0) return {};
   const goneMs = unrepairedBeforeMs(own, ring);
-  // The rest is gone from this disk only, or cost only exemplars and metadata.
+  // Part of the loss is in the bucket, or its samples are repaired and its exemplars and metadata are not.
   const hasRest =
     goneBeforeMs(own) < lostDataAtMs ||
     (goneMs === 0 && !isRepaired({ ...own, lostDataAtMs }, ring, "closedExemplars"));
@@ -217,8 +239,8 @@ export function lossToPersist(
   };
 }
 
-function ownFile({ isCopy, persisted }: Arrival): PersistedTokens | undefined {
-  return isCopy === true ? undefined : persisted;
+function ownFile({ isClone, persisted }: Arrival): PersistedTokens | undefined {
+  return isClone === true ? undefined : persisted;
 }
 
 /** The tokens file identifies the disk: without it, or with an older one or that of another epoch, the entry's samples are not here. */
@@ -227,7 +249,10 @@ function isDiskOf(known: Instance, file: PersistedTokens | undefined): boolean {
   return (file.registeredAtMs ?? known.registeredAtMs) === known.registeredAtMs;
 }
 
-/** A disk that is not proven intact may be what a power cut has left, or a snapshot that only absent peers know to be old. */
+/**
+ * Until when the disk may lack samples without anyone knowing. Unless it is proven intact, a power cut may have cost its
+ * last writes, or it may be a snapshot that only absent peers know to be old.
+ */
 function unverifiedMs(
   before: Instance | undefined,
   { persisted, seeds, isIntact }: Arrival,
@@ -240,11 +265,26 @@ function unverifiedMs(
   return earlierMs && corrected(earlierMs, before, nowMs);
 }
 
-/** The end of a gap from an earlier run, whose clock may have been behind. Queriers know only the offset of this run. */
+/** Moves a time from the previous run forward by as much as that run's clock was behind, since queriers know only this run's offset. */
 function corrected(timeMs: number, before: Instance | undefined, nowMs: number): number {
   return Math.max(timeMs, Math.min(nowMs, timeMs + (stateOf(before ?? {}).clockBehindMs ?? 0)));
 }
 
+/**
+ * The loss that the new entry states. An entry has room for one, so several merge: the latest of all
+ * is `lostDataAtMs`, and the latest that is neither repaired nor in the bucket is `goneBeforeMs`.
+ *
+ * For example, an ingester restarts on its own disk at 12:00:
+ *
+ *     09:00  in its ring entry: a loss that repair has closed       lost 09:00, gone 0
+ *     10:00  `damagedAtMs`: its WAL was corrupt                     lost 10:00, gone 10:00
+ *     11:00  `uploadedDamageAtMs`: an uploaded block was corrupt    lost 11:00, gone 10:00
+ *     its clock was 5 minutes behind in that run                    lost 11:05, gone 10:05
+ *
+ * A query that reaches before 10:05 then has one replica less to count on. For the hour after that
+ * it reads the bucket, and from 11:05 on this ingester is a full replica. Had it come back with an empty
+ * disk, both times would be 12:00.
+ */
 function ownLoss(
   ring: RingDescriptor,
   known: Instance | undefined,
@@ -260,7 +300,7 @@ function ownLoss(
   const repaired = known && persisted === undefined ? repairedLoss(ring, known, nowMs) : undefined;
   if (repaired !== undefined) return repaired;
   const entries = earlierEntries(known, predecessor, persisted);
-  // A later time makes a new mark, which must not open again what repair has closed.
+  // Repair's marks name a loss by its time. What they have closed is left out here, or a later time would reopen it.
   let goneMs = Math.max(0, maxOf(entries.map((entry) => unrepairedBeforeMs(entry, ring))));
   // A new epoch under a name that had data looks like a loss (`lossAtMs`) unless the entry says otherwise.
   const isStated = entries.some((entry) => statedGoneBeforeMs(entry) !== undefined);
@@ -281,31 +321,36 @@ function ownLoss(
     loss = { lostDataAtMs: correctedMs, goneBeforeMs: goneMs };
   }
   if (predecessor === undefined || hasEnded(predecessor, address)) return loss;
-  // A predecessor that has only stopped responding may have accepted its last samples on another copy of this disk.
+  // A predecessor that has only stopped responding may have gone on writing to a clone of this disk.
   return { lostDataAtMs: nowMs, goneBeforeMs: goneMs };
 }
 
-/** An empty disk under a forgotten name loses nothing more if the old one has been repaired, and no other has come between (vacancy.ts). */
+/** An empty disk under a forgotten name is no new loss if repair has made up for the name's last disk (unused-period.ts). */
 function repairedLoss(ring: RingDescriptor, known: Instance, nowMs: number): OwnLoss | undefined {
   const lostDataAtMs = lossAtMs(known);
   if (isMember(known) || !isRepaired({ ...known, lostDataAtMs }, ring)) return undefined;
   const isOpen = lossesOf(ring).some((loss) => loss.id === known.id && loss.goneBeforeMs !== 0);
   if (isOpen) return undefined;
   const hasExemplars = !exemplarLosses(ring).some(({ id }) => id === known.id);
-  return { lostDataAtMs, goneBeforeMs: 0, vacancy: vacancyAfter(known, hasExemplars, nowMs) };
+  return {
+    lostDataAtMs,
+    goneBeforeMs: 0,
+    unusedPeriod: unusedPeriodAfter(known, hasExemplars, nowMs),
+  };
 }
 
-function keptVacancy(
+function keptUnusedPeriod(
   known: Instance | undefined,
   { kind, persisted, predecessor }: Arrival & Identity,
   nowMs: number,
-): ReplicaState["vacancy"] {
-  if (kind === "new") return inheritedVacancy(known, "empty", nowMs);
-  if (kind === "renamed") return inheritedVacancy(predecessor, "other", nowMs);
+): ReplicaState["unusedPeriod"] {
+  if (kind === "new") return inheritedUnusedPeriod(known, "empty", nowMs);
+  if (kind === "renamed") return inheritedUnusedPeriod(predecessor, "other", nowMs);
   const isSame = kind === "same" && known && (isMember(known) || isDiskOf(known, persisted));
-  return inheritedVacancy(known, isSame ? "same" : "other", nowMs);
+  return inheritedUnusedPeriod(known, isSame ? "same" : "other", nowMs);
 }
 
+/** The entries whose losses the new one takes over. */
 function earlierEntries(
   known: Instance | undefined,
   predecessor: Instance | undefined,
@@ -314,14 +359,17 @@ function earlierEntries(
   return [known, predecessor]
     .filter((entry) => entry !== undefined)
     .map((entry) =>
-      // A removed instance that has its disk brings its samples back. Its tokens file has any earlier loss.
+      // A tombstone counts all samples as lost, but this disk brings them back. Its tokens file has any earlier loss.
       !isMember(entry) && (entry === predecessor || isDiskOf(entry, persisted))
         ? { ...entry, state: "LEAVING" as const, lostDataAtMs: 0 }
         : entry,
     );
 }
 
-/** If disks swap names, the only loss is that of the overwritten entry, and it ends when that disk is back. */
+/**
+ * Notes whose entry this disk overwrites, as when two disks swap names. That loss ends when the other disk
+ * serves again, so there is no note if either name has lost more than that.
+ */
 function displaced(
   ring: RingDescriptor,
   member: Instance,
@@ -337,6 +385,7 @@ function displaced(
   return { token, progressMs: stateOf(member).progressMs ?? 0 };
 }
 
+/** What the entry needs for its admission to a cluster (admission.ts). */
 function joiningState(
   ring: RingDescriptor,
   { member, hasData }: { readonly member: Instance | undefined; readonly hasData: boolean },
@@ -356,6 +405,7 @@ function joiningState(
   };
 }
 
+/** The history that the entry takes over from earlier entries and the tokens file (history.ts). */
 function inheritedState(
   { zone }: Self,
   earlier: readonly (Instance | undefined)[],
@@ -371,18 +421,18 @@ function inheritedState(
   ];
   // A single process of release 06bb0de leaves no record but its tokens file.
   const isUnknown = persisted && persisted.quorums === undefined && entries.length === 0;
-  if (isUnknown) quorums.push({ ...SINGLE_COPY, untilMs });
+  if (isUnknown) quorums.push({ ...SINGLE_REPLICA, untilMs });
   // Queries ignore old quorums, but a process that has been stopped for days has not uploaded its head.
   const isJoining = seeds !== undefined && entries.length === 0;
-  const hasOnlyCopies = quorums.some((one) => one.copies === 1 && one.untilMs > 0);
-  if (isJoining && hasOnlyCopies) quorums.push({ ...SINGLE_COPY, untilMs });
+  const hasUnreplicated = quorums.some((one) => one.copies === 1 && one.untilMs > 0);
+  if (isJoining && hasUnreplicated) quorums.push({ ...SINGLE_REPLICA, untilMs });
   const hasMoved = entries.some((entry) => entry.zone !== zone);
   const flushed = entries.find((entry) => goneBeforeMs(entry) < lossAtMs(entry));
   return {
     ...mergeHistories([...entries.map(stateOf), { quorums }], hasMoved),
-    // Until the bucket is read.
+    // The earlier ID stands until the bucket has been read.
     bucketId: stateOf(flushed ?? entries.at(-1) ?? {}).bucketId,
-    // Until the WAL is replayed.
+    // The earlier filter stands until the WAL has been replayed.
     tenantFilter: stateOf(entries.at(-1) ?? {}).tenantFilter ?? (persisted ? ANY_TENANT : ""),
   };
 }

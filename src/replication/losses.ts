@@ -7,7 +7,7 @@ import { holdersOf, type Loss, type RingView } from "../ring/ring-view.ts";
 import { withUnknownHistory } from "./history.ts";
 import { stateOf } from "./state.ts";
 import { isDisplacedDiskBack } from "./succession.ts";
-import { isNominalLoss } from "./vacancy.ts";
+import { hasOnlyRepairedLoss } from "./unused-period.ts";
 
 /** Longer than the ingesters' default retention, and than a bucket index is used. */
 const DAY_MS = 86_400_000;
@@ -55,8 +55,8 @@ function remainderOf(loss: Loss, ring: RingDescriptor): Loss[] {
 export function exemplarLosses(ring: RingDescriptor): Loss[] {
   return allLosses(ring).filter(
     (loss) =>
-      !(loss.isNominal || isRepaired(loss, ring, "closedExemplars")) ||
-      hadOnlyCopy(loss, loss.lostDataAtMs),
+      !(loss.isRepairedWithExemplars || isRepaired(loss, ring, "closedExemplars")) ||
+      hadOnlyReplica(loss, loss.lostDataAtMs),
   );
 }
 
@@ -65,7 +65,7 @@ export function lossMark({ id, lostDataAtMs }: Loss): string {
   return hashText(`${id}@${lostDataAtMs}`).toString(36);
 }
 
-/** Whether everything that the loss left with fewer copies has all of them again. */
+/** Whether everything that the loss left with fewer replicas has all of them again. */
 export function isRepaired(
   loss: Loss,
   ring: RingDescriptor,
@@ -75,14 +75,14 @@ export function isRepaired(
   return ring.values().some((instance) => stateOf(instance)[list]?.includes(mark));
 }
 
-/** Repair cannot restore an only copy, nor what all replicas have left to the bucket. */
+/** Repair cannot restore a sample that had no other replica, nor what all replicas have left to the bucket. */
 function afterRepair(loss: Loss): Loss[] {
   const { lostDataAtMs, goneBeforeMs = lostDataAtMs } = loss;
-  if (hadOnlyCopy(loss, goneBeforeMs)) return [loss];
+  if (hadOnlyReplica(loss, goneBeforeMs)) return [loss];
   return goneBeforeMs < lostDataAtMs ? [{ ...loss, goneBeforeMs: 0, isRepaired: true }] : [];
 }
 
-function hadOnlyCopy(loss: Loss, beforeMs: number): boolean {
+function hadOnlyReplica(loss: Loss, beforeMs: number): boolean {
   const { quorums = [], uploadedUntilMs = Infinity } = stateOf(loss);
   const sinceMs = Math.min(beforeMs - DAY_MS, uploadedUntilMs);
   return beforeMs > 0 && quorums.some((one) => one.copies === 1 && one.untilMs > sinceMs);
@@ -100,7 +100,7 @@ function lossOf(entry: Instance, ring: RingDescriptor): Loss {
       zone,
       metadata,
       lostDataAtMs,
-      ...(isNominalLoss(instance) && { isNominal: true }),
+      ...(hasOnlyRepairedLoss(instance) && { isRepairedWithExemplars: true }),
       goneBeforeMs: isBack ? 0 : goneBeforeMs(instance),
       ...(isExcluded && { isExcluded }),
     };

@@ -20,7 +20,7 @@ import { isEmptyFilter } from "./tenant-filter.ts";
 import { type PersistedTokens } from "./token-file.ts";
 import { TokenWriter } from "./token-writer.ts";
 import { ANY_SEGMENT, readWalEnd, readWalId } from "./wal-end.ts";
-import { AHEAD_MS, SINGLE_COPY } from "./write-quorums.ts";
+import { AHEAD_MS, SINGLE_REPLICA } from "./write-quorums.ts";
 
 /** From a single process's first push until its WAL has a segment. */
 const FIRST_SEGMENT_MS = 100;
@@ -57,8 +57,8 @@ export class RingMember {
   #timer: Timer | undefined;
   /** The tokens file at the start. */
   earlierTokens: PersistedTokens | undefined;
-  /** The data directory is a copy of a running instance's. */
-  isCopy = false;
+  /** The data directory is a clone of a running instance's. */
+  isClone = false;
   /** The announcement that this instance replaces another. */
   #succession: Promise<unknown> | undefined;
   #notification: Promise<void> = Promise.resolve();
@@ -106,13 +106,13 @@ export class RingMember {
     const { watch, logger, announce } = this.#deps;
     const { id } = this.#options;
     const arrival = await arrive(address, this.#options, this.#deps);
-    this.isCopy = arrival.isCopy === true;
+    this.isClone = arrival.isClone === true;
     const nowMs = watch.nowMs();
     const sharedMs = sharedUntilMs(arrival, nowMs);
     this.#disk = { aloneSinceMs: sharedMs || undefined };
     warnOfDisk(arrival, sharedMs, this.#options, this.#deps);
-    // The losses in a copied file are those of the original.
-    this.#file.latest = arrival.isCopy === true ? undefined : arrival.persisted;
+    // The losses in a cloned file are those of the original.
+    this.#file.latest = arrival.isClone === true ? undefined : arrival.persisted;
     this.#progressMs = arrival.persisted?.progressMs;
     this.earlierTokens = arrival.persisted;
     const disk = identify(watch.wholeDescriptor, id, arrival).kind;
@@ -162,13 +162,13 @@ export class RingMember {
       ...damage,
     });
     if (!this.#isGone) {
-      // Nothing says how these samples were written, so they may have had no other copy.
+      // Nothing says how these samples were written, so they may have had no other replica.
       const isUnknown = !own.hasData && (stateOf(own).quorums ?? []).length === 0;
       const metadata = withState(own.metadata, {
         goneBeforeMs: isInBucket ? this.#goneBeforeMs : undefined,
         lastLossMs: lostDataAtMs,
         displaced: undefined,
-        ...(isUnknown && { quorums: [{ ...SINGLE_COPY, untilMs: nowMs + AHEAD_MS }] }),
+        ...(isUnknown && { quorums: [{ ...SINGLE_REPLICA, untilMs: nowMs + AHEAD_MS }] }),
       });
       this.#publish(this.#lifecycle.update({ lostDataAtMs, metadata }, nowMs));
     }

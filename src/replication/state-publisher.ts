@@ -16,7 +16,7 @@ import { hasCopied, hasEnoughOwners, requestMarks } from "./repair/marks.ts";
 import type { RingMember } from "./ring-member.ts";
 import { type PastQuorum, type Quorum, quorumText, type ReplicaState, stateOf } from "./state.ts";
 import { mayHoldTenant, tenantFilter } from "./tenant-filter.ts";
-import { AHEAD_MS, isWeaker, quorumOf, SINGLE_COPY } from "./write-quorums.ts";
+import { AHEAD_MS, isWeaker, quorumOf, SINGLE_REPLICA } from "./write-quorums.ts";
 
 /** A quorum in use is extended to a full hour, so that the ring does not change with every push. */
 const STEP_MS = 3_600_000;
@@ -49,7 +49,7 @@ export class ReplicaStatePublisher {
   /** Those with exemplars or metadata. */
   readonly #withExtras = new Set<string>();
   #isStarted = false;
-  #quorum: PastQuorum = { ...SINGLE_COPY, untilMs: 0 };
+  #quorum: PastQuorum = { ...SINGLE_REPLICA, untilMs: 0 };
   #quorumPublished: Promise<void> | undefined;
   /** While a request to copy under-replicated samples is open: no push since then had a weaker quorum than this. */
   #requested: Quorum | undefined;
@@ -66,7 +66,7 @@ export class ReplicaStatePublisher {
     const { clock, member, tenants } = this.#deps;
     // Samples without any record of how they were written: the token file is gone.
     if (this.#quorums.length === 0 && tenants().length > 0) {
-      await this.#addQuorum({ ...SINGLE_COPY, untilMs: clock.nowMs() + AHEAD_MS });
+      await this.#addQuorum({ ...SINGLE_REPLICA, untilMs: clock.nowMs() + AHEAD_MS });
     }
     this.#isStarted = true;
     await this.#refresh();
@@ -143,7 +143,7 @@ export class ReplicaStatePublisher {
   #addQuorum(quorum: PastQuorum): Promise<void> {
     const { member } = this.#deps;
     const own = member.instance;
-    // Or a loss that is repaired would look like one of these only copies (losses.ts).
+    // Or a loss that is repaired would look like one of these unreplicated samples (losses.ts).
     const isRepaired =
       quorum.copies === 1 &&
       own &&

@@ -97,8 +97,12 @@ interface Fields {
   uploadedUntilMs: number;
   /** Its `quorums` say nothing of disks that had this name before this time. */
   historySinceMs: number;
-  /** Its name is taken to have had no disk in this time, which began with a repaired departure. `hasExemplars`: those were repaired too. */
-  vacancy: { readonly sinceMs: number; readonly untilMs: number; readonly hasExemplars: boolean };
+  /** Its name is taken to have had no disk in this period, which began with a repaired departure. `hasExemplars`: those were repaired too. */
+  unusedPeriod: {
+    readonly sinceMs: number;
+    readonly untilMs: number;
+    readonly hasExemplars: boolean;
+  };
   /** Its name may have had the only copies of exemplars and metadata from before this (exemplar-gap.ts). */
   exemplarGapMs: number;
   /** How often repair has ended weak `quorums` of this name. */
@@ -224,7 +228,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   uploadedUntilMs: number("uploaded_until_ms"),
   historySinceMs: number("history_since_ms"),
   exemplarGapMs: number("exemplar_gap_ms"),
-  vacancy: {
+  unusedPeriod: {
     key: "vacant_ms",
     parse: numberAndText((sinceMs, rest) => ({
       sinceMs,

@@ -1,42 +1,48 @@
 /**
- * An empty disk under the name of a repaired departure has lost nothing, unless the name had another disk in between that the
- * ring has missed. So its entry states that time as a vacancy, and any run that turns up in it makes it a loss (history.ts). Pure.
+ * An ingester leaves the ring, repair makes up for it, and later an empty disk takes its name. That is no new loss, unless
+ * the name had another disk in between that this ring has missed. So the new entry states the period in which it takes the
+ * name to have been unused. If an entry from that period turns up, the period becomes a loss (history.ts).
  */
 import { type Instance, isMember, lossAtMs } from "../ring/instance.ts";
 import { type ReplicaState, stateOf } from "./state.ts";
 
-type Vacancy = ReplicaState["vacancy"];
+type UnusedPeriod = ReplicaState["unusedPeriod"];
 
 /** `hasExemplars`: repair has copied those too. */
-export function vacancyAfter(departed: Instance, hasExemplars: boolean, nowMs: number): Vacancy {
+export function unusedPeriodAfter(
+  departed: Instance,
+  hasExemplars: boolean,
+  nowMs: number,
+): UnusedPeriod {
   // Any later run has more progress, whatever its clock.
   const sinceMs = Math.ceil(stateOf(departed).progressMs ?? lossAtMs(departed));
   return { sinceMs, untilMs: Math.floor(nowMs), hasExemplars };
 }
 
 /**
- * Every later entry keeps it, because a flush covers only the disks that were known. `disk`: whether it is that of `before`, under
- * the same name. Until a disk has served, each start extends the vacancy.
+ * Every later entry keeps the period, because a flush covers only the disks that were known. `disk`: whether this is the disk of `before`, under
+ * the same name. Until a disk has served, each start extends the period.
  */
-export function inheritedVacancy(
+export function inheritedUnusedPeriod(
   before: Instance | undefined,
   disk: "same" | "empty" | "other",
   nowMs: number,
-): Vacancy {
-  const { vacancy } = stateOf(before ?? {});
-  if (before === undefined || vacancy === undefined) return undefined;
-  const isUnused = disk === "empty" && isMember(before) && !hasLaterLoss(before, vacancy.untilMs);
+): UnusedPeriod {
+  const { unusedPeriod } = stateOf(before ?? {});
+  if (before === undefined || unusedPeriod === undefined) return undefined;
+  const isUnused =
+    disk === "empty" && isMember(before) && !hasLaterLoss(before, unusedPeriod.untilMs);
   return {
-    sinceMs: vacancy.sinceMs,
-    untilMs: isUnused ? Math.floor(nowMs) : vacancy.untilMs,
-    hasExemplars: (disk === "same" || isUnused) && isNominalLoss(before),
+    sinceMs: unusedPeriod.sinceMs,
+    untilMs: isUnused ? Math.floor(nowMs) : unusedPeriod.untilMs,
+    hasExemplars: (disk === "same" || isUnused) && hasOnlyRepairedLoss(before),
   };
 }
 
-/** For `Loss.isNominal`. */
-export function isNominalLoss(entry: Instance): boolean {
-  const { vacancy } = stateOf(entry);
-  return vacancy?.hasExemplars === true && !hasLaterLoss(entry, vacancy.untilMs);
+/** Whether the entry's only loss is its name's earlier disk, which was repaired with its exemplars and metadata. */
+export function hasOnlyRepairedLoss(entry: Instance): boolean {
+  const { unusedPeriod } = stateOf(entry);
+  return unusedPeriod?.hasExemplars === true && !hasLaterLoss(entry, unusedPeriod.untilMs);
 }
 
 /** A restart states the epoch as the time of the loss. */
@@ -45,21 +51,21 @@ function hasLaterLoss({ lostDataAtMs, registeredAtMs }: Instance, untilMs: numbe
   return lostMs > untilMs && lostMs !== Math.ceil(registeredAtMs);
 }
 
-/** The end of the entry's vacancy if `earlier` has run since its start, or is this disk after it has learnt of such a run; otherwise 0. */
+/** The end of the entry's unused period if `earlier` has run since its start, or is this disk after it has learnt of such a run; otherwise 0. */
 export function missedDiskBeforeMs(
   entry: Instance,
   earlier: Pick<Instance, "metadata" | "registeredAtMs">,
 ): number {
-  const [{ vacancy }, { registeredAtMs }] = [stateOf(entry), earlier];
-  if (vacancy === undefined) return 0;
+  const [{ unusedPeriod }, { registeredAtMs }] = [stateOf(entry), earlier];
+  if (unusedPeriod === undefined) return 0;
   const old = stateOf(earlier);
-  // The entry has inherited it, under whatever epoch.
-  if (old.vacancy?.untilMs === vacancy.untilMs) return 0;
+  // The entry has inherited the period from this one, under whatever epoch.
+  if (old.unusedPeriod?.untilMs === unusedPeriod.untilMs) return 0;
   // Earlier releases state no progress, nor does a disk that has not served.
-  const { progressMs = old.vacancy === undefined ? registeredAtMs : 0 } = old;
+  const { progressMs = old.unusedPeriod === undefined ? registeredAtMs : 0 } = old;
   const isMissed =
     registeredAtMs === entry.registeredAtMs
-      ? old.vacancy === undefined
-      : progressMs > vacancy.sinceMs;
-  return isMissed ? vacancy.untilMs : 0;
+      ? old.unusedPeriod === undefined
+      : progressMs > unusedPeriod.sinceMs;
+  return isMissed ? unusedPeriod.untilMs : 0;
 }

@@ -19,7 +19,7 @@ function isFailing({ instance }: Member, responding: Responding): boolean {
 }
 
 /** The most replicas of one key that can be on these members. */
-function copiesOn({ options, zones }: RingView, members: readonly Member[]): number {
+function replicasOn({ options, zones }: RingView, members: readonly Member[]): number {
   const perZone = Math.ceil(options.replicationFactor / zones.length);
   const byZone = Map.groupBy(members, ({ instance }) => (options.zoneAware ? instance.zone : ""));
   const copies = byZone.values().reduce((sum, some) => sum + Math.min(perZone, some.length), 0);
@@ -34,7 +34,7 @@ export function acceptsPushes(
 ): boolean {
   const writers = shard.filter(takesWrites);
   const failing = writers.filter((one) => isFailing(one, responding));
-  return copiesOn(view, writers) - copiesOn(view, failing) >= view.minSuccess;
+  return replicasOn(view, writers) - replicasOn(view, failing) >= view.minSuccess;
 }
 
 export function refusedTenants(
@@ -46,7 +46,7 @@ export function refusedTenants(
   const unfit = view.members.filter((one) => !takesWrites(one) || isFailing(one, responding));
   const acceptsWhole = acceptsPushes(view, responding);
   const spare = view.options.replicationFactor - view.minSuccess;
-  if (acceptsWhole && copiesOn(view, unfit) <= spare) return [];
+  if (acceptsWhole && replicasOn(view, unfit) <= spare) return [];
   const verdicts = verdictsOf(view, JSON.stringify(unfit.map(({ instance }) => instance.id)));
   return tenants.filter((tenant) => {
     const size = limits.forTenant(tenant).ingestionTenantShardSize;

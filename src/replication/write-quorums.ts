@@ -1,5 +1,5 @@
 /**
- * The copies of an acknowledged sample depend on the replication factor and the zones at the time of the write. So each ingester
+ * The replicas of an acknowledged sample depend on the replication factor and the zones at the time of the write. So each ingester
  * publishes the quorums under which it accepted samples, and queries assume the weakest (completeness.ts).
  */
 import type { Limits } from "../model/limits.ts";
@@ -8,7 +8,7 @@ import type { RingView } from "../ring/ring-view.ts";
 import { type PastQuorum, type Quorum, type ReplicaState, stateOf } from "./state.ts";
 
 /** That of a single process, and all that can be assumed of data with an unknown history. */
-export const SINGLE_COPY: Quorum = { copies: 1, zones: 1 };
+export const SINGLE_REPLICA: Quorum = { copies: 1, zones: 1 };
 
 /** How far a timestamp may be ahead of its arrival: creation_grace_period (10 m by default) plus clock skew. */
 export const AHEAD_MS = 15 * 60_000;
@@ -41,7 +41,7 @@ export function mayBeQuorum(replicas: readonly Acceptor[]): boolean {
 }
 
 /**
- * Those that it has published for samples after `sinceMs`, or else `current`. More copies than today's do not count: their
+ * Those that it has published for samples after `sinceMs`, or else `current`. More replicas than today's do not count: their
  * holders may not be in the ring, as for a member that has become a single process.
  */
 export function quorumsSince(

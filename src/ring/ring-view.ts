@@ -48,7 +48,7 @@ export interface Loss extends Pick<Instance, "id" | "zone" | "lostDataAtMs" | "i
   /** Replica repair has made up for it, and it is listed only because the bucket has samples of it. */
   readonly isRepaired?: boolean;
   /** Only the epoch is new: the last disk of its name was repaired, exemplars and metadata included. */
-  readonly isNominal?: true;
+  readonly isRepairedWithExemplars?: true;
   readonly metadata?: Instance["metadata"];
 }
 

@@ -7,7 +7,7 @@ import { planReads, ReadQuorum } from "../../src/replication/completeness.ts";
 import { requestMarks } from "../../src/replication/repair/marks.ts";
 import type { Quorum } from "../../src/replication/state.ts";
 import { ReplicaStatePublisher } from "../../src/replication/state-publisher.ts";
-import { SINGLE_COPY } from "../../src/replication/write-quorums.ts";
+import { SINGLE_REPLICA } from "../../src/replication/write-quorums.ts";
 import { RingView } from "../../src/ring/ring-view.ts";
 import { HOUR_MS, RepairCluster, samples } from "./repair-fixture.ts";
 
@@ -18,7 +18,7 @@ const TWO_COPIES: Quorum = { copies: 2, zones: 1 };
 class Scene {
   readonly cluster: RepairCluster;
   readonly #holdings: ReplicaStatePublisher;
-  quorum: Quorum = SINGLE_COPY;
+  quorum: Quorum = SINGLE_REPLICA;
 
   private constructor(cluster: RepairCluster) {
     this.cluster = cluster;
@@ -46,7 +46,7 @@ class Scene {
 
   async pushAlone(name: string): Promise<void> {
     const before = this.quorum;
-    this.quorum = SINGLE_COPY;
+    this.quorum = SINGLE_REPLICA;
     const told = this.#holdings.notePush("t");
     this.quorum = before;
     await told;

@@ -30,7 +30,7 @@ async function holeUnderCompactedBlock() {
       seen.hours = missing ? [missing.fromMs / HOUR_MS, missing.untilMs / HOUR_MS] : [];
     },
     localBlocks: () => [],
-    soleCopySinceMs: () => Infinity,
+    onlyReplicaSinceMs: () => Infinity,
     uploadAgain: async () => {},
     isCurrent: async () => true,
     keptSinceMs: () => 0,

@@ -11,7 +11,7 @@ import {
 } from "../../src/replication/dropped.ts";
 import { entryOf } from "../../src/replication/identity.ts";
 import { stateOf, withState } from "../../src/replication/state.ts";
-import { SINGLE_COPY } from "../../src/replication/write-quorums.ts";
+import { SINGLE_REPLICA } from "../../src/replication/write-quorums.ts";
 import { ringOf } from "../../src/ring/descriptor.ts";
 import { instance, NOW_MS } from "../ring/fixture.ts";
 
@@ -23,7 +23,7 @@ test("a restart keeps the drops in the ring, which a full disk may not have reco
     const entry = entryOf(ringOf([earlier]), { id: "a", zone: "", metadata: {} }, NOW_MS, {
       address: earlier.address,
       persisted: { tokens: Uint32Array.of(1), registeredAtMs: earlier.registeredAtMs },
-      quorum: SINGLE_COPY,
+      quorum: SINGLE_REPLICA,
     });
     return stateOf(entry.instance).dropped;
   };

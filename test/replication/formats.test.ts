@@ -139,7 +139,7 @@ test("a disk record", async () => {
     member: {
       instance: instance(WRITER.id, own),
       earlierTokens: undefined,
-      isCopy: false,
+      isClone: false,
       damagedAtMs: undefined,
       publishState: async () => {},
       reportLoss: async () => assert.fail("nothing is lost"),

@@ -210,7 +210,7 @@ export class ReplicaRepair {
   }
 
   /**
-   * After a loss any sample may be short of a copy: everything is compared again. So it is on request. Each ingester copies only
+   * After a loss any sample may be short of a replica: everything is compared again. So it is on request. Each ingester copies only
    * its own keys, so it begins anew if they get other owners meanwhile.
    */
   #noticeLosses(): void {
@@ -276,8 +276,8 @@ export class ReplicaRepair {
         : open.includes(one) && this.#isRetained(one.id, one.goneBeforeMs),
     );
     const holders = view.members.filter(({ instance }) => instance.hasData);
-    // The loss of an only copy goes on warning after it is closed (losses.ts).
-    const mayHaveCostAllCopies = (losses: readonly Loss[]): boolean =>
+    // The loss of an only replica goes on warning after it is closed (losses.ts).
+    const mayHaveCostAllReplicas = (losses: readonly Loss[]): boolean =>
       mayBeQuorum(
         losses.map((loss) => {
           const current = quorumOf(view);
@@ -292,7 +292,7 @@ export class ReplicaRepair {
       return isAlive && this.#deps.clock.nowMs() > theirsMs + CLOCK_LEAD_MAX_MS;
     });
     const canClose =
-      !isAhead && !mayHaveCostAllCopies(gone) && uncheckedIds(view, retainedFromMs).length === 0;
+      !isAhead && !mayHaveCostAllReplicas(gone) && uncheckedIds(view, retainedFromMs).length === 0;
     const closing = (canClose ? open : [])
       .map(lossMark)
       .filter((mark) =>
@@ -306,7 +306,9 @@ export class ReplicaRepair {
     const added = shareOf(repaired, view, member.instance?.id);
     const newlyClosed = added.filter((loss) => !state.closed.includes(lossMark(loss)));
     // The bucket has no exemplars or metadata, so for them a flushed disk is a lost one.
-    const hasAllExemplars = !mayHaveCostAllCopies(open.filter(({ isNominal }) => !isNominal));
+    const hasAllExemplars = !mayHaveCostAllReplicas(
+      open.filter(({ isRepairedWithExemplars }) => !isRepairedWithExemplars),
+    );
     const exemplars = added
       .filter((loss) =>
         isClosing(loss)
@@ -404,7 +406,7 @@ export class ReplicaRepair {
     const { losses, closed, closedExemplars, clockStepMs } = this.#state;
     const repairOwners = this.#copiedOwners;
     const copied = state.phase === "done" ? [...losses, ...this.#requests] : [];
-    // What it took in place of an owner that was down has its copies only when that owner has caught up too.
+    // What it took in place of an owner that was down has its replicas only when that owner has caught up too.
     const isVerified =
       state.phase === "done" && this.#peers.every((peer) => hasCaughtUp(peer, repairOwners));
     const verified = isVerified ? { unverifiedMs: undefined } : {};
@@ -444,7 +446,7 @@ export class ReplicaRepair {
     return { phase: "running", percent, detail: "" };
   }
 
-  /** A gap ends only with a quorum of copies. Ingesters that disagree on the owners may each have left a key to the other. */
+  /** A gap ends only with a quorum of replicas. Ingesters that disagree on the owners may each have left a key to the other. */
   #finishedState(): RepairState {
     const owners = this.#copiedOwners;
     if (owners !== undefined && !hasEnoughOwners(this.#deps.ring.view)) {

@@ -3,7 +3,7 @@ import { maxOf } from "../../../base/arrays.ts";
 import { withUnknownHistory } from "../../../replication/history.ts";
 import { type BucketChangesView, flushedLosses, lastLossOf } from "../../../replication/losses.ts";
 import { stateOf } from "../../../replication/state.ts";
-import { quorumsOf, SINGLE_COPY } from "../../../replication/write-quorums.ts";
+import { quorumsOf, SINGLE_REPLICA } from "../../../replication/write-quorums.ts";
 import type { RingDescriptor } from "../../../ring/descriptor.ts";
 import type { Instance } from "../../../ring/instance.ts";
 import { type KnownOfView, localTimeMs } from "../../../ring/ring-view.ts";
@@ -28,7 +28,7 @@ export function uncoveredLossMs(view: LossView, ring: RingDescriptor): number {
     localTimeMs(view, id, lostDataAtMs),
   );
   const singleCopiesMs = entries.flatMap((entry) =>
-    quorumsOf(stateOf(withUnknownHistory(entry)), SINGLE_COPY, Infinity)
+    quorumsOf(stateOf(withUnknownHistory(entry)), SINGLE_REPLICA, Infinity)
       .filter(({ copies }) => copies < 2)
       // Repair sets the time to 0, also if the only copy was lost before it.
       .map(({ untilMs }) => localTimeMs(view, entry.id, untilMs) || lossMsOf(entry)),
