@@ -1,7 +1,8 @@
-/** The default sizes of the in-memory caches suit 4 GiB. With less memory, those that nobody has set shrink in proportion. */
+/** The default sizes of the in-memory caches suit 4 GiB. With less memory, those that nobody has set shrink in proportion, as do the stores of exemplars and metadata below 8 GiB. */
 import type { Config } from "../config/config.ts";
 
 const DEFAULTS_MEMORY_BYTES = 4 * 2 ** 30;
+const EXTRAS_SHARE = 1 / 32;
 const STORE = "blocks_storage.bucket_store";
 
 type CacheConfig = Config["storeGateway"]["indexCache"];
@@ -11,7 +12,20 @@ export function withCacheSizes(
   explicit: ReadonlySet<string>,
   memoryBytes = Infinity,
 ): Config {
-  if (memoryBytes >= DEFAULTS_MEMORY_BYTES) return config;
+  const extras = (key: string, bytes: number): number =>
+    explicit.has(key) ? bytes : Math.min(bytes, Math.floor(memoryBytes * EXTRAS_SHARE));
+  const ingester = {
+    ...config.ingester,
+    maxExemplarsSizeBytes: extras(
+      "ingester.max_exemplars_size",
+      config.ingester.maxExemplarsSizeBytes,
+    ),
+    maxMetadataSizeBytes: extras(
+      "ingester.max_metadata_size",
+      config.ingester.maxMetadataSizeBytes,
+    ),
+  };
+  if (memoryBytes >= DEFAULTS_MEMORY_BYTES) return { ...config, ingester };
   const size = (key: string, bytes: number): number =>
     explicit.has(`${key}.max_size_bytes`)
       ? bytes
@@ -23,6 +37,7 @@ export function withCacheSizes(
   const { queryFrontend, storeGateway } = config;
   return {
     ...config,
+    ingester,
     queryFrontend: {
       ...queryFrontend,
       resultsCache: cache("frontend.results_cache", queryFrontend.resultsCache),

@@ -59,7 +59,8 @@ export class Caches {
     if (config.backend === "redis") return this.#redis(name, config.redis);
     if (config.backend === "memcached") return this.#memcached(name, config.memcached);
     const sizeMaxBytes = config.inmemorySizeMaxBytes;
-    return new MemoryCache({ sizeMaxBytes }, this.#context.machine.clock);
+    const { clock, memory } = this.#context.machine;
+    return new MemoryCache({ sizeMaxBytes }, clock, memory);
   }
 
   #redis(name: string, config: CacheConfig["redis"]): Cache {

@@ -59,6 +59,10 @@ function writersSource(
   });
 }
 
+/** Of the memory, for the table of known series. Beside an ingester it gets a quarter of that. */
+const KNOWN_SERIES_SHARE = 1 / 4;
+const KNOWN_SERIES_BYTES = 80;
+
 export const distributorModule = module(
   "distributor",
   [
@@ -77,7 +81,10 @@ export const distributorModule = module(
   (context, parts) => {
     const { config, explicit, machine, registry } = context;
     const { http, gate, limits, rings, appender, haTracker } = parts;
-    const options = distributorOptions(config, rings.ingester.view.options.replicationFactor);
+    const configured = distributorOptions(config, rings.ingester.view.options.replicationFactor);
+    const share = parts.ingester === undefined ? KNOWN_SERIES_SHARE : KNOWN_SERIES_SHARE / 4;
+    const fitting = Math.floor((share * (machine.memoryBytes ?? Infinity)) / KNOWN_SERIES_BYTES);
+    const options = { ...configured, knownSeriesMax: Math.min(configured.knownSeriesMax, fitting) };
     const part = new Distributor(options, {
       ...machine,
       logger: machine.logger.child({ component: "distributor" }),

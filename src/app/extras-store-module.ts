@@ -49,6 +49,7 @@ export const extrasStoreModule = module(
       shareOf: (tenant, globalMax) =>
         localShare(globalMax, limits.forTenant(tenant), rings.ingester, tenant),
     });
+    machine.memory?.watch("extras", () => part.totals.exemplarBytes + part.totals.metadataBytes);
     rpc.serve([
       exemplarMetadataPushRoute(part),
       ...exemplarMetadataReadRoutes("ingester", () => part),

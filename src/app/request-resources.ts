@@ -1,11 +1,11 @@
 /** What the parts of a process share: time on the main thread, and the account of memory with the budgets of requests. */
 import type { Registry } from "prom-client";
 import { MemoryBudget } from "../base/memory-budget.ts";
-import { ProcessMemory } from "../base/process-memory.ts";
 import { Turns } from "../base/turns.ts";
 import type { Config } from "../config/config.ts";
 import type { Machine } from "./machine.ts";
 import { budgetMetrics } from "./metrics.ts";
+import { processMemory } from "./process-memory.ts";
 
 /** Queries cannot take this part, so they never hold up a push. */
 const BODIES_PART = 1 / 4;
@@ -20,7 +20,7 @@ export function requestResources(
   { clock, memoryBytes = Infinity }: Machine,
   registry: Registry,
 ): Required<Pick<Machine, "turns" | "bodyBudget" | "memory">> {
-  const memory = new ProcessMemory(memoryBytes);
+  const memory = processMemory(memoryBytes, registry);
   const partOf = (part: number) => (): number =>
     Math.floor((server.requestMemoryBudgetBytes || memory.requestBytes) * part);
   const aloneBytesMax = partOf(1 - BODIES_PART);
@@ -30,6 +30,7 @@ export function requestResources(
     peers: new MemoryBudget({ limitBytes: partOf(PEERS_PART), aloneBytesMax }),
     bodies: new MemoryBudget({ limitBytes: partOf(BODIES_PART), admitsOversized: true }),
   };
+  for (const budget of Object.values(budgets)) memory.watchRequests(budget);
   budgetMetrics(registry, budgets);
   return { turns: new Turns(clock, budgets), bodyBudget: budgets.bodies, memory };
 }

@@ -4,7 +4,7 @@
  */
 import { OpError } from "./errors.ts";
 
-export const MEMORY_OWNERS = [
+const MEMORY_OWNERS = [
   "runtime",
   "heads",
   "cuts",
@@ -28,6 +28,15 @@ const KEPT_FREE = 1 / 8;
 /** Of the capacity, for the tenants that are here: a flood of new ones does not stop their new series. */
 const KEPT_FROM_NEW_TENANTS = 0.025;
 
+/** Of the limit: how much further the samples of admitted series may go, before they have to wait for a cut. */
+const SAMPLES_OVERDRAFT = 0.025;
+
+/** A cache that gives up its least recently used entry with `pop`, as an LRUCache does. */
+export interface Evictable {
+  readonly calculatedSize: number;
+  pop(): unknown;
+}
+
 /** What one owner keeps for one tenant, or for the process. */
 export interface Holding {
   readonly bytes: number;
@@ -46,15 +55,41 @@ export class ProcessMemory {
   readonly #heldByTenant = new Map<string, number>();
   readonly #watched: { readonly owner: MemoryOwner; readonly bytes: () => number }[] = [];
 
+  readonly #caches: Evictable[] = [];
+  readonly #requests: { readonly usedBytes: number }[] = [];
+
   constructor(limitBytes = Infinity) {
     this.limitBytes = limitBytes;
     this.capacityBytes = Math.floor(limitBytes * LASTING_SHARE);
   }
 
   get lastingBytes(): number {
+    return this.keptBytes + this.#cachedBytes;
+  }
+
+  /** What lasts and cannot be evicted. */
+  get keptBytes(): number {
     let sum = this.#heldBytes;
     for (const { bytes } of this.#watched) sum += bytes();
     return sum;
+  }
+
+  get #cachedBytes(): number {
+    let sum = 0;
+    for (const { calculatedSize } of this.#caches) sum += calculatedSize;
+    return sum;
+  }
+
+  /** What requests hold now. */
+  get passingBytes(): number {
+    let sum = 0;
+    for (const { usedBytes } of this.#requests) sum += usedBytes;
+    return sum;
+  }
+
+  /** Less than the room of a tenant while requests still hold what they got when more was free. */
+  get unusedBytes(): number {
+    return Math.max(0, this.limitBytes - this.keptBytes - this.passingBytes);
   }
 
   /** What all requests may hold together now. It has a floor, also if lasting owners are beyond their capacity. */
@@ -71,6 +106,7 @@ export class ProcessMemory {
       add(this.#heldByOwner, owner, bytes - heldBytes);
       if (tenant !== undefined) add(this.#heldByTenant, tenant, bytes - heldBytes);
       heldBytes = bytes;
+      this.trimCaches();
     };
     return {
       get bytes() {
@@ -90,18 +126,46 @@ export class ProcessMemory {
     this.#watched.push({ owner, bytes });
   }
 
+  watchRequests(budget: { readonly usedBytes: number }): void {
+    this.#requests.push(budget);
+  }
+
+  /** Caches get what the other owners leave. Call `trimCaches` after adding to one. */
+  watchCache(cache: Evictable): void {
+    this.#caches.push(cache);
+  }
+
+  trimCaches(): void {
+    const bytesMax = Math.max(0, this.capacityBytes - this.keptBytes);
+    while (this.#cachedBytes > bytesMax)
+      this.#caches.reduce((a, b) => (b.calculatedSize > a.calculatedSize ? b : a)).pop();
+  }
+
   /** The bytes that the tenant may add now. Without a tenant: all that is free. */
   roomFor(tenant?: string): number {
+    const freeBytes = Math.max(0, this.capacityBytes - this.keptBytes);
+    return tenant === undefined ? freeBytes : this.#room(this.bytesOfTenant(tenant), freeBytes);
+  }
+
+  /** For the first thing that an owner keeps of a tenant. */
+  roomToStart(tenant: string): number {
+    if (this.limitBytes === Infinity) return Infinity;
+    const leftBytes = this.roomFor() - KEPT_FROM_NEW_TENANTS * this.capacityBytes;
+    return Math.max(0, Math.min(this.roomFor(tenant), leftBytes));
+  }
+
+  roomForSamples(tenant: string): number {
+    const bytesMax = this.capacityBytes + SAMPLES_OVERDRAFT * this.limitBytes;
+    return this.#room(this.bytesOfTenant(tenant), Math.max(0, bytesMax - this.keptBytes));
+  }
+
+  #room(ownBytes: number, freeBytes: number): number {
     const { capacityBytes } = this;
     if (capacityBytes === Infinity) return Infinity;
-    const freeBytes = Math.max(0, capacityBytes - this.lastingBytes);
-    if (tenant === undefined) return freeBytes;
-    const ownBytes = this.bytesOfTenant(tenant);
     // The size at which what stays free is what the tenant has to leave: size + factor * root(size) = own + free.
     const half = (KEPT_FREE * Math.sqrt(capacityBytes)) / 2;
     const sizeMaxBytes = (Math.sqrt(half * half + ownBytes + freeBytes) - half) ** 2;
-    const keptBytes = ownBytes === 0 ? KEPT_FROM_NEW_TENANTS * capacityBytes : 0;
-    return Math.max(0, Math.floor(Math.min(sizeMaxBytes - ownBytes, freeBytes - keptBytes)));
+    return Math.max(0, Math.floor(sizeMaxBytes - ownBytes));
   }
 
   bytesOfTenant(tenant: string): number {
@@ -109,16 +173,21 @@ export class ProcessMemory {
   }
 
   bytesOf(owner: MemoryOwner): number {
-    let sum = this.#heldByOwner.get(owner) ?? 0;
+    let sum = (this.#heldByOwner.get(owner) ?? 0) + (owner === "caches" ? this.#cachedBytes : 0);
     for (const one of this.#watched) if (one.owner === owner) sum += one.bytes();
     return sum;
+  }
+
+  get byOwner(): Record<string, number> {
+    const lasting = MEMORY_OWNERS.map((owner) => [owner, this.bytesOf(owner)] as const);
+    return { ...Object.fromEntries(lasting), requests: this.passingBytes };
   }
 
   /** The error for a tenant that has no room. `what`: "50,000 alerts". `cure`: what the tenant can do. */
   refusal(tenant: string, what: string, cure: string): OpError {
     return new OpError(
       "memory-full",
-      `no memory for ${what}: the process has ${mib(this.limitBytes)}, of which ${mib(this.lastingBytes)} hold lasting data, ${mib(this.bytesOfTenant(tenant))} of it this tenant's. The rest is kept for requests and smaller tenants. Give the process more memory, or ${cure}`,
+      `no memory for ${what}: the process has ${mib(this.limitBytes)}, of which ${mib(this.keptBytes)} hold lasting data, ${mib(this.bytesOfTenant(tenant))} of it this tenant's. The rest is kept for requests and smaller tenants. Give the process more memory, or ${cure}`,
     );
   }
 }

@@ -1,5 +1,6 @@
 import { LRUCache } from "lru-cache";
 import type { Clock } from "../base/clock.ts";
+import type { ProcessMemory } from "../base/process-memory.ts";
 import type { Cache } from "./cache.ts";
 
 export interface MemoryCacheOptions {
@@ -13,8 +14,9 @@ const ENTRY_BYTES = 200;
 /** The least recently used go first. */
 export class MemoryCache implements Cache {
   readonly #entries: LRUCache<string, Uint8Array>;
+  readonly #memory: ProcessMemory | undefined;
 
-  constructor({ sizeMaxBytes }: MemoryCacheOptions, clock: Clock) {
+  constructor({ sizeMaxBytes }: MemoryCacheOptions, clock: Clock, memory?: ProcessMemory) {
     this.#entries = new LRUCache({
       maxSize: sizeMaxBytes,
       sizeCalculation: (value, key) => value.length + key.length + ENTRY_BYTES,
@@ -22,6 +24,8 @@ export class MemoryCache implements Cache {
       // The clock is asked at each look: it costs some nanoseconds, and leaves no timer behind.
       ttlResolution: 0,
     });
+    this.#memory = memory;
+    memory?.watchCache(this.#entries);
   }
 
   get sizeBytes(): number {
@@ -38,6 +42,7 @@ export class MemoryCache implements Cache {
 
   set(key: string, value: Uint8Array, ttlMs: number): void {
     this.#entries.set(key, value, { ttl: ttlMs });
+    this.#memory?.trimCaches();
   }
 
   async close(): Promise<void> {

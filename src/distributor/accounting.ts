@@ -12,6 +12,7 @@ const INGESTER_REASONS: Readonly<Record<RejectReason, string>> = {
   "max-series-per-user": "per_user_series_limit",
   "max-series-per-metric": "per_metric_series_limit",
   "ingester-max-series": "ingester_max_series",
+  "memory-full": "ingester_memory_full",
 };
 
 function reasonOf(code: RejectCode): string {

@@ -2,9 +2,10 @@
 import { every, type Timer } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import { EwmaRate } from "../base/ewma-rate.ts";
+import type { ProcessMemory } from "../base/process-memory.ts";
 import { answerFor } from "../http/errors.ts";
 import type { IntakeFormat } from "../kernel/host/intake-layout.ts";
-import type { RejectedSamples, SeriesBatch } from "../rpc/ingester.ts";
+import { mayGetRoom, type RejectedSamples, type SeriesBatch } from "../rpc/ingester.ts";
 import { type Appender, FINAL_REFUSALS } from "../write/appender.ts";
 import { renumbered, selectRows } from "../write/batch.ts";
 import { withLaterSamples } from "../write/later-samples.ts";
@@ -18,7 +19,7 @@ import { HaDedup, type Replica } from "./ha-dedup.ts";
 import { gapRows } from "./ha-tracker/gap-rows.ts";
 import type { RowGroup } from "./ha-tracker/judge-rows.ts";
 import { type ValidTimes, validTimes } from "./intake-limits.ts";
-import { instanceLimitText, standbyText } from "./messages.ts";
+import { instanceLimitText, standbyText, withId } from "./messages.ts";
 import {
   type DistributorMetrics,
   type DistributorState,
@@ -46,6 +47,7 @@ export interface DistributorDependencies extends DecoderDependencies, RateLimits
   /** As this process has them configured. */
   readonly ingesterLimits?: () => InstanceLimits;
   readonly appender: Appender;
+  readonly memory?: ProcessMemory;
   /** Absent: exemplars and metadata are counted as discarded. */
   readonly extras?: ExtrasStore;
 }
@@ -68,6 +70,10 @@ export interface Rows {
   /** By row, for those of HA pairs. */
   readonly replicas: ReadonlyMap<number, Replica>;
 }
+
+const MEMORY_FULL = ["instance-limit", 503] as const;
+/** Its state and its metrics. */
+const TENANT_BYTES = 8 * 1024;
 
 const TICK_MS = 1_000;
 /** Idle tenants and oversized buffers are looked for once a minute. */
@@ -95,11 +101,13 @@ export class Distributor {
     this.#haDedup = new HaDedup(deps.ha, this.#decoder.kernel, deps.clock);
     this.#rateLimits = new RateLimits(deps, this.#refuse, TICK_MS);
     this.#metrics = newDistributorMetrics(deps.registry, () => this.status());
+    deps.memory?.watch("known-series", () => this.#decoder.kernel.memoryBytes);
+    deps.memory?.watch("tenants", () => TENANT_BYTES * this.#tenants.all.size);
   }
 
   /** Runs before the body is read. Returns a refusal, or an admission that the caller releases after the response. */
   admit(tenant: string, sizeBytes: number, retryAttempt?: string): Admission | PushOutcome {
-    const overload = this.#overload(retryAttempt);
+    const overload = this.#overload(retryAttempt) ?? this.#noRoomFor(tenant, retryAttempt);
     if (overload !== undefined) return overload;
     const limits = this.#deps.limits.forTenant(tenant);
     const refusal =
@@ -112,6 +120,17 @@ export class Distributor {
   /** The same for a request that another distributor has admitted for its tenant. */
   admitForwarded(sizeBytes: number): Admission | PushOutcome {
     return this.#overload(undefined) ?? this.#inflight.enter(sizeBytes);
+  }
+
+  #noRoomFor(tenant: string, retryAttempt: string | undefined): PushOutcome | undefined {
+    const { memory } = this.#deps;
+    if (memory === undefined || this.#tenants.all.has(tenant)) return undefined;
+    // After a restart, the ingester of this process may know it.
+    if (memory.bytesOfTenant(tenant) > 0 || memory.roomToStart(tenant) >= TENANT_BYTES)
+      return undefined;
+    this.#metrics.instanceRejectedRequests.inc({ reason: "distributor_memory_full" });
+    const { code, message } = memory.refusal(tenant, "another tenant", "add processes");
+    return this.#refuse("instance-limit", 503, withId(message, code), retryAttempt);
   }
 
   #overload(retryAttempt: string | undefined): PushOutcome | undefined {
@@ -200,8 +219,10 @@ export class Distributor {
       }
       outcome = outcomeOf(intake, stored);
       // A full ingester may have room later, so the sender should retry.
-      if (rejected.some(({ reason }) => reason === "ingester-max-series")) {
-        outcome = { ...outcome, ...this.#refuse("failed", 500, outcome.message, undefined) };
+      const full = rejected.find(mayGetRoom);
+      if (full !== undefined) {
+        const [kind, status] = full.memory ? MEMORY_FULL : (["failed", 500] as const);
+        outcome = { ...outcome, ...this.#refuse(kind, status, outcome.message, undefined) };
       }
     } catch (error) {
       outcome = this.#failed(error);
@@ -242,7 +263,8 @@ export class Distributor {
     const code = error instanceof OpError ? error.code : "";
     if (FINAL_REFUSALS.has(code)) return invalid(message, response.status);
     // An ingester's instance limit is not logged push by push.
-    const kind = code.startsWith("ingester-max-") ? "instance-limit" : "failed";
+    const kind =
+      code.startsWith("ingester-max-") || code === "memory-full" ? "instance-limit" : "failed";
     const status = Math.max(500, response.status);
     // No backoff: samples that stay away long after the ingesters are back resolve alerts.
     return { ...this.#refuse(kind, status, message, undefined), cause: error };

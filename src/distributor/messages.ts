@@ -207,6 +207,8 @@ export function rejectedText(rejected: RejectedSamples, tenant: string, series: 
         rejected.reason,
         "ingester.instance-limits.max-series",
       );
+    case "memory-full":
+      return withId(`${prefix}${rejected.memory?.text}${affected}`, rejected.reason);
   }
 }
 

@@ -92,7 +92,7 @@ export function outcomeOf(intake: Intake, { rejected, extras }: Stored): PushOut
   const ofSamples = refusalsOf({ ...intake, ...intake.report }, rejected, (row) =>
     rowText(intake, row),
   );
-  const full = ofSamples.find(({ id }) => id === "ingester-max-series");
+  const full = ofSamples.find(({ id }) => id === "ingester-max-series" || id === "memory-full");
   const text =
     rejected.length === 0 && problem !== undefined
       ? problemText(problem, intake.limits)

@@ -76,30 +76,34 @@ export class BlockCutter {
 
   /**
    * Everything that the head has from before `beforeMs`. Rejects if disk or log do not take it: nothing is lost, and the next call
-   * begins where this one has ended.
+   * begins where this one has ended. `keepSinceMs`: see `Head.trim`.
    */
-  async cut(tenant: Tenant, beforeMs: number): Promise<void> {
+  async cut(tenant: Tenant, beforeMs: number, keepSinceMs = Infinity): Promise<void> {
     await this.finish(tenant);
     const { cutUntilMs } = tenant.blocks;
     for (let isPartial = true; isPartial; ) {
       const startMs = this.#deps.clock.monotonicMs();
       const cut = await this.#cutHead(tenant, beforeMs);
-      await this.#write(tenant, cut, cutUntilMs, startMs);
+      await this.#write(tenant, cut, { cutUntilMs, startMs, keepSinceMs });
       isPartial = cut.isPartial;
     }
   }
 
-  async #write(tenant: Tenant, cut: HeadCut, cutUntilMs: number, startMs: number): Promise<void> {
+  async #write(
+    tenant: Tenant,
+    cut: HeadCut,
+    { cutUntilMs, startMs, keepSinceMs }: Record<"cutUntilMs" | "startMs" | "keepSinceMs", number>,
+  ): Promise<void> {
     const { clock, metrics, logger } = this.#deps;
     const blocks: PlannedBlock[] = [];
     try {
       const metas = await this.#writePieces(tenant, cut, cutUntilMs, blocks);
       // A crash in step 5 may have left series without samples.
-      if (metas.length === 0) return await this.#trim(tenant);
+      if (metas.length === 0) return await this.#trim(tenant, keepSinceMs);
       await tenant.blocks.sync();
       if (metas.some(({ skippedChunks }) => skippedChunks > 0)) await this.#deps.onDataLoss?.();
       this.#logged.set(tenant, this.#log(tenant, blocks));
-      await this.finish(tenant);
+      await this.finish(tenant, keepSinceMs);
       const seconds = (clock.monotonicMs() - startMs) / 1000;
       metrics.compactionSeconds.observe(seconds);
       for (const { ulid, minTimeMs, maxTimeMs, stats, skippedChunks } of metas) {
@@ -191,16 +195,16 @@ export class BlockCutter {
   }
 
   /** Ends a cut whose blocks are written. Rejects if the disk does not let it; to be called again. */
-  async finish(tenant: Tenant): Promise<void> {
+  async finish(tenant: Tenant, keepSinceMs = Infinity): Promise<void> {
     const ulids = this.#logged.get(tenant);
     if (ulids === undefined) return;
     await this.#wal.sync();
     for (const ulid of ulids) await tenant.blocks.publish(ulid);
-    await this.#trim(tenant);
+    await this.#trim(tenant, keepSinceMs);
     this.#logged.delete(tenant);
   }
 
-  async #trim(tenant: Tenant): Promise<void> {
+  async #trim(tenant: Tenant, keepSinceMs: number): Promise<void> {
     const { metrics, clock } = this.#deps;
     const startMs = clock.monotonicMs();
     metrics.headTruncations.inc();
@@ -208,7 +212,7 @@ export class BlockCutter {
     try {
       await this.#pause();
       const log = this.#logger(tenant, writes);
-      const { removedSeries } = await tenant.head.trim(log, () => this.#pause());
+      const { removedSeries } = await tenant.head.trim(log, () => this.#pause(), keepSinceMs);
       await Promise.all(writes);
       metrics.seriesRemoved.inc({ user: tenant.name }, removedSeries);
     } catch (error) {

@@ -1,13 +1,17 @@
 import { every, type Timer } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
+import type { ProcessMemory } from "../base/process-memory.ts";
 import { Turns } from "../base/turns.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import { mapInSteps } from "../base/work.ts";
-import type { AppendReport, Refusal } from "../kernel/host/head-kernel.ts";
-import type { Limits } from "../model/limits.ts";
 import type { PeerSamples } from "../replication/peer-samples.ts";
 import type { LocalData } from "../replication/repair/local-data.ts";
-import type { LocalIngester, PushResponse, RejectedSamples, SeriesBatch } from "../rpc/ingester.ts";
+import {
+  type LocalIngester,
+  lacksRoom,
+  type PushResponse,
+  type SeriesBatch,
+} from "../rpc/ingester.ts";
 import type { SenderProgress } from "../rpc/sender-progress.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../storage/encoded-series.ts";
 import {
@@ -29,10 +33,11 @@ import { Checkpoint } from "./checkpoint.ts";
 import { FailoverReads } from "./failover/failover-reads.ts";
 import { headGauges } from "./head-gauges.ts";
 import { Maintenance } from "./maintenance.ts";
+import { MemoryAdmission } from "./memory-admission.ts";
 import type { IngesterGauges, IngesterMetrics } from "./metrics.ts";
 import type { IngesterOptions } from "./options.ts";
 import { logBytes, PushAdmission } from "./push-admission.ts";
-import { logReport, rejectedOf, withGaps } from "./push-report.ts";
+import { countAppend, countSamples, logReport, withGaps } from "./push-report.ts";
 import { batchRows, frameRows, oldestMsOf, type PushRows } from "./push-rows.ts";
 import { recoverTenants } from "./recover.ts";
 import { SeriesLimit, type SeriesLimitDependencies } from "./series-limit.ts";
@@ -56,6 +61,7 @@ export interface IngesterDependencies
   readonly wasFlushed?: () => boolean;
   readonly peerSamples?: PeerSamples | undefined;
   readonly turns?: Turns;
+  readonly memory?: ProcessMemory;
   /** Where blocks go. Absent: they stay here for the retention period, and that is all. */
   readonly storage?: Storage;
 }
@@ -81,6 +87,7 @@ export class Ingester implements LocalIngester {
   #state: IngesterState = "new";
   #replay: ReplayProgress | undefined;
   readonly #admission: PushAdmission;
+  readonly #memory: MemoryAdmission;
   readonly #lateLog: LateLog;
   #series = 0;
   readonly #turns: Turns;
@@ -93,6 +100,7 @@ export class Ingester implements LocalIngester {
     this.#deps = deps;
     this.#tenants = new Tenants(options, deps);
     this.#turns = deps.turns ?? new Turns(deps.clock);
+    this.#memory = new MemoryAdmission(deps, this.#tenants, this.#turns);
     this.#seriesLimit = new SeriesLimit(deps);
     this.#failover = new FailoverReads(deps.clock, this.#turns);
     this.#starts = new StartCheck(deps.clock, deps.peerSamples);
@@ -165,6 +173,10 @@ export class Ingester implements LocalIngester {
       { cutter, checkpoint },
     );
     this.#maintenance = maintenance;
+    this.#memory.start(async (tenant, keepSinceMs) => {
+      await maintenance.cutEarly(tenant, keepSinceMs);
+      this.#countSeries();
+    });
     await this.#shipping?.missedDeletions.applyAfterDowntime((name) => maintenance.flush(name));
     await this.#shipping?.start();
     const { clock } = this.#deps;
@@ -177,6 +189,7 @@ export class Ingester implements LocalIngester {
   #tick(): void {
     this.#failover.dropIdle();
     this.#admission.tick(RATE_TICK_MS);
+    this.#memory.tick();
     for (const { rate } of this.#tenants.all()) rate.tick();
   }
 
@@ -186,6 +199,7 @@ export class Ingester implements LocalIngester {
     const wasRunning = this.#state === "running";
     this.#state = "stopping";
     for (const timer of this.#timers) timer.cancel();
+    await this.#memory.stop();
     await this.#maintenance?.finished();
     if (flush && wasRunning) await this.#flushAtLast();
     await this.#shipping?.stop();
@@ -315,7 +329,7 @@ export class Ingester implements LocalIngester {
   async #pushNew(name: string, rows: PushRows): Promise<PushResponse> {
     await mustNotBeDeleting(name, this.#deps.deletedTenants);
     if (this.#tenants.get(name) !== undefined) await this.#removeDeleted();
-    const tenant = await this.#tenants.openForPush(name);
+    const tenant = await this.#memory.openTenant(name);
     if (this.#tenants.getLive(name) !== tenant) {
       const text = `the earlier data of tenant ${name} is being removed; retry`;
       throw new OpError("unavailable", text);
@@ -328,6 +342,7 @@ export class Ingester implements LocalIngester {
       return answer;
     } finally {
       if (!labelsFollow) await this.#maintenance?.removeIfUnused(tenant);
+      this.#memory.forgetIfClosed(name);
     }
   }
 
@@ -357,10 +372,13 @@ export class Ingester implements LocalIngester {
   }
 
   async #pushOpen(tenant: Tenant, rows: PushRows): Promise<PushResponse> {
+    // 0 would mean no limit; one series more than none does no harm.
+    const fitting = Math.max(1, this.#memory.admitPush(tenant, rows.size));
+    const allowed = this.#seriesLimit.headMax(tenant, this.#series) || Infinity;
     const admitted = this.#deps.admitPush?.(tenant.name);
     const limits = this.#deps.limits.forTenant(tenant.name);
     const report = rows.append(tenant.head, {
-      seriesMax: this.#seriesLimit.headMax(tenant, this.#series),
+      seriesMax: Math.min(allowed, fitting),
       perMetric: this.#deps.perMetric?.(tenant.name),
       outOfOrderWindowMs: limits.outOfOrderTimeWindowMs,
       oldBeforeMs: oldBeforeMs(limits, this.#lateLog.nowMs()),
@@ -372,50 +390,31 @@ export class Ingester implements LocalIngester {
     this.#shipping?.missedDeletions.noteWrite(tenant);
     // Views end with the next call of the head: the log copies before `append` returns.
     const logged = logReport(this.#wal as Wal, tenant.name, report);
-    this.#count(tenant, report);
+    this.#series += report.createdSeries;
+    this.#admission.stored(countAppend(this.#deps.metrics, tenant, report));
+    this.#memory.enter(tenant);
     if (!rows.isRuleResult) tenant.senders.note(report.newestMs, () => oldestMsOf(rows));
     this.#seriesLimit.noteCreated(tenant, report.createdSeries);
-    const rejected = report.refused.map((refusal) => this.#rejected(refusal, limits));
+    const rejected = report.refused.map((refusal) =>
+      refusal.reason === "max-series-per-user" && fitting < allowed
+        ? this.#memory.rejected(tenant, refusal, report.createdSeries > 0)
+        : this.#admission.rejected(refusal, limits, this.#series),
+    );
+    for (const one of rejected) if (lacksRoom(one)) this.#admission.noteLimit(one.reason);
     await (admitted === undefined ? logged : Promise.all([logged, admitted]));
     if (report.isFull) throw tenant.head.fullError();
     const { unknownSeries, unchecked } = report;
     if (unchecked === undefined) return { unknownSeries, rejected };
     const gaps = await this.#failover.gapsAmong(tenant, unchecked);
-    this.#countSamples(tenant, unchecked.length - (gaps?.count ?? 0), gaps ? [gaps] : []);
+    const stored = unchecked.length - (gaps?.count ?? 0);
+    this.#admission.stored(countSamples(this.#deps.metrics, tenant, stored, gaps ? [gaps] : []));
     return { unknownSeries, rejected: gaps ? withGaps(rejected, gaps) : rejected };
-  }
-
-  #rejected(refusal: Refusal, limits: Limits): RejectedSamples {
-    const { maxSeries } = this.#deps.instanceLimits();
-    const isFull = maxSeries > 0 && this.#series >= maxSeries;
-    if (refusal.reason !== "max-series-per-user" || !isFull) return rejectedOf(refusal, limits);
-    this.#deps.metrics.instanceRejected.inc({ reason: "ingester_max_series" });
-    this.#admission.noteLimit("ingester-max-series");
-    return { ...refusal, reason: "ingester-max-series", limit: maxSeries };
-  }
-
-  #count(tenant: Tenant, report: AppendReport): void {
-    const [{ metrics }, user] = [this.#deps, tenant.name];
-    this.#countSamples(tenant, report.acceptedSamples + report.duplicateSamples, report.refused);
-    if (report.createdSeries > 0) {
-      this.#series += report.createdSeries;
-      metrics.seriesCreated.inc({ user }, report.createdSeries);
-    }
-    if (report.outOfOrderSamples > 0)
-      metrics.outOfOrderSamples.inc({ user }, report.outOfOrderSamples);
-  }
-
-  #countSamples({ name: user, rate }: Tenant, samples: number, refused: readonly Refusal[]): void {
-    const { metrics } = this.#deps;
-    this.#admission.stored(samples);
-    rate.add(samples);
-    metrics.ingestedSamples.inc({ user }, samples);
-    for (const { count } of refused) metrics.ingestedSamplesFailures.inc({ user }, count);
   }
 
   #countSeries(): void {
     this.#series = 0;
     for (const { head } of this.#tenants.all()) this.#series += head.seriesCount;
+    this.#memory.enterAll();
   }
 
   // -------------------------------------------------------------------------------------------- read

@@ -50,6 +50,9 @@ export interface DeletedRange extends TimeRange {
   readonly matchers: readonly Matcher[];
 }
 
+/** The objects of an open block. */
+const BLOCK_BYTES = 8 * 1024;
+
 interface Held {
   readonly ulid: string;
   readonly block: Block;
@@ -133,6 +136,10 @@ export class LocalBlocks {
 
   get metas(): readonly BlockMeta[] {
     return this.#held.map(({ block }) => block.meta);
+  }
+
+  get memoryBytes(): number {
+    return this.#held.reduce((sum, { block }) => sum + BLOCK_BYTES + block.header.memoryBytes, 0);
   }
 
   /** No block has a sample from this time on. -Infinity without blocks. */

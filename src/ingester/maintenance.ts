@@ -105,6 +105,14 @@ export class Maintenance {
     });
   }
 
+  /** See memory-admission.ts. */
+  async cutEarly(tenant: Tenant, keepSinceMs: number): Promise<void> {
+    await this.#serial.run(async () => {
+      if (this.#tenants.getLive(tenant.name) !== tenant) return;
+      await this.#cutter.cut(tenant, Number.POSITIVE_INFINITY, keepSinceMs);
+    });
+  }
+
   /** Removes the heads and blocks of deleted tenants. A failure is logged, and the next call tries again. */
   async removeDeleted(): Promise<void> {
     // Queries miss their samples already, and the removal may fail or wait for another one.

@@ -158,6 +158,11 @@ function tsdbMetrics(registers: Registry[]) {
       help: "Blocks from a head compaction that failed verification. The block is discarded and the head keeps the samples.",
       registers,
     }),
+    earlyCompactions: new Counter({
+      name: "muninn_ingester_early_compactions_total",
+      help: "Head compactions ahead of their time, because memory was short.",
+      registers,
+    }),
     compactionsFailed: new Counter({
       name: "cortex_ingester_tsdb_compactions_failed_total",
       help: "Head compactions that failed; the samples stay in the head and the compaction is retried.",

@@ -1,6 +1,10 @@
 import { OpError } from "../base/errors.ts";
 import { EwmaRate } from "../base/ewma-rate.ts";
+import type { Refusal } from "../kernel/host/head-kernel.ts";
+import type { Limits } from "../model/limits.ts";
+import type { RejectedSamples } from "../rpc/ingester.ts";
 import type { IngesterInstanceLimits } from "./options.ts";
+import { rejectedOf } from "./push-report.ts";
 import type { PushSize } from "./push-rows.ts";
 
 /** Longer than a scrape interval, after which the same series come again. */
@@ -48,7 +52,7 @@ export class PushAdmission {
   /** Call it with the error of any push. */
   noteFailure(error: unknown): void {
     if (!(error instanceof OpError)) return;
-    if (error.code.startsWith("ingester-max-") || error.code === "head-full")
+    if (error.code.startsWith("ingester-max-") || ["head-full", "memory-full"].includes(error.code))
       this.noteLimit(error.code);
   }
 
@@ -76,6 +80,15 @@ export class PushAdmission {
 
   stored(samples: number): void {
     this.#rate.add(samples);
+  }
+
+  /** The answer for a refusal by a head, which cannot tell the instance's series limit from the tenant's. */
+  rejected(refusal: Refusal, limits: Limits, instanceSeries: number): RejectedSamples {
+    const { maxSeries } = this.#limits();
+    const isFull = maxSeries > 0 && instanceSeries >= maxSeries;
+    if (refusal.reason !== "max-series-per-user" || !isFull) return rejectedOf(refusal, limits);
+    this.#rejected("ingester_max_series");
+    return { ...refusal, reason: "ingester-max-series", limit: maxSeries };
   }
 
   #refusal(): OpError | undefined {

@@ -1,10 +1,12 @@
-/** Turns what the head reports of a push into WAL records and the answer. */
-import type { Refusal } from "../kernel/host/head-kernel.ts";
+/** Turns what the head reports of a push into WAL records, metrics and the answer. */
+import type { AppendReport, Refusal } from "../kernel/host/head-kernel.ts";
 import type { Limits } from "../model/limits.ts";
 import type { RejectedSamples } from "../rpc/ingester.ts";
 import type { HeadReport } from "../tsdb/head/head.ts";
 import type { Wal } from "../tsdb/wal/wal.ts";
+import type { IngesterMetrics } from "./metrics.ts";
 import { RECORD } from "./record-types.ts";
+import type { Tenant } from "./tenants.ts";
 
 /** Entries go first: they define what the rows refer to. */
 export function logReport(wal: Wal, tenant: string, report: HeadReport): Promise<unknown> {
@@ -19,6 +21,32 @@ export function logReport(wal: Wal, tenant: string, report: HeadReport): Promise
   if (senderTime?.isBeforeRows === false)
     writes.push(wal.append(tenant, RECORD.entries, senderTime.entries));
   return writes.length === 1 ? (writes[0] as Promise<void>) : Promise.all(writes);
+}
+
+/** Returns the number of samples that count as stored. */
+export function countAppend(
+  metrics: IngesterMetrics,
+  tenant: Tenant,
+  report: AppendReport,
+): number {
+  const user = tenant.name;
+  const { acceptedSamples, duplicateSamples, createdSeries, outOfOrderSamples } = report;
+  if (createdSeries > 0) metrics.seriesCreated.inc({ user }, createdSeries);
+  if (outOfOrderSamples > 0) metrics.outOfOrderSamples.inc({ user }, outOfOrderSamples);
+  return countSamples(metrics, tenant, acceptedSamples + duplicateSamples, report.refused);
+}
+
+/** Returns `samples`. */
+export function countSamples(
+  metrics: IngesterMetrics,
+  { name: user, rate }: Tenant,
+  samples: number,
+  refused: readonly Refusal[],
+): number {
+  rate.add(samples);
+  metrics.ingestedSamples.inc({ user }, samples);
+  for (const { count } of refused) metrics.ingestedSamplesFailures.inc({ user }, count);
+  return samples;
 }
 
 export function rejectedOf(refusal: Refusal, limits: Limits): RejectedSamples {

@@ -133,6 +133,11 @@ export class Tenants {
     return this.#open.get(name);
   }
 
+  /** Also while its head is being opened. */
+  has(name: string): boolean {
+    return this.#open.has(name) || this.#opening.has(name);
+  }
+
   all(): IterableIterator<Tenant> {
     return this.#open.values();
   }
@@ -224,7 +229,7 @@ export class Tenants {
 
   /** For a push, which may bring one tenant too many. */
   async openForPush(name: string): Promise<Tenant> {
-    if (!this.#open.has(name) && !this.#opening.has(name)) this.#mustHaveRoom();
+    if (!this.has(name)) this.#mustHaveRoom();
     return await this.mustOpen(name);
   }
 

@@ -71,10 +71,10 @@ function whyAway(member: Member, unreachable: ReadonlySet<string>): string[] {
   return unreachable.has(id) ? [`${id} does not respond`] : [];
 }
 
-/** The others alone make the quorum of those pushes. */
+/** The others alone make the quorum of those pushes. Not so for memory: its cure is a restart with more, and senders retry meanwhile. */
 function whyLimited({ instance }: Member): string[] {
   const { reachedLimit } = stateOf(instance);
-  if (reachedLimit === undefined) return [];
+  if (reachedLimit === undefined || reachedLimit === "memory-full") return [];
   return [`${instance.id} has rejected pushes at a limit (${reachedLimit})`];
 }
 

@@ -241,4 +241,5 @@ const IGNORED: ReadonlySet<string> = new Set([
   // These concern one tenant, whose retries must not cut the others off.
   "ingester-max-tenants",
   "head-full",
+  "memory-full",
 ]);

@@ -95,6 +95,8 @@ export interface RejectedSamples {
   readonly rows?: readonly RowGap[] | undefined;
   /** The exceeded limit, if the reason has one (series per user; out-of-order window in ms). */
   readonly limit?: number;
+  /** Of "memory-full": the ingester's explanation, and whether a retry is in vain. */
+  readonly memory?: { readonly text: string; readonly isFinal: boolean } | undefined;
   /** Set by the distributor: they were sent with the failover flag. */
   readonly isFailover?: boolean;
 }
@@ -107,4 +109,15 @@ export type RejectReason =
   | "sample-duplicate-timestamp"
   | "max-series-per-user"
   | "max-series-per-metric"
-  | "ingester-max-series";
+  | "ingester-max-series"
+  | "memory-full";
+
+/** The ingester has no room for these series, whatever the tenant's limits allow. */
+export function lacksRoom({ reason }: RejectedSamples): boolean {
+  return reason === "ingester-max-series" || reason === "memory-full";
+}
+
+/** The sender is to send the push again. */
+export function mayGetRoom(rejected: RejectedSamples): boolean {
+  return lacksRoom(rejected) && rejected.memory?.isFinal !== true;
+}

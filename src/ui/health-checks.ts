@@ -7,6 +7,7 @@ import {
   formatRate,
   formatShare,
 } from "./format.ts";
+import { memoryCheck } from "./memory-section.ts";
 import type { Tone } from "./verdict.ts";
 import type { DiskView, HealthView, TrafficWindow } from "./views.ts";
 
@@ -33,6 +34,7 @@ export function healthChecks(view: HealthView, roles: Roles): HealthCheck[] {
     roles.takesPushes ? pushes(view) : undefined,
     view.wal && ingester(view),
     roles.hasQueries ? queries(view) : undefined,
+    view.memory && memoryCheck(view.memory),
     wal(view),
     ...(view.disks?.map(disk) ?? [SILENT_DISK]),
     bucket(view),
@@ -108,7 +110,7 @@ function ingester(view: HealthView): HealthCheck {
   const atLimit = view.lastFiveMinutes.pushesRefusedByIngester;
   const byLimit: Judgement = {
     tone: last.pushesRefusedByIngester > 0 && last.samplesStored === 0 ? "bad" : "warn",
-    problem: `This ingester rejected ${formatNumberOf(atLimit, "push", "pushes")} in the last 5 minutes because of -ingester.instance-limits`,
+    problem: `This ingester rejected ${formatNumberOf(atLimit, "push", "pushes")} in the last 5 minutes because of its memory or -ingester.instance-limits`,
   };
   return {
     title: "Samples stored",

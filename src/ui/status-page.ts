@@ -11,6 +11,7 @@ import { formatBytes, formatCount, formatDuration, formatSome } from "./format.t
 import { type HealthCheck, healthChecks, worstTone } from "./health-checks.ts";
 import { type Html, html } from "./html.ts";
 import { type PageFrame, sendPage } from "./layout.ts";
+import { memoryJson, memorySection } from "./memory-section.ts";
 import type { PageHandler } from "./page-handler.ts";
 import { TENANTS_PATH } from "./paths.ts";
 import { ACTIVE_PATH, STATISTICS_PATH } from "./queries/tabs.ts";
@@ -58,6 +59,7 @@ ${health && browserClockNotice(health)}
 ${data.notices.filter((notice) => !problems.includes(notice)).map((notice) => html`<section class="notice">${notice}</section>`)}
 ${checks.length === 0 ? undefined : html`<div class="grid checks" data-key="checks">${checks.map(checkTile)}</div>`}
 ${data.hasIngester ? headFigures(data.tenants) : undefined}
+${health?.memory && memorySection(health.memory)}
 ${data.retention && retentionSection(data.retention)}
 ${ringLines(data)}
 ${health?.exposure && html`<section class="notice" data-key="exposure">Security: ${health.exposure}</section>`}
@@ -101,6 +103,7 @@ export function statusJson(data: StatusPageData): object {
     health: tone,
     problems: [...data.readiness.reasons, ...problems],
     notices: data.notices,
+    memory: data.health?.memory && memoryJson(data.health.memory),
     retention: data.retention && retentionJson(data.retention),
     checks: checks.map(({ title, tone, figure, note }) => ({ title, health: tone, figure, note })),
   };

@@ -65,6 +65,14 @@ export interface ClockOffset {
   readonly offsetMs: number;
 }
 
+export interface MemoryView {
+  readonly limitBytes: number;
+  readonly capacityBytes: number;
+  /** Of the capacity, without caches. */
+  readonly keptBytes: number;
+  readonly owners: Readonly<Record<string, number>>;
+}
+
 export interface HealthView {
   readonly node: string;
   readonly nowMs: number;
@@ -77,6 +85,8 @@ export interface HealthView {
   readonly bucketClockOffsetMs: number | undefined;
   readonly lastMinute: TrafficWindow;
   readonly lastFiveMinutes: TrafficWindow;
+  /** Undefined: the limit is unknown. */
+  readonly memory?: MemoryView | undefined;
   /** Undefined: the process has no ingester. */
   readonly wal:
     | { readonly sizeBytes: number | undefined; readonly blocked: string | undefined }

@@ -26,8 +26,8 @@ function query(turns: Turns, stepsMib: readonly number[]): Promise<void> {
 
 test("the default budget runs large queries in turn, and one may use three quarters of it", async () => {
   const turns = turnsWith(0);
-  await Promise.all(Array.from({ length: 10 }, () => query(turns, [4, 36, 36])));
-  await assert.rejects(query(turns, [90, 7]), { code: "max-query-memory" });
+  await Promise.all(Array.from({ length: 10 }, () => query(turns, [4, 28, 28])));
+  await assert.rejects(query(turns, [70, 7]), { code: "max-query-memory" });
 });
 
 test("requests get less as lasting owners grow, down to a floor", async () => {

@@ -68,12 +68,12 @@ export const ingesterOptions = {
   maxMetadataSizeBytes: size({
     yaml: "ingester.max_metadata_size",
     default: "256MiB",
-    doc: "Memory for the metric metadata of all tenants; new entries beyond it are rejected. 0 means no limit.",
+    doc: "Memory for the metric metadata of all tenants; new entries beyond it are rejected. 0 means no limit. With less than 8 GiB of memory, the default shrinks in proportion.",
   }),
   maxExemplarsSizeBytes: size({
     yaml: "ingester.max_exemplars_size",
     default: "256MiB",
-    doc: "Memory for the exemplars of all tenants; beyond it, the tenant that has most loses its oldest. 0 means no limit.",
+    doc: "Memory for the exemplars of all tenants; beyond it, the tenant that has most loses its oldest. 0 means no limit. With less than 8 GiB of memory, the default shrinks in proportion.",
   }),
   instanceLimits: {
     maxIngestionRate: float({

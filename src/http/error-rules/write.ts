@@ -88,6 +88,12 @@ export const WRITE_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
     "bad_data",
     "The tenant is being deleted. It accepts samples again `-compactor.tenant-cleanup-delay` after its last block is gone.",
   ),
+  "memory-full": rule(
+    503,
+    "unavailable",
+    "The process has no memory for a new tenant, or for more of this one. A push gets 400 if only new series are refused and none can be freed. Add memory or ingesters, or send fewer series.",
+    "debug",
+  ),
   "head-full": rule(
     500,
     "unavailable",

@@ -81,7 +81,7 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
   readonly #turns: Turns;
   readonly #tenants = new Map<string, TenantExtras>();
   readonly #pushedAtMs = new WeakMap<TenantExtras, number>();
-  readonly #totals: ExtrasTotals = {
+  readonly totals: ExtrasTotals = {
     exemplars: 0,
     exemplarBytes: 0,
     metadata: 0,
@@ -102,7 +102,7 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
     this.#options = options;
     this.#deps = deps;
     this.#turns = deps.turns ?? new Turns(deps.clock);
-    this.#metrics = extrasMetrics(deps.registry, this.#totals);
+    this.#metrics = extrasMetrics(deps.registry, this.totals);
     this.#steadyClock = new SteadyClock(
       deps.clock,
       Math.max(options.exemplarRetentionMs, options.metadataRetentionMs),
@@ -225,7 +225,7 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
 
   #metadataRoom({ name, metadata }: TenantExtras): MetadataRoom {
     const limits = this.#deps.limits.forTenant(name);
-    const othersBytes = this.#totals.metadataBytes - metadata.sizeBytes;
+    const othersBytes = this.totals.metadataBytes - metadata.sizeBytes;
     return {
       metricsMax: this.#deps.shareOf(name, limits.maxGlobalMetadataPerUser) || Infinity,
       // All entries of a metric go to the same replicas.
@@ -401,10 +401,10 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
   }
 
   #count({ exemplars, metadata }: TenantExtras, sign: 1 | -1): void {
-    this.#totals.exemplars += sign * exemplars.count;
-    this.#totals.exemplarBytes += sign * exemplars.sizeBytes;
-    this.#totals.metadata += sign * metadata.count;
-    this.#totals.metadataBytes += sign * metadata.sizeBytes;
+    this.totals.exemplars += sign * exemplars.count;
+    this.totals.exemplarBytes += sign * exemplars.sizeBytes;
+    this.totals.metadata += sign * metadata.count;
+    this.totals.metadataBytes += sign * metadata.sizeBytes;
   }
 
   // ------------------------------------------------------------------------------------- maintenance
@@ -461,7 +461,7 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
   }
 
   #isCheckpointDue({ sizeBytes }: ExtrasLog): boolean {
-    const { exemplarBytes, metadataBytes } = this.#totals;
+    const { exemplarBytes, metadataBytes } = this.totals;
     return sizeBytes > Math.max(this.#options.checkpointBytes, 2 * (exemplarBytes + metadataBytes));
   }
 
@@ -475,7 +475,7 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
   /** The largest tenant gives way, by a little more than needed so that it is not searched for at each push. */
   #enforceInstanceLimit(): boolean {
     const maxBytes = this.#options.exemplarsMaxBytes || Infinity;
-    const excessBytes = this.#totals.exemplarBytes - maxBytes;
+    const excessBytes = this.totals.exemplarBytes - maxBytes;
     if (excessBytes <= 0) return false;
     const largest = this.#tenants
       .values()

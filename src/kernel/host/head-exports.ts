@@ -53,7 +53,7 @@ export interface HeadExports {
   collectCut(fromRef: number, toRef: number): number;
   cutColumn(index: number): number;
   endCut(): void;
-  trimSlice(fromRef: number, toRef: number): number;
+  trimSlice(fromRef: number, toRef: number, keepSince: bigint): number;
   purgeSlice(fromPair: number, refsMax: number): number;
   finishTruncate(removed: number, used: number, firstFile: number, files: number): void;
   setMissingFromFile(file: number): void;

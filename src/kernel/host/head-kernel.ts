@@ -411,9 +411,12 @@ export class HeadKernel {
   }
 
   /** Forgets the marked chunks of series [fromRef, toRef). The entries to log are a view. */
-  trimSlice({ fromRef, toRef }: RefSlice): { removedSeries: number; entries: Uint8Array } {
+  trimSlice(
+    { fromRef, toRef }: RefSlice,
+    keepSinceMs = Infinity,
+  ): { removedSeries: number; entries: Uint8Array } {
     this.#kernel.resetOutput();
-    const removedSeries = this.#kernel.trimSlice(fromRef, toRef);
+    const removedSeries = this.#kernel.trimSlice(fromRef, toRef, toInt64(keepSinceMs));
     return { removedSeries, entries: this.#entries() };
   }
 

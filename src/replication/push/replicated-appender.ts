@@ -1,7 +1,12 @@
 /** Appends in a cluster: each ingester gets its rows of a batch in one push frame, through the quorum writer. */
 import type { Limits } from "../../model/limits.ts";
 import { gapRejection } from "../../rpc/gap-rejection.ts";
-import type { PushResponse, RejectedSamples } from "../../rpc/ingester.ts";
+import {
+  lacksRoom,
+  mayGetRoom,
+  type PushResponse,
+  type RejectedSamples,
+} from "../../rpc/ingester.ts";
 import { asFailoverFrame, encodePushFrame } from "../../wire/push-frame.ts";
 import type { Appender } from "../../write/appender.ts";
 import { renumbered, resendUnknown, type WriteBatch } from "../../write/batch.ts";
@@ -153,14 +158,25 @@ function isUniform({ targets }: ReplicaPlan): boolean {
   return targets.every(({ rows }) => rows === targets[0]?.rows);
 }
 
-/** The response of a full ingester, unless a quorum had room. It makes the sender retry, which another rejection would not. */
+/** The response of a full ingester, unless a quorum had room. It makes the sender retry, unless a retry cannot reach a quorum. */
 function withoutRoom(all: readonly ReplicaRejections[], plan: ReplicaPlan): Rejections | undefined {
-  const full = all.filter(({ rejected }) =>
-    rejected.some(({ reason }) => reason === "ingester-max-series"),
-  );
+  const full = all.filter(({ rejected }) => rejected.some(lacksRoom));
   const lacksQuorum = (group: number): boolean =>
     all.filter((one) => !full.includes(one) && one.groups.includes(group)).length < plan.minSuccess;
-  return full.find(({ groups }) => groups.some(lacksQuorum))?.rejected;
+  const decisive = full.find(({ groups }) => groups.some(lacksQuorum));
+  const forGood = full.filter(({ rejected }) => !rejected.some(mayGetRoom));
+  const membersOf = (list: readonly Pick<Target, "groups">[], group: number): number =>
+    list.filter(({ groups }) => groups.includes(group)).length;
+  // A replica that is down or slow may have room.
+  const isFinal = plan.groups.every(
+    (_, group) =>
+      !lacksQuorum(group) ||
+      membersOf(full, group) === 0 ||
+      membersOf(plan.targets, group) - membersOf(forGood, group) < plan.minSuccess,
+  );
+  return decisive?.rejected.map((one) =>
+    one.memory === undefined ? one : { ...one, memory: { ...one.memory, isFinal } },
+  );
 }
 
 function isGap({ reason }: RejectedSamples): boolean {

@@ -115,6 +115,7 @@ const pushResponse = z.object({
       limit: z.number().optional(),
       rows: z.array(z.tuple([count, count, count, z.number()])).optional(),
       perMetric: z.boolean().optional(),
+      memory: z.object({ text: z.string(), isFinal: z.boolean() }).optional(),
     }),
   ),
 });
@@ -228,12 +229,12 @@ export function decodeStatistics(body: Buffer): LabelStatistics {
 export function encodePushResponse({ unknownSeries, rejected }: PushResponse): string {
   return JSON.stringify({
     unknownSeries: [...unknownSeries],
-    // A distributor of release 0.4.0 knows this reason only in this form.
-    rejected: rejected.map((one) =>
-      one.reason === "max-series-per-metric"
-        ? { ...one, reason: "max-series-per-user", perMetric: true }
-        : one,
-    ),
+    // A distributor of release 0.4.0 knows these reasons only in this form.
+    rejected: rejected.map((one) => {
+      if (one.reason === "memory-full") return { ...one, reason: "ingester-max-series" };
+      if (one.reason !== "max-series-per-metric") return one;
+      return { ...one, reason: "max-series-per-user", perMetric: true };
+    }),
   });
 }
 
@@ -244,6 +245,7 @@ export function decodePushResponse(body: Buffer): PushResponse {
     rejected: rejected.map(({ limit, perMetric, histograms, ...rest }) => ({
       ...rest,
       ...(perMetric === true ? { reason: "max-series-per-metric" as const } : {}),
+      ...(rest.memory === undefined ? {} : { reason: "memory-full" as const }),
       ...(limit === undefined ? {} : { limit }),
       ...(histograms === undefined ? {} : { histograms }),
     })),

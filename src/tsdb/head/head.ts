@@ -122,6 +122,10 @@ export class Head {
     return this.#kernel.seriesCount;
   }
 
+  get memoryBytes(): number {
+    return this.#kernel.usedBytes;
+  }
+
   get maxTimeMs(): number | undefined {
     return this.#kernel.maxTimeMs;
   }
@@ -289,11 +293,13 @@ export class Head {
 
   /**
    * Forgets what the last cut took, and the series that have nothing left. The log must say so before (`TRIM_ENTRY`).
-   * Not during `exportState`: it may renumber the head.
+   * Not during `exportState`: it may renumber the head. `keepSinceMs`: memory is short, so series with a sample since then keep
+   * their place, and the head is rebuilt in any case.
    */
   async trim(
     log: (entries: Uint8Array) => void,
     pause: () => Promise<void>,
+    keepSinceMs = Infinity,
   ): Promise<{ removedSeries: number }> {
     // Reads that began before the blocks were published find these samples only here.
     if (!this.reads.areNone) await this.reads.finished().then(pause);
@@ -301,7 +307,8 @@ export class Head {
     const end = this.#kernel.refEnd;
     try {
       for (let fromRef = 0; fromRef < end; fromRef += TRIM_SLICE_SERIES) {
-        const slice = this.#kernel.trimSlice({ fromRef, toRef: fromRef + TRIM_SLICE_SERIES });
+        const toRef = fromRef + TRIM_SLICE_SERIES;
+        const slice = this.#kernel.trimSlice({ fromRef, toRef }, keepSinceMs);
         removedSeries += slice.removedSeries;
         if (slice.entries.length > 0) log(slice.entries);
         // Postings may name series that are gone until `finishTruncate`; collecting passes over those.
@@ -315,15 +322,15 @@ export class Head {
       if (removedSeries > 0) log(PURGE_RECORD);
       await this.#cleanUp(removedSeries > 0);
     }
-    const droppedBytes = await this.#rebuildInSlices(pause);
+    const droppedBytes = await this.#rebuildInSlices(pause, keepSinceMs < Infinity);
     if (droppedBytes > 0) await this.reads.finished();
     this.#spare.noteDropped(droppedBytes);
     return { removedSeries };
   }
 
   /** Returns the size of the kernel that is garbage now. */
-  async #rebuildInSlices(pause: () => Promise<void>): Promise<number> {
-    const rebuild = this.#beginRebuild();
+  async #rebuildInSlices(pause: () => Promise<void>, isNeeded: boolean): Promise<number> {
+    const rebuild = this.#beginRebuild(isNeeded);
     this.#rebuild = rebuild;
     try {
       while (this.#rebuild?.step() === false) await pause();
@@ -345,8 +352,8 @@ export class Head {
     return usedBytes;
   }
 
-  #beginRebuild(): HeadRebuild | undefined {
-    if (!isSparse(this.#kernel) && !this.#isNearlyFull) return undefined;
+  #beginRebuild(isNeeded = false): HeadRebuild | undefined {
+    if (!isNeeded && !isSparse(this.#kernel) && !this.#isNearlyFull) return undefined;
     let target: HeadKernel;
     try {
       target = new HeadKernel(this.#options);

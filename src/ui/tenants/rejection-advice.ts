@@ -24,6 +24,10 @@ const ADVICE: ReadonlyMap<string, Advice> = new Map(
     "max-series-per-user": { limits: ["max_global_series_per_user"], isCardinality: true },
     "max-series-per-metric": { limits: ["max_global_series_per_metric"], isCardinality: true },
     "ingester-max-series": { flag: "ingester.instance-limits.max-series", isCardinality: true },
+    "memory-full": {
+      text: "Give the ingesters more memory, add ingesters, or send fewer series.",
+      isCardinality: true,
+    },
     "tenant-max-ingestion-rate": {
       limits: ["ingestion_rate", "ingestion_burst_size"],
       text: RETRY,

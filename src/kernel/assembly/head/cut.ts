@@ -154,9 +154,9 @@ export function endCut(): void {
 
 /**
  * Forgets the marked chunks of series [fromRef, toRef); series with nothing left are removed and logged in the entries
- * buffer. Work in slices, then call `finishTruncate`. Returns how many series went.
+ * buffer, unless their last sample is later than `keepSince`. Work in slices, then call `finishTruncate`. Returns how many series went.
  */
-export function trimSlice(fromRef: u32, toRef: u32): u32 {
+export function trimSlice(fromRef: u32, toRef: u32, keepSince: i64): u32 {
   const entries = entriesBuffer();
   let removed: u32 = 0;
   const end = min<u32>(toRef, S.seriesEnd());
@@ -164,6 +164,7 @@ export function trimSlice(fromRef: u32, toRef: u32): u32 {
     const record = S.recordOf(ref);
     dropCut(record);
     if (load<u32>(record, S.OPEN_CHUNK) != 0 || load<u32>(record, S.CLOSED_COUNT) != 0 || lateCount(record) != 0) continue;
+    if (load<i64>(record, S.LAST_TIME) > keepSince) continue;
     putU8(entries, ENTRY_REMOVE);
     putVarint(entries, load<u64>(record, S.WAL_ID));
     dropSeries(record, ref);
