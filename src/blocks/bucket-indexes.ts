@@ -55,8 +55,11 @@ export interface BucketIndexesDependencies {
   readonly changes?: () => string;
 }
 
-/** Anybody can ask for a tenant that does not exist. */
 const TENANTS_MAX = 50_000;
+/** Of tenants without blocks: anybody can ask for a tenant that does not exist. */
+const EMPTY_INDEXES_MAX = 5000;
+/** New tenants from one look at all entries to the next. */
+const ADDED_PER_SWEEP = 64;
 const MOMENT_MS = 1_000;
 /** Of the refresh period. A refresh that starts then ends before any query has to wait for it. */
 const EARLY_REFRESH_SHARE = 0.9;
@@ -96,6 +99,7 @@ export class BucketIndexes {
   readonly #views = new WeakMap<BucketIndex, { dueCount: number; view: BucketIndex }>();
   /** Until then nobody who must not depend on the bucket waits for it. */
   #silentUntilMs = 0;
+  #addedCount = 0;
   /** As last seen, and when they were seen first, by the monotonic clock. */
   #changes = { text: "", sinceMs: Number.NEGATIVE_INFINITY };
 
@@ -211,7 +215,9 @@ export class BucketIndexes {
   #entryOf(tenant: string, nowMs: number): Entry {
     let entry = this.#known(tenant);
     if (entry !== undefined) return entry;
-    this.#dropIdle(nowMs);
+    if (this.#entries.size < ADDED_PER_SWEEP || ++this.#addedCount % ADDED_PER_SWEEP === 0) {
+      this.#dropIdle(nowMs);
+    }
     const { text, sinceMs } = this.#currentChanges();
     entry = {
       markedAtMs: this.#deps.deletedTenants?.markedAtMs(tenant),
@@ -231,9 +237,10 @@ export class BucketIndexes {
   }
 
   #dropIdle(nowMs: number): void {
-    for (const [tenant, { usedAtMs, loading }] of this.#entries) {
+    for (const [tenant, { usedAtMs, loading, index }] of this.#entries) {
+      const sizeMax = (index?.blocks.length ?? 0) === 0 ? EMPTY_INDEXES_MAX : TENANTS_MAX;
       const isIdle =
-        nowMs - usedAtMs >= this.#options.idleTimeoutMs || this.#entries.size >= TENANTS_MAX;
+        nowMs - usedAtMs >= this.#options.idleTimeoutMs || this.#entries.size >= sizeMax;
       if (isIdle && loading === undefined) this.#entries.delete(tenant);
     }
   }

@@ -1,6 +1,7 @@
 import { Counter, Gauge, Histogram, type Registry } from "prom-client";
 import type { QueryGate } from "../base/query-gate.ts";
 import { DURATION_BUCKETS, queryQueueMetrics } from "../query/metrics.ts";
+import { type TenantCounter, tenantLabels } from "../query/tenant-labels.ts";
 import type { QueryThreads } from "./query-threads.ts";
 
 export type QuerierMetrics = ReturnType<typeof querierMetrics>;
@@ -11,9 +12,11 @@ export function querierMetrics(
 ) {
   const registers = [registry];
   registerGauges(registry, gate, threads);
-  const perUser = (name: string, help: string): Counter<"user"> =>
-    new Counter({ name, help, labelNames: ["user"], registers });
+  const tenants = tenantLabels(registry);
+  const perUser = (name: string, help: string): TenantCounter =>
+    tenants.counter(new Counter({ name, help, labelNames: ["user"], registers }));
   return {
+    tenants,
     ...queryQueueMetrics(registry),
     stageDuration: new Histogram({
       name: "muninn_querier_stage_duration_seconds",
@@ -22,12 +25,14 @@ export function querierMetrics(
       buckets: DURATION_BUCKETS,
       registers,
     }),
-    querySeconds: new Counter({
-      name: "cortex_query_seconds_total",
-      help: "Time (in seconds) spent fetching and evaluating queries.",
-      labelNames: ["sharded", "user"],
-      registers,
-    }),
+    querySeconds: tenants.counter(
+      new Counter({
+        name: "cortex_query_seconds_total",
+        help: "Time (in seconds) spent fetching and evaluating queries.",
+        labelNames: ["sharded", "user"],
+        registers,
+      }),
+    ),
     fetchedSeries: perUser("cortex_query_fetched_series_total", "Series fetched by queries."),
     fetchedChunks: perUser("cortex_query_fetched_chunks_total", "Chunks fetched by queries."),
     fetchedChunkBytes: perUser(

@@ -400,6 +400,7 @@ export class Querier implements QueryService, VectorService {
   #count(tenant: string, stats: QueryStats, isSharded: boolean): void {
     const { metrics } = this.#deps;
     const user = { user: tenant };
+    metrics.tenants.noteFetched(tenant, stats.fetchedSeries);
     metrics.fetchedSeries.inc(user, stats.fetchedSeries);
     metrics.fetchedChunks.inc(user, stats.fetchedChunks);
     metrics.fetchedChunkBytes.inc(user, stats.fetchedChunkBytes);

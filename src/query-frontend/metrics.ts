@@ -1,4 +1,5 @@
 import { Counter, Histogram, type Registry } from "prom-client";
+import { type TenantCounter, tenantLabels } from "../query/tenant-labels.ts";
 
 export interface FrontendCacheMetrics {
   readonly requests: Counter<"request_type">;
@@ -40,8 +41,9 @@ export type ShardingMetrics = ReturnType<typeof shardingMetrics>;
 
 export function shardingMetrics(registry: Registry) {
   const registers = [registry];
-  const perUser = (name: string, help: string): Counter<"user"> =>
-    new Counter({ name, help, labelNames: ["user"], registers });
+  const tenants = tenantLabels(registry);
+  const perUser = (name: string, help: string): TenantCounter =>
+    tenants.counter(new Counter({ name, help, labelNames: ["user"], registers }));
   return {
     attempted: perUser(
       "cortex_frontend_query_sharding_rewrites_attempted_total",

@@ -1,5 +1,6 @@
 import { Counter, Gauge, Histogram, type Registry } from "prom-client";
 import type { QueryGate } from "../base/query-gate.ts";
+import { tenantLabels } from "./tenant-labels.ts";
 
 /** Metrics of the query queue, in the querier or the scheduler. */
 export type QueryQueueMetrics = ReturnType<typeof newQueueMetrics>;
@@ -15,6 +16,7 @@ export function queryQueueMetrics(registry: Registry): QueryQueueMetrics {
 
 function newQueueMetrics(registry: Registry) {
   const registers = [registry];
+  const tenants = tenantLabels(registry);
   const gates = new Set<QueryGate>();
   new Gauge({
     name: "cortex_query_frontend_queue_length",
@@ -31,19 +33,23 @@ function newQueueMetrics(registry: Registry) {
   return {
     /** Gates counted in the queue length; parent queries have their own. */
     gates,
-    queueDuration: new Histogram({
-      name: "cortex_query_frontend_queue_duration_seconds",
-      help: "Time (in seconds) that queries spent in the queue.",
-      labelNames: ["user"],
-      buckets: DURATION_BUCKETS,
-      registers,
-    }),
-    discarded: new Counter({
-      name: "cortex_query_frontend_discarded_requests_total",
-      help: "Queries rejected because the queue was full.",
-      labelNames: ["user"],
-      registers,
-    }),
+    queueDuration: tenants.histogram(
+      new Histogram({
+        name: "cortex_query_frontend_queue_duration_seconds",
+        help: "Time (in seconds) that queries spent in the queue.",
+        labelNames: ["user"],
+        buckets: DURATION_BUCKETS,
+        registers,
+      }),
+    ),
+    discarded: tenants.counter(
+      new Counter({
+        name: "cortex_query_frontend_discarded_requests_total",
+        help: "Queries rejected because the queue was full.",
+        labelNames: ["user"],
+        registers,
+      }),
+    ),
   };
 }
 

@@ -8,7 +8,7 @@ export const REPEAT_MS: number = 20 * 60_000;
 /** Of all tenants together, in characters; an entry counts as its key and ENTRY_SIZE. */
 const SIZE_MAX = 2 ** 25;
 const ENTRY_SIZE = 100;
-const TENANTS_MAX = 100_000;
+const TENANTS_MAX = 20_000;
 
 export interface RecentUse {
   atMs: number;

@@ -319,3 +319,13 @@ test("a listing in place of an index from the future tells that index's time", a
   const { updatedAtMs, writtenAtMs } = await indexes.get("t");
   assert.deepEqual([updatedAtMs, writtenAtMs], [clock.nowMs(), nowMs]);
 });
+
+test("names without blocks are forgotten before a tenant with blocks is [slow]", async () => {
+  const { bucket, indexes, blocks } = fixture();
+  await putMeta(bucket, "t", ulid(1));
+  await blocks();
+  const names = Array.from({ length: 6000 }, (_, i) => `nobody-${i}`);
+  for (const name of names) await blocks(name);
+  assert.ok(names.filter((name) => indexes.peek(name) !== undefined).length < 5100);
+  assert.equal(indexes.peek("t")?.blocks.length, 1);
+});

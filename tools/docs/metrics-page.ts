@@ -49,7 +49,9 @@ export async function metricsPage(): Promise<string> {
 
 \`GET /metrics\` exposes these metrics, in addition to the runtime's \`process_…\` and \`nodejs_…\`.
 Metrics named \`cortex_…\` mean the same as in Mimir, but [not all of Mimir's exist](#mimirs-dashboards-and-alerts).
-\`muninn_…\` metrics are specific to Muninn. The \`user\` label is the tenant.
+\`muninn_…\` metrics are specific to Muninn. The \`user\` label is the tenant. Its series go when it has been idle for a while.
+Of the tenants whose queries find no series, 1,000 have their own label in the query metrics, and the rest share \`<other>\`.
+Of those whose pushes have stored nothing, the distributor's metrics show the latest 1,000.
 
 The statistics \`nodejs_eventloop_lag_…_seconds\` are sampled every 100 ms, and do not include that
 period.

@@ -7,6 +7,7 @@ import type { Logger } from "../../base/logger.ts";
 import type { Refusal } from "../../distributor/refusals.ts";
 import { answerFor } from "../../http/errors.ts";
 import type { Answered } from "../../http/server.ts";
+import { SWEEP_PERIOD_MS, tenantLabels } from "../../query/tenant-labels.ts";
 import type { TrafficCounts, TrafficWindow } from "../../ui/views.ts";
 import { RejectionLines } from "./rejection-lines.ts";
 import { RejectionLog } from "./rejection-log.ts";
@@ -47,6 +48,7 @@ export class Traffic {
   };
   readonly #readings: Reading[] = [];
   #timer: Timer | undefined;
+  #labelSweep: Timer | undefined;
 
   constructor(clock: Clock, registry: Registry, logger: Logger) {
     this.#clock = clock;
@@ -61,10 +63,13 @@ export class Traffic {
     };
     await keepReading();
     this.#timer = every(this.#clock, READING_PERIOD_MS, keepReading);
+    const labels = tenantLabels(this.#registry);
+    this.#labelSweep = every(this.#clock, SWEEP_PERIOD_MS, () => labels.sweep());
   }
 
   stop(): void {
     this.#timer?.cancel();
+    this.#labelSweep?.cancel();
     this.#lines.stop();
   }
 

@@ -81,11 +81,16 @@ const RETRY_WAIT_MS = 1_000;
 
 /** Tenants that were not asked for since their knowledge went stale are forgotten when there are more than this. */
 const TENANTS_KEPT = 1000;
+/** Beyond this, those without deletions are forgotten at once: anybody can ask for a tenant that does not exist. */
+const TENANTS_MAX = 20_000;
+/** New tenants from one look at all entries to the next. */
+const ADDED_PER_SWEEP = 64;
 
 export class KnownDeletions {
   readonly #options: KnownDeletionsOptions;
   readonly #deps: KnownDeletionsDependencies;
   readonly #entries = new Map<string, Entry>();
+  #addedCount = 0;
 
   constructor(options: KnownDeletionsOptions, deps: KnownDeletionsDependencies) {
     this.#options = options;
@@ -190,7 +195,9 @@ export class KnownDeletions {
   #entryOf(tenant: string): Entry {
     let entry = this.#entries.get(tenant);
     if (entry === undefined) {
-      if (this.#entries.size >= TENANTS_KEPT) this.#forgetStale();
+      if (this.#entries.size >= TENANTS_KEPT && ++this.#addedCount % ADDED_PER_SWEEP === 0) {
+        this.#forgetStale();
+      }
       entry = {
         cuts: new SeriesCuts([]),
         version: "",
@@ -207,8 +214,9 @@ export class KnownDeletions {
 
   #forgetStale(): void {
     const beforeMs = this.#deps.clock.monotonicMs() - this.#options.disabledPeriodMs;
-    for (const [tenant, { readAtMs, reading }] of this.#entries) {
-      if (readAtMs < beforeMs && reading === undefined) this.#entries.delete(tenant);
+    for (const [tenant, { readAtMs, reading, cuts }] of this.#entries) {
+      const isSurplus = cuts.areNone && this.#entries.size >= TENANTS_MAX;
+      if ((readAtMs < beforeMs || isSurplus) && reading === undefined) this.#entries.delete(tenant);
     }
   }
 
