@@ -4,6 +4,7 @@
  *   NAME          a program of bench/programs, "history" or "all"; without a name they are listed
  *   --scale=N     size of the load, 1 = the size of the budgets (default)
  *   --smoke       a size of seconds, to see that everything works; the figures mean nothing
+ *   --seed=N      of the soaks (default 1)
  *   --no-peers    Muninn only; by default each peer that is installed is measured in the same run
  *   --without=P   leave out one peer, such as Prometheus
  *   --baseline=D  a built checkout of another revision, which `start`, `memory`, `history` and the isolation programs measure too
@@ -37,7 +38,7 @@ import { importBlock } from "./programs/import.ts";
 import { ingest } from "./programs/ingest.ts";
 import { isolation, tenantIsolation } from "./programs/isolation.ts";
 import { manySeries, manySeriesMillion, manySeriesReplicas } from "./programs/many-series.ts";
-import { memory } from "./programs/memory.ts";
+import { idleTenants, memory } from "./programs/memory.ts";
 import { newSeries } from "./programs/new-series.ts";
 import { noRules } from "./programs/no-rules.ts";
 import { ordinaryLoad } from "./programs/ordinary-load.ts";
@@ -56,6 +57,7 @@ import { rules } from "./programs/rules.ts";
 import { senders } from "./programs/senders.ts";
 import { shards } from "./programs/shards.ts";
 import { smallDay } from "./programs/small-day.ts";
+import { soaks } from "./programs/soak.ts";
 import { start } from "./programs/start.ts";
 import { storeGateway } from "./programs/store-gateway.ts";
 import { writeLatencyUnderQuery } from "./programs/write-latency.ts";
@@ -75,7 +77,9 @@ const PROGRAMS = [
   cut,
   start,
   memory,
+  idleTenants,
   smallDay,
+  ...soaks,
   restart,
   query24h,
   queries,
@@ -114,6 +118,7 @@ const { positionals, values } = parseArgs({
   allowNegative: true,
   options: {
     scale: { type: "string", default: "1" },
+    seed: { type: "string", default: "1" },
     smoke: { type: "boolean", default: false },
     peers: { type: "boolean", default: true },
     without: { type: "string" },
@@ -170,7 +175,8 @@ for (const program of chosen) {
   const table = new FigureTable();
   const others = watchOthers();
   const { baseline } = values;
-  await program.run({ servers: [MUNINN, ...peers], table, scale, baseline, history });
+  const seed = Number(values.seed);
+  await program.run({ servers: [MUNINN, ...peers], table, scale, seed, baseline, history });
   const percent = others();
   figures.push(...table.figures);
   console.log(`other programs took ${format(percent)} % of the machine meanwhile`);

@@ -1,10 +1,11 @@
 /** Resident memory of a small installation: empty, with its series, during a burst of dashboards, and after it. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import { mapConcurrently } from "../../src/base/map-concurrently.ts";
 import type { Row } from "../figure.ts";
 import { buildLoad } from "../loadgen/load.ts";
 import { send } from "../loadgen/sender.ts";
-import { baselineOf } from "../servers/kinds.ts";
+import { baselineOf, MUNINN } from "../servers/kinds.ts";
 import { Server, type ServerKind } from "../servers/server.ts";
 import { expectSeries } from "./checks.ts";
 import { type BenchContext, type BenchProgram, scaled } from "./program.ts";
@@ -64,6 +65,35 @@ async function measure(kind: ServerKind, scale: number): Promise<[string, Row, n
   note(AFTER);
   return results;
 }
+
+const TENANTS = 4000;
+/** The process returns its garbage after one whole idle period of 15 s. */
+const SETTLE_MS = 35_000;
+const PER_TENANT: Row = {
+  id: "idle-tenant-memory",
+  what: "Resident memory per idle tenant of one series, between 1,000 and 4,000 tenants",
+  unit: "kB",
+  budget: 33,
+};
+
+export const idleTenants: BenchProgram = {
+  name: "idle-tenants",
+  what: "resident memory of tenants with one series each",
+  async run({ table, scale }: BenchContext) {
+    await using server = await Server.start(MUNINN);
+    const load = buildLoad({ profile: "m:1", rounds: 1, endMs: Date.now() });
+    const tenants = Array.from({ length: scaled(TENANTS, scale, 4) }, (_, i) => `tenant-${i}`);
+    const residentWith = async (added: readonly string[]): Promise<number> => {
+      await mapConcurrently(added, 16, (tenant) => send(load, { url: server.writeUrl, tenant }));
+      await sleep(scaled(SETTLE_MS, scale, 1));
+      return server.residentBytes();
+    };
+    // The first ones also bring the compiled code.
+    const before = await residentWith(tenants.splice(0, tenants.length / 4));
+    const addedBytes = Math.max(0, (await residentWith(tenants)) - before);
+    table.add(MUNINN.name, PER_TENANT, addedBytes / tenants.length / 1000);
+  },
+};
 
 export function smallProfile(scale: number): string {
   const [counters, gauges, histograms] = [0.4, 0.3, 0.025].map((part) =>

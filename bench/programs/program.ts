@@ -8,6 +8,7 @@ export interface BenchContext {
   readonly table: FigureTable;
   /** Multiplies the size of the load; 1 is the size of the budgets, --smoke is about a hundredth. */
   readonly scale: number;
+  readonly seed?: number;
   /** A checkout of another revision, built, for programs that measure a change beside it. */
   readonly baseline?: string | undefined;
   readonly history?: HistoryOptions;

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { temporaryFolder } from "../../e2e/harness/folder.ts";
 import { freePort } from "../../e2e/harness/free-port.ts";
 import { pollUntil } from "../../e2e/harness/poll.ts";
-import { Program } from "../../e2e/harness/program.ts";
+import { type Exit, Program } from "../../e2e/harness/program.ts";
 import { Api } from "../../e2e/harness/query.ts";
 import { findProgram } from "../../e2e/harness/requirements.ts";
 import {
@@ -87,6 +87,11 @@ export class Server implements AsyncDisposable {
 
   get output(): string {
     return this.#program.output;
+  }
+
+  /** Set once it has ended. */
+  get exit(): Exit | undefined {
+    return this.#program.exit;
   }
 
   get writeUrl(): string {
