@@ -10,7 +10,7 @@ import { sourcesSection } from "../src/kernel/host/sources.ts";
 import { joinExports } from "./join-exports.ts";
 import { UnsignedResults } from "./unsigned-results.ts";
 
-async function compile(entry: string): Promise<Uint8Array> {
+async function compile(entry: string, ...flags: string[]): Promise<Uint8Array> {
   let binary: Uint8Array = new Uint8Array(0);
   const { error } = await asc.main(
     [
@@ -23,6 +23,7 @@ async function compile(entry: string): Promise<Uint8Array> {
       "--initialMemory=1",
       // Traps carry no message; without this every `unreachable` imports an abort function.
       "--use=abort=",
+      ...flags,
     ],
     {
       stderr: process.stderr,
@@ -40,7 +41,7 @@ const temporary = `src/kernel/kernel.${process.pid}.wasm`;
 writeFileSync(
   temporary,
   Buffer.concat([
-    await compile("src/kernel/assembly/index.ts"),
+    await compile("src/kernel/assembly/index.ts", "--use=REPORTS_GROWTH=1"),
     customSection(HEAD_SECTION, head.binary),
     customSection(DISPATCH_SECTION, Buffer.from(JSON.stringify(head.dispatch))),
     sources,

@@ -20,8 +20,10 @@ import type { ActiveQueries, Caller } from "./active-queries.ts";
 import type { ApiRoute, Call, RawResponse } from "./api-route.ts";
 import type { JsonParts } from "./json.ts";
 import type { QueryApiMetrics } from "./metrics.ts";
+import { OpenRequests } from "./open-requests.ts";
 import type { QueryHistory } from "./query-history.ts";
 import { finishedQuery, type Outcome, serverTiming, statsFields } from "./query-log.ts";
+import { ResponseMemory } from "./response-memory.ts";
 
 const JSON_HEADERS = { "content-type": "application/json; charset=utf-8" };
 
@@ -38,11 +40,13 @@ export interface ApiServerDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly turns?: Turns;
+  readonly memoryBytes?: number;
 }
 
 export class ApiServer {
   readonly #options: Pick<QuerierOptions, "logLongerThanMs">;
   readonly #deps: ApiServerDependencies;
+  readonly #open: OpenRequests;
 
   constructor(
     options: Pick<QuerierOptions, "logLongerThanMs">,
@@ -50,6 +54,7 @@ export class ApiServer {
   ) {
     this.#options = options;
     this.#deps = dependencies;
+    this.#open = new OpenRequests(dependencies.memoryBytes);
   }
 
   /** `url`: the full route pattern. */
@@ -63,21 +68,30 @@ export class ApiServer {
     const startMs = clock.monotonicMs();
     const { tenant } = request;
     metrics.queries.inc({ op: route.op, user: tenant });
+    const isQuery = route.op.startsWith("query");
+    const body = Buffer.isBuffer(request.body) ? request.body : NO_BODY;
+    whenClosed(reply, this.#open.enter(tenant, request.url.length + body.length, isQuery));
+    // A slow query must not hold the memory of pushes.
+    request.bodyMemory?.close();
     const end = endedWith(reply);
+    const memory = new ResponseMemory(turns, tenant, (reason) => {
+      if (outcome.responseBytes > 0) request.raw.socket.destroy();
+      else end.abort(reason);
+    });
+    whenClosed(reply, () => memory.close());
     const call: Call = {
       tenant,
       parameters: requestParameters(request),
-      body: Buffer.isBuffer(request.body) ? request.body : NO_BODY,
+      body,
       labelName: (request.params as { name?: string }).name ?? "",
       accept: request.headers.accept ?? "",
       noStore: /\bno-store\b/i.test(request.headers["cache-control"] ?? ""),
       signal: end.signal,
       // Without the signal: coalesced work may outlive the call that began it.
-      share: turns?.shareOf(tenant, undefined),
+      share: turns?.shareOf(tenant, undefined, memory),
       stats: newQueryStats(),
       request: undefined,
     };
-    const isQuery = route.op.startsWith("query");
     const leave = isQuery ? overview.active.add(call, callerOf(request, route), end) : undefined;
     const outcome: Outcome = { responseBytes: 0, error: undefined, wallMs: 0 };
     try {
@@ -87,14 +101,11 @@ export class ApiServer {
       }
       const result = await route.handle(call);
       const { parts, headers } = toResponse(result);
+      memory.set(lengthOf(parts));
       outcome.responseBytes = lengthOf(parts);
       void reply.headers({ ...headers, "content-length": outcome.responseBytes });
-      if (turns !== undefined) {
-        const drop = (): void => void request.raw.socket.destroy();
-        whenClosed(reply, turns.hold(tenant, outcome.responseBytes, "queries", drop));
-        if (route.ownsResponse === true && outcome.responseBytes > UNCOUNTED_BYTES)
-          whenSent(reply, () => freeLargeBytes(parts));
-      }
+      if (turns && route.ownsResponse === true && outcome.responseBytes > UNCOUNTED_BYTES)
+        whenSent(reply, () => freeLargeBytes(parts));
       return bodyOf(parts, clock);
     } catch (error) {
       outcome.error = error;

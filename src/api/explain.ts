@@ -1,6 +1,7 @@
 /** Returns a query's plan and estimated reads without running it. */
 
 import { OpError } from "../base/errors.ts";
+import { inTurn } from "../base/work.ts";
 import type { SelectorPlan } from "../promql/plan/reads.ts";
 import { QueryDeadline } from "../query/deadline.ts";
 import type { ReadEstimate } from "../query/estimates.ts";
@@ -17,14 +18,16 @@ const LOOKUP_TIMEOUT_MS = 2_000;
 /** Takes the parameters of `query_range`, or of `query` if there is no `step`. */
 export async function explainQuery(
   { querier, estimates, clock }: Pick<ApiDependencies, "querier" | "estimates" | "clock">,
-  { tenant, parameters, signal }: Call,
+  { tenant, parameters, signal, share }: Call,
   options: Omit<QueryRequest, keyof QueryWindow | "limit">,
   nowMs: number,
 ): Promise<JsonParts> {
   const limit = limitOf(parameters);
   const isRange = (parameters.get("step") ?? "") !== "";
   const window = isRange ? rangeOf(parameters) : instantOf(parameters, nowMs);
-  const { plan, text, selectors } = querier.explain(tenant, { ...window, limit, ...options });
+  const { plan, text, selectors } = await inTurn(share, () =>
+    querier.explain(tenant, { ...window, limit, ...options }),
+  );
   const inIngesters = (await estimates.of(tenant, selectors, signal)) ?? [];
   const reads: ReadEstimate[] = [];
   const lines = [text, ""];

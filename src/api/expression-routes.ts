@@ -1,5 +1,7 @@
 /** `format_query` and `parse_query`. */
 import { Buffer } from "node:buffer";
+import { inTurn } from "../base/work.ts";
+import type { Expr } from "../promql/syntax/ast.ts";
 import { astJson } from "../promql/syntax/ast-json.ts";
 import { printPretty } from "../promql/syntax/printer.ts";
 import { parsedQuery } from "../query/planning.ts";
@@ -15,19 +17,21 @@ export function expressionRoutes({ limits }: ApiDependencies): readonly ApiRoute
     checkExpressionSize(Buffer.byteLength(query), own);
     return parsedQuery(query, own);
   };
+  const answer = (call: Call, shown: (expr: Expr) => unknown) =>
+    inTurn(call.share, () => success(JSON.stringify(shown(parse(call))), NO_ANNOTATIONS));
   const methods = ["GET", "POST"] as const;
   return [
     {
       methods,
       path: "format_query",
       op: "format_query",
-      handle: async (call) => success(JSON.stringify(printPretty(parse(call))), NO_ANNOTATIONS),
+      handle: async (call) => answer(call, printPretty),
     },
     {
       methods,
       path: "parse_query",
       op: "parse_query",
-      handle: async (call) => success(JSON.stringify(astJson(parse(call))), NO_ANNOTATIONS),
+      handle: async (call) => answer(call, astJson),
     },
   ];
 }

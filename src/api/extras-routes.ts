@@ -1,7 +1,7 @@
 /** `query_exemplars` and `metadata`. */
 
 import { Buffer } from "node:buffer";
-import { perform, type Work } from "../base/work.ts";
+import { inTurn, perform, type Work } from "../base/work.ts";
 import { TIME_MAX_MS, TIME_MIN_MS } from "../http/time-parameter.ts";
 import { type MetricMetadata, unpackLabels } from "../model/extras.ts";
 import type { Labels } from "../model/labels.ts";
@@ -20,6 +20,8 @@ import { optionalBoolean, optionalInteger, optionalTimeMs } from "./parameters.t
 import { replicaLabelsOf } from "./query-routes.ts";
 
 const PART_LENGTH = 64 * 1024;
+/** The text, and the objects that it is made from. */
+const COPIES = 3;
 
 export function extrasRoutes({ extras, limits }: ApiDependencies): readonly ApiRoute[] {
   return [
@@ -34,7 +36,9 @@ export function extrasRoutes({ extras, limits }: ApiDependencies): readonly ApiR
         const query = parameters.get("query") ?? "";
         const own = limits.forTenant(tenant);
         checkExpressionSize(Buffer.byteLength(query), own);
-        const matcherSets = selectorsOf(parseExpr(query, parseOptions(own)));
+        const matcherSets = await inTurn(share, () =>
+          selectorsOf(parseExpr(query, parseOptions(own))),
+        );
         if (matcherSets.length === 0) return success("[]", NO_ANNOTATIONS);
         const { items, warnings } = await extras.exemplars(tenant, {
           matcherSets,
@@ -121,7 +125,7 @@ function* partsOf(texts: Iterable<string>, signal: AbortSignal): Work<JsonParts>
     if (part.length < PART_LENGTH) continue;
     parts.push(Buffer.from(part));
     part = "";
-    yield;
+    yield COPIES * PART_LENGTH;
     signal.throwIfAborted();
   }
   parts.push(Buffer.from(part));

@@ -1,10 +1,10 @@
 /** `/federate`: the newest sample of each selected series, for another Prometheus to scrape. */
 import { Buffer } from "node:buffer";
-import { perform, type Work } from "../base/work.ts";
+import { perform } from "../base/work.ts";
 import { compileMatcher } from "../model/compiled-matcher.ts";
 import { METRIC_NAME } from "../model/labels.ts";
 import type { Matcher } from "../model/matchers.ts";
-import { parseAnySelector } from "../promql/syntax/series-selector.ts";
+import { parseAnySelector, parseSelectors } from "../promql/syntax/series-selector.ts";
 import { invalidParameter } from "../query/errors.ts";
 import type { RemoteReadService } from "../query/service.ts";
 import { expositionType, negotiateExposition } from "../wire/exposition.ts";
@@ -32,7 +32,10 @@ export function federateRoute(
       const { tenant, parameters, signal, stats } = call;
       const exposition = negotiateExposition(call.accept);
       const headers = { "content-type": expositionType(exposition) };
-      const selectors = await perform(parseSelectors(parameters.getAll("match[]")), call.share);
+      const selectors = await perform(
+        parseSelectors(new Set(parameters.getAll("match[]")), refuse, parseOpenSelector),
+        call.share,
+      );
       if (selectors.length === 0) return { body: Buffer.alloc(0), headers };
       const nowMs = clock.nowMs();
       for (const matchers of selectors) {
@@ -50,13 +53,12 @@ export function federateRoute(
 }
 
 /** Unlike a query, federation may select everything, as with `{job=~".*"}`. */
-function* parseSelectors(texts: readonly string[]): Work<Matcher[][]> {
-  const selectors: Matcher[][] = [];
-  for (const text of new Set(texts)) {
-    const matchers = parseAnySelector(text, (reason) => invalidParameter("match[]", reason));
-    const isOpen = matchers.every((matcher) => compileMatcher(matcher).matchesEmpty);
-    selectors.push(isOpen ? [...matchers, ANY_METRIC] : matchers);
-    yield;
-  }
-  return selectors;
+function parseOpenSelector(text: string): Matcher[] {
+  const matchers = parseAnySelector(text, refuse);
+  const isOpen = matchers.every((matcher) => compileMatcher(matcher).matchesEmpty);
+  return isOpen ? [...matchers, ANY_METRIC] : matchers;
+}
+
+function refuse(reason: string): Error {
+  return invalidParameter("match[]", reason);
 }

@@ -1,9 +1,10 @@
 /** Checks that reject a query before any data is read. */
 import { Buffer } from "node:buffer";
 import { OpError } from "../base/errors.ts";
+import { inTurn } from "../base/work.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import type { QueryEstimates, ReadEstimate } from "../query/estimates.ts";
-import { parseOptions } from "../query/planning.ts";
+import { parsedQuery, parseOptions } from "../query/planning.ts";
 import type { QueryRequest, QueryService } from "../query/service.ts";
 import { checkExpressionSize, type WindowedQuery } from "../query/window.ts";
 import type { Call } from "./api-route.ts";
@@ -25,7 +26,12 @@ export class QueryAdmission {
 
   /** Throws an OpError if the query is rejected. */
   async admit(call: Call, request: QueryRequest): Promise<void> {
-    const limits = this.checkBlocked(call.tenant, request);
+    const limits = await inTurn(call.share, () => {
+      const own = this.checkBlocked(call.tenant, request);
+      // Compiling regular expressions can be slow. Later stages find the tree in the parser's cache.
+      if (request.query.includes("~")) parsedQuery(request.query, own);
+      return own;
+    });
     const chunksMax = estimatedChunksMax(limits);
     if (chunksMax > 0) await this.#checkCost(call, request, chunksMax);
   }

@@ -3,7 +3,9 @@
 import { Buffer } from "node:buffer";
 import snappy from "snappyjs";
 import { assert } from "../base/assert.ts";
+import { inTurn } from "../base/work.ts";
 import { METRIC_NAME } from "../model/labels.ts";
+import { MatcherLimits } from "../model/matcher-limits.ts";
 import type { Matcher } from "../model/matchers.ts";
 import { selectorText } from "../promql/syntax/printer.ts";
 import { badData } from "../query/errors.ts";
@@ -19,10 +21,7 @@ import type { ApiRoute } from "./api-route.ts";
 import type { ApiDependencies } from "./dependencies.ts";
 
 /** A request holds only matchers. */
-const REQUEST_MAX_BYTES = 4 * 1024 * 1024;
-
-/** Prometheus sends one. */
-const QUERIES_MAX = 16;
+export const READ_REQUEST_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Metric names that need no quoting. */
 const PLAIN_NAME = /^[a-zA-Z_:][a-zA-Z0-9_:]*$/;
@@ -45,10 +44,10 @@ export function readRoutes({ reader, admission }: ReadRouteDependencies): readon
       ownsResponse: true,
       handle: async (call) => {
         const { tenant, signal, stats } = call;
-        const request = requestOf(call.body);
+        const request = await inTurn(call.share, () => requestOf(call.body));
         for (const query of request.questions.map(asQuery)) {
           call.request ??= query;
-          admission.checkBlocked(tenant, query);
+          await inTurn(call.share, () => admission.checkBlocked(tenant, query));
         }
         const { format, bytes } = await reader.read(tenant, request, signal, stats);
         const result = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -76,14 +75,14 @@ export function asQuery({ matchers, minTimeMs, maxTimeMs }: ReadQuestion): Windo
 function requestOf(body: Buffer): ReadRequest {
   let bytes: Uint8Array;
   try {
-    bytes = snappy.uncompress(body, REQUEST_MAX_BYTES);
+    bytes = snappy.uncompress(body, READ_REQUEST_BYTES_MAX);
   } catch {
     throw badData(
-      "the remote read body must be a snappy block containing a prometheus.ReadRequest",
+      "the remote read body must be a snappy block containing a prometheus.ReadRequest of at most 4 MiB",
     );
   }
   const request = decodeReadRequest(bytes);
-  const { length } = request.questions;
-  if (length <= QUERIES_MAX) return request;
-  throw badData(`too many queries in the remote read request: ${length} (limit: ${QUERIES_MAX})`);
+  const limits = new MatcherLimits();
+  for (const { matchers } of request.questions) limits.add(matchers);
+  return request;
 }

@@ -1,10 +1,9 @@
 /** Which series there are: `labels`, `label/…/values` and `series`. */
 import type { OpError } from "../base/errors.ts";
-import { perform, type Work } from "../base/work.ts";
+import { perform } from "../base/work.ts";
 import { TIME_MAX_MS, TIME_MIN_MS } from "../http/time-parameter.ts";
-import type { Matcher } from "../model/matchers.ts";
 import { quoteGo } from "../promql/syntax/go-text.ts";
-import { parseSeriesSelector } from "../promql/syntax/series-selector.ts";
+import { parseSelectors } from "../promql/syntax/series-selector.ts";
 import { badData, invalidParameter } from "../query/errors.ts";
 import type { LabelsQuery, ListResult, ListStatus } from "../query/service.ts";
 import { listJson } from "../wire/list-json.ts";
@@ -75,19 +74,6 @@ async function labelsQuery(
   );
   const partialResponse = optionalBoolean(parameters, "partial_response");
   return { limit, startMs, endMs, matcherSets, partialResponse, noStore };
-}
-
-/** One selector can take a tenth of a second, and a request can have thousands. */
-function* parseSelectors(
-  selectors: readonly string[],
-  refuse: (reason: string) => OpError,
-): Work<Matcher[][]> {
-  const sets: Matcher[][] = [];
-  for (const selector of selectors) {
-    sets.push(parseSeriesSelector(selector, refuse));
-    yield;
-  }
-  return sets;
 }
 
 async function listed({ share }: Call, found: ListResult<string>): Promise<JsonParts> {

@@ -344,7 +344,7 @@ function answerCache(
     | "ingesterReads"
     | "sidecarReads"
   >,
-  { clock }: Pick<Machine, "clock">,
+  { clock, memoryBytes }: Pick<Machine, "clock" | "memoryBytes">,
 ): FrontendCache | undefined {
   const { queryFrontend } = config;
   if (!queryFrontend.cacheResults) return undefined;
@@ -362,7 +362,7 @@ function answerCache(
     );
   };
   return {
-    results: new ResultsCache(kept),
+    results: new ResultsCache(kept, memoryBytes),
     lists: kept,
     invalidation: withSidecarInvalidation(
       new InvalidationSource({ ...parts, ingesters, indexes, clock, isInCluster, warnsFrom }),

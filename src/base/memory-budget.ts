@@ -25,7 +25,7 @@ export class MemoryExhausted extends OpError {}
 export interface MemoryBudgetOptions {
   /** A function, where the limit follows what lasting owners leave (process-memory.ts). */
   readonly limitBytes: number | (() => number);
-  /** What one request may use while no other runs. By default the limit. */
+  /** What one request may use, less what others hold. By default the limit. */
   readonly aloneBytesMax?: number | (() => number);
   /** Requests never fail, and one larger than the limit runs alone: for bodies, which have limits of their own. */
   readonly admitsOversized?: boolean;
@@ -250,7 +250,7 @@ export class MemoryBudget {
     const leader = this.#leader;
     if (holder === leader) {
       if (this.#usedBytes + bytes <= this.limitBytes) return true;
-      if (this.#usedBytes + bytes > this.#aloneBytesMax) return false;
+      if (!this.#admitsOversized) return this.#usedBytes + bytes <= this.#aloneBytesMax;
       return this.#usedBytes === holder.bytes + this.#stuckBytes();
     }
     // What the leader waits for is not given to others, or it could starve.

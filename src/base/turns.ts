@@ -9,6 +9,12 @@ export const SLICE_MS = 1;
 /** New work of a tenant may run this long even if the slice is used up, so that small queries never queue behind others' large ones. */
 const GRACE_MS = 0.5;
 
+/**
+ * A step that cannot be sliced, such as a costly regular expression, takes up to some tenths of a second. After such a one its tenant
+ * rests, so that these steps together leave half of the time to others.
+ */
+const LONG_STEP_MS = { min: 50, max: 500 } as const;
+
 interface SharedRequest {
   readonly signal?: AbortSignal | undefined;
   readonly share?: Share | undefined;
@@ -24,7 +30,7 @@ interface Job {
   readonly tenant: string;
   readonly work: Work<unknown>;
   readonly signal: AbortSignal | undefined;
-  readonly memory: MemoryAccount | undefined;
+  readonly memory: Pick<MemoryAccount, "reserve"> | undefined;
   readonly resolve: (result: never) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -57,6 +63,8 @@ export class Turns {
   readonly #usedMsByTenant = new Map<string, number>();
   /** In the order of turns. Bounded by the number of requests in flight. */
   readonly #waiting = new Map<string, Job[]>();
+  readonly #resting = new Map<string, Job[]>();
+  #restEndMs = 0;
   #isScheduled = false;
 
   constructor(clock: Clock, budgets: BudgetParts = {}) {
@@ -65,7 +73,7 @@ export class Turns {
   }
 
   /** Without an account, memory is not counted. */
-  shareOf(tenant: string, signal: AbortSignal | undefined, memory?: MemoryAccount): Share {
+  shareOf(tenant: string, signal: AbortSignal | undefined, memory?: Job["memory"]): Share {
     return {
       run: (work) =>
         new Promise((resolve, reject) => {
@@ -118,10 +126,9 @@ export class Turns {
     return this.#budgets[part]?.open(tenant, signal);
   }
 
-  /** Counts a response that is being sent against the budget, until the result is called. `drop` closes its connection. */
-  hold(tenant: string, bytes: number, part: keyof BudgetParts, drop?: () => void): () => void {
+  /** Counts a response that is being sent against the budget, until the result is called. */
+  hold(tenant: string, bytes: number, part: keyof BudgetParts): () => void {
     const memory = this.open(part, tenant);
-    if (drop !== undefined) memory?.onEviction(drop);
     memory?.charge(bytes);
     return () => memory?.close();
   }
@@ -129,7 +136,7 @@ export class Turns {
   #start(job: Job): void {
     const graceMs = GRACE_MS - (this.#usedMsByTenant.get(job.tenant) ?? 0);
     const leftMs = Math.max(SLICE_MS - this.#usedMs, graceMs);
-    if (leftMs > 0) this.#advance(job, leftMs);
+    if (leftMs > 0 && !this.#resting.has(job.tenant)) this.#advance(job, leftMs);
     else this.#enqueue(job);
   }
 
@@ -146,6 +153,20 @@ export class Turns {
     this.#usedMs += spentMs;
     this.#usedMsByTenant.set(job.tenant, (this.#usedMsByTenant.get(job.tenant) ?? 0) + spentMs);
     if (this.#usedMs >= GRACE_MS) this.#schedule();
+    if (spentMs >= LONG_STEP_MS.min) this.#rest(job.tenant, Math.min(spentMs, LONG_STEP_MS.max));
+  }
+
+  #rest(tenant: string, stepMs: number): void {
+    if (this.#resting.has(tenant)) return;
+    const nowMs = this.#clock.monotonicMs();
+    const jobs = this.#waiting.get(tenant) ?? [];
+    this.#waiting.delete(tenant);
+    this.#resting.set(tenant, jobs);
+    this.#restEndMs = Math.max(this.#restEndMs + stepMs, nowMs) + stepMs;
+    this.#clock.after(this.#restEndMs - nowMs, () => {
+      this.#resting.delete(tenant);
+      for (const job of jobs) this.#enqueue(job);
+    });
   }
 
   #step(job: Job, untilMs: number): void {
@@ -159,7 +180,7 @@ export class Turns {
   }
 
   #enqueue(job: Job): void {
-    const queue = this.#waiting.get(job.tenant);
+    const queue = this.#resting.get(job.tenant) ?? this.#waiting.get(job.tenant);
     if (queue === undefined) this.#waiting.set(job.tenant, [job]);
     else queue.push(job);
     this.#schedule();

@@ -29,6 +29,19 @@ export function perform<Result>(
   return share === undefined ? finish(work) : share.run(work);
 }
 
+/** For one step that an input can make long, such as parsing: it waits for the tenant's turn, and counts towards it. */
+export function inTurn<Result>(
+  share: Share | undefined,
+  step: () => Result,
+): Promise<Result> | Result {
+  return perform(oneStep(step), share);
+}
+
+// oxlint-disable-next-line require-yield -- it has one step
+function* oneStep<Result>(step: () => Result): Work<Result> {
+  return step();
+}
+
 /** Calls `step` for consecutive ranges that cover [0, count). */
 export function* inSteps(
   count: number,

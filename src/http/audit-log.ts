@@ -1,5 +1,6 @@
 /** One line for each administrative change, done or refused: who asked for what, and the result. */
 import type { FastifyRequest } from "fastify";
+import { errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { changesState } from "./access.ts";
 import { pathOf, requestParameters } from "./parameters.ts";
@@ -18,16 +19,13 @@ export function writeAudit(
   { address, status }: { readonly address: string; readonly status: number },
 ): void {
   const { headers } = request;
-  const parameters = [...requestParameters(request)]
-    .filter(([name]) => name !== "form_token")
-    .map(([name, value]) => `${name}=${value}`);
   const fields = {
     caller: request.caller?.name ?? "(anonymous)",
     address,
     forwardedFor: shortened(headers["x-forwarded-for"]),
     method: request.method,
     path: shortened(pathOf(request.url)),
-    parameters: shortened(parameters.join("&")),
+    parameters: shortened(parametersText(request)),
     tenant: shortened(request.tenant || headers[TENANT_HEADER]),
     status,
   };
@@ -36,4 +34,15 @@ export function writeAudit(
 
 function shortened(text: string | string[] | undefined): string | undefined {
   return text?.toString().slice(0, TEXT_LENGTH_MAX) || undefined;
+}
+
+function parametersText(request: FastifyRequest): string {
+  try {
+    return [...requestParameters(request)]
+      .filter(([name]) => name !== "form_token")
+      .map(([name, value]) => `${name}=${value}`)
+      .join("&");
+  } catch (error) {
+    return `(${errorMessage(error)})`;
+  }
 }

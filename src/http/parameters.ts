@@ -1,15 +1,41 @@
 import type { FastifyRequest } from "fastify";
+import { OpError } from "../base/errors.ts";
+
+/** In the URL, and in a form. */
+export const PARAMETERS_MAX = 10_000;
+/** Of all values of one name: what a URL can hold. `query` has a setting of its own. */
+export const PARAMETER_LENGTH_MAX = 2 ** 20;
 
 /**
  * Parameters of the query API: those of a form body first, then those of the URL, as Go's `FormValue` orders them.
- * The fields of a multipart form come last, also as there.
+ * The fields of a multipart form come last, also as there. Throws OpError "bad-data" beyond the limits.
  */
 export function requestParameters(request: FastifyRequest): URLSearchParams {
-  const fromUrl = new URLSearchParams(queryOf(request.url));
+  const fromUrl = parsed(queryOf(request.url));
   for (const [name, value] of request.multipart ?? []) fromUrl.append(name, value);
-  if (!isForm(request)) return fromUrl;
-  const parameters = new URLSearchParams((request.body as Buffer).toString("utf8"));
+  if (!isForm(request)) return request.multipart === undefined ? fromUrl : withinLength(fromUrl);
+  const parameters = parsed((request.body as Buffer).toString("utf8"));
   for (const [name, value] of fromUrl) parameters.append(name, value);
+  return withinLength(parameters);
+}
+
+function parsed(text: string): URLSearchParams {
+  for (let count = 1, at = text.indexOf("&"); at >= 0; at = text.indexOf("&", at + 1)) {
+    if (++count > PARAMETERS_MAX)
+      throw new OpError("bad-data", `the request has more than ${PARAMETERS_MAX} parameters`);
+  }
+  return new URLSearchParams(text);
+}
+
+function withinLength(parameters: URLSearchParams): URLSearchParams {
+  const lengths = new Map<string, number>();
+  for (const [name, value] of parameters) {
+    const length = (lengths.get(name) ?? 0) + value.length;
+    lengths.set(name, length);
+    if (length <= PARAMETER_LENGTH_MAX || name === "query") continue;
+    const message = `invalid parameter ${JSON.stringify(name.slice(0, 100))}: its values have more than ${PARAMETER_LENGTH_MAX} characters`;
+    throw new OpError("bad-data", message);
+  }
   return parameters;
 }
 

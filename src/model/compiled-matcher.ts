@@ -4,7 +4,7 @@ import { OpError } from "../base/errors.ts";
 import type { Work } from "../base/work.ts";
 import type { Matcher } from "./matchers.ts";
 import { patternSize } from "./pattern-size.ts";
-import { CountingRegex, limitedTest, testedCharactersMax } from "./regex-work.ts";
+import { CountingRegex, compiledBytes, limitedTest, testedCharactersMax } from "./regex-work.ts";
 import { literalPrefix, type Piece, parseSimplePattern } from "./simple-pattern.ts";
 
 /**
@@ -29,6 +29,8 @@ export interface CompiledMatcher extends Matcher {
   readonly isCostly: boolean;
   /** If present: a test of a longer value may take tenths of a second. */
   readonly charactersMax?: number;
+  /** Of the compiled pattern, if that needs the engine. */
+  readonly sizeBytes?: number;
   /** It matches every value but "". */
   readonly matchesNonEmpty: boolean;
 }
@@ -38,6 +40,7 @@ interface ValueSet {
   readonly matches: (value: string) => boolean;
   readonly isCostly?: true;
   readonly charactersMax?: number;
+  readonly sizeBytes?: number;
   readonly only?: readonly string[];
   readonly except?: readonly string[];
   readonly prefix?: string;
@@ -46,7 +49,7 @@ interface ValueSet {
 const CACHED_PATTERNS_MAX = 1000;
 /** Pattern lengths in all; a compiled pattern takes a small multiple of its length, */
 const CACHED_PATTERN_CHARACTERS_MAX = 1 << 19;
-/** but one that runs on the engine counts as this many: it remembers what it has seen, in up to 8 MB. */
+/** but one that runs on the engine counts as this many and more for a large program. */
 const CACHED_REGEX_CHARACTERS = 1 << 14;
 /** Of `patternSize`: compiling this much takes about a tenth of a second. Patterns of the simple kind may be longer. */
 export const REGEX_SIZE_MAX = 1 << 15;
@@ -67,7 +70,9 @@ export class PatternCache {
       max: patternsMax,
       maxSize: CACHED_PATTERN_CHARACTERS_MAX,
       sizeCalculation: (entry, pattern) =>
-        entry instanceof CountingRegex ? CACHED_REGEX_CHARACTERS : pattern.length + 1,
+        entry instanceof CountingRegex
+          ? CACHED_REGEX_CHARACTERS + 8 * entry.regex.programSize()
+          : pattern.length + 1,
     });
   }
 
@@ -98,7 +103,7 @@ export function compileMatcher(matcher: Matcher, cache?: PatternCache): Compiled
     ? literalSet([matcher.value])
     : (cache?.compiled(matcher.value) ?? compilePattern(matcher.value));
   const negated = matcher.type === "!=" || matcher.type === "!~";
-  const { isCostly = false, charactersMax } = accepted;
+  const { isCostly = false, charactersMax, sizeBytes } = accepted;
   const { matches, only, except, prefix } = negated ? complement(accepted) : accepted;
   return {
     type: matcher.type,
@@ -107,7 +112,7 @@ export function compileMatcher(matcher: Matcher, cache?: PatternCache): Compiled
     matches,
     matchesEmpty: matches(""),
     isCostly,
-    ...(charactersMax !== undefined && { charactersMax }),
+    ...(charactersMax !== undefined && { charactersMax, sizeBytes: sizeBytes ?? 0 }),
     ...(only && { literals: only }),
     ...(except && { rejectedLiterals: except }),
     ...(prefix !== undefined && { prefix }),
@@ -123,8 +128,9 @@ export function* compileInSteps(
 ): Work<CompiledMatcher[]> {
   const compiled: CompiledMatcher[] = [];
   for (const matcher of matchers) {
-    compiled.push(compileMatcher(matcher, cache));
-    if (matcher.type === "=~" || matcher.type === "!~") yield;
+    const one = compileMatcher(matcher, cache);
+    compiled.push(one);
+    if (matcher.type === "=~" || matcher.type === "!~") yield one.sizeBytes;
   }
   return compiled;
 }
@@ -249,7 +255,11 @@ function compileRegex(pattern: string): ValueSet {
 }
 
 function regexSet(pattern: string, regex: RE2JS, test: (value: string) => boolean): ValueSet {
-  const costs = { isCostly: true, charactersMax: testedCharactersMax(regex) } as const;
+  const costs = {
+    isCostly: true,
+    charactersMax: testedCharactersMax(regex),
+    sizeBytes: compiledBytes(regex),
+  } as const;
   const prefix = literalPrefix(pattern);
   if (prefix === "") return { matches: test, ...costs };
   const matches = (value: string) => value.startsWith(prefix) && test(value);

@@ -61,3 +61,6 @@ const UNICODE_CLASS_SIZE = 10;
 
 /** `{2}`, `{2,}`, `{2,5}`. */
 const COUNT = /\{(\d{1,9})(?:,(\d{0,9}))?\}/y;
+
+/** What any compiled pattern costs besides its size. */
+export const PATTERN_COST = 40;

@@ -4,6 +4,7 @@
  * re2js builds a DFA as it reads values, and walking the part that exists is nearly free. Building is what costs, and it never ends
  * for patterns such as `(a?){1000}`, or `(a|b)*a(a|b){50}` on values of the letters a and b.
  */
+import { LRUCache } from "lru-cache";
 import { RE2JS } from "re2js";
 import { OpError } from "../base/errors.ts";
 
@@ -24,17 +25,40 @@ interface Program {
   getInst(index: number): unknown;
 }
 
+interface Dfa {
+  readonly stateBudget: number;
+  readonly memBudget: number;
+  clearCache(): void;
+}
+
+/** About what a compiled pattern takes for each instruction. */
+const INSTRUCTION_BYTES = 150;
+/** One DFA may take 8 MiB, and a request may have hundreds. Beyond this much in a thread, the oldest are built anew. */
+const DFAS_BYTES_MAX = 16 * 2 ** 20;
+
+const builtDfas = new LRUCache<Dfa, number>({
+  maxSize: DFAS_BYTES_MAX,
+  sizeCalculation: (bytes) => bytes,
+  dispose: (_, dfa, reason) => reason === "evict" && dfa.clearCache(),
+});
+
+export function compiledBytes(regex: RE2JS): number {
+  return INSTRUCTION_BYTES * regex.programSize();
+}
+
 /** A compiled pattern that counts the instructions it visits. It holds no verdict, so requests can share it. */
 export class CountingRegex {
   readonly regex: RE2JS;
   /** Of the last test. */
   steps = 0;
+  readonly #engine: { readonly dfa: Dfa };
 
   /** Takes over `regex`. */
   constructor(regex: RE2JS) {
     this.regex = regex;
     // re2js has no counter, but its DFA fetches every instruction through getInst. Its one-pass matcher does not.
     const engine = Object.assign(regex.re2(), { onepass: null as unknown });
+    this.#engine = engine as unknown as { readonly dfa: Dfa };
     const program = engine.prog as Program;
     program.getInst = (index) => {
       this.steps++;
@@ -44,7 +68,12 @@ export class CountingRegex {
 
   test(value: string): boolean {
     this.steps = 0;
-    return this.regex.testExact(value);
+    const isMatch = this.regex.testExact(value);
+    if (this.steps > 0) {
+      const { dfa } = this.#engine;
+      builtDfas.set(dfa, dfa.stateBudget - dfa.memBudget + compiledBytes(this.regex));
+    }
+    return isMatch;
   }
 }
 

@@ -1,6 +1,7 @@
 /** Parses and plans queries with the API's options and errors. */
 
 import { OpError } from "../base/errors.ts";
+import { finish } from "../base/work.ts";
 import type { Limits } from "../model/limits.ts";
 import type { Matcher } from "../model/matchers.ts";
 import type { EvaluateLimits } from "../promql/engine/budget.ts";
@@ -16,7 +17,7 @@ import {
 import type { TimeSlice } from "../promql/plan/sliceable.ts";
 import type { Expr } from "../promql/syntax/ast.ts";
 import { type ParseOptions, parseExpr } from "../promql/syntax/parser.ts";
-import { parseSeriesSelector } from "../promql/syntax/series-selector.ts";
+import { parseSelectors } from "../promql/syntax/series-selector.ts";
 import { invalidParameter } from "./errors.ts";
 import { enabledExperiments } from "./experiments.ts";
 import type { Explanation } from "./service.ts";
@@ -80,7 +81,7 @@ export function parseMatcherSets(
   selectors: readonly string[],
   refuse: (reason: string) => OpError,
 ): Matcher[][] {
-  return selectors.map((selector) => parseSeriesSelector(selector, refuse));
+  return finish(parseSelectors(selectors, refuse));
 }
 
 function refusing<Result>(refuse: (reason: string) => OpError, run: () => Result): Result {

@@ -21,7 +21,7 @@ export function* listJson(items: readonly string[]): Work<Buffer[]> {
     if (from > 0) part[0] = COMMA;
     parts.push(to < items.length ? part.subarray(0, -1) : part);
     from = to;
-    if (from < items.length) yield;
+    if (from < items.length) yield part.length;
   } while (from < items.length);
   return parts;
 }

@@ -11,6 +11,7 @@ import { finish, type Work } from "../base/work.ts";
 import { crc32c } from "../kernel/host/crc32c.ts";
 import type { HistogramColumn } from "../model/histogram.ts";
 import type { Label } from "../model/labels.ts";
+import { checkMatcherCount } from "../model/matcher-limits.ts";
 import type { Matcher } from "../model/matchers.ts";
 import type { Exposition } from "./exposition.ts";
 
@@ -45,6 +46,12 @@ export interface ReadRequest {
 export const READ_CONTENT_TYPE = "application/x-streamed-protobuf";
 
 export const RESPONSE_TYPES = { samples: 0, streamedXorChunks: 1 } as const;
+
+/** Prometheus sends one. */
+export const READ_QUERIES_MAX = 16;
+/** Of a request's fields other than its queries. */
+const OTHER_BYTES_MAX = 4096;
+const MATCHERS_FIELD_NUMBER = 3;
 
 const MATCH_TYPES = ["=", "!=", "=~", "!~"] as const;
 
@@ -115,6 +122,7 @@ export function encodeReadRequest({ matchers, ...times }: ReadQuestion): Uint8Ar
 /** Throws OpError "bad-data". */
 export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
   try {
+    checkCounts(bytes);
     const request = requestType.toObject(requestType.decode(bytes), {
       longs: Number,
       arrays: true,
@@ -134,9 +142,36 @@ export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
     }));
     return { questions, acceptedTypes: request.acceptedResponseTypes };
   } catch (cause) {
+    if (cause instanceof OpError) throw cause;
     const reason = cause instanceof Error ? cause.message : String(cause);
     throw new OpError("bad-data", `malformed remote read request: ${reason}`, {}, { cause });
   }
+}
+
+/** Before decoding, in which two bytes can become an object. */
+function checkCounts(bytes: Uint8Array): void {
+  const request = protobuf.Reader.create(bytes);
+  let [queries, matchers, otherBytes] = [0, 0, bytes.length];
+  while (request.pos < request.len) {
+    const [from, tag] = [request.pos, request.uint32()];
+    if (tag !== FIRST_FIELD) {
+      request.skipType(tag & 7);
+      continue;
+    }
+    const query = protobuf.Reader.create(request.bytes());
+    otherBytes -= request.pos - from;
+    while (query.pos < query.len) {
+      const field = query.uint32();
+      if (field >>> 3 === MATCHERS_FIELD_NUMBER) checkMatcherCount(++matchers);
+      query.skipType(field & 7);
+    }
+    queries++;
+  }
+  if (queries > READ_QUERIES_MAX) {
+    const message = `too many queries in the remote read request: ${queries} (limit: ${READ_QUERIES_MAX})`;
+    throw new OpError("bad-data", message);
+  }
+  if (otherBytes > OTHER_BYTES_MAX) throw new RangeError("too many response types");
 }
 
 function matchTypeOf(type: number): Matcher["type"] {

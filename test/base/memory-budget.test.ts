@@ -123,7 +123,7 @@ test("a tenant that needs little does not wait for those that fill the budget", 
 
 test("responses that nobody reads are dropped for another tenant's query, not for their own tenant's", async () => {
   const { open, evicted, clock } = evicting();
-  for (const tenant of ["a", "a"]) open(tenant).charge(60 * MIB);
+  for (const tenant of ["a", "a"]) open(tenant).charge(80 * MIB);
   const own = open("a");
   const waiting = own.reserve(50 * MIB);
   await clock.advance(10_000);
@@ -133,7 +133,7 @@ test("responses that nobody reads are dropped for another tenant's query, not fo
   const other = open("b").reserve(50 * MIB);
   await clock.advance(500);
   await other;
-  assert.deepEqual(evicted, ["a", "a"]);
+  assert.deepEqual(evicted, ["a"]);
   await clock.advance(250);
   assert.equal(clock.timersWaiting, 0);
 });

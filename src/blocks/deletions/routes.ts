@@ -5,12 +5,13 @@ import { OpError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Random } from "../../base/random.ts";
 import { newUlid } from "../../base/ulid.ts";
+import { finish } from "../../base/work.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import { parseTimeMs, TIME_MIN_MS } from "../../http/time-parameter.ts";
 import type { Limits } from "../../model/limits.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import { quoteGo } from "../../promql/syntax/go-text.ts";
-import { parseSeriesSelector } from "../../promql/syntax/series-selector.ts";
+import { parseSelectors } from "../../promql/syntax/series-selector.ts";
 import { checkedNowMs, checkNotBehind } from "../bucket-time.ts";
 import { changeDeletions } from "./deletions-store.ts";
 import type { KnownDeletions } from "./known-deletions.ts";
@@ -102,9 +103,7 @@ function wishOf(request: FastifyRequest, nowMs: number): Wish {
   if (maxTimeMs < minTimeMs && minTimeMs <= nowMs) {
     throw badData('invalid parameter "end": end timestamp must not be before start time');
   }
-  for (const selector of selectors) {
-    parseSeriesSelector(selector, (why) => badData(`invalid parameter "match[]": ${why}`));
-  }
+  finish(parseSelectors(selectors, (why) => badData(`invalid parameter "match[]": ${why}`)));
   // Samples that are written from now on are not meant.
   return { selectors, minTimeMs, maxTimeMs: Math.min(maxTimeMs, nowMs) };
 }

@@ -26,15 +26,21 @@ function kernelOnDisk(): WebAssembly.Module {
   return kernel;
 }
 
-/** What the kernel calls; only the intake does (assembly/intake/relabel.ts). */
+/** What the kernel calls. */
 interface KernelImports {
+  /** Only the intake does (assembly/intake/relabel.ts). */
   readonly relabelSeries: (slotsAt: number, count: number) => number;
+  /** Before the memory grows by so many pages of 64 KiB. An instance in which this has thrown is corrupt. */
+  readonly growing: (pages: number) => void;
 }
+
+const NO_IMPORTS: KernelImports = { relabelSeries: () => -1, growing: () => {} };
 
 /** A new instance with an empty memory. `Exports` is the slice of exports that the wrapper uses. */
 export function instantiateKernel<Exports>(
-  host: KernelImports = { relabelSeries: () => -1 },
+  imports: Partial<KernelImports> = {},
 ): Exports & { readonly memory: WebAssembly.Memory } {
+  const host = { ...NO_IMPORTS, ...imports };
   const instance = new WebAssembly.Instance(kernelModule(), { host });
   return instance.exports as unknown as Exports & { readonly memory: WebAssembly.Memory };
 }

@@ -18,7 +18,11 @@ import { type EdgeWindows, QueryHistograms, type RowResult } from "./query-histo
  * it (`load`, `loadColumns`, `prepare`, `run`, those of `histograms`), and the caller may write to them.
  */
 export class QueryKernel {
-  readonly #exports = instantiateKernel<QueryExports>();
+  /** Is told the bytes by which the memory is about to grow. If it throws, the kernel must be dropped. */
+  onGrowth: ((bytes: number) => void) | undefined;
+  readonly #exports = instantiateKernel<QueryExports>({
+    growing: (pages) => this.onGrowth?.(pages * 65_536),
+  });
   /** The histogram samples of the loaded series are here, not in the columns. */
   readonly histograms = new QueryHistograms(this.#exports, () => this.#refresh());
   readonly #held = new Map<Uint8Array, HeldBytes>();

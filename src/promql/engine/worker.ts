@@ -71,9 +71,10 @@ let kernel: QueryKernel | undefined;
 export default function runQuery(job: QueryJob, keptBytesMax = Infinity): QueryAnswer {
   try {
     kernel ??= new QueryKernel();
+    const limits = withGrowth(job.limits, kernel);
     const expr = parseExpr(job.query, job);
     const plan = planQuery(expr, job);
-    const { json, vector, warnings, infos, budget } = answered(job, plan, kernel);
+    const { json, vector, warnings, infos, budget } = answered({ ...job, limits }, plan, kernel);
     const decodedSamples = kernel.takeDecodedSamples();
     return {
       ok: true,
@@ -89,6 +90,20 @@ export default function runQuery(job: QueryJob, keptBytesMax = Infinity): QueryA
     kernel?.release();
     if ((kernel?.memoryBytes ?? 0) > keptBytesMax) kernel = undefined;
   }
+}
+
+/** Adds what the kernel's memory grows by, such as for one very long series, to what the query reserves. */
+function withGrowth(limits: EvaluateLimits, growing: QueryKernel): EvaluateLimits {
+  const { reserve } = limits;
+  let [heldBytes, grownBytes] = [0, 0];
+  growing.onGrowth = (bytes) => {
+    // It stays dropped if this throws.
+    kernel = undefined;
+    reserve?.(heldBytes + (grownBytes += bytes));
+    kernel = growing;
+  };
+  if (reserve === undefined) return limits;
+  return { ...limits, reserve: (bytes) => reserve((heldBytes = bytes) + grownBytes) };
 }
 
 function answered(

@@ -1,7 +1,7 @@
 import { LRUCache } from "lru-cache";
 import { RE2JS } from "re2js";
 import { isRegexNeeded, REGEX_SIZE_MAX } from "../../model/compiled-matcher.ts";
-import { patternSize } from "../../model/pattern-size.ts";
+import { PATTERN_COST, patternSize } from "../../model/pattern-size.ts";
 
 /** Regular expressions of label_replace: Go's syntax, linear time, anchored at both ends, and `.` matches newlines, as in Prometheus 3. */
 export function compileAnchored(pattern: string): RE2JS {
@@ -19,9 +19,6 @@ export class RegexBudget {
     return this.#left < 0 ? "regular expressions are too large or too many" : regexProblem(pattern);
   }
 }
-
-/** Of any pattern, so that there are at most some hundreds. */
-const PATTERN_COST = 40;
 
 /** Patterns that are right. Dashboards ask the same again and again, and trying one takes longer than all else that a parser does. */
 const right = new LRUCache<string, true>({ max: 500 });

@@ -1,3 +1,4 @@
+import { checkMatcherCount } from "../../model/matcher-limits.ts";
 import type { SelectorMatcher } from "./ast.ts";
 import { quoteGo, unquote } from "./go-text.ts";
 import { isAggregate, type Token } from "./lexer.ts";
@@ -40,7 +41,7 @@ export function readMatchers(tokens: TokenStream): SelectorMatcher[] {
   const matchers: SelectorMatcher[] = [];
   tokens.expect("{");
   while (!tokens.accept("}")) {
-    matchers.push(readMatcher(tokens));
+    checkMatcherCount(matchers.push(readMatcher(tokens)));
     tokens.within("label matching", '"," or "}"', () => {
       if (tokens.peek().type !== "}") tokens.expect(",");
     });

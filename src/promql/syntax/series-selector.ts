@@ -1,5 +1,7 @@
 import { OpError } from "../../base/errors.ts";
+import type { Work } from "../../base/work.ts";
 import { compileMatcher } from "../../model/compiled-matcher.ts";
+import { MatcherLimits } from "../../model/matcher-limits.ts";
 import type { Matcher } from "../../model/matchers.ts";
 import type { VectorSelector } from "./ast.ts";
 import { parseSelector } from "./parser.ts";
@@ -22,6 +24,23 @@ export function parseSeriesSelector(
 /** Also one whose matchers all match the empty value. */
 export function parseAnySelector(selector: string, refuse: (reason: string) => Error): Matcher[] {
   return parsed(selector, refuse).matchers.map(({ type, name, value }) => ({ type, name, value }));
+}
+
+/** The `match[]` parameters of a request. One selector can take a tenth of a second, and there can be thousands. */
+export function* parseSelectors(
+  selectors: Iterable<string>,
+  refuse: (reason: string) => Error,
+  parse = parseSeriesSelector as typeof parseAnySelector,
+): Work<Matcher[][]> {
+  const limits = new MatcherLimits();
+  const sets: Matcher[][] = [];
+  for (const selector of selectors) {
+    const matchers = parse(selector, refuse);
+    limits.add(matchers);
+    sets.push(matchers);
+    yield;
+  }
+  return sets;
 }
 
 function parsed(selector: string, refuse: (reason: string) => Error): VectorSelector {

@@ -9,8 +9,13 @@ import { errorMessage, OpError } from "../../base/errors.ts";
 import { freeBytes } from "../../base/free-bytes.ts";
 import { tooManySamples, tooMuchMemory } from "../../promql/engine/budget.ts";
 import { SetReader } from "../../promql/engine/set-reader.ts";
-import { type EncodedSeriesSet, sizeBytesOf } from "../../storage/encoded-series.ts";
+import {
+  type EncodedSeriesSet,
+  isHistogramEncoding,
+  sizeBytesOf,
+} from "../../storage/encoded-series.ts";
 import { chunkBytes, describeOpaqueChunk, findOpaqueChunk } from "../../storage/opaque-chunks.ts";
+import { chunkSampleCount } from "../../tsdb/block/chunk-writer.ts";
 import { ChunkMerger } from "../../tsdb/block/merge-chunks.ts";
 import { SampleCodec } from "../../tsdb/block/sample-codec.ts";
 import { chunksOf } from "../../tsdb/block/series-chunks.ts";
@@ -53,6 +58,10 @@ const SAMPLE_BYTES = 16;
 const COPIES_OF_CHUNKS = 3;
 /** The series, their query's result, the response, and that compressed. */
 const COPIES_OF_SAMPLES = 4;
+
+const XOR_BYTES_MIN = 1 / 4;
+/** Of a sample in the kernel and encoded; a histogram of the usual size also has objects. */
+const DECODED_BYTES = { float: 64, histogram: 1024 };
 
 /** `reserve` is told what the job needs in all, and may throw. */
 export function runReadJob(
@@ -107,6 +116,21 @@ function refuseOpaqueChunks(part: ReadPart): void {
   );
 }
 
+function sampleCount(set: EncodedSeriesSet): number {
+  return set.chunkByteLengths.reduce((sum, _, chunk) => sum + chunkSampleCount(set, chunk), 0);
+}
+
+/** A series is decoded whole, and its chunks may be a thousand times smaller. */
+function decodedBytes(set: EncodedSeriesSet, series: number): number {
+  let bytes = 0;
+  const end = set.chunkOffsets[series + 1] as number;
+  for (let chunk = set.chunkOffsets[series] as number; chunk < end; chunk++) {
+    const kind = isHistogramEncoding(set.chunkEncodings[chunk]) ? "histogram" : "float";
+    bytes += chunkSampleCount(set, chunk) * DECODED_BYTES[kind];
+  }
+  return bytes;
+}
+
 /** STREAMED_XOR_CHUNKS. */
 class FrameList {
   readonly all: Uint8Array[] = [];
@@ -123,6 +147,8 @@ class FrameList {
     // Any chunk may hold samples outside its bounds (encoded-series.ts), so all are clipped. That also turns packed chunks,
     // which no client knows, into XOR.
     const clipped = new Uint8Array(set.chunkByteLengths.length).fill(1);
+    // Packed chunks can be far smaller than XOR ones.
+    this.#reserve(COPIES_OF_CHUNKS * (this.#sizeBytes + XOR_BYTES_MIN * sampleCount(set)));
     const merged = this.#merger.merge(set, { minTimeMs, maxTimeMs, clipped });
     const reader = new SetReader(merged, undefined, { minTimeMs, maxTimeMs });
     for (const series of reader.sorted()) {
@@ -172,6 +198,7 @@ class ResultList {
     const reader = new SetReader(set, undefined, { minTimeMs, maxTimeMs });
     const all: Uint8Array[] = [];
     for (const series of reader.sorted()) {
+      this.#reserve(COPIES_OF_SAMPLES * this.#sizeBytes + decodedBytes(set, series));
       const { times, values, histograms } = this.#codec.decode(
         chunksOf(set, series, { minTimeMs, maxTimeMs }),
       );

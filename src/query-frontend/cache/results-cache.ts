@@ -29,6 +29,8 @@ const EXTENTS_MAX = 64;
 
 /** Bounds the decoded recent entries, which viewers of one dashboard share. */
 const TEXT_MAX_BYTES = 32 * 1024 * 1024;
+/** Of the process's memory. */
+const TEXT_SHARE = 1 / 128;
 
 /** An extent with its result, cached or new. */
 export interface KnownExtent extends Extent {
@@ -61,13 +63,12 @@ export interface EntryOptions {
 export class ResultsCache {
   readonly #cache: Cache;
   readonly #writes = new Set<Promise<void>>();
-  readonly #recent = new LRUCache<string, RecentEntry>({
-    maxSize: TEXT_MAX_BYTES,
-    sizeCalculation: textBytesOf,
-  });
+  readonly #recent: LRUCache<string, RecentEntry>;
 
-  constructor(cache: Cache) {
+  constructor(cache: Cache, memoryBytes = Infinity) {
     this.#cache = cache;
+    const maxSize = Math.ceil(Math.min(TEXT_MAX_BYTES, memoryBytes * TEXT_SHARE));
+    this.#recent = new LRUCache({ maxSize, sizeCalculation: textBytesOf });
   }
 
   /** The extents for each key, in time order. */

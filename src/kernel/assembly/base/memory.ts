@@ -13,6 +13,11 @@
 const PAGE_BYTES: usize = 65536;
 const DOUBLING_PAGES: i32 = 512;
 
+/** Before the memory grows. If the host throws, it must drop the instance. */
+// @ts-ignore: decorator
+@external("host", "growing")
+declare function growing(pages: i32): void;
+
 let top: usize = 0;
 
 /** Free areas by log2 of their size; each free area holds the address of the next one in its first word. */
@@ -29,6 +34,9 @@ export function alloc(size: usize): usize {
   if (end > have) {
     const missing = <i32>((end - have + PAGE_BYTES - 1) / PAGE_BYTES);
     const wanted = missing + pagesAhead();
+    // The heads' module has no imports.
+    // @ts-ignore: defined by tools/build-kernel.ts
+    if (isDefined(REPORTS_GROWTH)) growing(wanted);
     if (memory.grow(wanted) < 0 && memory.grow(missing) < 0) unreachable();
   }
   top = <usize>end;

@@ -1,8 +1,11 @@
 /** Answers requests for exemplars and metadata, in the process that serves the API: there is nothing to evaluate or cache. */
 
+import { maxOf } from "../../../base/arrays.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { mapConcurrently } from "../../../base/map-concurrently.ts";
+import { retryForMemory } from "../../../base/retry-for-memory.ts";
 import { Turns } from "../../../base/turns.ts";
+import type { Share } from "../../../base/work.ts";
 import type { DeletedTenants } from "../../../blocks/deleted-tenants.ts";
 import type { KnownDeletions } from "../../../blocks/deletions/known-deletions.ts";
 import type { MetricMetadata } from "../../../model/extras.ts";
@@ -27,6 +30,9 @@ import { ExemplarMerge, MetadataMerge } from "./merge-extras.ts";
 
 /** Of a federated request. */
 const TENANTS_AT_ONCE = 4;
+
+/** Objects take about so many times the bytes of their batch. */
+const DECODED_GROWTH = 6;
 
 export interface ExtrasReaderDependencies {
   readonly sources: readonly ExtrasSource[];
@@ -58,9 +64,8 @@ export class ExtrasReader implements ExtrasService {
     const exemplarsMax = combined.maxFetchedExemplarsPerQuery;
     const partial =
       (query.partialResponse ?? combined.queryPartialResponse) ? "accepted" : "refused";
-    return this.#run(name, query, async (signal, warn) => {
+    return this.#run(name, query, async (signal, warn, share) => {
       const merge = new ExemplarMerge(exemplarsMax);
-      const share = this.#turns.shareOf(name, signal);
       await mapConcurrently(tenantsOf(name), TENANTS_AT_ONCE, async (tenant) => {
         const minTimeMs = Math.max(
           query.startMs,
@@ -71,6 +76,7 @@ export class ExtrasReader implements ExtrasService {
         if (own === undefined || minTimeMs > query.endMs) return;
         const pushedSinceMs = minTimeMs - AHEAD_MS - extraAheadMs(limits.forTenant(tenant));
         const batches = await this.#read(
+          share,
           tenant,
           { ...own, signal, warn, partial, pushedSinceMs },
           (member, ending) => member.exemplars(tenant, { ...own, exemplarsMax, signal: ending }),
@@ -90,15 +96,15 @@ export class ExtrasReader implements ExtrasService {
 
   metadata(name: string, query: MetadataQuery): Promise<Found<readonly MetricMetadata[]>> {
     const { clock, metadataRetentionMs, deletedMetrics: names } = this.#deps;
-    return this.#run(name, query, async (signal, warn) => {
+    return this.#run(name, query, async (signal, warn, share) => {
       const merge = new MetadataMerge();
-      const share = this.#turns.shareOf(name, signal);
       const nowMs = clock.nowMs();
       const pushedSinceMs = metadataRetentionMs === 0 ? 0 : nowMs - metadataRetentionMs;
       // A query builder is more useful with a warning about one sidecar than without any metadata.
       const request = { matcherSets: [], minTimeMs: nowMs, maxTimeMs: Infinity, signal, warn };
       await mapConcurrently(tenantsOf(name), TENANTS_AT_ONCE, async (tenant) => {
         const batches = await this.#read(
+          share,
           tenant,
           { ...request, partial: "accepted", pushedSinceMs },
           (member, ending) => member.metadata(tenant, { metric: query.metric, signal: ending }),
@@ -113,16 +119,19 @@ export class ExtrasReader implements ExtrasService {
   #run<Item>(
     tenant: string,
     { signal, stats }: ExemplarsQuery | MetadataQuery,
-    find: (signal: AbortSignal, warn: (text: string) => void) => Promise<Item[]>,
+    find: (signal: AbortSignal, warn: (text: string) => void, share: Share) => Promise<Item[]>,
   ): Promise<Found<Item>> {
     return this.#deps.queue.run({ tenant, signal, stats }, async (deadline) => {
       const warnings = new Set<string>();
-      const items = await deadline.race(find(deadline.signal, (text) => void warnings.add(text)));
+      const items = await this.#turns.withShare(tenant, deadline, (share) =>
+        deadline.race(find(deadline.signal, (text) => void warnings.add(text), share)),
+      );
       return { items, warnings: [...warnings] };
     });
   }
 
   async #read(
+    share: Share,
     tenant: string,
     request: ExtrasRequest,
     read: Parameters<ExtrasSource>[2],
@@ -131,6 +140,12 @@ export class ExtrasReader implements ExtrasService {
     // Ingesters may learn of a deletion seconds later. While the bucket is down, they decide.
     if (await deletedTenants.isDeleting(tenant).catch(() => false)) return [];
     for (const text of deletions.tenantWarnings(tenant)) request.warn?.(text);
-    return (await Promise.all(sources.map((source) => source(tenant, request, read)))).flat();
+    return await retryForMemory(share, async (admit) => {
+      const all = await Promise.all(sources.map((source) => source(tenant, request, read)));
+      const sizes = all.flat().map(({ length }) => length);
+      // Replicas send the same items, which are kept once.
+      admit(sizes.reduce((sum, size) => sum + size, DECODED_GROWTH * Math.max(0, maxOf(sizes))));
+      return all.flat();
+    });
   }
 }
