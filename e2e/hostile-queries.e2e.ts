@@ -13,6 +13,10 @@ import { type Answer, Muninn } from "./harness/muninn.ts";
 const NOW_MS = Date.now();
 const SERIES = 10_000;
 const SERIES_PER_PUSH = 2000;
+const QUOTAS = [
+  "-querier.max-fetched-series-per-query=1000000",
+  "-querier.max-estimated-memory-consumption-per-query=1GiB",
+];
 /** Most that it may have in memory: one query may use 1 GiB, and the program itself has some. */
 const MEMORY_MAX_BYTES = 3 * 2 ** 30;
 
@@ -42,7 +46,7 @@ describe("hostile queries", () => {
 
   before(async () => {
     folder = await temporaryFolder("hostile");
-    muninn = await Muninn.start({ dataDirectory: folder.path });
+    muninn = await Muninn.start({ dataDirectory: folder.path, flags: QUOTAS });
     const samples = [{ timestampMs: NOW_MS, value: 1 }];
     for (let from = 0; from < SERIES; from += SERIES_PER_PUSH) {
       const series = Array.from({ length: SERIES_PER_PUSH }, (_, i) => {

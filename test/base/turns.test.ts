@@ -72,3 +72,15 @@ test("work waits for the memory that it announces, and returns it when its reque
   assert.equal((await clock.drive(request)).result, 60 * MIB);
   assert.equal(budget.usedBytes, 0);
 });
+
+test("steps that cannot be sliced leave half of the time to others, however many tenants have them", async () => {
+  const { clock, run, steps } = setUp();
+  const costly = ["a", "b", "c"].map((tenant) => run(tenant, "costly", 10, 100));
+  await clock.drive(run("other", "sliced", 1000));
+  assert.ok(
+    steps.filter((name) => name === "costly").length <= 3 + 10,
+    String(clock.monotonicMs()),
+  );
+  await clock.drive(Promise.all(costly));
+  assert.equal(steps.length, 1030);
+});

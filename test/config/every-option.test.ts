@@ -233,7 +233,7 @@ test("defaults are Mimir's", () => {
   assert.equal(limits.maxLabelNamesPerSeries, 512);
   assert.equal(limits.maxLabelNamesPerInfoSeries, 512);
   assert.equal(limits.creationGracePeriodMs, 600_000);
-  assert.equal(limits.maxFetchedChunksPerQuery, 2_000_000);
+  assert.equal(limits.maxFetchedChunksPerQuery, 0);
   assert.equal(server.rpcListenPort, 9095);
   assert.equal(memberlist.bindPort, 7946);
   assert.equal(memberlist.gossipIntervalMs, 200);

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
+import { RE2JS } from "re2js";
 import { OpError } from "../../src/base/errors.ts";
 import { compileMatcher, PatternCache } from "../../src/model/compiled-matcher.ts";
+import { CountingRegex } from "../../src/model/regex-work.ts";
 
 const MANY_STATES = "(a|b)*a(a|b){50}";
 
@@ -103,4 +105,19 @@ test("counting changes no result [slow]", () => {
       }
     }),
   );
+});
+
+test("the DFAs of many patterns together stay within a bound [slow]", () => {
+  const letters = (i: number) => (Math.imul(i, 2_654_435_761) >>> 0).toString(2);
+  const regexes = Array.from({ length: 6 }, (_, i) => RE2JS.compile(`[01]*1[01]{14}x{${i + 1}}?`));
+  for (const regex of regexes) {
+    const counting = new CountingRegex(regex);
+    for (let i = 0; i < 3000; i++) counting.test(letters(i) + "x".repeat(6));
+  }
+  const sizes = regexes.map((regex) => {
+    const { dfa } = regex.re2() as unknown as { dfa: { stateBudget: number; memBudget: number } };
+    return dfa.stateBudget - dfa.memBudget;
+  });
+  assert.ok(sizes.at(-1)! > 3 * 2 ** 20, sizes.join());
+  assert.ok(sizes.reduce((sum, size) => sum + size) <= 16 * 2 ** 20, sizes.join());
 });

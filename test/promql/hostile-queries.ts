@@ -67,7 +67,7 @@ export const HOSTILE_QUERIES: readonly HostileQuery[] = [
   {
     name: "years by seconds",
     query: "max_over_time(m[365d:1s])",
-    refused: { by: "planner", text: /needs more than \d+ bytes of memory/ },
+    refused: { by: "planner", text: /subqueries have 31536000 steps/ },
   },
   { name: "everything", query: '{__name__=~".*"}', refused: SELECTS_ALL },
   { name: "no matcher", query: "{}", refused: SELECTS_ALL },

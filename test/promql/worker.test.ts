@@ -1,6 +1,7 @@
 /** The worker entry: jobs and answers travel between threads, failures are values. */
 import assert from "node:assert/strict";
 import test from "node:test";
+import { OpError } from "../../src/base/errors.ts";
 import { newStopFlag, raiseStop } from "../../src/base/stop-flag.ts";
 import runQuery, { type QueryJob } from "../../src/promql/engine/worker.ts";
 import { transferList } from "../../src/storage/encoded-series.ts";
@@ -123,4 +124,20 @@ test("reaching a size limit of the runtime is the query's error, not an internal
   });
   assert.ok(!answer.ok && answer.kind === "execution");
   assert.match(answer.message, /too large .* select fewer series/);
+});
+
+test("the kernel's growth is reserved before it happens, and a refusal does not harm the next query [slow]", () => {
+  const chunks = cutChunks(columnsOf(Array.from({ length: 360_000 }, (_, i) => [i, 1] as const)));
+  const long = {
+    ...job("count_over_time(m[1h])"),
+    sets: [seriesSet([{ labels: { __name__: "m" }, chunks }])],
+  };
+  const reserve = (bytes: number): void => {
+    if (bytes > 2 ** 21) throw new OpError("canceled", "no room");
+  };
+  runQuery(job("m_total"), 0);
+  const refused = runQuery({ ...long, limits: { samplesMax: 0, reserve } });
+  assert.deepEqual(refused, { ok: false, kind: "canceled", message: "no room" });
+  const answer = runQuery(long);
+  assert.match(answer.ok ? Buffer.from(answer.json).toString() : "", /\[300,"300001"\]/);
 });

@@ -1,4 +1,4 @@
-import type { Clock } from "../../src/base/clock.ts";
+import type { Clock, Timer } from "../../src/base/clock.ts";
 import { settle } from "./test-clock.ts";
 
 /** Time passes only when it is read or spent, and an iteration of the event loop only when the test says so. */
@@ -6,6 +6,7 @@ export class SteppingClock implements Clock {
   readonly #readMs: number;
   #usedMs = 0;
   #pending: (() => void)[] = [];
+  readonly #timers = new Set<{ readonly atMs: number; readonly run: () => void }>();
 
   /** `readMs`: what passes with each look at the clock; a large value makes every step of sliced work a slice. */
   constructor(readMs = 0) {
@@ -21,8 +22,10 @@ export class SteppingClock implements Clock {
     return this.#usedMs;
   }
 
-  after(): never {
-    throw new Error("sliced work needs no timer");
+  after(delayMs: number, run: () => void): Timer {
+    const timer = { atMs: this.#usedMs + delayMs, run };
+    this.#timers.add(timer);
+    return { cancel: () => void this.#timers.delete(timer) };
   }
 
   afterIo(run: () => void): void {
@@ -33,7 +36,14 @@ export class SteppingClock implements Clock {
     this.#usedMs += durationMs;
   }
 
+  /** With nothing else to do, time passes until the oldest timer. */
   async iterate(): Promise<void> {
+    for (const timer of [...this.#timers]) {
+      if (this.#pending.length > 0 && timer.atMs > this.#usedMs) continue;
+      this.#usedMs = Math.max(this.#usedMs, timer.atMs);
+      this.#timers.delete(timer);
+      timer.run();
+    }
     for (const run of this.#pending.splice(0)) run();
     await settle();
   }

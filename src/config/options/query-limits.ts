@@ -6,7 +6,7 @@ export const queryLimits = {
   maxFetchedChunksPerQuery: int({
     yaml: "limits.max_fetched_chunks_per_query",
     flag: "querier.max-fetched-chunks-per-query",
-    default: 2_000_000,
+    default: 0,
     doc: "Maximum chunks fetched per query. 0 means no limit.",
   }),
   maxFetchedExemplarsPerQuery: int({
@@ -19,25 +19,25 @@ export const queryLimits = {
     yaml: "limits.max_estimated_fetched_chunks_per_query_multiplier",
     flag: "querier.max-estimated-fetched-chunks-per-query-multiplier",
     default: 0,
-    doc: "Maximum chunks per query as estimated from the index, as a multiple of `max_fetched_chunks_per_query`; a query above it is rejected before anything is read. 0 means no limit.",
+    doc: "Maximum chunks per query as estimated from the index, as a multiple of `max_fetched_chunks_per_query`; a query above it is rejected before anything is read. 0, in either option, means no limit.",
   }),
   maxFetchedSeriesPerQuery: int({
     yaml: "limits.max_fetched_series_per_query",
     flag: "querier.max-fetched-series-per-query",
-    default: 1_000_000,
+    default: 0,
     doc: "Maximum series fetched per query. 0 means no limit.",
   }),
   maxFetchedChunkBytesPerQuery: size({
     yaml: "limits.max_fetched_chunk_bytes_per_query",
     flag: "querier.max-fetched-chunk-bytes-per-query",
-    default: "512MiB",
+    default: "2GiB",
     doc: "Maximum chunk bytes fetched per query. 0 means no limit.",
   }),
   maxEstimatedMemoryConsumptionPerQueryBytes: size({
     yaml: "limits.max_estimated_memory_consumption_per_query",
     flag: "querier.max-estimated-memory-consumption-per-query",
-    default: "1GiB",
-    doc: "Maximum estimated memory, in bytes, for the chunks and samples of a query during evaluation. 0 means no limit.",
+    default: "0",
+    doc: "Maximum estimated memory, in bytes, for the chunks and samples of a query during evaluation. 0 means as much as the process allows one query.",
   }),
   maxQueryLookbackMs: duration({
     yaml: "limits.max_query_lookback",

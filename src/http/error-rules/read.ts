@@ -68,7 +68,11 @@ export const READ_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
     "unavailable",
     "The query-frontend has no available querier, or cannot reach any. Start one, or check `/querier/ring` and `/memberlist` for why they do not discover each other.",
   ),
-  "too-many-requests": rule(429, "too_many_requests", "The query queue is full; retry later."),
+  "too-many-requests": rule(
+    429,
+    "too_many_requests",
+    "The query queue is full, or too many requests are open; retry later.",
+  ),
   "memory-exhausted": rule(
     429,
     "too_many_requests",
@@ -77,7 +81,7 @@ export const READ_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "max-query-memory": rule(
     422,
     "execution",
-    "The query alone needs more than three quarters of `-server.request-memory-budget-bytes` or, if that is not set, more than the memory of the process.",
+    "The query alone needs more than three quarters of `-server.request-memory-budget-bytes`, which by default is a share of the memory that heads and caches leave.",
   ),
   "not-implemented": rule(
     422,

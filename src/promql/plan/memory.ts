@@ -1,4 +1,5 @@
 import { maxOf } from "../../base/arrays.ts";
+import { OpError } from "../../base/errors.ts";
 import type { EvaluateLimits } from "../engine/budget.ts";
 import { tooManySamples, tooMuchMemory } from "../engine/budget.ts";
 import { type Expr, inputsOf } from "../syntax/ast.ts";
@@ -12,6 +13,9 @@ import { gridOf } from "./step-invariant.ts";
  */
 const SUBQUERY_STEP_BYTES = 50;
 
+/** A gigabyte for each series. */
+export const SUBQUERY_STEPS_MAX = 20_000_000;
+
 /**
  * Refuses what would fail with a single series, before anything is read: `max_over_time(m[365d:1s])`. Whether there is a series at all
  * is not known yet, and does not matter to somebody who wants to know what is wrong with the query.
@@ -20,6 +24,12 @@ export function checkSubqueries(plan: QueryPlan, limits: EvaluateLimits): void {
   const steps = subquerySteps(plan.expr, plan.grid);
   const { samplesMax, memoryBytesMax = 0 } = limits;
   if (samplesMax > 0 && steps > samplesMax) throw tooManySamples(samplesMax);
+  if (steps > SUBQUERY_STEPS_MAX) {
+    throw new OpError(
+      "execution",
+      `query processing would load too many samples into memory: its subqueries have ${steps} steps (limit: ${SUBQUERY_STEPS_MAX}); raise their step or shorten their range`,
+    );
+  }
   if (memoryBytesMax > 0 && steps * SUBQUERY_STEP_BYTES > memoryBytesMax) {
     throw tooMuchMemory(memoryBytesMax);
   }
