@@ -34,7 +34,7 @@ interface Dfa {
 /** About what a compiled pattern takes for each instruction. */
 const INSTRUCTION_BYTES = 150;
 /** One DFA may take 8 MiB, and a request may have hundreds. Beyond this much in a thread, the oldest are built anew. */
-const DFAS_BYTES_MAX = 16 * 2 ** 20;
+const DFAS_BYTES_MAX = 32 * 2 ** 20;
 
 const builtDfas = new LRUCache<Dfa, number>({
   maxSize: DFAS_BYTES_MAX,

@@ -1,15 +1,17 @@
 /** Worker thread entry point. */
 
+import { OpError } from "../base/errors.ts";
 import { freeBytes } from "../base/free-bytes.ts";
+import { dropPieces, isKeptInPieces, keepInPieces } from "../promql/engine/kept-arrays.ts";
 import runQuery, { type QueryJob } from "../promql/engine/worker.ts";
 import { xxhashLoaded } from "../promql/engine/xxhash64.ts";
 import { type EncodedSeriesSet, transferList } from "../storage/encoded-series.ts";
-import { collectLargeGarbage } from "../sys/collect-garbage.ts";
+import { collectGarbage, collectLargeGarbage } from "../sys/collect-garbage.ts";
 import { saveCompiledModules } from "../sys/compile-cache.ts";
 import { Moved } from "../sys/moved.ts";
 import { memoryBytes } from "../sys/process-limits.ts";
 import { threadCpuMs } from "../sys/thread-cpu.ts";
-import { checkHeap, heapMeter } from "../sys/thread-heap.ts";
+import { checkHeap, hasRoomFor, heapMeter } from "../sys/thread-heap.ts";
 import { moveThreadToBackground } from "../sys/thread-priority.ts";
 import { type ReadJob, runReadJob } from "./remote-read/read-job.ts";
 import { runSeriesJob, type SeriesJob } from "./series-job.ts";
@@ -21,23 +23,41 @@ saveCompiledModules();
 
 /** An idle thread's memory is in no budget. */
 const KERNEL_BYTES_KEPT = Math.min(64 * 2 ** 20, memoryBytes() / 32);
+const LARGE_BYTES = memoryBytes() / 64;
+/** glibc maps a block of more than 32 MiB by itself, and with little memory one of 128 KiB (decision 9). */
+const PIECE_BYTES = (memoryBytes() < 2 ** 30 ? 1 : 33) * 2 ** 20;
 
 type Job = (QueryJob | ReadJob | SeriesJob) & { readonly memory?: MemoryLine };
 
 export default async function run(job: Job): Promise<unknown> {
   await xxhashLoaded;
   const result = runJob(job);
+  const wasLarge = isKeptInPieces();
+  dropPieces();
   collectLargeGarbage();
+  // Buffers are freed in the background, and a second collection waits for that: the next query gets this one's reservation at once.
+  if (wasLarge) collectGarbage("regular");
   return result;
 }
 
 function runJob(job: Job): unknown {
-  const memory = new ThreadMemory(job.memory);
+  const memory = new ThreadMemory(job.memory, onGrant);
   const { result, bytes } = resultOf(job, memory);
   const buffers = setsOf(job).flatMap((set) => transferList(set));
   if (memory.isRefused) return new Moved({ returned: job } satisfies ReturnedJob, buffers);
   freeBytes(buffers.map((buffer) => new Uint8Array(buffer)));
   return bytes === undefined ? result : new Moved(result, [bytes.buffer]);
+}
+
+function onGrant(totalBytes: number, moreBytes: number): void {
+  if (totalBytes < LARGE_BYTES) return;
+  keepInPieces(PIECE_BYTES);
+  // The budget does not know of garbage and fragmentation in other threads.
+  if (hasRoomFor(moreBytes)) return;
+  throw new OpError(
+    "execution",
+    "the process has no memory left for this query: narrow its matchers or its time range, raise its step, or give the process more memory",
+  );
 }
 
 /** `bytes`: the part of the result that is moved. */

@@ -47,8 +47,14 @@ export class ThreadMemory {
   isRefused = false;
   readonly #line: MemoryLine | undefined;
   #grantedBytes = FREE_BYTES;
+  readonly #onGrant: (totalBytes: number, moreBytes: number) => void;
 
-  constructor(line: MemoryLine | undefined) {
+  /** `onGrant` may throw to end the job. */
+  constructor(
+    line: MemoryLine | undefined,
+    onGrant: (totalBytes: number, moreBytes: number) => void,
+  ) {
+    this.#onGrant = onGrant;
     this.#line = line;
   }
 
@@ -68,6 +74,7 @@ export class ThreadMemory {
     while (Atomics.load(line, STATE) === ASKED) Atomics.wait(line, STATE, ASKED);
     this.isRefused = Atomics.load(line, STATE) === CLOSED;
     if (this.isRefused) throw new OpError("canceled", "the query has to wait for memory");
+    this.#onGrant(1024 * wantedKib, 1024 * wantedKib - this.#grantedBytes);
     this.#grantedBytes = 1024 * wantedKib;
   };
 }

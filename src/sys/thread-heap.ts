@@ -7,10 +7,11 @@ import { getHeapStatistics } from "node:v8";
 import { resourceLimits } from "node:worker_threads";
 import { OpError } from "../base/errors.ts";
 import { collectGarbage } from "./collect-garbage.ts";
-import { memoryBytes } from "./process-limits.ts";
+import { anonymousBytes, memoryBytes } from "./process-limits.ts";
 
 /** What V8 adds to the limit of old objects for new ones. */
 const YOUNG_MAX_BYTES = (resourceLimits.maxYoungGenerationSizeMb ?? 0) * 2 ** 20;
+const KEPT_FREE_BYTES = 32 * 2 ** 20;
 const GARBAGE_BYTES_MAX = memoryBytes() / 32;
 /** The rest is for what grows in one step. */
 const USED_SHARE_MAX = 0.8;
@@ -36,6 +37,16 @@ export function heapMeter(): (reservedBytes: number) => number {
     leastBytes = Math.min(leastBytes, allocatedBytes());
     return Math.max(reservedBytes, allocatedBytes() - leastBytes);
   };
+}
+
+/** Whether the system would give the process so much more, and leave it some for pushes. */
+export function hasRoomFor(bytes: number): boolean {
+  const fits = (): boolean => anonymousBytes() + bytes + KEPT_FREE_BYTES <= memoryBytes();
+  if (fits()) return true;
+  // Buffers are freed in the background after a collection, and the next one waits for that.
+  collectGarbage("regular");
+  collectGarbage("regular");
+  return fits();
 }
 
 function allocatedBytes(): number {

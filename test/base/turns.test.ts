@@ -77,10 +77,9 @@ test("steps that cannot be sliced leave half of the time to others, however many
   const { clock, run, steps } = setUp();
   const costly = ["a", "b", "c"].map((tenant) => run(tenant, "costly", 10, 100));
   await clock.drive(run("other", "sliced", 1000));
-  assert.ok(
-    steps.filter((name) => name === "costly").length <= 3 + 10,
-    String(clock.monotonicMs()),
-  );
+  // Each tenant's first step comes before its first rest.
+  const costlyMs = 100 * (steps.filter((name) => name === "costly").length - 3);
+  assert.ok(costlyMs <= clock.monotonicMs() / 2, `${costlyMs} of ${clock.monotonicMs()}`);
   await clock.drive(Promise.all(costly));
   assert.equal(steps.length, 1030);
 });

@@ -109,15 +109,15 @@ test("counting changes no result [slow]", () => {
 
 test("the DFAs of many patterns together stay within a bound [slow]", () => {
   const letters = (i: number) => (Math.imul(i, 2_654_435_761) >>> 0).toString(2);
-  const regexes = Array.from({ length: 6 }, (_, i) => RE2JS.compile(`[01]*1[01]{14}x{${i + 1}}?`));
+  const regexes = Array.from({ length: 10 }, (_, i) => RE2JS.compile(`[01]*1[01]{14}x{${i + 1}}?`));
   for (const regex of regexes) {
     const counting = new CountingRegex(regex);
-    for (let i = 0; i < 3000; i++) counting.test(letters(i) + "x".repeat(6));
+    for (let i = 0; i < 3000; i++) counting.test(letters(i) + "x".repeat(10));
   }
   const sizes = regexes.map((regex) => {
     const { dfa } = regex.re2() as unknown as { dfa: { stateBudget: number; memBudget: number } };
     return dfa.stateBudget - dfa.memBudget;
   });
   assert.ok(sizes.at(-1)! > 3 * 2 ** 20, sizes.join());
-  assert.ok(sizes.reduce((sum, size) => sum + size) <= 16 * 2 ** 20, sizes.join());
+  assert.ok(sizes.reduce((sum, size) => sum + size) <= 32 * 2 ** 20, sizes.join());
 });

@@ -20,6 +20,7 @@ import { GroupList } from "./group-list.ts";
 import { grouped, groupKeys, groupLabels } from "./grouping.ts";
 import { IdIndex } from "./hash-index.ts";
 import { HistogramTotals } from "./histogram-totals.ts";
+import { kept } from "./kept-arrays.ts";
 import { byLabels } from "./label-order.ts";
 import { newRow } from "./rows.ts";
 import { type Emit, hasValue, type Series } from "./series.ts";
@@ -322,8 +323,8 @@ function countValues(context: EvalContext, expr: Aggregate, grid: Grid, emit: Em
         row = {
           labels: isKept ? table.with(labelsOf(series.labels), label, text) : key,
           dropName: false,
-          values: new Float64Array(grid.count),
-          present: new Uint8Array(grid.count),
+          values: kept(Float64Array, grid.count),
+          present: kept(Uint8Array, grid.count),
         };
         rows.push(row);
       }

@@ -18,6 +18,7 @@ import { mergingEquals } from "./eval-context.ts";
 import { Evaluator } from "./evaluator.ts";
 import type { Group } from "./group.ts";
 import { floatsOf } from "./histogram-steps.ts";
+import { kept } from "./kept-arrays.ts";
 import { byLabels, labelOrder } from "./label-order.ts";
 import { type LabelSet, type LabelTable, NO_LABELS } from "./label-table.ts";
 import { newValues } from "./rows.ts";
@@ -124,13 +125,13 @@ export function evaluatePart(
   limits: EvaluateLimits,
 ): PartResult {
   const evaluator = new Evaluator(query, plan, sets, kernel, limits);
-  const kept = new PartialGroups(plan, evaluator.budget, evaluator.labels);
-  evaluator.groups = kept;
+  const partial = new PartialGroups(plan, evaluator.budget, evaluator.labels);
+  evaluator.groups = partial;
   const parts = queryParts(plan);
   for (const { expr, grid } of parts) evaluator.vector(expr, grid, () => {});
   return {
     table: evaluator.labels,
-    groups: parts.map(({ expr }) => kept.keptOf(expr)),
+    groups: parts.map(({ expr }) => partial.keptOf(expr)),
     needsWhole: evaluator.needsWhole,
     ...outcomeOf(evaluator),
   };
@@ -277,8 +278,8 @@ function pointsByType(series: Series, grid: Grid): Omit<GridSeries, "labels"> {
 }
 
 function packed(series: Series, points: number): { steps: Uint32Array; values: Float64Array } {
-  const steps = new Uint32Array(points);
-  const values = new Float64Array(points);
+  const steps = kept(Uint32Array, points);
+  const values = kept(Float64Array, points);
   let next = 0;
   for (let s = 0; s < series.present.length; s++) {
     if (series.present[s] === 0) continue;
@@ -313,10 +314,20 @@ function storedSamples(evaluator: Evaluator, expr: Expr, grid: Grid): MatrixSeri
     evaluator.budget.holdLabelled(high - low);
     const labels = dropName ? evaluator.labels.dropMetadata(full) : full;
     guard.check(labels);
-    const floats = { labels, timesMs: times.slice(low, high), values: values.slice(low, high) };
+    const floats = {
+      labels,
+      timesMs: keptCopy(times.subarray(low, high)),
+      values: keptCopy(values.subarray(low, high)),
+    };
     all.push(histograms.length === 0 ? floats : { ...floats, histograms });
   });
   return byLabels(evaluator.labels, all);
+}
+
+function keptCopy(numbers: Float64Array): Float64Array {
+  const copy = kept(Float64Array, numbers.length);
+  copy.set(numbers);
+  return copy;
 }
 
 /** Those of the loaded series in (afterMs, untilMs]. */

@@ -6,6 +6,7 @@
 import type { HistogramRow } from "../../kernel/host/histogram-row.ts";
 import { RowSums } from "../../kernel/host/row-sums.ts";
 import type { AggregateOp } from "../syntax/ast.ts";
+import { kept } from "./kept-arrays.ts";
 import type { LabelSet } from "./label-table.ts";
 
 /** What puts series together: an aggregation, or "last", which takes the value of the last one that has any. */
@@ -46,11 +47,11 @@ export function newGroup(
 export function newGroupRows(op: GroupOp, steps: number): GroupRows {
   const hasCounts = op === "avg" || op === "stddev" || op === "stdvar";
   return {
-    values: new Float64Array(steps),
-    present: new Uint8Array(steps),
-    second: hasCounts || op === "sum" ? new Float64Array(steps) : NO_NUMBERS,
-    counts: hasCounts ? new Float64Array(steps) : NO_NUMBERS,
-    incremental: op === "avg" ? new Uint8Array(steps) : NO_FLAGS,
+    values: kept(Float64Array, steps),
+    present: kept(Uint8Array, steps),
+    second: hasCounts || op === "sum" ? kept(Float64Array, steps) : NO_NUMBERS,
+    counts: hasCounts ? kept(Float64Array, steps) : NO_NUMBERS,
+    incremental: op === "avg" ? kept(Uint8Array, steps) : NO_FLAGS,
   };
 }
 

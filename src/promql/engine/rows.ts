@@ -1,4 +1,5 @@
 import type { HistogramRow } from "../../kernel/host/histogram-row.ts";
+import { isKeptInPieces, kept } from "./kept-arrays.ts";
 
 /** A row of steps: a value where `present` is 1. */
 export interface Row {
@@ -31,6 +32,12 @@ export function newRow(steps: number): Row {
   };
 }
 
+/** As `newRow`, for one that lasts. */
+export function keptRow(steps: number): Row {
+  if (!isKeptInPieces()) return newRow(steps);
+  return { values: kept(Float64Array, steps), present: kept(Uint8Array, steps) };
+}
+
 /** Shorter rows are copied in a loop, which is faster than a call of `set`. */
 export const LOOP_STEPS_MAX = 32;
 
@@ -48,9 +55,10 @@ export function copyRow(page: Row, at: number, { values, present }: Row): void {
   }
 }
 
-/** Zeros. */
+/** Zeros that last. */
 export function newValues(count: number): Float64Array {
-  if (count <= 8 || 8 * count > PIECE_BYTES / 8) return new Float64Array(count);
+  const isCut = count > 8 && 8 * count <= PIECE_BYTES / 8 && !isKeptInPieces();
+  if (!isCut) return kept(Float64Array, count);
   const at = cut(8 * count);
   return new Float64Array(piece, at, count);
 }

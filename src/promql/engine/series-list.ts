@@ -1,7 +1,7 @@
 import type { HistogramRow } from "../../kernel/host/histogram-row.ts";
 import type { QueryBudget } from "./budget.ts";
 import type { LabelSet } from "./label-table.ts";
-import { copyRow, LOOP_STEPS_MAX, newRow, type Row } from "./rows.ts";
+import { copyRow, keptRow, LOOP_STEPS_MAX, newRow, type Row } from "./rows.ts";
 import type { Emit, Series } from "./series.ts";
 
 /** A page has about so many steps, and at least one row. */
@@ -133,7 +133,7 @@ export class SeriesList {
     const page = this.#pages[number];
     if (page !== undefined && this.offsetOf(index) + this.steps <= page.values.length) return;
     const rows = Math.min(1 << this.#shift, Math.max(1, 8 * index));
-    const longer = newRow(rows * this.steps);
+    const longer = keptRow(rows * this.steps);
     if (page !== undefined) {
       longer.values.set(page.values);
       longer.present.set(page.present);

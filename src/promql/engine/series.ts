@@ -1,5 +1,5 @@
 import type { LabelSet } from "./label-table.ts";
-import { newRow, type Row } from "./rows.ts";
+import { keptRow, type Row } from "./rows.ts";
 
 /**
  * One series on a grid of steps: a value where `present` is 1. Operators push series to an `Emit`; arrays of a pushed
@@ -18,7 +18,7 @@ export interface Emit {
 }
 
 export function copySeries(series: Series): Series {
-  const { values, present } = newRow(series.values.length);
+  const { values, present } = keptRow(series.values.length);
   values.set(series.values);
   present.set(series.present);
   const { labels, dropName, histograms } = series;
