@@ -125,7 +125,7 @@ export const LARGE_READS: Readonly<Record<string, Read>> = {
   parameters: { path: "/api/v1/labels", body: "a&".repeat(5_000_000) },
   padding: { path: "/api/v1/query", body: `query=${"1".repeat(10_000_000)}` },
   "large patterns": selectors("labels", 3000, (i) => `m{i=~"${"[a-z]{1000}".repeat(20)}${i}"}`),
-  "many states": selectors("series", 40, (i) => `wide{letters=~"(a|b)*a(a|b){14}${i}"}`),
+  "many states": selectors("series", 6, (i) => `wide{letters=~"(a|b)*a(a|b){14}${i}"}`),
 };
 
 /** One call of the kernel that takes minutes, and a query that stops between two series. */

@@ -19,7 +19,7 @@ import { type BenchContext, type BenchProgram, scaled } from "./program.ts";
 
 const FORM = "application/x-www-form-urlencoded";
 const PUSH_SERIES = 2000;
-const AT_ONCE = 12;
+const AT_ONCE = 8;
 const HOSTILE = ["a", "b", "c"];
 
 function hostileReads(
