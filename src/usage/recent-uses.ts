@@ -7,6 +7,8 @@ export const REPEAT_MS: number = 20 * 60_000;
 
 /** Of all tenants together, in characters; an entry counts as its key and ENTRY_SIZE. */
 const SIZE_MAX = 2 ** 25;
+/** Of the process's memory, if that is less. */
+const MEMORY_SHARE = 1 / 64;
 const ENTRY_SIZE = 100;
 const TENANTS_MAX = 20_000;
 
@@ -29,9 +31,11 @@ export interface RecentTenant {
 export class RecentUses {
   readonly #tenants = new Map<string, RecentTenant>();
   readonly #deletedAtMs: (tenant: string) => number;
+  readonly #sizeMax: number;
   #size = 0;
 
-  constructor(deletedAtMs: (tenant: string) => number) {
+  constructor(deletedAtMs: (tenant: string) => number, memoryBytes = Infinity) {
+    this.#sizeMax = Math.min(SIZE_MAX, memoryBytes * MEMORY_SHARE);
     this.#deletedAtMs = deletedAtMs;
   }
 
@@ -93,7 +97,9 @@ export class RecentUses {
 
   #hasRoom({ uses, characters }: RecentTenant, key: string): boolean {
     return (
-      uses.size < USES_MAX && characters + key.length <= KEY_CHARACTERS_MAX && this.#size < SIZE_MAX
+      uses.size < USES_MAX &&
+      characters + key.length <= KEY_CHARACTERS_MAX &&
+      this.#size < this.#sizeMax
     );
   }
 }

@@ -49,6 +49,7 @@ export interface UsageRecorderDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  readonly memoryBytes?: number;
 }
 
 /** What the cluster knows of one tenant. Times are on the bucket's clock. */
@@ -67,7 +68,7 @@ export interface KnownUses {
 export class UsageRecorder {
   readonly #deps: UsageRecorderDependencies;
   readonly #run: string;
-  readonly #recent = new RecentUses((tenant) => this.#deletedAtMs(tenant));
+  readonly #recent: RecentUses;
   readonly #rounds = new Serial();
   readonly #stopped = new AbortController();
   readonly #beforeSave: (() => Promise<void>)[] = [];
@@ -92,6 +93,7 @@ export class UsageRecorder {
 
   constructor(deps: UsageRecorderDependencies) {
     this.#deps = deps;
+    this.#recent = new RecentUses((tenant) => this.#deletedAtMs(tenant), deps.memoryBytes);
     this.#run = `${deps.random.uint32().toString(16)}-${deps.random.uint32().toString(16)}`;
     this.#savedMs = deps.clock.monotonicMs();
   }

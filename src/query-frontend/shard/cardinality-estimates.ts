@@ -1,6 +1,8 @@
 import { LRUCache } from "lru-cache";
 
-const TEXT_MAX_CHARACTERS = 16 * 2 ** 20;
+const TEXT_MAX_CHARACTERS = 4 * 2 ** 20;
+/** What an entry takes besides its text. */
+const ENTRY_CHARACTERS = 100;
 
 /** Marks a query that is not worth sharding. */
 export const UNSHARDED = -1;
@@ -9,7 +11,7 @@ export const UNSHARDED = -1;
 export class CardinalityEstimates {
   readonly #counts = new LRUCache<string, number>({
     maxSize: TEXT_MAX_CHARACTERS,
-    sizeCalculation: (_, text) => text.length,
+    sizeCalculation: (_, text) => text.length + ENTRY_CHARACTERS,
   });
 
   /** A count, `UNSHARDED`, or undefined if the query has not run recently. */
