@@ -115,6 +115,7 @@ export class ApiServer {
       outcome.wallMs = clock.monotonicMs() - startMs;
       void reply.header("server-timing", serverTiming(call.stats, outcome.wallMs));
       leave?.();
+      metrics.tenants.noteFetched(tenant, call.stats.fetchedSeries);
       // Off the client's path. Also, the error handler sets a failure's status after this.
       whenClosed(reply, () => {
         this.#observe(request, reply, url, outcome.wallMs);
