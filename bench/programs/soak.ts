@@ -18,6 +18,8 @@ const LENGTH_MS = 100_000;
 /** Each goes through all abuses, in an order of its own. */
 const LANES = 3;
 const OPERATIONS = ["flush", "stop", "kill", "kill during a flush"] as const;
+/** The connections of a killed server close before its exit is known. */
+const EXIT_NOTICED_MS = 1000;
 const OUTPUT_SHOWN = 6000;
 
 const DEFAULTS: ServerKind = {
@@ -48,6 +50,7 @@ async function run({ table, scale, seed = 1 }: BenchContext, limitMib: number): 
     await assertAllStored(target, abusers.acknowledged);
   } catch (error) {
     failed.abort();
+    await sleep(EXIT_NOTICED_MS);
     console.log(server.output.slice(-OUTPUT_SHOWN), "\nthe server's exit:", server.exit);
     throw error;
   } finally {
