@@ -21,6 +21,8 @@ const launcher = join(root, "bin", "muninn.js");
 const MODULES = join(root, "dist", "modules");
 const KEEP_OPEN_AFTER_MS = 1000;
 const SMALL_MEMORY_BYTES = 2 ** 30;
+/** Below this, V8's own limit of the young generation is small enough. */
+const LARGE_MEMORY_BYTES = 2 ** 32;
 /** Just below the most that glibc adapts to. */
 const REUSED_BUFFER_BYTES_MAX = 31 * 2 ** 20;
 const OWN_MODULES = [
@@ -51,14 +53,14 @@ if (Number(process.versions.node.split(".")[0]) >= NODE_MAJOR_MIN) {
  * would mark it anew for every query that brings some megabytes of chunks (a fifth of a large query's CPU).
  */
 async function start() {
-  const allocator = allocatorSettings();
-  if (allocator !== undefined && !process.connected) restartWith(allocator);
+  const settings = memorySettings();
+  if (settings !== undefined && !needsDescriptors()) restartWith(settings);
   const { enableCompileCache, getCompileCacheDir, registerHooks } = await import("module");
   const { setFlagsFromString } = await import("v8");
   enableCompileCache();
   const directory = getCompileCacheDir();
   if (directory !== undefined) process.env.NODE_COMPILE_CACHE = dirname(directory);
-  if (!isMemorySmall()) {
+  if (memoryBytes() >= SMALL_MEMORY_BYTES) {
     setFlagsFromString("--heap-growing-percent=400");
     reuseLargeBuffers();
   }
@@ -70,9 +72,9 @@ async function start() {
   await import("../dist/modules/main.js");
 }
 
-function isMemorySmall() {
+function memoryBytes() {
   const limitBytes = (process.constrainedMemory && process.constrainedMemory()) || Infinity;
-  return Math.min(limitBytes, load("os").totalmem()) < SMALL_MEMORY_BYTES;
+  return Math.min(limitBytes, load("os").totalmem());
 }
 
 /**
@@ -83,18 +85,36 @@ function reuseLargeBuffers() {
   Buffer.allocUnsafeSlow(REUSED_BUFFER_BYTES_MAX).buffer.transfer(0);
 }
 
-/** With these glibc returns what queries have freed, for a fifth more of their CPU. Undefined: they are not needed, or are set. */
-function allocatorSettings() {
-  const isServer = process.platform === "linux" && process.argv[2] !== "tool";
-  if (!isServer || process.env.MALLOC_ARENA_MAX !== undefined || !isMemorySmall()) return undefined;
-  return { MALLOC_ARENA_MAX: "2", MALLOC_MMAP_THRESHOLD_: "131072" };
+/** The environment that keeps a server small after queries. Undefined: it is not needed, or is set. */
+function memorySettings() {
+  const isServer = process.platform === "linux" && !/^(tool|--?version)$/.test(process.argv[2]);
+  if (!isServer || process.env.MALLOC_ARENA_MAX !== undefined) return undefined;
+  // With these glibc returns what queries have freed, for a fifth more of their CPU.
+  if (memoryBytes() < SMALL_MEMORY_BYTES) {
+    return { MALLOC_ARENA_MAX: "2", MALLOC_MMAP_THRESHOLD_: "131072" };
+  }
+  // Each arena keeps what its largest query has freed, where the other threads cannot use it.
+  if (memoryBytes() < LARGE_MEMORY_BYTES) return { MALLOC_ARENA_MAX: "1" };
+  // V8 would let the young generation grow to 128 MB. An operator's own option comes later, and wins.
+  const options = "--max-semi-space-size=16 " + (process.env.NODE_OPTIONS || "");
+  return { MALLOC_ARENA_MAX: "1", NODE_OPTIONS: options.trim() };
 }
 
-/** glibc reads them only when a program starts. The process keeps its ID. */
+/** A restart closes all but the standard streams, and so a parent's channel and the pipe of `-config.file=<(…)`. */
+function needsDescriptors() {
+  return process.connected || process.argv.some((word) => /\/(dev|proc\/self)\/fd\//.test(word));
+}
+
+function environmentWith(settings) {
+  const options = settings && settings.NODE_OPTIONS && { NODE_OPTIONS: settings.NODE_OPTIONS };
+  return Object.assign({}, settings, process.env, options);
+}
+
+/** glibc and V8 read them only when a program starts. The process keeps its ID. */
 function restartWith(settings) {
   const before = load("node:sea").isSea() ? [] : process.execArgv.concat(process.argv[1]);
   const words = [process.execPath].concat(before, process.argv.slice(2));
-  process.execve(process.execPath, words, Object.assign({}, settings, process.env));
+  process.execve(process.execPath, words, environmentWith(settings));
 }
 
 /**
@@ -179,7 +199,7 @@ function startNewerNode() {
   }
   const child = load("child_process").spawn(node, [launcher].concat(process.argv.slice(2)), {
     stdio: ["inherit", "inherit", "inherit", "ipc"],
-    env: Object.assign({}, allocatorSettings(), process.env, { [HANDED_OVER]: "1" }),
+    env: Object.assign(environmentWith(memorySettings()), { [HANDED_OVER]: "1" }),
   });
   const forward = (signal) => child.kill(signal);
   // A terminal sends SIGINT to both; it is for the child alone to act on it.

@@ -191,6 +191,15 @@ test("with its log on a pipe that nobody reads, it serves, counts the lost lines
   assert.deepEqual(await muninn.stop(), CLEAN);
 });
 
+test("it reads its configuration from a shell's process substitution", async () => {
+  await using folder = await temporaryFolder("pipe");
+  await using muninn = await Muninn.start({
+    dataDirectory: folder.path,
+    within: inShell(`exec "$@" -config.file=<(echo 'limits: {ingestion_rate: 771}')`),
+  });
+  assert.match((await muninn.request("/config")).body, /ingestion_rate: 771/);
+});
+
 test("a command whose output is lost says so and fails", () => {
   for (const words of [["-print.config"], ["tool", "--help"]]) {
     const [shell = "", ...script] = inShell('exec "$@" >/dev/full');
