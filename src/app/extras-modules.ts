@@ -3,8 +3,13 @@
 import { instanceId } from "../cluster/ring-names.ts";
 import { ExtrasWriter } from "../distributor/extras-writer.ts";
 import { sendToLocal, sendToReplicas } from "../replication/push/extras.ts";
-import type { RingWatch } from "../ring/ring-watch.ts";
-import { ExemplarMetadataPool } from "../rpc/http/exemplar-metadata-calls.ts";
+import {
+  INGESTER_EXEMPLAR_CALLS,
+  SIDECAR_EXEMPLAR_CALLS,
+} from "../rpc/calls/exemplars-metadata.ts";
+import { pushBulkhead } from "../rpc/guard.ts";
+import { connect } from "../rpc/http/rpc-client.ts";
+import { poolOf, RpcPool } from "../rpc/http/rpc-pool.ts";
 import { exemplarMetadataCallMetrics } from "../rpc/metrics.ts";
 import { type Module, moduleOf } from "./module.ts";
 import type { Parts } from "./parts.ts";
@@ -17,20 +22,20 @@ export const extrasWriteModules: readonly Module<Parts>[] = [
     ["rings", "rpc", "extrasStore?"],
     ({ config, machine, registry }, { rings, rpc, extrasStore: local }) => {
       const { maxInflightRequests, maxInflightBytes } = config.ingesterClient;
-      const deps = {
-        options: rpc.clientOptions,
-        bulkhead: { inflightRequestsMax: maxInflightRequests, inflightBytesMax: maxInflightBytes },
-        clock: machine.clock,
-        metrics: exemplarMetadataCallMetrics(registry),
+      const limits = {
+        inflightRequestsMax: maxInflightRequests,
+        inflightBytesMax: maxInflightBytes,
       };
-      const poolOf = (ring: RingWatch): ExemplarMetadataPool => {
-        const pool = new ExemplarMetadataPool(deps);
-        ring.onChange(() =>
-          pool.retain(new Set(ring.view.members.map(({ instance }) => instance.id))),
-        );
-        return pool;
-      };
-      const [ingesters, sidecars] = [poolOf(rings.ingester), poolOf(rings.sidecar)];
+      const deps = { clock: machine.clock, metrics: exemplarMetadataCallMetrics(registry) };
+      const ingesters = new RpcPool((peer) =>
+        connect(INGESTER_EXEMPLAR_CALLS, peer, rpc.clientOptions(), {
+          ...deps,
+          intercept: pushBulkhead(peer.instanceId, limits, machine),
+        }),
+      );
+      const sidecars = poolOf(SIDECAR_EXEMPLAR_CALLS, "sidecar", rpc.clientOptions, deps);
+      ingesters.follow(rings.ingester);
+      sidecars.follow(rings.sidecar);
       const ownId = instanceId("ingester", config, machine.hostName);
       return {
         part: {
@@ -44,7 +49,7 @@ export const extrasWriteModules: readonly Module<Parts>[] = [
                   onRingDigest: (digest) => rings.catchUp.heard(id, digest),
                 }),
           sidecarFor: ({ instance: { id, address } }) =>
-            sidecars.clientFor({ component: "sidecar", instanceId: id, address }),
+            sidecars.clientFor({ instanceId: id, address }),
         },
         stop: async () => void (await Promise.all([ingesters.close(), sidecars.close()])),
       };

@@ -1,10 +1,8 @@
 /** The exemplars and metadata of this process's ingester. */
 import { randomId } from "../base/random.ts";
 import { IngesterExtras } from "../ingester/extras/ingester-extras.ts";
-import {
-  exemplarMetadataPushRoute,
-  exemplarMetadataReadRoutes,
-} from "../rpc/http/exemplar-metadata-calls.ts";
+import { INGESTER_EXEMPLAR_CALLS } from "../rpc/calls/exemplars-metadata.ts";
+import { routesOf } from "../rpc/http/call.ts";
 import { moduleOf } from "./module.ts";
 import { ingesterOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
@@ -50,10 +48,7 @@ export const extrasStoreModule = module(
         localShare(globalMax, limits.forTenant(tenant), rings.ingester, tenant),
     });
     machine.memory?.watch("extras", () => part.totals.exemplarBytes + part.totals.metadataBytes);
-    rpc.serve([
-      exemplarMetadataPushRoute(part),
-      ...exemplarMetadataReadRoutes("ingester", () => part),
-    ]);
+    rpc.serve(routesOf(INGESTER_EXEMPLAR_CALLS, part));
     return { part, start: () => part.start(), stop: () => part.stop() };
   },
 );

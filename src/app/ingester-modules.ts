@@ -7,7 +7,8 @@ import { registerLifecycleRoutes } from "../ingester/lifecycle-routes.ts";
 import { Lifecycler } from "../ingester/lifecycler.ts";
 import { ingesterMetrics, shippingMetrics } from "../ingester/metrics.ts";
 import { keptSinceMs } from "../model/retention.ts";
-import { sendersRoute } from "../rpc/http/status-calls.ts";
+import { SENDERS_CALLS } from "../rpc/calls/status.ts";
+import { routesOf } from "../rpc/http/call.ts";
 import { headChunkMetrics } from "../tsdb/head-chunks/metrics.ts";
 import { walMetrics } from "../tsdb/wal/metrics.ts";
 import { extrasStoreModule } from "./extras-store-module.ts";
@@ -84,7 +85,9 @@ export const ingesterModules: readonly Module<Parts>[] = [
         },
       });
       rpc.serveIngester(part, () => lifecycler.epochMs);
-      rpc.serve([sendersRoute((tenant) => part.senderProgress(tenant))]);
+      rpc.serve(
+        routesOf(SENDERS_CALLS, { senders: async (tenant) => part.senderProgress(tenant) }),
+      );
       const member = rings.ingesterMember(() => isBucketRead() && isFlushed(part));
       const own = { rings, member, ingester: part, limits, isSingleProcess };
       const { records, coverage } = bucketRecords(

@@ -12,7 +12,9 @@ import {
 import { forwardToOwner } from "../distributor/otlp/deltas/owner.ts";
 import { OtlpHandler } from "../distributor/otlp/handler.ts";
 import { newestSamples } from "../replication/newest-samples.ts";
-import { OtlpPool, otlpRoute } from "../rpc/http/otlp-calls.ts";
+import { otlpCalls } from "../rpc/calls/otlp.ts";
+import { routesOf } from "../rpc/http/call.ts";
+import { poolOf } from "../rpc/http/rpc-pool.ts";
 import type { Context } from "./module.ts";
 import type { Parts } from "./parts.ts";
 
@@ -46,10 +48,9 @@ export function wireOtlp(
     lastSamples,
   });
   // The owner waits for its turn, reads and writes.
-  const pool = new OtlpPool(rpc.clientOptions, clock, WAIT_MAX_MS + 2 * options.remoteTimeoutMs);
-  rings.distributor.onChange(() =>
-    pool.retain(new Set(rings.distributor.view.members.map(({ instance }) => instance.id))),
-  );
+  const calls = otlpCalls(WAIT_MAX_MS + 2 * options.remoteTimeoutMs);
+  const pool = poolOf(calls, "member", rpc.clientOptions, { clock });
+  pool.follow(rings.distributor);
   const owners = {
     ownId: instanceId("distributor", config, machine.hostName),
     distributors: () => (cluster.isSingleProcess ? [] : rings.distributor.view.members),
@@ -65,12 +66,14 @@ export function wireOtlp(
     forward: (request) => forwardToOwner(request, owners),
   });
   let isRunning = false;
-  rpc.serve([
-    otlpRoute(async (request, signal) => {
-      if (!isRunning) throw new OpError("stopping", "the distributor is not running");
-      return await handler.storeForwarded(request, signal);
+  rpc.serve(
+    routesOf(calls, {
+      export: async (request, signal) => {
+        if (!isRunning) throw new OpError("stopping", "the distributor is not running");
+        return await handler.storeForwarded(request, signal);
+      },
     }),
-  ]);
+  );
   return {
     handler,
     start: () => {

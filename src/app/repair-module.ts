@@ -2,7 +2,9 @@ import { repairMetrics } from "../replication/repair/metrics.ts";
 import { REPAIR_BLOCK_BYTES, type RepairOptions } from "../replication/repair/options.ts";
 import { RepairSource } from "../replication/repair/repair-source.ts";
 import { ReplicaRepair } from "../replication/repair/replica-repair.ts";
-import { HttpRepairClient } from "../rpc/http/repair-calls.ts";
+import { REPAIR_CALLS } from "../rpc/calls/repair.ts";
+import { routesOf } from "../rpc/http/call.ts";
+import { connect } from "../rpc/http/rpc-client.ts";
 import { type Context, moduleOf } from "./module.ts";
 import type { Parts } from "./parts.ts";
 
@@ -21,7 +23,9 @@ export const repairModule = moduleOf<Parts>()(
     const { clock } = machine;
     const options = repairOptions(context);
     const local = ingester.ingester.localData;
-    rpc.serveRepair(new RepairSource(options, { local, exemplars, clock, limits }));
+    rpc.serve(
+      routesOf(REPAIR_CALLS, new RepairSource(options, { local, exemplars, clock, limits })),
+    );
     const repair = new ReplicaRepair(options, {
       local,
       exemplars,
@@ -38,8 +42,9 @@ export const repairModule = moduleOf<Parts>()(
       ring: rings.ingester,
       member: ingester.member,
       unreachable: () => new Set(cluster.reachability?.failing().keys()),
+      // With its own connections and no guard, repair never counts against pushes or queries.
       connect: ({ instance: { id: instanceId, address, registeredAtMs: epochMs } }) =>
-        new HttpRepairClient({ instanceId, address, epochMs }, rpc.clientOptions(), clock),
+        connect(REPAIR_CALLS, { instanceId, address, epochMs }, rpc.clientOptions(), { clock }),
     });
     return { part: undefined, start: () => repair.start(), stop: () => repair.stop() };
   },

@@ -5,9 +5,10 @@ import { startsById } from "../cluster/first-heartbeats.ts";
 import { others, parseMeta } from "../cluster/members.ts";
 import type { Gossip } from "../gossip/gossip.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
+import { STATUS_CALLS } from "../rpc/calls/status.ts";
 import type { RpcClientOptions } from "../rpc/http/options.ts";
 import { mayBeTlsRefusal, type Peer } from "../rpc/http/peer-error.ts";
-import { StatusPool } from "../rpc/http/status-calls.ts";
+import { poolOf } from "../rpc/http/rpc-pool.ts";
 
 const PEERS_MAX = 5;
 const RETRY_MS = 1_000;
@@ -35,8 +36,10 @@ async function refusal(deps: Dependencies): Promise<string | undefined> {
   const metas = others(gossip).map(({ meta }) => parseMeta(meta));
   const hasTls = options.tls !== undefined || metas.some((meta) => "tls" in meta);
   if (!hasTls && metas.every((meta) => "tokens" in meta)) return undefined;
-  const pool = new StatusPool(() => options, clock);
-  const results = await Promise.allSettled(runningPeers(deps).map((peer) => pool.time(peer)));
+  const pool = poolOf(STATUS_CALLS, "member", () => options, { clock });
+  const results = await Promise.allSettled(
+    runningPeers(deps).map((peer) => pool.clientFor(peer).time()),
+  );
   await pool.close();
   if (results.some(({ status }) => status === "fulfilled")) return undefined;
   const refused = results
@@ -58,9 +61,6 @@ function runningPeers({ gossip, rings }: Dependencies): Peer[] {
     .filter(
       ({ id, serving, heartbeatMs }) => serving && heartbeatMs >= (startsMs.get(id) ?? Infinity),
     )
-    .map(({ id, address }): [string, Peer] => [
-      address,
-      { component: "member", instanceId: id, address },
-    ]);
+    .map(({ id, address }): [string, Peer] => [address, { instanceId: id, address }]);
   return [...new Map(peers).values()].slice(0, PEERS_MAX);
 }

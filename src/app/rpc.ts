@@ -16,24 +16,23 @@ import type { HttpMetrics } from "../http/metrics.ts";
 import type { GatewayClients } from "../querier/sources/all-samples.ts";
 import { ringDigest } from "../replication/ring-digest.ts";
 import { type Member, servesReads, takesWrites } from "../ring/ring-view.ts";
+import { INGESTER_CALLS } from "../rpc/calls/ingester.ts";
+import { STORE_GATEWAY_CALLS } from "../rpc/calls/store-gateway.ts";
 import { CIRCUIT_BREAKER_DEFAULTS } from "../rpc/circuit-breaker.ts";
 import { GUARD_DEFAULTS, type GuardOptions } from "../rpc/guard.ts";
-import { IngesterPool } from "../rpc/http/ingester-pool.ts";
-import { ingesterRoutes } from "../rpc/http/ingester-routes.ts";
+import { routesOf } from "../rpc/http/call.ts";
+import { type IngesterPool, ingesterPool } from "../rpc/http/ingester-pool.ts";
 import {
   RPC_CLIENT_DEFAULTS,
   RPC_SERVER_DEFAULTS,
   type RpcClientOptions,
   type RpcServerOptions,
 } from "../rpc/http/options.ts";
-import { repairRoutes } from "../rpc/http/repair-calls.ts";
 import type { RpcRoute } from "../rpc/http/rpc-route.ts";
 import { RpcServer } from "../rpc/http/rpc-server.ts";
-import { StoreGatewayPool } from "../rpc/http/store-gateway-pool.ts";
-import { storeGatewayRoutes } from "../rpc/http/store-gateway-routes.ts";
+import { type StoreGatewayPool, storeGatewayPool } from "../rpc/http/store-gateway-pool.ts";
 import type { IngesterClient } from "../rpc/ingester.ts";
 import type { QuerierServer } from "../rpc/querier/server.ts";
-import type { RepairPeer } from "../rpc/repair.ts";
 import type { StoreGatewayClient } from "../rpc/store-gateway.ts";
 import type { Context } from "./module.ts";
 import { untilAccepted } from "./rpc-acceptance.ts";
@@ -77,17 +76,12 @@ export class Rpc {
   serveIngester(ingester: IngesterClient, epochMs: () => number | undefined): void {
     const { config, machine } = this.#context;
     this.#local = { id: instanceId("ingester", config, machine.hostName), ingester, epochMs };
-    pushAll(this.#routes, ingesterRoutes(ingester));
-  }
-
-  /** Before `start`. */
-  serveRepair(source: RepairPeer): void {
-    pushAll(this.#routes, repairRoutes(source));
+    pushAll(this.#routes, routesOf(INGESTER_CALLS, ingester));
   }
 
   /** Before `start`. */
   serveStoreGateway(gateway: StoreGatewayClient): void {
-    pushAll(this.#routes, storeGatewayRoutes(gateway));
+    pushAll(this.#routes, routesOf(STORE_GATEWAY_CALLS, gateway));
   }
 
   /** Before `start`. */
@@ -121,7 +115,7 @@ export class Rpc {
   readonly storeGateways: GatewayClients = {
     clientFor: ({ instance: { id: instanceId, address } }) =>
       this.#gatewayPool.clientFor({ instanceId, address }),
-    isAvoided: (instanceId) => this.#gatewayPool.isAvoided(instanceId),
+    isAvoided: (instanceId) => this.#gatewayPool.clients.get(instanceId)?.health.isAvoided === true,
   };
 
   get #gatewayPool(): StoreGatewayPool {
@@ -142,14 +136,10 @@ export class Rpc {
       this.progress = text;
     });
     this.#options = clientOptions;
-    this.#pool = new IngesterPool(clientOptions, this.#guardOptions, common);
+    this.#pool = ingesterPool(clientOptions, this.#guardOptions, common);
     rings.ingester.onChange(() => this.#closeUncalled());
-    const gateways = new StoreGatewayPool(clientOptions, common);
-    this.#gateways = gateways;
-    rings.storeGateway.onChange(() => {
-      const { members } = rings.storeGateway.view;
-      gateways.retain(new Set(members.map(({ instance }) => instance.id)));
-    });
+    this.#gateways = storeGatewayPool(clientOptions, common);
+    this.#gateways.follow(rings.storeGateway);
     this.#server = new RpcServer(await this.#serverOptions(), {
       ...common,
       turns: machine.turns,

@@ -1,7 +1,8 @@
 /** How a ruler asks a tenant's ingesters how far its senders have come. */
 import type { Clock } from "../base/clock.ts";
 import { servesReads } from "../ring/ring-view.ts";
-import { StatusPool } from "../rpc/http/status-calls.ts";
+import { SENDERS_CALLS } from "../rpc/calls/status.ts";
+import { poolOf } from "../rpc/http/rpc-pool.ts";
 import type { SendersDependencies } from "../ruler/senders.ts";
 import type { Parts } from "./parts.ts";
 import { tenantViews } from "./ring-shares.ts";
@@ -13,7 +14,7 @@ export function senderProgressCalls(
   { limits, cluster, rings, rpc, ingester }: Needed,
   clock: Clock,
 ): { ask: SendersDependencies["senderProgress"]; close: () => Promise<void> } {
-  const pool = new StatusPool(rpc.clientOptions, clock);
+  const pool = poolOf(SENDERS_CALLS, "member", rpc.clientOptions, { clock });
   const viewOf = tenantViews(rings.ingester, limits);
   rings.ingester.onChange(() => {
     pool.retain(new Set(viewOf().members.map(({ instance }) => instance.id)));
@@ -25,7 +26,9 @@ export function senderProgressCalls(
     const failing = cluster.reachability?.failing();
     return viewOf(tenant)
       .members.filter((one) => servesReads(one) && failing?.has(one.instance.id) !== true)
-      .map(({ instance: { id, address } }) => pool.senders({ instanceId: id, address }, tenant));
+      .map(({ instance: { id, address } }) =>
+        pool.clientFor({ instanceId: id, address }).senders(tenant),
+      );
   };
   return { ask, close: () => pool.close() };
 }

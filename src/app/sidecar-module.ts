@@ -1,9 +1,10 @@
 /** The sidecar of this process, and how its querier reads all sidecars. */
 import { instanceAddress } from "../cluster/rings.ts";
 import { SidecarRing } from "../querier/sources/sidecars/sidecar-ring.ts";
-import { exemplarMetadataReadRoutes } from "../rpc/http/exemplar-metadata-calls.ts";
-import { SidecarPool } from "../rpc/http/sidecar-pool.ts";
-import { sidecarRoutes } from "../rpc/http/sidecar-routes.ts";
+import { sidecarExemplarRoutes } from "../rpc/calls/exemplars-metadata.ts";
+import { SIDECAR_CALLS, sidecarRoutes } from "../rpc/calls/sidecar.ts";
+import { poolOf } from "../rpc/http/rpc-pool.ts";
+import { sidecarCallMetrics } from "../rpc/metrics.ts";
 import { RingEntry } from "../sidecar/ring-entry.ts";
 import { Sidecar } from "../sidecar/sidecar.ts";
 import { type Module, moduleOf } from "./module.ts";
@@ -29,19 +30,15 @@ export const sidecarModules: readonly Module<Parts>[] = [
         clock: machine.clock,
       }),
     });
-    rpc.serve([
-      ...sidecarRoutes(part.reads),
-      ...exemplarMetadataReadRoutes("sidecar", part.extras),
-    ]);
+    rpc.serve([...sidecarRoutes(part.reads), ...sidecarExemplarRoutes(part.extras)]);
     return { part, start: () => part.start(), stop: () => part.stop() };
   }),
 
   module("sidecarReads", ["rings", "rpc", "sidecar?"], ({ machine, registry }, parts) => {
     const { rings, rpc, sidecar: local } = parts;
-    const pool = new SidecarPool(rpc.clientOptions, { clock: machine.clock, registry });
-    rings.sidecar.onChange(() => {
-      pool.retain(new Set(rings.sidecar.view.members.map(({ instance }) => instance.id)));
-    });
+    const deps = { clock: machine.clock, metrics: sidecarCallMetrics(registry) };
+    const pool = poolOf(SIDECAR_CALLS, "sidecar", rpc.clientOptions, deps);
+    pool.follow(rings.sidecar);
     return {
       part: {
         local,

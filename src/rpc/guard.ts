@@ -6,37 +6,34 @@ import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { answerFor } from "../http/errors.ts";
-import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
-import type {
-  LabelStatistics,
-  LabelStatisticsRequest,
-  UserStats,
-} from "../storage/label-statistics.ts";
-import type { LateSamples } from "../storage/late-samples.ts";
-import type { LabelsRequest, SelectRequest, SeriesRequest } from "../storage/queryable.ts";
 import {
   CIRCUIT_BREAKER_DEFAULTS,
   CircuitBreaker,
   type CircuitBreakerOptions,
   type Outcome,
 } from "./circuit-breaker.ts";
-import type { IngesterClient, PushResponse } from "./ingester.ts";
-import type { GuardCounts, RequestType } from "./metrics.ts";
+import type { Interceptor } from "./http/rpc-client.ts";
+import { type GuardCounts, newGuardCounts, type RequestType } from "./metrics.ts";
 
-export interface GuardOptions {
+interface InflightLimits {
   /** Per ingester, separately for pushes and reads. */
   readonly inflightRequestsMax: number;
   /** Push frames in flight to one ingester. */
   readonly inflightBytesMax: number;
+}
+
+export interface GuardOptions extends InflightLimits {
   readonly pushBreaker: CircuitBreakerOptions;
   readonly readBreaker: CircuitBreakerOptions;
 }
+
+const NO_BREAKER: CircuitBreakerOptions = { ...CIRCUIT_BREAKER_DEFAULTS, enabled: false };
 
 export const GUARD_DEFAULTS: GuardOptions = {
   inflightRequestsMax: 1_000,
   inflightBytesMax: 64 * 1024 * 1024,
   pushBreaker: CIRCUIT_BREAKER_DEFAULTS,
-  readBreaker: { ...CIRCUIT_BREAKER_DEFAULTS, enabled: false },
+  readBreaker: NO_BREAKER,
 };
 
 export interface GuardDependencies {
@@ -45,67 +42,40 @@ export interface GuardDependencies {
   readonly counts: GuardCounts;
 }
 
-export class GuardedIngester implements IngesterClient {
-  readonly pushGuard: CallGuard;
-  readonly readGuard: CallGuard;
-  readonly #ingester: IngesterClient;
+export class IngesterGuard {
+  readonly push: CallGuard;
+  readonly read: CallGuard;
 
-  constructor(
-    instanceId: string,
-    ingester: IngesterClient,
-    options: GuardOptions,
-    deps: GuardDependencies,
-  ) {
-    this.#ingester = ingester;
-    this.pushGuard = new CallGuard("push", instanceId, options, options.pushBreaker, deps);
-    this.readGuard = new CallGuard("read", instanceId, options, options.readBreaker, deps);
+  constructor(instanceId: string, options: GuardOptions, deps: GuardDependencies) {
+    this.push = new CallGuard("push", instanceId, options, options.pushBreaker, deps);
+    this.read = new CallGuard("read", instanceId, options, options.readBreaker, deps);
   }
 
-  pushFrame(tenant: string, frame: Uint8Array, isNeeded = false): Promise<PushResponse> {
-    const call = (): Promise<PushResponse> => this.#ingester.pushFrame(tenant, frame);
-    return this.pushGuard.run(frame.length, call, isNeeded);
-  }
+  /** Only frames count as bytes in flight: JSON requests are small. */
+  readonly intercept: Interceptor = (call, request, send) => {
+    const { body, isNeeded } = request;
+    const guard = call.stream === "push" ? this.push : this.read;
+    return guard.run(typeof body === "string" ? 0 : body.length, () => send(request), isNeeded);
+  };
+}
 
-  select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
-    return this.readGuard.run(0, () => this.#ingester.select(tenant, request));
-  }
-
-  labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {
-    return this.readGuard.run(0, () => this.#ingester.labelNames(tenant, request));
-  }
-
-  labelValues(tenant: string, name: string, request: LabelsRequest): Promise<string[]> {
-    return this.readGuard.run(0, () => this.#ingester.labelValues(tenant, name, request));
-  }
-
-  series(tenant: string, request: SeriesRequest): Promise<EncodedSeriesSet> {
-    return this.readGuard.run(0, () => this.#ingester.series(tenant, request));
-  }
-
-  labelStatistics(tenant: string, request: LabelStatisticsRequest): Promise<LabelStatistics> {
-    return this.readGuard.run(0, () => this.#ingester.labelStatistics(tenant, request));
-  }
-
-  lastSamples(tenant: string, frame: Uint8Array, signal?: AbortSignal): Promise<BigInt64Array> {
-    return this.readGuard.run(frame.length, () =>
-      this.#ingester.lastSamples(tenant, frame, signal),
-    );
-  }
-
-  lateSamples(tenant: string, signal?: AbortSignal): Promise<LateSamples> {
-    return this.readGuard.run(0, () => this.#ingester.lateSamples(tenant, signal));
-  }
-
-  allUserStats(signal?: AbortSignal): Promise<readonly UserStats[]> {
-    return this.readGuard.run(0, () => this.#ingester.allUserStats(signal));
-  }
+/** For exemplars and metadata: limits the pushes in flight, without a breaker or metrics. */
+export function pushBulkhead(
+  instanceId: string,
+  limits: InflightLimits,
+  { clock, logger }: Omit<GuardDependencies, "counts">,
+): Interceptor {
+  const deps = { clock, logger, counts: newGuardCounts() };
+  const guard = new CallGuard("push", instanceId, limits, NO_BREAKER, deps);
+  return (call, request, send) =>
+    call.stream === "push" ? guard.run(request.body.length, () => send(request)) : send(request);
 }
 
 /** The bulkhead and breaker for one type of call to one ingester. */
-export class CallGuard {
+class CallGuard {
   readonly #type: RequestType;
   readonly #instanceId: string;
-  readonly #options: GuardOptions;
+  readonly #options: InflightLimits;
   readonly #counts: GuardCounts;
   readonly #logger: Logger;
   readonly #breaker: CircuitBreaker | undefined;
@@ -116,7 +86,7 @@ export class CallGuard {
   constructor(
     type: RequestType,
     instanceId: string,
-    options: GuardOptions,
+    options: InflightLimits,
     breaker: CircuitBreakerOptions,
     { clock, logger, counts }: GuardDependencies,
   ) {

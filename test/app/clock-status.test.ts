@@ -51,7 +51,8 @@ test("the heartbeat stands in for a member that cannot be asked", async () => {
   const clock = new TestClock();
   const [instance = assert.fail()] = fakeIngesters(1).status().instances;
   const ahead = { ...instance, heartbeatMs: clock.nowMs() + 597_000, heartbeatAgeMs: 3000 };
-  const pool = { nowMs: () => Promise.reject(new OpError("not-found", "no such RPC path")) };
+  const time = () => Promise.reject(new OpError("not-found", "no such RPC path"));
+  const pool = { clientFor: () => ({ time }) };
   assert.deepEqual(await memberClocks([ahead, ahead], pool, clock), [
     { name: "ingester-0", offsetMs: 600_000 },
   ]);

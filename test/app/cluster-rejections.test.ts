@@ -27,7 +27,7 @@ function distributor(
     node,
     own: () => own,
     others: () => [],
-    pool: { rejections: () => assert.fail() },
+    pool: { clientFor: () => assert.fail() },
   };
 }
 
@@ -40,11 +40,13 @@ function withOthers(
     others: () =>
       Object.entries(others).map(([id, other]) => ({ id, address: id, isAlive: !!other })),
     pool: {
-      rejections: async ({ instanceId }, tenant) => {
-        const other = others[instanceId] ?? assert.fail("an unhealthy member is not called");
-        if (other instanceof OpError) throw other;
-        return ownRejections(other, tenant);
-      },
+      clientFor: ({ instanceId }) => ({
+        rejections: async (tenant) => {
+          const other = others[instanceId] ?? assert.fail("an unhealthy member is not called");
+          if (other instanceof OpError) throw other;
+          return ownRejections(other, tenant);
+        },
+      }),
     },
   };
 }

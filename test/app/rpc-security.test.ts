@@ -3,7 +3,6 @@ import { test } from "node:test";
 import { rpcExposureWarning } from "../../src/app/rpc-security.ts";
 import { must } from "../../src/base/assert.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
-import { PATHS } from "../../src/rpc/http/protocol.ts";
 import { RpcConnection } from "../../src/rpc/http/rpc-connection.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { installCertificate, pem, servedName } from "../testkit/tls/files.ts";
@@ -45,7 +44,7 @@ test("the certificates of RPC are reloaded, the caller's and the port's [slow]",
   const connection = new RpcConnection(peer, rpc.clientOptions(), clock);
   const call = () =>
     connection.call({
-      path: PATHS.health,
+      path: "/rpc/v1/health",
       tenant: "",
       body: Buffer.alloc(0),
       timeoutMs: 60_000,

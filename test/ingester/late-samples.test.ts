@@ -1,9 +1,10 @@
 /** What ingesters say about samples that came when answers about their time could be kept already. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeLateSamples } from "../../src/rpc/http/messages.ts";
+import { INGESTER_CALLS } from "../../src/rpc/calls/ingester.ts";
 import { LateLog } from "../../src/storage/late-log.ts";
 import { HOUR_MS, mergeLateSamples } from "../../src/storage/late-samples.ts";
+import { decoded, sentResponse } from "../rpc/codecs.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { IngesterFixture } from "./ingester-fixture.ts";
 
@@ -67,7 +68,8 @@ test("what is forgotten is said to be unknown", async () => {
   await clock.advance(MINUTE_MS);
   log.note("t", { oldestMs: 2000 * HOUR_MS, newestMs: 2001 * HOUR_MS });
   assert.equal(log.of("t").hours.length, 2000);
-  assert.equal(decodeLateSamples(Buffer.from(JSON.stringify(log.of("t")))).isIncomplete, true);
+  const { lateSamples } = INGESTER_CALLS;
+  assert.equal(decoded(lateSamples, sentResponse(lateSamples, log.of("t"))).isIncomplete, true);
   assert.equal(log.of("t").knownSinceMs, START_MS + MINUTE_MS);
   await clock.advance(MINUTE_MS);
   log.note("t", { oldestMs: -1e14, newestMs: 0 });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodePushResponse, encodePushResponse } from "../../src/rpc/http/messages.ts";
+import { INGESTER_CALLS } from "../../src/rpc/calls/ingester.ts";
+import { decoded, responseOf, sentResponse } from "../rpc/codecs.ts";
 import { type FixtureOptions, IngesterFixture } from "./ingester-fixture.ts";
 
 const T0 = 1_700_000_000_000;
@@ -59,9 +60,13 @@ test("the count survives a restart, and series that leave the head free their pl
 test("the refusal travels under a reason that release 0.4.0 knows, and is also read under its own", () => {
   const refusal = { count: 1, seriesIndex: 0, timestampMs: T0, limit: 2 };
   const rejected = [{ ...refusal, reason: "max-series-per-metric" as const }];
-  const text = encodePushResponse({ unknownSeries: new Uint32Array(), rejected });
+  const { pushFrame } = INGESTER_CALLS;
+  const text = sentResponse(pushFrame, {
+    unknownSeries: new Uint32Array(),
+    rejected,
+  }).body.toString();
   assert.match(text, /"reason":"max-series-per-user"/);
-  assert.deepEqual(decodePushResponse(Buffer.from(text)).rejected, rejected);
+  assert.deepEqual(decoded(pushFrame, responseOf(text)).rejected, rejected);
   const plain = Buffer.from(JSON.stringify({ unknownSeries: [], rejected }));
-  assert.deepEqual(decodePushResponse(plain).rejected, rejected);
+  assert.deepEqual(decoded(pushFrame, responseOf(plain)).rejected, rejected);
 });

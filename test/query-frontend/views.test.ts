@@ -8,17 +8,13 @@ import { WithoutDeleted } from "../../src/blocks/deletions/without-deleted.ts";
 import { blocksView, deletionsView } from "../../src/blocks/views.ts";
 import type { QueryService } from "../../src/query/service.ts";
 import { newQueryStats } from "../../src/query/stats.ts";
-import { decodeBlocksRead, encodeBlocksRead } from "../../src/rpc/http/store-gateway-messages.ts";
-import {
-  decodeListStatus,
-  decodeQueryPreamble,
-  encodeListStatus,
-  encodeQueryPreamble,
-} from "../../src/rpc/querier/messages.ts";
+import { QUERIER_CALLS } from "../../src/rpc/calls/querier.ts";
+import { STORE_GATEWAY_CALLS } from "../../src/rpc/calls/store-gateway.ts";
 import { UNKNOWN_VIEW } from "../../src/storage/queryable.ts";
 import { ulid } from "../blocks/bucket-fixture.ts";
 import { DAY_MS, HOUR_MS } from "../compactor/fixture.ts";
 import { indexed } from "../querier/blocks/fixture.ts";
+import { decoded, signal as NEVER, sentResponse } from "../rpc/codecs.ts";
 import { MemoryIngester } from "../testkit/memory-ingester.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { ask, frontendFixture } from "./frontend-fixture.ts";
@@ -58,16 +54,20 @@ test("only splits with the frontend's views are cached [slow]", async (t) => {
 });
 
 test("views cross the network", () => {
-  const notes = { warnings: [], infos: [], truncated: false };
+  const { query, series } = QUERIER_CALLS;
+  const result = { body: new Uint8Array(), warnings: [], infos: [], truncated: false };
   for (const views of [[], ["t -"]]) {
-    const preamble = encodeQueryPreamble(notes, { ...newQueryStats(), views: new Set(views) });
-    assert.deepEqual(decodeQueryPreamble(Buffer.from(preamble)).stats.views, views);
-    const status = encodeListStatus({ ...notes, views });
-    assert.deepEqual(decodeListStatus(Buffer.from(status)).views, views);
+    const [sent, received] = [{ ...newQueryStats(), views: new Set(views) }, newQueryStats()];
+    const response = sentResponse(query, result, ["t", {} as never, NEVER, sent]);
+    decoded(query, response, ["t", {} as never, NEVER, received]);
+    assert.deepEqual([...received.views], views);
+    assert.deepEqual(decoded(series, sentResponse(series, { ...result, views })).views, views);
   }
   const cost = { requests: 0, bytes: 0 };
   const read = { blocks: [], failures: [], cost, tombstones: { [ulid(1)]: "tombstones-1-20" } };
-  assert.deepEqual(decodeBlocksRead(Buffer.from(encodeBlocksRead(read))), read);
+  const { labelNames } = STORE_GATEWAY_CALLS;
+  const names = { ...read, answer: [] };
+  assert.deepEqual(decoded(labelNames, sentResponse(labelNames, names)), names);
 });
 
 test("a querier reports the series deletions that it has applied", async () => {

@@ -2,7 +2,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Registry } from "prom-client";
 import { OpError } from "../../src/base/errors.ts";
-import { GUARD_DEFAULTS, GuardedIngester, type GuardOptions } from "../../src/rpc/guard.ts";
+import { INGESTER_CALLS } from "../../src/rpc/calls/ingester.ts";
+import {
+  GUARD_DEFAULTS,
+  type GuardOptions,
+  IngesterGuard,
+  pushBulkhead,
+} from "../../src/rpc/guard.ts";
+import type { Call } from "../../src/rpc/http/call.ts";
+import type { Interceptor } from "../../src/rpc/http/rpc-client.ts";
+import type { IngesterClient } from "../../src/rpc/ingester.ts";
 import { newGuardCounts, registerGuardMetrics } from "../../src/rpc/metrics.ts";
 import type { LabelsRequest } from "../../src/storage/queryable.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
@@ -12,24 +21,37 @@ import { TestClock } from "../testkit/test-clock.ts";
 const LABELS: LabelsRequest = { matcherSets: [], minTimeMs: 0, maxTimeMs: 1, limit: 0 };
 const TIMEOUT = new OpError("ingester-timeout", "it did not answer");
 
+/** As a client, but without the network. */
+function intercepted(ingester: IngesterClient, intercept: Interceptor): IngesterClient {
+  const methods = Object.entries(INGESTER_CALLS as unknown as Record<string, Call>).map(
+    ([name, call]) => [
+      name,
+      (...args: unknown[]) =>
+        intercept(call, call.request.encode(args, { instanceId: "", address: "" }), async () =>
+          Reflect.apply(ingester[name as keyof IngesterClient], ingester, args),
+        ),
+    ],
+  );
+  return Object.fromEntries(methods) as IngesterClient;
+}
+
 class GuardFixture {
   readonly clock = new TestClock();
   readonly logger = new MemoryLogger();
   readonly registry = new Registry();
   readonly ingester = new MemoryIngester();
-  readonly guarded: GuardedIngester;
+  readonly guard: IngesterGuard;
+  readonly guarded: IngesterClient;
 
   constructor(options: Partial<GuardOptions> = {}) {
     const counts = newGuardCounts();
-    this.guarded = new GuardedIngester(
+    this.guard = new IngesterGuard(
       "ingester-1",
-      this.ingester,
       { ...GUARD_DEFAULTS, ...options },
       { clock: this.clock, logger: this.logger, counts },
     );
-    registerGuardMetrics(this.registry, counts, () => [
-      { push: this.guarded.pushGuard, read: this.guarded.readGuard },
-    ]);
+    registerGuardMetrics(this.registry, counts, () => [this.guard]);
+    this.guarded = intercepted(this.ingester, this.guard.intercept);
   }
 
   push(sizeBytes = 1): Promise<unknown> {
@@ -68,7 +90,7 @@ test("so many calls to one ingester are under way, and no more", async () => {
   openGate();
   await Promise.all([...under, read]);
   await fixture.push();
-  assert.equal(fixture.guarded.pushGuard.inflightRequests, 0);
+  assert.equal(fixture.guard.push.inflightRequests, 0);
 });
 
 test("so many bytes to one ingester are under way; a single call goes whatever its size", async () => {
@@ -87,7 +109,7 @@ test("so many bytes to one ingester are under way; a single call goes whatever i
   openGate();
   await Promise.all([first, second]);
   await fixture.push(1000);
-  assert.equal(fixture.guarded.pushGuard.inflightBytes, 0);
+  assert.equal(fixture.guard.push.inflightBytes, 0);
 });
 
 test("a call that fails or throws at once gives its room back", async () => {
@@ -95,10 +117,7 @@ test("a call that fails or throws at once gives its room back", async () => {
   fixture.ingester.failure = TIMEOUT;
   await assert.rejects(fixture.push(), { code: "ingester-timeout" });
   await assert.rejects(fixture.push(), { code: "ingester-timeout" });
-  assert.deepEqual(
-    [fixture.guarded.pushGuard.inflightRequests, fixture.guarded.pushGuard.inflightBytes],
-    [0, 0],
-  );
+  assert.deepEqual([fixture.guard.push.inflightRequests, fixture.guard.push.inflightBytes], [0, 0]);
 });
 
 test("an ingester that times out is left alone for a while, then probed", async () => {
@@ -108,7 +127,7 @@ test("an ingester that times out is left alone for a while, then probed", async 
   ingester.failure = TIMEOUT;
   await fixture.pushes(11);
   assert.equal(ingester.pushes.length, 100);
-  assert.equal(fixture.guarded.pushGuard.breakerState, "open", "11 of 100");
+  assert.equal(fixture.guard.push.breakerState, "open", "11 of 100");
   await clock.advance(500);
   await assert.rejects(fixture.push(), {
     code: "ingester-circuit-open",
@@ -143,14 +162,14 @@ test("an ingester that times out is left alone for a while, then probed", async 
 
 test("a push that no others can store passes an open breaker, and does not close it", async () => {
   const fixture = new GuardFixture();
-  const { ingester, guarded } = fixture;
+  const { ingester, guard, guarded } = fixture;
   ingester.failure = TIMEOUT;
   await fixture.pushes(100);
   ingester.failure = undefined;
   await assert.rejects(fixture.push(), { code: "ingester-circuit-open" });
   await guarded.pushFrame("t", new Uint8Array(1), true);
   assert.equal(ingester.pushes.length, 101);
-  assert.equal(guarded.pushGuard.breakerState, "open");
+  assert.equal(guard.push.breakerState, "open");
   await assert.rejects(fixture.push(), { code: "ingester-circuit-open" });
 });
 
@@ -159,7 +178,7 @@ test("what counts as a failure of the ingester, and what does not", async () => 
     const fixture = new GuardFixture();
     fixture.ingester.failure = error;
     await fixture.pushes(100);
-    return fixture.guarded.pushGuard.breakerState === "open";
+    return fixture.guard.push.breakerState === "open";
   };
   assert.ok(await opensAfter(TIMEOUT));
   assert.ok(await opensAfter(new OpError("wal-blocked", "")));
@@ -177,14 +196,29 @@ test("a breaker that is switched off lets everything through", async () => {
   fixture.ingester.failure = TIMEOUT;
   await fixture.pushes(300);
   assert.equal(fixture.ingester.pushes.length, 300);
-  assert.equal(fixture.guarded.pushGuard.breakerState, undefined);
+  assert.equal(fixture.guard.push.breakerState, undefined);
 });
 
 test("refusals that concern one tenant leave the breaker closed for the others", async () => {
-  const { pushGuard } = new GuardFixture().guarded;
+  const pushGuard = new GuardFixture().guard.push;
   for (const code of ["ingester-max-tenants", "head-full", "tenant-deleted"]) {
     const refuse = () => Promise.reject(new OpError(code, "refused"));
     for (let i = 0; i < 200; i++) await assert.rejects(pushGuard.run(1, refuse), { code });
   }
   assert.equal(pushGuard.breakerState, "closed");
+});
+
+test("a bulkhead alone limits pushes, and neither reads nor later pushes", async () => {
+  const { ingester, clock, logger } = new GuardFixture();
+  const limits = { inflightRequestsMax: 1, inflightBytesMax: 100 };
+  const client = intercepted(ingester, pushBulkhead("ingester-1", limits, { clock, logger }));
+  const push = () => client.pushFrame("t", new Uint8Array(1));
+  const gate = Promise.withResolvers<void>();
+  ingester.gate = gate.promise;
+  const calls = [push(), client.labelNames("t", LABELS), client.labelNames("t", LABELS)];
+  await assert.rejects(push(), { code: "ingester-overloaded" });
+  gate.resolve();
+  await Promise.all(calls);
+  ingester.failure = TIMEOUT;
+  for (let i = 0; i < 200; i++) await assert.rejects(push(), TIMEOUT);
 });

@@ -1,13 +1,15 @@
 /** Fields that only release 0.4.0 needs are sent, and not required. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { newQueryStats } from "../../src/query/stats.ts";
+import { QUERIER_CALLS } from "../../src/rpc/calls/querier.ts";
 import { RULER_CALLS } from "../../src/rpc/calls/ruler.ts";
 import { routesOf } from "../../src/rpc/http/call.ts";
 import { RPC_CLIENT_DEFAULTS } from "../../src/rpc/http/options.ts";
 import { poolOf } from "../../src/rpc/http/rpc-pool.ts";
 import type { IngesterClient } from "../../src/rpc/ingester.ts";
-import { decodeQueryRequest, encodeQueryRequest } from "../../src/rpc/querier/messages.ts";
 import type { RulerClient } from "../../src/rpc/ruler.ts";
+import { receivedArguments, requestBody, signal } from "./codecs.ts";
 import { RpcFixture } from "./http/rpc-fixture.ts";
 
 test("a query says that the frontend reads histograms", () => {
@@ -20,9 +22,10 @@ test("a query says that the frontend reads histograms", () => {
     lookbackMs: 1,
     timeoutMs: 1,
   };
-  const sent = Buffer.from(encodeQueryRequest(request));
+  const sent = requestBody(QUERIER_CALLS.query, "t", request, signal, newQueryStats());
   assert.deepEqual(JSON.parse(sent.toString()), { ...request, readsHistograms: true });
-  assert.equal(decodeQueryRequest(Buffer.from(JSON.stringify(request))).query, "h");
+  const [, received] = receivedArguments(QUERIER_CALLS.query, Buffer.from(JSON.stringify(request)));
+  assert.equal(received.query, "h");
 });
 
 test("a group's progress has a complete entry for each rule", async (t) => {

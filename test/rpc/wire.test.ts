@@ -12,28 +12,37 @@ import { test } from "node:test";
 import { inspect } from "node:util";
 import { Registry } from "prom-client";
 import { querierCallMetrics } from "../../src/query-frontend/scheduler/metrics.ts";
-import { ALL_RULER_CALLS } from "../../src/rpc/calls/ruler.ts";
-import { GUARD_DEFAULTS } from "../../src/rpc/guard.ts";
-import { routesOf } from "../../src/rpc/http/call.ts";
 import {
-  ExemplarMetadataPool,
-  exemplarMetadataPushRoute,
-  exemplarMetadataReadRoutes,
-} from "../../src/rpc/http/exemplar-metadata-calls.ts";
-import { IngesterPool } from "../../src/rpc/http/ingester-pool.ts";
+  INGESTER_EXEMPLAR_CALLS,
+  SIDECAR_EXEMPLAR_CALLS,
+  sidecarExemplarRoutes,
+} from "../../src/rpc/calls/exemplars-metadata.ts";
+import { otlpCalls } from "../../src/rpc/calls/otlp.ts";
+import { REPAIR_CALLS } from "../../src/rpc/calls/repair.ts";
+import { ALL_RULER_CALLS } from "../../src/rpc/calls/ruler.ts";
+import { SIDECAR_CALLS, sidecarRoutes } from "../../src/rpc/calls/sidecar.ts";
+import {
+  type MemberStatus,
+  SENDERS_CALLS,
+  type Senders,
+  STATUS_CALLS,
+} from "../../src/rpc/calls/status.ts";
+import { STORE_GATEWAY_CALLS } from "../../src/rpc/calls/store-gateway.ts";
+import { GUARD_DEFAULTS } from "../../src/rpc/guard.ts";
+import { type Calls, routesOf } from "../../src/rpc/http/call.ts";
+import { ingesterPool } from "../../src/rpc/http/ingester-pool.ts";
 import { RPC_CLIENT_DEFAULTS } from "../../src/rpc/http/options.ts";
-import { OtlpPool, otlpRoute } from "../../src/rpc/http/otlp-calls.ts";
 import type { Peer } from "../../src/rpc/http/peer-error.ts";
-import { HttpRepairClient, repairRoutes } from "../../src/rpc/http/repair-calls.ts";
-import { poolOf } from "../../src/rpc/http/rpc-pool.ts";
+import { poolOf, RpcPool } from "../../src/rpc/http/rpc-pool.ts";
 import type { RpcRoute } from "../../src/rpc/http/rpc-route.ts";
-import { SidecarPool } from "../../src/rpc/http/sidecar-pool.ts";
-import { sidecarRoutes } from "../../src/rpc/http/sidecar-routes.ts";
-import { StatusPool, sendersRoute, statusRoutes } from "../../src/rpc/http/status-calls.ts";
-import { StoreGatewayPool } from "../../src/rpc/http/store-gateway-pool.ts";
-import { storeGatewayRoutes } from "../../src/rpc/http/store-gateway-routes.ts";
-import { exemplarMetadataCallMetrics, rulerCallMetrics } from "../../src/rpc/metrics.ts";
-import { HttpQuerierClient } from "../../src/rpc/querier/client.ts";
+import { storeGatewayPool } from "../../src/rpc/http/store-gateway-pool.ts";
+import {
+  type CallMetrics,
+  exemplarMetadataCallMetrics,
+  rulerCallMetrics,
+  sidecarCallMetrics,
+} from "../../src/rpc/metrics.ts";
+import { connectQuerier } from "../../src/rpc/querier/client.ts";
 import { QuerierServer } from "../../src/rpc/querier/server.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { TestClock } from "../testkit/test-clock.ts";
@@ -43,6 +52,7 @@ import * as examples from "./wire-examples.ts";
 const FILE = join(import.meta.dirname, "wire.txt");
 const OPTIONS = { ...RPC_CLIENT_DEFAULTS, clusterLabel: "blue", pushTimeoutMs: 2_500 };
 const options = () => OPTIONS;
+const EXAMPLES: Record<string, examples.Example[]> = { ...examples };
 
 interface Dependencies {
   readonly clock: TestClock;
@@ -56,89 +66,41 @@ interface Service {
   open(deps: Dependencies): { clientFor(peer: Peer): object; close(): Promise<void> };
 }
 
-function single(open: (peer: Peer) => { close(): Promise<void> }) {
-  let client: { close(): Promise<void> };
-  return { clientFor: (peer: Peer) => (client = open(peer)), close: () => client.close() };
+function plain<Api>(calls: Calls<Api>, metricsIn?: (registry: Registry) => CallMetrics): Service {
+  return {
+    routes: (standIn) => routesOf(calls, standIn),
+    open: ({ clock, registry }) =>
+      poolOf(calls, "member", options, { clock, metrics: metricsIn?.(registry) }),
+  };
 }
 
-function exemplarPool({ clock, registry }: Dependencies) {
-  const metrics = exemplarMetadataCallMetrics(registry);
-  return new ExemplarMetadataPool({ options, bulkhead: GUARD_DEFAULTS, clock, metrics });
-}
+const addressed = (standIn: never) => (id: string) => (id === "peer-1" ? standIn : assert.fail(id));
 
 const SERVICES: Record<keyof typeof examples, Service> = {
-  INGESTER: { routes: () => [], open: (deps) => new IngesterPool(OPTIONS, GUARD_DEFAULTS, deps) },
-  STORE_GATEWAY: {
-    routes: storeGatewayRoutes,
-    open: (deps) => new StoreGatewayPool(OPTIONS, deps),
-  },
+  INGESTER: { routes: () => [], open: (deps) => ingesterPool(OPTIONS, GUARD_DEFAULTS, deps) },
+  STORE_GATEWAY: { ...plain(STORE_GATEWAY_CALLS), open: (deps) => storeGatewayPool(OPTIONS, deps) },
   SIDECAR: {
-    routes: (sidecar) => sidecarRoutes((id) => (id === "peer-1" ? sidecar : assert.fail(id))),
-    open: (deps) => new SidecarPool(options, deps),
+    ...plain(SIDECAR_CALLS, sidecarCallMetrics),
+    routes: (standIn) => sidecarRoutes(addressed(standIn)),
   },
-  INGESTER_EXEMPLARS: {
-    routes: (store) => [
-      exemplarMetadataPushRoute(store),
-      ...exemplarMetadataReadRoutes("ingester", () => store),
-    ],
-    open: exemplarPool,
-  },
+  INGESTER_EXEMPLARS: plain(INGESTER_EXEMPLAR_CALLS, exemplarMetadataCallMetrics),
   SIDECAR_EXEMPLARS: {
-    routes: (sidecar) =>
-      exemplarMetadataReadRoutes("sidecar", (id) => (id === "peer-1" ? sidecar : assert.fail(id))),
-    open: (deps) => {
-      const pool = exemplarPool(deps);
-      return {
-        clientFor: (peer) => pool.clientFor({ ...peer, component: "sidecar" }),
-        close: () => pool.close(),
-      };
-    },
+    ...plain(SIDECAR_EXEMPLAR_CALLS, exemplarMetadataCallMetrics),
+    routes: (standIn) => sidecarExemplarRoutes(addressed(standIn)),
   },
-  REPAIR: {
-    routes: repairRoutes,
-    open: ({ clock }) => single((peer) => new HttpRepairClient(peer, OPTIONS, clock)),
-  },
+  REPAIR: plain(REPAIR_CALLS),
   QUERIER: {
     routes: (querier) =>
       new QuerierServer({ querier, reader: querier, clock: new TestClock() }).routes,
     open: ({ clock, registry }) =>
-      single(
-        (peer) =>
-          new HttpQuerierClient(peer, OPTIONS, { clock, metrics: querierCallMetrics(registry) }),
-      ),
+      new RpcPool((peer) => ({
+        ...connectQuerier(peer, OPTIONS, { clock, metrics: querierCallMetrics(registry) }),
+        peer,
+      })),
   },
-  RULER: {
-    routes: (ruler) => routesOf(ALL_RULER_CALLS, ruler),
-    open: ({ clock, registry }) =>
-      poolOf(ALL_RULER_CALLS, "ruler", options, { clock, metrics: rulerCallMetrics(registry) }),
-  },
-  MEMBER: {
-    routes: ({ time, rejections, senders }) => [
-      ...statusRoutes(time, rejections),
-      sendersRoute(senders),
-    ],
-    open: ({ clock }) => {
-      const pool = new StatusPool(options, clock);
-      return {
-        clientFor: (peer) => ({
-          time: () => pool.time(peer),
-          rejections: (tenant: string) => pool.rejections(peer, tenant),
-          senders: (tenant: string) => pool.senders(peer, tenant),
-        }),
-        close: () => pool.close(),
-      };
-    },
-  },
-  OTLP: {
-    routes: ({ export: store }) => [otlpRoute(store)],
-    open: ({ clock }) => {
-      const pool = new OtlpPool(options, clock, 7_000);
-      return {
-        clientFor: (peer) => ({ export: (request: never) => pool.export(peer, request) }),
-        close: () => pool.close(),
-      };
-    },
-  },
+  RULER: plain(ALL_RULER_CALLS, rulerCallMetrics),
+  MEMBER: plain<MemberStatus & Senders>({ ...STATUS_CALLS, ...SENDERS_CALLS }),
+  OTLP: plain(otlpCalls(7_000)),
 };
 
 /** Forwards connections to the port, and keeps what passes. */
@@ -193,7 +155,12 @@ async function record(service: Service, [method, args, result]: examples.Example
   const pool = service.open(deps);
   const client = pool.clientFor({ instanceId: "peer-1", address: wire.address });
   const call = client[method as never] as (...args: readonly unknown[]) => Promise<unknown>;
-  const returned = await call.call(client, ...args).finally(() => pool.close());
+  let returned: unknown;
+  try {
+    returned = await call.call(client, ...args);
+  } finally {
+    await pool.close();
+  }
   const { request, response } = wire.bytes;
   await member.server.shutdown();
   return [
@@ -210,7 +177,7 @@ async function record(service: Service, [method, args, result]: examples.Example
 test("every call keeps its bytes, its timeout and its names in metrics [slow]", async () => {
   const lines: string[] = [];
   for (const [name, service] of Object.entries(SERVICES)) {
-    for (const example of examples[name as keyof typeof examples]) {
+    for (const example of EXAMPLES[name] ?? []) {
       lines.push(`# ${name} ${example[0]}`, ...(await record(service, example)), "");
     }
   }

@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Registry } from "prom-client";
+import { SIDECAR_CALLS, sidecarRoutes } from "../../src/rpc/calls/sidecar.ts";
 import { RPC_CLIENT_DEFAULTS } from "../../src/rpc/http/options.ts";
-import { SidecarPool } from "../../src/rpc/http/sidecar-pool.ts";
-import { sidecarRoutes } from "../../src/rpc/http/sidecar-routes.ts";
+import { poolOf } from "../../src/rpc/http/rpc-pool.ts";
 import { RpcFixture } from "../rpc/http/rpc-fixture.ts";
 import { MemoryIngester } from "../testkit/memory-ingester.ts";
 import { encodeSeries, MemoryQueryable, testSeries } from "../testkit/memory-queryable.ts";
@@ -15,7 +14,7 @@ test("the warnings of a sidecar's select reach the querier", async () => {
   await using member = await RpcFixture.open(new MemoryIngester());
   member.server.register(sidecarRoutes(() => sidecar));
   const options = { ...RPC_CLIENT_DEFAULTS, clusterLabel: "blue" };
-  const pool = new SidecarPool(() => options, { clock: member.clock, registry: new Registry() });
+  const pool = poolOf(SIDECAR_CALLS, "sidecar", () => options, member);
   const client = pool.clientFor({ instanceId: "s", address: `127.0.0.1:${member.port}` });
   const limits = { seriesMax: 0, chunksMax: 0, chunkBytesMax: 0 };
   const found = await client.select("t", { matchers: [], minTimeMs: 0, maxTimeMs: 1, limits });

@@ -2,7 +2,8 @@
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import type { InstanceStatus } from "../../ring/status.ts";
-import type { RejectionsResponse, StatusPool } from "../../rpc/http/status-calls.ts";
+import type { MemberStatus, RejectionsResponse } from "../../rpc/calls/status.ts";
+import type { Clients } from "../../rpc/http/rpc-pool.ts";
 import { formatCount, formatSome } from "../../ui/format.ts";
 import type { ClusterRejection, ClusterRejections, RejectionView } from "../../ui/views.ts";
 
@@ -18,7 +19,7 @@ export interface RejectionSources {
   own(): readonly RejectionView[];
   /** The other distributors; undefined: they cannot be called yet. */
   others(): readonly Distributor[] | undefined;
-  readonly pool: Pick<StatusPool, "rejections">;
+  readonly pool: Clients<Pick<MemberStatus, "rejections">>;
 }
 
 interface Part {
@@ -65,10 +66,8 @@ async function ask(
 ): Promise<Part> {
   if (!isAlive) return { node, rejections: [], gap: "are missing: unhealthy in the ring" };
   try {
-    const { nowMs, omitted, rejections } = await pool.rejections(
-      { instanceId: node, address },
-      tenant,
-    );
+    const member = pool.clientFor({ instanceId: node, address });
+    const { nowMs, omitted, rejections } = await member.rejections(tenant);
     // By our clock, so that ages and order hold where clocks differ.
     const shiftMs = clock.nowMs() - nowMs;
     return {

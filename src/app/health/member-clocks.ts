@@ -2,7 +2,8 @@
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import type { InstanceStatus } from "../../ring/status.ts";
-import type { StatusPool } from "../../rpc/http/status-calls.ts";
+import type { MemberStatus } from "../../rpc/calls/status.ts";
+import type { Clients } from "../../rpc/http/rpc-pool.ts";
 import { clockSkewMs } from "../../ui/ring/ring-notices.ts";
 import type { ClockOffset } from "../../ui/views.ts";
 
@@ -12,7 +13,7 @@ import type { ClockOffset } from "../../ui/views.ts";
  */
 export function memberClocks(
   instances: readonly InstanceStatus[],
-  pool: Pick<StatusPool, "nowMs">,
+  pool: Clients<Pick<MemberStatus, "time">>,
   clock: Clock,
 ): Promise<ClockOffset[]> {
   // A process is in several rings.
@@ -21,7 +22,7 @@ export function memberClocks(
   const offsetOf = async (instance: InstanceStatus): Promise<ClockOffset> => {
     const { id: name, address } = instance;
     try {
-      const theirsMs = await pool.nowMs({ instanceId: name, address });
+      const { nowMs: theirsMs } = await pool.clientFor({ instanceId: name, address }).time();
       return { name, offsetMs: theirsMs - clock.nowMs() };
     } catch (error) {
       if (!(error instanceof OpError)) throw error;

@@ -7,7 +7,10 @@ import type { Distributor } from "../../distributor/distributor.ts";
 import type { HttpServer } from "../../http/server.ts";
 import type { Ingester } from "../../ingester/ingester.ts";
 import type { InstanceStatus } from "../../ring/status.ts";
-import { StatusPool, statusRoutes } from "../../rpc/http/status-calls.ts";
+import { type MemberStatus, STATUS_CALLS } from "../../rpc/calls/status.ts";
+import { routesOf } from "../../rpc/http/call.ts";
+import type { RpcClient } from "../../rpc/http/rpc-client.ts";
+import { poolOf, type RpcPool } from "../../rpc/http/rpc-pool.ts";
 import type { ClockOffset, DiskView, HealthSource, HealthView } from "../../ui/views.ts";
 import type { Context } from "../module.ts";
 import type { ObjectStorage } from "../object-storage.ts";
@@ -38,7 +41,7 @@ type DiskState = Pick<HealthView, "disks"> & { readonly walSizeBytes: number | u
 export class NodeHealth implements HealthSource {
   readonly node: string;
   readonly #traffic: Traffic;
-  readonly #pool: StatusPool;
+  readonly #pool: RpcPool<RpcClient<MemberStatus>>;
   readonly #rejectionSources: RejectionSources;
   readonly #memberClocks: (key: "") => Promise<ClockOffset[]>;
   readonly #context: Context;
@@ -54,7 +57,7 @@ export class NodeHealth implements HealthSource {
     this.node = instanceId("ingester", config, machine.hostName);
     this.#traffic = new Traffic(machine.clock, registry, machine.logger);
     parts.http.onAnswer((request, answered) => this.#traffic.count(request, answered));
-    this.#pool = new StatusPool(parts.rpc.clientOptions, machine.clock);
+    this.#pool = poolOf(STATUS_CALLS, "member", parts.rpc.clientOptions, { clock: machine.clock });
     const distributorId = instanceId("distributor", config, machine.hostName);
     this.#rejectionSources = {
       clock: machine.clock,
@@ -69,10 +72,10 @@ export class NodeHealth implements HealthSource {
       pool: this.#pool,
     };
     parts.rpc.serve(
-      statusRoutes(
-        () => ({ nowMs: machine.clock.nowMs(), processId: parts.rpc.processId }),
-        (tenant) => ownRejections(this.#rejectionSources, tenant),
-      ),
+      routesOf(STATUS_CALLS, {
+        time: async () => ({ nowMs: machine.clock.nowMs(), processId: parts.rpc.processId }),
+        rejections: async (tenant) => ownRejections(this.#rejectionSources, tenant),
+      }),
     );
     this.#memberClocks = withTtlCache(machine.clock, {
       ttlMs: CLOCKS_FRESH_MS,

@@ -1,7 +1,7 @@
 /** Stores an OTLP request that a client or another distributor has sent. */
 import { OpError } from "../../base/errors.ts";
 import type { LimitsSource } from "../../model/limits.ts";
-import type { ExportResult, ForwardedExport } from "../../rpc/http/otlp-calls.ts";
+import type { ExportResult, ForwardedExport } from "../../rpc/calls/otlp.ts";
 import type { Admission } from "../admission.ts";
 import type { Distributor } from "../distributor.ts";
 import type { PushOutcome } from "../push-outcome.ts";
@@ -99,11 +99,11 @@ export class OtlpHandler {
   }
 
   /** The distributor that forwarded it has applied the request rate limit. */
-  async storeForwarded(request: ForwardedExport, signal: AbortSignal): Promise<ExportResult> {
+  async storeForwarded(request: ForwardedExport, signal?: AbortSignal): Promise<ExportResult> {
     const admission = this.#deps.distributor.admitForwarded(request.bytes.length);
     if ("status" in admission) throw errorOf(admission);
     try {
-      const body = { ...request, isAbandoned: () => signal.aborted };
+      const body = { ...request, isAbandoned: () => signal?.aborted === true };
       const loss = await this.store(body, { admission, isForwarded: true });
       if (loss === undefined) return {};
       const { message, data } = loss.error;

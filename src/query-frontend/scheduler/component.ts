@@ -11,7 +11,7 @@ import { federatedLimits } from "../../query/tenants.ts";
 import type { RingWatch } from "../../ring/ring-watch.ts";
 import type { RpcClientOptions } from "../../rpc/http/options.ts";
 import type { Peer } from "../../rpc/http/peer-error.ts";
-import { HttpQuerierClient } from "../../rpc/querier/client.ts";
+import { connectQuerier, type QuerierClient } from "../../rpc/querier/client.ts";
 import { querierCallMetrics, type SchedulerMetrics, schedulerMetrics } from "./metrics.ts";
 import { QuerierPool } from "./querier-pool.ts";
 import { Scheduler } from "./scheduler.ts";
@@ -50,8 +50,8 @@ export class SchedulerComponent implements Queriers {
     this.#options = options;
     this.#clock = clock;
     const callMetrics = querierCallMetrics(registry);
-    const clientFor = (peer: Peer): HttpQuerierClient =>
-      new HttpQuerierClient(peer, clientOptions(), { clock, turns, metrics: callMetrics });
+    const clientFor = (peer: Peer): QuerierClient =>
+      connectQuerier(peer, clientOptions(), { clock, turns, metrics: callMetrics });
     this.#pool = new QuerierPool({ ring, clientFor, limits, clock });
     const gate = this.#pool.newGate(options);
     this.#metrics = schedulerMetrics(registry);

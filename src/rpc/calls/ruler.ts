@@ -2,6 +2,7 @@ import * as z from "zod";
 import type { Alertmanagers } from "../../query/rules-service.ts";
 import type { Calls } from "../http/call.ts";
 import { jsonRequest, jsonResponse, NO_CONTENT, TENANT_ONLY } from "../http/codecs.ts";
+import { base64, texts } from "../http/messages.ts";
 import type {
   ConfigRequest,
   ConfigResponse,
@@ -11,8 +12,6 @@ import type {
   StatusRequest,
   StatusResponse,
 } from "../ruler.ts";
-
-const texts = z.array(z.string());
 
 const statusRequest = z.object({
   filter: z.object({
@@ -69,7 +68,7 @@ const configRequest = z.object({
   action: z.enum(["get", "put", "remove"]),
   namespace: z.string().optional(),
   group: z.string().optional(),
-  body: z.string().transform((text) => Buffer.from(text, "base64")),
+  body: base64,
   overrides: texts,
   caller: z.object({ name: z.string(), scopes: textSet, tenants: textSet }).optional(),
 });

@@ -34,6 +34,13 @@ export const TENANT_ONLY: Cancellable<[tenant: string]> = {
   decode: ({ tenant, signal }) => [tenant, signal],
 };
 
+/** For `method(signal?)`. */
+export const NO_ARGUMENTS: Cancellable<[]> = {
+  forTenant: false,
+  encode: ([signal]) => ({ body: "{}", signal }),
+  decode: ({ signal }) => [signal],
+};
+
 /** The schema must undo what `toJson` does. */
 export function jsonResponse<Result>(
   schema: z.ZodType<Result>,

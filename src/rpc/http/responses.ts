@@ -1,7 +1,7 @@
 /** Turns an RPC response into its payload or an error. */
 
 import { OpError } from "../../base/errors.ts";
-import { finish, type Work } from "../../base/work.ts";
+import type { Work } from "../../base/work.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { decodeFailure } from "./messages.ts";
 import { malformedResponse, type Peer, remoteError } from "./peer-error.ts";
@@ -10,10 +10,6 @@ import type { RpcResponse } from "./rpc-connection.ts";
 export function bodyOf(response: RpcResponse): Buffer {
   if (response.kind === "bytes" && response.status === 200) return response.body;
   throw new OpError("rpc-malformed-answer", "unexpected response type");
-}
-
-export function seriesOf(response: RpcResponse): EncodedSeriesSet {
-  return finish(seriesInSteps(response));
 }
 
 export function* seriesInSteps(response: RpcResponse): Work<EncodedSeriesSet> {

@@ -15,7 +15,7 @@ import { RpcConnection, type RpcResponse } from "./rpc-connection.ts";
  * The peer's errors keep their codes. The client adds "ingester-unreachable", "ingester-timeout",
  * "ingester-answer-too-large", "canceled" and the "rpc-…" codes, and names the peer in them.
  */
-export type RpcClient<Api> = Api & Closable;
+export type RpcClient<Api> = Api & Closable & { readonly peer: Peer };
 
 export interface Closable {
   /** Calls in flight may finish; later ones are rejected. */
@@ -79,6 +79,7 @@ export function connect<Api>(
   }
   return {
     ...(methods as Api),
+    peer,
     close: async () => void (await Promise.all([...connections].map((one) => one.close()))),
     abandon: (error) => {
       for (const one of connections) one.abandon(error);

@@ -2,35 +2,44 @@ import type { RingWatch } from "../../ring/ring-watch.ts";
 import type { Calls } from "./call.ts";
 import type { RpcClientOptions } from "./options.ts";
 import type { Peer } from "./peer-error.ts";
-import { type ClientDependencies, type Closable, connect, type RpcClient } from "./rpc-client.ts";
+import { type ClientDependencies, connect, type RpcClient } from "./rpc-client.ts";
+
+/** What a caller needs of a pool. */
+export interface Clients<Api> {
+  clientFor(peer: Peer): Api;
+}
 
 /** Clients by instance. One that is replaced or removed is closed once its calls in flight end. */
-export class RpcPool<Client extends Closable> {
+export class RpcPool<Client extends RpcClient<unknown>> {
   readonly #open: (peer: Peer) => Client;
-  readonly #entries = new Map<string, { readonly peer: Peer; readonly client: Client }>();
+  readonly #clients = new Map<string, Client>();
   readonly #closing = new Set<Promise<void>>();
 
   constructor(open: (peer: Peer) => Client) {
     this.#open = open;
   }
 
+  get clients(): ReadonlyMap<string, Client> {
+    return this.#clients;
+  }
+
   /** An instance with a new address or epoch gets a new client. */
   clientFor(peer: Peer): Client {
-    const known = this.#entries.get(peer.instanceId);
+    const known = this.#clients.get(peer.instanceId);
     if (known?.peer.address === peer.address && known.peer.epochMs === peer.epochMs) {
-      return known.client;
+      return known;
     }
     const client = this.#open(peer);
-    this.#entries.set(peer.instanceId, { peer, client });
-    if (known !== undefined) this.#close(known.client);
+    this.#clients.set(peer.instanceId, client);
+    if (known !== undefined) this.#close(known);
     return client;
   }
 
   /** Closes the clients of all other instances. */
   retain(instanceIds: ReadonlySet<string>): void {
-    for (const [instanceId, { client }] of this.#entries) {
+    for (const [instanceId, client] of this.#clients) {
       if (instanceIds.has(instanceId)) continue;
-      this.#entries.delete(instanceId);
+      this.#clients.delete(instanceId);
       this.#close(client);
     }
   }

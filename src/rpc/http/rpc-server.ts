@@ -26,6 +26,7 @@ import { createServer } from "../../sys/node-http.ts";
 import { newRpcServerMetrics, type RpcServerMetrics } from "../metrics.ts";
 import { Admission, tenantOf } from "./admission.ts";
 import { BodyLimiter } from "./body-limiter.ts";
+import { pathOf } from "./call.ts";
 import {
   announcedBytes,
   failureText,
@@ -37,7 +38,7 @@ import {
 import { IncomingStream, type StreamResponse, streamResponse } from "./incoming-stream.ts";
 import type { RpcServerOptions, RpcServerTls } from "./options.ts";
 import type { Socket } from "./outbox.ts";
-import { PATHS, RING_HEADER, STREAM_PROTOCOL } from "./protocol.ts";
+import { RING_HEADER, STREAM_PROTOCOL } from "./protocol.ts";
 import type { RpcCall, RpcRoute } from "./rpc-route.ts";
 
 type AnyServer = Server | TlsServer;
@@ -81,7 +82,7 @@ const STATUS_CALLER_GONE = 499;
 
 const HEALTH: RpcRoute = {
   method: "GET",
-  path: PATHS.health,
+  path: pathOf({ path: "health" }),
   operation: "/grpc.health.v1.Health/Check",
   forTenant: false,
   handle: () => Promise.resolve({ kind: "json", text: '{"status":"ok"}' }),

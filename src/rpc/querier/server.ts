@@ -3,20 +3,10 @@
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import type { QueryService, RemoteReadService } from "../../query/service.ts";
-import { newQueryStats, type QueryStats } from "../../query/stats.ts";
-import { QUERIER_OPERATIONS, QUERIER_PATHS, type QuerierCall } from "../http/protocol.ts";
-import type { RouteResponse, RpcRoute } from "../http/rpc-route.ts";
-import {
-  decodeLabelsQuery,
-  decodeLabelValuesQuery,
-  decodeQueryRequest,
-  decodeReadRequest,
-  encodeListResult,
-  encodeListStatus,
-  encodeQueryPreamble,
-  encodeReadPreamble,
-  statsForFailure,
-} from "./messages.ts";
+import type { QueryStats } from "../../query/stats.ts";
+import { QUERIER_CALLS, statsForFailure } from "../calls/querier.ts";
+import { routesOf } from "../http/call.ts";
+import type { RouteResponse, RpcCall, RpcRoute } from "../http/rpc-route.ts";
 
 export interface QuerierServerDependencies {
   readonly querier: QueryService;
@@ -40,43 +30,17 @@ export class QuerierServer {
 
   get routes(): readonly RpcRoute[] {
     const { querier, reader } = this.#deps;
-    return [
-      this.#route("query", async ({ tenant, body, signal }) => {
-        const request = decodeQueryRequest(body);
-        return await withStats(async (stats) => {
-          const { body: bytes, ...rest } = await querier.query(tenant, request, signal, stats);
-          return { kind: "bytes", bytes, preamble: encodeQueryPreamble(rest, stats) };
-        });
-      }),
-      this.#route("read", async ({ tenant, body, signal }) => {
-        const request = decodeReadRequest(body);
-        return await withStats(async (stats) => {
-          const result = await reader.read(tenant, request, signal, stats);
-          return {
-            kind: "bytes",
-            bytes: result.bytes,
-            preamble: encodeReadPreamble(result, stats),
-          };
-        });
-      }),
-      this.#route("labelNames", async ({ tenant, body, signal }) => {
-        const found = await querier.labelNames(tenant, decodeLabelsQuery(body), signal);
-        return encodeListResult(found);
-      }),
-      this.#route("labelValues", async ({ tenant, body, signal }) => {
-        const { name, query } = decodeLabelValuesQuery(body);
-        const found = await querier.labelValues(tenant, name, query, signal);
-        return encodeListResult(found);
-      }),
-      this.#route("series", async ({ tenant, body, signal }) => {
-        const { body: bytes, ...rest } = await querier.series(
-          tenant,
-          decodeLabelsQuery(body),
-          signal,
-        );
-        return { kind: "bytes", bytes, preamble: encodeListStatus(rest) };
-      }),
-    ];
+    const routes = routesOf(QUERIER_CALLS, {
+      query: (tenant, request, signal, stats) =>
+        withStats(stats, () => querier.query(tenant, request, signal, stats)),
+      read: (tenant, request, signal, stats) =>
+        withStats(stats, () => reader.read(tenant, request, signal, stats)),
+      labelNames: (tenant, query, signal) => querier.labelNames(tenant, query, signal),
+      labelValues: (tenant, name, query, signal) =>
+        querier.labelValues(tenant, name, query, signal),
+      series: (tenant, query, signal) => querier.series(tenant, query, signal),
+    });
+    return routes.map((route) => ({ ...route, handle: (call) => this.#handle(route, call) }));
   }
 
   /** Rejects new calls, which frontends retry elsewhere, and drains those in flight. */
@@ -91,35 +55,22 @@ export class QuerierServer {
     timer.cancel();
   }
 
-  #route(call: QuerierCall, handle: RpcRoute["handle"]): RpcRoute {
-    return {
-      method: "POST",
-      path: QUERIER_PATHS[call],
-      operation: QUERIER_OPERATIONS[call],
-      forTenant: "several",
-      ownsResponse: true,
-      isStreamed: call === "query",
-      handle: async (request) => {
-        if (this.#isFinishing) throw new OpError("stopping", "the querier is shutting down");
-        this.#inFlight++;
-        try {
-          return await handle(request);
-        } finally {
-          this.#inFlight--;
-          if (this.#inFlight === 0) this.#onIdle();
-        }
-      },
-    };
+  async #handle(route: RpcRoute, call: RpcCall): Promise<RouteResponse> {
+    if (this.#isFinishing) throw new OpError("stopping", "the querier is shutting down");
+    this.#inFlight++;
+    try {
+      return await route.handle(call);
+    } finally {
+      this.#inFlight--;
+      if (this.#inFlight === 0) this.#onIdle();
+    }
   }
 }
 
 /** Attaches the stats to the error of a failed query. */
-async function withStats(
-  handle: (stats: QueryStats) => Promise<RouteResponse>,
-): Promise<RouteResponse> {
-  const stats = newQueryStats();
+async function withStats<Result>(stats: QueryStats, run: () => Promise<Result>): Promise<Result> {
   try {
-    return await handle(stats);
+    return await run();
   } catch (error) {
     if (!(error instanceof OpError)) throw error;
     const data = { ...error.data, ...statsForFailure(stats) };

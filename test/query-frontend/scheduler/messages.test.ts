@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeSelectRequest } from "../../../src/rpc/http/messages.ts";
-import {
-  decodeLabelsQuery,
-  decodeLabelValuesQuery,
-  decodeQueryRequest,
-  decodeReadRequest,
-} from "../../../src/rpc/querier/messages.ts";
+import { INGESTER_CALLS } from "../../../src/rpc/calls/ingester.ts";
+import { QUERIER_CALLS } from "../../../src/rpc/calls/querier.ts";
+import { receivedArguments } from "../../rpc/codecs.ts";
 
 const TIMES = { startMs: 0, endMs: 1 };
 const MATCHERS = [{ type: "=", name: "a", value: "b" }];
 const LABELS = { ...TIMES, matcherSets: [MATCHERS], limit: 0 };
 const RANGE = { minTimeMs: 0, maxTimeMs: 1, matchers: MATCHERS };
-const { signal } = new AbortController();
+
+const decodeQueryRequest = (body: Buffer) => receivedArguments(QUERIER_CALLS.query, body)[1];
+const decodeLabelsQuery = (body: Buffer) => receivedArguments(QUERIER_CALLS.series, body);
+const decodeLabelValuesQuery = (body: Buffer) => receivedArguments(QUERIER_CALLS.labelValues, body);
+const decodeReadRequest = (body: Buffer) => receivedArguments(QUERIER_CALLS.read, body);
 
 test("fields of a later version are ignored at every level of a request", () => {
   const part = { index: 0, count: 2 };
@@ -27,7 +27,10 @@ test("fields of a later version are ignored at every level of a request", () => 
     [decodeLabelsQuery, LABELS],
     [decodeLabelValuesQuery, { ...LABELS, name: "a" }],
     [decodeReadRequest, { questions: [RANGE], acceptedTypes: [0] }],
-    [(body) => decodeSelectRequest(body, signal), { ...RANGE, limits, hints, shard: part }],
+    [
+      (body) => receivedArguments(INGESTER_CALLS.select, body),
+      { ...RANGE, limits, hints, shard: part },
+    ],
   ];
   const withMore = (_key: string, value: unknown): unknown =>
     typeof value === "object" && !Array.isArray(value) ? { ...value, later: 1 } : value;

@@ -7,7 +7,7 @@ import type { QueryRequest, QueryService } from "../../../src/query/service.ts";
 import { newQueryStats, type QueryStats } from "../../../src/query/stats.ts";
 import { querierCallMetrics } from "../../../src/query-frontend/scheduler/metrics.ts";
 import { RPC_CLIENT_DEFAULTS } from "../../../src/rpc/http/options.ts";
-import { HttpQuerierClient } from "../../../src/rpc/querier/client.ts";
+import { connectQuerier } from "../../../src/rpc/querier/client.ts";
 import { QuerierServer } from "../../../src/rpc/querier/server.ts";
 import { RpcFixture } from "../../rpc/http/rpc-fixture.ts";
 import { MemoryIngester } from "../../testkit/memory-ingester.ts";
@@ -28,7 +28,7 @@ async function served(query: QueryService["query"]) {
     clock: rpc.clock,
   });
   rpc.server.register(queries.routes);
-  const client = new HttpQuerierClient(
+  const client = connectQuerier(
     { instanceId: "querier-1", address: `127.0.0.1:${rpc.port}` },
     { ...RPC_CLIENT_DEFAULTS, clusterLabel: "blue" },
     { clock: rpc.clock, metrics: querierCallMetrics(rpc.registry) },

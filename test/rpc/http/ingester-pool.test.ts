@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Registry } from "prom-client";
 import { GUARD_DEFAULTS } from "../../../src/rpc/guard.ts";
-import { IngesterPool } from "../../../src/rpc/http/ingester-pool.ts";
+import { type IngesterPool, ingesterPool } from "../../../src/rpc/http/ingester-pool.ts";
 import { RPC_CLIENT_DEFAULTS } from "../../../src/rpc/http/options.ts";
 import { MemoryLogger } from "../../testkit/loggers.ts";
 import { MemoryIngester } from "../../testkit/memory-ingester.ts";
@@ -18,7 +18,7 @@ interface PoolFixture {
 
 function newPool(): PoolFixture {
   const registry = new Registry();
-  const pool = new IngesterPool({ ...RPC_CLIENT_DEFAULTS, clusterLabel: "blue" }, GUARD_DEFAULTS, {
+  const pool = ingesterPool({ ...RPC_CLIENT_DEFAULTS, clusterLabel: "blue" }, GUARD_DEFAULTS, {
     clock: new TestClock(),
     logger: new MemoryLogger(),
     registry,

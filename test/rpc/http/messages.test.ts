@@ -2,30 +2,24 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { OpError } from "../../../src/base/errors.ts";
-import {
-  decodeFailure,
-  decodeLabelsRequest,
-  decodeLabelValuesRequest,
-  decodePushResponse,
-  decodeSelectRequest,
-  decodeSeriesRequest,
-  decodeStrings,
-  decodeUserStats,
-  encodeFailure,
-  encodeLabelsRequest,
-  encodeLabelValuesRequest,
-  encodePushResponse,
-  encodeSelectRequest,
-  encodeSeriesRequest,
-} from "../../../src/rpc/http/messages.ts";
+import { INGESTER_CALLS } from "../../../src/rpc/calls/ingester.ts";
+import { decodeFailure, encodeFailure } from "../../../src/rpc/http/messages.ts";
 import type { PushResponse } from "../../../src/rpc/ingester.ts";
 import {
   AGGREGATES,
   type LabelsRequest,
   type SelectRequest,
 } from "../../../src/storage/queryable.ts";
+import {
+  decoded,
+  receivedArguments,
+  requestBody,
+  responseOf,
+  sentResponse,
+  signal,
+} from "../codecs.ts";
 
-const { signal } = new AbortController();
+const calls = INGESTER_CALLS;
 // Texts may be no Unicode: JSON keeps lone surrogates.
 const text = fc.string({ unit: "binary", maxLength: 8 });
 const PLAIN = { noNullPrototype: true };
@@ -87,25 +81,20 @@ const pushResponse: fc.Arbitrary<PushResponse> = fc.record(
 test("requests come back as they were, with the signal of the other side [slow]", () => {
   fc.assert(
     fc.property(selectRequest, labelsRequest, text, count, (select, labels, name, seriesMax) => {
-      assert.deepEqual(decodeSelectRequest(Buffer.from(encodeSelectRequest(select)), signal), {
-        ...select,
-        signal,
-      });
-      assert.deepEqual(decodeLabelsRequest(Buffer.from(encodeLabelsRequest(labels)), signal), {
-        ...labels,
-        signal,
-      });
-      const values = Buffer.from(encodeLabelValuesRequest(name, labels));
-      assert.deepEqual(decodeLabelValuesRequest(values, signal), {
+      const selected = receivedArguments(calls.select, requestBody(calls.select, "t", select));
+      assert.deepEqual(selected, ["t", { ...select, signal }]);
+      const names = requestBody(calls.labelNames, "t", labels);
+      assert.deepEqual(receivedArguments(calls.labelNames, names), ["t", { ...labels, signal }]);
+      const values = requestBody(calls.labelValues, "t", name, labels);
+      assert.deepEqual(receivedArguments(calls.labelValues, values), [
+        "t",
         name,
-        request: { ...labels, signal },
-      });
+        { ...labels, signal },
+      ]);
       const { limit: _, ...sets } = labels;
       const series = { ...sets, seriesMax };
-      assert.deepEqual(decodeSeriesRequest(Buffer.from(encodeSeriesRequest(series)), signal), {
-        ...series,
-        signal,
-      });
+      const sent = requestBody(calls.series, "t", series);
+      assert.deepEqual(receivedArguments(calls.series, sent), ["t", { ...series, signal }]);
     }),
   );
 });
@@ -113,26 +102,26 @@ test("requests come back as they were, with the signal of the other side [slow]"
 test("answers come back as they were", () => {
   fc.assert(
     fc.property(pushResponse, fc.array(text), (answer, texts) => {
-      assert.deepEqual(decodePushResponse(Buffer.from(encodePushResponse(answer))), answer);
-      assert.deepEqual(decodeStrings(Buffer.from(JSON.stringify(texts))), texts);
+      assert.deepEqual(decoded(calls.pushFrame, sentResponse(calls.pushFrame, answer)), answer);
+      assert.deepEqual(decoded(calls.labelNames, responseOf(JSON.stringify(texts))), texts);
     }),
   );
 });
 
 test("whatever the bytes, a decoder gives a value or an OpError [slow]", () => {
   const decoders: ((body: Buffer) => unknown)[] = [
-    (body) => decodeSelectRequest(body, signal),
-    (body) => decodeLabelsRequest(body, signal),
-    (body) => decodeLabelValuesRequest(body, signal),
-    (body) => decodeSeriesRequest(body, signal),
-    decodePushResponse,
-    decodeUserStats,
-    decodeStrings,
+    (body) => receivedArguments(calls.select, body),
+    (body) => receivedArguments(calls.labelNames, body),
+    (body) => receivedArguments(calls.labelValues, body),
+    (body) => receivedArguments(calls.series, body),
+    (body) => decoded(calls.pushFrame, responseOf(body)),
+    (body) => decoded(calls.allUserStats, responseOf(body)),
+    (body) => decoded(calls.labelNames, responseOf(body)),
   ];
   const valid = fc.oneof(
-    selectRequest.map(encodeSelectRequest),
-    labelsRequest.map(encodeLabelsRequest),
-    pushResponse.map(encodePushResponse),
+    selectRequest.map((one) => requestBody(calls.select, "t", one).toString()),
+    labelsRequest.map((one) => requestBody(calls.labelNames, "t", one).toString()),
+    pushResponse.map((one) => sentResponse(calls.pushFrame, one).body.toString()),
   );
   const mutated = fc
     .tuple(valid, fc.nat(), fc.constantFrom("", "null", '"', "[", "-1", "{}", "1e999"))

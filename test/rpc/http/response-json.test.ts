@@ -1,40 +1,41 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { finish } from "../../../src/base/work.ts";
-import { encodeListResponse } from "../../../src/rpc/http/list-response.ts";
+import { QUERIER_CALLS } from "../../../src/rpc/calls/querier.ts";
 import {
   decodeStatisticsInSteps,
   statisticsResponse,
-} from "../../../src/rpc/http/statistics-response.ts";
-import {
-  decodeBlocksResponse,
-  encodeBlocksResponse,
-} from "../../../src/rpc/http/store-gateway-messages.ts";
-import { decodeListResult, encodeListResult } from "../../../src/rpc/querier/messages.ts";
+} from "../../../src/rpc/calls/statistics-response.ts";
+import { STORE_GATEWAY_CALLS } from "../../../src/rpc/calls/store-gateway.ts";
+import { encodeListResponse } from "../../../src/rpc/http/list-response.ts";
+import { decoded, decodedInSteps, responseOf, sentResponse } from "../codecs.ts";
+
+const { labelValues } = STORE_GATEWAY_CALLS;
 
 test("label values beyond what a querier accepts are refused with advice [slow]", () => {
   const read = { blocks: [], failures: [], cost: { requests: 0, bytes: 0 } };
   const values = new Array<string>(135_000).fill("v".repeat(2000));
-  assert.throws(() => finish(encodeListResponse(encodeBlocksResponse(read, values))), {
+  assert.throws(() => sentResponse(labelValues, { ...read, answer: values }), {
     code: "ingester-answer-too-large",
     message: /256 MiB.*limit/,
   });
 });
 
-test("a long list is plain JSON, is read in steps, and is also read as older releases lay it out [slow]", () => {
+test("a long list is plain JSON, is read in steps, and is also read as older releases lay it out [slow]", async () => {
   const items = Array.from({ length: 30_000 }, (_, i) => `"],"blocks":${i}`);
   const read = { blocks: ["a"], failures: [], cost: { requests: 1, bytes: 2 } };
-  const ofBlocks = Buffer.concat(finish(encodeListResponse(encodeBlocksResponse(read, items))));
+  const ofBlocks = sentResponse(labelValues, { ...read, answer: items }).body;
   assert.deepEqual(JSON.parse(ofBlocks.toString()), { ...read, answer: items });
-  assert.ok([...decodeBlocksResponse(ofBlocks)].length > 10);
+  assert.ok((await decodedInSteps(labelValues, responseOf(ofBlocks))).steps > 10);
   for (const body of [ofBlocks, Buffer.from(JSON.stringify({ ...read, answer: items }))]) {
-    assert.deepEqual(finish(decodeBlocksResponse(body)), { ...read, answer: items });
+    assert.deepEqual(decoded(labelValues, responseOf(body)), { ...read, answer: items });
   }
   const list = { items, truncated: true, warnings: ['],"truncated":', "b"], views: ["t -"] };
-  const ofQuerier = Buffer.concat(finish(encodeListResponse(encodeListResult(list))));
-  assert.equal(ofQuerier.toString(), JSON.stringify(list));
-  assert.ok([...decodeListResult(ofQuerier)].length > 10);
-  assert.deepEqual(finish(decodeListResult(ofQuerier)), list);
+  const ofQuerier = sentResponse(QUERIER_CALLS.labelNames, list);
+  assert.equal(ofQuerier.body.toString(), JSON.stringify(list));
+  const { result, steps } = await decodedInSteps(QUERIER_CALLS.labelNames, ofQuerier);
+  assert.ok(steps > 10);
+  assert.deepEqual(result, list);
 });
 
 test("label statistics are plain JSON and are read in steps", () => {

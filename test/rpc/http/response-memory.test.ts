@@ -7,14 +7,14 @@ import { Registry } from "prom-client";
 import { MemoryBudget, MemoryExhausted } from "../../../src/base/memory-budget.ts";
 import { Turns } from "../../../src/base/turns.ts";
 import { newQueryStats } from "../../../src/query/stats.ts";
-import { encodeLabelsRequest, encodeSelectRequest } from "../../../src/rpc/http/messages.ts";
+import { INGESTER_CALLS } from "../../../src/rpc/calls/ingester.ts";
+import { QUERIER_CALLS } from "../../../src/rpc/calls/querier.ts";
+import { pathOf } from "../../../src/rpc/http/call.ts";
 import { RPC_CLIENT_DEFAULTS } from "../../../src/rpc/http/options.ts";
-import { PATHS, QUERIER_PATHS } from "../../../src/rpc/http/protocol.ts";
 import type { RpcRoute } from "../../../src/rpc/http/rpc-route.ts";
 import { messageHeader } from "../../../src/rpc/http/stream-message.ts";
 import { ingesterCallMetrics } from "../../../src/rpc/metrics.ts";
-import { HttpQuerierClient } from "../../../src/rpc/querier/client.ts";
-import { encodeQueryPreamble } from "../../../src/rpc/querier/messages.ts";
+import { connectQuerier } from "../../../src/rpc/querier/client.ts";
 import { question } from "../../query-frontend/scheduler/querier-fixture.ts";
 import { MemoryIngester } from "../../testkit/memory-ingester.ts";
 import { MemoryQueryable, testSeries } from "../../testkit/memory-queryable.ts";
@@ -53,11 +53,11 @@ async function largeMember() {
   ingester.labelNames = async () => Array.from({ length: 32 }, () => "x".repeat(MIB));
   const rpc = await RpcFixture.open(ingester, {}, own.turns);
   const query: RpcRoute = {
-    ...{ method: "POST", path: QUERIER_PATHS.query, operation: "query" },
+    ...{ method: "POST", path: pathOf(QUERIER_CALLS.query), operation: "query" },
     ...{ forTenant: "several", isStreamed: true },
     handle: async () => {
       calls.count++;
-      const preamble = encodeQueryPreamble({ warnings: [], infos: [] }, newQueryStats());
+      const preamble = JSON.stringify({ warnings: [], infos: [], stats: { views: [] } });
       return { kind: "bytes", bytes: new Uint8Array(SIZE).fill(7), preamble };
     },
   };
@@ -65,8 +65,8 @@ async function largeMember() {
   return { ...own, rpc, calls, [Symbol.asyncDispose]: () => rpc[Symbol.asyncDispose]() };
 }
 
-function querierClient(port: number, turns: Turns): HttpQuerierClient {
-  return new HttpQuerierClient(
+function querierClient(port: number, turns: Turns) {
+  return connectQuerier(
     { instanceId: "querier-1", address: `127.0.0.1:${port}` },
     { ...RPC_CLIENT_DEFAULTS, clusterLabel: "blue" },
     { clock: new TestClock(), turns, metrics: ingesterCallMetrics(new Registry()) },
@@ -78,15 +78,18 @@ test("a response is counted until its caller has read it or has gone [slow]", as
   const head = "host: x\r\nx-muninn-cluster: blue\r\n";
   const post = (path: string, body: string): string =>
     `POST ${path} HTTP/1.1\r\n${head}x-scope-orgid: t\r\ncontent-length: ${body.length}\r\n\r\n${body}`;
-  const upgrade = `GET ${QUERIER_PATHS.query} HTTP/1.1\r\n${head}connection: upgrade\r\nupgrade: muninn-calls\r\n\r\n`;
+  const upgrade = `GET ${pathOf(QUERIER_CALLS.query)} HTTP/1.1\r\n${head}connection: upgrade\r\nupgrade: muninn-calls\r\n\r\n`;
   const onStream = messageHeader({ call: 1, code: 0, name: "t" }, 0).toString("latin1");
   for (const [request, budget] of [
-    [post(PATHS.select, encodeSelectRequest(SELECT)), member.peers],
+    [post(pathOf(INGESTER_CALLS.select), JSON.stringify(SELECT)), member.peers],
     [
-      post(PATHS.labelNames, encodeLabelsRequest({ ...TIMES, matcherSets: [], limit: 0 })),
+      post(
+        pathOf(INGESTER_CALLS.labelNames),
+        JSON.stringify({ ...TIMES, matcherSets: [], limit: 0 }),
+      ),
       member.peers,
     ],
-    [post(QUERIER_PATHS.query, "{}"), member.queries],
+    [post(pathOf(QUERIER_CALLS.query), "{}"), member.queries],
     [upgrade + onStream, member.queries],
   ] as const) {
     const socket = connect(member.rpc.port, "127.0.0.1");

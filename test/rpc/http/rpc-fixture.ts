@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { Registry } from "prom-client";
 import type { Turns } from "../../../src/base/turns.ts";
 import { HttpMetrics } from "../../../src/http/metrics.ts";
-import { HttpIngesterClient } from "../../../src/rpc/http/http-ingester-client.ts";
-import { ingesterRoutes } from "../../../src/rpc/http/ingester-routes.ts";
+import { INGESTER_CALLS } from "../../../src/rpc/calls/ingester.ts";
+import { routesOf } from "../../../src/rpc/http/call.ts";
 import {
   RPC_CLIENT_DEFAULTS,
   RPC_SERVER_DEFAULTS,
@@ -12,6 +12,7 @@ import {
   type RpcServerOptions,
 } from "../../../src/rpc/http/options.ts";
 import type { Peer } from "../../../src/rpc/http/peer-error.ts";
+import { connect, type RpcClient } from "../../../src/rpc/http/rpc-client.ts";
 import { RpcServer } from "../../../src/rpc/http/rpc-server.ts";
 import type { IngesterClient } from "../../../src/rpc/ingester.ts";
 import { ingesterCallMetrics } from "../../../src/rpc/metrics.ts";
@@ -29,7 +30,7 @@ export class RpcFixture implements AsyncDisposable {
   readonly logger = new MemoryLogger();
   readonly registry = new Registry();
   readonly server: RpcServer;
-  readonly #clients: HttpIngesterClient[] = [];
+  readonly #clients: RpcClient<IngesterClient>[] = [];
   port = 0;
   /** When the life of the ingester here began. */
   epochMs: number | undefined;
@@ -60,14 +61,15 @@ export class RpcFixture implements AsyncDisposable {
     turns?: Turns,
   ): Promise<RpcFixture> {
     const fixture = new RpcFixture(options, turns);
-    fixture.server.register(ingesterRoutes(ingester));
+    fixture.server.register(routesOf(INGESTER_CALLS, ingester));
     fixture.port = (await fixture.server.listen()).port;
     return fixture;
   }
 
   /** To this member, or to `peer`. */
-  client(options: Partial<RpcClientOptions> = {}, peer?: Peer): HttpIngesterClient {
-    const client = new HttpIngesterClient(
+  client(options: Partial<RpcClientOptions> = {}, peer?: Peer): RpcClient<IngesterClient> {
+    const client = connect(
+      INGESTER_CALLS,
       peer ?? { instanceId: "ingester-1", address: `127.0.0.1:${this.port}` },
       { ...RPC_CLIENT_DEFAULTS, clusterLabel: "blue", ...options },
       { clock: this.clock, metrics: ingesterCallMetrics(new Registry()) },

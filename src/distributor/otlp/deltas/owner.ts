@@ -2,14 +2,15 @@
 import { OpError } from "../../../base/errors.ts";
 import { hashText } from "../../../ring/hash-text.ts";
 import { type Member, takesWrites } from "../../../ring/ring-view.ts";
-import type { ExportResult, ForwardedExport, OtlpPool } from "../../../rpc/http/otlp-calls.ts";
+import type { DeltaOwner, ExportResult, ForwardedExport } from "../../../rpc/calls/otlp.ts";
+import type { Clients } from "../../../rpc/http/rpc-pool.ts";
 
 export interface OwnerDependencies {
   readonly ownId: string;
   readonly distributors: () => readonly Member[];
   /** Whether gossip has declared it dead, which it does before the ring. */
   readonly isDead: (instanceId: string) => boolean;
-  readonly pool: Pick<OtlpPool, "export">;
+  readonly pool: Clients<DeltaOwner>;
 }
 
 /** The member is not running. After a timeout it may still be adding, so the sender has to retry. */
@@ -29,7 +30,7 @@ export async function forwardToOwner(
     .sort((left, right) => rankOf(right.id) - rankOf(left.id));
   for (const { id: instanceId, address } of before) {
     try {
-      return await pool.export({ instanceId, address }, request);
+      return await pool.clientFor({ instanceId, address }).export(request);
     } catch (error) {
       if (!(error instanceof OpError && NOT_RUNNING.has(error.code))) throw error;
     }

@@ -1,8 +1,8 @@
-/** Frontend-querier messages (docs/internals/rpc.md). A new field does not compile without a schema here. */
+/** A frontend's calls to a querier. A new field does not compile without a schema here. */
 
 import * as z from "zod";
 import { OpError } from "../../base/errors.ts";
-import type { Work } from "../../base/work.ts";
+import { perform, type Work } from "../../base/work.ts";
 import type {
   LabelsQuery,
   ListResult,
@@ -10,17 +10,33 @@ import type {
   ParentQuery,
   QueryRequest,
   QueryResult,
-  ReadResult,
+  QueryService,
+  RemoteReadService,
 } from "../../query/service.ts";
-import type { ChildStats, QueryStats } from "../../query/stats.ts";
+import {
+  addChildStats,
+  type ChildStats,
+  newQueryStats,
+  type QueryStats,
+} from "../../query/stats.ts";
 import { ESCAPINGS } from "../../wire/exposition.ts";
 import type { ReadRequest } from "../../wire/remote-read.ts";
+import type { Calls, RequestCodec, ResponseCodec } from "../http/call.ts";
 import { listResponse, splitListResponse } from "../http/list-response.ts";
-import { matcher, parsed, queryShard, stringsOf } from "../http/messages.ts";
-import type { ListResponse } from "../http/rpc-route.ts";
+import { count, matcher, parsed, queryShard, stringsOf, texts } from "../http/messages.ts";
+import { bodyOf, preambleOf } from "../http/responses.ts";
 
-const texts = z.array(z.string());
-const count = z.int().nonnegative();
+export interface RemoteQuerier extends Omit<QueryService, "explain" | "query">, RemoteReadService {
+  query: (
+    tenant: string,
+    request: QueryRequest,
+    signal: AbortSignal,
+    stats: QueryStats,
+  ) => Promise<QueryResult>;
+}
+
+/** The query's deadline must fire first, or a slow query looks like a failed querier. */
+const DEADLINE_GRACE_MS = 1000;
 
 const timeSlice = z.object({ index: count, count }).refine((slice) => slice.index < slice.count);
 
@@ -134,26 +150,143 @@ const readPreamble = z.object({
 const listStatus = z.object({ truncated: z.boolean(), warnings: texts, views: texts });
 const listResult = listStatus.extend({ items: z.unknown() });
 
+const LABELS_QUERY: RequestCodec<[string, LabelsQuery, AbortSignal]> = {
+  forTenant: "several",
+  encode: ([tenant, query, signal]) => ({
+    tenant,
+    body: JSON.stringify(only(labelsQuery, query)),
+    signal,
+  }),
+  decode: ({ tenant, body, signal }) => [tenant, parsed("request", labelsQuery, body), signal],
+};
+
+const LIST: ResponseCodec<ListResult<string>> = {
+  format: "json",
+  encode: (list) => listResponse(list.items, { key: "items", rest: statusOf(list) }),
+  decode: (response, share) => perform(decodeList(bodyOf(response)), share),
+};
+
+/** The querier fills in stats of its own, which the client adds to its caller's. */
+export const QUERIER_CALLS: Calls<RemoteQuerier> = {
+  query: {
+    path: "querier/query",
+    operation: "/muninn.Querier/Query",
+    stream: "exclusive",
+    timeoutMs: ({ readTimeoutMs }) => readTimeoutMs + DEADLINE_GRACE_MS,
+    ownsResponse: true,
+    request: {
+      forTenant: "several",
+      encode: ([tenant, request, signal]) => ({
+        tenant,
+        body: encodeQueryRequest(request),
+        signal,
+      }),
+      decode: ({ tenant, body, signal }) => [
+        tenant,
+        decodeQueryRequest(body),
+        signal,
+        newQueryStats(),
+      ],
+    },
+    response: {
+      format: "bytes",
+      encode: ({ body, warnings, infos }, [, , , stats]) => ({
+        kind: "bytes",
+        bytes: body,
+        preamble: JSON.stringify({ warnings, infos, stats: plain(stats) }),
+      }),
+      decode: (response, _share, [, , , stats]) => {
+        const preamble = parsed("response", queryPreamble, preambleOf(response));
+        addChildStats(stats, preamble.stats);
+        return { warnings: preamble.warnings, infos: preamble.infos, body: bodyOf(response) };
+      },
+    },
+  },
+  read: {
+    path: "querier/read",
+    operation: "/muninn.Querier/RemoteRead",
+    ownsResponse: true,
+    request: {
+      forTenant: "several",
+      encode: ([tenant, request, signal]) => ({
+        tenant,
+        body: JSON.stringify(only(readRequest, request)),
+        signal,
+      }),
+      decode: ({ tenant, body, signal }) => [
+        tenant,
+        parsed("request", readRequest, body),
+        signal,
+        newQueryStats(),
+      ],
+    },
+    response: {
+      format: "bytes",
+      encode: ({ format, bytes }, [, , , stats]) => ({
+        kind: "bytes",
+        bytes,
+        preamble: JSON.stringify({ format, stats: plain(stats) }),
+      }),
+      decode: (response, _share, [, , , stats]) => {
+        const preamble = parsed("response", readPreamble, preambleOf(response));
+        addChildStats(stats, preamble.stats);
+        return { format: preamble.format, bytes: bodyOf(response) };
+      },
+    },
+  },
+  labelNames: {
+    path: "querier/label-names",
+    operation: "/muninn.Querier/LabelNames",
+    ownsResponse: true,
+    request: LABELS_QUERY,
+    response: LIST,
+  },
+  labelValues: {
+    path: "querier/label-values",
+    operation: "/muninn.Querier/LabelValues",
+    ownsResponse: true,
+    request: {
+      forTenant: "several",
+      encode: ([tenant, name, query, signal]) => ({
+        tenant,
+        body: JSON.stringify({ ...only(labelsQuery, query), name }),
+        signal,
+      }),
+      decode: ({ tenant, body, signal }) => {
+        const { name, ...query } = parsed("request", labelValuesQuery, body);
+        return [tenant, name, query, signal];
+      },
+    },
+    response: LIST,
+  },
+  series: {
+    path: "querier/series",
+    operation: "/muninn.Querier/Series",
+    ownsResponse: true,
+    request: LABELS_QUERY,
+    response: {
+      format: "bytes",
+      encode: (result) => ({
+        kind: "bytes",
+        bytes: result.body,
+        preamble: JSON.stringify(statusOf(result)),
+      }),
+      decode: (response) => ({
+        ...parsed("response", listStatus, preambleOf(response)),
+        body: bodyOf(response),
+      }),
+    },
+  },
+};
+
 /** A line of JSON, then the partial results of `given`, whose sizes are in the JSON. */
-export function encodeQueryRequest(request: QueryRequest): Uint8Array {
+function encodeQueryRequest(request: QueryRequest): Uint8Array {
   const { given } = request;
   // Without this field, a querier of release 0.4.0 refuses range results with native histograms.
   const json = { ...only(queryFields, request), readsHistograms: true };
   if (given === undefined) return Buffer.from(JSON.stringify(json));
   const sizes = given.map(({ length }) => length);
   return Buffer.concat([Buffer.from(`${JSON.stringify({ ...json, given: sizes })}\n`), ...given]);
-}
-
-export function encodeLabelsQuery(request: LabelsQuery): string {
-  return JSON.stringify(only(labelsQuery, request));
-}
-
-export function encodeLabelValuesQuery(name: string, request: LabelsQuery): string {
-  return JSON.stringify({ ...only(labelsQuery, request), name });
-}
-
-export function encodeReadRequest(request: ReadRequest): string {
-  return JSON.stringify(only(readRequest, request));
 }
 
 /** Picks the fields of the schema. */
@@ -166,7 +299,7 @@ function only({ shape }: z.ZodObject, request: object): object {
   return known;
 }
 
-export function decodeQueryRequest(body: Buffer): QueryRequest {
+function decodeQueryRequest(body: Buffer): QueryRequest {
   const lineEnd = body.indexOf("\n");
   const line = lineEnd < 0 ? body : body.subarray(0, lineEnd);
   const { given: sizes, ...request } = parsed("request", queryRequest, line);
@@ -189,68 +322,14 @@ function cut(bytes: Buffer, sizes: readonly number[]): Uint8Array[] {
   );
 }
 
-export function decodeLabelsQuery(body: Buffer): LabelsQuery {
-  return parsed("request", labelsQuery, body);
-}
-
-export function decodeLabelValuesQuery(body: Buffer): {
-  readonly name: string;
-  readonly query: LabelsQuery;
-} {
-  const { name, ...query } = parsed("request", labelValuesQuery, body);
-  return { name, query };
-}
-
-export function decodeReadRequest(body: Buffer): ReadRequest {
-  return parsed("request", readRequest, body);
-}
-
-/** Precedes the result body, which is passed on unparsed. */
-export function encodeQueryPreamble(
-  { warnings, infos }: Omit<QueryResult, "body">,
-  stats: QueryStats,
-): string {
-  return JSON.stringify({ warnings, infos, stats: plain(stats) });
-}
-
-export function decodeQueryPreamble(preamble: Buffer): WithStats<Omit<QueryResult, "body">> {
-  return parsed("response", queryPreamble, preamble);
-}
-
-export function encodeReadPreamble(
-  { format }: Pick<ReadResult, "format">,
-  stats: QueryStats,
-): string {
-  return JSON.stringify({ format, stats: plain(stats) });
-}
-
-export function decodeReadPreamble(preamble: Buffer): WithStats<Pick<ReadResult, "format">> {
-  return parsed("response", readPreamble, preamble);
-}
-
-export type WithStats<Result> = Result & { readonly stats: ChildStats };
-
-export function encodeListResult({
-  items,
-  truncated,
-  warnings,
-  views = [],
-}: ListResult<string>): ListResponse {
-  return listResponse(items, { key: "items", rest: { truncated, warnings, views } });
-}
-
-export function* decodeListResult(body: Buffer): Work<ListResult<string>> {
+function* decodeList(body: Buffer): Work<ListResult<string>> {
   const { items, rest } = yield* splitListResponse(body, { key: "items", nextKey: "truncated" });
   const result = parsed("response", listResult, rest);
   return { ...result, items: items ?? stringsOf(result.items) };
 }
 
-export function encodeListStatus({ truncated, warnings, views = [] }: ListStatus): string {
-  return JSON.stringify({ truncated, warnings, views });
-}
-
-export function decodeListStatus(preamble: Buffer): ListStatus {
-  return parsed("response", listStatus, preamble);
+function statusOf({ truncated, warnings, views = [] }: ListStatus): ListStatus {
+  return { truncated, warnings, views };
 }
 
 /** Error data that carries the stats of a failed query. */

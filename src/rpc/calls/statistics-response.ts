@@ -1,10 +1,11 @@
 /** The JSON of label statistics, written and read in steps: a label can have millions of values. */
 import { Buffer } from "node:buffer";
+import * as z from "zod";
 import { inSteps, type Work } from "../../base/work.ts";
 import type { LabelStatistics } from "../../storage/label-statistics.ts";
 import { listJson, parseListJson } from "../../wire/list-json.ts";
-import { decodeStatistics } from "./messages.ts";
-import type { ListResponse } from "./rpc-route.ts";
+import { count, parsed, texts } from "../http/messages.ts";
+import type { ListResponse } from "../http/rpc-route.ts";
 
 /** Neither can occur inside a string, where quotes are escaped. */
 const VALUES = ',"values":';
@@ -12,6 +13,23 @@ const COUNTS = ',"valueSeriesCounts":[';
 const STEP_COUNTS = 8192;
 const STEP_BYTES = 32 * 1024;
 const COUNT_LIST = /^(?:0|[1-9]\d{0,14})(?:,(?:0|[1-9]\d{0,14}))*$/;
+
+const statisticsSchema = z.object({
+  seriesCount: count,
+  chunkCount: count,
+  minTimeMs: z.number().nullable(),
+  maxTimeMs: z.number().nullable(),
+  labels: z.array(
+    z.object({
+      name: z.string(),
+      seriesCount: count,
+      valueCount: count,
+      valueBytes: count,
+      values: texts,
+      valueSeriesCounts: z.array(count),
+    }),
+  ),
+});
 
 export function statisticsResponse(statistics: LabelStatistics): ListResponse {
   return { kind: "list", parts: encode(statistics) };
@@ -52,6 +70,10 @@ export function* decodeStatisticsInSteps(body: Buffer): Work<LabelStatistics> {
   return { ...found, labels: found.labels.map((label, i) => ({ ...label, ...lists[i] })) };
 }
 
+function decodeStatistics(body: Buffer): LabelStatistics {
+  return parsed("response", statisticsSchema, body);
+}
+
 function* parseCounts(list: Buffer): Work<number[] | undefined> {
   const counts: number[] = [];
   for (let from = 0; from < list.length; ) {
@@ -59,7 +81,7 @@ function* parseCounts(list: Buffer): Work<number[] | undefined> {
     const to = comma < 0 ? list.length : comma;
     const text = list.toString("latin1", from, to);
     if (!COUNT_LIST.test(text)) return undefined;
-    for (const count of JSON.parse(`[${text}]`) as number[]) counts.push(count);
+    for (const one of JSON.parse(`[${text}]`) as number[]) counts.push(one);
     from = to + 1;
     yield;
   }

@@ -1,0 +1,53 @@
+/** The call with which a distributor forwards an OTLP request to the owner of its deltas. */
+import * as z from "zod";
+import type { Calls } from "../http/call.ts";
+import { jsonResponse } from "../http/codecs.ts";
+import { parsed } from "../http/messages.ts";
+
+export interface DeltaOwner {
+  export(request: ForwardedExport, signal?: AbortSignal): Promise<ExportResult>;
+}
+
+const exportHead = z.object({
+  encoding: z.enum(["protobuf", "json"]),
+  compression: z.enum(["identity", "gzip", "zstd", "lz4"]),
+});
+
+/** A request as its client sent it. */
+export interface ForwardedExport extends z.infer<typeof exportHead> {
+  readonly tenant: string;
+  readonly bytes: Buffer;
+}
+
+const exportResult = z.object({
+  /** Of a partial success. `data` is that of an OpError. */
+  loss: z
+    .object({ points: z.number(), message: z.string(), data: z.record(z.string(), z.unknown()) })
+    .optional(),
+});
+
+export type ExportResult = z.infer<typeof exportResult>;
+
+export function otlpCalls(timeoutMs: number): Calls<DeltaOwner> {
+  return {
+    export: {
+      path: "distributor/otlp",
+      operation: "/muninn.Distributor/Otlp",
+      timeoutMs,
+      responseMaxBytes: 2 ** 20,
+      request: {
+        forTenant: true,
+        encode: ([{ tenant, bytes, encoding, compression }, signal]) => {
+          const head = Buffer.from(`${JSON.stringify({ encoding, compression })}\n`);
+          return { tenant, body: Buffer.concat([head, bytes]), signal };
+        },
+        decode: ({ tenant, body, signal }) => {
+          const start = body.indexOf("\n") + 1;
+          const head = parsed("request", exportHead, body.subarray(0, start));
+          return [{ ...head, tenant, bytes: body.subarray(start) }, signal];
+        },
+      },
+      response: jsonResponse(exportResult),
+    },
+  };
+}
