@@ -14,7 +14,8 @@ import {
 import { RingCatchUp } from "../replication/ring-digest.ts";
 import { RingMember, type RingMemberOptions } from "../replication/ring-member.ts";
 import { REPLICA_RULES } from "../replication/rules.ts";
-import { type Quorum, type ReplicaState, withState } from "../replication/state.ts";
+import type { Quorum } from "../replication/state/quorums.ts";
+import { type ReplicaState, withState } from "../replication/state.ts";
 import { quorumOf, weakestQuorum } from "../replication/write-quorums.ts";
 import { newRingMetrics, type RingMetrics } from "../ring/metrics.ts";
 import { RingWatch } from "../ring/ring-watch.ts";

@@ -23,7 +23,8 @@ import { absentDisksWarning } from "./absent-disks.ts";
 import { isUnadmitted } from "./admission.ts";
 import { missingBlocksText } from "./coverage.ts";
 import { lookBackStartMs } from "./look-back.ts";
-import { type PastQuorum, type Quorum, stateOf } from "./state.ts";
+import type { PastQuorum, Quorum } from "./state/quorums.ts";
+import { stateOf } from "./state.ts";
 import { mayHoldTenant } from "./tenant-filter.ts";
 import {
   AHEAD_MS,

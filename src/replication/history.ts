@@ -22,7 +22,8 @@ import { type RingDescriptor, tombstone, withoutTokens } from "../ring/descripto
 import { hashText } from "../ring/hash-text.ts";
 import { type Instance, isMember } from "../ring/instance.ts";
 import { type Dropped, mergeDropped } from "./dropped.ts";
-import { type PastQuorum, quorumText, type ReplicaState, stateOf, withState } from "./state.ts";
+import { type PastQuorum, quorumText } from "./state/quorums.ts";
+import { type ReplicaState, stateOf, withState } from "./state.ts";
 import { missedDiskBeforeMs } from "./unused-period.ts";
 import { AHEAD_MS, isWeaker, quorumsOf, SINGLE_REPLICA } from "./write-quorums.ts";
 

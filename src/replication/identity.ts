@@ -32,14 +32,8 @@ import {
   statedGoneBeforeMs,
   unrepairedBeforeMs,
 } from "./losses.ts";
-import {
-  clusterEpochOf,
-  parseQuorums,
-  type Quorum,
-  type ReplicaState,
-  stateOf,
-  withState,
-} from "./state.ts";
+import { parseQuorums, type Quorum } from "./state/quorums.ts";
+import { clusterEpochOf, type ReplicaState, stateOf, withState } from "./state.ts";
 import { displacedProgressMs, hasEnded } from "./succession.ts";
 import { ANY_TENANT } from "./tenant-filter.ts";
 import { isOlderThan, type PersistedTokens } from "./token-file.ts";

@@ -6,7 +6,8 @@
 import type { Clock } from "../base/clock.ts";
 import { hashText } from "../ring/hash-text.ts";
 import type { RingView } from "../ring/ring-view.ts";
-import { quorumText, stateOf } from "./state.ts";
+import { quorumText } from "./state/quorums.ts";
+import { stateOf } from "./state.ts";
 
 const FETCH_WAIT_MS = 2_000;
 

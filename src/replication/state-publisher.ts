@@ -14,7 +14,8 @@ import { lookBackStartMs, ringTimeMs, type UploadProgress } from "./look-back.ts
 import { goneBeforeMs, unrepairedBeforeMs } from "./losses.ts";
 import { hasCopied, hasEnoughOwners, requestMarks } from "./repair/marks.ts";
 import type { RingMember } from "./ring-member.ts";
-import { type PastQuorum, type Quorum, quorumText, type ReplicaState, stateOf } from "./state.ts";
+import { type PastQuorum, type Quorum, quorumText } from "./state/quorums.ts";
+import { type ReplicaState, stateOf } from "./state.ts";
 import { mayHoldTenant, tenantFilter } from "./tenant-filter.ts";
 import { AHEAD_MS, isWeaker, quorumOf, SINGLE_REPLICA } from "./write-quorums.ts";
 

@@ -8,7 +8,8 @@ import type { FileSystem } from "../base/file-system.ts";
 import { TOKENS_PER_INSTANCE_MAX } from "../ring/codec.ts";
 import type { Instance } from "../ring/instance.ts";
 import { TOKEN_SPACE } from "../ring/token-table.ts";
-import { parseQuorums, quorumsText, stateOf } from "./state.ts";
+import { parseQuorums, quorumsText } from "./state/quorums.ts";
+import { stateOf } from "./state.ts";
 
 export interface PersistedTokens {
   readonly tokens: Uint32Array;

@@ -5,7 +5,8 @@
 import type { Limits } from "../model/limits.ts";
 import type { Instance } from "../ring/instance.ts";
 import type { RingView } from "../ring/ring-view.ts";
-import { type PastQuorum, type Quorum, type ReplicaState, stateOf } from "./state.ts";
+import type { PastQuorum, Quorum } from "./state/quorums.ts";
+import { type ReplicaState, stateOf } from "./state.ts";
 
 /** That of a single process, and all that can be assumed of data with an unknown history. */
 export const SINGLE_REPLICA: Quorum = { copies: 1, zones: 1 };

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { incompleteness, planReads } from "../../src/replication/completeness.ts";
 import { openLosses } from "../../src/replication/repair/marks.ts";
-import { MARKS_MAX, withState } from "../../src/replication/state.ts";
+import { MARKS_MAX } from "../../src/replication/state/codec.ts";
+import { withState } from "../../src/replication/state.ts";
 import { RepairCluster } from "./repair-fixture.ts";
 
 async function depart(cluster: RepairCluster, ids: readonly string[], isFlushed: boolean) {

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { planReads, ReadQuorum } from "../../src/replication/completeness.ts";
 import { requestMarks } from "../../src/replication/repair/marks.ts";
-import type { Quorum } from "../../src/replication/state.ts";
+import type { Quorum } from "../../src/replication/state/quorums.ts";
 import { ReplicaStatePublisher } from "../../src/replication/state-publisher.ts";
 import { SINGLE_REPLICA } from "../../src/replication/write-quorums.ts";
 import { RingView } from "../../src/ring/ring-view.ts";

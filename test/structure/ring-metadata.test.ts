@@ -4,12 +4,13 @@ import { ringMetadataFaults } from "./ring-metadata.ts";
 
 const STATE = {
   path: "src/replication/state.ts",
-  text: 'const codec = number("disk_ms");\nconst value = metadata[key];',
+  text: "const value = metadata[key];",
 };
+const FIELDS = { path: "src/replication/state/disk.ts", text: 'const codec = number("disk_ms");' };
 
 function faultsOf(code: string): number {
   const text = `import type { Instance } from "../ring/instance.ts";\n${code}`;
-  return ringMetadataFaults([STATE, { path: "src/querier/planted.ts", text }]).length;
+  return ringMetadataFaults([STATE, FIELDS, { path: "src/querier/planted.ts", text }]).length;
 }
 
 test("ring metadata is read and written by key only in the state module", () => {

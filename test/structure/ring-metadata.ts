@@ -2,6 +2,7 @@
 import { codeOnly, findAll, type SourceFile } from "./source-text.ts";
 
 const STATE = "src/replication/state.ts";
+const FIELDS = "src/replication/state/";
 /** They encode, compare and merge entries without knowing any key. */
 const OPAQUE = new Set(["src/ring/codec.ts", "src/ring/descriptor.ts"]);
 
@@ -11,8 +12,9 @@ const ACCESS =
 const KEY = /(?:key: |\b(?:text|number|list)\()"([a-z]+(?:_[a-z]+)+)"/g;
 
 export function ringMetadataFaults(files: readonly SourceFile[]): string[] {
-  const state = files.find(({ path }) => path === STATE)?.text ?? "";
-  const keys = Array.from(state.matchAll(KEY), ([, key]) => key);
+  const keys = files
+    .filter(({ path }) => path.startsWith(FIELDS))
+    .flatMap(({ text }) => Array.from(text.matchAll(KEY), ([, key]) => key));
   // In an object literal that is given as `metadata`.
   const write = new RegExp(`\\b(metadata: (?:\\w+\\()?\\{[^}]*\\b(?:${keys.join("|")})\\b)`, "g");
   return files

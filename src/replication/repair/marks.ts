@@ -4,7 +4,8 @@ import { hashText } from "../../ring/hash-text.ts";
 import type { Instance } from "../../ring/instance.ts";
 import { holdersOf, type Loss, type RingView } from "../../ring/ring-view.ts";
 import { isRepaired } from "../losses.ts";
-import { MARKS_MAX, stateOf } from "../state.ts";
+import { MARKS_MAX } from "../state/codec.ts";
+import { stateOf } from "../state.ts";
 
 export function hasCopied(instance: Instance, mark: string): boolean {
   return stateOf(instance).copied?.includes(mark) ?? false;
