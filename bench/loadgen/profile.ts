@@ -18,6 +18,7 @@ export function* seriesOf(profile: string, seed: number): Generator<LoadSeries> 
     if (!Number.isInteger(count) || count < 1) throw new Error(`bad profile: ${part}`);
     for (let i = 0; i < count; i++) {
       if (name === "mixed") yield mixedSeries(i, seed);
+      else if (name === "long") yield longSeries(i);
       else if (name === "m") yield querySeries("m", i, 0x1000000 + i, "int-counter");
       else if (name === "g") {
         yield querySeries("g", i, 0x2000000 + i, i % 2 === 1 ? "int-gauge" : "float-gauge");
@@ -51,6 +52,13 @@ function querySeries(
       ["pod", podName(service, mix32(instance))],
     ],
   };
+}
+
+/** With a value of 1,000 bytes that no other series has, as of a logged statement. */
+function longSeries(index: number): LoadSeries {
+  const base = querySeries("long", index, 0x4000000 + index, "int-counter");
+  const statement = `select ${mix32(index)} `.padEnd(1000, "x");
+  return { ...base, labels: [...base.labels, ["statement", statement]] };
 }
 
 function* histogram(instance: number): Generator<LoadSeries> {
