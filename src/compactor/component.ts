@@ -5,6 +5,7 @@ import type { Registry } from "prom-client";
 import type { Clock } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
+import type { ProcessMemory } from "../base/process-memory.ts";
 import type { Random } from "../base/random.ts";
 import type { BucketIndexes } from "../blocks/bucket-indexes.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
@@ -43,6 +44,7 @@ export interface CompactorComponentDependencies {
   readonly oldMembers?: () => readonly string[];
   /** Absent: threads on the machine's disk, which `files` must be then. */
   readonly workshop?: Workshop;
+  readonly memory?: ProcessMemory;
 }
 
 export class CompactorComponent {
@@ -53,9 +55,14 @@ export class CompactorComponent {
 
   constructor(options: CompactorComponentOptions, deps: CompactorComponentDependencies) {
     const all: CompactorOptions = { ...COMPACTOR_DEFAULTS, ...options };
-    const { ownership = OWNS_ALL, registry } = deps;
+    const { ownership = OWNS_ALL, registry, memory } = deps;
     this.#deps = deps;
     this.#workshop = deps.workshop ?? threadWorkshop(all.concurrency + all.uploadValidationsMax);
+    // A job borrows the room for cuts, and fails if the process needs it (task-memory.ts).
+    memory?.watch("compaction", () => {
+      const heldBytes = this.#workshop.heldBytes?.() ?? 0;
+      return heldBytes && Math.max(0, heldBytes - memory.bytesOf("cuts"));
+    });
     const announce = async (tenant: string): Promise<void> => {
       await this.compactor.cleanNow(tenant);
       await deps.indexes?.reload(tenant);

@@ -4,6 +4,7 @@ import type { Registry } from "prom-client";
 import type { Clock } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
+import type { ProcessMemory } from "../base/process-memory.ts";
 import type { Turns } from "../base/turns.ts";
 import type { BlockOwners } from "../blocks/block-owners.ts";
 import type { BucketIndexes } from "../blocks/bucket-indexes.ts";
@@ -30,6 +31,7 @@ export interface StoreGatewayComponentDependencies {
   readonly logger: Logger;
   readonly registry: Registry;
   readonly turns?: Turns;
+  readonly memory?: ProcessMemory;
 }
 
 export class StoreGatewayComponent {

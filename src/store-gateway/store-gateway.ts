@@ -10,6 +10,7 @@ import type { Clock, Timer } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
+import type { ProcessMemory } from "../base/process-memory.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import { QueryGate } from "../base/query-gate.ts";
 import { Turns } from "../base/turns.ts";
@@ -57,6 +58,7 @@ export interface StoreGatewayDependencies
   readonly logger: Logger;
   readonly registry: Registry;
   readonly turns?: Turns;
+  readonly memory?: ProcessMemory;
   /** Undefined: the bucket is as near as a cache would be. */
   readonly indexCache: RangeCache | undefined;
   readonly chunksCache: RangeCache | undefined;

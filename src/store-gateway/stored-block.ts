@@ -44,6 +44,8 @@ export interface StoredBlockDependencies {
   /** For the indexes of lossless copies. */
   readonly copyPages?: IndexPages | undefined;
   readonly metrics: StoreGatewayMetrics;
+  /** Told by how much the memory of its header has changed. */
+  readonly onResize?: (bytes: number) => void;
 }
 
 interface OpenBlock {
@@ -92,6 +94,7 @@ export class StoredBlock {
   /** Until when the header counts as no older than each of these versions. */
   #fetchedFor: Map<string, number> | undefined;
   #users = 0;
+  #memoryBytes = 0;
   #usedAtMs: number;
   #isOnDisk = false;
   /** The header was last read from the bucket, so a file of it may have older content. */
@@ -213,6 +216,7 @@ export class StoredBlock {
     const open = this.#open;
     if (open === undefined || this.#users > 0) return;
     this.#open = undefined;
+    this.#resize(0);
     const { file } = await open;
     await file.close();
     this.#deps.metrics.headerUnloads.inc();
@@ -240,11 +244,24 @@ export class StoredBlock {
   }
 
   #openWith(load: () => Promise<OpenBlock>): Promise<OpenBlock> {
-    this.#open = this.#fileWork.run(load).catch((error: unknown) => {
-      this.#open = undefined;
-      throw error;
-    });
+    this.#open = this.#fileWork.run(load).then(
+      (open) => {
+        this.#resize(open.header.memoryBytes);
+        return open;
+      },
+      (error: unknown) => {
+        this.#open = undefined;
+        this.#resize(0);
+        throw error;
+      },
+    );
     return this.#open;
+  }
+
+  #resize(bytes: number): void {
+    const changeBytes = bytes - this.#memoryBytes;
+    this.#memoryBytes = bytes;
+    this.#deps.onResize?.(changeBytes);
   }
 
   async #load(tally: ReadTally): Promise<OpenBlock> {

@@ -1,9 +1,13 @@
 /** The blocks that a store-gateway has, by tenant. Any block of the bucket can be asked for; those that are not looked after go when idle. */
 import { errorMessage } from "../base/errors.ts";
 import { beginsWith, unlessMissing } from "../base/own-files.ts";
+import type { ProcessMemory } from "../base/process-memory.ts";
 import { MAGIC } from "../blocks/index-header-file.ts";
 import { isUlid } from "../blocks/layout.ts";
 import { StoredBlock, type StoredBlockDependencies } from "./stored-block.ts";
+
+/** Of the process's memory. Beyond it, the headers that were unused for longest leave. */
+const HEADERS_SHARE = 1 / 16;
 
 export interface StoredBlocksOptions {
   /** For index headers: DIRECTORY/TENANT/ULID. */
@@ -16,10 +20,37 @@ export class StoredBlocks {
   readonly #options: StoredBlocksOptions;
   readonly #deps: StoredBlockDependencies;
   readonly #tenants = new Map<string, Map<string, StoredBlock>>();
+  readonly #memory: ProcessMemory | undefined;
+  #headerBytes = 0;
 
-  constructor(options: StoredBlocksOptions, deps: StoredBlockDependencies) {
+  constructor(
+    options: StoredBlocksOptions,
+    deps: StoredBlockDependencies & { readonly memory?: ProcessMemory },
+  ) {
     this.#options = options;
-    this.#deps = deps;
+    this.#deps = { ...deps, onResize: (bytes) => this.#resize(bytes) };
+    this.#memory = deps.memory;
+    this.#memory?.watch("block-indexes", () => this.#headerBytes);
+  }
+
+  #resize(bytes: number): void {
+    this.#headerBytes += bytes;
+    const memory = this.#memory;
+    if (bytes <= 0 || memory === undefined) return;
+    // A store-gateway by itself has much more room than its share.
+    const bytesMax = Math.max(HEADERS_SHARE * memory.limitBytes, memory.roomFor());
+    if (this.#headerBytes <= bytesMax) return;
+    const idle = this.all.flatMap((block) => {
+      const { isOpen, idleMs } = block;
+      return isOpen && idleMs !== undefined ? { block, idleMs } : [];
+    });
+    for (const { block } of idle.sort((a, b) => b.idleMs - a.idleMs)) {
+      // With some room, so that not every load sorts them.
+      if (this.#headerBytes <= 0.9 * bytesMax) return;
+      block.unload().catch((err: unknown) => {
+        this.#deps.logger.warn({ block: block.ulid, err }, "failed to close an index header");
+      });
+    }
   }
 
   /** Knows the headers that an earlier process left on the disk. Queries do not need the disk, so its failure only warns. */

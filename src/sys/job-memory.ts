@@ -2,12 +2,14 @@
 import { getHeapStatistics } from "node:v8";
 import type { FileHandle, OpenOptions } from "../base/file-system.ts";
 import { SpareMemory } from "../base/spare-memory.ts";
-import { collectGarbage } from "./collect-garbage.ts";
+import { collectGarbage, youngGarbageCollector } from "./collect-garbage.ts";
 import { NodeFileSystem } from "./node-file-system.ts";
 import { anonymousBytes, memoryBytes } from "./process-limits.ts";
 
 /** V8 by itself lets 64 MB of buffers gather, or half of what is alive. */
-const GARBAGE_BYTES_MAX = memoryBytes() / 40;
+const GARBAGE_BYTES_MAX = memoryBytes() / 24;
+/** Minor collections come several times between two major ones. */
+const YOUNG_FACTOR = (64 * 2 ** 20) / GARBAGE_BYTES_MAX;
 
 /** Of this process, for the calling thread. */
 export function spareMemory(): SpareMemory {
@@ -26,6 +28,8 @@ export class JobFileSystem extends NodeFileSystem {
   #baseBytes = heldBytes();
   /** The least that it has held since the last collection. */
   #leastBytes = Infinity;
+  #lastBytes = this.#baseBytes;
+  readonly #noteGarbage = youngGarbageCollector();
 
   override async open(
     path: string,
@@ -55,6 +59,9 @@ export class JobFileSystem extends NodeFileSystem {
 
   #check(untouchedBytes: number): void {
     let bytes = heldBytes();
+    // A major collection also discards optimised code, so most garbage should go young.
+    this.#noteGarbage(YOUNG_FACTOR * Math.max(0, bytes - this.#lastBytes));
+    this.#lastBytes = bytes;
     this.#leastBytes = Math.min(this.#leastBytes, bytes);
     if (bytes - this.#leastBytes >= GARBAGE_BYTES_MAX) bytes = this.#collect();
     this.onUse?.(bytes, untouchedBytes);

@@ -23,6 +23,7 @@ export interface GatewayFixtureOptions {
   readonly files?: MemoryFileSystem;
   readonly bucket?: MemoryBucket;
   readonly concurrentMax?: number;
+  readonly memory?: StoreGatewayComponentDependencies["memory"];
 }
 
 export type GatewayFixture = ReturnType<typeof newGateway>;
@@ -47,6 +48,7 @@ export function newGateway(options: GatewayFixtureOptions = {}) {
     {
       ...common,
       ...{ files, indexes, indexCache: newCache(), chunksCache: newCache() },
+      ...(options.memory && { memory: options.memory }),
       ...(ring === undefined ? {} : { ring }),
     },
   );

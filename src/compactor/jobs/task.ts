@@ -36,6 +36,8 @@ export interface Task {
   readonly lossless?: boolean;
   /** Older copies to compare the output with. */
   readonly compared?: readonly ComparedCopy[];
+  /** A block with more keeps its label texts on the disk. */
+  readonly symbolBytesMax?: number;
 }
 
 export interface ComparedCopy extends TaskInput {
@@ -81,7 +83,7 @@ export async function runTask(files: FileSystem, task: Task | VerifyTask): Promi
       contained: await containedCopies(files, task),
     };
   } catch (error) {
-    return await failureOf(files, error, "verify" in task ? [] : task.inputs);
+    return await failureOf(files, error, "verify" in task ? { inputs: [] } : task);
   }
 }
 
@@ -90,7 +92,7 @@ async function run(files: FileSystem, task: Task): Promise<BlockMeta[]> {
   try {
     const blocks: Block[] = [];
     for (const { directory, without = [] } of task.inputs) {
-      const local = await openLocalBlock(files, directory);
+      const local = await openLocalBlock(files, directory, { symbolBytesMax: task.symbolBytesMax });
       open.push(local);
       blocks.push(
         local.block.without(without.map((one) => ({ ...one, maxTimeMs: one.maxTimeMs - 1 }))),
@@ -121,7 +123,7 @@ function checkKinds(
 
 async function merge(
   files: FileSystem,
-  { range, inputs, outputs, downsampleToMs }: Task,
+  { range, inputs, outputs, downsampleToMs, symbolBytesMax }: Task,
   blocks: readonly Block[],
   edits: SeriesEdits,
 ): Promise<BlockMeta[]> {
@@ -141,6 +143,7 @@ async function merge(
     const { directory } = outputs[i] as MergeOutput;
     await verifyWrittenBlock(files, directory, digest, {
       check: new StructureCheck(metas[i] as BlockMeta, directory),
+      symbolBytesMax,
       ...(downsamples && { samplesOf: samplesWithoutNaN }),
     });
   }
@@ -149,7 +152,7 @@ async function merge(
 
 async function copy(
   files: FileSystem,
-  { inputs, outputs }: Task,
+  { inputs, outputs, symbolBytesMax }: Task,
   blocks: readonly Block[],
   edits: SeriesEdits,
 ): Promise<BlockMeta[]> {
@@ -162,7 +165,7 @@ async function copy(
       inputs.some(isCut),
     );
     const directories = outputs.map(({ directory }) => directory);
-    await verifyCopies(files, directories, blocks, edits);
+    await verifyCopies(files, directories, blocks, edits, symbolBytesMax);
     return metas;
   } catch (error) {
     // That pass throws an error that lists every block in the way.
@@ -182,17 +185,19 @@ function editsFor({ meta }: Block, edits: Task["edits"], range: BlockRange): Ser
 
 async function containedCopies(
   files: FileSystem,
-  { compared, outputs, range }: Task,
+  { compared, outputs, range, symbolBytesMax }: Task,
 ): Promise<string[]> {
   if (compared === undefined || compared.length === 0) return [];
   const contained: string[] = [];
-  const made = await openLocalBlock(files, (outputs[0] as MergeOutput).directory);
+  const made = await openLocalBlock(files, (outputs[0] as MergeOutput).directory, {
+    symbolBytesMax,
+  });
   try {
     for (const { ulid, directory, edits } of compared) {
       const excused = editsFor(made.block, edits, range);
       let older: LocalBlock | undefined;
       try {
-        older = await openLocalBlock(files, directory);
+        older = await openLocalBlock(files, directory, { symbolBytesMax });
         if (await containsCopy(made.block, older.block, excused)) contained.push(ulid);
       } catch (error) {
         // It is kept, and the new copy is still good.
@@ -210,7 +215,7 @@ async function containedCopies(
 async function failureOf(
   files: FileSystem,
   error: unknown,
-  inputs: readonly TaskInput[],
+  task: Pick<Task, "inputs" | "symbolBytesMax">,
 ): Promise<TaskFailure> {
   const message = errorMessage(error);
   const code = errorCode(error);
@@ -220,19 +225,19 @@ async function failureOf(
   if (!(error instanceof CorruptionError)) return { ok: false, code, message };
   const file = String(error.data["file"]);
   const damaged =
-    inputs.find(({ directory }) => file.startsWith(`${directory}/`)) ??
-    (await firstCorrupt(files, inputs));
+    task.inputs.find(({ directory }) => file.startsWith(`${directory}/`)) ??
+    (await firstCorrupt(files, task));
   return { ok: false, code, message, ...(damaged === undefined ? {} : { damaged: damaged.ulid }) };
 }
 
 /** Not every error names its block: that of a missing chunk file does not. */
 async function firstCorrupt(
   files: FileSystem,
-  inputs: readonly TaskInput[],
+  { inputs, symbolBytesMax }: Pick<Task, "inputs" | "symbolBytesMax">,
 ): Promise<TaskInput | undefined> {
   for (const input of inputs) {
     try {
-      const local = await openLocalBlock(files, input.directory);
+      const local = await openLocalBlock(files, input.directory, { symbolBytesMax });
       try {
         for await (const _ of local.block.scan());
       } finally {

@@ -1,8 +1,12 @@
+import { Buffer } from "node:buffer";
 import { CorruptionError } from "../../base/errors.ts";
+import { freeBytes } from "../../base/free-bytes.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type { Block } from "../../tsdb/block/block.ts";
 import type { BatchCheck } from "../../tsdb/block/block-digest.ts";
+import type { Texts } from "../../tsdb/block/block-header.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
+import { hashBytes } from "../../tsdb/block/hash.ts";
 import { PostingsCheck } from "../../tsdb/block/postings-check.ts";
 import { compareSeries, type SeriesPlace } from "../merge/series-cursor.ts";
 
@@ -16,15 +20,47 @@ export async function verifyOpenBlock(
   const meta = { ...block.meta, minTimeMs: -Infinity, maxTimeMs: Infinity };
   const structure = new StructureCheck(meta, name);
   const postings = new PostingsCheck(block);
-  for await (const { set, refs } of block.withoutTombstones().scan()) {
+  const { numbers, hashes } = await withoutTexts(block, name, signal);
+  for await (const { set, refs } of block.withoutTombstones().scan(numbers)) {
     signal?.throwIfAborted();
     structure.add(set);
-    postings.addSeries(set, refs);
+    postings.addSeries(set, refs, hashes);
+    freeBytes([set.data]);
   }
   // Other programs may leave out the counts, and queries do not need them.
   const { numSeries, numChunks } = meta.stats;
   if (numSeries > 0 && numChunks > 0) structure.finish();
   await postings.finish();
+}
+
+/** The texts may be larger than the memory. The numbers of their symbols, in four bytes each, have the same order. */
+async function withoutTexts(
+  block: Block,
+  name: string,
+  signal: AbortSignal | undefined,
+): Promise<{ readonly numbers: Texts; readonly hashes: Int32Array }> {
+  const { symbolCount } = block.header;
+  const numbers = {
+    bytes: Buffer.alloc(4 * symbolCount),
+    offsets: new Uint32Array(symbolCount + 1),
+  };
+  const hashes = new Int32Array(symbolCount);
+  let before: Uint8Array | undefined;
+  let symbol = 0;
+  for await (const texts of block.symbols()) {
+    signal?.throwIfAborted();
+    for (const text of texts) {
+      if (before !== undefined && Buffer.compare(before, text) >= 0) {
+        const where = { file: name, offsetBytes: 0 };
+        throw new CorruptionError("invalid block: symbols are not in order", where);
+      }
+      before = text;
+      hashes[symbol] = hashBytes(text, 0, text.length);
+      numbers.offsets[symbol + 1] = numbers.bytes.writeUInt32BE(symbol, 4 * symbol);
+      symbol++;
+    }
+  }
+  return { numbers, hashes };
 }
 
 /** Series in order, chunks in order and inside the block's time range, as many of both as meta.json says. */

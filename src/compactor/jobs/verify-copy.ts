@@ -24,14 +24,17 @@ export async function verifyCopies(
   directories: readonly string[],
   sources: readonly Block[],
   edits: SeriesEdits,
+  symbolBytesMax?: number,
 ): Promise<void> {
   const open: LocalBlock[] = [];
   try {
     const copies: StoredSeries[] = [];
     for (const directory of directories) {
-      const local = await openLocalBlock(files, directory).catch((error: unknown) => {
-        throw asFailure(directory, error);
-      });
+      const local = await openLocalBlock(files, directory, { symbolBytesMax }).catch(
+        (error: unknown) => {
+          throw asFailure(directory, error);
+        },
+      );
       open.push(local);
       copies.push(
         new StoredSeries(local.block, checkedScan(local.block, directory, directories.length)),

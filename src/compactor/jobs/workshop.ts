@@ -3,12 +3,15 @@ import { freeDiskBytes } from "../../sys/disk-space.ts";
 import { openWorkerPool } from "../../sys/worker-pool.ts";
 import type { VerifyTask } from "../upload/verify-upload.ts";
 import type { Task, TaskAnswer } from "./task.ts";
+import type { ThreadTask } from "./task-worker.ts";
 
 export interface Workshop {
   /** Rejects only when a thread dies or `signal` aborts. */
   run(task: Task | VerifyTask, signal: AbortSignal): Promise<TaskAnswer>;
   /** Of the disk under this path. */
   freeBytes(path: string): Promise<number>;
+  /** What its running tasks hold. */
+  heldBytes?(): number;
   close(): Promise<void>;
 }
 
@@ -24,8 +27,19 @@ export function threadWorkshop(threads: number): Workshop {
     queueMax: threads,
     idleMs: IDLE_MS,
   });
+  const running = new Set<ThreadTask>();
   return {
-    run: async (task, signal) => (await pool.run(task, [], signal)) as TaskAnswer,
+    async run(task, signal) {
+      const job = { task, heldKib: new Uint32Array(new SharedArrayBuffer(4)) };
+      running.add(job);
+      try {
+        return (await pool.run(job, [], signal)) as TaskAnswer;
+      } finally {
+        running.delete(job);
+      }
+    },
+    heldBytes: () =>
+      running.values().reduce((sum, { heldKib }) => sum + 1024 * (heldKib[0] ?? 0), 0),
     freeBytes: freeDiskBytes,
     close: () => pool.close(),
   };

@@ -12,6 +12,7 @@ import {
   windowCounts,
 } from "../../tsdb/block/sample-counts.ts";
 import { joinedRanges } from "../../tsdb/block/tombstones.ts";
+import { scanBeside } from "./merge-source.ts";
 import type { SeriesCursor } from "./series-cursor.ts";
 import type { SeriesEdits } from "./series-edits.ts";
 import {
@@ -45,7 +46,7 @@ export async function expectedDigests(
   { shardCount = 1, edits, downsamples = false }: ExpectedOutputs = {},
 ): Promise<BlockDigest[]> {
   const digests = Array.from({ length: shardCount }, () => new BlockDigest());
-  const sources = blocks.map((block) => new StoredSeries(block));
+  const sources = blocks.map((block) => new StoredSeries(block, scanBeside(block, blocks.length)));
   const counter = new SampleCounter(downsamples);
   await eachStoredSeries(sources, (members, id) => {
     const first = members[0] as SeriesCursor;

@@ -1,5 +1,5 @@
 /**
- * One block, or one for each shard, out of the series of many: streaming, with one batch of each source and the symbols in memory.
+ * One block, or one for each shard, out of the series of many: streaming, with one batch of each source in memory.
  *
  * Where only some of the series go into a block, its symbols are found by a pass over the labels before the one that writes. Else a block would
  * keep the texts of all series that were ever deleted, and each shard those of all others.
@@ -82,8 +82,9 @@ class Shard {
     return this.#description.thanos.resolutionMs;
   }
 
-  addSymbols(texts: readonly Uint8Array[]): void {
+  async addSymbols(texts: readonly Uint8Array[]): Promise<void> {
     this.#writer.addSymbols(texts);
+    await this.#writer.flushSymbols();
   }
 
   async flush(): Promise<void> {
@@ -137,7 +138,7 @@ class Merge {
 
   async #copySymbols(): Promise<void> {
     const [shard] = this.#shards as [Shard, ...Shard[]];
-    for await (const texts of mergeSymbols(this.#sources)) shard.addSymbols(texts);
+    for await (const texts of mergeSymbols(this.#sources)) await shard.addSymbols(texts);
   }
 
   async #findSymbols(): Promise<void> {
@@ -148,8 +149,11 @@ class Merge {
       if (!this.#edits.isGone(members)) use.note(this.#shardOf(first), first);
       return undefined;
     });
-    for (const [index, shard] of this.#shards.entries()) {
-      for (const texts of use.symbolsOf(index)) shard.addSymbols(texts);
+    let first = 0;
+    for await (const texts of mergeSymbols(this.#sources)) {
+      for (const [index, shard] of this.#shards.entries())
+        await shard.addSymbols(use.usedOf(index, texts, first));
+      first += texts.length;
     }
   }
 

@@ -7,10 +7,15 @@ import type { SeriesSource } from "../../tsdb/block/series-source.ts";
 
 /** The copies that a job reads together hold as much memory as this many batches. */
 const BATCHES_AT_ONCE = 2;
+/** Batches of raw blocks are smaller. */
+const RAW_BATCHES_AT_ONCE = 4;
 
 /** The block's batches for a job that reads so many blocks at once. The chunks of a batch are gone when the next is asked for. */
 export async function* scanBeside(block: Block, blockCount: number): ReturnType<Block["scan"]> {
-  const share = isLossless(block.meta) ? Math.min(1, BATCHES_AT_ONCE / blockCount) : 1;
+  const share = Math.min(
+    1,
+    (isLossless(block.meta) ? BATCHES_AT_ONCE : RAW_BATCHES_AT_ONCE) / blockCount,
+  );
   for await (const batch of block.scan("shared", undefined, share)) {
     yield batch;
     freeBytes([batch.set.data]);

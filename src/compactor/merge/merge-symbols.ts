@@ -2,6 +2,7 @@ import { Buffer } from "node:buffer";
 import type { SeriesSource } from "../../tsdb/block/series-source.ts";
 
 const BATCH_SIZE = 4096;
+const BATCH_BYTES = 2 ** 20;
 
 /** The symbols of all sources in byte order, each once. */
 export async function* mergeSymbols(
@@ -12,17 +13,20 @@ export async function* mergeSymbols(
   try {
     for (const head of heads) if (await head.nextBatch()) open.push(head);
     let batch: Uint8Array[] = [];
+    let sizeBytes = 0;
     while (open.length > 0) {
       const least = leastOf(open);
       batch.push(least);
+      sizeBytes += least.length;
       for (let i = open.length - 1; i >= 0; i--) {
         const head = open[i] as SymbolHead;
         if (compare(head.text, least) !== 0) continue;
         if (!head.advance() && !(await head.nextBatch())) open.splice(i, 1);
       }
-      if (batch.length < BATCH_SIZE) continue;
+      if (batch.length < BATCH_SIZE && sizeBytes < BATCH_BYTES) continue;
       yield batch;
       batch = [];
+      sizeBytes = 0;
     }
     if (batch.length > 0) yield batch;
   } finally {

@@ -43,7 +43,9 @@ export class SeriesBatch {
   }
 
   get isFull(): boolean {
-    return this.#data.length >= FULL_BYTES || this.#seriesCount >= FULL_SERIES;
+    return (
+      this.#data.length + this.#symbolBytes.length >= FULL_BYTES || this.#seriesCount >= FULL_SERIES
+    );
   }
 
   /** Chunks [from, to) of a set go to the series that `endSeries` will end. */

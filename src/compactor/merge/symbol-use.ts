@@ -3,9 +3,7 @@ import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { SymbolTable } from "../../tsdb/block/symbol-table.ts";
 import type { SeriesCursor } from "./series-cursor.ts";
 
-const BATCH_SIZE = 4096;
-
-/** Which of many symbols each of several blocks needs: a bit for each symbol and block, beside the texts themselves. */
+/** Which of many symbols each of several blocks needs: a bit for each symbol and block, beside a table to find them. */
 export class SymbolUse {
   readonly #table = new SymbolTable();
   readonly #blocks: readonly { used: Uint8Array }[];
@@ -36,17 +34,12 @@ export class SymbolUse {
     }
   }
 
-  *symbolsOf(block: number): Generator<readonly Uint8Array[]> {
+  /** Those of `texts` that the block needs. They were added before, with `first` others before them. */
+  usedOf(block: number, texts: readonly Uint8Array[], first: number): Uint8Array[] {
     const { used } = this.#blocks[block] as { used: Uint8Array };
-    let batch: Uint8Array[] = [];
-    for (let symbol = 0; symbol < this.#table.count; symbol++) {
-      if (((used[symbol >>> 3] ?? 0) & (1 << (symbol & 7))) === 0) continue;
-      batch.push(this.#table.text(symbol));
-      if (batch.length < BATCH_SIZE) continue;
-      yield batch;
-      batch = [];
-    }
-    if (batch.length > 0) yield batch;
+    return texts.filter(
+      (_, i) => ((used[(first + i) >>> 3] ?? 0) & (1 << ((first + i) & 7))) !== 0,
+    );
   }
 
   #places(symbolOffsets: Uint32Array): Uint32Array {

@@ -19,6 +19,8 @@ export interface VerifyTask {
   readonly decodesChunks: boolean;
   /** The block is in the bucket already, and only has to be readable. */
   readonly isStored?: boolean;
+  /** As in `Task`. */
+  readonly symbolBytesMax?: number;
 }
 
 /** Never in a raw block that Prometheus wrote. */
@@ -31,7 +33,7 @@ const OWN_ENCODINGS: ReadonlySet<number> = new Set([
 
 /** Resolves with its meta.json, with the counts that were found: other programs may leave them out. */
 export async function verifyUpload(files: FileSystem, task: VerifyTask): Promise<BlockMeta> {
-  const local = await openLocalBlock(files, task.verify);
+  const local = await openLocalBlock(files, task.verify, { symbolBytesMax: task.symbolBytesMax });
   try {
     const block = local.block.withoutTombstones();
     const shard = shardNamed(block.meta.thanos?.labels[SHARD_LABEL] ?? "");

@@ -61,6 +61,8 @@ export interface VerifyOptions {
   readonly check?: BatchCheck;
   /** Must count as the expected digest did. */
   readonly samplesOf?: SamplesOf;
+  /** As in `BlockOptions`. */
+  readonly symbolBytesMax?: number | undefined;
 }
 
 /** A further check made in the same pass. Both methods may throw a CorruptionError. */
@@ -102,9 +104,9 @@ export function verificationFailure(directory: string, problem: string): OpError
 async function digestBlock(
   files: FileSystem,
   directory: string,
-  { check, samplesOf = representedSamples }: VerifyOptions,
+  { check, samplesOf = representedSamples, symbolBytesMax }: VerifyOptions,
 ): Promise<BlockDigest> {
-  const local = await openLocalBlock(files, directory);
+  const local = await openLocalBlock(files, directory, { symbolBytesMax });
   try {
     const digest = new BlockDigest();
     const postings = new PostingsCheck(local.block);

@@ -15,6 +15,9 @@ const SYMBOLS_SAMPLED = 32;
 const STEP_SYMBOLS = 4096;
 /** Symbols are read from a disk, where a request costs less than this many bytes. */
 const GAP_BYTES_MAX = 32 * 1024;
+/** A scan looks up thousands of symbols at once, and holds the gaps too. */
+const EXACT_GAP_BYTES_MAX = 1024;
+const BATCH_BYTES = 256 * 1024;
 
 /**
  * What has to be known of an index before anything can be looked up in it: where its sections are, its symbols, and which postings each
@@ -28,6 +31,9 @@ export class BlockHeader {
   readonly symbolCount: number;
   readonly postings: PostingsTable;
   readonly hashedSeries = new HashedSeriesCache();
+  /** It knows the place of every symbol, so a scan reads texts batch by batch instead of holding all. */
+  readonly hasExactPlaces: boolean;
+  readonly #sampled: number;
   readonly #source: ByteSource;
   /** Where symbols 0, 32, 64 … stand in the file, and where the last one ends. */
   readonly #symbolPlaces: Float64Array;
@@ -38,18 +44,25 @@ export class BlockHeader {
     source: ByteSource;
     toc: IndexToc;
     symbolCount: number;
+    sampled: number;
     symbolPlaces: Float64Array;
     postings: PostingsTable;
   }) {
     this.#source = parts.source;
+    this.#sampled = parts.sampled;
+    this.hasExactPlaces = parts.sampled === 1;
     this.toc = parts.toc;
     this.symbolCount = parts.symbolCount;
     this.#symbolPlaces = parts.symbolPlaces;
     this.postings = parts.postings;
   }
 
-  /** Reads all of the header once and checks it. Throws a CorruptionError that names the index. */
-  static async open(index: ByteSource, signal?: AbortSignal): Promise<BlockHeader> {
+  /** Reads all of the header once and checks it. Throws a CorruptionError that names the index. `symbolBytesMax`: more must not be in memory at once. */
+  static async open(
+    index: ByteSource,
+    signal?: AbortSignal,
+    symbolBytesMax = Infinity,
+  ): Promise<BlockHeader> {
     const toc = await readToc(index, signal);
     const magic = new SectionReader(await index.read(0, 5, signal), index.name, 0);
     if (magic.uint32() !== INDEX_MAGIC) magic.fail("this is not the index of a block", 0);
@@ -57,6 +70,7 @@ export class BlockHeader {
     if (version !== INDEX_VERSION) {
       magic.fail(`index version ${version} is not supported, only ${INDEX_VERSION} is`, 4);
     }
+    const sampled = toc.series - toc.symbols > symbolBytesMax ? 1 : SYMBOLS_SAMPLED;
     const places: number[] = [];
     let symbol = 0;
     const section = await scanSection(
@@ -64,7 +78,7 @@ export class BlockHeader {
       { sectionAt: toc.symbols, endMax: toc.series, what: "the symbols" },
       (piece, at, pieceAt) => {
         const end = textEnd(piece, at);
-        if (end >= 0 && symbol++ % SYMBOLS_SAMPLED === 0) places.push(pieceAt + at);
+        if (end >= 0 && symbol++ % sampled === 0) places.push(pieceAt + at);
         return end;
       },
       signal,
@@ -74,6 +88,7 @@ export class BlockHeader {
       source: index,
       toc,
       symbolCount: section.count,
+      sampled,
       symbolPlaces: Float64Array.from(places),
       postings: await PostingsTable.open(index, toc, signal),
     });
@@ -96,7 +111,7 @@ export class BlockHeader {
       groups,
       (index, bytes) => {
         const reader = new SectionReader(bytes, this.#source.name, groups.begins[index] as number);
-        const first = (groups.groups[index] as number) * SYMBOLS_SAMPLED;
+        const first = (groups.groups[index] as number) * this.#sampled;
         let at = groups.firsts[index] as number;
         groupBytes[index] = bytes;
         for (let symbol = first; ; symbol++) {
@@ -106,10 +121,10 @@ export class BlockHeader {
           begins[at] = reader.at - length;
           offsets[at + 1] = length;
           sizeBytes += length;
-          if (++at === symbols.length || (symbols[at] as number) >= first + SYMBOLS_SAMPLED) break;
+          if (++at === symbols.length || (symbols[at] as number) >= first + this.#sampled) break;
         }
       },
-      { gapBytesMax: GAP_BYTES_MAX, signal, share },
+      { gapBytesMax: this.hasExactPlaces ? EXACT_GAP_BYTES_MAX : GAP_BYTES_MAX, signal, share },
     );
     await share?.reserve(2 * sizeBytes + 8 * symbols.length);
     const bytes = new Uint8Array(sizeBytes);
@@ -150,6 +165,26 @@ export class BlockHeader {
     return this.#labelNames;
   }
 
+  /** With its length. Only if it `hasExactPlaces`. */
+  textBytes(symbol: number): number {
+    return (this.#symbolPlaces[symbol + 1] as number) - (this.#symbolPlaces[symbol] as number);
+  }
+
+  /** All symbols, a few at a time. */
+  async *textBatches(): AsyncGenerator<Uint8Array[]> {
+    const places = this.#symbolPlaces;
+    for (let from = 0, to = 0; from + 1 < places.length; from = to) {
+      const begin = places[from] as number;
+      const toMax = Math.min(places.length - 1, from + STEP_SYMBOLS / this.#sampled);
+      while (to < toMax && (places[to] as number) - begin < BATCH_BYTES) to++;
+      const bytes = await this.#source.read(begin, (places[to] as number) - begin);
+      const reader = new SectionReader(bytes, this.#source.name, begin);
+      const texts: Uint8Array[] = [];
+      while (reader.left > 0) texts.push(reader.take(reader.uvarint()));
+      yield texts;
+    }
+  }
+
   /** All symbols, for who reads the whole block. */
   async allTexts(signal?: AbortSignal): Promise<Texts> {
     const begin = this.#symbolPlaces[0] as number;
@@ -175,7 +210,7 @@ export class BlockHeader {
     const firsts: number[] = [];
     yield* inSteps(symbols.length, 8 * STEP_SYMBOLS, (from, to) => {
       for (let i = from; i < to; i++) {
-        const group = Math.floor((symbols[i] as number) / SYMBOLS_SAMPLED);
+        const group = Math.floor((symbols[i] as number) / this.#sampled);
         if (group === groups.at(-1)) continue;
         groups.push(group);
         firsts.push(i);

@@ -29,7 +29,7 @@ export interface BlockWriterOptions {
  * Writes one block into a directory of its own: first all symbols, then the series in their order, as `SeriesSource` gives them.
  * (`writeBlock` does it from a source; whoever splits series over several blocks pushes them into several writers.)
  *
- * Chunks are copied, not decoded. In memory are the symbols, the label pairs of each series (about 50 bytes for twelve) and one batch.
+ * Chunks are copied, not decoded. In memory are the short symbols, the label pairs of each series (about 50 bytes for twelve) and one batch.
  * meta.json is written last, when all else is on disk: a directory without it holds no block, but the rest of an attempt.
  * After an error, and to give up, call `abandon`.
  */
@@ -71,6 +71,11 @@ export class BlockWriter {
   /** UTF-8 texts in byte order, before all series. */
   addSymbols(texts: readonly Uint8Array[]): void {
     this.#index.addSymbols(texts);
+  }
+
+  /** Takes the symbols so far out of memory. */
+  async flushSymbols(): Promise<void> {
+    await this.#index.flushSymbols();
   }
 
   /** The next series. Those without chunks are left out. */
@@ -128,7 +133,10 @@ export async function writeBlock(
 ): Promise<BlockMeta> {
   const writer = await BlockWriter.create(fileSystem, directory, options);
   try {
-    for await (const texts of source.symbols()) writer.addSymbols(texts);
+    for await (const texts of source.symbols()) {
+      writer.addSymbols(texts);
+      await writer.flushSymbols();
+    }
     for await (const set of source.batches()) await writer.add(set);
     return await writer.finish(description);
   } catch (error) {

@@ -17,6 +17,7 @@ import { QUERY_SHARDS_MAX, shardOfSeries } from "../../storage/series-shard.ts";
 import { queryWindows } from "../downsample/query-windows.ts";
 import { overlap } from "../head/postings.ts";
 import { RefSet } from "../head/ref-set.ts";
+import { BYTES_PER_BATCH, chunksPerBatch, seriesWithin, seriesWithinTexts } from "./batch-size.ts";
 import { BlockHeader, type Texts } from "./block-header.ts";
 import type { BlockMeta } from "./block-meta.ts";
 import { type HashedSeries, refsOfShard } from "./hashed-series.ts";
@@ -47,16 +48,14 @@ export interface BlockOptions {
   /** The header must then be used with one set of tombstones only. */
   readonly selections?: SelectionCache;
   readonly signal?: AbortSignal;
+  /** If its symbols take more, a scan leaves them on the disk, which costs a read for each. */
+  readonly symbolBytesMax?: number | undefined;
 }
 
 const ALL_TIME = { minTimeMs: Number.NEGATIVE_INFINITY, maxTimeMs: Number.POSITIVE_INFINITY };
 const SERIES_PER_BATCH = 4096;
 /** Each symbol that is looked up holds tens of kilobytes of its neighbours until the batch is read. */
 const SERIES_PER_SYMBOL_LOOKUP = 128;
-/** So that a batch of a long block takes no more memory than one of a short block: some megabytes. */
-const CHUNKS_PER_BATCH = 16_384;
-/** A chunk of native histograms can be a hundred times the size of one of floats. */
-const BYTES_PER_BATCH = 8 * 1024 * 1024;
 /** Of downsampled data, for whoever does not say what is needed. */
 const MEAN = ["count", "sum"] as const;
 /** What an entry of a series takes in an index, about. */
@@ -92,7 +91,9 @@ export class Block implements SeriesSource {
   }
 
   static async open(files: BlockFiles, options: BlockOptions = {}): Promise<Block> {
-    const header = options.header ?? (await BlockHeader.open(files.index, options.signal));
+    const header =
+      options.header ??
+      (await BlockHeader.open(files.index, options.signal, options.symbolBytesMax));
     return new Block(files, header, options.patterns, options.selections);
   }
 
@@ -255,17 +256,11 @@ export class Block implements SeriesSource {
     return withoutChunks(await readLabelTexts(this.header, entries, undefined, context));
   }
 
-  async *symbols(): AsyncGenerator<Uint8Array[]> {
-    const { bytes, offsets } = await this.header.allTexts();
-    for (let from = 0; from + 1 < offsets.length; from += SERIES_PER_BATCH) {
-      const count = Math.min(SERIES_PER_BATCH, offsets.length - 1 - from);
-      yield Array.from({ length: count }, (_, i) =>
-        bytes.subarray(offsets[from + i], offsets[from + i + 1]),
-      );
-    }
+  symbols(): AsyncGenerator<Uint8Array[]> {
+    return this.header.textBatches();
   }
 
-  /** All batches share one symbol table, that of the block. Deleted samples are not in them. */
+  /** Deleted samples are not in them. */
   async *batches(): AsyncGenerator<EncodedSeriesSet> {
     const merger = (this.#tombstones ?? this.#without) && new ChunkMerger();
     for await (const { set, clipped } of this.scan()) {
@@ -275,28 +270,31 @@ export class Block implements SeriesSource {
 
   /**
    * As `batches`, with chunks of samples as stored: a tombstone only narrows their time range. With "per-batch", the block's symbol
-   * table is not loaded. `batchShare`, at most 1, scales the size of batches.
+   * table is not loaded, and given texts stand in for it. `batchShare`, at most 1, scales the size of batches.
    */
   async *scan(
-    symbols: "shared" | "per-batch" = "shared",
+    symbols: "shared" | "per-batch" | Texts = "shared",
     only?: { readonly refs: Uint32Array; readonly range: TimeRange },
     batchShare = 1,
   ): AsyncGenerator<ClippedSet & { readonly refs: Uint32Array }> {
-    const texts: Texts | undefined =
-      symbols === "shared" ? await this.header.allTexts() : undefined;
+    const { hasExactPlaces } = this.header;
+    let texts = typeof symbols === "string" ? undefined : symbols;
+    if (symbols === "shared" && !hasExactPlaces) texts = await this.header.allTexts();
     const refs = only?.refs ?? (await selectSeries(this, []));
     const { minTimeMs, maxTimeMs } = only?.range ?? ALL_TIME;
     const { numChunks, numSeries } = this.meta.stats;
     // Others may not say how many there are.
     const chunksPerSeries = Math.max(1, numChunks / Math.max(1, numSeries));
-    const seriesMax = texts === undefined ? SERIES_PER_SYMBOL_LOOKUP : SERIES_PER_BATCH;
+    const seriesMax = texts || hasExactPlaces ? SERIES_PER_BATCH : SERIES_PER_SYMBOL_LOOKUP;
     const batchSize = Math.ceil(
       batchShare * Math.min(seriesMax, chunksPerBatch(this.meta) / chunksPerSeries),
     );
     for (let from = 0, size = batchSize; from < refs.length; ) {
       let slice = refs.subarray(from, from + size);
       let entries = await this.#entries(slice, { minTimeMs, maxTimeMs });
-      const firstLeftOut = entries.refs[seriesWithin(entries, batchShare * BYTES_PER_BATCH)];
+      const bytesMax = batchShare * BYTES_PER_BATCH;
+      const byTexts = hasExactPlaces ? seriesWithinTexts(entries, this.header, bytesMax / 8) : size;
+      const firstLeftOut = entries.refs[Math.min(byTexts, seriesWithin(entries, bytesMax))];
       if (firstLeftOut !== undefined) {
         slice = slice.subarray(0, slice.indexOf(firstLeftOut));
         entries = await this.#entries(slice, { minTimeMs, maxTimeMs });
@@ -443,24 +441,6 @@ export class Block implements SeriesSource {
     }
     return { refs: kept.slice(0, count), hashes: hashed.slice(0, count) };
   }
-}
-
-/** A packed chunk grows by its shared times, which are smaller than the largest chunk. A batch gains at most 32 MiB that way. */
-function chunksPerBatch(meta: BlockMeta): number {
-  const timesBytesMax = isLossless(meta) ? (meta.thanos?.indexStats?.chunkMaxBytes ?? 0) : 0;
-  return Math.min(CHUNKS_PER_BATCH, (4 * BYTES_PER_BATCH) / timesBytesMax);
-}
-
-/** How many of the first series have about so many bytes of chunks; at least one. A chunk is taken to end where the next begins. */
-function seriesWithin({ refs, chunkOffsets, chunkRefs }: SeriesEntries, bytesMax: number): number {
-  let bytes = 0;
-  for (let chunk = 1; chunk < chunkRefs.length; chunk++) {
-    const distance = (chunkRefs[chunk] as number) - (chunkRefs[chunk - 1] as number);
-    // The next chunk may be in another segment, or behind deleted series.
-    bytes += Math.max(0, Math.min(distance, bytesMax / 16));
-    if (bytes > bytesMax) return chunkOffsets.findIndex((offset) => offset >= chunk);
-  }
-  return refs.length;
 }
 
 /** A window stands in the index with its end. */

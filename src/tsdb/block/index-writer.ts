@@ -3,17 +3,17 @@ import { ByteWriter } from "../../base/byte-writer.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import { crc32c } from "../../kernel/host/crc32c.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
-import { INDEX_MAGIC, INDEX_VERSION, SERIES_ALIGNMENT } from "./block-files.ts";
+import { SERIES_ALIGNMENT } from "./block-files.ts";
 import { blockTooLarge } from "./block-limits.ts";
 import { LabelPairs, type SortedPairs } from "./label-pairs.ts";
 import { OutputFile } from "./output-file.ts";
 import { writeChecksum } from "./section-reader.ts";
-import { SymbolTable } from "./symbol-table.ts";
+import { SYMBOLS_AT, SymbolSection } from "./symbol-section.ts";
 
 /** The buffer goes to the file when it is this long. */
 const FLUSH_BYTES = 1024 * 1024;
 /** Lists of postings are made for so many series refs at a time. */
-const POSTINGS_AT_ONCE = 4 * 1024 * 1024;
+const POSTINGS_AT_ONCE = 1024 * 1024;
 /** Each pass reads all series, so without a bound the work would be quadratic. */
 const POSTINGS_PASSES_MAX = 8;
 /** Length, count and checksum of a list of postings; its refs take 4 bytes each. */
@@ -26,10 +26,10 @@ const POSTINGS_FRAME_BYTES = 12;
 export class IndexWriter {
   readonly #file: OutputFile;
   readonly #buffer = new ByteWriter();
-  readonly #symbols = new SymbolTable();
+  readonly #symbols: SymbolSection;
   readonly #pairs = new LabelPairs();
   readonly #toc = {
-    symbols: 0,
+    symbols: SYMBOLS_AT,
     series: 0,
     labelIndices: 0,
     labelOffsets: 0,
@@ -44,17 +44,23 @@ export class IndexWriter {
   /** Of the largest entry, with its length and checksum. */
   seriesBytesMax = 0;
 
-  private constructor(file: OutputFile) {
+  private constructor(file: OutputFile, symbols: SymbolSection) {
     this.#file = file;
+    this.#symbols = symbols;
   }
 
   static async create(fileSystem: FileSystem, path: string): Promise<IndexWriter> {
-    return new IndexWriter(await OutputFile.create(fileSystem, path));
+    const file = await OutputFile.create(fileSystem, path);
+    return new IndexWriter(file, new SymbolSection(fileSystem, path, file));
   }
 
   addSymbols(texts: readonly Uint8Array[]): void {
     assert(this.#toc.series === 0, "symbols come before series");
     for (const text of texts) this.#symbols.add(text);
+  }
+
+  async flushSymbols(): Promise<void> {
+    await this.#symbols.flush();
   }
 
   /** `chunkRefs` by chunk of the set. Series without chunks are left out. */
@@ -76,7 +82,7 @@ export class IndexWriter {
     this.#toc.labelOffsets = this.#offset;
     await this.#writeLabelOffsets(sorted, names, labelIndexOffsets);
     this.#toc.postingsOffsets = this.#offset;
-    await this.#writePostingsOffsets(sorted);
+    await this.#writePostingsOffsets(sorted, names);
     const { symbols, series, labelIndices, labelOffsets, postings, postingsOffsets } = this.#toc;
     const begin = this.#buffer.length;
     for (const at of [symbols, series, labelIndices, labelOffsets, postings, postingsOffsets]) {
@@ -84,12 +90,13 @@ export class IndexWriter {
     }
     writeChecksum(this.#buffer, begin);
     await this.#file.take(this.#buffer);
+    await this.#symbols.close();
     await this.#file.finish();
     return this.#file.sizeBytes;
   }
 
   async abandon(): Promise<void> {
-    await this.#file.abandon();
+    await Promise.all([this.#symbols.close(), this.#file.abandon()]);
   }
 
   /** Where the next byte stands in the file. */
@@ -103,18 +110,7 @@ export class IndexWriter {
   }
 
   async #writeSymbols(): Promise<void> {
-    const buffer = this.#buffer;
-    const { entries, count } = this.#symbols;
-    buffer.uint32(INDEX_MAGIC);
-    buffer.byte(INDEX_VERSION);
-    this.#toc.symbols = this.#offset;
-    buffer.uint32(entries.length + 4);
-    const countAt = buffer.length;
-    buffer.uint32(count);
-    const crc = crc32c(entries, crc32c(buffer.written.subarray(countAt)));
-    await this.#file.take(buffer);
-    await this.#file.append(entries);
-    buffer.uint32(crc);
+    this.#buffer.uint32(await this.#symbols.finish());
     this.#toc.series = this.#offset;
   }
 
@@ -203,7 +199,7 @@ export class IndexWriter {
     const symbols = new Uint32Array(symbolOffsets.length - 1);
     for (let i = 0; i < symbols.length; i++) {
       const begin = symbolOffsets[i] as number;
-      const found = this.#symbols.find(symbolBytes, begin, symbolOffsets[i + 1] as number);
+      const found = this.#symbols.table.find(symbolBytes, begin, symbolOffsets[i + 1] as number);
       symbols[i] = found ?? NO_SYMBOL;
     }
     this.#known = { offsets: symbolOffsets, bytes: symbolBytes, symbols };
@@ -271,32 +267,39 @@ export class IndexWriter {
     names: readonly NameRange[],
     offsets: readonly number[],
   ): Promise<void> {
-    await this.#writeTable(names.length, function* (buffer, symbols) {
+    const [buffer, symbols] = [this.#buffer, this.#symbols];
+    await this.#writeTable(names.length, async (flush) => {
       for (const [index, { from }] of names.entries()) {
+        const name = sorted.names[from] as number;
         buffer.byte(1);
-        buffer.append(symbols.entry(sorted.names[from] as number));
+        buffer.append(symbols.table.entry(name) ?? (await symbols.readEntry(name)));
         buffer.uvarint(offsets[index] as number);
-        yield;
+        if (buffer.length >= FLUSH_BYTES) await flush();
       }
     });
   }
 
-  async #writePostingsOffsets(sorted: SortedPairs): Promise<void> {
+  async #writePostingsOffsets(sorted: SortedPairs, names: readonly NameRange[]): Promise<void> {
+    const [buffer, symbols] = [this.#buffer, this.#symbols];
     let offset = this.#toc.postings;
-    const { seriesCount } = this;
-    await this.#writeTable(sorted.pairs.length + 1, function* (buffer, symbols) {
+    await this.#writeTable(sorted.pairs.length + 1, async (flush) => {
       buffer.byte(2);
       buffer.uvarint(0);
       buffer.uvarint(0);
       buffer.uvarint(offset);
-      offset += POSTINGS_FRAME_BYTES + 4 * seriesCount;
-      for (let i = 0; i < sorted.pairs.length; i++) {
-        buffer.byte(2);
-        buffer.append(symbols.entry(sorted.names[i] as number));
-        buffer.append(symbols.entry(sorted.values[i] as number));
-        buffer.uvarint(offset);
-        offset += POSTINGS_FRAME_BYTES + 4 * (sorted.counts[i] as number);
-        yield;
+      offset += POSTINGS_FRAME_BYTES + 4 * this.seriesCount;
+      for (const { from, to } of names) {
+        const name = sorted.names[from] as number;
+        const nameEntry = symbols.table.entry(name) ?? (await symbols.readEntry(name));
+        for (let i = from; i < to; i++) {
+          const value = sorted.values[i] as number;
+          buffer.byte(2);
+          buffer.append(nameEntry);
+          buffer.append(symbols.table.entry(value) ?? (await symbols.readEntry(value)));
+          buffer.uvarint(offset);
+          offset += POSTINGS_FRAME_BYTES + 4 * (sorted.counts[i] as number);
+          if (buffer.length >= FLUSH_BYTES) await flush();
+        }
       }
     });
   }
@@ -304,7 +307,7 @@ export class IndexWriter {
   /** Length, count, entries, checksum. The length is known at the end, and is put in then. */
   async #writeTable(
     count: number,
-    entries: (buffer: ByteWriter, symbols: SymbolTable) => Generator<undefined>,
+    writeEntries: (flush: () => Promise<void>) => Promise<void>,
   ): Promise<void> {
     const buffer = this.#buffer;
     await this.#file.take(buffer);
@@ -314,11 +317,10 @@ export class IndexWriter {
     const begin = this.#offset;
     let crc = 0;
     buffer.uint32(count);
-    for (const _ of entries(buffer, this.#symbols)) {
-      if (buffer.length < FLUSH_BYTES) continue;
+    await writeEntries(async () => {
       crc = crc32c(buffer.written, crc);
       await this.#file.take(buffer);
-    }
+    });
     crc = crc32c(buffer.written, crc);
     const length = this.#offset - begin;
     if (length >= 2 ** 32) throw blockTooLarge("its label pairs take over 4 GiB of the index");

@@ -8,6 +8,7 @@ import { scanSection, textEnd } from "./section-scan.ts";
 import type { OpenIndex } from "./select-series.ts";
 
 const EMPTY_TEXT = hashBytes(new Uint8Array(0), 0, 0);
+const READ_BYTES_MAX = 2 ** 20;
 
 /**
  * Checks that an index's postings agree with its series entries. Both are sets of (name, value, series ref): the hash of each
@@ -15,18 +16,16 @@ const EMPTY_TEXT = hashBytes(new Uint8Array(0), 0, 0);
  */
 export class PostingsCheck {
   readonly #block: OpenIndex;
-  #symbolHashes: Int32Array | undefined;
+  #symbols: { readonly offsets: Uint32Array; readonly hashes: Int32Array } | undefined;
   readonly #balance = new Int32Array(3);
 
   constructor(block: OpenIndex) {
     this.#block = block;
   }
 
-  /** All batches must share the block's symbol table. */
-  addSeries(set: SeriesLabels, refs: Uint32Array): void {
+  /** `hashes`: `hashBytes` of each symbol's text, if the set has other texts in their place. */
+  addSeries(set: SeriesLabels, refs: Uint32Array, hashes = this.#hashesOf(set)): void {
     const { labels, labelOffsets } = set;
-    this.#symbolHashes ??= hashSymbols(set);
-    const hashes = this.#symbolHashes;
     for (let series = 0; series < refs.length; series++) {
       const ref = refs[series] as number;
       // The empty pair lists all series.
@@ -39,18 +38,29 @@ export class PostingsCheck {
     }
   }
 
+  #hashesOf(set: SeriesLabels): Int32Array {
+    if (this.#symbols?.offsets !== set.symbolOffsets)
+      this.#symbols = { offsets: set.symbolOffsets, hashes: hashSymbols(set) };
+    return this.#symbols.hashes;
+  }
+
   /** Call once, after all series. Throws a CorruptionError if they disagree. */
   async finish(): Promise<void> {
     const { index, header } = this.#block;
     const { pairs, offsets, count } = await readOffsetTable(this.#block);
     const ranges = { begins: offsets, ends: offsets.subarray(1), count };
-    await readParts(index, ranges, ({ bytes, begin, from, to }) => {
-      const reader = new SectionReader(bytes, index.name, begin);
-      for (let i = from; i < to; i++) {
-        reader.at = (offsets[i] as number) - begin;
-        this.#subtractList(reader, pairs[i] as number);
-      }
-    });
+    await readParts(
+      index,
+      ranges,
+      ({ bytes, begin, from, to }) => {
+        const reader = new SectionReader(bytes, index.name, begin);
+        for (let i = from; i < to; i++) {
+          reader.at = (offsets[i] as number) - begin;
+          this.#subtractList(reader, pairs[i] as number);
+        }
+      },
+      { readBytesMax: READ_BYTES_MAX },
+    );
     if (this.#balance.some((word) => word !== 0)) {
       new SectionReader(new Uint8Array(0), index.name, header.toc.postings).fail(
         "the postings do not agree with the labels of the series",

@@ -10,6 +10,8 @@ import { scanSection, textEnd } from "./section-scan.ts";
 
 /** Of the values of a name, the first and every so manieth is in memory. */
 const VALUES_SAMPLED = 32;
+/** A longer sample is cut off where it differs from the value before it: that still tells the groups apart. */
+const SAMPLE_BYTES = 64;
 const STEP_GROUPS = 16;
 /** Length, count and checksum of postings; each series takes 4 bytes. */
 const FRAME_BYTES = 12;
@@ -65,6 +67,7 @@ export class PostingsTable {
     } as Samples;
     let nameBytes: Uint8Array | undefined;
     let name: NameSamples = { from: 0, to: 0, valueCount: 0 };
+    let before: Uint8Array = new Uint8Array(0);
     let lastPostings = toc.postings;
     const section = await scanSection(
       index,
@@ -92,12 +95,17 @@ export class PostingsTable {
           names.set(text, name);
         }
         if (name.valueCount++ % VALUES_SAMPLED === 0) {
-          samples.values.append(valueBytes(piece, nameEnd, valueEnd));
+          const value = valueBytes(piece, nameEnd, valueEnd);
+          let same = 0;
+          while (name.valueCount > 1 && same < before.length && before[same] === value[same])
+            same++;
+          samples.values.append(value.subarray(0, Math.max(SAMPLE_BYTES, same + 1)));
           samples.valueEnds.push(samples.values.length);
           samples.places.push(pieceAt + at);
           samples.postings.push(postings);
           name.to++;
         }
+        if (name.valueCount % VALUES_SAMPLED === 0) before = valueBytes(piece, nameEnd, valueEnd);
         return end;
       },
       signal,

@@ -19,6 +19,8 @@ export interface ReadContext {
 
 export interface ReadOptions extends ReadContext {
   readonly gapBytesMax?: number;
+  /** Of a request that joins ranges. */
+  readonly readBytesMax?: number;
   /** Called with what a request brought, after its last visit. */
   readonly onVisited?: (bytes: Uint8Array) => void;
 }
@@ -54,7 +56,7 @@ export async function readParts(
   visit: (part: ReadPart) => void,
   options: ReadOptions = {},
 ): Promise<void> {
-  const planning = planReads(ranges, options.gapBytesMax ?? GAP_BYTES_MAX);
+  const planning = planReads(ranges, options);
   const reads = await performIfLong(planning, ranges.count, options.share);
   const read = async ({ begin, end, from, to }: Read): Promise<void> => {
     options.signal?.throwIfAborted();
@@ -109,7 +111,10 @@ interface Read {
   to: number;
 }
 
-function* planReads({ begins, ends, count }: Ranges, gapBytesMax: number): Work<Read[]> {
+function* planReads(
+  { begins, ends, count }: Ranges,
+  { gapBytesMax = GAP_BYTES_MAX, readBytesMax = READ_BYTES_MAX }: ReadOptions,
+): Work<Read[]> {
   const reads: Read[] = [];
   let read: Read | undefined;
   yield* inSteps(count, 65_536, (from, to) => {
@@ -119,7 +124,7 @@ function* planReads({ begins, ends, count }: Ranges, gapBytesMax: number): Work<
       const joins =
         read !== undefined &&
         begin - read.end <= gapBytesMax &&
-        Math.max(end, read.end) - read.begin <= READ_BYTES_MAX;
+        Math.max(end, read.end) - read.begin <= readBytesMax;
       if (read === undefined || !joins) {
         read = { begin, end, from: i, to: i + 1 };
         reads.push(read);
