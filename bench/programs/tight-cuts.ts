@@ -172,7 +172,7 @@ export class Run implements AsyncDisposable {
     const isMerged = await pollUntil("one block with all samples", WAIT_MS, async () => {
       if (/compaction job failed/.test(server.output)) return false;
       if (!(await fetch(`${server.url}/ready`).catch(() => undefined))) return false;
-      const counts = await samplesOfBlocks(join(server.folder, "bucket", TENANT));
+      const counts = await samplesOfBlocks(join(server.folder, "blocks", TENANT));
       return counts.includes(sampleCount) ? true : undefined;
     });
     assert.ok(isMerged, server.output);

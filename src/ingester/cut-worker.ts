@@ -2,7 +2,7 @@
 
 import { OpError } from "../base/errors.ts";
 import { type CopiesJob, writeCopies } from "../replication/repair/write-copies.ts";
-import { JobFileSystem } from "../sys/job-memory.ts";
+import { JobFileSystem, spareMemory } from "../sys/job-memory.ts";
 import { moveThreadToBackground } from "../sys/thread-priority.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { type CutJob, writeCut } from "../tsdb/cut/write-cut.ts";
@@ -11,6 +11,9 @@ import { type CutJob, writeCut } from "../tsdb/cut/write-cut.ts";
 moveThreadToBackground();
 
 const files = new JobFileSystem();
+const spare = spareMemory();
+// A cut never gives up, since it frees memory. While that is short, asking for it collects garbage sooner.
+files.onUse = () => void spare.bytes();
 
 /** An OpError comes back as data: thrown, it would lose its code between the threads. */
 export type CutResult = BlockMeta[] | Pick<OpError, "code" | "message" | "data">;

@@ -8,6 +8,7 @@ import { anonymousBytes, memoryBytes } from "./process-limits.ts";
 
 /** V8 by itself lets 64 MB of buffers gather, or half of what is alive. */
 const GARBAGE_BYTES_MAX = memoryBytes() / 24;
+const TOLD_STEP_BYTES = 2 ** 20;
 /** Minor collections come several times between two major ones. */
 const YOUNG_FACTOR = (64 * 2 ** 20) / GARBAGE_BYTES_MAX;
 
@@ -22,12 +23,13 @@ export function spareMemory(): SpareMemory {
 }
 
 export class JobFileSystem extends NodeFileSystem {
-  /** Told what the thread holds, and how much of it is a buffer not yet read into. It may throw to end the job. */
+  /** Told what the thread holds when that has changed, and how much of it is a buffer not yet read into. It may throw to end the job. */
   onUse: ((heldBytes: number, untouchedBytes: number) => void) | undefined;
   /** What it held after the last job. */
   #baseBytes = heldBytes();
   /** The least that it has held since the last collection. */
   #leastBytes = Infinity;
+  #toldBytes = 0;
   #lastBytes = this.#baseBytes;
   readonly #noteGarbage = youngGarbageCollector();
 
@@ -37,19 +39,16 @@ export class JobFileSystem extends NodeFileSystem {
     options?: OpenOptions,
   ): Promise<FileHandle> {
     const file = await super.open(path, mode, options);
-    return {
-      read: async (target, offset) => {
-        this.#check(target.length);
-        return await file.read(target, offset);
-      },
-      write: async (bytes, offset) => {
-        this.#check(0);
-        await file.write(bytes, offset);
-      },
-      truncate: (sizeBytes) => file.truncate(sizeBytes),
-      sync: () => file.sync(),
-      close: () => file.close(),
+    const [read, write] = [file.read.bind(file), file.write.bind(file)];
+    file.read = async (target, offset) => {
+      this.#check(target.length);
+      return await read(target, offset);
     };
+    file.write = async (bytes, offset) => {
+      this.#check(0);
+      await write(bytes, offset);
+    };
+    return file;
   }
 
   /** After a job, whose garbage would stay as long as the thread. */
@@ -64,6 +63,8 @@ export class JobFileSystem extends NodeFileSystem {
     this.#lastBytes = bytes;
     this.#leastBytes = Math.min(this.#leastBytes, bytes);
     if (bytes - this.#leastBytes >= GARBAGE_BYTES_MAX) bytes = this.#collect();
+    if (Math.abs(bytes - this.#toldBytes) < TOLD_STEP_BYTES) return;
+    this.#toldBytes = bytes;
     this.onUse?.(bytes, untouchedBytes);
   }
 

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OpError } from "../../src/base/errors.ts";
+import { ProcessMemory } from "../../src/base/process-memory.ts";
 import { BlockOwners, type OwnersRing } from "../../src/blocks/block-owners.ts";
 import { writeBucketIndex } from "../../src/blocks/bucket-index-json.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
@@ -160,6 +161,27 @@ test("headers that nobody uses leave memory and stay on disk", async () => {
   assert.equal(component.status.blocks[0]?.isInMemory, false);
   assert.deepEqual(onDisk(fixture), [block]);
   await component.stop();
+});
+
+test("headers are in the account, and beyond their share those unused for longest leave", async () => {
+  const memory = new ProcessMemory(16_000);
+  memory.hold("heads").set(memory.capacityBytes);
+  const fixture = newGateway({ memory });
+  const { clock, component } = fixture;
+  const blocks = await putBlocks(fixture, 5);
+  for (const block of blocks) {
+    const request = { ...EVERYTHING, matchers: UP, blocks: [block] };
+    assert.equal((await component.gateway.select("t", request)).answer.seriesCount, 1);
+    assert.ok(memory.bytesOf("block-indexes") <= 1000);
+    await clock.advance(1);
+  }
+  const loaded = component.status.blocks.filter(({ isInMemory }) => isInMemory);
+  assert.deepEqual(
+    loaded.map((block) => block.ulid),
+    blocks.slice(-2),
+  );
+  await component.stop();
+  assert.equal(memory.bytesOf("block-indexes"), 0);
 });
 
 test("when the ring changes, each block has its headers on three gateways again [slow]", async () => {

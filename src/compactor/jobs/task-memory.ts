@@ -14,7 +14,6 @@ const CURE =
 
 export class TaskMemory {
   readonly #spare: SpareMemory;
-  #checkedAtBytes = 0;
 
   constructor(spare: SpareMemory) {
     this.#spare = spare;
@@ -27,8 +26,6 @@ export class TaskMemory {
 
   /** Throws OpError "memory-full". `untouchedBytes`: the part of `heldBytes` that the system has not given yet. */
   check(heldBytes: number, untouchedBytes: number): void {
-    if (Math.abs(heldBytes - this.#checkedAtBytes) < MIB) return;
-    this.#checkedAtBytes = heldBytes;
     if (this.#spare.bytes(untouchedBytes) >= untouchedBytes) return;
     if (heldBytes < SMALL_BYTES) return this.#spare.mustAllow("work on these blocks", CURE);
     throw new OpError(
