@@ -143,8 +143,10 @@ export class BlockCutter {
       const bytesMax = pieceBytesMax(spareMemory, tenant.head.stats);
       const piece = await pieces.take(bytesMax, () => pause(clock));
       if (piece === undefined) return metas;
-      if (metas.length === 0) metrics.compactions.inc();
-      spareMemory.mustAllow("write a block", "If this lasts, give the process more memory");
+      if (metas.length === 0) {
+        metrics.compactions.inc();
+        spareMemory.mustAllow("write a block", "If this lasts, give the process more memory");
+      }
       const blocks = this.#plan(tenant, piece, times);
       for (const block of blocks) planned.push(block);
       const written = await this.#deps.writeCut({

@@ -25,6 +25,7 @@ import type {
   SeriesRequest,
 } from "../../storage/queryable.ts";
 import { CutPieces, type HeadCut } from "../cut/cut-pieces.ts";
+import { isTightForCut } from "../cut/cut-room.ts";
 import type { HeadChunkFiles } from "../head-chunks/head-chunk-files.ts";
 import { HeadRebuild, isSparse } from "./head-rebuild.ts";
 import { HeadScan } from "./head-scan.ts";
@@ -273,7 +274,7 @@ export class Head {
       const slice = this.#kernel.closingSlice(fromRef, Math.min(end - fromRef, CLOSE_SLICE_SERIES));
       fromRef = slice.toRef;
       const hasGrown = this.#kernel.usedBytes - usedBytes > CLOSING_BYTES;
-      isPartial ||= hasMarked && (!this.#hasRoom(0) || (hasGrown && this.#spare.isShort));
+      isPartial ||= hasMarked && (!this.#hasRoom(0) || (hasGrown && isTightForCut(this.#spare)));
       const cut = isPartial ? undefined : this.#kernel.cutSlice(beforeMs, slice, this.#place());
       if (cut !== undefined) {
         if (cut.entries.length > 0) log(cut.entries);
