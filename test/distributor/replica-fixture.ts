@@ -17,7 +17,14 @@ import { type DistributorFixture, newFixture } from "./fixture.ts";
 export const TIMEOUT_MS = 2_000;
 
 export interface Behaviour {
-  readonly does: "stores" | "fails" | "rejects" | "is-full" | "hangs";
+  readonly does:
+    | "stores"
+    | "fails"
+    | "rejects"
+    | "is-full"
+    | "frees-memory"
+    | "lacks-memory"
+    | "hangs";
   readonly afterMs: number;
 }
 
@@ -57,6 +64,11 @@ export class Replica extends FakeIngester {
       seriesIndex: 0,
       timestampMs: 1,
     } as const;
+    if (does === "frees-memory" || does === "lacks-memory") {
+      const memory = { text: "no memory", isFinal: does === "lacks-memory" };
+      const refusal = { ...rejected, reason: "memory-full", memory } as const;
+      return { unknownSeries: new Uint32Array(0), rejected: [refusal] };
+    }
     const full =
       does === "is-full" ? [{ ...rejected, reason: "ingester-max-series" as const }] : [];
     return { unknownSeries: new Uint32Array(0), rejected: [rejected, ...full] };

@@ -101,6 +101,24 @@ test("a 400 does not hide that a full ingester has left a series without a quoru
   }
 });
 
+test("a lack of memory is final only if no retry can reach a quorum", async () => {
+  for (const [second, third, status] of [
+    ["stores", "stores", 200],
+    ["lacks-memory", "stores", 400],
+    ["lacks-memory", "fails", 400],
+    ["frees-memory", "stores", 503],
+    ["stores", "fails", 503],
+    ["stores", "hangs", 503],
+  ] as const) {
+    const fixture = new ReplicaFixture();
+    fixture.behave("lacks-memory", { does: second, afterMs: 10 }, { does: third, afterMs: 20 });
+    const outcome = await fixture.push(body(1));
+    const what = `${second} ${third}: ${outcome.status} ${outcome.message}`;
+    assert.ok(status === 503 ? outcome.status >= 500 : outcome.status === status, what);
+    if (status === 400) assert.match(outcome.message, /no memory.*err-mimir-memory-full/);
+  }
+});
+
 test("one of each kind is for the sender to repeat", async () => {
   for (const order of [
     ["stores", "rejects", "fails"],

@@ -48,6 +48,7 @@ export interface FixtureOptions {
       | "seriesMax"
       | "ring"
       | "turns"
+      | "memory"
       | "onDataLoss"
       | "publishDropped"
     >

@@ -32,7 +32,10 @@ export function mergeRejections(
       const merged = (field: "count" | "histograms"): number =>
         Math.max(total(decisive, reason, field), Math.round(total(all, reason, field) / copies));
       const [count, histograms] = [merged("count"), merged("histograms")];
-      return first === undefined || count === 0 ? [] : { ...first, count, histograms };
+      if (first === undefined || count === 0) return [];
+      // Only the decisive response says whether a retry can reach a quorum.
+      const memory = list[0]?.memory;
+      return { ...first, count, histograms, ...(memory && { memory }) };
     },
   );
 }

@@ -1,0 +1,132 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ProcessMemory } from "../../src/base/process-memory.ts";
+import type { RejectedSamples } from "../../src/rpc/ingester.ts";
+import { type FixtureOptions, IngesterFixture } from "./ingester-fixture.ts";
+
+const MIB = 2 ** 20;
+const BATCH = 1000;
+
+/** 64 of its 80 MiB are kept for cuts. */
+async function start(options: FixtureOptions = {}) {
+  const memory = new ProcessMemory(100 * MIB);
+  const fixture = await IngesterFixture.start({ ...options, deps: { memory } });
+  const push = async (tenant: string, from: number, count: number, value = "") => {
+    const series = Array.from({ length: count }, (_, i) => ({
+      labels: { __name__: "m", id: `${from + i}${value}` },
+      samples: [[fixture.clock.nowMs(), 1]] as [number, number][],
+    }));
+    return (await fixture.push(tenant, series)).rejected;
+  };
+  const seriesOf = (name: string): number =>
+    fixture.ingester.status.tenants.find(({ tenant }) => tenant === name)?.seriesCount ?? 0;
+  /** Sends new series, with retries, until the refusal is final. Returns all refusals. */
+  const fill = async (tenant: string, value = ""): Promise<RejectedSamples[]> => {
+    const refusals: RejectedSamples[] = [];
+    for (let from = 0; refusals.at(-1)?.memory?.isFinal !== true; ) {
+      assert.ok(from < 100_000, "it is never refused");
+      const [refusal] = await push(tenant, from, BATCH, value);
+      if (refusal === undefined) from += BATCH;
+      else refusals.push(refusal);
+      await pass(20);
+    }
+    return refusals;
+  };
+  const pass = async (ticks: number): Promise<void> => {
+    for (let i = 0; i < ticks; i++) await fixture.clock.advance(1);
+  };
+  const until = async (isDone: () => boolean): Promise<void> => {
+    for (let i = 0; !isDone(); i++) {
+      assert.ok(i < 20_000, "it never happens");
+      await fixture.clock.advance(1);
+    }
+  };
+  return { memory, fixture, push, seriesOf, fill, until };
+}
+
+test("the largest tenant's new series are refused, first for now and then for good; all else is stored", async () => {
+  const { memory, fixture, push, seriesOf, fill } = await start();
+  const refusals = await fill("large");
+  assert.equal(refusals[0]?.memory?.isFinal, false);
+  assert.equal(refusals[0].reason, "memory-full");
+  assert.match(refusals[0].memory.text, /has 100 MiB.*more memory, or send fewer series/);
+  const held = seriesOf("large");
+  assert.ok(held > 25_000 && memory.keptBytes < memory.capacityBytes, String(held));
+
+  await fixture.clock.advance(1);
+  const [refusal] = await push("large", held - 10, 20);
+  assert.equal(refusal?.count, 10);
+  const last = await fixture.read("large", { name: "id", value: `${held - 1}` });
+  assert.equal(Object.values(last)[0]?.at(-1)?.[0], fixture.clock.nowMs());
+  assert.deepEqual(await push("small", 0, 1000), []);
+  await fixture.during(fixture.ingester.stop());
+});
+
+test("series count with their labels", async () => {
+  const { memory, fixture, seriesOf, fill } = await start();
+  await fill("large", "x".repeat(1000));
+  assert.ok(seriesOf("large") > 4000 && seriesOf("large") < 12_000, String(seriesOf("large")));
+  assert.ok(memory.keptBytes < memory.capacityBytes);
+  await fixture.during(fixture.ingester.stop());
+});
+
+test("series that have ended free their place within minutes, and the others keep theirs over a restart", async () => {
+  const { memory, fixture, push, seriesOf, fill, until } = await start();
+  await fill("large");
+  const held = seriesOf("large");
+  await fixture.clock.advance(3 * 60_000 + 1);
+  assert.deepEqual(await push("large", 0, 100), []);
+  assert.equal((await push("large", 1e6, 100))[0]?.memory?.isFinal, false);
+  await until(() => memory.bytesOf("heads") < MIB);
+  assert.equal(seriesOf("large"), 100);
+  assert.deepEqual(await push("large", 1e6, 5000), []);
+  await fixture.during(fixture.ingester.stop());
+
+  const again = await start({ files: fixture.files, clock: fixture.clock, seed: 2 });
+  assert.equal(again.seriesOf("large"), 5100);
+  assert.ok(again.memory.bytesOf("heads") > 2 * MIB);
+  assert.equal(Object.keys(await again.fixture.read("large")).length, held + 5000);
+  await fixture.during(again.fixture.ingester.stop());
+});
+
+test("samples that outgrow the memory wait for an early cut, and none is lost", async () => {
+  const { memory, fixture, seriesOf, until } = await start();
+  memory.hold("runtime").set(12 * MIB);
+  const [count, rounds] = [3000, 12];
+  let waits = 0;
+  for (let round = 0; round < rounds; round++) {
+    // Late samples take 16 bytes each.
+    const firstMs = fixture.clock.nowMs() - 100_000 + round * 10;
+    for (let from = 0; from < count; from += 500) {
+      const series = Array.from({ length: 500 }, (_, i) => ({
+        labels: { __name__: "m", id: `${from + i}` },
+        samples: Array.from({ length: 10 }, (_, at) => [firstMs + 9 - at, at] as [number, number]),
+      }));
+      for (;;) {
+        const answer = await fixture.push("t", series).catch((error: { code: string }) => error);
+        if ("rejected" in answer && answer.rejected.length === 0) break;
+        assert.equal("code" in answer && answer.code, "memory-full");
+        waits++;
+        await until(() => memory.roomForSamples("t") > 0);
+      }
+      assert.ok(memory.keptBytes < memory.capacityBytes + 3 * MIB);
+    }
+  }
+  assert.ok(waits > 0);
+  assert.equal(seriesOf("t"), count);
+  const read = Object.values(await fixture.read("t"));
+  assert.deepEqual(new Set(read.map(({ length }) => length)), new Set([10 * rounds]));
+  await fixture.during(fixture.ingester.stop());
+});
+
+test("tenants that do not fit are refused, also when they come at once, and the others get new series", async () => {
+  const { memory, fixture, push } = await start();
+  const names = Array.from({ length: 250 }, (_, i) => `t${i}`);
+  const results = await Promise.allSettled(names.map((name) => push(name, 0, 1)));
+  const codes = results.flatMap((one) => (one.status === "rejected" ? one.reason.code : []));
+  assert.deepEqual(new Set(codes), new Set(["memory-full"]));
+  assert.ok(fixture.ingester.status.tenants.length > 150);
+  assert.ok(memory.keptBytes < memory.capacityBytes);
+  assert.deepEqual(await push("t0", 1, 200), []);
+  await fixture.during(fixture.ingester.stop());
+});
