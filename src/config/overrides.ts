@@ -16,6 +16,7 @@ import { errorMessage, OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import { decodeText } from "../base/file-text.ts";
 import type { Logger } from "../base/logger.ts";
+import { SETTINGS_FILE } from "../base/yaml-tokens.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import { newOverridesMetrics, type OverridesMetrics } from "./metrics.ts";
 import { isEmptied, mayBeTruncated } from "./partial-write.ts";
@@ -253,6 +254,9 @@ export class Overrides implements LimitsSource {
     const texts: NamedText[] = [];
     const hashes: string[] = [];
     for (const path of this.#options.runtimeConfig.files) {
+      if ((await this.#fileSystem.stat(path)).sizeBytes > SETTINGS_FILE.bytesMax) {
+        throw new Error(`${path} is larger than ${SETTINGS_FILE.bytesMax} bytes`);
+      }
       const bytes = await this.#fileSystem.readFile(path);
       hashes.push(sha256(bytes));
       texts.push({ path, text: decodeText(bytes) });

@@ -1,5 +1,5 @@
 /** A YAML mapping read against a table of keys: each value parsed by its option, everything else a problem that says where. */
-import { isMap, isScalar, isSeq, type Node, visit, type YAMLMap } from "yaml";
+import { isMap, isNode, isScalar, isSeq, type Node, visit, type YAMLMap } from "yaml";
 import type { KeyTable, KnownKey } from "./key-table.ts";
 import type { Kind } from "./kinds.ts";
 import { classOfKey, classOfValue } from "./mimir/classes.ts";
@@ -21,6 +21,9 @@ export function readMapping(file: YamlFile, map: YAMLMap, options: ReadOptions):
   reader.read(map, "");
   return { settings: reader.settings, unhonoured: reader.unhonoured };
 }
+
+/** Aliases share their scalars, and a variable's value must not be expanded again. */
+const expanded = new WeakSet<Node>();
 
 class MappingReader {
   readonly settings: Setting[] = [];
@@ -116,7 +119,7 @@ class MappingReader {
     const { kind, acceptsListOfOne } = option;
     if (isScalar(node)) return good(this.#text(node, name, option));
     if (!isSeq(node)) return bad(`must be of type ${kind.name}, not a mapping`);
-    const nodes = node.items.map((item) => this.#file.resolve(item));
+    const nodes = node.items;
     if (!nodes.every((item) => isScalar(item))) return bad(`must be of type ${kind.name}`);
     if (kind.form === "list" || (acceptsListOfOne && nodes.length === 1)) {
       return good(nodes.map((item) => this.#text(item, name, option)).join(","));
@@ -155,7 +158,8 @@ class MappingReader {
   #expandInside(node: Node, name: string, option: Option): void {
     visit(node, {
       Scalar: (role, scalar) => {
-        if (role !== "key" && typeof scalar.value === "string") {
+        if (role !== "key" && typeof scalar.value === "string" && !expanded.has(scalar)) {
+          expanded.add(scalar);
           scalar.value = this.#text(scalar, name, option);
         }
       },
@@ -164,7 +168,7 @@ class MappingReader {
 
   #keepAsText(list: Node, keys: readonly string[]): void {
     if (!isSeq(list)) return;
-    for (const item of list.items.map((one) => this.#file.resolve(one)).filter(isMap)) {
+    for (const item of list.items.filter(isMap)) {
       for (const { key, value } of this.#file.entries(item)) {
         if (keys.includes(key) && isScalar(value) && value.value !== null) {
           value.value = scalarText(value);
@@ -178,9 +182,8 @@ class MappingReader {
     let at = node;
     for (const key of path) {
       const next = isMap(at) || isSeq(at) ? at.get(key, true) : undefined;
-      const resolved = this.#file.resolve(next);
-      if (resolved === null) break;
-      at = resolved;
+      if (!isNode(next)) break;
+      at = next;
     }
     return at;
   }

@@ -1,15 +1,9 @@
-/**
- * A YAML file whose nodes know their line and column, and the problems found in it. Anchors, aliases and merge keys (`<<`)
- * work, since Mimir's files use them; a node may be nested or merged at most DEPTH_MAX deep, so that an anchor that contains
- * itself ends in an error.
- */
+/** A YAML file whose nodes know their line and column, and the problems found in it. Its aliases and merge keys are expanded. */
 import {
   type Document,
-  isAlias,
   isMap,
   isNode,
   isScalar,
-  isSeq,
   LineCounter,
   type Node,
   parseDocument,
@@ -17,7 +11,6 @@ import {
   visit,
   type YAMLMap,
 } from "yaml";
-import { pushAll } from "../base/arrays.ts";
 import {
   findIndentingTab,
   findOddSpace,
@@ -25,10 +18,11 @@ import {
   withoutLoneCr,
   yamlErrorText,
 } from "../base/file-text.ts";
+import { expandYaml } from "../base/yaml-expand.ts";
+import { SETTINGS_FILE, settingsSizeProblem } from "../base/yaml-tokens.ts";
 import { maskReferences, unmaskReferences } from "./expand-env.ts";
 
-const DEPTH_MAX = 32;
-const NO_ANCHOR = '"*" begins an alias, and no anchor has this name; put a text in quotes';
+const PARSING = { prettyErrors: false, uniqueKeys: false } as const;
 
 export interface Entry {
   readonly key: string;
@@ -48,21 +42,12 @@ export class YamlFile {
 
   constructor(name: string, rawText: string) {
     this.#name = name;
-    const text = withoutLoneCr(rawText);
-    this.document = parseDocument(maskReferences(text), {
-      lineCounter: this.#lines,
-      prettyErrors: false,
-      merge: true,
-    });
-    const anchors = new Set<string | undefined>();
+    const tooLarge = settingsSizeProblem(rawText);
+    if (tooLarge !== undefined) this.#problems.push(`${name}: ${tooLarge}`);
+    const text = tooLarge === undefined ? withoutLoneCr(rawText) : "";
+    this.document = parseDocument(maskReferences(text), { ...PARSING, lineCounter: this.#lines });
     visit(this.document, {
-      Collection: (_key, node) => void anchors.add(node.anchor),
-      Alias: (_key, node) => {
-        // It would count as no value.
-        if (!anchors.has(node.source)) this.problem(node, NO_ANCHOR);
-      },
       Scalar: (_key, node) => {
-        anchors.add(node.anchor);
         if (typeof node.value === "string") node.value = unmaskReferences(node.value);
         if (node.source !== undefined) node.source = unmaskReferences(node.source);
       },
@@ -71,11 +56,7 @@ export class YamlFile {
     // The parser drops an unknown tag with a warning, which leaves "!password" empty.
     const tags = this.document.warnings.filter(({ code }) => code === "TAG_RESOLVE_FAILED");
     for (const error of [...errors, ...tags]) {
-      const message =
-        error.code === "DUPLICATE_KEY"
-          ? "this key is in the same mapping twice"
-          : `not valid YAML: ${yamlErrorText(error)}`;
-      this.#problems.push(`${this.#at(error.pos[0])}: ${message}`);
+      this.#problems.push(`${this.#at(error.pos[0])}: not valid YAML: ${yamlErrorText(error)}`);
     }
     const tab = errors.length > 0 ? findIndentingTab(text) : undefined;
     this.#oddities = [tab, this.#firstOddSpace(text)]
@@ -84,7 +65,11 @@ export class YamlFile {
     this.#isOnlyOdd =
       errors.length > 0 &&
       this.#oddities.length > 0 &&
-      parseDocument(text.replaceAll(/[\t\p{Zs}]/gu, " ")).errors.length === 0;
+      parseDocument(text.replaceAll(/[\t\p{Zs}]/gu, " "), PARSING).errors.length === 0;
+    const expansion = { bytesMax: SETTINGS_FILE.expandedBytesMax, quotesNames: false };
+    for (const { offset, message } of expandYaml([this.document], expansion)) {
+      this.#problems.push(`${this.#at(offset)}: ${message}`);
+    }
   }
 
   get problems(): readonly string[] {
@@ -128,41 +113,12 @@ export class YamlFile {
     return this.#at(node.range?.[0] ?? 0);
   }
 
-  /** What an alias stands for; other nodes are themselves. */
-  resolve(value: unknown): Node | null {
-    const node = isAlias(value) ? value.resolve(this.document) : value;
-    return isNode(node) ? node : null;
-  }
-
-  /** The entries of a mapping with those that it merges, which its own go before. */
-  entries(map: YAMLMap, depth = 0): Entry[] {
-    const found = new Map<string, Entry>();
-    const merged: YAMLMap[] = [];
-    for (const pair of map.items) {
+  entries(map: YAMLMap): Entry[] {
+    return map.items.map((pair) => {
       const keyNode = pair.key as Node;
       const key = isScalar(keyNode) ? scalarText(keyNode) : String(keyNode);
-      const value = this.resolve(pair.value);
-      if (key === "<<") pushAll(merged, this.#mapsOf(keyNode, value));
-      else found.set(key, { key, keyNode, value });
-    }
-    if (merged.length > 0 && depth >= DEPTH_MAX) {
-      this.problem(map, "mappings are merged too deep");
-      return [...found.values()];
-    }
-    for (const other of merged) {
-      for (const entry of this.entries(other, depth + 1)) {
-        if (!found.has(entry.key)) found.set(entry.key, entry);
-      }
-    }
-    return [...found.values()];
-  }
-
-  #mapsOf(key: Node, value: Node | null): YAMLMap[] {
-    const items = isSeq(value) ? value.items.map((item) => this.resolve(item)) : [value];
-    if (items.length === 0 || !items.every(isMap)) {
-      this.problem(key, "<<: must be a mapping or an alias of one, such as *name");
-    }
-    return items.filter(isMap);
+      return { key, keyNode, value: isNode(pair.value) ? pair.value : null };
+    });
   }
 
   #at(offset: number): string {

@@ -1,5 +1,5 @@
 /** Reads the file of `-auth.credentials-file` (docs/operate/security.md). */
-import { isNode, LineCounter, parseDocument, visit } from "yaml";
+import { isNode, LineCounter, parseDocument } from "yaml";
 import * as z from "zod";
 import { toDotPath } from "zod/v4/core";
 import {
@@ -8,6 +8,8 @@ import {
   withoutLoneCr,
   yamlErrorText,
 } from "../../base/file-text.ts";
+import { expandYaml } from "../../base/yaml-expand.ts";
+import { SETTINGS_FILE, settingsSizeProblem } from "../../base/yaml-tokens.ts";
 import { SCOPES, type Scope } from "../access.ts";
 import { parseTenant } from "../tenancy.ts";
 import { digestOf, type SecretHash, tryParseHash } from "./secret-hash.ts";
@@ -65,6 +67,8 @@ const FILE = z.strictObject({
 /** Throws an Error that names the line and the field. */
 export function parseCredentials(rawText: string): Credential[] {
   const text = withoutLoneCr(rawText);
+  const tooLarge = settingsSizeProblem(text);
+  if (tooLarge !== undefined) throw new Error(tooLarge);
   try {
     return parse(text);
   } catch (error) {
@@ -80,7 +84,12 @@ export function parseCredentials(rawText: string): Credential[] {
 function parse(text: string): Credential[] {
   const lineCounter = new LineCounter();
   // "failsafe": a tenant or a name such as 007 stays text.
-  const document = parseDocument(text, { schema: "failsafe", lineCounter, prettyErrors: false });
+  const document = parseDocument(text, {
+    schema: "failsafe",
+    lineCounter,
+    prettyErrors: false,
+    uniqueKeys: false,
+  });
   const [syntax] = document.errors;
   if (syntax !== undefined) {
     throw new Error(`line ${lineCounter.linePos(syntax.pos[0]).line}: ${yamlErrorText(syntax)}`);
@@ -88,14 +97,11 @@ function parse(text: string): Credential[] {
   if (document.contents === null) {
     throw new Error("the file is empty; write `credentials: []` to deny all access");
   }
-  visit(document, {
-    Alias(_key, alias) {
-      // The library's own error quotes the name, which may be a secret.
-      if (alias.resolve(document) !== undefined) return;
-      const { line } = lineCounter.linePos(alias.range?.[0] ?? 0);
-      throw new Error(`line ${line}: "*" begins an alias, and no anchor has this name`);
-    },
-  });
+  const expansion = { bytesMax: SETTINGS_FILE.expandedBytesMax, quotesNames: false };
+  const [problem] = expandYaml([document], expansion);
+  if (problem !== undefined) {
+    throw new Error(`line ${lineCounter.linePos(problem.offset).line}: ${problem.message}`);
+  }
   const faultAt = (path: readonly PropertyKey[], message: string): Error => {
     const node = path
       .map((_, index) => document.getIn(path.slice(0, index + 1), true))

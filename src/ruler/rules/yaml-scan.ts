@@ -1,47 +1,9 @@
-/** Passes over the tokens of a YAML text, which cost far less than parsing it. */
-import { CST, Lexer } from "yaml";
+/** Where Go's YAML parser, for which rule files are written, differs from the specification. */
 import type { Oddity } from "../../base/file-text.ts";
+import { depthChange, tokensOf } from "../../base/yaml-tokens.ts";
 
-export const DEPTH_MAX = 32;
 /** Characters that repairs may read again. */
 const RESCAN_MAX = 1 << 20;
-
-interface Token {
-  readonly type: ReturnType<typeof CST.tokenType>;
-  readonly offset: number;
-  readonly text: string;
-}
-
-function* tokensOf(text: string, from: number): Iterable<Token> {
-  let offset = from;
-  let isScalar = false;
-  for (const token of new Lexer().lex(text.slice(from))) {
-    const type: Token["type"] = isScalar ? null : CST.tokenType(token);
-    isScalar = type === "scalar";
-    // The lexer's own marks are not in the text.
-    const source = isScalar || type === "doc-mode" || type === "flow-error-end" ? "" : token;
-    yield { type, offset, text: source };
-    offset += source.length;
-  }
-}
-
-function depthChange({ type }: Token): number {
-  if (type === "flow-map-start" || type === "flow-seq-start") return 1;
-  return type === "flow-map-end" || type === "flow-seq-end" ? -1 : 0;
-}
-
-/** Why parsing would take too much time, memory or stack, if so. */
-export function sizeProblem(text: string, tokensMax: number): string | undefined {
-  let [count, brackets, indicators] = [0, 0, 0];
-  for (const token of tokensOf(text, 0)) {
-    if (++count > tokensMax) return `the YAML has more than ${tokensMax} tokens; split it`;
-    brackets = token.type === "flow-error-end" ? 0 : Math.max(0, brackets + depthChange(token));
-    if (token.type === "seq-item-ind" || token.type === "explicit-key-ind") indicators++;
-    else if (token.type !== "space") indicators = 0;
-    if (brackets + indicators > DEPTH_MAX) return `nested more than ${DEPTH_MAX} deep`;
-  }
-  return undefined;
-}
 
 const GO_LINE_END = /[\u0085\u2028\u2029]/;
 /** In quotes, Go keeps a line or paragraph separator, but drops the white space around it. */

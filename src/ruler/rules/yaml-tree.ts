@@ -6,7 +6,6 @@
 import { isUtf8 } from "node:buffer";
 import {
   type Document,
-  isAlias,
   isMap,
   isScalar,
   isSeq,
@@ -17,7 +16,9 @@ import {
   type YAMLMap,
 } from "yaml";
 import { decodeText, findIndentingTab, findOddSpace, type Oddity } from "../../base/file-text.ts";
-import { DEPTH_MAX, findGoLineEnd, sizeProblem, withoutGoExtensions } from "./yaml-scan.ts";
+import { expandYaml } from "../../base/yaml-expand.ts";
+import { sizeProblem } from "../../base/yaml-tokens.ts";
+import { findGoLineEnd, withoutGoExtensions } from "./yaml-scan.ts";
 
 export type Tree = Text | List | Mapping | { readonly kind: "null"; readonly offset: number };
 
@@ -51,9 +52,8 @@ export interface YamlTrees {
   readonly place: (offset: number) => string;
 }
 
-/** Bytes of a file; also characters after aliases are expanded, with NODE_SIZE for each node. */
+/** Bytes of a file, also with its aliases expanded. */
 export const RULE_FILE_BYTES_MAX = 16 << 20;
-const NODE_SIZE = 8;
 const ERRORS_MAX = 5;
 
 class TreeError extends Error {
@@ -117,7 +117,6 @@ function parse(text: string): Parsed {
     lineCounter,
     prettyErrors: false,
     schema: "failsafe",
-    // The library's own check takes quadratic time.
     uniqueKeys: false,
   });
   const errors = documents
@@ -134,10 +133,15 @@ function parse(text: string): Parsed {
 }
 
 function build({ text, documents, place }: Parsed): YamlTrees {
+  const errors = expandYaml(documents, { bytesMax: RULE_FILE_BYTES_MAX, quotesNames: true });
+  if (errors.length > 0) {
+    const odd = findOddSpace(text, 0, text.length);
+    return { documents: [], errors: errors.slice(0, 1), oddities: odd ? [odd] : [], place };
+  }
   const builder = new TreeBuilder(text);
   const { oddities } = builder;
   try {
-    const trees = documents.map((document) => builder.build(document.contents, 0, 0));
+    const trees = documents.map((document) => builder.build(document.contents, 0));
     return { documents: trees.filter(({ kind }) => kind !== "null"), errors: [], oddities, place };
   } catch (error) {
     if (!(error instanceof TreeError)) throw error;
@@ -148,48 +152,31 @@ function build({ text, documents, place }: Parsed): YamlTrees {
 class TreeBuilder {
   readonly oddities: Oddity[] = [];
   readonly #text: string;
-  readonly #anchors = new Map<string, { readonly tree: Tree; readonly size: number }>();
-  #size = 0;
+  /** A node that aliases or merges share has one tree. */
+  readonly #trees = new Map<ParsedNode, Tree>();
 
   constructor(text: string) {
     this.#text = text;
   }
 
-  build(node: ParsedNode | null, parentOffset: number, depth: number): Tree {
-    const offset = node?.range[0] ?? parentOffset;
-    if (depth > DEPTH_MAX) throw new TreeError(offset, `nested more than ${DEPTH_MAX} deep`);
-    if (isAlias(node)) {
-      const anchor = this.#anchors.get(node.source);
-      if (anchor === undefined) {
-        throw new TreeError(offset, `no anchor &${node.source} ends before this alias`);
+  build(node: ParsedNode | null, parentOffset: number): Tree {
+    if (node === null) return { kind: "null", offset: parentOffset };
+    let tree = this.#trees.get(node);
+    if (tree === undefined) {
+      const [offset] = node.range;
+      if (isScalar(node)) tree = this.#scalar(node, offset);
+      else if (isMap(node)) tree = this.#mapping(node, offset);
+      else {
+        const items = isSeq(node) ? node.items.map((item) => this.build(item, offset)) : [];
+        tree = { kind: "list", offset, items };
       }
-      this.#grow(anchor.size, offset);
-      return anchor.tree;
+      this.#trees.set(node, tree);
     }
-    const sizeBefore = this.#size;
-    this.#grow(NODE_SIZE, offset);
-    let tree: Tree = { kind: "null", offset };
-    if (isScalar(node)) tree = this.#scalar(node, offset);
-    else if (isMap(node)) tree = this.#mapping(node, offset, depth);
-    else if (isSeq(node)) {
-      const items = node.items.map((item) => this.build(item, offset, depth + 1));
-      tree = { kind: "list", offset, items };
-    }
-    if (node?.anchor) this.#anchors.set(node.anchor, { tree, size: this.#size - sizeBefore });
     return tree;
-  }
-
-  #grow(size: number, offset: number): void {
-    this.#size += size;
-    if (this.#size > RULE_FILE_BYTES_MAX) {
-      const message = `with its aliases expanded, the file is larger than ${RULE_FILE_BYTES_MAX} bytes`;
-      throw new TreeError(offset, message);
-    }
   }
 
   #scalar(node: Scalar.Parsed, offset: number): Tree {
     const text = node.source;
-    this.#grow(text.length, offset);
     if (
       node.tag !== undefined &&
       !/^tag:yaml.org,2002:(?:str|int|float|bool|null)$/.test(node.tag)
@@ -204,26 +191,15 @@ class TreeBuilder {
     return isNull ? { kind: "null", offset } : { kind: "text", offset, text, isPlain: true };
   }
 
-  #mapping(node: YAMLMap.Parsed, offset: number, depth: number): Mapping {
+  #mapping(node: YAMLMap.Parsed, offset: number): Mapping {
     const entries = new Map<string, { keyOffset: number; value: Tree }>();
-    const merged: Tree[] = [];
     for (const pair of node.items) {
-      const key = this.build(pair.key, offset, depth + 1);
+      const key = this.build(pair.key, offset);
       if (key.kind !== "text") {
         const hint = key.kind === "mapping" ? "; quote a value that begins with {{" : "";
         throw new TreeError(key.offset, `a key must be a text${hint}`);
       }
-      const value = this.build(pair.value, key.offset, depth + 1);
-      if (key.text === "<<" && isScalar(pair.key) && pair.key.type === "PLAIN") {
-        for (const item of value.kind === "list" ? value.items : [value]) merged.push(item);
-      } else if (entries.has(key.text)) {
-        const message = `the key ${JSON.stringify(key.text)} is in the same mapping twice`;
-        throw new TreeError(key.offset, message);
-      } else entries.set(key.text, { keyOffset: key.offset, value });
-    }
-    for (const other of merged) {
-      if (other.kind !== "mapping") throw new TreeError(offset, "<< can merge only mappings");
-      for (const [key, entry] of other.entries) if (!entries.has(key)) entries.set(key, entry);
+      entries.set(key.text, { keyOffset: key.offset, value: this.build(pair.value, key.offset) });
     }
     return { kind: "mapping", offset, entries };
   }

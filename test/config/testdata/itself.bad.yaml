@@ -1,3 +1,3 @@
 limits: &a
   <<: *a
-# error: 2:3: mappings are merged too deep
+# error: 2:7: "*" begins an alias, and no anchor of this name ends before it; put a text in quotes
